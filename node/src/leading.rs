@@ -24,6 +24,7 @@ use super::{
 };
 use std::{collections::VecDeque, time::Duration};
 use sundog_poh::{RecorderEffect, RecorderInput};
+use sundog_rpc::chain::Leaderless;
 use sundog_runtime::Bank;
 use sundog_types::{Effects, Now, Slot, TickHeight, schedule::LEADER_WINDOW_SLOTS};
 
@@ -103,6 +104,8 @@ pub(super) struct Leading {
     /// The own block that is being frozen.
     pub(super) freezing: Option<OwnBlock>,
     pub(super) broadcast: Broadcast,
+    /// Set while the cluster has no leaders left.
+    pub(super) leaderless: Option<Leaderless>,
 }
 
 impl Leading {
@@ -144,6 +147,19 @@ impl Node {
         // If nobody is known to lead after it, nothing follows, whatever the time.
         let led = if led == 0 { u64::MAX } else { led };
         u32::try_from(led.min(MISSING_SLOTS_MAX + 1)).expect("a few thousand")
+    }
+
+    /// Reports a chain that stands still at the end of the known schedule. If others vote beyond that end, this node is
+    /// only behind.
+    pub(super) fn check_leaders(&mut self) {
+        let from = self.cluster.leaders.known_end();
+        let patience = self.config.slot * ROUNDS_SLOTS as u32;
+        let stands = self.leading.reset.is_some_and(|reset| self.now.since(reset.at) > patience);
+        let at_end = self.slots.highest().saturating_add(ROUNDS_SLOTS) >= from && self.voted_beyond(1) < Some(from);
+        let found = (stands && at_end).then_some(Leaderless { from, root: self.roots.tower });
+        if std::mem::replace(&mut self.leading.leaderless, found) != found {
+            self.out.extend(found.map(|found| Effect::Event(Event::Leaderless(found))));
+        }
     }
 
     /// Builds on `slot` from now on.

@@ -288,6 +288,7 @@ impl Node {
         self.tell_chain();
         self.resend_own_block();
         self.check_versions();
+        self.check_leaders();
         self.note_others();
         self.note_settled();
         self.reexecution_timeout();

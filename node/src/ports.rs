@@ -10,9 +10,9 @@ use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_gulfstream::Source;
 use sundog_poh::{RecorderEffect, RecorderInput};
-use sundog_rpc::subscriptions::FrozenBlock;
+use sundog_rpc::{chain::Leaderless, subscriptions::FrozenBlock};
 use sundog_turbine::sync::Progress;
-use sundog_types::{Hash, Pubkey, Slot, store::Batch, vote::VoteOnWire};
+use sundog_types::{Hash, Pubkey, Signature, Slot, store::Batch, vote::VoteOnWire};
 
 /// A UDP socket of the node, named by what it carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -114,6 +114,8 @@ pub enum Event {
     Dead { slot: Slot, why: String },
     /// A vote for a slot left this node; `root` is the tower's.
     Voted { slot: Slot, root: Slot, vote: Arc<VoteOnWire> },
+    /// A validator with stake cast a newer vote than was known of it, in the transaction with this signature.
+    VoteSeen { vote: Arc<VoteOnWire>, signature: Signature },
     /// The tower's root moved.
     Rooted { slot: Slot },
     /// Two thirds of the stake voted for this very block.
@@ -138,6 +140,8 @@ pub enum Event {
     Waiting(Box<Attendance>),
     /// Enough of the stake is online: the cluster goes on.
     GoesOn(Box<Attendance>),
+    /// Nobody can make another block.
+    Leaderless(Leaderless),
     /// Gossip found a problem that keeps this node apart from others.
     Gossip(sundog_gossip::Trouble),
     /// The leader of a slot signed two versions of it, as this contradiction shows.
@@ -158,6 +162,9 @@ impl Event {
             Self::Lost { slot, hash } => tracing::warn!(%slot, %hash, "lost to another version"),
             Self::Dead { slot, why } => tracing::warn!(%slot, why, "dead"),
             Self::Voted { slot, root, .. } => tracing::info!(%slot, %root, "vote"),
+            Self::VoteSeen { vote, .. } => {
+                tracing::trace!(account = %vote.vote_account, slot = vote.last_slot(), "vote seen")
+            }
             Self::Rooted { slot } => tracing::info!(%slot, "root"),
             Self::Confirmed { slot } => tracing::debug!(%slot, "confirmed"),
             Self::Finalized { slot } => tracing::debug!(%slot, "finalized"),
@@ -197,6 +204,7 @@ impl Event {
             Self::GoesOn(who) => {
                 tracing::info!(slot = %who.slot, percent = who.percent(), "the cluster goes on: {who}")
             }
+            Self::Leaderless(leaderless) => tracing::error!("{leaderless}"),
             Self::Gossip(trouble) => tracing::warn!(kind = trouble.kind().name(), "{trouble}"),
             Self::Duplicate { slot, why } => tracing::warn!(%slot, why, "duplicate"),
         }

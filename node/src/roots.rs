@@ -58,7 +58,8 @@ impl Node {
             }
             return;
         }
-        self.write(|batch| sundog_ledger::put_meta(batch, slot, &meta_of(&bank, tally)));
+        let meta = meta_of(&bank, tally);
+        self.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
         let executed = std::mem::take(&mut self.slots.record_mut(slot).executed);
         self.count_block(slot, &executed);
         if !mine {
@@ -72,7 +73,7 @@ impl Node {
             transactions,
             bank_hash: bank.hash(),
             root: self.roots.tower,
-            block: Arc::new(frozen_block(&bank, executed)),
+            block: Arc::new(frozen_block(&bank, meta, executed)),
         }));
         self.look_for_first_vote(&bank);
         self.gossip(sundog_gossip::Input::Completed(vec![slot]));
@@ -121,6 +122,11 @@ impl Node {
         if slot > self.roots.tower {
             self.roots.tower = slot;
             self.out.push(Effect::Event(Event::Rooted { slot }));
+            // This node never leaves its own root, so the next schedule need not wait for the cluster's.
+            let bank = self.slots.get(slot).map(|frozen| Arc::clone(&frozen.bank));
+            if let Some(bank) = bank.filter(|bank| Some(last_scheduled(bank)) > self.roots.entered) {
+                self.enter_epochs(&bank);
+            }
             self.move_root();
         }
     }
@@ -254,7 +260,7 @@ impl Node {
     /// Learns the schedules of the epochs that `bank` fixes.
     pub(super) fn enter_epochs(&mut self, bank: &Arc<Bank>) {
         let schedule = bank.epoch_schedule().clone();
-        let last = Epoch::new(schedule.get_leader_schedule_epoch(bank.slot().get()));
+        let last = last_scheduled(bank);
         let first = self.roots.entered.map_or_else(|| self.restore_epochs(bank), Epoch::next);
         for epoch in (first.get()..=last.get()).map(Epoch::new) {
             let Some(stakes) = bank.epoch_stakes(epoch) else { break };
@@ -284,6 +290,11 @@ impl Node {
     }
 }
 
+/// The last epoch whose leaders a bank fixes.
+fn last_scheduled(bank: &Bank) -> Epoch {
+    Epoch::new(bank.epoch_schedule().get_leader_schedule_epoch(bank.slot().get()))
+}
+
 pub(super) fn schedule_of(bank: &Bank, epoch: Epoch, stakes: &EpochStakes) -> Arc<LeaderSchedule> {
     Arc::new(LeaderSchedule::new(epoch, bank.epoch_schedule().get_slots_in_epoch(epoch.get()), stakes))
 }
@@ -304,10 +315,10 @@ pub(super) fn meta_of(bank: &Bank, tally: Tally) -> SlotMeta {
 }
 
 /// What subscribers are told of a block. Entries are not counted: all transactions of a block pass for one entry.
-fn frozen_block(bank: &Bank, transactions: Vec<ExecutedTransaction>) -> FrozenBlock {
+fn frozen_block(bank: &Bank, meta: SlotMeta, transactions: Vec<ExecutedTransaction>) -> FrozenBlock {
     FrozenBlock {
         slot: bank.slot(),
-        parent: bank.parent_slot(),
+        meta,
         entries: u64::from(!transactions.is_empty()),
         entry_transactions_max: transactions.len() as u64,
         transactions,

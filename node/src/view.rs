@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_rpc::chain::Health;
+use sundog_rpc::chain::{Health, Leaderless};
 use sundog_runtime::Bank;
 use sundog_tower::Abstain;
 use sundog_types::{
@@ -66,6 +66,8 @@ pub struct View {
     pub samples: Arc<Vec<Sample>>,
     /// Who is online, while the node waits for enough of the stake after a restart of the cluster.
     pub waiting: Option<Attendance>,
+    /// Set while the cluster has no leaders left.
+    pub leaderless: Option<Leaderless>,
     /// How far the node has got, while it catches up.
     pub catching_up: Option<sundog_turbine::sync::Progress>,
     /// The lowest slot that any peer has, while this node needs an older one.
@@ -107,6 +109,9 @@ impl View {
     pub fn health(&self) -> Health {
         if let Some(who) = &self.waiting {
             return Health::Waiting { slot: who.slot.get(), percent: who.percent() };
+        }
+        if let Some(leaderless) = self.leaderless {
+            return Health::Leaderless(leaderless);
         }
         let confirmed = self.confirmed.slot();
         let Some(voted) = self.cluster_voted.filter(|_| confirmed > Slot::ZERO) else { return Health::Unknown };
@@ -280,6 +285,7 @@ impl Node {
             health_distance_slots: self.config.health_distance_slots,
             samples: Arc::new(self.view.samples.complete.iter().copied().collect()),
             waiting: self.startup.wait.as_ref().map(|wait| wait.attendance.clone()),
+            leaderless: self.leading.leaderless,
             catching_up: self.sync.progress,
             stranded: self.sync.stranded,
             counters: Arc::new(self.counters.clone()),

@@ -1,6 +1,7 @@
 //! Votes: casting the node's own, and counting those of others.
 
 use super::{Effect, Event, Node, Socket};
+use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_gulfstream::Source;
 use sundog_runtime::{Bank, VoteAccount};
@@ -58,20 +59,22 @@ impl Node {
                 self.out.push(Effect::SendUdp { socket: Socket::TpuVote, to, bytes: bytes.clone() });
             }
         }
-        if let Some(parsed) = vote::parse_vote(&transaction) {
-            self.vote_seen(&parsed);
-        }
+        self.vote_seen(&transaction);
     }
 
     /// Counts a vote towards optimistic confirmation, and requests slots that others have and this node lacks.
-    pub(super) fn vote_seen(&mut self, parsed: &ParsedVote) {
-        let slot = Slot::new(parsed.last_slot);
-        if self.node_behind(parsed).is_none() {
+    pub(super) fn vote_seen(&mut self, transaction: &VersionedTransaction) {
+        let Some(parsed) = vote::parse_vote(transaction).filter(|vote| self.node_behind(vote).is_some()) else {
             return;
-        }
+        };
+        let slot = Slot::new(parsed.last_slot);
         // This comes first: the vote may confirm a block, and readers compare the two.
         let newest = self.cluster.newest_votes.entry(parsed.vote_account).or_default();
-        *newest = slot.max(*newest);
+        if slot > *newest {
+            *newest = slot;
+            let signature = transaction.signatures.first().copied().unwrap_or_default();
+            self.out.push(Effect::Event(Event::VoteSeen { vote: Arc::new(parsed.voted.clone()), signature }));
+        }
         self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
         let (hash, block_id) = (parsed.voted.hash, parsed.voted.block_id);
         self.consensus(sundog_tower::Input::VoteSeen { vote_account: parsed.vote_account, slot, hash, block_id });

@@ -4,7 +4,7 @@ use super::{Done, Effect, Event, Job, Node, Socket, Tally, memory::Awaited, repl
 use std::{collections::VecDeque, sync::Arc};
 use sundog_gossip::wire::duplicate::DuplicateProof;
 use sundog_gulfstream::Source;
-use sundog_types::{Machine, Pubkey, ShredIndex, Slot, store::Batch, vote};
+use sundog_types::{Machine, Pubkey, ShredIndex, Slot, store::Batch};
 
 /// What the machines asked for and the node has not handled yet, in the order in which it arose. Empty between two
 /// inputs of the node, so it holds no more than what one of them causes.
@@ -238,9 +238,7 @@ impl Node {
 
     /// Takes a vote from gossip: it counts for confirmation at once, and a leader may include it.
     fn vote_in_gossip(&mut self, transaction: &solana_transaction::versioned::VersionedTransaction) {
-        if let Some(parsed) = vote::parse_vote(transaction) {
-            self.vote_seen(&parsed);
-        }
+        self.vote_seen(transaction);
         if let Ok(bytes) = bincode::serialize(transaction) {
             self.gulf(sundog_gulfstream::Input::Packets { source: Source::Vote, packets: vec![bytes.into()] });
         }

@@ -46,6 +46,21 @@ pub enum Health {
         /// The share of the stake that has joined, in percent.
         percent: u64,
     },
+    /// Nobody can make another block.
+    Leaderless(Leaderless),
+}
+
+/// A cluster that used up the slots whose leaders are known. Only a new root makes further leaders known, and that
+/// takes more blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "No leader is known from slot {from} on, because nothing was rooted after slot {root}; restart the cluster together \
+     (`sundog localnet restart --hard-fork`, docs/restart.md), or start over with --reset"
+)]
+pub struct Leaderless {
+    /// The first slot without a known leader.
+    pub from: Slot,
+    pub root: Slot,
 }
 
 /// The highest slots of which the node has passed on or stored shreds.

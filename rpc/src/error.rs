@@ -112,6 +112,12 @@ impl RpcError {
         Self { http_status: TOO_MANY_REQUESTS, ..error }
     }
 
+    /// The cluster has no leaders left.
+    #[must_use]
+    pub fn leaderless(leaderless: crate::chain::Leaderless) -> Self {
+        Self::new(NODE_UNHEALTHY, leaderless.to_string()).with_data(json!({ "numSlotsBehind": null }))
+    }
+
     /// The cluster is being restarted at a slot, and this many percent of the stake have joined.
     #[must_use]
     pub fn waiting(slot: u64, percent: u64) -> Self {

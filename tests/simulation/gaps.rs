@@ -97,3 +97,16 @@ fn an_epoch_may_begin_in_a_gap_and_whole_ones_may_pass() {
         assert_eq!((refused(&world, 2), refused(&world, NEWCOMER)), (vec![], vec![]), "seed {seed}: all were honest");
     }
 }
+
+#[test]
+fn a_cluster_that_runs_out_of_leaders_says_so() {
+    let mut world = world(931, 64, STAKES);
+    run_to_root(&mut world, 8);
+    world.kill(0);
+    let leaderless = |world: &World| world.hosts[1].view.as_ref().expect("it runs").leaderless;
+    run_for(&mut world, Duration::from_secs(5));
+    assert_eq!(leaderless(&world), None, "blocks are still made");
+    assert!(world.run_until(PATIENCE, |world| leaderless(world).is_some()), "{:?}", world.outcome());
+    let message = leaderless(&world).expect("it was just seen").to_string();
+    assert!(message.contains("from slot 128 on") && message.contains("--hard-fork"), "{message}");
+}

@@ -13,7 +13,7 @@ use sundog_ledger::{Reward, RewardKind};
 use sundog_types::executed::{self, ExecutedTransaction, StatusMeta, TokenBalance};
 
 /// How a caller wants transactions to be shown.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Shape {
     pub(crate) encoding: UiTransactionEncoding,
     /// Complete, or only with its accounts.

@@ -14,8 +14,8 @@ use solana_rpc_client_types::config::{
     UiTransactionEncoding,
 };
 use solana_transaction_status::UiConfirmedBlock;
-use sundog_ledger::Block;
-use sundog_types::Slot;
+use sundog_ledger::{Block, SlotMeta};
+use sundog_types::{Slot, executed::ExecutedTransaction};
 
 /// The most slots over which one request may list blocks.
 pub(super) const BLOCKS_RANGE_MAX: u64 = 500_000;
@@ -38,31 +38,41 @@ pub(super) fn get_block(chain: &dyn Chain, mut params: Params, text: &mut Writer
         max_version: config.max_supported_transaction_version,
         rewards: config.rewards.unwrap_or(true),
     };
+    write_block(text, &block.meta, &block.transactions.iter().collect::<Vec<_>>(), &shape)
+}
+
+/// Writes a block with these of its transactions.
+pub(crate) fn write_block(
+    text: &mut Writer,
+    meta: &SlotMeta,
+    transactions: &[&ExecutedTransaction],
+    shape: &Shape,
+) -> Result<(), RpcError> {
     text.raw("{")?;
     match shape.details {
         TransactionDetails::None => {}
         TransactionDetails::Signatures => {
-            let signatures = block.transactions.iter().filter_map(|t| t.transaction.signatures.first());
+            let signatures = transactions.iter().filter_map(|t| t.transaction.signatures.first());
             text.raw(r#""signatures":"#)?;
             text.list(signatures, |text, signature| text.json(&signature.to_string()))?;
             text.raw(",")?;
         }
         TransactionDetails::Full | TransactionDetails::Accounts => {
             text.raw(r#""transactions":"#)?;
-            text.list(&block.transactions, |text, record| text.json(&encode_transaction(record, &shape)?))?;
+            text.list(transactions, |text, record| text.json(&encode_transaction(record, shape)?))?;
             text.raw(",")?;
         }
     }
     text.fields(&UiConfirmedBlock {
-        previous_blockhash: block.meta.previous_blockhash.to_string(),
-        blockhash: block.meta.blockhash.to_string(),
-        parent_slot: block.meta.parent.get(),
+        previous_blockhash: meta.previous_blockhash.to_string(),
+        blockhash: meta.blockhash.to_string(),
+        parent_slot: meta.parent.get(),
         transactions: None,
         signatures: None,
-        rewards: shape.rewards.then(|| encode_rewards(&block.meta.rewards)),
+        rewards: shape.rewards.then(|| encode_rewards(&meta.rewards)),
         num_reward_partitions: None,
-        block_time: Some(block.meta.block_time),
-        block_height: Some(block.meta.block_height),
+        block_time: Some(meta.block_time),
+        block_height: Some(meta.block_height),
     })?;
     text.raw("}")
 }

@@ -28,12 +28,13 @@ pub(super) fn healthy(chain: &dyn Chain) -> Result<(), RpcError> {
         Health::Ok => Ok(()),
         Health::Behind(slots) => Err(RpcError::unhealthy(Some(slots))),
         Health::Unknown => Err(RpcError::unhealthy(None)),
+        Health::Leaderless(leaderless) => Err(RpcError::leaderless(leaderless)),
         Health::Waiting { slot, percent } => Err(RpcError::waiting(slot, percent)),
     }
 }
 
 /// `getVersion`
-pub(super) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(crate) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
     let node = chain.node();
     to_json(RpcVersionInfo { solana_core: node.version.clone(), feature_set: Some(node.feature_set) })

@@ -1,5 +1,6 @@
 //! Keeps subscriptions and notifies subscribers (protocol/rpc.md#subscriptions).
 
+mod blocks;
 mod news;
 mod ports;
 mod topic;
@@ -10,6 +11,7 @@ use crate::{
     chain::Chain,
     commitment::Commitment,
     error::RpcError,
+    methods::get_version,
     params::Params,
     request::{self, Body, Call},
     text::{Text, Writer},
@@ -17,6 +19,7 @@ use crate::{
 use news::News;
 pub use ports::{ChainEvent, FrozenBlock, SubscriptionEffect, SubscriptionInput};
 use serde_json::{Value, json};
+use solana_rpc_client_types::response::RpcVote;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -139,6 +142,9 @@ impl Subscriptions {
 
     fn answer(&mut self, connection: u64, call: Call) -> Option<Value> {
         call.answer(|method, mut params| {
+            if method == "getVersion" {
+                return get_version(&*self.chain, params);
+            }
             if let Some(name) = method.strip_suffix("Unsubscribe").filter(|name| topic::NAMES.contains(name)) {
                 return self.unsubscribe(connection, name, params);
             }
@@ -201,6 +207,16 @@ impl Subscriptions {
                 self.received(block, out);
                 self.news.keep(Arc::clone(block));
             }
+            ChainEvent::Vote { vote, signature } => {
+                let vote = RpcVote {
+                    vote_pubkey: vote.vote_account.to_string(),
+                    slots: vote.slots.iter().map(|(slot, _)| *slot).collect(),
+                    hash: vote.hash.to_string(),
+                    timestamp: vote.timestamp,
+                    signature: signature.to_string(),
+                };
+                self.notify_all("vote", &json!(vote), out);
+            }
             ChainEvent::Moved => self.moved(out),
             ChainEvent::FirstShred(_)
             | ChainEvent::Completed(_)
@@ -262,14 +278,11 @@ impl Subscriptions {
             let moment =
                 Moment { chain: &*chain, bank: &*bank, commitment, blocks: &fresh.blocks, changed: changed.as_ref() };
             let mut written = Written::new(&shared, &alive);
-            let context = json!({ "slot": bank.slot().get() }).to_string();
             self.each(out, |topic, notice| {
                 let notifications = topic.notifications(&moment, &mut written);
-                for value in &notifications.values {
+                for (slot, value) in &notifications.values {
                     notice(topic.name(), &mut |text| {
-                        text.raw(r#"{"context":"#)?;
-                        text.raw(&context)?;
-                        text.raw(r#","value":"#)?;
+                        text.raw(&format!(r#"{{"context":{{"slot":{slot}}},"value":"#))?;
                         text.share(value)?;
                         text.raw("}")
                     });

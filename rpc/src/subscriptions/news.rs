@@ -54,9 +54,9 @@ impl News {
         let mut slots = vec![newest];
         let mut at = self.blocks.get(&newest);
         // A parent must be older, or this loop might not end.
-        while let Some(block) = at.filter(|block| block.parent > before && block.parent < block.slot) {
-            slots.push(block.parent);
-            at = self.blocks.get(&block.parent);
+        while let Some(block) = at.filter(|block| block.meta.parent > before && block.meta.parent < block.slot) {
+            slots.push(block.meta.parent);
+            at = self.blocks.get(&block.meta.parent);
         }
         slots.reverse();
         slots
@@ -72,14 +72,14 @@ impl News {
         while let Some(block) = at.filter(|block| reported.insert(block.slot)) {
             fresh.push(Arc::clone(block));
             // A parent must be older, or this loop might not end.
-            at = self.blocks.get(&block.parent).filter(|parent| parent.slot < block.slot);
+            at = self.blocks.get(&block.meta.parent).filter(|parent| parent.slot < block.slot);
         }
         fresh.reverse();
         if commitment == Commitment::Finalized {
             // The ancestors of the next root are still needed.
             self.forget_below(tip.min(self.root.unwrap_or(tip)));
         }
-        let whole = before == Some(fresh.first().map_or(tip, |block| block.parent));
+        let whole = before == Some(fresh.first().map_or(tip, |block| block.meta.parent));
         Fresh { blocks: fresh, whole }
     }
 
@@ -106,7 +106,7 @@ mod tests {
     fn block(slot: u64, parent: u64) -> FrozenBlock {
         FrozenBlock {
             slot: Slot::new(slot),
-            parent: Slot::new(parent),
+            meta: sundog_ledger::SlotMeta { parent: Slot::new(parent), ..Default::default() },
             entries: 0,
             entry_transactions_max: 0,
             transactions: Vec::new(),

@@ -2,14 +2,15 @@
 
 use crate::text::Text;
 use std::sync::Arc;
-use sundog_types::{Pubkey, Slot, executed::ExecutedTransaction};
+use sundog_ledger::SlotMeta;
+use sundog_types::{Pubkey, Signature, Slot, executed::ExecutedTransaction, vote::VoteOnWire};
 
 /// A block that was executed to its end.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FrozenBlock {
     pub slot: Slot,
-    /// The slot of the block before it.
-    pub parent: Slot,
+    /// Its parent, hashes, time and rewards.
+    pub meta: SlotMeta,
     /// Entries with transactions.
     pub entries: u64,
     /// The most transactions in one entry.
@@ -43,6 +44,8 @@ pub enum ChainEvent {
         /// Why, for people.
         why: String,
     },
+    /// A validator with stake cast a new vote, in the transaction with this signature.
+    Vote { vote: Arc<VoteOnWire>, signature: Signature },
     /// A block was optimistically confirmed.
     Confirmed(Slot),
     /// The node's root moved to this slot.

@@ -2,6 +2,7 @@
 
 use super::{
     ChainEvent, FrozenBlock,
+    blocks::BlockFilter,
     written::{State, Written, state},
 };
 use crate::{
@@ -26,7 +27,8 @@ use std::{collections::BTreeSet, str::FromStr, sync::Arc};
 use sundog_types::{Now, Pubkey, Signature, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
 /// The names of all topics: the prefixes of their methods' names.
-pub(super) const NAMES: [&str; 7] = ["account", "logs", "program", "root", "signature", "slot", "slotsUpdates"];
+pub(super) const NAMES: [&str; 9] =
+    ["account", "block", "logs", "program", "root", "signature", "slot", "slotsUpdates", "vote"];
 
 /// Which transactions' logs a subscriber wants.
 pub(super) enum LogFilter {
@@ -38,12 +40,14 @@ pub(super) enum LogFilter {
 /// What a subscriber subscribed to.
 pub(super) enum Topic {
     Account { address: Pubkey, view: View, commitment: Commitment, seen: Seen },
+    Block { filter: BlockFilter, commitment: Commitment },
     Logs { filter: LogFilter, commitment: Commitment },
     Program { program: Pubkey, filters: Vec<RpcFilterType>, view: View, commitment: Commitment },
     Root,
     Signature { signature: Signature, commitment: Commitment, received: bool },
     Slot,
     SlotsUpdates,
+    Vote,
 }
 
 /// What a subscriber knows of an account.
@@ -80,20 +84,20 @@ pub(super) enum Next {
 /// The notifications for a subscriber.
 #[derive(Default)]
 pub(super) struct Notifications {
-    /// One value per notification.
-    pub(super) values: Vec<Text>,
+    /// One value per notification, with the slot that it is about.
+    pub(super) values: Vec<(Slot, Text)>,
     pub(super) next: Next,
 }
 
 impl Notifications {
     /// These values; one that is `None` was lost for lack of memory.
-    fn all(values: impl Iterator<Item = Option<Text>>) -> Self {
+    fn all(values: impl Iterator<Item = (Slot, Option<Text>)>) -> Self {
         let mut notifications = Self::default();
-        for value in values {
+        for (slot, value) in values {
             if value.is_none() {
                 notifications.next = Next::Missed;
             }
-            notifications.values.extend(value);
+            notifications.values.extend(value.map(|value| (slot, value)));
         }
         notifications
     }
@@ -104,12 +108,14 @@ impl Topic {
     pub(super) fn parse(name: &str, params: &mut Params, chain: &dyn Chain) -> Result<Self, RpcError> {
         match name {
             "account" => Self::parse_account(params, chain),
+            "block" => BlockFilter::parse(params).map(|(filter, commitment)| Self::Block { filter, commitment }),
             "logs" => Self::parse_logs(params),
             "program" => Self::parse_program(params),
             "signature" => Self::parse_signature(params),
             "root" => params.arity(0, 0).map(|()| Self::Root),
             "slot" => params.arity(0, 0).map(|()| Self::Slot),
             "slotsUpdates" => params.arity(0, 0).map(|()| Self::SlotsUpdates),
+            "vote" => params.arity(0, 0).map(|()| Self::Vote),
             _ => Err(RpcError::method_not_found()),
         }
     }
@@ -163,12 +169,14 @@ impl Topic {
     pub(super) fn name(&self) -> &'static str {
         match self {
             Self::Account { .. } => "account",
+            Self::Block { .. } => "block",
             Self::Logs { .. } => "logs",
             Self::Program { .. } => "program",
             Self::Root => "root",
             Self::Signature { .. } => "signature",
             Self::Slot => "slot",
             Self::SlotsUpdates => "slotsUpdates",
+            Self::Vote => "vote",
         }
     }
 
@@ -191,9 +199,14 @@ impl Topic {
             Self::Account { address, view, commitment, seen } if *commitment == moment.commitment => {
                 seen.notification(moment, written, (address, *view))
             }
+            Self::Block { filter, commitment } if *commitment == moment.commitment => {
+                let wanted = moment.blocks.iter().filter(|block| filter.wants(block));
+                Notifications::all(wanted.map(|block| (block.slot, written.block(block, filter))))
+            }
             Self::Logs { filter, commitment } if *commitment == moment.commitment => {
                 let transactions = moment.blocks.iter().flat_map(|block| &block.transactions);
-                Notifications::all(transactions.filter(|each| filter.wants(each)).map(|each| written.logs(each)))
+                let wanted = transactions.filter(|each| filter.wants(each));
+                Notifications::all(wanted.map(|each| (moment.bank.slot(), written.logs(each))))
             }
             Self::Program { program, filters, view, commitment } if *commitment == moment.commitment => {
                 changed_accounts(moment, written, program, filters, *view)
@@ -208,7 +221,7 @@ impl Topic {
                     // The next moment tries again.
                     return Notifications::default();
                 };
-                Notifications { values: vec![text], next: Next::Over }
+                Notifications { values: vec![(moment.bank.slot(), text)], next: Next::Over }
             }
             _ => Notifications::default(),
         }
@@ -216,7 +229,7 @@ impl Topic {
 }
 
 /// What a call names, as text.
-fn named<T: FromStr>(text: &str, what: &str) -> Result<T, RpcError> {
+pub(super) fn named<T: FromStr>(text: &str, what: &str) -> Result<T, RpcError> {
     text.parse().map_err(|_| RpcError::invalid_params(format!("Invalid Request: Invalid {what} provided")))
 }
 
@@ -245,7 +258,7 @@ impl Seen {
         self.late = matches!(text, Some(None));
         let Some(text) = text.flatten() else { return Notifications::default() };
         (self.slot, self.state) = (slot, state);
-        Notifications { values: vec![text], ..Notifications::default() }
+        Notifications { values: vec![(slot, text)], ..Notifications::default() }
     }
 }
 
@@ -272,7 +285,7 @@ fn changed_accounts(
         let account = moment.bank.account(address);
         account.is_some_and(|account| account.owner() == program && passes(filters, &account))
     });
-    Notifications::all(wanted.map(|address| {
+    let texts = wanted.map(|address| {
         let account = written.account(moment.bank, address, view)?;
         written.write(|text| {
             text.raw(r#"{"pubkey":""#)?;
@@ -281,7 +294,8 @@ fn changed_accounts(
             text.share(&account)?;
             text.raw("}")
         })
-    }))
+    });
+    Notifications::all(texts.map(|text| (moment.bank.slot(), text)))
 }
 
 /// What `slotsUpdatesSubscribe` reports about an event.
@@ -297,7 +311,7 @@ pub(super) fn slot_update(now: Now, event: &ChainEvent) -> Option<Value> {
         ChainEvent::Dead { slot, why } => SlotUpdate::Dead { slot: slot.get(), timestamp, err: why.clone() },
         ChainEvent::Confirmed(slot) => SlotUpdate::OptimisticConfirmation { slot: slot.get(), timestamp },
         ChainEvent::Rooted(slot) => SlotUpdate::Root { slot: Slot::get(*slot), timestamp },
-        ChainEvent::Moved => return None,
+        ChainEvent::Moved | ChainEvent::Vote { .. } => return None,
     };
     serde_json::to_value(update).ok()
 }

@@ -1,5 +1,6 @@
 //! Texts written at one moment, shared by all subscribers that want the same.
 
+use super::{FrozenBlock, blocks::BlockFilter};
 use crate::{
     budget::Purse,
     chain::BankView,
@@ -10,7 +11,7 @@ use crate::{
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_rpc_client_types::response::RpcLogsResponse;
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_types::{Pubkey, Signature, executed::ExecutedTransaction};
+use sundog_types::{Pubkey, Signature, Slot, executed::ExecutedTransaction};
 
 /// A hash that identifies the state of an account; `None` if the account is gone.
 pub(super) type State = Option<[u8; 32]>;
@@ -26,6 +27,8 @@ pub(super) struct Written<'a> {
     states: BTreeMap<Pubkey, State>,
     accounts: BTreeMap<Shown, Text>,
     logs: BTreeMap<Signature, Text>,
+    /// Each block as it was written last. Its subscribers mostly want the same.
+    blocks: BTreeMap<Slot, (BlockFilter, Text)>,
     /// How often there was no memory for a text.
     pub(super) refused: u64,
 }
@@ -33,8 +36,8 @@ pub(super) struct Written<'a> {
 impl<'a> Written<'a> {
     /// No texts yet. What is written is charged to the purse.
     pub(super) fn new(purse: &'a Arc<Purse>, alive: &'a Arc<()>) -> Self {
-        let (states, accounts, logs) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { purse, alive, states, accounts, logs, refused: 0 }
+        let (states, accounts, logs, blocks) = Default::default();
+        Self { purse, alive, states, accounts, logs, blocks, refused: 0 }
     }
 
     /// The state that an account is in.
@@ -74,6 +77,16 @@ impl<'a> Written<'a> {
             })
         })?;
         self.logs.insert(signature, text.clone());
+        Some(text)
+    }
+
+    /// A block as a subscriber wants it. `None` if there is no memory.
+    pub(super) fn block(&mut self, block: &FrozenBlock, filter: &BlockFilter) -> Option<Text> {
+        if let Some((_, text)) = self.blocks.get(&block.slot).filter(|(last, _)| last == filter) {
+            return Some(text.clone());
+        }
+        let text = self.write(|text| filter.write(text, block))?;
+        self.blocks.insert(block.slot, (*filter, text.clone()));
         Some(text)
     }
 

@@ -126,7 +126,7 @@ fn frozen(slot: u64, parent: u64) -> FrozenBlock {
     let vote_program = "Vote111111111111111111111111111111111111111".parse().expect("an address");
     FrozenBlock {
         slot: Slot::new(slot),
-        parent: Slot::new(parent),
+        meta: sundog_ledger::SlotMeta { parent: Slot::new(parent), ..Default::default() },
         entries: 2,
         entry_transactions_max: 1,
         transactions: vec![transaction(1, key(9)), transaction(2, vote_program)],
@@ -273,7 +273,7 @@ fn a_ping_is_ignored_and_what_is_unknown_is_refused() {
     let mut world = World::new();
     assert!(world.say(r#"{"jsonrpc":"2.0","method":"ping"}"#).is_empty());
     assert!(world.say(r#"{"method":"ping","params":null}"#).is_empty());
-    for method in ["blockSubscribe", "voteSubscribe", "getSlot", "Subscribe"] {
+    for method in ["getSlot", "Subscribe"] {
         assert_eq!(world.call(method, json!([]))["error"], json!({ "code": -32601, "message": "Method not found" }));
     }
     assert_eq!(
@@ -380,4 +380,38 @@ fn whoever_cannot_be_told_all_logs_is_closed() {
     world.event(ChainEvent::Frozen(Arc::new(block)));
     world.bank(Commitment::Processed, 164, |_| {});
     assert_eq!(world.give(SubscriptionInput::Event(ChainEvent::Moved)), [(1, json!("close")), (0, json!("full"))]);
+}
+
+#[test]
+fn every_block_is_told_in_its_own_slot_with_the_transactions_that_were_asked_for() {
+    let mut world = World::new();
+    let options = json!({ "commitment": "confirmed", "transactionDetails": "signatures" });
+    let mentions = |n| json!({ "mentionsAccountOrProgram": key(n).to_string() });
+    let [all, some, _none] = [json!("all"), mentions(9), mentions(77)]
+        .map(|filter| world.subscribe("blockSubscribe", json!([filter, options])));
+    for slot in [200, 201] {
+        assert!(world.event(ChainEvent::Frozen(Arc::new(frozen(slot, slot - 1)))).is_empty());
+    }
+    world.bank(Commitment::Confirmed, 201, |_| {});
+    let heard = world.event(ChainEvent::Moved).into_iter().map(|(_, id, result)| {
+        assert_eq!(result["context"]["slot"], result["value"]["slot"]);
+        let signatures = result["value"]["block"]["signatures"].as_array().expect("a list").len();
+        (id, result["value"]["slot"].as_u64().expect("a slot"), signatures)
+    });
+    assert_eq!(heard.collect::<Vec<_>>(), [(all, 200, 2), (all, 201, 2), (some, 200, 1), (some, 201, 1)]);
+    assert!(world.moved().is_empty());
+}
+
+#[test]
+fn a_block_with_a_version_that_the_subscriber_does_not_know_is_told_as_an_error() {
+    let mut world = World::new();
+    world.subscribe("blockSubscribe", json!(["all"]));
+    world.subscribe("blockSubscribe", json!(["all", { "maxSupportedTransactionVersion": 0 }]));
+    let mut block = frozen(200, 199);
+    block.transactions[0].transaction.message = VersionedMessage::V0(solana_message::v0::Message::default());
+    world.event(ChainEvent::Frozen(Arc::new(block)));
+    world.bank(Commitment::Finalized, 200, |_| {});
+    let [old, new] = &world.moved()[..] else { panic!("one for each") };
+    assert_eq!(*old, json!({ "slot": 200, "block": null, "err": { "UnsupportedTransactionVersion": 0 } }));
+    assert_eq!((&new["err"], &new["block"]["transactions"][0]["transaction"][1]), (&Value::Null, &json!("base64")));
 }

@@ -319,6 +319,7 @@ pub fn events(event: Event) -> Vec<ChainEvent> {
             let why = format!("the block with bank hash {hash} lost to another version");
             vec![ChainEvent::Dead { slot, why }]
         }
+        Event::VoteSeen { vote, signature } => vec![ChainEvent::Vote { vote, signature }],
         Event::Confirmed { slot } => vec![ChainEvent::Confirmed(slot)],
         Event::Rooted { slot } => vec![ChainEvent::Rooted(slot)],
         Event::SlotStarted { .. }
@@ -330,6 +331,7 @@ pub fn events(event: Event) -> Vec<ChainEvent> {
         | Event::Stranded { .. }
         | Event::Waiting(_)
         | Event::GoesOn(_)
+        | Event::Leaderless(_)
         | Event::Gossip(_)
         | Event::Unpropagated { .. }
         | Event::Diverged(_)

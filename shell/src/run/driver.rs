@@ -98,8 +98,9 @@ impl World {
             Effect::Publish(view) => {
                 self.turbine.keep_warm(&view.peers, &self.feed.identity);
                 self.tpu.keep_warm(&view.peers, &self.feed.identity);
-                self.feed.moved();
+                // In this order: subscribers read the view when they hear that it moved.
                 self.shell.view.store(Some(view));
+                self.feed.moved();
             }
             Effect::Event(event) => self.feed.event(event),
             Effect::Stop { why } => {

@@ -46,6 +46,7 @@ const VARYING = {
   slotsUpdatesSubscribe: [
     'parent', 'numTransactionEntries', 'numSuccessfulTransactions', 'numFailedTransactions', 'maxTransactionsPerEntry',
   ],
+  voteSubscribe: ['votePubkey', 'slots', 'signature'],
 };
 
 export class Names {

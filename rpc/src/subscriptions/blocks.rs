@@ -1,0 +1,74 @@
+//! What `blockSubscribe` tells of a block.
+
+use super::{FrozenBlock, topic::named};
+use crate::{
+    commitment::Commitment,
+    encoding::transactions::Shape,
+    error::RpcError,
+    methods::write_block,
+    params::{Params, at_least_confirmed},
+    text::Writer,
+};
+use solana_rpc_client_types::{
+    config::{RpcBlockSubscribeConfig, RpcBlockSubscribeFilter, TransactionDetails, UiTransactionEncoding},
+    response::{RpcBlockUpdate, RpcBlockUpdateError},
+};
+use solana_transaction::versioned::TransactionVersion;
+use sundog_types::{Pubkey, executed::ExecutedTransaction};
+
+/// Which transactions of a block a subscriber wants, and how they are shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct BlockFilter {
+    /// Only those that name this address, and no block without any.
+    mentions: Option<Pubkey>,
+    shape: Shape,
+}
+
+impl BlockFilter {
+    /// Reads the parameters. The defaults are not those of `getBlock`.
+    pub(super) fn parse(params: &mut Params) -> Result<(Self, Commitment), RpcError> {
+        params.arity(1, 2)?;
+        let filter: RpcBlockSubscribeFilter = params.take(0)?;
+        let config: RpcBlockSubscribeConfig = params.config(1)?;
+        let commitment = at_least_confirmed(config.commitment)?;
+        let mentions = match filter {
+            RpcBlockSubscribeFilter::All => None,
+            RpcBlockSubscribeFilter::MentionsAccountOrProgram(key) => Some(named(&key, "mentions_account_or_program")?),
+        };
+        let shape = Shape {
+            encoding: config.encoding.unwrap_or(UiTransactionEncoding::Base64),
+            details: config.transaction_details.unwrap_or_default(),
+            max_version: config.max_supported_transaction_version,
+            rewards: config.show_rewards.unwrap_or(false),
+        };
+        Ok((Self { mentions, shape }, commitment))
+    }
+
+    /// Whether the subscriber hears of this block.
+    pub(super) fn wants(&self, block: &FrozenBlock) -> bool {
+        self.mentions.is_none() || block.transactions.iter().any(|executed| self.shows(executed))
+    }
+
+    fn shows(&self, executed: &ExecutedTransaction) -> bool {
+        self.mentions.is_none_or(|key| executed.addresses().any(|address| *address == key))
+    }
+
+    /// Writes the value of the notification: the block, or that it has a transaction which the subscriber cannot read.
+    pub(super) fn write(&self, text: &mut Writer, block: &FrozenBlock) -> Result<(), RpcError> {
+        let slot = block.slot.get();
+        let shown: Vec<_> = block.transactions.iter().filter(|executed| self.shows(executed)).collect();
+        if let Some(version) = shown.iter().find_map(|executed| self.unknown_version(executed)) {
+            let err = Some(RpcBlockUpdateError::UnsupportedTransactionVersion(version));
+            return text.json(&RpcBlockUpdate { slot, block: None, err });
+        }
+        text.raw(&format!(r#"{{"slot":{slot},"block":"#))?;
+        write_block(text, &block.meta, &shown, &self.shape)?;
+        text.raw(r#","err":null}"#)
+    }
+
+    fn unknown_version(&self, executed: &ExecutedTransaction) -> Option<u8> {
+        let TransactionVersion::Number(version) = executed.transaction.version() else { return None };
+        let is_read = matches!(self.shape.details, TransactionDetails::Full | TransactionDetails::Accounts);
+        (is_read && Some(version) > self.shape.max_version).then_some(version)
+    }
+}

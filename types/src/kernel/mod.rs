@@ -1,9 +1,13 @@
 //! Hot loops with vector instructions, selected at run time: the same binary runs on every processor.
 //!
-//! Each kernel has a portable version, and a test that compares all versions with a library.
+//! Each kernel has a portable version, and a test that compares all versions with a library. [`Cpu`] limits the
+//! choice, so that one machine can show what a lesser one would do.
 
+mod cpu;
 pub mod ed25519;
 pub mod sha256;
+
+pub use cpu::{Cpu, CpuError};
 
 /// Defines a vector of 32-bit words, and how it does the operations of a trait, each with one expression of intrinsics.
 /// The trait also has `from_lanes` and `into_lanes`. Whoever uses the vector must be in a function with the

@@ -14,6 +14,8 @@ mod x86;
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_lattice_hash::lt_hash::LtHash;
 use sundog_types::Pubkey;
+#[cfg(target_arch = "x86_64")]
+use sundog_types::kernel::Cpu;
 
 const BLOCK: usize = 64;
 /// Bytes of an account that are hashed in addition to its data: lamports, executable, owner, address.
@@ -31,14 +33,14 @@ pub(crate) struct Kernel {
 }
 
 impl Kernel {
-    /// All variants that this processor can run, the portable one first.
+    /// All variants that this processor can run within the limit of the process, the portable one first.
     pub(crate) fn available() -> Vec<Self> {
         let mut lanes = vec![0];
         #[cfg(target_arch = "x86_64")]
-        {
+        if Cpu::Avx2.is_allowed() {
             lanes.extend(is_x86_feature_detected!("avx2").then_some(8));
             let wide = is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512bw");
-            lanes.extend(wide.then_some(16));
+            lanes.extend((wide && Cpu::Avx512.is_allowed()).then_some(16));
         }
         lanes.into_iter().map(|lanes| Self { lanes }).collect()
     }

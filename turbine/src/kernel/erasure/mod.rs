@@ -18,6 +18,8 @@ mod transform;
 mod x86;
 
 use strip::{Portable, Strip};
+#[cfg(target_arch = "x86_64")]
+use sundog_types::kernel::Cpu;
 
 /// The number of data shards in a set, and of code shards.
 pub const COUNT: usize = 32;
@@ -54,15 +56,15 @@ enum Backend {
 }
 
 impl Kernel {
-    /// All kernels that this processor can run, the fastest last.
+    /// All kernels that this processor can run within the limit of the process, the fastest last.
     #[must_use]
     pub fn available() -> Vec<Self> {
         let mut kernels = vec![Self(Backend::Portable)];
         #[cfg(target_arch = "x86_64")]
-        {
+        if Cpu::Avx2.is_allowed() {
             let wide = is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512bw");
             kernels.extend(is_x86_feature_detected!("avx2").then_some(Self(Backend::Avx2)));
-            kernels.extend(wide.then_some(Self(Backend::Avx512)));
+            kernels.extend((wide && Cpu::Avx512.is_allowed()).then_some(Self(Backend::Avx512)));
         }
         kernels
     }

@@ -47,7 +47,7 @@ impl Kernel {
     #[must_use]
     pub fn best() -> Self {
         #[cfg(target_arch = "x86_64")]
-        let has_lanes = is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512ifma");
+        let has_lanes = super::Cpu::in_use() == super::Cpu::Avx512 && is_x86_feature_detected!("avx512ifma");
         #[cfg(not(target_arch = "x86_64"))]
         let has_lanes = false;
         Self { has_lanes }

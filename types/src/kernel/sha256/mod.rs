@@ -31,12 +31,12 @@ impl Kernel {
     pub fn available() -> Vec<Self> {
         let mut kernels = vec![Self { lanes: 1, few: 0 }];
         #[cfg(target_arch = "x86_64")]
-        {
+        if super::Cpu::Avx2.is_allowed() {
             // Measured on a Zen 5, where 12,500 hashes take 2.9 ms in sixteen lanes and 4.5 ms in eight. In one chain of
             // the library they take 0.64 ms with SHA instructions, and 3.0 ms without.
             let few = |with_sha| if is_x86_feature_detected!("sha") { with_sha } else { 1 };
             kernels.extend(is_x86_feature_detected!("avx2").then(|| Self { lanes: 8, few: few(6) }));
-            kernels.extend(is_x86_feature_detected!("avx512f").then(|| Self { lanes: 16, few: few(4) }));
+            kernels.extend((super::Cpu::in_use() == super::Cpu::Avx512).then(|| Self { lanes: 16, few: few(4) }));
         }
         kernels
     }

@@ -1,14 +1,14 @@
 //! The hash chain, and where ticks and records fit in it.
 
 use sha2::{Digest as _, Sha256};
-use sundog_types::Hash;
+use sundog_types::{Hash, kernel::sha256};
 
-/// Hashes a hash, with whichever library is the fastest here: in a single chain, all that counts is how soon the next
-/// hash can begin. sha2 uses the SHA instructions of a processor that has them; without these, ring's assembly is
-/// faster.
+/// Hashes a hash, in whichever way is the fastest here: in a single chain, all that counts is how soon the next hash can
+/// begin. The kernel uses the SHA instructions of a processor that has them, and keeps the hash in registers; without
+/// these, ring's assembly is faster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Hasher {
-    Sha2,
+    Kernel,
     Ring,
 }
 
@@ -18,19 +18,19 @@ impl Hasher {
         if !is_x86_feature_detected!("sha") {
             return Self::Ring;
         }
-        Self::Sha2
+        Self::Kernel
     }
 
     /// Hashes `times` times, each time the hash before.
     fn repeat(self, mut hash: [u8; 32], times: u64) -> [u8; 32] {
+        if self == Self::Kernel {
+            let mut chain = [sha256::Chain { hash, times }];
+            sha256::Kernel::best().chains(&mut chain);
+            return chain[0].hash;
+        }
         for _ in 0..times {
-            match self {
-                Self::Sha2 => hash = Sha256::digest(hash).into(),
-                Self::Ring => {
-                    let digest = ring::digest::digest(&ring::digest::SHA256, &hash);
-                    hash.copy_from_slice(digest.as_ref());
-                }
-            }
+            let digest = ring::digest::digest(&ring::digest::SHA256, &hash);
+            hash.copy_from_slice(digest.as_ref());
         }
         hash
     }
@@ -149,9 +149,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_libraries_make_the_same_chain() {
+    fn both_hashers_make_the_same_chain() {
         let start = [5; 32];
-        assert_eq!(Hasher::Ring.repeat(start, 1_000), Hasher::Sha2.repeat(start, 1_000));
+        assert_eq!(Hasher::Ring.repeat(start, 1_000), Hasher::Kernel.repeat(start, 1_000));
         assert_eq!(Hasher::best().repeat(start, 0), start);
     }
 

@@ -42,10 +42,10 @@ fn narrower(level: &[[u8; DIGEST]], widths: &mut [usize]) -> Vec<[u8; DIGEST]> {
     for width in widths.iter().filter(|width| **width > 0) {
         let (tree, others) = rest.split_at(*width);
         rest = others;
-        let joined = |pair: &[[u8; DIGEST]]| [pair[0], *pair.last().expect("chunks are not empty")].concat();
+        let joined = |pair: &[[u8; DIGEST]]| [pair[0], *pair.last().expect("chunks are not empty")];
         pairs.extend(tree.chunks(2).filter(|_| *width > 1).map(joined));
     }
-    let mut nodes = digests(&NODE, pairs.iter().map(Vec::as_slice).collect()).into_iter();
+    let mut nodes = digests(&NODE, pairs.iter().map(|pair| pair.as_flattened()).collect()).into_iter();
     let mut next = Vec::with_capacity(pairs.len() + widths.len());
     let mut at = 0;
     for width in widths {

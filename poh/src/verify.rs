@@ -127,10 +127,10 @@ fn first_wrong(start: Hash, entries: &[Entry]) -> Option<usize> {
     kernel.chains(&mut chains);
     let records: Vec<usize> = (0..entries.len()).filter(|at| !entries[*at].is_tick()).collect();
     let mixins = mixins(&records.iter().map(|at| entries[*at].transactions.as_slice()).collect::<Vec<_>>());
-    let mixed: Vec<Vec<u8>> =
-        records.iter().zip(mixins).map(|(at, mixin)| [chains[*at].hash, mixin.to_bytes()].concat()).collect();
+    let mixed: Vec<[[u8; DIGEST]; 2]> =
+        records.iter().zip(mixins).map(|(at, mixin)| [chains[*at].hash, mixin.to_bytes()]).collect();
     let mut digests = vec![[0; DIGEST]; records.len()];
-    kernel.digests(&[], &mixed.iter().map(Vec::as_slice).collect::<Vec<_>>(), &mut digests);
+    kernel.digests(&[], &mixed.iter().map(|pair| pair.as_flattened()).collect::<Vec<_>>(), &mut digests);
     for (at, digest) in records.into_iter().zip(digests) {
         chains[at].hash = digest;
     }

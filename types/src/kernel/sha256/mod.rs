@@ -1,10 +1,13 @@
 //! SHA-256 of many messages at once: each lane of a vector hashes its own message.
 //!
 //! A single message is not hashed any faster that way, but a block has hundreds of entries to verify, and an FEC set
-//! has sixty-four leaves. Where the processor has no wide vectors, the library hashes one message after the other.
+//! has sixty-four leaves. The SHA instructions take two messages in turn, which counts as two lanes here: that beats the
+//! eight of AVX2, and a third gains nothing on a Zen 3. With neither, the library hashes one message after the other.
 
 #![allow(unsafe_code)]
 
+#[cfg(target_arch = "x86_64")]
+mod interleaved;
 mod rounds;
 #[cfg(target_arch = "x86_64")]
 mod x86;
@@ -19,14 +22,14 @@ const BLOCK: usize = 64;
 /// An implementation of SHA-256 with its number of lanes. Values exist only for those that this processor can run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Kernel {
-    /// Sixteen with AVX-512F, eight with AVX2. With one, the library hashes one message after the other.
+    /// Sixteen with AVX-512F, eight with AVX2, two with SHA instructions, one with the library.
     lanes: usize,
     /// See [`Kernel::few`].
     few: usize,
 }
 
 impl Kernel {
-    /// All implementations that this processor can run, the portable one first.
+    /// All implementations that this processor can run within the limit of the process, the fastest last.
     #[must_use]
     pub fn available() -> Vec<Self> {
         let mut kernels = vec![Self { lanes: 1, few: 0 }];
@@ -34,20 +37,19 @@ impl Kernel {
         if super::Cpu::Avx2.is_allowed() {
             // Measured on a Zen 5, where 12,500 hashes take 2.9 ms in sixteen lanes and 4.5 ms in eight. In one chain of
             // the library they take 0.64 ms with SHA instructions, and 3.0 ms without.
-            let few = |with_sha| if is_x86_feature_detected!("sha") { with_sha } else { 1 };
+            let few = |with_sha| if has_sha() { with_sha } else { 1 };
             kernels.extend(is_x86_feature_detected!("avx2").then(|| Self { lanes: 8, few: few(6) }));
+            kernels.extend(has_sha().then_some(Self { lanes: 2, few: 1 }));
             kernels.extend((super::Cpu::in_use() == super::Cpu::Avx512).then(|| Self { lanes: 16, few: few(4) }));
         }
         kernels
     }
 
-    /// The fastest implementation. Eight lanes are not worth it where the library can use SHA instructions.
+    /// The fastest implementation.
     #[must_use]
     pub fn best() -> Self {
-        static BEST: LazyLock<Kernel> = LazyLock::new(|| {
-            let is_worth_it = |kernel: &Kernel| kernel.lanes != 8 || kernel.few == 1;
-            Kernel::available().into_iter().rfind(is_worth_it).expect("the library is always there")
-        });
+        static BEST: LazyLock<Kernel> =
+            LazyLock::new(|| Kernel::available().pop().expect("the library is always there"));
         *BEST
     }
 
@@ -57,8 +59,7 @@ impl Kernel {
         self.lanes
     }
 
-    /// The most chains that the library finishes sooner, one after the other, than lanes that are mostly idle. 0 for
-    /// the library itself.
+    /// The most chains that are finished sooner without the lanes than in lanes that are mostly idle. 0 for the library.
     #[must_use]
     pub fn few(&self) -> usize {
         self.few
@@ -74,6 +75,10 @@ impl Kernel {
         assert!(same, "messages that are hashed side by side have one length");
         match self.lanes {
             #[cfg(target_arch = "x86_64")]
+            2.. if has_sha() && (self.lanes == 2 || messages.len() <= self.few) => {
+                in_pairs(messages.iter().map(|message| [prefix, message]), digests);
+            }
+            #[cfg(target_arch = "x86_64")]
             16 => many::<16>(prefix, messages, digests, |blocks, stage| {
                 // SAFETY: this way is only taken where the processor has the features.
                 unsafe { x86::digests_wide(blocks, stage) }
@@ -85,13 +90,13 @@ impl Kernel {
             }),
             _ => {
                 for (message, digest) in messages.iter().zip(digests) {
-                    *digest = Sha256::new().chain_update(prefix).chain_update(message).finalize().into();
+                    *digest = alone(&[prefix, message]);
                 }
             }
         }
     }
 
-    /// Computes chains to their ends: side by side, and the last [few](Self::few) one after the other.
+    /// Computes chains to their ends: side by side, and the last [few](Self::few) in pairs or alone.
     pub fn chains(self, chains: &mut [Chain]) {
         match self.lanes {
             #[cfg(target_arch = "x86_64")]
@@ -104,9 +109,85 @@ impl Kernel {
                 // SAFETY: as above.
                 unsafe { x86::chains_half(hashes, times) }
             }),
-            _ => chains.iter_mut().for_each(finish),
+            _ => {}
         }
+        #[cfg(target_arch = "x86_64")]
+        if self.lanes > 1 && has_sha() {
+            side_by_side::<2>(chains, 1, |hashes, times| {
+                // SAFETY: the processor has the features, as was just asked.
+                unsafe { interleaved::chains(hashes, times) }
+            });
+            for chain in chains.iter_mut().filter(|chain| chain.times > 0) {
+                let mut hash = [[0]; 8];
+                put(&mut hash, 0, &chain.hash);
+                // SAFETY: as above.
+                unsafe { interleaved::chains(&mut hash, std::mem::take(&mut chain.times)) };
+                take_out(&hash, 0, &mut chain.hash);
+            }
+        }
+        chains.iter_mut().for_each(finish);
     }
+}
+
+/// Whether the processor has the SHA instructions, and the limit allows them.
+#[cfg(target_arch = "x86_64")]
+fn has_sha() -> bool {
+    super::Cpu::Avx2.is_allowed() && is_x86_feature_detected!("sha") && is_x86_feature_detected!("sse4.1")
+}
+
+/// The digests of messages of any lengths, each given in parts: two at a time where the processor has SHA instructions.
+#[must_use]
+pub fn digests_of_parts<'a, const PARTS: usize>(
+    messages: impl ExactSizeIterator<Item = [&'a [u8]; PARTS]>,
+) -> Vec<[u8; DIGEST]> {
+    #[cfg(target_arch = "x86_64")]
+    if has_sha() {
+        let mut digests = vec![[0; DIGEST]; messages.len()];
+        in_pairs(messages, &mut digests);
+        return digests;
+    }
+    messages.map(|parts| alone(&parts)).collect()
+}
+
+fn alone(parts: &[&[u8]]) -> [u8; DIGEST] {
+    parts.iter().fold(Sha256::new(), Sha256::chain_update).finalize().into()
+}
+
+#[cfg(target_arch = "x86_64")]
+fn in_pairs<'a, const PARTS: usize>(
+    mut messages: impl Iterator<Item = [&'a [u8]; PARTS]>,
+    digests: &mut [[u8; DIGEST]],
+) {
+    assert!(has_sha(), "pairs are hashed with the SHA instructions");
+    let (pairs, last) = digests.as_chunks_mut::<2>();
+    let mut padded = [Vec::new(), Vec::new()];
+    for pair in pairs {
+        for (blocks, parts) in padded.iter_mut().zip(&mut messages) {
+            pad_whole(blocks, &parts);
+        }
+        // SAFETY: the processor has the features, as was just asked.
+        *pair = unsafe { interleaved::digests([&padded[0], &padded[1]]) };
+    }
+    for (digest, parts) in last.iter_mut().zip(messages) {
+        *digest = alone(&parts);
+    }
+}
+
+/// Writes a message and its padding over whatever the blocks held.
+#[cfg(target_arch = "x86_64")]
+#[inline]
+fn pad_whole(blocks: &mut Vec<[u8; BLOCK]>, parts: &[&[u8]]) {
+    let length: usize = parts.iter().map(|part| part.len()).sum();
+    let last = (length + 8) / BLOCK;
+    blocks.resize(last + 1, [0; BLOCK]);
+    (blocks[length / BLOCK], blocks[last]) = ([0; BLOCK], [0; BLOCK]);
+    blocks[last][BLOCK - 8..].copy_from_slice(&(length as u64 * 8).to_be_bytes());
+    let (bytes, mut at) = (blocks.as_flattened_mut(), 0);
+    for part in parts {
+        bytes[at..][..part.len()].copy_from_slice(part);
+        at += part.len();
+    }
+    bytes[length] = 0x80;
 }
 
 type Words<const LANES: usize> = [[u32; LANES]; 16];
@@ -174,9 +255,12 @@ fn finish(chain: &mut Chain) {
 }
 
 /// The longest chains start first, and a lane whose chain ends takes the next one. When at most `few` lanes are busy,
-/// which is fewer than all, no chain is waiting any more, and the library finishes the rest.
+/// which is fewer than all, no chain is waiting any more, and the rest is left to the caller.
 #[inline(always)]
 fn side_by_side<const LANES: usize>(chains: &mut [Chain], few: usize, run: impl Fn(&mut [[u32; LANES]; 8], u64)) {
+    if chains.len() <= few {
+        return;
+    }
     let mut waiting: Vec<usize> = (0..chains.len()).filter(|at| chains[*at].times > 0).collect();
     waiting.sort_by_key(|at| chains[*at].times);
     let mut lanes: [Option<usize>; LANES] = [None; LANES];
@@ -201,7 +285,6 @@ fn side_by_side<const LANES: usize>(chains: &mut [Chain], few: usize, run: impl 
         let Some(times) = shortest.filter(|_| busy().count() > few) else {
             for (lane, at) in busy() {
                 take_out(&hashes, lane, &mut chains[at].hash);
-                finish(&mut chains[at]);
             }
             return;
         };
@@ -253,6 +336,19 @@ mod tests {
                     assert_eq!(digest, expected, "{kernel:?}: {length} bytes after {}", prefix.len());
                 }
             }
+        }
+    }
+
+    #[test]
+    fn messages_of_any_lengths_in_parts_get_the_librarys_digests() {
+        let mut rng = ChaCha8Rng::seed_from_u64(4);
+        let all = bytes(&mut rng, 120);
+        for count in 0..60 {
+            let messages: Vec<[&[u8]; 3]> =
+                (0..count).map(|_| [(); 3].map(|()| &all[rng.gen_range(0..=120)..])).collect();
+            let expected: Vec<[u8; DIGEST]> =
+                messages.iter().map(|parts| Sha256::digest(parts.concat()).into()).collect();
+            assert_eq!(digests_of_parts(messages.into_iter()), expected);
         }
     }
 

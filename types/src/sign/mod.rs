@@ -4,9 +4,11 @@
 //! A bug in gossip must not be able to sign a vote: every message is checked against the shape that its role allows
 //! before it is signed.
 
+mod frequent;
 pub(crate) mod strict;
 mod verifier;
 
+pub use frequent::TABLES_MAX;
 pub use strict::{VerifyingKey, verify};
 pub use verifier::{HELD_MAX, KEYS_MAX, Verifier};
 

@@ -14,9 +14,14 @@
 //! not hold, both checks refuse. This saves a square root in each check; the key's square root is saved where the key
 //! is cached ([`super::Verifier`]).
 //!
+//! This is the way of [`VerifyingKey`]. [`verify`] takes a kernel with the same answers where the processor has one.
+//!
 //! Signatures are never verified by one equation over a batch: it accepts signatures that this check refuses.
 
-use crate::{Pubkey, Signature};
+use crate::{
+    Pubkey, Signature,
+    kernel::ed25519::{Check, Kernel},
+};
 use ed25519_dalek::Verifier as _;
 
 /// The canonical encodings of the points whose order divides the cofactor.
@@ -76,13 +81,15 @@ impl VerifyingKey {
 /// Whether `signer` signed the message, by the strict check.
 #[must_use]
 pub fn verify(signer: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-    VerifyingKey::new(signer).is_some_and(|key| key.verify(message, signature))
+    let mut answer = [false];
+    Kernel::best_for(1).verify(&[Check { signer, message, signature }], &mut answer);
+    answer == [true]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::ed25519::{Check, Kernel, LANES};
+    use crate::kernel::ed25519::{LANES, Table};
     use curve25519_dalek::{
         Scalar,
         constants::{ED25519_BASEPOINT_POINT as B, EIGHT_TORSION},
@@ -118,6 +125,13 @@ mod tests {
             let mut found = [!strict];
             kernel.verify(&[Check { signer: &signer, message, signature: &signature }], &mut found);
             assert_eq!(found, [strict], "{kernel:?} says otherwise of {signer} {signature}");
+        }
+        if Table::is_possible() {
+            let mut found = [false];
+            if let Some(table) = Table::new(&signer) {
+                Table::verify(&[(Check { signer: &signer, message, signature: &signature }, &table)], &mut found);
+            }
+            assert_eq!(found, [strict], "a table says otherwise of {signer} {signature}");
         }
         (strict, plain)
     }
@@ -155,8 +169,11 @@ mod tests {
             // The library has no lanes that could affect each other.
             for kernel in Kernel::available().into_iter().filter(|kernel| kernel.is_worth_it(LANES)) {
                 let mut found = expected.map(|holds| !holds);
-                kernel.verify(&checks, &mut found);
-                assert_eq!(found, expected, "{kernel:?} in lane {lane} of {signer} {signature}");
+                // The kernel for few signatures works on pairs, so a case mostly takes only its neighbour along.
+                let is_pair = kernel == Kernel::best_for(1) && !self.cases.is_multiple_of(7);
+                let some = if is_pair { lane & !1..=lane | 1 } else { 0..=LANES - 1 };
+                kernel.verify(&checks[some.clone()], &mut found[some.clone()]);
+                assert_eq!(found[some.clone()], expected[some], "{kernel:?} in lane {lane} of {signer} {signature}");
             }
             said
         }

@@ -1,11 +1,13 @@
 //! Signature verification with a cache, which saves time and never changes an answer.
 
-use super::strict::VerifyingKey;
+use super::{frequent::Frequent, strict::VerifyingKey};
 use crate::{
     Pubkey, Signature,
-    kernel::ed25519::{Check, Kernel},
+    kernel::{
+        ed25519::{Check, Kernel, LANES, Table},
+        sha256,
+    },
 };
-use sha2::{Digest as _, Sha256};
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -34,10 +36,15 @@ type Proof = [u8; 32];
 /// Both caches are divided into sets of four places, chosen by bits of the key or the hash. When a set is full, a new
 /// signature replaces the oldest. A new key replaces the one in the last place, and moves up one place each time it is
 /// used, so that keys seen once do not evict those used often. What was evicted is verified again.
+///
+/// Where the processor has AVX2, the keys that sign most often get tables instead, at most [`super::TABLES_MAX`], with
+/// which a signature costs half as much.
 #[derive(Debug)]
 pub struct Verifier {
     shards: Box<[Mutex<Shard>]>,
     memory: Memory,
+    /// `None` without memory, and where keys cannot have tables.
+    frequent: Option<Frequent>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,7 +74,8 @@ impl Verifier {
             held: if memory == Memory::All { vec![[[0; 32]; WAYS]; HELD_SETS] } else { Vec::new() },
         };
         let shards = if memory == Memory::None { 0 } else { SHARDS };
-        Self { shards: (0..shards).map(|_| Mutex::new(shard())).collect(), memory }
+        let frequent = (memory > Memory::None && Table::is_possible()).then(Frequent::new);
+        Self { shards: (0..shards).map(|_| Mutex::new(shard())).collect(), memory, frequent }
     }
 
     /// A verifier without a cache: for signatures that are seldom checked, and as a baseline for measurements.
@@ -80,6 +88,12 @@ impl Verifier {
     #[must_use]
     pub fn of_keys() -> Self {
         Self::new(Memory::Keys)
+    }
+
+    /// The number of keys that have a table now.
+    #[must_use]
+    pub fn tables(&self) -> usize {
+        self.frequent.as_ref().map_or(0, Frequent::tables)
     }
 
     /// Whether `signer` signed the message, by the strict check; remembered if so. For messages that may arrive again:
@@ -95,7 +109,7 @@ impl Verifier {
         if self.memory < Memory::All {
             return self.verify_all(checks);
         }
-        let proofs: Vec<Proof> = checks.iter().map(proof).collect();
+        let proofs: Vec<Proof> = sha256::digests_of_parts(checks.iter().map(proven));
         let mut answers: Vec<bool> = proofs.iter().map(|proof| self.knows(proof)).collect();
         let unknown: Vec<usize> = (0..checks.len()).filter(|at| !answers[*at]).collect();
         let asked: Vec<Check<'_>> = unknown.iter().map(|at| checks[*at]).collect();
@@ -130,13 +144,14 @@ impl Verifier {
     }
 
     fn verify_all(&self, checks: &[Check<'_>]) -> Vec<bool> {
-        let kernel = Kernel::best();
-        if !kernel.is_worth_it(checks.len()) {
-            return checks.iter().map(|check| self.holds_once(check.signer, check.message, check.signature)).collect();
+        match &self.frequent {
+            Some(frequent) => with_tables(frequent, checks),
+            None if self.memory == Memory::None => without_tables(checks),
+            None => {
+                let holds = |check: &Check<'_>| Some(self.key(check.signer)?.verify(check.message, check.signature));
+                checks.iter().map(|check| holds(check) == Some(true)).collect()
+            }
         }
-        let mut answers = vec![false; checks.len()];
-        kernel.verify(checks, &mut answers);
-        answers
     }
 
     fn knows(&self, proof: &Proof) -> bool {
@@ -158,14 +173,11 @@ impl Verifier {
     /// pings.
     #[must_use]
     pub fn holds_once(&self, signer: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-        self.key(signer).is_some_and(|key| key.verify(message, signature))
+        self.verify_all(&[Check { signer, message, signature }]) == [true]
     }
 
     /// The decompressed key, from the cache if it is there.
     fn key(&self, signer: &Pubkey) -> Option<VerifyingKey> {
-        if self.memory == Memory::None {
-            return VerifyingKey::new(signer);
-        }
         let (shard, set) = place(signer.as_array(), KEY_SETS);
         let known = |set: &[VerifyingKey]| set.iter().position(|key| key.as_bytes() == signer.as_array());
         {
@@ -191,8 +203,46 @@ impl Verifier {
     }
 }
 
-fn proof(check: &Check<'_>) -> Proof {
-    Sha256::new().chain_update(check.signer).chain_update(check.signature).chain_update(check.message).finalize().into()
+fn without_tables(checks: &[Check<'_>]) -> Vec<bool> {
+    let mut answers = vec![false; checks.len()];
+    for (checks, answers) in checks.chunks(LANES).zip(answers.chunks_mut(LANES)) {
+        Kernel::best_for(checks.len()).verify(checks, answers);
+    }
+    answers
+}
+
+/// Verifies with the tables that there are, and counts the valid signatures towards more.
+fn with_tables(frequent: &Frequent, checks: &[Check<'_>]) -> Vec<bool> {
+    let (in_lanes, checks) = checks.split_at(Kernel::best().as_fast_as_tables(checks.len()));
+    let mut answers = without_tables(in_lanes);
+    answers.reserve(checks.len());
+    // A table that is earned early in a long block serves the rest of it.
+    for checks in checks.chunks(8 * LANES) {
+        let tables: Vec<_> = checks.iter().map(|check| frequent.table(check.signer)).collect();
+        let (mut with, mut without) = (Vec::new(), Vec::new());
+        for (check, table) in checks.iter().zip(&tables) {
+            match table {
+                Some(table) => with.push((*check, &**table)),
+                None => without.push(*check),
+            }
+        }
+        let mut found = vec![false; with.len()];
+        Table::verify(&with, &mut found);
+        let (mut with, mut without) = (found.into_iter(), without_tables(&without).into_iter());
+        for (check, table) in checks.iter().zip(&tables) {
+            let holds = if table.is_some() { with.next() } else { without.next() }.expect("an answer for every check");
+            if holds {
+                frequent.count(check.signer);
+            }
+            answers.push(holds);
+        }
+    }
+    answers
+}
+
+/// What a [`Proof`] hashes.
+fn proven<'a>(check: &Check<'a>) -> [&'a [u8]; 3] {
+    [check.signer.as_array(), check.signature.as_array(), check.message]
 }
 
 /// The shard of a key or hash, and the set within it.
@@ -208,6 +258,7 @@ mod tests {
     use ed25519_dalek::{Signer as _, SigningKey};
     use rand::{Rng as _, SeedableRng as _};
     use rand_chacha::ChaCha8Rng;
+    use sha2::{Digest as _, Sha256};
     use solana_message::{VersionedMessage, legacy};
 
     fn signer(number: u32) -> SigningKey {
@@ -224,6 +275,11 @@ mod tests {
         Signature::from(signer.sign(message).to_bytes())
     }
 
+    /// As on a processor where keys cannot have tables.
+    fn portable(verifier: Verifier) -> Verifier {
+        Verifier { frequent: None, ..verifier }
+    }
+
     fn keys_kept(verifier: &Verifier) -> usize {
         verifier.shards.iter().map(|shard| shard.lock().expect("alive").keys.iter().map(Vec::len).sum::<usize>()).sum()
     }
@@ -236,7 +292,12 @@ mod tests {
     #[test]
     fn it_answers_what_the_check_without_memory_answers_in_any_order() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
-        let verifiers = [Verifier::default(), Verifier::of_keys(), Verifier::without_memory()];
+        let verifiers = [
+            portable(Verifier::default()),
+            portable(Verifier::of_keys()),
+            Verifier::without_memory(),
+            Verifier::of_keys(),
+        ];
         let signers: Vec<_> = (0..5).map(signer).collect();
         let mut accepted = 0;
         for _ in 0..3_000 {
@@ -261,8 +322,9 @@ mod tests {
             accepted += usize::from(expected);
         }
         assert!((200..2_000).contains(&accepted), "{accepted}");
+        assert_eq!(verifiers[3].tables(), if Table::is_possible() { 5 } else { 0 });
         let kept = verifiers.map(|verifier| (keys_kept(&verifier), held(&verifier)));
-        assert_eq!(kept[1..], [(kept[0].0, 0), (0, 0)]);
+        assert_eq!(kept[1..3], [(kept[0].0, 0), (0, 0)]);
         assert!(kept[0].0 >= 5 && (1..=20).contains(&kept[0].1), "{kept:?}");
     }
 
@@ -353,7 +415,7 @@ mod tests {
 
     #[test]
     fn what_holds_is_known_again_and_what_does_not_is_never_remembered() {
-        let verifier = Verifier::default();
+        let verifier = portable(Verifier::default());
         let signer = signer(1);
         let signature = signed(&signer, b"yes");
         for _ in 0..3 {
@@ -410,6 +472,7 @@ mod tests {
                 });
             }
         });
-        assert_eq!((keys_kept(&verifier), held(&verifier)), (2, 51));
+        assert_eq!((keys_kept(&verifier), verifier.tables()), if Table::is_possible() { (0, 1) } else { (2, 0) });
+        assert_eq!(held(&verifier), 51);
     }
 }

@@ -292,7 +292,7 @@ impl Field {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::ed25519::Kernel;
+    use crate::kernel::ed25519::{Kernel, Way};
     use rand::{Rng as _, SeedableRng as _};
     use rand_chacha::ChaCha8Rng;
 
@@ -364,7 +364,7 @@ mod tests {
 
     #[test]
     fn lanes_compute_what_the_schoolbook_says_up_to_the_largest_limbs() {
-        if Kernel::available().len() < 2 {
+        if Kernel::best().0 != Way::Ifma {
             return;
         }
         let mut rng = ChaCha8Rng::seed_from_u64(1);

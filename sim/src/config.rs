@@ -15,6 +15,8 @@ pub struct WorldConfig {
     pub stakes: Vec<u64>,
     /// Length of an epoch.
     pub slots_per_epoch: u64,
+    /// How many slots before an epoch its leaders are fixed, if not one epoch.
+    pub leaders_ahead: Option<u64>,
     /// The slot at which the chain begins.
     pub first_slot: u64,
     /// Length of a slot.
@@ -37,6 +39,7 @@ impl Default for WorldConfig {
             seed: 0,
             stakes: vec![1_000, 600, 400],
             slots_per_epoch: 8_192,
+            leaders_ahead: None,
             first_slot: 0,
             slot: Duration::from_millis(400),
             fanout: None,

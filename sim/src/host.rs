@@ -111,6 +111,7 @@ pub(super) fn genesis(config: &WorldConfig, hosts: &[Host]) -> GenesisConfig {
     let creation_time = i64::try_from(UNIX_START_MS / 1_000).expect("a year near ours");
     let mut genesis = LocalnetGenesis::new(creation_time, faucet, validators);
     genesis.tick_duration = config.slot / 64;
+    genesis.leaders_ahead = config.leaders_ahead;
     genesis.slots_per_epoch = config.slots_per_epoch;
     genesis.first_slot = config.first_slot;
     genesis.hashes_per_tick = Some(HASHES_PER_TICK);

@@ -144,8 +144,8 @@ fn a_localnet_with_short_epochs_crosses_a_border_and_all_nodes_tell_the_same_of_
     assert_eq!(account["activatedStake"], STAKES[2]);
     let began = delegate(&localnet, directory.path(), gains);
     let at = localnet.slot(0, "finalized");
-    let [first, known, unknown] = [began, began + 1, began + 2].map(|epoch| schedule(&localnet, 0, epoch));
-    assert_eq!(known, Some(drawn(began + 1, &before)), "it is fixed a whole epoch ahead, by what counted then");
+    let [first, known, unknown] = [began, began + 2, began + 3].map(|epoch| schedule(&localnet, 0, epoch));
+    assert_eq!(known, Some(drawn(began + 2, &before)), "it is fixed two such short epochs ahead, by what counted then");
     assert_ne!(first, known);
     assert!(at / EPOCH > began || localnet.slot(0, "finalized") / EPOCH > began || unknown.is_none(), "and no further");
 
@@ -163,10 +163,10 @@ fn a_localnet_with_short_epochs_crosses_a_border_and_all_nodes_tell_the_same_of_
         let numbers = ["epoch", "slotIndex", "absoluteSlot", "slotsInEpoch"].map(|name| info[name].as_u64());
         let [Some(epoch), Some(index), Some(slot), Some(EPOCH)] = numbers else { panic!("node {node}: {info}") };
         assert!(slot == epoch * EPOCH + index && epoch > began, "node {node}: {info}");
-        assert_eq!(schedule(&localnet, node, began + 1), known, "node {node}");
+        assert_eq!(schedule(&localnet, node, began + 2), known, "node {node}");
         assert_eq!(
-            schedule(&localnet, node, began + 2),
-            Some(drawn(began + 2, &after)),
+            schedule(&localnet, node, began + 3),
+            Some(drawn(began + 3, &after)),
             "node {node}: the stake moved"
         );
         let voters = voters(&localnet, node);

@@ -110,3 +110,18 @@ fn a_cluster_that_runs_out_of_leaders_says_so() {
     let message = leaderless(&world).expect("it was just seen").to_string();
     assert!(message.contains("from slot 128 on") && message.contains("--hard-fork"), "{message}");
 }
+
+/// The genesis is that of `localnet --fast --slots-per-epoch 128`. The pause begins just before a root would have made
+/// further leaders known.
+#[test]
+fn short_epochs_go_on_after_half_of_the_stake_paused_for_most_of_one() {
+    for (seed, first) in [(941, 108), (943, 126)] {
+        let (slot, leaders_ahead) = (Duration::from_millis(100), Some(256));
+        let mut world =
+            World::new(WorldConfig { seed, slot, slots_per_epoch: 128, leaders_ahead, ..WorldConfig::default() });
+        run_to_root(&mut world, first);
+        halt(&mut world, &[0], 90);
+        run_to_root(&mut world, 260);
+        holds(&world);
+    }
+}

@@ -96,6 +96,8 @@ const EPOCH_SLOTS_MIN: u64 = 32;
 /// The fewest slots before an epoch in which its leaders are fixed. A rooted block fixes them, and a root takes 32 votes,
 /// more when blocks are missing; a cluster that is late with it runs out of leaders.
 const LEADERS_AHEAD_MIN: u64 = 128;
+/// The least time ahead: a node that stands still for ten seconds may lock itself out for as long again.
+const LEADERS_AHEAD_TIME: Duration = Duration::from_secs(25);
 /// The longest epoch: more than twice that of the public clusters.
 const EPOCH_SLOTS_MAX: u64 = 1_000_000;
 
@@ -204,9 +206,7 @@ impl GenesisPlan {
             LocalnetGenesis::new(creation_time, self.faucet, self.founders.iter().map(validator).collect());
         genesis.tick_duration = self.slot / u32::try_from(genesis.ticks_per_slot).expect("64 ticks");
         genesis.slots_per_epoch = self.slots_per_epoch;
-        // Shorter epochs have their leaders fixed several epochs ahead.
-        genesis.leaders_ahead = (self.slots_per_epoch < LEADERS_AHEAD_MIN)
-            .then(|| LEADERS_AHEAD_MIN.div_ceil(self.slots_per_epoch) * self.slots_per_epoch);
+        genesis.leaders_ahead = Some(leaders_ahead(self.slots_per_epoch, self.slot));
         genesis.hashes_per_tick = self.hashes_per_tick;
         genesis.inflation = self.inflation.rates();
         genesis.deactivated = self.deactivated.iter().chain(&self.brought.deactivated).copied().collect();
@@ -293,6 +293,12 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan) -> anyhow::Result<Option<Genesis
     }
 }
 
+/// How many slots before an epoch its leaders are fixed: one epoch, or several short ones.
+fn leaders_ahead(slots_per_epoch: u64, slot: Duration) -> u64 {
+    let slots = LEADERS_AHEAD_MIN.max(LEADERS_AHEAD_TIME.div_duration_f64(slot) as u64);
+    slots.div_ceil(slots_per_epoch).min(LEADERS_AHEAD_MIN / EPOCH_SLOTS_MIN) * slots_per_epoch
+}
+
 fn founder(text: &str) -> anyhow::Result<Founder> {
     let parts: Vec<&str> = text.split(',').map(str::trim).collect();
     let [identity, vote, sol] = parts[..] else {
@@ -363,5 +369,11 @@ mod tests {
         for text in ["", ".5x", "x", "-1", "+1", "1e3", "0.0000000001", "1.2.3", "18446744074"] {
             assert!(lamports(text).is_err_and(|why| why.contains("give")), "{text}");
         }
+    }
+
+    #[test]
+    fn the_leaders_of_short_epochs_are_fixed_up_to_four_epochs_ahead() {
+        let ahead = |ms| [32, 64, 128, 8_192].map(|epoch| leaders_ahead(epoch, Duration::from_millis(ms)));
+        assert_eq!([ahead(400), ahead(100)], [[128, 128, 128, 8_192], [128, 256, 256, 8_192]]);
     }
 }

@@ -1,4 +1,4 @@
-//! How many more transactions RPC may accept: as many as can still land before their blockhash expires.
+//! How many more transactions RPC may accept: as many as land within a few blocks, and before their blockhash expires.
 
 use crate::submissions::SUBMISSIONS_MAX;
 use std::collections::VecDeque;
@@ -6,15 +6,22 @@ use std::collections::VecDeque;
 /// Blocks within which a transaction must land, counted from the one whose hash it names: MAX_PROCESSING_AGE.
 pub const VALID_BLOCKS: u64 = 150;
 
-/// Transactions accepted before it is known how fast they land: 14 in each of 150 blocks, which any machine can
-/// execute.
+/// Transactions accepted however slowly they land: 14 in each of 150 blocks, which any machine can execute.
 const TAKEN_AT_FIRST: u64 = 2_048;
 
 /// Transactions accepted however few blocks they have left: they may well land in the next one.
 const TAKEN_AT_LEAST: u64 = 64;
 
-/// Number of recent blocks over which landed transactions are averaged: those of four leaders.
-const COUNTED_BLOCKS: u64 = 16;
+/// How many blocks' worth of transactions may wait while the cluster has time to spare. A little more than one is under
+/// way at any load, and the rest lets the load grow.
+const WAITING_BLOCKS: u64 = 3;
+
+/// With this [`Backlog::delay_percent`] the nodes have no time to spare. One block's worth may wait then, so the load
+/// stops growing, and with a longer delay it shrinks.
+pub(crate) const LATE_PERCENT: u64 = 15;
+
+/// Number of recent blocks over which landed transactions are averaged.
+const COUNTED_BLOCKS: u64 = 2;
 
 /// The transactions from RPC that wait to land, and how fast they do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,9 +32,15 @@ pub struct Backlog {
     pub waiting: u64,
     /// How many of them land in a block, averaged over the newest blocks.
     pub landed_per_block: u64,
+    /// How long after their end the newest blocks were confirmed, in percent of a slot.
+    pub delay_percent: u64,
 }
 
 impl Backlog {
+    pub(crate) const fn is_late(&self) -> bool {
+        self.delay_percent > LATE_PERCENT
+    }
+
     /// Whether to accept one more transaction, which has `blocks_left` blocks left to land in. `handed_in` is how many
     /// RPC has submitted by now: some may have been on their way when this backlog was recorded.
     ///
@@ -36,7 +49,8 @@ impl Backlog {
     #[must_use]
     pub fn takes(&self, handed_in: u64, blocks_left: u64) -> bool {
         let waiting = self.waiting.saturating_add(handed_in.saturating_sub(self.submitted));
-        let lands = self.landed_per_block.saturating_mul(blocks_left) / 2;
+        let lands = self.landed_per_block.saturating_mul(blocks_left.min(2 * WAITING_BLOCKS)) / 2;
+        let lands = lands.min(self.landed_per_block.saturating_mul(LATE_PERCENT) / self.delay_percent.max(1));
         let at_first = TAKEN_AT_FIRST * blocks_left.min(VALID_BLOCKS) / VALID_BLOCKS;
         waiting < lands.max(at_first).clamp(TAKEN_AT_LEAST, SUBMISSIONS_MAX as u64)
     }
@@ -73,7 +87,7 @@ mod tests {
 
     #[track_caller]
     fn check((waiting, landed_per_block): (u64, u64), blocks_left: u64, taken: u64) {
-        let backlog = Backlog { submitted: 100, waiting, landed_per_block };
+        let backlog = Backlog { submitted: 100, waiting, landed_per_block, delay_percent: 0 };
         let handed_in = (100..).find(|handed_in| !backlog.takes(*handed_in, blocks_left)).expect("there is an end");
         assert_eq!(handed_in - 100, taken);
     }
@@ -82,8 +96,9 @@ mod tests {
     fn no_more_is_taken_than_can_land() {
         check((0, 0), 150, TAKEN_AT_FIRST);
         check((2_000, 0), 150, 48);
-        check((2_000, 80), 150, 4_000);
-        check((2_000, 80), 75, 1_000);
+        check((2_000, 80), 150, 48);
+        check((2_000, 2_000), 150, 4_000);
+        check((2_000, 2_000), 3, 1_000);
         check((9_000, 80), 150, 0);
         check((0, 80), 1, TAKEN_AT_LEAST);
         check((0, 0), 0, TAKEN_AT_LEAST);
@@ -91,13 +106,22 @@ mod tests {
     }
 
     #[test]
+    fn the_later_blocks_are_confirmed_the_less_is_taken() {
+        let taken = |delay_percent| {
+            let backlog = Backlog { landed_per_block: 5_000, delay_percent, ..Backlog::default() };
+            (0..).take_while(|handed_in| backlog.takes(*handed_in, VALID_BLOCKS)).count()
+        };
+        assert_eq!([1, LATE_PERCENT, 2 * LATE_PERCENT, 999].map(taken), [15_000, 5_000, 2_500, 2_048]);
+    }
+
+    #[test]
     fn what_landed_long_ago_says_nothing() {
         let mut landings = Landings::default();
         (1..=32).for_each(|height| landings.note(height, 100));
         assert_eq!(landings.per_block(), 100);
-        landings.note(40, 0);
+        landings.note(33, 0);
         assert_eq!(landings.per_block(), 50);
-        landings.note(90, 32);
+        landings.note(90, 4);
         assert_eq!(landings.per_block(), 2);
     }
 
@@ -105,6 +129,6 @@ mod tests {
     fn however_often_it_is_told_the_same_height_little_is_kept() {
         let mut landings = Landings::default();
         (0..1_000).for_each(|_| landings.note(1, 16));
-        assert_eq!((landings.blocks.len(), landings.per_block()), (1, 1_000));
+        assert_eq!((landings.blocks.len(), landings.per_block()), (1, 8_000));
     }
 }

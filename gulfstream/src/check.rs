@@ -82,6 +82,12 @@ impl VerifiedTransaction {
         self.price
     }
 
+    /// Since when it waits for this node to lead.
+    #[must_use]
+    pub fn held_since(&self) -> Option<Now> {
+        self.held_since
+    }
+
     /// Whether it is a vote.
     #[must_use]
     pub fn is_vote(&self) -> bool {

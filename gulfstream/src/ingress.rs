@@ -27,10 +27,15 @@ pub struct IngressConfig {
 }
 
 impl Default for IngressConfig {
-    /// Peers with stake may send more than a few cores can verify. Those without stake may send a fifth of the total,
-    /// and each of them no more than a busy test client.
+    /// Peers with stake may send more than a few cores can verify. Those without stake may send as much together,
+    /// since the clients of a localnet have none, and each of them about what a laptop confirms.
     fn default() -> Self {
-        Self { staked_per_second: 40_000, unstaked_per_second: 10_000, peer_per_second: 5_000, votes_per_second: 4_000 }
+        Self {
+            staked_per_second: 40_000,
+            unstaked_per_second: 40_000,
+            peer_per_second: 20_000,
+            votes_per_second: 4_000,
+        }
     }
 }
 

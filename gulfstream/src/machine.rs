@@ -11,6 +11,7 @@ use crate::{Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Sourc
 use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 use sundog_types::machine::earliest;
+use sundog_types::stages::{Stage, Stages};
 use sundog_types::transaction::TRANSACTION_BYTES_MAX;
 use sundog_types::{Effects, Machine, Now, Pubkey, Slot};
 
@@ -19,6 +20,9 @@ const LEFTOVERS_MAX: usize = 1_024;
 
 /// If this node's own slot is at most this far away, clients' transactions are held and not forwarded.
 const HOLD_ONLY_SLOTS: u64 = 1;
+
+/// A leader with more transactions waiting does not keep up.
+const QUEUE_LONG: usize = 512;
 
 /// Carries transactions to the nodes that will execute them.
 pub struct Gulfstream {
@@ -38,6 +42,8 @@ pub struct Gulfstream {
     leading: Option<Slot>,
     block_height: u64,
     metrics: Metrics,
+    /// How long transactions waited where. The leader adds the stages after this machine.
+    pub stages: Stages,
 }
 
 impl Gulfstream {
@@ -61,6 +67,7 @@ impl Gulfstream {
             leading: None,
             block_height: 0,
             metrics: Metrics::default(),
+            stages: Stages::default(),
         }
     }
 
@@ -74,6 +81,12 @@ impl Gulfstream {
     #[must_use]
     pub fn backlog(&self) -> Backlog {
         self.submissions.backlog(self.metrics.submitted)
+    }
+
+    /// Whether more comes in than the cluster executes: blocks are confirmed late, or this leader does not keep up.
+    #[must_use]
+    pub fn is_saturated(&self) -> bool {
+        self.backlog().is_late() || (self.leading.is_some() && self.buffer.len() > QUEUE_LONG)
     }
 
     /// Transactions and votes that wait for this node to lead.
@@ -118,7 +131,7 @@ impl Gulfstream {
     }
 
     /// Keeps a transaction from RPC, and has it checked.
-    fn submit(&mut self, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
+    fn submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
         self.metrics.submitted += 1;
         let last_valid = last_valid.unwrap_or(self.block_height.saturating_add(VALID_BLOCKS));
         let signature = signature_of(&packet).filter(|_| packet.len() <= TRANSACTION_BYTES_MAX);
@@ -126,7 +139,7 @@ impl Gulfstream {
         if let Err(why) = self.submissions.keep(signature, last_valid, retries_max) {
             return self.metrics.lose(why, 1);
         }
-        if let Err(why) = self.lanes.push(Origin::Submitted(signature), packet) {
+        if let Err(why) = self.lanes.push(now, Origin::Submitted(signature), packet) {
             self.submissions.forget(&signature);
             self.metrics.lose(why, 1);
         }
@@ -150,7 +163,7 @@ impl Gulfstream {
         if !self.seen_packets.note(now, &hash.into()) {
             return Err(DropReason::Duplicate);
         }
-        self.lanes.push(Origin::Outside(source), packet)
+        self.lanes.push(now, Origin::Outside(source), packet)
     }
 
     fn checked(&mut self, now: Now, origin: Origin, result: Result<VerifiedTransaction, DropReason>) {
@@ -300,10 +313,15 @@ impl Machine for Gulfstream {
                 }
             }
             Input::Submit { packet, last_valid_block_height, retries_max } => {
-                self.submit(packet, last_valid_block_height, retries_max);
+                self.submit(now, packet, last_valid_block_height, retries_max);
             }
             Input::Checked { id, results } => {
-                for (origin, result) in self.lanes.returned(id).into_iter().zip(results) {
+                for ((origin, since), result) in self.lanes.returned(id).into_iter().zip(results) {
+                    self.stages.note(
+                        Stage::Check,
+                        now.since(since),
+                        u32::from(origin != Origin::Outside(Source::Vote)),
+                    );
                     self.checked(now, origin, result);
                 }
             }
@@ -325,12 +343,13 @@ impl Machine for Gulfstream {
                     self.pass_on_leftovers(now);
                 }
             }
+            Input::Confirmed { after } => self.submissions.confirmed(after),
             Input::Landed { block_height, signatures } => {
                 self.metrics.landed += self.submissions.landed(block_height, &signatures);
                 signatures.iter().for_each(|signature| self.buffer.forget(signature));
             }
         }
-        out.extend(std::iter::from_fn(|| self.lanes.next_batch()));
+        out.extend(std::iter::from_fn(|| self.lanes.next_batch(now)));
         self.outbox.send(out);
     }
 
@@ -338,11 +357,12 @@ impl Machine for Gulfstream {
         self.horizon.pass_to(now);
         self.repeat_submitted(now);
         self.metrics.dropped[DropReason::Stale] += self.buffer.expire(now);
+        out.extend(std::iter::from_fn(|| self.lanes.next_batch(now)));
         self.outbox.send(out);
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        earliest(self.submissions.next_due(), self.buffer.next_expiry())
+        earliest(earliest(self.submissions.next_due(), self.buffer.next_expiry()), self.lanes.due)
     }
 }
 
@@ -703,5 +723,15 @@ mod tests {
         let later = T0.after(Duration::from_secs(1));
         cluster.packet(later, Source::Client(None), &samples::transfer(sample));
         assert_eq!(cluster.dropped(DropReason::RelayBudget), 2);
+    }
+
+    #[test]
+    fn a_node_is_saturated_while_block_after_block_is_confirmed_late() {
+        let mut cluster = Cluster::new(&[2, 3]);
+        let saturated = [10, 900, 10, 10, 120, 120, 120, 10, 10].map(|ms| {
+            cluster.give(T0, Input::Confirmed { after: Duration::from_millis(ms) });
+            u8::from(cluster.gulfstream.is_saturated())
+        });
+        assert_eq!(saturated, [0, 0, 0, 0, 0, 1, 1, 0, 0]);
     }
 }

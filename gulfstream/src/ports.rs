@@ -52,6 +52,8 @@ pub enum Input {
         /// The slot; `None` if this node has stopped leading.
         slot: Option<Slot>,
     },
+    /// A block was confirmed, this long after its end.
+    Confirmed { after: Duration },
     /// Transactions that are in confirmed blocks.
     Landed {
         /// Height of the newest of these blocks.

@@ -1,6 +1,6 @@
 //! Transactions that RPC accepted: each is kept until it is in a confirmed block or can no longer land.
 
-use crate::backlog::{Backlog, Landings};
+use crate::backlog::{Backlog, LATE_PERCENT, Landings};
 use crate::{DropReason, VerifiedTransaction};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -42,6 +42,8 @@ pub(crate) struct Submissions {
     waiting: BTreeMap<Signature, Waiting>,
     due: BTreeSet<(Now, Signature)>,
     landings: Landings,
+    /// See [`Backlog::delay_percent`].
+    delay_percent: u64,
     /// How many may still be sent again in the current slot, and when that slot began.
     budget: (u64, Now),
 }
@@ -50,7 +52,14 @@ impl Submissions {
     /// An empty table, for slots of this duration.
     pub(crate) fn new(slot: Duration) -> Self {
         let (waiting, due, landings) = Default::default();
-        Self { slot, waiting, due, landings, budget: (REPEATS_PER_SLOT_MIN, Now { mono_us: 0, unix_ms: 0 }) }
+        Self {
+            slot,
+            waiting,
+            due,
+            landings,
+            delay_percent: 0,
+            budget: (REPEATS_PER_SLOT_MIN, Now { mono_us: 0, unix_ms: 0 }),
+        }
     }
 
     /// Keeps a transaction that has yet to be checked.
@@ -128,6 +137,12 @@ impl Submissions {
         landed
     }
 
+    /// Notes how long after its end a block was confirmed. A single late block does not make the cluster late.
+    pub(crate) fn confirmed(&mut self, after: Duration) {
+        let percent = (100 * after.as_micros() / self.slot.as_micros().max(1)).min(2 * u128::from(LATE_PERCENT));
+        self.delay_percent = (2 * self.delay_percent + percent as u64) / 3;
+    }
+
     /// Removes the transactions that cannot land in a block above this height, and returns how many.
     pub(crate) fn expire(&mut self, block_height: u64) -> u64 {
         let expired = self.waiting.iter().filter(|(_, waiting)| waiting.last_valid_block_height < block_height);
@@ -144,7 +159,12 @@ impl Submissions {
 
     /// How many wait out of `submitted`, and how fast they land.
     pub(crate) fn backlog(&self, submitted: u64) -> Backlog {
-        Backlog { submitted, waiting: self.waiting.len() as u64, landed_per_block: self.landings.per_block() }
+        Backlog {
+            submitted,
+            waiting: self.waiting.len() as u64,
+            landed_per_block: self.landings.per_block(),
+            delay_percent: self.delay_percent,
+        }
     }
 }
 

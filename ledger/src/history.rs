@@ -1,7 +1,7 @@
 //! The history of an address.
 
-use crate::{Ledger, LedgerError, error::decode, keys};
-use serde::{Deserialize, Serialize};
+use crate::{Ledger, LedgerError, Located, SlotMeta, keys};
+use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, Signature, Slot, store::Space};
 
@@ -10,15 +10,13 @@ pub const HISTORY_LIMIT: usize = 1_000;
 /// The most rows that one query reads. Rows of other forks are skipped, and must not keep a reader busy.
 pub const HISTORY_SCAN_MAX: usize = 16_384;
 /// Rows read at once.
-const PAGE_ROWS: usize = 1_024;
+const PAGE_ROWS: usize = 64;
 
-/// What the address index stores of a transaction.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct AddressEntry {
-    pub(crate) signature: Signature,
-    pub(crate) err: Option<TransactionError>,
-    pub(crate) memo: Option<String>,
-}
+/// The memo programs: the two versions that wallets show.
+const MEMO_PROGRAMS: [Pubkey; 2] = [
+    Pubkey::from_str_const("Memo1UhkJRfHyvLMcVucJwxXeuD728EqVDDwQDxFMNo"),
+    Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr"),
+];
 
 /// Which part of an address's history to return.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,44 +56,83 @@ impl Ledger {
         page: &Page,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<AddressRecord>, LedgerError> {
-        let limit = page.limit.min(HISTORY_LIMIT);
-        let mut found = Vec::new();
-        let mut to = keys::address(address, Slot::new(u64::MAX), u32::MAX).to_vec();
-        if let Some(before) = &page.before {
-            let Some((slot, index)) = self.place_on(before, on_fork)? else { return Ok(found) };
-            to = keys::address(address, slot, index).to_vec();
-        }
-        let from = match page.until.as_ref().map(|until| self.place_on(until, on_fork)).transpose()?.flatten() {
-            Some((slot, index)) => keys::address(address, slot, index.saturating_add(1)),
-            None => keys::address(address, Slot::ZERO, 0),
-        };
-        let mut scanned = 0;
-        while found.len() < limit && scanned < HISTORY_SCAN_MAX {
-            let rows = self.store.range_back(Space::Addresses, &from, &to, PAGE_ROWS)?;
-            for (key, value) in &rows {
-                let (slot, index) = keys::index_at_end(key, 44)?;
-                if found.len() < limit && on_fork(slot) {
-                    found.push(self.line(slot, index, decode(value, "a line of an address's history")?)?);
-                }
+        let (mut found, mut row) = (Vec::<AddressRecord>::new(), Vec::<Located>::new());
+        for (slot, index) in self.places_of(address, page, on_fork)? {
+            let is_it = |located: &Located| (located.slot, located.index) == (slot, index);
+            if !row.iter().any(is_it) {
+                row = self.row_at(slot, index)?;
             }
-            scanned += rows.len();
-            let Some((lowest, _)) = rows.last().filter(|_| rows.len() == PAGE_ROWS) else { break };
-            to = lowest.to_vec();
+            // The block may have been removed or replaced in the meantime.
+            let record = row.iter().find(|located| is_it(located)).map(|located| &located.record);
+            let Some(record) = record.filter(|record| record.addresses().any(|named| named == address)) else {
+                continue;
+            };
+            let block_time = match found.last().filter(|last| last.slot == slot) {
+                Some(last) => last.block_time,
+                None => self.slot_meta(slot)?.filter(SlotMeta::executed).map(|meta| meta.block_time),
+            };
+            let (signature, err, memo) =
+                (record.signature(), record.meta.status.clone().err(), memo(&record.transaction));
+            found.push(AddressRecord { signature, slot, index, err, memo, block_time });
         }
         Ok(found)
     }
 
-    fn place_on(
+    /// The slots and positions of the transactions of a page.
+    fn places_of(
         &self,
-        signature: &Signature,
+        address: &Pubkey,
+        page: &Page,
         on_fork: &dyn Fn(Slot) -> bool,
-    ) -> Result<Option<(Slot, u32)>, LedgerError> {
-        Ok(self.positions(signature)?.into_iter().find(|(slot, _)| on_fork(*slot)))
+    ) -> Result<Vec<(Slot, u32)>, LedgerError> {
+        let place = |signature| {
+            Ok::<_, LedgerError>(self.transaction_on(signature, on_fork)?.map(|found| (found.slot, found.index)))
+        };
+        let before = page.before.as_ref().map_or(Ok(Some((Slot::new(u64::MAX), 0))), place)?;
+        let Some(before) = before else { return Ok(Vec::new()) };
+        let until = page.until.as_ref().map_or(Ok(None), place)?;
+        let from = keys::address(address, until.unwrap_or_default().0);
+        let mut to = keys::format_3::address(address, before.0, before.1);
+        let (limit, mut found) = (page.limit.min(HISTORY_LIMIT), Vec::new());
+        for _ in 0..HISTORY_SCAN_MAX / PAGE_ROWS {
+            let rows = self.store.range_back(Space::Addresses, &from, &to, PAGE_ROWS)?;
+            for (key, value) in &rows {
+                let (slot, indexes) = decode_row(key, value)?;
+                if found.len() < limit && on_fork(slot) {
+                    let places = indexes.iter().rev().map(|index| (slot, u32::from_be_bytes(*index)));
+                    found.extend(
+                        places.filter(|place| *place < before && Some(*place) > until).take(limit - found.len()),
+                    );
+                }
+            }
+            let Some((lowest, _)) = rows.last().filter(|_| rows.len() == PAGE_ROWS && found.len() < limit) else {
+                break;
+            };
+            to = lowest.to_vec();
+        }
+        Ok(found)
     }
+}
 
-    fn line(&self, slot: Slot, index: u32, entry: AddressEntry) -> Result<AddressRecord, LedgerError> {
-        let AddressEntry { signature, err, memo } = entry;
-        let block_time = self.slot_meta(slot)?.filter(crate::SlotMeta::executed).map(|meta| meta.block_time);
-        Ok(AddressRecord { signature, slot, index, err, memo, block_time })
+/// The slot of a row in the index of addresses, and its positions. Format 3 has a single one, at the end of the key.
+fn decode_row<'a>(key: &'a [u8], value: &'a [u8]) -> Result<(Slot, &'a [[u8; 4]]), LedgerError> {
+    let (key, index) = key.split_at(key.len().min(40));
+    match if index.is_empty() { value } else { index }.as_chunks() {
+        (indexes @ [_, ..], []) => Ok((keys::slot_at_end(key, 40)?, indexes)),
+        _ => Err(LedgerError::Corrupt { what: "a line of an address's history" }),
     }
+}
+
+/// The text of a transaction's memo instructions: each one's length in brackets, then the text, joined by semicolons.
+fn memo(transaction: &VersionedTransaction) -> Option<String> {
+    let keys = transaction.message.static_account_keys();
+    let memos = transaction.message.instructions().iter().filter_map(|instruction| {
+        let program = keys.get(usize::from(instruction.program_id_index))?;
+        MEMO_PROGRAMS.contains(program).then(|| {
+            let text = std::str::from_utf8(&instruction.data).unwrap_or("(unparseable)");
+            format!("[{}] {text}", instruction.data.len())
+        })
+    });
+    let memos: Vec<String> = memos.collect();
+    (!memos.is_empty()).then(|| memos.join("; "))
 }

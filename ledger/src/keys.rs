@@ -4,7 +4,7 @@ use crate::LedgerError;
 use sundog_types::{Pubkey, Signature, Slot};
 
 /// The version of the layout of keys and values. Any change to either increments it.
-pub(crate) const FORMAT: u64 = 3;
+pub(crate) const FORMAT: u64 = 4;
 
 pub(crate) const ROOT: &[u8] = b"ledger/root";
 pub(crate) const LED: &[u8] = b"ledger/led";
@@ -45,18 +45,35 @@ pub(crate) fn indexed(slot: Slot, index: u32) -> [u8; 12] {
     key
 }
 
-pub(crate) fn signature(signature: &Signature, slot: Slot) -> [u8; 72] {
-    let mut key = [0; 72];
-    key[..64].copy_from_slice(signature.as_ref());
-    key[64..].copy_from_slice(&slot.get().to_be_bytes());
+/// The length of a key in the index of signatures.
+pub(crate) const SIGNATURE_BYTES: usize = 20;
+
+/// Eight bytes of a signature's scalar, and where its transaction is. A signer can repeat the other half at will.
+pub(crate) fn signature(signature: &Signature, slot: Slot, index: u32) -> [u8; SIGNATURE_BYTES] {
+    let mut key = [0; SIGNATURE_BYTES];
+    key[..8].copy_from_slice(&signature.as_ref()[32..40]);
+    key[8..].copy_from_slice(&indexed(slot, index));
     key
 }
 
-pub(crate) fn address(address: &Pubkey, slot: Slot, index: u32) -> [u8; 44] {
-    let mut key = [0; 44];
+pub(crate) fn address(address: &Pubkey, slot: Slot) -> [u8; 40] {
+    let mut key = [0; 40];
     key[..32].copy_from_slice(address.as_ref());
-    key[32..].copy_from_slice(&indexed(slot, index));
+    key[32..].copy_from_slice(&slot.get().to_be_bytes());
     key
+}
+
+/// The keys of the indexes in format 3.
+pub(crate) mod format_3 {
+    use super::{Pubkey, Signature, Slot};
+
+    pub(crate) fn signature(signature: &Signature, slot: Slot) -> Vec<u8> {
+        [signature.as_ref(), &super::slot(slot)].concat()
+    }
+
+    pub(crate) fn address(address: &Pubkey, slot: Slot, index: u32) -> Vec<u8> {
+        [address.as_ref(), &super::indexed(slot, index)].concat()
+    }
 }
 
 fn tail<const N: usize>(key: &[u8], length: usize) -> Result<[u8; N], LedgerError> {
@@ -64,7 +81,7 @@ fn tail<const N: usize>(key: &[u8], length: usize) -> Result<[u8; N], LedgerErro
     bytes.copied().ok_or(LedgerError::Corrupt { what: "a key" })
 }
 
-/// The slot at the end of a key in the space of slots or of signatures.
+/// The slot at the end of a key in the space of slots or of addresses.
 pub(crate) fn slot_at_end(key: &[u8], length: usize) -> Result<Slot, LedgerError> {
     Ok(Slot::new(u64::from_be_bytes(tail(key, length)?)))
 }
@@ -92,7 +109,7 @@ mod tests {
             let key = |(slot, index)| indexed(Slot::new(slot), index);
             prop_assert_eq!(index_at_end(&key(a), 12).unwrap(), (Slot::new(a.0), a.1));
             prop_assert_eq!(key(a).cmp(&key(b)), a.cmp(&b));
-            let addressed = |(slot, index)| address(&Pubkey::default(), Slot::new(slot), index);
+            let addressed = |(slot, index)| format_3::address(&Pubkey::default(), Slot::new(slot), index);
             prop_assert_eq!(addressed(a).cmp(&addressed(b)), a.cmp(&b));
             prop_assert_eq!(index_at_end(&addressed(a), 44).unwrap(), (Slot::new(a.0), a.1));
             prop_assert_eq!(slot_at_end(&Family::Rooted.key(Slot::new(a.0)), 9).unwrap(), Slot::new(a.0));

@@ -24,9 +24,9 @@
 //! | `Slots` | `r`, slot | nothing: the slot is rooted |
 //! | `Slots` | `t`, slot | how its shreds arrived, as recorded by Turbine |
 //! | `Slots` | `d`, slot | the proof that its leader signed two versions of it |
-//! | `Transactions` | slot, index | [`ExecutedTransaction`](sundog_types::executed::ExecutedTransaction) |
-//! | `Signatures` | signature, slot | index |
-//! | `Addresses` | address, slot, index | signature, error, memo |
+//! | `Transactions` | slot, index | up to eight of [`ExecutedTransaction`](sundog_types::executed::ExecutedTransaction) |
+//! | `Signatures` | a part of the signature, slot, index | nothing |
+//! | `Addresses` | address, slot | the indexes of the transactions that name it |
 //! | `Singles` | a name | root, last led slot, genesis hash, format, purge progress, coordinated restarts |
 //!
 //! Code shreds are not stored: data shreds answer every repair request and rebuild every block, and an empty block
@@ -52,15 +52,17 @@ mod read;
 mod restarts;
 mod single;
 mod stretch;
+mod transactions;
 mod write;
 
 pub use error::LedgerError;
 pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Page};
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;
-pub use read::{Block, Ledger, Located, TRANSACTIONS_PER_BLOCK_MAX};
+pub use read::{Block, Ledger};
 pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;
 pub use stretch::{RootedBlock, Stretch};
 pub use sundog_types::executed::{Reward, RewardKind};
-pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, put_transactions, set_root};
+pub use transactions::{Located, TRANSACTIONS_PER_BLOCK_MAX, put_transactions};
+pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};

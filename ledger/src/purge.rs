@@ -2,12 +2,11 @@
 
 use crate::{
     Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX,
-    error::decode,
     keys::{self, Family},
+    transactions::forget_indexes,
 };
 use sundog_types::{
     Slot,
-    executed::ExecutedTransaction,
     shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
     store::{Batch, Space, Store},
 };
@@ -78,7 +77,7 @@ impl Sweep<'_> {
     pub(crate) fn rows(&mut self, space: Space, first: &[u8], last: &[u8]) -> Result<(), LedgerError> {
         for (key, value) in self.store.range(space, first, last, self.room)? {
             if space == Space::Transactions {
-                forget_transaction(self.batch, &key, &value);
+                forget_indexes(self.batch, &key, &value);
             }
             self.batch.delete(space, key);
             self.room -= 1;
@@ -90,17 +89,5 @@ impl Sweep<'_> {
     pub(crate) fn blocks(&mut self, first: &[u8], last: &[u8]) -> Result<(), LedgerError> {
         let mut spaces = [Space::DataShreds, Space::FecSets, Space::Transactions].into_iter();
         spaces.try_for_each(|space| self.rows(space, first, last))
-    }
-}
-
-/// Removes the index rows that point to a transaction.
-fn forget_transaction(batch: &mut Batch, key: &[u8], value: &[u8]) {
-    let position = keys::index_at_end(key, 12);
-    let record = decode::<ExecutedTransaction>(value, "a transaction");
-    if let (Ok((slot, index)), Ok(record)) = (position, record) {
-        batch.delete(Space::Signatures, keys::signature(&record.signature(), slot).to_vec());
-        for address in record.addresses() {
-            batch.delete(Space::Addresses, keys::address(address, slot, index).to_vec());
-        }
     }
 }

@@ -5,20 +5,16 @@ use crate::{
     error::decode,
     keys::{self, Family},
     packed, packed_set,
+    purge::Sweep,
 };
 use bytes::Bytes;
 use std::{collections::BTreeMap, fmt, sync::Arc};
 use sundog_types::{
-    Hash, ShredIndex, Signature, Slot,
+    Hash, ShredIndex, Slot,
     executed::ExecutedTransaction,
     shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
     store::{Batch, Space, Store},
 };
-
-/// The most transactions read from one block: three times what fits into a block's compute limit.
-pub const TRANSACTIONS_PER_BLOCK_MAX: usize = 1 << 17;
-/// The most blocks in which a signature is looked up. Every fork may hold it, but there are few forks.
-const FORKS_PER_SIGNATURE_MAX: usize = 64;
 
 /// The ledger of a node, for reading. Cheap to clone; readers may be on any thread.
 #[derive(Clone)]
@@ -30,17 +26,6 @@ impl fmt::Debug for Ledger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Ledger")
     }
-}
-
-/// A transaction and its location.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Located {
-    /// The slot of its block.
-    pub slot: Slot,
-    /// Its position in the block, from 0.
-    pub index: u32,
-    /// The transaction and its result.
-    pub record: ExecutedTransaction,
 }
 
 /// A block as it was executed.
@@ -75,11 +60,24 @@ impl Ledger {
         if stored != *genesis {
             return Err(LedgerError::OtherGenesis { stored, wanted: *genesis });
         }
-        let format = self.number(keys::FORMAT_NAME, "its format")?.unwrap_or(0);
-        if format != keys::FORMAT {
-            return Err(LedgerError::OtherFormat { stored: format, wanted: keys::FORMAT });
+        match self.number(keys::FORMAT_NAME, "its format")?.unwrap_or(0) {
+            keys::FORMAT => Ok(()),
+            3 => self.leave_format_3(),
+            stored => Err(LedgerError::OtherFormat { stored, wanted: keys::FORMAT }),
         }
-        Ok(())
+    }
+
+    /// Rooted blocks stay as they are. Those above the root are executed and stored again after every start, so their
+    /// transactions are removed, or they would be there in both formats.
+    fn leave_format_3(&self) -> Result<(), LedgerError> {
+        let (mut batch, above) = (Batch::default(), keys::slot(self.root()?.unwrap_or_default().next()));
+        Sweep { store: &*self.store, room: usize::MAX, batch: &mut batch }.rows(
+            Space::Transactions,
+            &above,
+            &[0xff; 13],
+        )?;
+        batch.put(Space::Singles, keys::FORMAT_NAME, keys::FORMAT.to_be_bytes().to_vec());
+        Ok(self.store.commit(&batch, true)?)
     }
 
     pub(crate) fn number(&self, name: &[u8], what: &'static str) -> Result<Option<u64>, LedgerError> {
@@ -293,74 +291,6 @@ impl Ledger {
             from = slot.next();
         }
         Ok(slots)
-    }
-
-    /// Where a signature is: slot and position in the block, newest slot first.
-    ///
-    /// # Errors
-    /// If the store fails or something does not decode.
-    pub fn positions(&self, signature: &Signature) -> Result<Vec<(Slot, u32)>, LedgerError> {
-        let (from, to) = (keys::signature(signature, Slot::ZERO), keys::signature(signature, Slot::new(u64::MAX)));
-        let rows = self.store.range_back(Space::Signatures, &from, &to, FORKS_PER_SIGNATURE_MAX)?;
-        let read = |(key, value): &(Bytes, Bytes)| {
-            let index = <[u8; 4]>::try_from(&value[..])
-                .map_err(|_| LedgerError::Corrupt { what: "the position of a transaction" })?;
-            Ok((keys::slot_at_end(key, 72)?, u32::from_be_bytes(index)))
-        };
-        rows.iter().map(read).collect()
-    }
-
-    /// A transaction, from the newest block that contains it and whose slot `on_fork` accepts.
-    ///
-    /// # Errors
-    /// If the store fails or something does not decode.
-    pub fn transaction_on(
-        &self,
-        signature: &Signature,
-        on_fork: &dyn Fn(Slot) -> bool,
-    ) -> Result<Option<Located>, LedgerError> {
-        for (slot, index) in self.positions(signature)? {
-            if on_fork(slot)
-                && let Some(record) = self.transaction_at(slot, index)?
-            {
-                return Ok(Some(Located { slot, index, record }));
-            }
-        }
-        Ok(None)
-    }
-
-    /// A transaction, from the rooted block that contains it, or else from the newest block that does.
-    ///
-    /// # Errors
-    /// If the store fails or something does not decode.
-    pub fn transaction(&self, signature: &Signature) -> Result<Option<Located>, LedgerError> {
-        for (slot, index) in self.positions(signature)? {
-            if self.is_rooted(slot)?
-                && let Some(record) = self.transaction_at(slot, index)?
-            {
-                return Ok(Some(Located { slot, index, record }));
-            }
-        }
-        self.transaction_on(signature, &|_| true)
-    }
-
-    /// The transaction at a position in a block.
-    ///
-    /// # Errors
-    /// If the store fails or the value does not decode.
-    pub fn transaction_at(&self, slot: Slot, index: u32) -> Result<Option<ExecutedTransaction>, LedgerError> {
-        let value = self.store.get(Space::Transactions, &keys::indexed(slot, index))?;
-        value.map(|value| decode(&value, "a transaction")).transpose()
-    }
-
-    /// The transactions of a block in order.
-    ///
-    /// # Errors
-    /// If the store fails or a value does not decode.
-    pub fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
-        let (from, to) = (keys::slot(slot), keys::slot(slot.saturating_add(1)));
-        let rows = self.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX)?;
-        rows.iter().map(|(_, value)| decode(value, "a transaction")).collect()
     }
 
     /// A block, if it was fully executed and is not dead.

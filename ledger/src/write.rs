@@ -3,24 +3,15 @@
 use crate::{
     SlotMeta,
     error::encode,
-    history::AddressEntry,
     keys::{self, Family},
     packed, packed_set,
 };
 use bytes::Bytes;
-use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::{
-    Hash, Pubkey, Slot,
-    executed::ExecutedTransaction,
+    Hash, Slot,
     shred::{Kind, Shred, Signed, View},
     store::{Batch, Space},
 };
-
-/// The memo programs: the two versions that wallets show.
-const MEMO_PROGRAMS: [Pubkey; 2] = [
-    Pubkey::from_str_const("Memo1UhkJRfHyvLMcVucJwxXeuD728EqVDDwQDxFMNo"),
-    Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr"),
-];
 
 /// Stores data shreds. A whole FEC set that is given in order takes less room than its single shreds. Code shreds are
 /// skipped: repair and replay only need data.
@@ -50,35 +41,6 @@ pub fn put_shreds(batch: &mut Batch, shreds: &[Shred<Signed>]) {
 /// Stores the metadata of a slot, replacing what was there. `rooted` is not stored: see [`set_root`].
 pub fn put_meta(batch: &mut Batch, slot: Slot, meta: &SlotMeta) {
     batch.put(Space::Slots, Family::Meta.key(slot).to_vec(), encode(meta));
-}
-
-/// Stores executed transactions of a block. `first` is the position of the first of them in the block, from 0.
-pub fn put_transactions(batch: &mut Batch, slot: Slot, first: u32, transactions: &[ExecutedTransaction]) {
-    for (index, executed) in (first..).zip(transactions) {
-        let signature = executed.signature();
-        batch.put(Space::Transactions, keys::indexed(slot, index).to_vec(), encode(executed));
-        batch.put(Space::Signatures, keys::signature(&signature, slot).to_vec(), index.to_be_bytes().to_vec());
-        let entry =
-            AddressEntry { signature, err: executed.meta.status.clone().err(), memo: memo(&executed.transaction) };
-        let entry = Bytes::from(encode(&entry));
-        for address in executed.addresses() {
-            batch.put(Space::Addresses, keys::address(address, slot, index).to_vec(), entry.clone());
-        }
-    }
-}
-
-/// The text of a transaction's memo instructions: each one's length in brackets, then the text, joined by semicolons.
-fn memo(transaction: &VersionedTransaction) -> Option<String> {
-    let keys = transaction.message.static_account_keys();
-    let memos = transaction.message.instructions().iter().filter_map(|instruction| {
-        let program = keys.get(usize::from(instruction.program_id_index))?;
-        MEMO_PROGRAMS.contains(program).then(|| {
-            let text = std::str::from_utf8(&instruction.data).unwrap_or("(unparseable)");
-            format!("[{}] {text}", instruction.data.len())
-        })
-    });
-    let memos: Vec<String> = memos.collect();
-    (!memos.is_empty()).then(|| memos.join("; "))
 }
 
 /// Makes `slot` the root, and marks it and `chain`, the slots between the old root and it, as rooted.

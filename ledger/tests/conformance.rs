@@ -304,8 +304,7 @@ fn a_block_is_its_transactions_in_order_once_it_was_executed() {
     let (store, ledger) = fresh();
     let records = [record(1, &[key(1), key(9)], b"a"), record(2, &[key(2), key(9)], b"b")];
     let late = [ExecutedTransaction { meta: full_meta(), ..record(3, &[key(3), key(9)], b"c") }];
-    write(&store, |batch| put_transactions(batch, slot(4), 2, &late));
-    write(&store, |batch| put_transactions(batch, slot(4), 0, &records));
+    write(&store, |batch| put_transactions(batch, slot(4), &[&records[..], &late].concat()));
     assert_eq!(ledger.block(slot(4)).unwrap(), None);
     let mut meta = SlotMeta { full: true, ..SlotMeta::default() };
     write(&store, |batch| put_meta(batch, slot(4), &meta));
@@ -322,8 +321,8 @@ fn a_transaction_on_two_forks_is_told_from_the_rooted_one() {
     let (store, ledger) = fresh();
     let here = record(1, &[key(1), key(9)], b"");
     let there = ExecutedTransaction { meta: full_meta(), ..here.clone() };
-    write(&store, |batch| put_transactions(batch, slot(4), 7, std::slice::from_ref(&here)));
-    write(&store, |batch| put_transactions(batch, slot(5), 3, std::slice::from_ref(&there)));
+    write(&store, |batch| put_transactions(batch, slot(4), &[numbered(10..17), vec![here.clone()]].concat()));
+    write(&store, |batch| put_transactions(batch, slot(5), &[numbered(10..13), vec![there]].concat()));
     let signature = here.signature();
     assert_eq!(ledger.positions(&signature).unwrap(), [(slot(5), 3), (slot(4), 7)]);
     assert_eq!(ledger.transaction(&signature).unwrap().unwrap().slot, slot(5));
@@ -338,13 +337,10 @@ fn a_transaction_on_two_forks_is_told_from_the_rooted_one() {
 fn an_addresss_history_is_newest_first_page_by_page() {
     let (store, ledger) = fresh();
     let memo = "MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr".parse().unwrap();
-    for number in 1..=6u8 {
-        let mut said = record(number, &[key(1), memo], b"hi");
-        if number == 3 {
-            said.meta = full_meta();
-        }
-        let place = u32::from(number % 2);
-        write(&store, |batch| put_transactions(batch, slot(u64::from(number / 2)), place, &[said]));
+    let mut said: Vec<_> = (1..=6).map(|number| record(number, &[key(1), memo], b"hi")).collect();
+    said[2].meta = full_meta();
+    for (number, block) in (0..).zip([0..1, 1..3, 3..5, 5..6]) {
+        write(&store, |batch| put_transactions(batch, slot(number), &said[block]));
     }
     let meta = SlotMeta { blockhash: Hash::new_from_array([4; 32]), block_time: 77, ..SlotMeta::default() };
     write(&store, |batch| put_meta(batch, slot(3), &meta));
@@ -376,12 +372,77 @@ fn an_addresss_history_is_newest_first_page_by_page() {
 #[test]
 fn a_question_about_history_ends_after_so_many_rows() {
     let (store, ledger) = fresh();
-    let records: Vec<_> = (0..HISTORY_SCAN_MAX + 2_000).map(|_| record(1, &[key(1), key(2)], b"")).collect();
-    write(&store, |batch| put_transactions(batch, slot(9), 0, &records));
-    write(&store, |batch| put_transactions(batch, slot(8), 0, &[record(2, &[key(1), key(2)], b"")]));
+    write(&store, |batch| {
+        (8..HISTORY_SCAN_MAX as u64 + 99).for_each(|at| put_transactions(batch, slot(at), &numbered(1..2)))
+    });
     let page = Page { limit: usize::MAX, ..Page::default() };
     assert_eq!(ledger.signatures_for_address(&key(1), &page, &|_| true).unwrap().len(), HISTORY_LIMIT);
     assert!(ledger.signatures_for_address(&key(1), &page, &|s| s == slot(8)).unwrap().is_empty());
+}
+
+/// Transactions with these signatures.
+fn numbered(signatures: std::ops::Range<u8>) -> Vec<ExecutedTransaction> {
+    signatures.map(|number| record(number, &[key(1), key(2)], b"")).collect()
+}
+
+/// The signatures in the history of the payer of [`numbered`].
+fn history(ledger: &Ledger, before: Option<u8>) -> Vec<u8> {
+    let page = Page { before: before.map(|number| Signature::from([number; 64])), until: None, limit: 99 };
+    let lines = ledger.signatures_for_address(&key(1), &page, &|_| true).unwrap();
+    lines.iter().map(|line| line.signature.as_ref()[0]).collect()
+}
+
+#[test]
+fn a_block_shows_nothing_of_a_longer_version_that_was_stored_before() {
+    for length in [0, 5, 8, 19] {
+        let (store, ledger) = fresh();
+        write(&store, |batch| put_transactions(batch, slot(1), &numbered(100..140)));
+        write(&store, |batch| put_transactions(batch, slot(1), &numbered(0..length)));
+        assert_eq!(ledger.transactions(slot(1)).unwrap(), numbered(0..length));
+        assert_eq!(ledger.transaction(&Signature::from([101; 64])).unwrap(), None);
+    }
+}
+
+#[test]
+fn signatures_that_share_their_part_in_the_index_are_told_apart() {
+    let (store, ledger) = fresh();
+    let mut twins = [numbered(1..2), numbered(1..2)].concat();
+    twins[1].transaction.signatures[0] = Signature::from(std::array::from_fn(|at| u8::from(at > 0)));
+    write(&store, |batch| put_transactions(batch, slot(1), &twins));
+    for (index, twin) in (0..).zip(twins) {
+        assert_eq!(ledger.positions(&twin.signature()).unwrap(), [(slot(1), index)]);
+    }
+}
+
+#[test]
+fn blocks_of_format_3_are_read_and_purged_beside_newer_ones() {
+    let (store, ledger) = fresh();
+    ledger.claim(&Hash::default()).unwrap();
+    write(&store, |batch| {
+        batch.put(Space::Singles, &b"ledger/format"[..], 3_u64.to_be_bytes().to_vec());
+        set_root(batch, slot(1), &[]);
+        for (number, each) in (0_u32..).zip(numbered(0..24)) {
+            let (at, index) = (u64::from(1 + number / 12).to_be_bytes(), (number % 12).to_be_bytes());
+            batch.put(Space::Transactions, [&at[..], &index].concat(), bincode::serialize(&each).unwrap());
+            batch.put(Space::Signatures, [each.signature().as_ref(), &at].concat(), index.to_vec());
+            let line = [each.signature().as_ref(), &[0, 0]].concat();
+            each.addresses()
+                .for_each(|key| batch.put(Space::Addresses, [key.as_ref(), &at, &index].concat(), line.clone()));
+        }
+    });
+    ledger.claim(&Hash::default()).unwrap();
+    // The block above the root is executed again.
+    write(&store, |batch| put_transactions(batch, slot(2), &numbered(12..24)));
+    ledger.claim(&Hash::default()).unwrap();
+    assert_eq!([1, 2].map(|at| ledger.transactions(slot(at)).unwrap()).concat(), numbered(0..24));
+    for number in 0..24_u8 {
+        let place = (slot(u64::from(1 + number / 12)), u32::from(number % 12));
+        assert_eq!(ledger.positions(&Signature::from([number; 64])).unwrap(), [place]);
+        assert_eq!(history(&ledger, Some(number)), (0..number).rev().collect::<Vec<_>>());
+    }
+    assert_eq!(history(&ledger, None).len(), 24);
+    store.commit(&ledger.purge(slot(3), 4_096).unwrap(), false).unwrap();
+    assert_eq!(rows(&store), [0; 5]);
 }
 
 #[test]
@@ -420,7 +481,7 @@ fn ten_slots() -> (Arc<MemoryStore>, Ledger) {
             (0..8).for_each(|index| {
                 batch.put(Space::DataShreds, shred(index), [vec![0; 4], vec![number; 1_203]].concat())
             });
-            put_transactions(batch, at, 0, &[record(number, &[key(1), key(2)], b"")]);
+            put_transactions(batch, at, &[record(number, &[key(1), key(2)], b"")]);
             put_meta(batch, at, &SlotMeta::default());
             set_root(batch, at, &[]);
             put_timeline(batch, at, vec![number; 300]);
@@ -529,7 +590,7 @@ fn purging_in_small_steps_comes_to_the_same() {
         if batch.is_empty() {
             break;
         }
-        assert!(batch.writes.len() <= 5 * 4 + 1);
+        assert!(batch.writes.len() <= 5 * 7 + 1);
         store.commit(&batch, false).unwrap();
         steps += 1;
     }
@@ -550,7 +611,7 @@ fn purging_removes_what_does_not_decode() {
 fn a_stored_transaction_keeps_its_layout() {
     let (store, _) = fresh();
     let whole = ExecutedTransaction { meta: full_meta(), ..record(1, &[key(1), key(9)], b"data") };
-    write(&store, |batch| put_transactions(batch, slot(1), 0, std::slice::from_ref(&whole)));
+    write(&store, |batch| put_transactions(batch, slot(1), std::slice::from_ref(&whole)));
     let token = [(1_u8, key(5), key(6), key(7), u64::MAX, 9_u8)].to_vec();
     let called = (3_u8, vec![0_u8, 1], vec![9_u8; 40], Some(2_u32));
     let balances = (vec![1_u64, 2, 3], vec![3_u64, 2, 1]);
@@ -570,7 +631,7 @@ fn truncated_values_are_named_and_not_taken_for_missing() {
     let (store, ledger) = fresh();
     let whole = ExecutedTransaction { meta: full_meta(), ..record(1, &[key(1), key(9)], b"") };
     write(&store, |batch| {
-        put_transactions(batch, slot(1), 0, std::slice::from_ref(&whole));
+        put_transactions(batch, slot(1), std::slice::from_ref(&whole));
         put_meta(batch, slot(1), &SlotMeta::default());
         put_led(batch, slot(1));
         set_root(batch, slot(1), &[]);
@@ -620,7 +681,7 @@ proptest! {
             status: error.map_or(Ok(()), Err), pre_balances: balances, logs, ..full_meta()
         };
         let whole = ExecutedTransaction { meta, ..record(3, &[key(1), key(9)], &data) };
-        write(&store, |batch| put_transactions(batch, slot(1), 0, std::slice::from_ref(&whole)));
+        write(&store, |batch| put_transactions(batch, slot(1), std::slice::from_ref(&whole)));
         prop_assert_eq!(ledger.transaction_at(slot(1), 0).unwrap(), Some(whole));
     }
 
@@ -632,12 +693,12 @@ proptest! {
         let (store, ledger) = fresh();
         let whole = ExecutedTransaction { meta: full_meta(), ..record(1, &[key(1), key(9)], b"") };
         write(&store, |batch| {
-            put_transactions(batch, slot(1), 0, &[whole]);
+            put_transactions(batch, slot(1), &[whole]);
             put_meta(batch, slot(1), &SlotMeta::default());
         });
         for space in [Space::Transactions, Space::Slots, Space::Signatures, Space::Addresses] {
             for (name, value) in store.range(space, &[], &[0xff; 80], 99).unwrap() {
-                let mut mutated = value.to_vec();
+                let mut mutated = if value.is_empty() { vec![0] } else { value.to_vec() };
                 for (at, flip) in &flips {
                     let at = at % mutated.len();
                     mutated[at] ^= flip;

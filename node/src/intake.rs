@@ -1,4 +1,4 @@
-//! Transactions submitted by RPC: whether one more is accepted, and whether it is in a block already.
+//! Transactions from clients: whether one more is accepted, and whether it is in a block already.
 
 use super::{Node, View};
 use bytes::Bytes;
@@ -16,6 +16,12 @@ impl View {
 }
 
 impl Node {
+    /// Whether clients that can be made to wait should send more slowly.
+    #[must_use]
+    pub fn is_saturated(&self) -> bool {
+        self.gulfstream.is_saturated()
+    }
+
     /// Takes a transaction from RPC. Clients resend what they hear nothing of, so it may have landed meanwhile.
     pub(super) fn submitted(&mut self, packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64>) {
         let signature = signature_of(&packet);

@@ -154,7 +154,8 @@ impl Node {
     pub(super) fn check_leaders(&mut self) {
         let from = self.cluster.leaders.known_end();
         let patience = self.config.slot * ROUNDS_SLOTS as u32;
-        let stands = self.leading.reset.is_some_and(|reset| self.now.since(reset.at) > patience);
+        let ended = self.slots.record(self.slots.highest()).and_then(|record| record.ended);
+        let stands = self.now.since(ended.unwrap_or(self.startup.started)) > patience;
         let at_end = self.slots.highest().saturating_add(ROUNDS_SLOTS) >= from && self.voted_beyond(1) < Some(from);
         let found = (stands && at_end).then_some(Leaderless { from, root: self.roots.tower });
         if std::mem::replace(&mut self.leading.leaderless, found) != found {

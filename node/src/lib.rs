@@ -54,10 +54,11 @@ mod wiring;
 pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored};
 pub use from_gossip::ProofCheck;
 pub use job::{Done, Job, ShredJob};
-pub use ports::{Effect, Event, Input, Socket};
+pub use ports::{Effect, Event, Input, Socket, transactions_batch};
 pub use replay::{ChainSoFar, Replay, Replayed, Start, Tally};
 pub use restart::{RestartError, RestartOrder, WayBack, blocks_above, way_back};
 pub use retention::{LEDGER_SLOTS_MIN, Retention};
+pub use roots::meta_of;
 pub use slots::{Frozen, Slots};
 pub use sundog_runtime::FEATURE_SET;
 pub use sundog_tower::Divergence;
@@ -276,6 +277,7 @@ impl Node {
         self.tell_caught_up();
         self.settle();
         self.save_tower();
+        self.write_transactions();
         self.publish();
         out.append(&mut self.out);
     }

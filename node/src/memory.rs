@@ -1,8 +1,9 @@
 //! What the node writes into the ledger, and what waits until it is there.
 
 use super::{Effect, Node, retention::Kept, shred_buffer::ShredBuffer};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 use sundog_ledger::{Ledger, SlotMeta};
+use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_types::{
     Slot,
     executed::ExecutedTransaction,
@@ -33,12 +34,15 @@ pub(super) struct Disk {
     /// A tower that is saved once the last sets of this node's block are sent. The tower makes no other until this one
     /// is saved.
     pub(super) unsaved: Option<(u64, Vec<u8>)>,
+    /// The blocks that the present input completed.
+    pub(super) frozen: Vec<Arc<FrozenBlock>>,
     last_id: u64,
 }
 
 impl Disk {
     pub(super) fn new(kept: Kept, ledger: Ledger) -> Self {
-        Self { ledger, kept, shred_buffer: ShredBuffer::default(), awaited: BTreeMap::new(), unsaved: None, last_id: 0 }
+        let (shred_buffer, awaited, frozen) = Default::default();
+        Self { ledger, kept, shred_buffer, awaited, unsaved: None, frozen, last_id: 0 }
     }
 
     /// A number that was not given out before.
@@ -75,15 +79,19 @@ impl Node {
         self.write(|batch| sundog_ledger::put_shreds(batch, shreds));
     }
 
-    /// Keeps executed transactions with their outcome. They have landed for good only once their block is confirmed:
+    /// Keeps executed transactions until their block is frozen. They have landed for good only once it is confirmed:
     /// until then they are sent again, because the fork may be abandoned.
     pub(super) fn keep_transactions(&mut self, slot: Slot, executed: Vec<ExecutedTransaction>) {
-        let first = self.slots.record(slot).map_or(0, |record| record.stored_transactions);
-        self.write(|batch| sundog_ledger::put_transactions(batch, slot, first, &executed));
         let record = self.slots.record_mut(slot);
-        record.stored_transactions = first.saturating_add(u32::try_from(executed.len()).unwrap_or(u32::MAX));
         record.unsettled.extend(executed.iter().map(ExecutedTransaction::signature));
         record.executed.extend(executed);
+    }
+
+    /// Writes the transactions of new blocks, unless another version has won already. This comes after the tower, so
+    /// that no vote waits for it: a restarted node executes these blocks again.
+    pub(super) fn write_transactions(&mut self) {
+        let stays = |block: &Arc<FrozenBlock>| self.slots.get(block.slot).is_some();
+        self.out.extend(self.disk.frozen.drain(..).filter(stays).map(Effect::WriteTransactions));
     }
 
     /// Keeps that a slot is dead.

@@ -1,11 +1,12 @@
 //! The block that this node is making: ticks and transactions go in, until its last tick, or until it is given up.
 
 use super::{Effect, Frozen, Node, job::Job, windows};
+use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_gulfstream::VerifiedTransaction;
 use sundog_poh::RecorderInput;
 use sundog_runtime::{Bank, Executed};
-use sundog_types::{Hash, Now, Slot, TickHeight, entry::Entry};
+use sundog_types::{Hash, Now, Slot, TickHeight, entry::Entry, stages::Stage, vote::is_simple_vote};
 
 /// Transactions executed at a time: small enough that a batch is recorded within a tick or two.
 const BATCH_TRANSACTIONS: usize = 64;
@@ -17,8 +18,9 @@ const ENTRY_BYTES_MAX: usize = BATCH_BYTES + 48;
 /// when its slot has no more room.
 const BLOCK_TRANSACTIONS: u64 = 16_384;
 
-/// A block counts as full once it had no room for this many transactions.
-const LEFT_MAX: usize = 1_024;
+/// A block counts as full once it had no room for this many transactions: all that can wait. So those that queue for one
+/// busy account do not keep out the others behind them.
+const LEFT_MAX: usize = sundog_gulfstream::BUFFER_MAX;
 
 /// The most data shreds of a block that are sent again in one turn: what a busy node sends in a tenth of a second.
 const RESENT_SHREDS_MAX: usize = 2_048;
@@ -45,6 +47,13 @@ pub(super) struct OwnBlock {
     left: Vec<VerifiedTransaction>,
     /// The recorder refused a batch: the next one is executed after the next tick.
     hold: bool,
+    /// A batch was taken since the last tick. Only full ones follow until the next: each costs a round through three
+    /// threads, however little it holds.
+    gathers: bool,
+    /// When the last batch was taken.
+    taken: Now,
+    /// When each batch was recorded, and how many of its transactions are not votes.
+    recorded: Vec<(Now, u32)>,
     /// Set once the slot's last tick is in.
     over: bool,
     ticks: u64,
@@ -55,6 +64,8 @@ struct Recording {
     id: u64,
     transactions: Vec<VerifiedTransaction>,
     executed: Box<Executed>,
+    /// Those that go into the entry.
+    processed: Vec<VersionedTransaction>,
 }
 
 impl OwnBlock {
@@ -63,11 +74,11 @@ impl OwnBlock {
         Self { slot: bank.slot(), parent, began, bank: Some(bank), ..Self::default() }
     }
 
-    /// The bank, if another batch may be executed on it now.
-    fn ready(&self) -> Option<&Bank> {
+    /// The bank, if another batch may be executed on it now, while so many transactions wait.
+    fn ready(&self, waiting: usize) -> Option<&Bank> {
         let has_room = self.transactions < BLOCK_TRANSACTIONS && self.left.len() < LEFT_MAX;
         let open = !self.over && !self.hold && self.recording.is_none() && has_room;
-        self.bank.as_deref().filter(|_| open)
+        self.bank.as_deref().filter(|_| open && (!self.gathers || waiting >= BATCH_TRANSACTIONS))
     }
 }
 
@@ -84,7 +95,7 @@ impl Node {
             bank.register_tick(&tick.hash);
             block.ticks = tick.height.get().saturating_sub(begin.get());
             block.over = tick.height == end;
-            block.hold = false;
+            (block.hold, block.gathers) = (false, false);
             let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
             self.leading.broadcast.push(self.now, entry, block.ticks, block.over);
         }
@@ -99,7 +110,8 @@ impl Node {
 
     /// Executes the next batch of transactions, if the bank is at hand and the slot has room for them.
     pub(super) fn produce(&mut self) {
-        let Some(bank) = self.leading.block.as_ref().and_then(OwnBlock::ready) else { return };
+        let Some(block) = &mut self.leading.block else { return };
+        let Some(bank) = block.ready(self.gulfstream.held()) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
         if !self.leading.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come) {
             return;
@@ -112,7 +124,12 @@ impl Node {
         if transactions.is_empty() {
             return;
         }
-        let bank = self.leading.block.as_mut().and_then(|block| block.bank.take()).expect("it was just looked at");
+        for since in transactions.iter().filter(|each| !each.is_vote()).filter_map(VerifiedTransaction::held_since) {
+            self.gulfstream.stages.note(Stage::Queue, self.now.since(since), 1);
+            block.gathers = true;
+        }
+        block.taken = self.now;
+        let bank = block.bank.take().expect("it was just looked at");
         self.out.push(Effect::Run(Job::Execute { bank, transactions }));
     }
 
@@ -142,7 +159,7 @@ impl Node {
         let id = self.disk.next_id();
         let mixins = vec![sundog_poh::mixin(&processed)];
         let slot = block.slot;
-        block.recording = Some(Recording { id, transactions, executed });
+        block.recording = Some(Recording { id, transactions, executed, processed });
         self.out.push(Effect::Poh(RecorderInput::Record { generation: self.leading.generation, id, slot, mixins }));
         self.absorb_ticks();
     }
@@ -151,7 +168,10 @@ impl Node {
         let Some(block) = &mut self.leading.block else { return };
         let Some(recording) = block.recording.take_if(|r| r.id == id) else { return };
         let bank = block.bank.as_mut().expect("the bank stays here while its entry is recorded");
-        let transactions = recording.executed.processed();
+        let transactions = recording.processed;
+        let timed = transactions.iter().filter(|transaction| !is_simple_vote(transaction)).count() as u32;
+        self.gulfstream.stages.note(Stage::Execute, self.now.since(block.taken), timed);
+        block.recorded.push((self.now, timed));
         let committed = bank.commit(*recording.executed);
         block.transactions += transactions.len() as u64;
         let (num_hashes, hash) = *entries.first().expect("one entry for one mixin");
@@ -179,6 +199,7 @@ impl Node {
         let Some(mut block) = self.leading.block.take_if(|b| b.bank.is_some()) else { return };
         self.gulfstream.give_back(std::mem::take(&mut block.left));
         let bank = block.bank.take().expect("checked above");
+        self.slots.record_mut(block.slot).ended = Some(self.now);
         self.leading.freezing = Some(block);
         self.gulf(sundog_gulfstream::Input::Leading { slot: None });
         self.out.push(Effect::Run(Job::Freeze(bank)));
@@ -192,6 +213,11 @@ impl Node {
         let block_id = self.leading.broadcast.last_root(slot);
         let frozen = Frozen { bank: (*bank).into(), mine: true, block_id, transactions: freezing.transactions };
         let ms = self.now.since(freezing.began).min(Duration::from_secs(3_600)).as_millis() as u64;
+        for (at, transactions) in &freezing.recorded {
+            self.gulfstream.stages.note(Stage::Block, self.now.since(*at), *transactions);
+        }
+        let timed = freezing.recorded.iter().map(|(_, transactions)| transactions).sum();
+        self.slots.record_mut(slot).awaits_votes = Some((self.now, timed));
         self.on_frozen(frozen, super::replay::Tally { ms, ..Default::default() });
         // The tower says first what to build on.
         self.settle();
@@ -373,5 +399,49 @@ mod tests {
         let block = node.leading.block.as_ref().expect("the next one");
         let slots = (block.slot, block.bank.as_ref().map(|bank| bank.slot()));
         assert_eq!(slots, (slot.next(), Some(slot.next())), "the old bank is let go");
+    }
+
+    /// Sends transactions as a client.
+    fn send(rig: &mut Rig, transactions: &[VersionedTransaction]) {
+        let packets =
+            transactions.iter().map(|each| sundog_types::transaction::encode_transaction(each).into()).collect();
+        rig.give(crate::Input::Transactions { source: sundog_gulfstream::Source::Client(None), packets });
+    }
+
+    #[test]
+    fn transactions_that_trickle_in_share_one_entry_for_each_tick_and_are_timed_in_every_stage() {
+        let (mut rig, slot) = in_the_middle();
+        let (payer, blockhash) = (rig.keys[0].0.insecure_clone(), rig.node.slots.root_bank().last_blockhash());
+        for lamports in 1..=10 {
+            send(&mut rig, &[crate::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash)]);
+        }
+        assert_eq!(rig.node.gulfstream.held(), 9, "the first does not wait");
+        rig.run_until(|node| node.gulfstream.held() == 0);
+        let recorded = rig.node.leading.block.as_ref().and_then(|block| block.recorded.last());
+        assert_eq!(recorded.map(|(_, transactions)| *transactions), Some(9));
+        rig.run_until(|node| node.roots.confirmed >= slot);
+        assert_eq!(Stage::ALL.map(|stage| rig.node.gulfstream.stages.of(stage).counts.iter().sum::<u64>()), [10; 5]);
+    }
+
+    #[test]
+    fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_block() {
+        use solana_instruction::Instruction;
+        let (mut rig, slot) = in_the_middle();
+        let (busy, blockhash) = (rig.keys[0].0.insecure_clone(), rig.node.slots.root_bank().last_blockhash());
+        // Each reserves over a million units of its payer's account, so that only a part of each batch has room.
+        let costly = |number: u32| {
+            let data = [&[2][..], &(1_300_000 + number).to_le_bytes()].concat();
+            let call = |program_id, data| Instruction { program_id, accounts: Vec::new(), data };
+            let calls = [call(crate::payments::COMPUTE_BUDGET, data), call(Pubkey::default(), Vec::new())];
+            crate::payments::signed(&busy, &calls, blockhash)
+        };
+        send(&mut rig, &(0..3_000).map(costly).collect::<Vec<_>>());
+        assert!(rig.node.leading.block.as_ref().is_some_and(|block| block.left.len() > 1_024));
+        let faucet = solana_keypair::Keypair::new_from_array([201; 32]);
+        let other = [crate::payments::transfer(&faucet, &Pubkey::from([9; 32]), 1 << 20, blockhash)];
+        send(&mut rig, &other);
+        rig.run_until(|node| node.slots.get(slot).is_some());
+        let bank = &rig.node.slots.get(slot).expect("it is frozen").bank;
+        assert_eq!(bank.signature_status(&other[0].signatures[0]), Some((slot.get(), Ok(()))));
     }
 }

@@ -14,14 +14,16 @@ pub fn transfer(payer: &Keypair, to: &Pubkey, lamports: u64, blockhash: Hash) ->
     signed(payer, &[instruction::transfer(&payer.pubkey(), to, lamports)], blockhash)
 }
 
-fn signed(payer: &Keypair, instructions: &[Instruction], blockhash: Hash) -> VersionedTransaction {
+/// A transaction that needs no other signature than the payer's.
+#[must_use]
+pub fn signed(payer: &Keypair, instructions: &[Instruction], blockhash: Hash) -> VersionedTransaction {
     let message = Message::new_with_blockhash(instructions, Some(&payer.pubkey()), &blockhash);
     let signature = payer.sign_message(&message.serialize());
     VersionedTransaction { signatures: vec![signature], message: VersionedMessage::Legacy(message) }
 }
 
 /// The compute budget program.
-const COMPUTE_BUDGET: Pubkey = Pubkey::from_str_const("ComputeBudget111111111111111111111111111111");
+pub(crate) const COMPUTE_BUDGET: Pubkey = Pubkey::from_str_const("ComputeBudget111111111111111111111111111111");
 /// More compute units than a transfer can use: the number is added to it.
 const UNITS: u32 = 10_000;
 

@@ -75,6 +75,8 @@ pub enum Effect {
     /// Change the ledger, all at once or not at all. If `durable` is set, make the changes durable, then answer
     /// [`Input::Durable`] with this id.
     Write { batch: Batch, durable: Option<u64> },
+    /// Write the transactions of a block into the ledger, in order with the other writes: [`transactions_batch`].
+    WriteTransactions(Arc<FrozenBlock>),
     /// Replace the tower file durably, then answer [`Input::Durable`] with this id.
     SaveTower { id: u64, bytes: Vec<u8> },
     /// Give readers a new view of the node.
@@ -83,6 +85,14 @@ pub enum Effect {
     Event(Event),
     /// End this node, and tell the operator why: another instance runs with the same identity.
     Stop { why: String },
+}
+
+/// The changes that [`Effect::WriteTransactions`] asks for. They take milliseconds to make, too long for the node itself.
+#[must_use]
+pub fn transactions_batch(block: &FrozenBlock) -> Batch {
+    let mut batch = Batch::default();
+    sundog_ledger::put_transactions(&mut batch, block.slot, &block.transactions);
+    batch
 }
 
 /// Something that a person or a subscriber wants to know.

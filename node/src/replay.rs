@@ -124,14 +124,18 @@ impl Stretch<'_> {
         let budget = sundog_poh::hash_budget(ticks + 1, hashes_per_tick);
         sundog_poh::verify_entries(self.chain.hash, &entries, budget).map_err(|e| poh(&e))?;
         self.chain.hash = entries.last().map_or(self.chain.hash, |entry| entry.hash);
+        // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
+        // executed together, which fills the lanes and the threads.
         let mut pending = Vec::new();
         for entry in entries {
-            if entry.is_tick() {
-                self.commit(&mut pending)?;
-                self.bank.register_tick(&entry.hash);
-            } else {
+            if !entry.is_tick() {
                 pending.extend(entry.transactions);
+                continue;
             }
+            if self.bank.tick_height().next() == self.bank.max_tick_height() {
+                self.commit(&mut pending)?;
+            }
+            self.bank.register_tick(&entry.hash);
         }
         self.commit(&mut pending)
     }

@@ -115,6 +115,7 @@ impl Node {
     pub(super) fn replay_arrived(&mut self, slot: Slot, tally: Tally, block_id: Option<Hash>) {
         if let Some(replaying) = self.slots.replaying(slot) {
             replaying.arrived = Some((tally, block_id));
+            self.slots.record_mut(slot).ended = Some(self.now);
             self.replay_finish(slot);
         }
     }

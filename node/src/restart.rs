@@ -200,7 +200,7 @@ impl WayBack {
         let start = Start::Child { parent: Arc::clone(&self.bank), leader };
         let replayed = Replay { slot, attempt: 0, start, batches, last: true }.run(&Verifier::of_keys());
         let (bank, _) = replayed.outcome.map_err(|why| invalid(slot, why))?;
-        sundog_ledger::put_transactions(&mut self.batch, slot, 0, &replayed.committed);
+        sundog_ledger::put_transactions(&mut self.batch, slot, &replayed.committed);
         let known = ledger.slot_meta(slot)?.unwrap_or_default();
         let meta = SlotMeta { last_index: known.last_index, ..meta_of(&bank, super::Tally::default()) };
         sundog_ledger::put_meta(&mut self.batch, slot, &meta);

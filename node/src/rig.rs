@@ -104,6 +104,9 @@ impl Rig {
                         self.store.commit(&batch, durable.is_some()).expect("memory");
                         answers.extend(durable.map(|id| Input::Durable { id }));
                     }
+                    Effect::WriteTransactions(block) => {
+                        self.store.commit(&super::transactions_batch(&block), false).expect("memory")
+                    }
                     Effect::SaveTower { id, .. } => answers.push(Input::Durable { id }),
                     Effect::Poh(input) => {
                         let mut ticks = Vec::new();

@@ -8,11 +8,11 @@ use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_runtime::Bank;
 use sundog_turbine::EpochInfo;
 use sundog_types::{
-    Effects, Epoch, Slot, executed::ExecutedTransaction, schedule::LeaderSchedule, shred::Gates, stakes::EpochStakes,
-    store::Batch,
+    Effects, Epoch, Slot, executed::ExecutedTransaction, schedule::LeaderSchedule, shred::Gates, stages::Stage,
+    stakes::EpochStakes, store::Batch,
 };
 
-/// The most keys removed from the ledger at each root: several blocks' worth, so that purging keeps up.
+/// The most rows removed from the ledger at each root: several blocks' worth, so that purging keeps up.
 const PURGE_MAX: usize = 4_096;
 
 /// How many roots there are from one that is written to the next. Each write holds the sysvars and vote accounts, some
@@ -59,13 +59,15 @@ impl Node {
             return;
         }
         let meta = meta_of(&bank, tally);
-        self.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
         let executed = std::mem::take(&mut self.slots.record_mut(slot).executed);
+        self.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
         self.count_block(slot, &executed);
         if !mine {
             self.counters.propagation_ms += tally.ms;
             self.counters.propagated += 1;
         }
+        let block = Arc::new(frozen_block(&bank, meta, executed));
+        self.disk.frozen.push(Arc::clone(&block));
         self.out.push(Effect::Event(Event::BlockComplete {
             slot,
             parent: bank.parent_slot(),
@@ -73,7 +75,7 @@ impl Node {
             transactions,
             bank_hash: bank.hash(),
             root: self.roots.tower,
-            block: Arc::new(frozen_block(&bank, meta, executed)),
+            block,
         }));
         self.look_for_first_vote(&bank);
         self.gossip(sundog_gossip::Input::Completed(vec![slot]));
@@ -99,6 +101,9 @@ impl Node {
     /// Tells Gulf Stream which transactions have landed for good, in the chain up to a confirmed block.
     fn settle_transactions(&mut self, confirmed: Slot) {
         let chain = self.slots.chain_to(confirmed);
+        for (frozen, transactions) in chain.iter().filter_map(|slot| self.slots.record_mut(*slot).awaits_votes.take()) {
+            self.gulfstream.stages.note(Stage::Votes, self.now.since(frozen), transactions);
+        }
         let signatures: Vec<_> =
             chain.iter().flat_map(|slot| std::mem::take(&mut self.slots.record_mut(*slot).unsettled)).collect();
         if let Some(frozen) = self.slots.get(confirmed).filter(|_| !signatures.is_empty()) {
@@ -112,6 +117,9 @@ impl Node {
         if slot > self.roots.confirmed {
             self.roots.confirmed = slot;
             self.out.push(Effect::Event(Event::Confirmed { slot }));
+            if let Some(ended) = self.slots.record(slot).and_then(|record| record.ended) {
+                self.gulf(sundog_gulfstream::Input::Confirmed { after: self.now.since(ended) });
+            }
             self.settle_transactions(slot);
             self.view.touch();
         }
@@ -299,7 +307,9 @@ pub(super) fn schedule_of(bank: &Bank, epoch: Epoch, stakes: &EpochStakes) -> Ar
     Arc::new(LeaderSchedule::new(epoch, bank.epoch_schedule().get_slots_in_epoch(epoch.get()), stakes))
 }
 
-pub(super) fn meta_of(bank: &Bank, tally: Tally) -> SlotMeta {
+/// What the ledger keeps of a frozen bank.
+#[must_use]
+pub fn meta_of(bank: &Bank, tally: Tally) -> SlotMeta {
     SlotMeta {
         parent: bank.parent_slot(),
         last_index: tally.shreds.checked_sub(1),

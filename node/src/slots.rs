@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Pubkey, Signature, Slot, executed::ExecutedTransaction};
+use sundog_types::{Hash, Now, Pubkey, Signature, Slot, executed::ExecutedTransaction};
 
 /// The most slots with a record, far more than the cluster needs to move the root. Full: the slot farthest from the
 /// root that is not executed is forgotten; Turbine brings it again.
@@ -66,8 +66,10 @@ pub(super) struct Record {
     pub(super) executed: Vec<ExecutedTransaction>,
     /// The signatures of its transactions, until the block is confirmed.
     pub(super) unsettled: Vec<Signature>,
-    /// How many of its transactions are in the ledger.
-    pub(super) stored_transactions: u32,
+    /// When its last shred arrived, or this node made its last tick.
+    pub(super) ended: Option<Now>,
+    /// For an own block, until it is confirmed: when it was frozen, and how many of its transactions are not votes.
+    pub(super) awaits_votes: Option<(Now, u32)>,
     /// Whether this node made a block here that gave way to another version.
     pub(super) own_was_replaced: bool,
     /// Whether its leader provably made two versions.
@@ -173,7 +175,7 @@ impl Slots {
     /// stays.
     pub(super) fn renew(&mut self, slot: Slot) {
         let Some(record) = self.records.get_mut(&slot) else { return };
-        (record.executed, record.unsettled, record.stored_transactions) = Default::default();
+        (record.executed, record.unsettled, record.awaits_votes) = Default::default();
         if record.frozen().is_none() {
             self.set(slot, Block::Unknown);
         }

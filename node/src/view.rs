@@ -79,6 +79,8 @@ pub struct View {
     /// What gossip holds and which peers it pushes to; renewed each second.
     pub gossip_now: Arc<GossipNow>,
     pub gulfstream: Arc<sundog_gulfstream::Metrics>,
+    /// How long transactions waited where.
+    pub stages: Arc<sundog_types::stages::Stages>,
     /// The transactions from RPC that wait to land.
     pub backlog: sundog_gulfstream::Backlog,
     /// The tower and the forks.
@@ -294,6 +296,7 @@ impl Node {
             gossip: Arc::new(self.gossip.metrics().clone()),
             gossip_now: Arc::clone(&self.view.gossip),
             gulfstream: Arc::new(self.gulfstream.metrics().clone()),
+            stages: Arc::new(self.gulfstream.stages.clone()),
             backlog: self.gulfstream.backlog(),
             vote_view: Arc::new(self.vote_view()),
         }

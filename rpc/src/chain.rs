@@ -168,6 +168,10 @@ pub trait Chain: Send + Sync {
     fn tower(&self) -> TowerFacts;
     /// The blocks above the root, with the stake behind each.
     fn forks(&self) -> ForksFacts;
+    /// Whether all signatures of a transaction hold.
+    fn is_signed(&self, transaction: &VersionedTransaction) -> bool {
+        !transaction.verify_with_results().contains(&false)
+    }
     /// Accepts a transaction and sends it to the next leaders.
     ///
     /// # Errors

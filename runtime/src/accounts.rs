@@ -2,13 +2,13 @@
 //!
 //! The store may lag behind the root. Changes since then are kept here until they are written.
 
-use crate::layers::Seeded;
+use crate::{layers::Seeded, owners::Owners};
 use bytes::Bytes;
 use indexmap::IndexMap;
 use solana_account::{Account, AccountSharedData, ReadableAccount};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, RwLock},
+    sync::{Arc, Mutex, MutexGuard, RwLock},
 };
 use sundog_types::{
     Pubkey,
@@ -21,8 +21,6 @@ pub const CACHE_BYTES_MAX: usize = 256 << 20;
 
 /// The size of a cache entry without its data.
 const ENTRY_BYTES: usize = 160;
-/// Accounts read from the store at once while scanning. Each may have up to 10 MiB.
-const SCAN_PAGE: usize = 8;
 /// The fields in front of an account's data in the store.
 const HEAD_BYTES: usize = 57;
 
@@ -36,6 +34,7 @@ pub struct RootedAccounts {
     store: Arc<dyn Store>,
     cache: RwLock<Cache>,
     capacity: usize,
+    owners: Mutex<Owners>,
 }
 
 type Kept = IndexMap<Pubkey, Option<Stored>, Seeded>;
@@ -73,7 +72,7 @@ impl RootedAccounts {
     /// Reads from `store`, with a cache of `capacity` bytes.
     #[must_use]
     pub fn with_capacity(store: Arc<dyn Store>, capacity: usize) -> Self {
-        Self { store, cache: RwLock::default(), capacity }
+        Self { store, cache: RwLock::default(), capacity, owners: Mutex::default() }
     }
 
     /// The underlying store.
@@ -107,8 +106,14 @@ impl RootedAccounts {
         found
     }
 
+    /// Which of them each program owns.
+    pub(crate) fn owners(&self) -> MutexGuard<'_, Owners> {
+        self.owners.lock().expect("no panic while the owners are locked")
+    }
+
     /// Applies the changes of a new root. `seed` must not have been known before the root was.
     pub(crate) fn rooted(&self, seed: Seeded, changes: BTreeMap<Pubkey, Stored>) {
+        changes.iter().for_each(|(key, (account, _))| self.owners().follow(*key, account));
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
         cache.generation += 1;
         cache.seed = seed;
@@ -134,26 +139,27 @@ impl RootedAccounts {
         (Arc::clone(&cache.unwritten.accounts), cache.unwritten.statuses.clone())
     }
 
-    /// Calls `each` for every account as of the root, by address, until it returns `false`. Reads the store in pages.
+    /// Calls `each` for every account as of the root, by address, until it returns `false`.
     pub(crate) fn scan(&self, each: &mut dyn FnMut(Pubkey, Stored) -> bool) -> Result<(), StoreError> {
         let (unwritten, _) = self.unwritten();
         let mut newer = unwritten.iter().map(|(key, stored)| (*key, stored.clone())).peekable();
         let mut tell = |key: Pubkey, stored: Stored| stored.0.lamports() == 0 || each(key, stored);
-        for page in pages(&*self.store, SCAN_PAGE) {
-            for (key, value) in &page? {
-                let Ok(key) = Pubkey::try_from(key.as_ref()) else { return Err(no_account()) };
-                while let Some((first, stored)) = newer.next_if(|(newer, _)| *newer < key) {
-                    if !tell(first, stored) {
-                        return Ok(());
-                    }
-                }
-                let newer = newer.next_if(|(newer, _)| *newer == key).map(|(_, stored)| stored);
-                if !tell(key, newer.or_else(|| decode(value)).ok_or_else(no_account)?) {
-                    return Ok(());
+        let mut take = |key: &[u8], value: &[u8]| {
+            let key = Pubkey::try_from(key).map_err(|_| no_account())?;
+            while let Some((first, stored)) = newer.next_if(|(newer, _)| *newer < key) {
+                if !tell(first, stored) {
+                    return Ok(false);
                 }
             }
-        }
-        let _all = newer.all(|(key, stored)| tell(key, stored));
+            let newer = newer.next_if(|(newer, _)| *newer == key).map(|(_, stored)| stored);
+            Ok(tell(key, newer.or_else(|| decode(value)).ok_or_else(no_account)?))
+        };
+        let mut goes_on: Result<bool, StoreError> = Ok(true);
+        self.store.scan(Space::Accounts, &mut |key, value| {
+            goes_on = take(key, value);
+            matches!(goes_on, Ok(true))
+        })?;
+        let _all = goes_on? && newer.all(|(key, stored)| tell(key, stored));
         Ok(())
     }
 

@@ -47,6 +47,7 @@ mod inflation;
 mod kernel;
 pub mod lattice;
 mod layers;
+mod owners;
 mod precompiles;
 mod runs;
 pub mod stakes;

@@ -6,9 +6,9 @@ use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::AddressLoaderError;
 use sundog_types::{Pubkey, sign::Verifier};
 
-/// Transactions whose signatures are verified together. A batch takes a millisecond at most, so that threads can share
+/// Transactions whose signatures are verified together. A batch takes a few milliseconds at most, so that threads can share
 /// the work of a block.
-const VERIFIED_TOGETHER: usize = 32;
+const VERIFIED_TOGETHER: usize = 128;
 /// The offset of the addresses in a lookup table.
 const TABLE_META_BYTES: usize = 56;
 /// The first field of an initialised lookup table.

@@ -334,6 +334,10 @@ impl Play for World {
                         self.deliver(host, delay, Input::Durable { id });
                     }
                 }
+                Effect::WriteTransactions(block) => {
+                    let batch = sundog_node::transactions_batch(&block);
+                    self.hosts[host].store.commit(&batch, false).expect("memory does not fail");
+                }
                 Effect::SaveTower { id, bytes } => {
                     let delay = Duration::from_micros(self.rng.gen_range(DISK_US));
                     self.engine.push(delay, host, Event::TowerSaved { id, bytes });

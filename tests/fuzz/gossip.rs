@@ -59,8 +59,8 @@ fn read_value(data: &CrdsData) {
 #[test]
 fn mutated_gossip_packets_are_survived() {
     // The slots of a vote grow most: two bytes on the wire are sixteen in a list, which grows by doubling and is then cut
-    // to its length.
-    survives(samples::gossip, PerByte(24), read_datagram);
+    // to its length. And a signature with its key, 96 bytes, takes under 12 KB while it is checked.
+    survives(samples::gossip, PerByte(24 + 128), read_datagram);
 }
 
 /// What may be allocated to read one part of epoch slots: its slots in a list that grows by doubling, its bitmap, and

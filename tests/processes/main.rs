@@ -1,6 +1,7 @@
 //! Real processes on loopback, controlled through the program's own commands. Everything is polled until a deadline.
 
 mod agave;
+mod bench;
 mod brought;
 mod catching_up;
 mod epochs;

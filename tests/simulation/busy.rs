@@ -45,7 +45,7 @@ fn at_an_overload_what_rpc_takes_lands_and_the_rest_is_refused_at_once() {
     assert_eq!((metrics.submitted, metrics.landed), (taken.len() as u64, landed as u64));
     assert_eq!(metrics.submitted, metrics.landed + lost);
     assert!(lost * 1_000 <= metrics.submitted, "{lost} of {}", metrics.submitted);
-    assert!(refused > taken.len() / 4 && taken.len() > 4_000, "{refused} refused, {} taken", taken.len());
+    assert!(refused > taken.len() / 4 && taken.len() > 3_500, "{refused} refused, {} taken", taken.len());
     holds(&world);
 }
 

@@ -37,6 +37,7 @@ pub mod reasons;
 pub mod schedule;
 pub mod shred;
 pub mod sign;
+pub mod stages;
 pub mod stakes;
 pub mod store;
 pub mod transaction;

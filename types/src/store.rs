@@ -69,6 +69,9 @@ impl Batch {
 )]
 pub struct StoreError(pub String);
 
+/// Takes a key and its value, and says whether to go on.
+pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> bool + 'a;
+
 /// Ordered key spaces that can be read from any thread.
 pub trait Store: Send + Sync {
     /// The value of `key`, if it is set.
@@ -89,6 +92,22 @@ pub trait Store: Send + Sync {
     /// If the storage below fails.
     fn range_back(&self, space: Space, from: &[u8], to: &[u8], limit: usize)
     -> Result<Vec<(Bytes, Bytes)>, StoreError>;
+
+    /// Calls `each` with every key and value of a space in ascending order of keys, until it returns `false`.
+    ///
+    /// # Errors
+    /// If the storage below fails.
+    fn scan(&self, space: Space, each: &mut Visit<'_>) -> Result<(), StoreError> {
+        let mut from = Vec::new();
+        loop {
+            // Few at a time, since a value may have 10 MiB.
+            let page = self.range(space, &from, &[0xff; 128], 8)?;
+            let Some((last, _)) = page.last().filter(|_| page.iter().all(|(key, value)| each(key, value))) else {
+                return Ok(());
+            };
+            from = [last, &[0][..]].concat();
+        }
+    }
 
     /// Applies a batch. It is visible to reads when the call returns and, if `durable` is set, also on disk.
     ///

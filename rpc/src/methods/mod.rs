@@ -60,7 +60,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("getProgramAccounts", Long(accounts::get_program_accounts)),
     ("getRecentPerformanceSamples", Short(cluster::get_recent_performance_samples)),
     ("getRecentPrioritizationFees", Short(cluster::get_recent_prioritization_fees)),
-    ("getSignatureStatuses", Short(transactions::get_signature_statuses)),
+    ("getSignatureStatuses", Long(transactions::get_signature_statuses)),
     ("getSignaturesForAddress", Long(transactions::get_signatures_for_address)),
     ("getSlot", Short(bank::get_slot)),
     ("getSlotLeader", Short(epoch::get_slot_leader)),

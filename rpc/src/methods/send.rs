@@ -45,7 +45,7 @@ pub(super) fn send_transaction(chain: &dyn Chain, mut params: Params) -> Result<
     let bank = bank_at(chain, commitment, config.min_context_slot)?;
     let (signature, _) = sanitize(&*bank, &decoded.transaction)?;
     if !config.skip_preflight {
-        let simulation = if is_signed(&decoded.transaction) {
+        let simulation = if chain.is_signed(&decoded.transaction) {
             healthy(chain)?;
             bank.simulate(&decoded.transaction)
         } else {
@@ -73,10 +73,6 @@ fn sanitize(bank: &dyn BankView, transaction: &VersionedTransaction) -> Result<(
     let loaded = lookups.map(|lookups| bank.load_addresses(lookups)).transpose();
     let loaded = loaded.map_err(|error| invalid(&TransactionError::from(error)))?;
     Ok((signature, loaded.unwrap_or_default()))
-}
-
-fn is_signed(transaction: &VersionedTransaction) -> bool {
-    !transaction.verify_with_results().contains(&false)
 }
 
 /// Refuses a transaction that would fail if it landed now.
@@ -147,7 +143,7 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
         });
     }
     let (_, loaded) = sanitize(&*bank, &decoded.transaction)?;
-    let simulation = if config.sig_verify && !is_signed(&decoded.transaction) {
+    let simulation = if config.sig_verify && !chain.is_signed(&decoded.transaction) {
         Simulation::refused(TransactionError::SignatureFailure)
     } else {
         bank.simulate(&decoded.transaction)

@@ -1,6 +1,6 @@
 //! Methods about transactions that have been sent.
 
-use super::with_context;
+use super::write_with_context;
 use crate::{
     chain::{AddressWindow, Chain},
     commitment::Commitment,
@@ -9,7 +9,6 @@ use crate::{
     params::{Params, at_least_confirmed, bank_at, parse_signature},
     text::Writer,
 };
-use serde_json::{Value, json};
 use solana_rpc_client_types::{
     config::{
         RpcEncodingConfigWrapper, RpcSignatureStatusConfig, RpcSignaturesForAddressConfig, RpcTransactionConfig,
@@ -17,9 +16,7 @@ use solana_rpc_client_types::{
     },
     response::RpcConfirmedTransactionStatusWithSignature,
 };
-use solana_transaction_status::{
-    EncodedConfirmedTransactionWithStatusMeta, TransactionConfirmationStatus, TransactionDetails,
-};
+use solana_transaction_status::{EncodedConfirmedTransactionWithStatusMeta, TransactionDetails, TransactionStatus};
 
 /// The most signatures in one request for statuses.
 const SIGNATURE_STATUSES_MAX: usize = 256;
@@ -27,7 +24,7 @@ const SIGNATURE_STATUSES_MAX: usize = 256;
 const SIGNATURES_FOR_ADDRESS_MAX: usize = 1_000;
 
 /// `getSignatureStatuses`
-pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let texts: Vec<String> = params.take(0)?;
     let config = params.take::<Option<RpcSignatureStatusConfig>>(1)?;
@@ -37,19 +34,17 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params) -> R
     let search_history = config.is_some_and(|config| config.search_transaction_history);
     let signatures = texts.iter().map(|text| parse_signature(text)).collect::<Result<Vec<_>, _>>()?;
     let statuses = signatures.iter().map(|signature| {
-        let Some(found) = chain.signature_status(signature, search_history) else {
-            return Value::Null;
-        };
-        let confirmations = (found.commitment != Commitment::Finalized).then_some(found.confirmations);
-        json!({
-            "slot": found.slot.get(),
-            "confirmations": confirmations,
-            "status": found.status,
-            "err": found.status.as_ref().err(),
-            "confirmationStatus": TransactionConfirmationStatus::from(found.commitment),
+        let found = chain.signature_status(signature, search_history)?;
+        Some(TransactionStatus {
+            slot: found.slot.get(),
+            confirmations: (found.commitment != Commitment::Finalized).then_some(found.confirmations as usize),
+            err: found.status.clone().err(),
+            status: found.status,
+            confirmation_status: Some(found.commitment.into()),
         })
     });
-    with_context(chain, chain.bank(Commitment::Processed).slot().get(), statuses.collect::<Vec<_>>())
+    let statuses: Vec<_> = statuses.collect();
+    write_with_context(chain, chain.bank(Commitment::Processed).slot().get(), text, |text| text.json(&statuses))
 }
 
 /// `getTransaction`

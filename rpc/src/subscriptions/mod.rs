@@ -205,7 +205,8 @@ impl Subscriptions {
             ChainEvent::Rooted(slot) => self.notify_all("root", &json!(slot.get()), out),
             ChainEvent::Frozen(block) => {
                 self.received(block, out);
-                self.news.keep(Arc::clone(block));
+                // Until it is final, its transactions would be most of a busy node's memory.
+                self.news.keep(if self.reads_transactions() { Arc::clone(block) } else { block.with(Vec::new()) });
             }
             ChainEvent::Vote { vote, signature } => {
                 let vote = RpcVote {
@@ -223,6 +224,12 @@ impl Subscriptions {
             | ChainEvent::Dead { .. }
             | ChainEvent::Confirmed(_) => {}
         }
+    }
+
+    /// Whether any subscriber is shown the transactions of blocks.
+    fn reads_transactions(&self) -> bool {
+        let mut topics = self.connections.values().flat_map(|listener| listener.topics.values());
+        topics.any(|topic| matches!(topic, Topic::Block { .. } | Topic::Logs { .. }))
     }
 
     /// Sends the same notification to every subscriber of the topic with this name.
@@ -272,7 +279,12 @@ impl Subscriptions {
         let (chain, shared, alive) = (Arc::clone(&self.chain), Arc::clone(&self.shared), Arc::clone(&self.alive));
         for commitment in Commitment::ALL {
             let bank = chain.bank(commitment);
-            let fresh = self.news.advance(commitment, bank.slot());
+            let mut fresh = self.news.advance(commitment, bank.slot());
+            for block in fresh.blocks.iter_mut().filter(|block| block.entries > 0 && block.transactions.is_empty()) {
+                if let Some(stored) = self.reads_transactions().then(|| chain.history().block(block.slot)).flatten() {
+                    *block = block.with(stored.transactions);
+                }
+            }
             let changed = fresh.whole.then(|| fresh.blocks.iter().flat_map(|block| &block.changed).copied().collect());
             let changed: Option<BTreeSet<Pubkey>> = changed;
             let moment =

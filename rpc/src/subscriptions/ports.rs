@@ -21,6 +21,13 @@ pub struct FrozenBlock {
     pub changed: Vec<Pubkey>,
 }
 
+impl FrozenBlock {
+    /// The same block with other transactions.
+    pub(super) fn with(&self, transactions: Vec<ExecutedTransaction>) -> Arc<Self> {
+        Arc::new(Self { meta: self.meta.clone(), transactions, changed: self.changed.clone(), ..*self })
+    }
+}
+
 /// What happened on the chain.
 #[derive(Clone, Debug)]
 pub enum ChainEvent {

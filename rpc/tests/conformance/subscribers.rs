@@ -415,3 +415,13 @@ fn a_block_with_a_version_that_the_subscriber_does_not_know_is_told_as_an_error(
     assert_eq!(*old, json!({ "slot": 200, "block": null, "err": { "UnsupportedTransactionVersion": 0 } }));
     assert_eq!((&new["err"], &new["block"]["transactions"][0]["transaction"][1]), (&Value::Null, &json!("base64")));
 }
+
+#[test]
+fn a_block_that_was_executed_before_anybody_subscribed_is_told_from_the_ledger() {
+    let mut world = World::new();
+    world.event(ChainEvent::Frozen(Arc::new(frozen(158, 157))));
+    world.subscribe("logsSubscribe", json!(["all"]));
+    world.bank(Commitment::Finalized, 158, |_| {});
+    let stored = world.fake.blocks[&Slot::new(158)].1.transactions[0].signature().to_string();
+    assert_eq!(world.moved().iter().map(|logs| logs["signature"].clone()).collect::<Vec<_>>(), [stored]);
+}

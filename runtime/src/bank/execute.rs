@@ -3,7 +3,7 @@
 //! First, each transaction is prepared with all checks that do not depend on other transactions in the batch. Then the
 //! transactions are executed in groups that do not affect each other (see `groups`).
 
-use super::{Bank, groups::CHUNK_MIN};
+use super::{Bank, groups::LIGHT_CHUNK_MIN};
 use crate::{
     blockhash_queue::PROCESSING_AGE_MAX,
     layers::Seeded,
@@ -127,10 +127,10 @@ impl Bank {
 
     pub(super) fn execute_with(&self, transactions: Vec<VersionedTransaction>, options: ExecuteOptions) -> Executed {
         let prepare = |transaction| self.make_ready(transaction, options);
-        let prepared: Vec<Prepared> = if rayon::current_num_threads() == 1 || transactions.len() < 2 * CHUNK_MIN {
+        let prepared: Vec<Prepared> = if rayon::current_num_threads() == 1 || transactions.len() < 2 * LIGHT_CHUNK_MIN {
             transactions.iter().map(prepare).collect()
         } else {
-            transactions.par_iter().with_min_len(CHUNK_MIN).map(prepare).collect()
+            transactions.par_iter().with_min_len(LIGHT_CHUNK_MIN).map(prepare).collect()
         };
         let mut seen = IndexSet::with_capacity_and_hasher(prepared.len(), Seeded::new(&self.position.parent_hash));
         let mut ready = Vec::with_capacity(prepared.len());

@@ -23,7 +23,9 @@ use std::sync::OnceLock;
 use sundog_types::Pubkey;
 
 /// The fewest transactions for which starting a thread is worthwhile.
-pub(super) const CHUNK_MIN: usize = 8;
+const CHUNK_MIN: usize = 8;
+/// The same for work that takes about a microsecond each: plain transfers, and the checks before execution.
+pub(super) const LIGHT_CHUNK_MIN: usize = 256;
 
 /// Prepared transactions, each with its index in the batch.
 type Ordered = Vec<(usize, Ready)>;
@@ -61,12 +63,12 @@ impl Bank {
         options: ExecuteOptions,
     ) -> Results {
         let read = |key: &Pubkey| Source::account(self, key).map(|(account, _)| account);
-        let plain = ready.iter().any(|(_, ready)| matches!(ready, Ready::Plain(..)));
+        let plain = ready.iter().filter(|(_, ready)| matches!(ready, Ready::Plain(..))).count();
         let minimum = self.parameters.rent.minimum_balance(0);
-        let transfers = plain.then(|| Transfers::new(&read, minimum, options.after)).flatten();
+        let transfers = (plain > 0).then(|| Transfers::new(&read, minimum, options.after)).flatten();
         let batch = Batch { bank: self, transactions, transfers, environment: OnceLock::new() };
         let threads = rayon::current_num_threads();
-        if threads == 1 || ready.len() < 2 * CHUNK_MIN {
+        if threads == 1 || (ready.len() - plain < 2 * CHUNK_MIN && plain < 2 * LIGHT_CHUNK_MIN) {
             return batch.run(ready);
         }
         let chunks = chunks(transactions, ready, threads, Seeded::new(&self.position.parent_hash));

@@ -261,6 +261,17 @@ impl Bank {
         }
     }
 
+    /// Like [`Self::visit`], for the accounts that a program owns.
+    pub fn visit_owned(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
+        let mut if_owned = |key: &Pubkey, account: &AccountSharedData| account.owner() != owner || visit(key, account);
+        // In this order, so that nothing is missed if the root moves in between.
+        let changed = self.since_root().into_iter().filter(|(_, (account, _))| account.owner() == owner);
+        let rooted = self.rooted_accounts.owners().accounts_of(owner);
+        let Some(mut keys) = rooted else { return self.visit(&mut if_owned) };
+        keys.extend(changed.map(|(key, _)| key));
+        let _all = keys.iter().all(|key| self.account(key).is_none_or(|account| if_owned(key, &account)));
+    }
+
     /// At most `limit` accounts for which `wanted` returns true, by address. Reads every account.
     pub fn scan(
         &self,

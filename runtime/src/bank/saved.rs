@@ -239,13 +239,15 @@ fn failed(error: StoreError) -> RestoreError {
     RestoreError::Store(error.to_string())
 }
 
-/// Returns the accounts that determine the stakes, after checking all accounts against the lattice hash.
+/// Returns the accounts that determine the stakes, after checking all accounts against the lattice hash. Their
+/// owners are noted on the way.
 fn staking(accounts: &RootedAccounts, whole: &Lattice) -> Result<Vec<(Pubkey, AccountSharedData)>, RestoreError> {
     let (mut sum, mut staking) = (Paged::default(), Vec::new());
     let scanned = accounts.scan(&mut |key, (account, _)| {
         if vote::check_id(account.owner()) || stake::check_id(account.owner()) {
             staking.push((key, account.clone()));
         }
+        accounts.owners().follow(key, &account);
         sum.add(key, account);
         true
     });

@@ -1,6 +1,6 @@
 //! What the RPC reads about the past: the ledger, as seen from the fork that the node is on.
 
-use crate::disk::rooted::Rooted;
+use crate::disk::{queued::Queued, rooted::Rooted};
 use arc_swap::ArcSwapOption;
 use std::{ops::RangeInclusive, sync::Arc};
 use sundog_ledger::{AddressRecord, Block, Ledger, LedgerError, Located, Page};
@@ -13,6 +13,7 @@ pub struct LedgerHistory {
     pub ledger: Ledger,
     pub view: Arc<ArcSwapOption<View>>,
     pub rooted: Rooted,
+    pub queued: Arc<Queued>,
 }
 
 /// Logs a failed read, and treats what could not be read as absent.
@@ -21,6 +22,12 @@ pub fn readable<T>(read: Result<T, LedgerError>) -> Option<T> {
 }
 
 impl LedgerHistory {
+    /// The ledger, once it has all blocks that the node has told readers of.
+    fn written(&self) -> &Ledger {
+        self.queued.wait();
+        &self.ledger
+    }
+
     fn on_fork(&self, slot: Slot) -> bool {
         self.commitment(slot).is_some()
     }
@@ -40,11 +47,11 @@ impl History for LedgerHistory {
     }
 
     fn block(&self, slot: Slot) -> Option<Block> {
-        readable(self.ledger.block(slot))?
+        readable(self.written().block(slot))?
     }
 
     fn block_time(&self, slot: Slot) -> Option<i64> {
-        readable(self.ledger.slot_meta(slot))?.filter(|meta| meta.executed()).map(|meta| meta.block_time)
+        readable(self.written().slot_meta(slot))?.filter(|meta| meta.executed()).map(|meta| meta.block_time)
     }
 
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
@@ -64,12 +71,12 @@ impl History for LedgerHistory {
     }
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {
-        readable(self.ledger.transaction_on(signature, &|slot| self.on_fork(slot)))?
+        readable(self.written().transaction_on(signature, &|slot| self.on_fork(slot)))?
     }
 
     fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
         let page = Page { before: window.before, until: window.until, limit: window.limit };
         let wanted = |slot: Slot| self.commitment(slot).is_some_and(|reached| reached >= window.at_least);
-        readable(self.ledger.signatures_for_address(address, &page, &wanted)).unwrap_or_default()
+        readable(self.written().signatures_for_address(address, &page, &wanted)).unwrap_or_default()
     }
 }

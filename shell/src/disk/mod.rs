@@ -7,6 +7,7 @@ pub mod known_peers;
 pub mod latency;
 pub mod ledger_files;
 pub mod log_file;
+pub mod queued;
 pub mod rooted;
 pub mod snapshots;
 pub mod storage;

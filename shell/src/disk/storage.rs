@@ -1,7 +1,7 @@
 //! The storage thread: writes in order, and reports when writes are durable.
 
 use crate::{
-    disk::{latency::Disk, store::FjallStore, tower_file::TowerFile},
+    disk::{latency::Disk, queued::Ticket, store::FjallStore, tower_file::TowerFile},
     run::{lanes::Lanes, watch::Watch},
 };
 use flume::{Receiver, Sender, bounded};
@@ -9,7 +9,8 @@ use std::{
     sync::{Arc, Weak},
     time::Duration,
 };
-use sundog_node::Input;
+use sundog_node::{Input, transactions_batch};
+use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_types::store::{Batch, Store as _};
 
 /// Writes that may wait. When the disk does not keep up, the node's thread waits here: a slow node is better than one
@@ -27,6 +28,8 @@ pub enum Order {
         /// If set, make them durable, and answer with this id.
         durable: Option<u64>,
     },
+    /// Write the transactions of a block. Readers wait for that.
+    Transactions { block: Arc<FrozenBlock>, ticket: Ticket },
     /// Replace the tower file durably, and answer with this id.
     Tower { id: u64, bytes: Vec<u8> },
 }
@@ -73,6 +76,12 @@ fn run(
             Order::Ledger { batch, durable } => {
                 disk.wait(|| store.commit(&batch, durable.is_some()))?;
                 durable
+            }
+            Order::Transactions { block, ticket } => {
+                let batch = transactions_batch(&block);
+                disk.wait(|| store.commit(&batch, false))?;
+                drop(ticket);
+                None
             }
             Order::Tower { id, bytes } => {
                 disk.wait(|| tower.save(&bytes))?;

@@ -278,7 +278,12 @@ pub(crate) mod tests {
         let _client = reads.await.expect("all came");
         // While somebody reads, a busy machine may hold him up for longer than this.
         served.take_wait = Duration::from_millis(50);
-        let error = served.write_all(&much).await.expect_err("nobody reads");
+        // The system's buffers may have grown to hold a whole answer.
+        let error = loop {
+            if let Err(error) = served.write_all(&much).await {
+                break error;
+            }
+        };
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }
 

@@ -1,5 +1,6 @@
 //! A small JSON-RPC client: what the command line asks of running nodes.
 
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -25,6 +26,21 @@ pub enum CallError {
         /// Its answer.
         message: String,
     },
+}
+
+#[derive(Serialize)]
+struct Request<'a, P> {
+    jsonrpc: &'static str,
+    id: usize,
+    method: &'a str,
+    params: &'a P,
+}
+
+#[derive(Deserialize)]
+struct Answer<T> {
+    id: Option<usize>,
+    result: Option<T>,
+    error: Option<Value>,
 }
 
 /// Calls one node.
@@ -53,18 +69,41 @@ impl Client {
     /// # Errors
     /// If the node does not answer, or refuses.
     pub fn call(&self, method: &str, params: &Value) -> Result<Value, CallError> {
-        let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
-        let unreachable = |e: ureq::Error| CallError::Unreachable { url: self.url.clone(), message: e.to_string() };
-        let mut response = self.agent.post(&self.url).send_json(&request).map_err(unreachable)?;
-        let mut answer: Value =
-            response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_json().map_err(unreachable)?;
-        match answer.get_mut("result") {
-            Some(result) => Ok(result.take()),
-            None => {
-                let message = answer["error"]["message"].as_str().unwrap_or("an answer without result").to_owned();
-                Err(CallError::Refused { method: method.to_owned(), message })
-            }
-        }
+        self.call_as(method, params)
+    }
+
+    /// Calls a method whose result has a known shape.
+    ///
+    /// # Errors
+    /// As [`Self::call`].
+    pub fn call_as<T: DeserializeOwned>(&self, method: &str, params: &Value) -> Result<T, CallError> {
+        let Answer { id, result, error } = self.post(&Request { jsonrpc: "2.0", id: 1, method, params })?;
+        let null = || T::deserialize(Value::Null).ok().filter(|_| id.is_some() && error.is_none());
+        result.or_else(null).ok_or_else(|| {
+            let message =
+                error.as_ref().and_then(|error| error["message"].as_str()).unwrap_or("an answer without result");
+            CallError::Refused { method: method.to_owned(), message: message.to_owned() }
+        })
+    }
+
+    /// Calls a method several times in one request, and tells which of the calls have a result.
+    ///
+    /// # Errors
+    /// If the node does not answer.
+    pub fn call_each<P: Serialize>(&self, method: &str, params: &[P]) -> Result<Vec<bool>, CallError> {
+        let requests = params.iter().enumerate().map(|(id, params)| Request { jsonrpc: "2.0", id, method, params });
+        let mut answers: Vec<Answer<serde::de::IgnoredAny>> = self.post(&requests.collect::<Vec<_>>())?;
+        answers.sort_by_key(|answer| answer.id);
+        Ok(answers.iter().map(|answer| answer.result.is_some()).collect())
+    }
+
+    fn post<T: DeserializeOwned>(&self, request: &impl Serialize) -> Result<T, CallError> {
+        let exchange = || {
+            let request = serde_json::to_vec(request)?;
+            let mut response = self.agent.post(&self.url).content_type("application/json").send(request)?;
+            Ok(serde_json::from_slice(&response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?)?)
+        };
+        exchange().map_err(|e: ureq::Error| CallError::Unreachable { url: self.url.clone(), message: e.to_string() })
     }
 
     /// Gets a page as text.

@@ -66,7 +66,12 @@ impl NodeChain {
             genesis_hash: chain.genesis,
             shred_version: chain.shred_version,
         };
-        let history = LedgerHistory { ledger, view: Arc::clone(&shell.view), rooted: Rooted::default() };
+        let history = LedgerHistory {
+            ledger,
+            view: Arc::clone(&shell.view),
+            rooted: Rooted::default(),
+            queued: Arc::clone(&shell.queued),
+        };
         let (airdrops, handed_in) = (AtomicU32::new(rand::random()), AtomicU64::new(0));
         let prices = Prices::default();
         Self { facts, history, faucet, airdrops, handed_in, prices, snapshots: PathBuf::new(), shell }
@@ -179,6 +184,11 @@ impl Chain for NodeChain {
         Heights { retransmitted: view.highest_seen, stored: view.highest_seen }
     }
 
+    /// By the node's own verifier, which then need not check them again.
+    fn is_signed(&self, transaction: &VersionedTransaction) -> bool {
+        self.shell.verifier.first_unsigned(std::slice::from_ref(transaction)).is_none()
+    }
+
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
         let handed_in = self.handed_in.fetch_add(1, Ordering::Relaxed);
         let taken = self.view().takes(handed_in, submission.last_valid_block_height);
@@ -244,6 +254,10 @@ impl BankView for BankFacts {
 
     fn accounts(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
         self.0.visit(visit);
+    }
+
+    fn accounts_of(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
+        self.0.visit_owned(owner, visit);
     }
 
     fn latest_blockhash(&self) -> LatestBlockhash {

@@ -58,6 +58,7 @@ pub fn run(mut node: Node, ends: &Ends, world: &World, mut effects: Vec<Effect>)
             }
         }
         let now = world.shell.clock.now();
+        ends.set_saturated(node.is_saturated());
         let wait = node.poll_timeout().map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
         if !ends.take(wait, &mut inputs) || world.feed.closed() {
             node.shut_down(&mut effects);
@@ -80,9 +81,7 @@ impl World {
             Effect::SendUdp { socket, to, bytes } => self.udp.send(socket, to, &bytes),
             Effect::SendShred { to, addresses, shred } => self.udp.send_shred(&self.turbine, to, addresses, shred),
             Effect::SendTransactions { to, address, transactions } => {
-                for transaction in transactions {
-                    self.tpu.send(address, Some(to), transaction);
-                }
+                self.tpu.send_all(address, Some(to), transactions)
             }
             Effect::Sync(order) => self.carry_out_sync(order),
             Effect::Run(job) => self.workers.run(vec![job]),
@@ -91,6 +90,9 @@ impl World {
             }
             Effect::Write { batch, durable } => {
                 let _ = self.storage.send(Order::Ledger { batch, durable });
+            }
+            Effect::WriteTransactions(block) => {
+                let _ = self.storage.send(Order::Transactions { block, ticket: self.shell.queued.ticket() });
             }
             Effect::SaveTower { id, bytes } => {
                 let _ = self.storage.send(Order::Tower { id, bytes });

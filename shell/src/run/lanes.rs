@@ -9,7 +9,7 @@ use std::{
     collections::VecDeque,
     sync::{
         Arc, Condvar, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -67,6 +67,9 @@ impl Lane {
     }
 }
 
+/// For how long transactions do not wake a node that has just taken some: they come one by one, by the thousand.
+const GATHER: Duration = Duration::from_millis(2);
+
 /// Places that an empty lane keeps allocated.
 const KEPT_PLACES: usize = 1_024;
 
@@ -76,6 +79,8 @@ struct Queues {
     lanes: [VecDeque<Input>; Lane::COUNT],
     /// Whether the node sleeps until something arrives.
     node_sleeps: bool,
+    /// Whether it has taken transactions since it last woke, so that it sleeps for [`GATHER`] at most.
+    gathers: bool,
     /// Threads that wait for room in the consensus lane.
     waiting_for_room: usize,
     /// Whether no sender is left.
@@ -90,13 +95,14 @@ struct Shared {
     arrived: Condvar,
     room: Condvar,
     dropped: [AtomicU64; Lane::COUNT],
+    saturated: AtomicBool,
 }
 
 impl Shared {
     /// Adds an input to a lane that has room, and wakes the node if it sleeps.
     fn push(&self, mut queues: MutexGuard<'_, Queues>, lane: Lane, input: Input) {
         queues.lanes[lane as usize].push_back(input);
-        let wake = std::mem::take(&mut queues.node_sleeps);
+        let wake = !(queues.gathers && lane == Lane::Transactions) && std::mem::take(&mut queues.node_sleeps);
         drop(queues);
         if wake {
             self.arrived.notify_one();
@@ -183,6 +189,12 @@ impl Lanes {
         self.offer(Lane::Sync, Input::Sync(input))
     }
 
+    /// Whether the node gets more transactions than the cluster executes.
+    #[must_use]
+    pub fn is_saturated(&self) -> bool {
+        self.shared().saturated.load(Ordering::Relaxed)
+    }
+
     /// Inputs dropped because the lane was full.
     #[must_use]
     pub fn dropped(&self, lane: Lane) -> u64 {
@@ -211,6 +223,11 @@ impl Drop for Ends {
 }
 
 impl Ends {
+    /// Sets what [`Lanes::is_saturated`] says.
+    pub fn set_saturated(&self, saturated: bool) {
+        self.shared.saturated.store(saturated, Ordering::Relaxed);
+    }
+
     /// Takes the inputs that wait, most important first; if there are none, waits for at most `timeout`. False once
     /// nobody can send any more.
     pub fn take(&self, timeout: Duration, taken: &mut Vec<Input>) -> bool {
@@ -223,9 +240,10 @@ impl Ends {
             return false;
         }
         queues.node_sleeps = true;
+        let timeout = if queues.gathers { timeout.min(GATHER) } else { timeout };
         let waited = self.shared.arrived.wait_timeout(queues, timeout).unwrap_or_else(PoisonError::into_inner);
         queues = waited.0;
-        queues.node_sleeps = false;
+        (queues.node_sleeps, queues.gathers) = (false, false);
         self.take_ready(&mut queues, taken);
         !(taken.is_empty() && queues.senders_gone)
     }
@@ -238,6 +256,7 @@ impl Ends {
             if waiting.is_empty() && waiting.capacity() > KEPT_PLACES {
                 waiting.shrink_to(KEPT_PLACES);
             }
+            queues.gathers |= lane == Lane::Transactions && taken.len() > before;
             if lane == Lane::Sync {
                 let units = |input: &Input| if let Input::Sync(input) = input { sync_units(input) } else { 0 };
                 self.sync_room.add_permits(taken[before..].iter().map(|input| units(input) as usize).sum());

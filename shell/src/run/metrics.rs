@@ -24,7 +24,7 @@ use axum::{
 };
 use prometheus_client::{
     collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric as _, text::encode},
+    encoding::{DescriptorEncoder, EncodeMetric as _, NoLabelSet, text::encode},
     metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
     registry::Registry,
 };
@@ -36,6 +36,7 @@ use sundog_types::{
     Slot,
     metrics::{Family, Value},
     reasons::Reason,
+    stages::{BOUNDS_US, Counts, Stage, Stages},
 };
 
 /// Where the metrics come from.
@@ -96,6 +97,20 @@ pub fn value(page: &str, name: &str) -> Option<u64> {
     })
 }
 
+/// The name of the histograms of the stages.
+const STAGES: &str = "transaction_stage_seconds";
+
+/// Finds the histogram of a stage on a node's page. All zero if it is not there.
+#[must_use]
+pub fn stage_counts(page: &str, stage: Stage) -> Counts {
+    let (name, label) = (format!("{PREFIX}_{STAGES}_bucket"), format!("stage=\"{}\"", stage.name()));
+    let lines = page.lines().filter(|line| line.starts_with(&name) && line.contains(&label));
+    // On the page, each bucket includes those before it.
+    let mut sums = lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok());
+    let mut below = 0;
+    std::array::from_fn(|_| sums.next().map_or(0, |sum| sum.saturating_sub(std::mem::replace(&mut below, sum))))
+}
+
 /// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.
 async fn shreds(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
     let Ok(slot) = slot.parse().map(Slot::new) else {
@@ -152,6 +167,18 @@ impl Page<'_, '_> {
         values.iter().try_for_each(|value| ConstCounter::new(value.count).encode(metric.encode_family(&value.labels)?))
     }
 
+    fn stages(&mut self, stages: &Stages) -> fmt::Result {
+        let help = "Time that transactions spent at this node, by stage";
+        let mut metric = self.0.encode_descriptor(STAGES, help, None, MetricType::Histogram)?;
+        Stage::ALL.into_iter().try_for_each(|stage| {
+            let (times, labels) = (stages.of(stage), [("stage", stage.name())]);
+            let bounds = BOUNDS_US.iter().map(|us| *us as f64 / 1e6).chain([f64::MAX]);
+            let buckets: Vec<(f64, u64)> = bounds.zip(times.counts).collect();
+            let (sum, count) = (times.sum.as_secs_f64(), times.counts.iter().sum());
+            metric.encode_family(&labels)?.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
+        })
+    }
+
     fn gauge(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
         let value = i64::try_from(value).unwrap_or(i64::MAX);
         let metric = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
@@ -191,6 +218,7 @@ impl Collector for Sources {
         page.counters(one("answers_refused", help, self.budget.refused()))?;
         let Some(view) = self.view.load_full() else { return Ok(()) };
         encode_chain(&view, &mut page)?;
+        page.stages(&view.stages)?;
         let machines = [
             view.turbine.families(),
             view.sync.families(),

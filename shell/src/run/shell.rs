@@ -1,12 +1,14 @@
 //! What every part of the shell needs.
 
 use crate::{
+    disk::queued::Queued,
     net::{faults::Faults, traffic::Traffic},
     run::{clock::Clock, lanes::Lanes},
 };
 use arc_swap::ArcSwapOption;
 use std::sync::Arc;
 use sundog_node::View;
+use sundog_types::sign::Verifier;
 
 /// What every part of the shell needs. All clones share it.
 #[derive(Clone)]
@@ -21,12 +23,17 @@ pub struct Shell {
     pub traffic: Arc<Traffic>,
     /// The fault point.
     pub faults: Faults,
+    /// The writes that wait for the ledger.
+    pub queued: Arc<Queued>,
+    /// Checks signatures, and remembers those that held.
+    pub verifier: Arc<Verifier>,
 }
 
 impl Shell {
     /// The shell of a node that has not published a view yet.
     #[must_use]
     pub fn new(clock: Clock, lanes: Lanes, faults: Faults) -> Self {
-        Self { clock, lanes, view: Arc::default(), traffic: Arc::default(), faults }
+        let (view, traffic, queued, verifier) = Default::default();
+        Self { clock, lanes, view, traffic, faults, queued, verifier }
     }
 }

@@ -296,7 +296,7 @@ impl Parts {
         let udp = [sockets.gossip, sockets.repair, sockets.serve_repair, sockets.tpu_vote, sockets.tvu, sockets.tpu];
         let world = World {
             shell: shell.clone(),
-            workers: Workers::start(settings.workers.unwrap_or(0), &shell.lanes, || watch("work"))?,
+            workers: Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?,
             recorder: recorder::start(self.recorder, shell.clock, shell.lanes.clone(), watch("Proof of History"))?,
             storage,
             udp: listen(&shell, udp)?,

@@ -1,15 +1,14 @@
-//! The threads that do the node's heavy work, and what they remember about signatures.
+//! The threads that do the node's heavy work.
 
 use crate::{
     lock,
-    run::{lanes::Lanes, watch::Watch},
+    run::{shell::Shell, watch::Watch},
 };
 use std::{
     collections::VecDeque,
     sync::{Arc, Condvar, Mutex, PoisonError},
 };
 use sundog_node::{Input, Job};
-use sundog_types::sign::Verifier;
 
 /// How many batches of each kind may wait for a thread. The node keeps at most a tenth of this under way, so that it
 /// never waits here while its answers wait for it.
@@ -94,7 +93,7 @@ impl Queue {
 
 impl Workers {
     /// Starts `threads` of them, or as many as there are processors if that is 0. They end when this is dropped.
-    pub fn start(threads: usize, lanes: &Lanes, watch: impl Fn() -> Watch) -> std::io::Result<Self> {
+    pub fn start(threads: usize, shell: &Shell, watch: impl Fn() -> Watch) -> std::io::Result<Self> {
         let threads = match threads {
             0 => std::thread::available_parallelism()?.get(),
             threads => threads,
@@ -105,10 +104,9 @@ impl Workers {
             .thread_name(|number| format!("shares-{number}"))
             .build_global();
         let queue = Arc::<Queue>::default();
-        let verifier = Arc::<Verifier>::default();
         for number in 0..threads {
-            let (queue, lanes, watch) = (Arc::clone(&queue), lanes.clone(), watch());
-            let verifier = Arc::clone(&verifier);
+            let (queue, lanes, watch) = (Arc::clone(&queue), shell.lanes.clone(), watch());
+            let verifier = Arc::clone(&shell.verifier);
             std::thread::Builder::new().name(format!("work-{number}")).spawn(move || {
                 let _watch = watch;
                 while let Some(jobs) = queue.take() {

@@ -46,7 +46,6 @@ const VARYING = {
   slotsUpdatesSubscribe: [
     'parent', 'numTransactionEntries', 'numSuccessfulTransactions', 'numFailedTransactions', 'maxTransactionsPerEntry',
   ],
-  voteSubscribe: ['votePubkey', 'slots', 'signature'],
 };
 
 export class Names {

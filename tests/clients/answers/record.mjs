@@ -1,7 +1,6 @@
 // Records what solana-test-validator answers, for the suite to compare with. With a new one on its usual ports:
 //
-//     solana-test-validator --reset --quiet \
-//       --rpc-pubsub-enable-block-subscription --rpc-pubsub-enable-vote-subscription &
+//     solana-test-validator --reset --quiet &
 //     node record.mjs
 //
 // On another port: node record.mjs http://127.0.0.1:PORT

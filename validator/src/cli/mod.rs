@@ -16,6 +16,7 @@ mod table;
 mod validator;
 mod votes;
 
+use anyhow::Context as _;
 use clap::{Parser, Subcommand};
 use invocation::Invocation;
 use std::{
@@ -23,6 +24,7 @@ use std::{
     io::{self, Write as _},
     process::ExitCode,
 };
+use sundog_types::kernel::Cpu;
 
 /// A real Solana cluster on your laptop that you can break, replay from a seed, and watch recover.
 #[derive(Parser)]
@@ -71,10 +73,18 @@ pub(crate) fn say_json(facts: &impl serde::Serialize) {
     say(json::page(facts));
 }
 
+/// Obeys `SUNDOG_CPU`. It is a variable and no flag, so that the nodes of a localnet obey it too.
+fn limit_cpu() -> anyhow::Result<()> {
+    match std::env::var("SUNDOG_CPU").unwrap_or_default().trim() {
+        "" => Ok(()),
+        class => class.parse().and_then(Cpu::set_limit).context("SUNDOG_CPU"),
+    }
+}
+
 /// Runs the command that the arguments name.
 pub fn main() -> ExitCode {
     let cli = Cli::parse();
-    let done = match cli.command {
+    let done = limit_cpu().and_then(|()| match cli.command {
         Command::Localnet(args) => localnet::run(&args),
         Command::Validator(args) => validator::run(*args),
         Command::Genesis(args) => genesis::run(&args),
@@ -85,7 +95,7 @@ pub fn main() -> ExitCode {
         Command::Forks(args) => votes::forks(&args),
         Command::Sim(args) => sim::run(&args),
         Command::Bench(args) => bench::run(args),
-    };
+    });
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

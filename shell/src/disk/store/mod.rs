@@ -18,6 +18,7 @@ use crate::{
 use bytes::Bytes;
 use fjall::{
     AbstractTree as _, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
+    compaction::Leveled,
     config::{BlockSizePolicy, CompressionPolicy},
 };
 use std::{
@@ -25,12 +26,12 @@ use std::{
     io::{self, Seek as _, Write as _},
     path::{Path, PathBuf},
     sync::{
-        Mutex, OnceLock,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
-use sundog_types::store::{Batch, Space, Store, StoreError, Write};
+use sundog_types::store::{Batch, Space, Store, StoreError, Visit, Write};
 
 /// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
 const CACHE_BYTES: u64 = 4 << 20;
@@ -48,6 +49,13 @@ const LARGE_MEMTABLE_BYTES: u64 = 4 << 20;
 const MIDDLE_MEMTABLE_BYTES: u64 = 2 << 20;
 /// The same for the others.
 const SMALL_MEMTABLE_BYTES: u64 = 512 << 10;
+/// What a space may collect if it fills faster than in [`COLLECT`]. The few megabytes that suit a node at rest would be
+/// merged with all older tables several times a second.
+const BUSY_MEMTABLE_BYTES: u64 = 8 << 20;
+const COLLECT: Duration = Duration::from_secs(10);
+/// The size of tables. Every new table overlaps the last one, if only by its seal, so that one is written again with
+/// each merge.
+const TABLE_BYTES: u64 = 8 << 20;
 /// Bytes that are compressed together: a dozen single shreds, or a set.
 const SHRED_BLOCK_BYTES: u32 = 16 << 10;
 /// The same for the other spaces.
@@ -142,6 +150,11 @@ pub struct FjallStore {
     /// In the order of [`Space::ALL`].
     keyspaces: Vec<Keyspace>,
     progress: Mutex<SpaceProgress>,
+    /// Whether busy spaces may collect more. A directory keeps the options that it was made with, and with those of
+    /// ledger format 3, fjall itself asks for a table at the small sizes.
+    may_collect: bool,
+    /// When each space was last written out.
+    written_out: Mutex<[Instant; Space::COUNT]>,
     /// The number of the newest journal when it was last looked up.
     journal: AtomicU64,
     /// The file that says up to which batch everything is on disk.
@@ -220,11 +233,14 @@ impl FjallStore {
         let file = path.join(seal::SYNCED_FILE);
         let synced = File::options().write(true).create(true).truncate(false).open(&file);
         let synced = synced.map_err(|source| Problem::Io { path: file, source })?;
+        let merging = options(Space::Singles).compaction_strategy.get_config();
         Ok(Self {
+            may_collect: keyspaces.iter().all(|keyspace| keyspace.config.compaction_strategy.get_config() == merging),
             path: path.to_owned(),
             database,
             keyspaces,
             progress,
+            written_out: Mutex::new([Instant::now(); Space::COUNT]),
             journal: AtomicU64::new(found.journal),
             synced,
             is_left_to_system: false,
@@ -327,8 +343,12 @@ impl FjallStore {
     /// come faster than the worker merges, the requests fill the worker's queue, and it then waits for ever for room in
     /// its own queue. Done here at once, there is one request for each full memtable.
     fn write_out_full(&self) -> fjall::Result<()> {
-        for (space, keyspace) in Space::ALL.into_iter().zip(&self.keyspaces) {
-            if keyspace.tree.active_memtable().size() > memtable_bytes(space) {
+        for (space, last) in Space::ALL.into_iter().zip(&mut *lock(&self.written_out)) {
+            let keyspace = self.keyspace(space);
+            let size = keyspace.tree.active_memtable().size();
+            let may_collect = self.may_collect && size <= BUSY_MEMTABLE_BYTES && last.elapsed() < COLLECT;
+            if size > memtable_bytes(space) && !may_collect {
+                *last = Instant::now();
                 keyspace.rotate_memtable()?;
             }
         }
@@ -407,7 +427,8 @@ fn options(space: Space) -> KeyspaceCreateOptions {
         _ => BLOCK_BYTES,
     };
     KeyspaceCreateOptions::default()
-        .max_memtable_size(memtable_bytes(space))
+        .max_memtable_size(BUSY_MEMTABLE_BYTES)
+        .compaction_strategy(Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES)))
         .data_block_size_policy(BlockSizePolicy::all(block))
         .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
 }
@@ -440,6 +461,16 @@ impl Store for FjallStore {
         limit: usize,
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         self.read(self.within(space, from, to).rev().take(limit))
+    }
+
+    fn scan(&self, space: Space, each: &mut Visit<'_>) -> Result<(), StoreError> {
+        for row in self.within(space, &[], &seal::KEY) {
+            let (key, value) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
+            if !each(&key, &value) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
@@ -542,13 +573,13 @@ mod tests {
         let mut written = 0;
         for number in 0..3_000_u32 {
             let mut batch = Batch::default();
-            batch.put(Space::Slots, number.to_be_bytes().to_vec(), vec![1; 1_000]);
+            batch.put(Space::Slots, number.to_be_bytes().to_vec(), vec![1; 16_000]);
             store.commit(&batch, false).unwrap();
             let size = store.keyspace(Space::Slots).tree.active_memtable().size();
-            assert!(size <= SMALL_MEMTABLE_BYTES, "{size} bytes after commit {number}");
+            assert!(size <= BUSY_MEMTABLE_BYTES, "{size} bytes after commit {number}");
             written += usize::from(size == 0);
         }
-        assert!(written >= 5, "3 MB fill half a megabyte several times: {written}");
+        assert!(written >= 5, "48 MB fill the memtable of a busy space several times: {written}");
     }
 
     #[test]

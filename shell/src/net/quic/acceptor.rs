@@ -33,7 +33,10 @@ use sundog_types::Pubkey;
 /// How long a handshake or a stream may take (protocol/transport.md#transactions).
 const HANDSHAKE: Duration = Duration::from_secs(2);
 /// The most transactions of one peer that are handed to the node together.
-const TOGETHER_MAX: usize = 64;
+const TOGETHER_MAX: u32 = 64;
+/// How long a client's connection is not read for each transaction, while the node is saturated. QUIC has no answer with
+/// which to refuse one, but its flow control then makes the client wait, before any work is spent.
+const SATURATED_PAUSE: Duration = Duration::from_micros(150);
 /// How often a connection's rate is adjusted to the stake.
 const RATE_EVERY: Duration = Duration::from_secs(1);
 
@@ -164,7 +167,7 @@ impl Acceptor {
         let mut packets = Vec::new();
         while let Ok(stream) = connection.accept_uni().await {
             lock(&self.guests).sends(number, true);
-            let mut next = Some(stream);
+            let (mut next, mut read) = (Some(stream), 0);
             while let Some(stream) = next {
                 if !self.read_in(stream, peer, &mut packets).await {
                     self.hand_in(peer, &mut packets);
@@ -172,11 +175,15 @@ impl Acceptor {
                     Closing::Stream.close(Protocol::Tpu, connection);
                     return;
                 }
-                let more = packets.len() < TOGETHER_MAX;
+                read += 1;
+                let more = read < TOGETHER_MAX;
                 next = more.then(|| connection.accept_uni().now_or_never()).flatten().and_then(Result::ok);
             }
             self.hand_in(peer, &mut packets);
             lock(&self.guests).sends(number, false);
+            if self.lanes.is_saturated() && !(self.stake_of)(&peer).known {
+                tokio::time::sleep(SATURATED_PAUSE * read).await;
+            }
         }
     }
 

@@ -97,6 +97,26 @@ impl Dialer {
         }
     }
 
+    /// Sends transactions like [`Self::send`], but together, so that they share packets.
+    pub fn send_all(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, transactions: Vec<Bytes>) {
+        let mut rest = transactions.into_iter();
+        while let Some(bytes) = rest.next() {
+            let sending = lock(&self.links).send(Instant::now(), Key { to, expect }, (bytes, true));
+            if let Sending::Now { connection, bytes, .. } = sending {
+                return self.put_streams(&connection, std::iter::once(bytes).chain(rest).collect());
+            }
+            if let Err(why) = self.carry_out(sending, true) {
+                self.port.traffic.lose(why, 1);
+            }
+        }
+    }
+
+    /// Transactions that wait for their peers to allow more streams.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        STREAMS_WAITING_MAX - self.streams.available_permits()
+    }
+
     /// Sends to a peer that can also be reached another way, but only if the connection is open; otherwise it is opened
     /// for later messages. Returns whether the message was sent.
     pub fn send_if_open(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) -> bool {
@@ -105,6 +125,10 @@ impl Dialer {
 
     fn offer(self: &Arc<Self>, key: Key, bytes: Bytes, waits: bool) -> Result<(), Unsent> {
         let sending = lock(&self.links).send(Instant::now(), key, (bytes, waits));
+        self.carry_out(sending, waits)
+    }
+
+    fn carry_out(self: &Arc<Self>, sending: Sending<Connection>, waits: bool) -> Result<(), Unsent> {
         match sending {
             Sending::Now { connection, dial, bytes, was_full } => {
                 if was_full && connection.datagram_send_buffer_space() >= SEND_BUFFER_BYTES / 2 {
@@ -179,7 +203,7 @@ impl Dialer {
     fn put(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
         match self.port.protocol {
             Protocol::Turbine => self.put_datagram(connection, dial, bytes),
-            Protocol::Tpu => self.put_stream(connection, bytes),
+            Protocol::Tpu => self.put_streams(connection, vec![bytes]),
         }
     }
 
@@ -200,25 +224,28 @@ impl Dialer {
         }
     }
 
-    fn put_stream(&self, connection: &Connection, bytes: Bytes) {
-        let Ok(place) = Arc::clone(&self.streams).try_acquire_owned() else {
-            self.port.traffic.lose(Unsent::SlowPeer, 1);
+    fn put_streams(&self, connection: &Connection, transactions: Vec<Bytes>) {
+        let mut unsent = transactions.len();
+        let Ok(places) = Arc::clone(&self.streams).try_acquire_many_owned(unsent.try_into().unwrap_or(u32::MAX)) else {
+            self.port.traffic.lose(Unsent::SlowPeer, unsent);
             return;
         };
         let connection = connection.clone();
         let traffic = Arc::clone(&self.port.traffic);
         self.runtime.spawn(async move {
-            let len = bytes.len();
-            let sent = async {
-                let mut stream = connection.open_uni().await.ok()?;
-                stream.write_all(&bytes).await.ok()?;
-                stream.finish().ok()
+            let send = async {
+                for bytes in transactions {
+                    let (len, mut stream) = (bytes.len(), connection.open_uni().await.ok()?);
+                    stream.write_chunk(bytes).await.ok()?;
+                    stream.finish().ok()?;
+                    traffic.count(TrafficKind::TpuQuicOut, len);
+                    unsent -= 1;
+                }
+                Some(())
             };
-            match tokio::time::timeout(HANDSHAKE, sent).await {
-                Ok(Some(())) => traffic.count(TrafficKind::TpuQuicOut, len),
-                _ => traffic.lose(Unsent::Unreachable, 1),
-            }
-            drop(place);
+            let _ = tokio::time::timeout(HANDSHAKE, send).await;
+            traffic.lose(Unsent::Unreachable, unsent);
+            drop(places);
         });
     }
 }

@@ -41,7 +41,7 @@ fn keypair(kind: u8, number: usize) -> Keypair {
 /// A chain with users that can pay and validators that can vote.
 pub(super) struct Scene {
     pub(super) root: Arc<Bank>,
-    payers: Vec<Keypair>,
+    pub(super) payers: Vec<Keypair>,
     voters: Vec<Keypair>,
 }
 
@@ -132,12 +132,12 @@ impl Scene {
     }
 }
 
-fn child(parent: &Arc<Bank>) -> Bank {
+pub(super) fn child(parent: &Arc<Bank>) -> Bank {
     Bank::child(parent, parent.slot().next(), pubkey(4, 0))
 }
 
 /// A bank whose block is complete except for the freeze.
-fn ticked(mut bank: Bank) -> Bank {
+pub(super) fn ticked(mut bank: Bank) -> Bank {
     let slot = bank.slot().get();
     while bank.tick_height() < bank.max_tick_height() {
         let mut hash = [7; 32];

@@ -4,6 +4,8 @@ mod block;
 mod execute;
 mod forkchoice;
 mod gossip;
+mod growth;
+mod localnet;
 mod parts;
 mod tps;
 mod turns;
@@ -29,6 +31,7 @@ use turns::Rate;
   sundog bench forkchoice --json
   sundog bench tps --rate 500 --seconds 20
   sundog bench tps --by rpc --rate 5000
+  sundog bench tps --load tokens --find
   sundog bench tps --url http://127.0.0.1:8899 --faucet localnet/faucet.json")]
 pub struct BenchArgs {
     /// Print JSON.
@@ -69,6 +72,8 @@ enum What {
     Gossip,
     /// Measure a cluster's transactions per second, over the stock TPU path or by JSON-RPC.
     Tps(tps::TpsArgs),
+    /// Measure a node's start, memory, disk and answers on ever longer chains.
+    Growth(growth::GrowthArgs),
 }
 
 /// Something to measure.
@@ -200,6 +205,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
             gossip::run(stretch, args.json);
             return Ok(());
         }
+        What::Growth(growth) => return growth::run(&growth, args.json),
         What::Tps(tps) => return tps::run(&tps, args.json),
     };
     let report = report(stretch, parts);

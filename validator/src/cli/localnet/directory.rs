@@ -106,6 +106,11 @@ impl Found {
     }
 }
 
+/// Whether the directory has a localnet that the next start would continue.
+pub fn continues(layout: &Layout) -> bool {
+    Found::look(layout).plan().is_some()
+}
+
 /// The plan that the arguments ask for in a directory, and what its genesis gets beside that if a new one is to be made,
 /// before anything in it is changed.
 pub fn asked(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<(Plan, Option<Brought>)> {

@@ -29,7 +29,9 @@ mod watch;
 mod without_effect;
 
 pub use cluster::{Cluster, ClusterNode};
+pub(super) use directory::continues;
 pub use layout::Layout;
+pub(super) use status::{cpu_seconds, disk_bytes, memory_bytes};
 
 use super::{
     accounts::AccountArgs,

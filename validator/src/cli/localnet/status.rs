@@ -261,7 +261,7 @@ fn mib(bytes: u64) -> f64 {
 }
 
 /// Processor time that a process has used so far, where the system has `/proc`.
-fn cpu_seconds(pid: u32) -> Option<f64> {
+pub(crate) fn cpu_seconds(pid: u32) -> Option<f64> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let after_name = stat.rsplit_once(')')?.1;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
@@ -270,12 +270,12 @@ fn cpu_seconds(pid: u32) -> Option<f64> {
 }
 
 /// Resident memory of a process, where the system has `/proc`.
-fn memory_bytes(pid: u32) -> Option<u64> {
+pub(crate) fn memory_bytes(pid: u32) -> Option<u64> {
     let statm = std::fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
     Some(statm.split_whitespace().nth(1)?.parse::<u64>().ok()? * PAGE_BYTES)
 }
 
-fn disk_bytes(directory: &Path) -> u64 {
+pub(crate) fn disk_bytes(directory: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(directory) else { return 0 };
     entries
         .flatten()

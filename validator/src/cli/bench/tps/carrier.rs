@@ -1,4 +1,4 @@
-//! How transfers are sent: over QUIC to the leaders, or to JSON-RPC on several connections at once.
+//! How transactions are sent: over QUIC to the leaders, or to JSON-RPC on several connections at once.
 
 use bytes::Bytes;
 use flume::{Receiver, Sender, bounded};
@@ -10,45 +10,43 @@ use std::{
     time::Instant,
 };
 use sundog_shell::net::{
-    client::{CallError, Client},
+    client::Client,
     quic::{Dialer, Port, Protocol, QuicLimits},
     tls::Credentials,
     traffic::Traffic,
 };
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, Signature};
 
+/// The most transactions that are sent together: with JSON-RPC, one request holds them.
+pub(super) const BATCH_MAX: usize = 64;
 /// Connections to JSON-RPC, each of which waits for its answer: enough to keep a node busy.
-const CONNECTIONS: usize = 16;
-/// Transfers that wait for a connection. When full, further transfers are made later.
-const UNSENT_MAX: usize = 256;
+const CONNECTIONS: usize = 4;
+/// Batches that wait for a connection, or for the leaders to allow more streams. When full, no more are made.
+const UNSENT_MAX: usize = 16;
 /// Answers that wait to be read. When full, the connections wait.
 const ANSWERS_MAX: usize = 4_096;
 
-/// A transfer that was sent.
-pub(super) struct Transfer {
-    /// Its id, base58.
-    pub signature: String,
+/// A transaction that was sent.
+#[derive(Clone, Copy)]
+pub(super) struct Sent {
+    pub signature: Signature,
     /// Block height after which it cannot land.
     pub last_valid: u64,
-    pub sent: Instant,
+    pub at: Instant,
 }
 
-/// A node's answer to a transfer.
-pub(super) enum Answer {
-    /// The node accepted it, and keeps sending it until it lands or expires.
-    Taken(Transfer),
-    /// The node does not accept it at this time.
-    Refused,
-    /// No answer in time, so it is not known.
-    Silence,
-}
+/// Transactions with their bytes.
+pub(super) type Batch = Vec<(Sent, Bytes)>;
 
-/// The way transfers are sent.
+/// A batch, and which of its transactions the node accepted; `None` if it did not answer in time.
+pub(super) type Answer = (Batch, Option<Vec<bool>>);
+
+/// The way transactions are sent.
 pub(super) enum Carrier {
     /// To the leaders, which send no answer.
     Quic(Arc<Dialer>),
     /// To a node that answers each one.
-    Rpc { transfers: Sender<(Transfer, Bytes)>, answers: Receiver<Answer> },
+    Rpc { batches: Sender<Batch>, answers: Receiver<Answer> },
 }
 
 impl Carrier {
@@ -61,57 +59,53 @@ impl Carrier {
         Ok(Self::Quic(Dialer::new(port)))
     }
 
-    /// Sends as wallets do.
+    /// Sends with `sendTransaction`.
     pub(super) fn rpc(url: &str) -> std::io::Result<Self> {
-        let (transfers, unsent) = bounded::<(Transfer, Bytes)>(UNSENT_MAX);
+        let (batches, unsent) = bounded::<Batch>(UNSENT_MAX);
         let (answered, answers) = bounded(ANSWERS_MAX);
         for _ in 0..CONNECTIONS {
             let (client, unsent, answered) = (Client::new(url), Receiver::clone(&unsent), answered.clone());
             std::thread::Builder::new().name("sender".into()).spawn(move || {
-                for (transfer, bytes) in unsent {
-                    let _ = answered.send(hand_in(&client, transfer, &bytes));
+                let options = json!({"encoding": "base64", "skipPreflight": true});
+                for batch in unsent {
+                    let calls: Vec<_> = batch.iter().map(|(_, bytes)| (base64(bytes), &options)).collect();
+                    let _ = answered.send((batch, client.call_each("sendTransaction", &calls).ok()));
                 }
             })?;
         }
-        Ok(Self::Rpc { transfers, answers })
+        Ok(Self::Rpc { batches, answers })
     }
 
-    /// Whether one more transfer can be sent at once.
+    /// Whether one more batch can be sent at once.
     pub(super) fn has_room(&self) -> bool {
         match self {
-            Self::Quic(_) => true,
-            Self::Rpc { transfers, .. } => !transfers.is_full(),
+            Self::Quic(dialer) => dialer.waiting() < UNSENT_MAX * BATCH_MAX,
+            Self::Rpc { batches, .. } => !batches.is_full(),
         }
     }
 
-    /// Sends a transfer. Returns it if no answer will come.
-    pub(super) fn send(&self, transfer: Transfer, bytes: Bytes, leaders: &[(Pubkey, SocketAddr)]) -> Option<Transfer> {
+    /// Sends a batch. Returns it if no answer will come.
+    pub(super) fn send(&self, batch: Batch, leaders: &[(Pubkey, SocketAddr)]) -> Option<Batch> {
         match self {
             Self::Quic(dialer) => {
                 for (identity, address) in leaders {
-                    dialer.send(*address, Some(*identity), bytes.clone());
+                    dialer.send_all(*address, Some(*identity), batch.iter().map(|(_, bytes)| bytes.clone()).collect());
                 }
-                Some(transfer)
+                Some(batch)
             }
-            Self::Rpc { transfers, .. } => {
-                let _ = transfers.send((transfer, bytes));
+            Self::Rpc { batches, .. } => {
+                let _ = batches.send(batch);
                 None
             }
         }
     }
 
-    /// The answers since the last call.
-    pub(super) fn answers(&self) -> impl Iterator<Item = Answer> {
-        let answers = if let Self::Rpc { answers, .. } = self { Some(answers.try_iter()) } else { None };
-        answers.into_iter().flatten()
+    /// The next answer, if one has come.
+    pub(super) fn answer(&self) -> Option<Answer> {
+        if let Self::Rpc { answers, .. } = self { answers.try_recv().ok() } else { None }
     }
 }
 
-fn hand_in(client: &Client, transfer: Transfer, bytes: &[u8]) -> Answer {
-    let encoded = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, bytes);
-    match client.call("sendTransaction", &json!([encoded, {"encoding": "base64", "skipPreflight": true}])) {
-        Ok(_) => Answer::Taken(transfer),
-        Err(CallError::Refused { .. }) => Answer::Refused,
-        Err(CallError::Unreachable { .. }) => Answer::Silence,
-    }
+pub(super) fn base64(bytes: &[u8]) -> String {
+    base64::Engine::encode(&base64::engine::general_purpose::STANDARD, bytes)
 }

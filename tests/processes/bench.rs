@@ -1,0 +1,24 @@
+//! The benchmarks that start localnets. What they count is checked, and never how fast anything is.
+
+use super::program::run;
+use serde_json::Value;
+
+fn bench(line: &str) -> Value {
+    let ended = run(&format!("bench --json {line}").split(' ').map(str::to_owned).collect::<Vec<_>>());
+    assert!(ended.status.success(), "{}", ended.stderr);
+    serde_json::from_str(&ended.stdout).expect("JSON")
+}
+
+#[test]
+fn all_of_a_mixed_load_is_confirmed_and_the_metrics_tell_its_stages() {
+    let report = bench("tps --load mixed --by rpc --rate 60 --seconds 1");
+    assert_eq!(["sent", "accepted", "confirmed", "failed"].map(|count| report[count].clone()), [60, 60, 60, 0]);
+    // A node publishes a block's last stage when it confirms the block, which may be after the node that was asked.
+    assert_eq!([0, 1, 2].map(|at| report["stages"][at]["stage"].clone()), ["check", "queue", "execute"]);
+}
+
+#[test]
+fn a_node_starts_on_a_grown_ledger_and_finds_what_is_in_it() {
+    let sizes = bench("growth --accounts 10000");
+    assert_eq!([&sizes[0]["accounts"], &sizes[0]["blocks"]], [10_000, 20]);
+}

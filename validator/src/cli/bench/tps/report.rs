@@ -1,0 +1,73 @@
+//! The results of a run.
+
+use super::{load::Load, nodes::StageTime, sender::Taken};
+use clap::ValueEnum;
+use serde::Serialize;
+use std::fmt;
+
+/// How transactions are sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum By {
+    /// Over QUIC, straight to the leaders.
+    #[default]
+    Quic,
+    /// To JSON-RPC, those that are due together in one request: the node answers for those that it accepts.
+    Rpc,
+}
+
+/// The results of a run.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(super) struct Report {
+    pub by: By,
+    pub load: Load,
+    pub rate_asked: u32,
+    pub seconds: u64,
+    pub sent: usize,
+    #[serde(flatten)]
+    pub taken: Option<Taken>,
+    pub confirmed: usize,
+    /// Transactions that landed with an error. They do not count as confirmed.
+    pub failed: usize,
+    /// Confirmed transactions, divided by the time from the first send to the last confirmation.
+    pub confirmed_per_second: f64,
+    /// Time from sending a transaction until it was seen confirmed, milliseconds.
+    pub latency_ms_p50: u64,
+    pub latency_ms_p90: u64,
+    pub latency_ms_p99: u64,
+    /// Slots that were confirmed during the run.
+    pub slots: u64,
+    /// How many of them have no block.
+    pub slots_skipped: u64,
+    pub slots_per_second: f64,
+    /// All processor time of a node, divided by the confirmed transactions.
+    pub node_us_per_transaction: Option<f64>,
+    pub stages: Vec<StageTime>,
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "sent {}", self.sent)?;
+        if let Some(Taken { accepted, refused, unanswered, expired }) = self.taken {
+            write!(f, "  accepted {accepted}  refused {refused}  unanswered {unanswered}  expired {expired}")?;
+        }
+        write!(f, "  confirmed {}  {:.1} confirmed/s", self.confirmed, self.confirmed_per_second)?;
+        write!(
+            f,
+            "  latency p50 {} ms  p90 {} ms  p99 {} ms",
+            self.latency_ms_p50, self.latency_ms_p90, self.latency_ms_p99
+        )?;
+        write!(f, "  slots {} (skipped {})  {:.2} slots/s", self.slots, self.slots_skipped, self.slots_per_second)?;
+        if self.failed > 0 {
+            write!(f, "  failed {}", self.failed)?;
+        }
+        if !self.stages.is_empty() {
+            write!(f, "\n  median time in each stage:")?;
+            self.stages.iter().try_for_each(|time| write!(f, "  {} {:.1} ms", time.stage, time.ms_p50))?;
+        }
+        match self.node_us_per_transaction {
+            Some(us) => write!(f, "\n  processor time of a node: {us:.0} µs a transaction"),
+            None => Ok(()),
+        }
+    }
+}

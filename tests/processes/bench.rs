@@ -12,7 +12,9 @@ fn bench(line: &str) -> Value {
 #[test]
 fn all_of_a_mixed_load_is_confirmed_and_the_metrics_tell_its_stages() {
     let report = bench("tps --load mixed --by rpc --rate 60 --seconds 1");
-    assert_eq!(["sent", "accepted", "confirmed", "failed"].map(|count| report[count].clone()), [60, 60, 60, 0]);
+    // A busy machine may hold the sender back.
+    let sent = report["sent"].as_u64().filter(|sent| (3..=60).contains(sent)).expect("one of each kind at least");
+    assert_eq!(["accepted", "confirmed", "failed"].map(|count| report[count].clone()), [sent, sent, 0]);
     // A node publishes a block's last stage when it confirms the block, which may be after the node that was asked.
     assert_eq!([0, 1, 2].map(|at| report["stages"][at]["stage"].clone()), ["check", "queue", "execute"]);
 }

@@ -46,6 +46,7 @@ const VARYING = {
   slotsUpdatesSubscribe: [
     'parent', 'numTransactionEntries', 'numSuccessfulTransactions', 'numFailedTransactions', 'maxTransactionsPerEntry',
   ],
+  voteSubscribe: ['votePubkey', 'slots', 'signature'],
 };
 
 export class Names {
@@ -101,7 +102,7 @@ function distinct(list) {
   return list.filter((_, index) => !/<(number|string)>/.test(texts[index]) || texts.indexOf(texts[index]) === index);
 }
 
-/** Accounts are answered in the order of their addresses, which are different in every run. */
+/** The order in which accounts are answered is left open. */
 function unordered(list) {
   const order = (one, other) => (JSON.stringify(one) < JSON.stringify(other) ? -1 : 1);
   return list.every((item) => item?.pubkey && item.account) ? list.sort(order) : list;

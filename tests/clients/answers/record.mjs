@@ -1,8 +1,10 @@
 // Records what solana-test-validator answers, for the suite to compare with. With a new one on its usual ports:
 //
-//     solana-test-validator --reset --quiet &
+//     solana-test-validator --reset --quiet \
+//       --rpc-pubsub-enable-block-subscription --rpc-pubsub-enable-vote-subscription &
 //     node record.mjs
 //
+// Version 3.1.12 panics at the flag for blocks: build it with `enable_block_subscription` set in its `main`.
 // On another port: node record.mjs http://127.0.0.1:PORT
 
 import { writeFileSync } from 'node:fs';

@@ -1,5 +1,6 @@
 // What is done on a cluster before it is asked. Each wallet pays for its own steps, so that they can run side by side.
 
+import { createHash } from 'node:crypto';
 import {
   AddressLookupTableAccount,
   AddressLookupTableProgram,
@@ -29,14 +30,15 @@ export class World {
     this.names = names;
   }
 
-  /** A new keypair with a name. */
+  /** The keypair of a name. It is the same in every run, because the units that a program needs to find and compare
+   * addresses depend on them. */
   key(name) {
-    const key = Keypair.generate();
+    const key = Keypair.fromSeed(createHash('sha256').update(name).digest());
     this.names.add(name, key.publicKey);
     return key;
   }
 
-  /** A new keypair with a name and money. */
+  /** The keypair of a name, with money. */
   async wallet(name, sol = 100) {
     const key = this.key(name);
     const lamports = sol * LAMPORTS_PER_SOL;
@@ -71,6 +73,8 @@ export class World {
 
 /** Does all steps, and gives the two wallets of the transfers. */
 export async function prepare(world) {
+  const used = await world.node.result('getBalance', world.key('alice').publicKey, { commitment: 'processed' });
+  if (used.value > 0) throw new Error('these steps were done on this cluster before; start a new one, with --reset');
   world.key('nobody');
   await validators(world);
   const [wallets] = await Promise.all([money(world), oldTokens(world), newTokens(world), keeping(world)]);
@@ -80,8 +84,8 @@ export async function prepare(world) {
 async function validators({ node, names }) {
   const { identity } = await node.result('getIdentity');
   const voting = await until('validators that vote', FINALIZED_MS, async () => {
-    const { current } = await node.result('getVoteAccounts', { commitment: 'confirmed' });
-    return current.some(({ nodePubkey }) => nodePubkey === identity) ? current : undefined;
+    const { current, delinquent } = await node.result('getVoteAccounts', { commitment: 'confirmed' });
+    return current.length > 0 && delinquent.length === 0 ? current : undefined;
   });
   // The last one is asked about. Another suite moves money to and from the vote account of the first node.
   voting.sort((one, other) => (other.nodePubkey === identity) - (one.nodePubkey === identity));

@@ -7,6 +7,7 @@ const PARSED = { encoding: 'jsonParsed', commitment: 'confirmed' };
 const OF_JUDY = [{ dataSize: 80 }, { memcmp: { offset: 8, bytes: '$judy' } }];
 const ZEROS = [{ memcmp: { offset: 4, bytes: '1111' } }];
 const SLICE = { dataSlice: { offset: 0, length: 8 } };
+const WITH_JUDY = { mentionsAccountOrProgram: "$judy's nonce" };
 const SYSTEM = SystemProgram.programId;
 
 /** Each subscription, after the number of notifications that are compared. */
@@ -24,17 +25,26 @@ const SUBSCRIPTIONS = [
   [1, 'signatureSubscribe', '$watched failure'],
   [1, 'slotSubscribe'],
   [1, 'rootSubscribe'],
+  [1, 'voteSubscribe'],
+  [2, 'blockSubscribe', WITH_JUDY, { ...PARSED, maxSupportedTransactionVersion: 0 }],
+  [2, 'blockSubscribe', WITH_JUDY, { commitment: 'confirmed', transactionDetails: 'signatures' }],
+  [1, 'blockSubscribe', { mentionsAccountOrProgram: "$judy's account" }, { transactionDetails: 'accounts' }],
+  [1, 'blockSubscribe', 'all', { commitment: 'confirmed', transactionDetails: 'none' }],
 ];
 
 /** What every block goes through. */
 const UPDATES = ['createdBank', 'frozen', 'optimisticConfirmation', 'root'];
 
-const MISTAKES = [
+/** Calls that subscribe to nothing, most of them by mistake. */
+const OTHERS = [
   ['accountSubscribe'],
   ['accountSubscribe', 'short'],
   ['accountSubscribe', '$judy', { encoding: 'none' }],
   ['accountUnsubscribe', 99_999_999],
+  ['blockSubscribe', 'all', { commitment: 'processed' }],
+  ['blockSubscribe', { mentionsAccountOrProgram: 'short' }],
   ['getHealth'],
+  ['getVersion'],
   ['logsSubscribe', 'some'],
   ['logsSubscribe', { mentions: ['$judy', '$judy'] }],
   ['noSuchMethod'],
@@ -61,8 +71,8 @@ export async function subscribe(world) {
       const unsubscribed = await socket.ask(call[0].replace('Sub', 'Unsub'), subscription);
       return [call, { notifications, unsubscribed }];
     });
-    const refused = MISTAKES.map(async (call) => [call, names.hide(call, await socket.ask(...names.fill(call)))]);
-    return await Promise.all([...heard, updates(socket, names), ...refused]);
+    const others = OTHERS.map(async (call) => [call, names.hide(call, await socket.ask(...names.fill(call)))]);
+    return await Promise.all([...heard, updates(socket, names), ...others]);
   } finally {
     socket.close();
   }

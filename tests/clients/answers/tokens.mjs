@@ -1,9 +1,9 @@
 // Tokens of both programs, with most of the extensions that Token-2022 knows.
 
 import * as token from '@solana/spl-token';
-import { Keypair, PublicKey } from '@solana/web3.js';
+import { PublicKey } from '@solana/web3.js';
 
-const { TOKEN_PROGRAM_ID: OLD, TOKEN_2022_PROGRAM_ID: NEW, ASSOCIATED_TOKEN_PROGRAM_ID: ASSOCIATED } = token;
+const { TOKEN_PROGRAM_ID: OLD, TOKEN_2022_PROGRAM_ID: NEW } = token;
 const INITIALIZED = token.AccountState.Initialized;
 
 /** The address of the tokens of `mint` that `owner` has, and the instruction that makes them. */
@@ -13,23 +13,11 @@ function tokensOf(mint, payer, owner, program) {
   return { address, create };
 }
 
-/** A new mint. The programs find its token accounts at the first try, so that they need as many units in every run. */
-function mintFor(world, name, owners, program) {
-  for (;;) {
-    const mint = Keypair.generate();
-    const seeds = (owner) => [owner, program, mint.publicKey].map((address) => address.toBuffer());
-    if (owners.every((owner) => PublicKey.findProgramAddressSync(seeds(owner), ASSOCIATED)[1] === 255)) {
-      world.names.add(name, mint.publicKey);
-      return mint;
-    }
-  }
-}
-
 /** A mint of the SPL token program, two token accounts of which one is frozen, a delegate and a multisig. */
 export async function oldTokens(world) {
   const frank = await world.wallet('frank');
   const [owner, friend, multisig] = [frank.publicKey, world.key('grace').publicKey, world.key('multisig')];
-  const mint = mintFor(world, 'mint', [owner, friend], OLD);
+  const mint = world.key('mint');
   const key = mint.publicKey;
   const initialize = token.createInitializeMint2Instruction(key, 6, owner, owner);
   await world.step('new mint', [world.create(frank, mint, token.MINT_SIZE, OLD), initialize], [frank, mint]);
@@ -55,7 +43,7 @@ export async function oldTokens(world) {
 export async function newTokens(world) {
   const heidi = await world.wallet('heidi');
   const [owner, friend] = [heidi.publicKey, world.key('ivan').publicKey];
-  const mint = mintFor(world, 'mint with extensions', [owner, friend], NEW);
+  const mint = world.key('mint with extensions');
   const key = mint.publicKey;
   const { space, instructions } = extended(key, owner);
   await world.step('new mint with extensions', [world.create(heidi, mint, space, NEW), ...instructions], [heidi, mint]);
@@ -109,7 +97,7 @@ async function shown(world, payer) {
     ['mint with interest', InterestBearingConfig, token.createInitializeInterestBearingMintInstruction, 0],
   ];
   for (const [name, extension, initialize, value] of kinds) {
-    const mint = mintFor(world, name, [owner], NEW);
+    const mint = world.key(name);
     const tokens = tokensOf(mint.publicKey, owner, owner, NEW);
     world.names.add(`tokens of the ${name}`, tokens.address);
     const instructions = [

@@ -1,13 +1,12 @@
-//! Run a node on a real machine: the only place that knows sockets, threads, clocks and disks.
+//! Run a node on a real machine: its threads, its sockets, its ledger and its settings.
 //!
 //! # Design
 //!
 //! ```text
-//!   net/     sockets: QUIC, UDP, TCP, HTTP, WebSocket, and the faults put on them
-//!   disk/    the database, the tower's file, snapshots, small files
+//!   net/     its sockets, its datagrams, its servers of JSON-RPC
+//!   disk/    what it writes, and what readers find of that
 //!   run/     the threads of a node, its lanes, and how it starts and ends
 //!   config/  flags, environment, file, defaults
-//!   kernel/  calls of the operating system that no crate has
 //! ```
 //!
 //! # Invariants
@@ -15,20 +14,12 @@
 //!   effects go to threads.
 //!
 //! # What this crate does not know
-//! Any protocol's rules.
+//! Any protocol's rules. Nor how connections and the database work: that is [`sundog_os`].
 
 pub mod config;
 pub mod disk;
-pub mod kernel;
 pub mod net;
 pub mod run;
-
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-/// Locks a mutex, even if a thread panicked while it held it: such a panic ends the process anyway.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Writes the log to standard error; `RUST_LOG` beats the default filter.
 pub fn log_to_stderr(default: &str) {

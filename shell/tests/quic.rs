@@ -15,18 +15,20 @@ use std::{
 };
 use sundog_gulfstream::Source;
 use sundog_node::Input;
-use sundog_shell::{
+use sundog_os::{
+    clock::Clock,
     net::{
         faults::{Done, Faults, Flow, PeerRules, QuicSocket, Rules},
+        inbox::PeerStake,
         quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
         tls::Credentials,
         traffic::{Ended, Refused, Traffic, TrafficKind, Unsent},
-        udp::{self, Arrival, Outgoing},
     },
+};
+use sundog_shell::{
+    net::udp::{self, Arrival, Outgoing},
     run::{
-        clock::Clock,
         lanes::{Ends, Lanes},
-        peer_stake::PeerStake,
         shell::Shell,
     },
 };
@@ -78,7 +80,7 @@ impl Peer {
         let staked = key(STAKED).pubkey();
         let stake =
             move |peer: &sundog_types::Pubkey| PeerStake { stake: (*peer == staked).into(), ..PeerStake::default() };
-        tokio::spawn(Acceptor::new(port.clone(), lanes.clone(), Arc::new(stake), Arc::clone(&dialer)).run());
+        tokio::spawn(Acceptor::new(port.clone(), Arc::new(lanes.clone()), Arc::new(stake), Arc::clone(&dialer)).run());
         (Self { address, port, dialer, lanes, traffic }, ends)
     }
 

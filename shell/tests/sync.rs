@@ -10,18 +10,18 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_node::Input;
-use sundog_shell::{
+use sundog_os::{
+    clock::Clock,
     net::{
         faults::{Faults, Flow, PeerRules, Rules},
         sync::{ALPN_SYNC, Fault, SyncLimits, SyncNet},
         tls::Credentials,
         traffic::{Traffic, TrafficKind},
     },
-    run::{
-        clock::Clock,
-        lanes::{Ends, Lanes},
-        shell::Shell,
-    },
+};
+use sundog_shell::run::{
+    lanes::{Ends, Lanes},
+    shell::Shell,
 };
 use sundog_turbine::sync::{Input as Sync, LinkId};
 use tokio::{
@@ -57,7 +57,7 @@ impl Node {
         let shell = Shell::new(Clock::start(), lanes, faults);
         let traffic = Arc::clone(&shell.traffic);
         let credentials = Credentials::new(&identity).expect("a certificate");
-        let net = SyncNet::start(listener, &credentials, shell, SyncLimits::default());
+        let net = SyncNet::start(listener, &credentials, shell.owner(), SyncLimits::default());
         let net = net.expect("it starts");
         Self { identity, net, address, traffic, ends, arrived: VecDeque::new() }
     }

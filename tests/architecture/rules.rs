@@ -1,7 +1,7 @@
 //! The rules. Each is a function from the state of the repository to its violations, one sentence for each.
 
 use super::source;
-use super::tree::{ARROWS, File, Kind, Manifest};
+use super::tree::{ARROWS, File, Kind, Manifest, OUTER};
 use std::collections::BTreeSet;
 
 /// The most lines in a file, without tests.
@@ -52,7 +52,7 @@ const SHELL_PACKAGES: &[&str] = &[
 ];
 
 /// Crates whose pure batch functions may run in parallel on rayon's pool.
-const PARALLEL: &[&str] = &["poh", "runtime", "shell", "validator"];
+const PARALLEL: &[&str] = &["poh", "runtime", "os", "shell", "validator"];
 
 /// Channels without a capacity; forbidden in the shell too.
 const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"];
@@ -67,7 +67,9 @@ pub fn arrows(manifests: &[Manifest]) -> Vec<String> {
         let folder = manifest.folder.as_str();
         let allowed = ARROWS.iter().find(|(name, _)| *name == folder).map_or(&[][..], |(_, to)| to);
         for name in manifest.dependencies.union(&manifest.dev_dependencies) {
+            let may_simulate = OUTER.contains(&folder) && !manifest.dependencies.contains(name);
             if let Some(sibling) = name.strip_prefix("sundog-")
+                && !(may_simulate && matches!(sibling, "node" | "sim"))
                 && !allowed.contains(&sibling)
             {
                 wrong.push(format!(
@@ -75,11 +77,9 @@ pub fn arrows(manifests: &[Manifest]) -> Vec<String> {
                 ));
             }
         }
-        let shell = |name: &&String| {
-            SHELL_PACKAGES.contains(&name.as_str()) && !matches!(folder, "shell" | "validator" | "tests")
-        };
+        let shell = |name: &&String| SHELL_PACKAGES.contains(&name.as_str()) && !OUTER.contains(&folder);
         for name in manifest.dependencies.iter().filter(shell) {
-            wrong.push(format!("{folder}/Cargo.toml: builds with {name}; only shell/src/ may"));
+            wrong.push(format!("{folder}/Cargo.toml: builds with {name}; protocol crates may not"));
         }
         if manifest.dependencies.contains("rayon") && !PARALLEL.contains(&folder) {
             wrong.push(format!("{folder}/Cargo.toml: builds with rayon; leave a work effect instead"));

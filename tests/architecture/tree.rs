@@ -17,8 +17,10 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     ("rpc", &["types", "ledger"]),
     ("node", &["types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "rpc"]),
     ("sim", &["types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "node"]),
-    // Its tests simulate nodes.
-    ("shell", &["types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "rpc", "node", "sim"]),
+    ("os", &["types", "turbine", "ledger", "runtime", "gulfstream", "rpc"]),
+    ("terminal", &["os"]),
+    ("cluster", &["types", "poh", "ledger", "runtime", "rpc", "os", "terminal"]),
+    ("shell", &["types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "rpc", "node", "os"]),
     (
         "validator",
         &[
@@ -33,7 +35,10 @@ pub const ARROWS: &[(&str, &[&str])] = &[
             "rpc",
             "node",
             "sim",
+            "os",
             "shell",
+            "terminal",
+            "cluster",
         ],
     ),
     (
@@ -50,11 +55,15 @@ pub const ARROWS: &[(&str, &[&str])] = &[
             "rpc",
             "node",
             "sim",
+            "os",
             "shell",
             "validator",
         ],
     ),
 ];
+
+/// The crates that may use sockets, threads, clocks and files. Their tests may simulate nodes.
+pub const OUTER: &[&str] = &["os", "shell", "terminal", "cluster", "validator", "tests"];
 
 /// The role of a source file in its crate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -162,7 +171,7 @@ fn kind(path: &str) -> Kind {
     let mut parts = path.splitn(3, '/');
     match (parts.next(), parts.next()) {
         (Some("tests"), _) => Kind::Test,
-        (Some("shell" | "validator"), Some("src")) => Kind::Shell,
+        (Some(folder), Some("src")) if OUTER.contains(&folder) => Kind::Shell,
         (_, Some("src")) => Kind::Pure,
         _ => Kind::Test,
     }

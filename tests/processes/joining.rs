@@ -4,7 +4,7 @@ use super::program::{Localnet, Validator, until};
 use serde_json::json;
 use solana_keypair::Keypair;
 use std::path::Path;
-use sundog_shell::{disk::files::write_keypair, net::client::Client};
+use sundog_os::{disk::files::write_keypair, net::client::Client};
 
 /// The command line of a node that has only a key, a place and an entrypoint.
 fn flags(directory: &Path, entrypoint: &str) -> Vec<String> {

@@ -12,9 +12,9 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_shell::{
+use sundog_os::{
     disk::files::write_keypair,
-    net::{client::Client, sockets::Bound},
+    net::{bound::Bound, client::Client},
 };
 
 /// The longest wait for anything, even on a busy machine.

@@ -14,7 +14,7 @@ use std::{
     net::{SocketAddr, TcpStream},
     time::Duration,
 };
-use sundog_shell::{disk::files::read_keypair, net::client::Client};
+use sundog_os::{disk::files::read_keypair, net::client::Client};
 use sundog_types::Pubkey;
 use tokio_tungstenite::tungstenite::{self, Message as Text, WebSocket};
 

@@ -1,16 +1,16 @@
 //! The configuration file: read key by key, so that every error names its line, and printed with every key explained.
 
 use super::{ConfigError, Settings};
-use crate::disk::{
-    files,
-    text::{Text, Unread},
-};
 use clap::{Arg, Args as _, Command};
 use serde::Deserialize as _;
 use std::{
     collections::BTreeMap,
     fmt::Write as _,
     path::{Path, absolute},
+};
+use sundog_os::disk::{
+    files,
+    text::{Text, Unread},
 };
 use toml::{
     Spanned, Table, Value,

@@ -3,7 +3,6 @@
 //! The file also holds when this node last started. If two instances run with one identity, the one that started later
 //! keeps running, so each start must be later than the one before it, even if the clock was set back in between.
 
-use crate::disk::files::{self, FileError};
 use anyhow::Context as _;
 use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
@@ -16,6 +15,7 @@ use std::{
 };
 use sundog_gossip::KnownPeer;
 use sundog_node::View;
+use sundog_os::disk::files::{self, FileError};
 use sundog_types::{Pubkey, peer::Peer};
 use tokio::{sync::oneshot, task::JoinHandle};
 

@@ -1,11 +1,11 @@
 //! Lets readers wait for the writes that are queued. The others may confirm a block before this node has written it, and
 //! a client that hears of that asks for its transaction at once.
 
-use crate::lock;
 use std::{
     sync::{Arc, Condvar, Mutex},
     time::Duration,
 };
+use sundog_os::lock;
 
 /// How long a reader waits for a disk that is stuck. Then it reads what is there.
 const PATIENCE: Duration = Duration::from_secs(1);

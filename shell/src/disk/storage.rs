@@ -1,7 +1,7 @@
 //! The storage thread: writes in order, and reports when writes are durable.
 
 use crate::{
-    disk::{latency::Disk, queued::Ticket, store::FjallStore, tower_file::TowerFile},
+    disk::queued::Ticket,
     run::{lanes::Lanes, watch::Watch},
 };
 use flume::{Receiver, Sender, bounded};
@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 use sundog_node::{Input, transactions_batch};
+use sundog_os::disk::{latency::Disk, store::FjallStore, tower_file::TowerFile};
 use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_types::store::{Batch, Store as _};
 

@@ -1,6 +1,5 @@
 //! Which accounts the last blocks wrote, by which two nodes with different states find out what differs.
 
-use crate::lock;
 use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -11,6 +10,7 @@ use std::{
     time::Duration,
 };
 use sundog_node::View;
+use sundog_os::lock;
 use sundog_runtime::Bank;
 use sundog_types::{Hash, Pubkey};
 

@@ -1,13 +1,5 @@
 //! HTTP around the pure RPC: limits and turns. Nothing here knows a method.
 
-use crate::{
-    disk::snapshots::{Found, Served},
-    net::{
-        capped::Capped,
-        host,
-        turns::{Client, Clients, TURN, Turn, Turns},
-    },
-};
 use axum::{
     Extension, Router,
     body::{Body, Bytes},
@@ -20,6 +12,14 @@ use std::{
     convert::Infallible,
     sync::{Arc, Weak},
     time::{Duration, Instant},
+};
+use sundog_os::{
+    disk::snapshots::{Found, Served},
+    net::{
+        capped::Capped,
+        host,
+        turns::{Client, Clients, TURN, Turn, Turns},
+    },
 };
 use sundog_rpc::{Budget, Chain, Reply, Rpc, Text, Work, rest};
 
@@ -177,7 +177,7 @@ async fn in_turn<T: Send + 'static>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{net::capped, run::chain};
+    use crate::run::chain;
     use std::net::SocketAddr;
     use sundog_rpc::budget::BUDGET_BYTES;
     use sundog_types::Pubkey;
@@ -188,7 +188,7 @@ mod tests {
 
     /// A node that knows only its own identity.
     async fn served() -> (SocketAddr, Arc<Budget>) {
-        let (capped, address) = capped::tests::listen(8).await;
+        let (capped, address) = crate::net::tests::listen(8).await;
         let chain = chain::tests::idle(Pubkey::new_from_array([3; 32]));
         let budget = Budget::new(BUDGET_BYTES);
         let files = Served::new(vec![7; 1_000], std::path::PathBuf::new());
@@ -241,7 +241,7 @@ mod tests {
         let get = async |path: &str| ask(address, &format!("GET {path} HTTP/1.1"), b"").await;
         let (head, archive) = get("/genesis.tar.bz2").await;
         assert!(head.contains(&format!("content-length: {}", archive.len())), "{head}");
-        assert_eq!(crate::disk::snapshots::unpack_genesis(&archive).expect("an archive"), vec![7; 1_000]);
+        assert_eq!(sundog_os::disk::snapshots::unpack_genesis(&archive).expect("an archive"), vec![7; 1_000]);
         for path in ["/snapshot.tar.bz2", "/snapshot-1-11111111111111111111111111111111.tar.zst"] {
             assert!(get(path).await.0.starts_with("HTTP/1.1 404"), "{path}");
         }

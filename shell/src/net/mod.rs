@@ -1,18 +1,18 @@
-//! Sockets and what travels over them: QUIC, UDP, TCP, HTTP, WebSocket, and the faults that are put on them.
+//! A node's sockets, its datagrams, and its servers of JSON-RPC.
 
-pub mod capped;
-pub mod client;
-pub mod faults;
-pub mod host;
 pub mod http;
-pub mod ip_echo;
-pub mod places;
-pub mod port_claim;
-pub mod quic;
 pub mod sockets;
-pub mod sync;
-pub mod tls;
-pub mod traffic;
-pub mod turns;
 pub mod udp;
 pub mod websocket;
+
+#[cfg(test)]
+mod tests {
+    use std::{net::SocketAddr, sync::Arc, time::Duration};
+    use sundog_os::net::capped::Capped;
+
+    pub async fn listen(places: usize) -> (Capped, SocketAddr) {
+        let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
+        let address = listener.local_addr().expect("bound");
+        (Capped::new(listener, places, Duration::from_secs(60), Arc::default()), address)
+    }
+}

@@ -2,40 +2,13 @@
 
 use crate::config::Settings;
 use anyhow::bail;
-use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
-use sundog_types::peer::Addresses;
+use sundog_os::net::bound::Bound;
 
 /// The receive buffer that each UDP socket asks for, so that a burst of shreds survives a busy moment.
 const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
 /// How many UDP ports offered by the system are tried for TCP, too.
 const TWINS_TRIED: usize = 64;
-
-/// Where a validator listens: written to `addresses.json` beside its ledger once every socket is bound.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Bound {
-    /// Gossip, UDP.
-    pub gossip: SocketAddr,
-    /// Shreds, UDP.
-    pub tvu: SocketAddr,
-    /// Shreds, QUIC.
-    pub tvu_quic: SocketAddr,
-    /// Transactions, UDP.
-    pub tpu: SocketAddr,
-    /// Transactions, QUIC.
-    pub tpu_quic: SocketAddr,
-    /// Votes, UDP.
-    pub tpu_vote: SocketAddr,
-    /// Where this node's repair requests are sent from.
-    pub repair: SocketAddr,
-    /// Where other nodes' repair requests arrive over UDP, and bulk sync over TCP.
-    pub serve_repair: SocketAddr,
-    /// JSON-RPC.
-    pub rpc: SocketAddr,
-    /// JSON-RPC over WebSocket.
-    pub websocket: SocketAddr,
-    pub metrics: SocketAddr,
-}
 
 /// Every socket of a validator.
 pub struct Sockets {
@@ -109,36 +82,6 @@ impl Sockets {
             websocket: self.websocket.local_addr()?,
             metrics: self.metrics.local_addr()?,
         })
-    }
-}
-
-impl Bound {
-    /// The addresses that packets between nodes leave from and arrive at.
-    #[must_use]
-    pub fn between_nodes(&self) -> [SocketAddr; 8] {
-        [self.gossip, self.tvu, self.tvu_quic, self.tpu, self.tpu_quic, self.tpu_vote, self.repair, self.serve_repair]
-    }
-
-    /// What a validator advertises: everything that it binds, at the address where others reach it.
-    #[must_use]
-    pub fn advertised(&self, ip: IpAddr) -> Addresses {
-        let at = |bound: SocketAddr| Some(SocketAddr::new(ip, bound.port()));
-        Addresses {
-            gossip: at(self.gossip),
-            tvu: at(self.tvu),
-            tvu_quic: at(self.tvu_quic),
-            tpu: at(self.tpu),
-            tpu_quic: at(self.tpu_quic),
-            tpu_forwards: at(self.tpu),
-            tpu_forwards_quic: at(self.tpu_quic),
-            tpu_vote: at(self.tpu_vote),
-            // The same endpoint takes votes, too.
-            tpu_vote_quic: at(self.tpu_quic),
-            serve_repair: at(self.serve_repair),
-            serve_repair_quic: at(self.tvu_quic),
-            rpc: at(self.rpc),
-            rpc_pubsub: at(self.websocket),
-        }
     }
 }
 

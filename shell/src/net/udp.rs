@@ -1,13 +1,6 @@
 //! UDP sockets: tasks that receive, and plain functions that send.
 
-use crate::{
-    net::{
-        faults::Fate,
-        quic::Dialer,
-        traffic::{Refused, TrafficKind, Unsent},
-    },
-    run::{lanes::Lane, shell::Shell},
-};
+use crate::run::{lanes::Lane, shell::Shell};
 use bytes::Bytes;
 use std::{
     net::{SocketAddr, UdpSocket},
@@ -15,6 +8,11 @@ use std::{
 };
 use sundog_gulfstream::Source;
 use sundog_node::{Input, Socket};
+use sundog_os::net::{
+    faults::Fate,
+    quic::Dialer,
+    traffic::{Refused, TrafficKind, Unsent},
+};
 use sundog_turbine::{Route, Sender};
 use sundog_types::{
     Now, Pubkey,

@@ -1,16 +1,6 @@
 //! WebSocket around the pure subscriptions: sockets and limits. Nothing here knows a topic.
 
-use crate::{
-    net::{
-        capped::Capped,
-        host,
-        places::{Held, Seat},
-    },
-    run::{
-        clock::Clock,
-        feed::{Feed, News},
-    },
-};
+use crate::run::feed::{Feed, News};
 use axum::{
     Extension, Router,
     body::{Body, Bytes},
@@ -29,6 +19,14 @@ use std::{
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
+};
+use sundog_os::{
+    clock::Clock,
+    net::{
+        capped::Capped,
+        host,
+        places::{Held, Seat},
+    },
 };
 use sundog_rpc::{
     Budget, Chain, ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions, Text,
@@ -170,7 +168,7 @@ pub async fn serve(
     let subscriptions = Subscriptions::new(limits, chain, &budget);
     let owner = Arc::clone(&sockets);
     std::thread::Builder::new().name("subscriptions".into()).spawn(move || {
-        crate::kernel::priority::give_way();
+        sundog_os::kernel::priority::give_way();
         notify(subscriptions, &received, &owner);
     })?;
     tokio::spawn(listen(feed.subscribe(), Arc::clone(&sockets)));
@@ -336,7 +334,7 @@ fn next_frame(text: &mut Text) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{net::capped, run::chain};
+    use crate::run::chain;
     use serde_json::{Value, json};
     use std::net::SocketAddr;
     use sundog_node::Event;
@@ -349,7 +347,7 @@ mod tests {
 
     /// Subscriptions of a node that knows only its own identity, with this many places.
     async fn served(places: usize) -> (SocketAddr, Feed) {
-        let (capped, address) = capped::tests::listen(places).await;
+        let (capped, address) = crate::net::tests::listen(places).await;
         let chain = chain::tests::idle(Pubkey::default());
         let feed = Feed::new(Pubkey::default());
         tokio::spawn(serve(capped, Arc::new(chain), Budget::new(BUDGET_BYTES), feed.clone(), places));
@@ -382,7 +380,7 @@ mod tests {
 
     #[tokio::test]
     async fn whoever_cannot_be_told_something_is_told_why_he_is_closed() {
-        let (capped, address) = capped::tests::listen(2).await;
+        let (capped, address) = crate::net::tests::listen(2).await;
         let feed = Feed::new(Pubkey::default());
         tokio::spawn(serve(capped, Arc::new(chain::tests::idle(Pubkey::default())), Budget::new(0), feed.clone(), 2));
         let mut client = connect(address).await;

@@ -1,8 +1,7 @@
 //! The node as the RPC sees it.
 
 use crate::{
-    disk::{history::LedgerHistory, rooted::Rooted, snapshots},
-    net::traffic::Refused,
+    disk::{history::LedgerHistory, rooted::Rooted},
     run::{joining, lanes::Lane, shell::Shell},
 };
 use bytes::Bytes;
@@ -24,6 +23,7 @@ use std::{
 };
 use sundog_ledger::Ledger;
 use sundog_node::{Event, FEATURE_SET, Input, VERSION, View, payments::numbered_transfer};
+use sundog_os::{disk::snapshots, net::traffic::Refused};
 use sundog_rpc::{
     BankView, Chain, ChainEvent, Commitment, History, Prices,
     chain::{
@@ -357,11 +357,9 @@ pub fn events(event: Event) -> Vec<ChainEvent> {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::{
-        net::faults::Faults,
-        run::{clock::Clock, lanes::Lanes},
-    };
+    use crate::run::lanes::Lanes;
     use sundog_ledger::MemoryStore;
+    use sundog_os::{clock::Clock, net::faults::Faults};
 
     /// The chain of a node that knows only its own identity.
     pub fn idle(identity: Pubkey) -> NodeChain {

@@ -2,12 +2,13 @@
 
 use crate::{
     disk::storage::Order,
-    net::{quic::Dialer, sync::SyncNet, udp::Outgoing},
+    net::udp::Outgoing,
     run::{feed::Feed, lanes::Ends, shell::Shell, workers::Workers},
 };
 use flume::Sender;
 use std::{sync::Arc, time::Duration};
 use sundog_node::{Effect, Input, Job, Node};
+use sundog_os::net::{quic::Dialer, sync::SyncNet};
 use sundog_poh::RecorderInput;
 use sundog_turbine::sync;
 use sundog_types::Machine as _;

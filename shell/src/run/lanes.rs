@@ -4,7 +4,8 @@
 //! takes memory only for what is waiting in it. Six channels that reserve their full capacity would take 25 MB in an
 //! idle node.
 
-use crate::lock;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use std::{
     collections::VecDeque,
     sync::{
@@ -13,8 +14,11 @@ use std::{
     },
     time::Duration,
 };
+use sundog_gulfstream::Source;
 use sundog_node::Input;
-use sundog_turbine::sync;
+use sundog_os::{lock, net::inbox::Inbox};
+use sundog_turbine::{Sender, sync};
+use sundog_types::Pubkey;
 use tokio::sync::Semaphore;
 
 sundog_types::reasons! {
@@ -180,25 +184,33 @@ impl Lanes {
         true
     }
 
-    /// Hands in what bulk sync received, in the order of the calls. Waits until the node has taken enough of the
-    /// earlier inputs. False once the node has ended.
-    pub async fn sync(&self, input: sync::Input) -> bool {
-        let Ok(room) = self.sync_room.acquire_many(sync_units(&input)).await else { return false };
-        // The node returns the room when it takes the input.
-        room.forget();
-        self.offer(Lane::Sync, Input::Sync(input))
-    }
-
-    /// Whether the node gets more transactions than the cluster executes.
-    #[must_use]
-    pub fn is_saturated(&self) -> bool {
-        self.shared().saturated.load(Ordering::Relaxed)
-    }
-
     /// Inputs dropped because the lane was full.
     #[must_use]
     pub fn dropped(&self, lane: Lane) -> u64 {
         self.shared().dropped[lane as usize].load(Ordering::Relaxed)
+    }
+}
+
+impl Inbox for Lanes {
+    fn shred(&self, from: Pubkey, bytes: Bytes) {
+        self.offer(Lane::Shreds, Input::Shred { from: Sender::Peer(from), bytes });
+    }
+
+    fn transactions(&self, source: Source, packets: Vec<Bytes>) {
+        self.offer(Lane::Transactions, Input::Transactions { source, packets });
+    }
+
+    fn is_saturated(&self) -> bool {
+        self.shared().saturated.load(Ordering::Relaxed)
+    }
+
+    fn sync(&self, input: sync::Input) -> BoxFuture<'_, bool> {
+        Box::pin(async {
+            let Ok(room) = self.sync_room.acquire_many(sync_units(&input)).await else { return false };
+            // The node returns the room when it takes the input.
+            room.forget();
+            self.offer(Lane::Sync, Input::Sync(input))
+        })
     }
 }
 
@@ -223,7 +235,7 @@ impl Drop for Ends {
 }
 
 impl Ends {
-    /// Sets what [`Lanes::is_saturated`] says.
+    /// Sets what [`Inbox::is_saturated`] says.
     pub fn set_saturated(&self, saturated: bool) {
         self.shared.saturated.store(saturated, Ordering::Relaxed);
     }
@@ -271,7 +283,6 @@ impl Ends {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_gulfstream::Source;
 
     fn transactions() -> Input {
         Input::Transactions { source: Source::Vote, packets: Vec::new() }

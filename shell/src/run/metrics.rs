@@ -1,13 +1,7 @@
 //! Prometheus metrics: what the machines count, and what the shell measures.
 
 use crate::{
-    disk::{latency::Disk, written::Recent},
-    net::{
-        capped::Capped,
-        faults::Faults,
-        host,
-        traffic::{Traffic, TrafficKind},
-    },
+    disk::written::Recent,
     run::{
         lanes::{Lane, Lanes},
         pushes::PushPage,
@@ -31,12 +25,22 @@ use prometheus_client::{
 use std::{collections::BTreeSet, fmt, sync::Arc};
 use sundog_ledger::Ledger;
 use sundog_node::View;
+use sundog_os::{
+    disk::latency::Disk,
+    net::{
+        capped::Capped,
+        faults::Faults,
+        host,
+        scrape::{PREFIX, STAGES},
+        traffic::{Traffic, TrafficKind},
+    },
+};
 use sundog_rpc::Budget;
 use sundog_types::{
     Slot,
     metrics::{Family, Value},
     reasons::Reason,
-    stages::{BOUNDS_US, Counts, Stage, Stages},
+    stages::{BOUNDS_US, Stage, Stages},
 };
 
 /// Where the metrics come from.
@@ -81,34 +85,6 @@ pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
 
 async fn page(State(sources): State<Sources>) -> String {
     sources.page()
-}
-
-/// The prefix of every metric's name.
-const PREFIX: &str = "sundog";
-
-/// Finds a metric without labels on a node's page, by the name that the node registers it with. The page adds a prefix,
-/// a suffix to counters, and braces for the absent labels.
-#[must_use]
-pub fn value(page: &str, name: &str) -> Option<u64> {
-    page.lines().find_map(|line| {
-        let (written, value) = line.strip_prefix(PREFIX)?.strip_prefix('_')?.split_once(' ')?;
-        let written = written.strip_suffix("{}").unwrap_or(written);
-        (written.strip_suffix("_total").unwrap_or(written) == name).then(|| value.parse().ok())?
-    })
-}
-
-/// The name of the histograms of the stages.
-const STAGES: &str = "transaction_stage_seconds";
-
-/// Finds the histogram of a stage on a node's page. All zero if it is not there.
-#[must_use]
-pub fn stage_counts(page: &str, stage: Stage) -> Counts {
-    let (name, label) = (format!("{PREFIX}_{STAGES}_bucket"), format!("stage=\"{}\"", stage.name()));
-    let lines = page.lines().filter(|line| line.starts_with(&name) && line.contains(&label));
-    // On the page, each bucket includes those before it.
-    let mut sums = lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok());
-    let mut below = 0;
-    std::array::from_fn(|_| sums.next().map_or(0, |sum| sum.saturating_sub(std::mem::replace(&mut below, sum))))
 }
 
 /// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.
@@ -340,16 +316,15 @@ pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::{
-        net::{client::Client, faults::Rules},
-        run::shreds::{ArrivedBy, ShredKind},
-    };
+    use crate::run::shreds::{ArrivedBy, ShredKind};
     use std::{fs, path::Path, time::Duration};
     use sundog_ledger::{MemoryStore, SlotMeta, put_duplicate, put_meta, put_timeline, set_root};
+    use sundog_os::net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};
     use sundog_sim::{World, WorldConfig};
     use sundog_turbine::{
         Sender,
         gather::timeline::{Arrival, How, Timeline},
+        sync::Progress,
     };
     use sundog_types::{
         Pubkey,
@@ -501,5 +476,26 @@ pub(crate) mod tests {
             assert!(answered == status && text.contains(why), "{slot}: {answered} {text}");
         }
         assert_eq!(get(base + "/metrics").await.0, 200);
+    }
+
+    #[test]
+    fn progress_is_read_from_the_page_that_a_node_writes_and_a_node_that_keeps_up_has_none() {
+        let mut world = World::new(WorldConfig { stakes: vec![1], ..WorldConfig::default() });
+        assert!(world.run_until(Duration::from_secs(60), |world| world.hosts[0].view.is_some()));
+        let view = world.hosts[0].view.clone().expect("it has published");
+        let read = |view: View| CatchingUp::read(&sources(Some(Arc::new(view)), Faults::off()).page());
+        assert_eq!(read((*view).clone()), None);
+
+        let (at, target) = (Slot::new(300), Slot::new(1_500));
+        let progress = Progress { at, target, milli_slots_per_second: 52_500, left: None };
+        let told = |view: View| read(view).expect("it catches up").to_string();
+        let catching_up = Some(progress);
+        let waits = View { catching_up, ..(*view).clone() };
+        assert_eq!(told(waits.clone()), "1200 slots to go, 52.5 slots/s, waiting for blocks");
+        let catching_up = Some(Progress { left: Some(Duration::from_secs(22)), ..progress });
+        let moves = View { catching_up, ..(*view).clone() };
+        assert_eq!(told(moves), "1200 slots to go, 52.5 slots/s, 22 s left");
+        let stranded = View { stranded: Some(Slot::new(900)), ..waits };
+        assert_eq!(told(stranded), "no peer has blocks before slot 900; its log says what to do");
     }
 }

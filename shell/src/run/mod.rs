@@ -1,21 +1,17 @@
 //! A running node: its threads, what it shares with them, and how it starts and ends.
 
-pub mod catching_up;
 pub mod chain;
-pub mod clock;
 pub mod driver;
 pub mod feed;
 pub mod joining;
 pub mod lanes;
 pub mod metrics;
-pub mod pace;
 pub mod peer_stake;
 pub mod pushes;
 pub mod readers;
 pub mod recorder;
 pub mod shell;
 pub mod shreds;
-pub mod signals;
 pub mod spy;
 pub mod supervision;
 pub mod validator;

@@ -3,21 +3,8 @@
 use arc_swap::{ArcSwap, ArcSwapOption};
 use std::{collections::HashMap, sync::Arc};
 use sundog_node::View;
+use sundog_os::net::inbox::{PeerStake, PeerStakeOf};
 use sundog_types::{Pubkey, peer::Peer};
-
-/// What is known about an identity.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PeerStake {
-    /// Whether gossip knows it as a node.
-    pub known: bool,
-    /// The stake behind it, in lamports.
-    pub stake: u64,
-    /// The stake behind all nodes that gossip knows, in lamports.
-    pub total: u64,
-}
-
-/// Looks up an identity's stake.
-pub type PeerStakeOf = dyn Fn(&Pubkey) -> PeerStake + Send + Sync;
 
 /// The peers of a view, by identity.
 #[derive(Default)]

@@ -2,13 +2,16 @@
 
 use crate::{
     config::Settings,
-    disk::snapshots::Served,
-    kernel::{handles, priority},
-    net::{capped::Capped, http, traffic::Traffic, websocket},
+    net::{http, websocket},
     run::{feed::Feed, metrics, validator::guard},
 };
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
+use sundog_os::{
+    disk::snapshots::Served,
+    kernel::{handles, priority},
+    net::{capped::Capped, traffic::Traffic},
+};
 use sundog_rpc::{Budget, Chain, Rpc};
 use tokio::{
     runtime::{Builder, Handle, Runtime},

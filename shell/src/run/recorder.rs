@@ -1,9 +1,10 @@
 //! The Proof of History thread: it hashes while the node leads, and sleeps otherwise.
 
-use crate::run::{clock::Clock, lanes::Lanes, watch::Watch};
+use crate::run::{lanes::Lanes, watch::Watch};
 use flume::{Receiver, RecvTimeoutError, Sender, bounded};
 use std::time::Duration;
 use sundog_node::Input;
+use sundog_os::clock::Clock;
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_types::Machine as _;
 

@@ -1,13 +1,13 @@
 //! What every part of the shell needs.
 
-use crate::{
-    disk::queued::Queued,
-    net::{faults::Faults, traffic::Traffic},
-    run::{clock::Clock, lanes::Lanes},
-};
+use crate::{disk::queued::Queued, run::lanes::Lanes};
 use arc_swap::ArcSwapOption;
 use std::sync::Arc;
 use sundog_node::View;
+use sundog_os::{
+    clock::Clock,
+    net::{faults::Faults, sync::Owner, traffic::Traffic},
+};
 use sundog_types::sign::Verifier;
 
 /// What every part of the shell needs. All clones share it.
@@ -35,5 +35,11 @@ impl Shell {
     pub fn new(clock: Clock, lanes: Lanes, faults: Faults) -> Self {
         let (view, traffic, queued, verifier) = Default::default();
         Self { clock, lanes, view, traffic, faults, queued, verifier }
+    }
+
+    /// What the links of bulk sync need of it.
+    #[must_use]
+    pub fn owner(&self) -> Owner {
+        Owner { inbox: Arc::new(self.lanes.clone()), traffic: Arc::clone(&self.traffic), faults: self.faults.clone() }
     }
 }

@@ -5,7 +5,6 @@
 //!   one UDP socket <--> Gossip (the same machine as in a node), driven in the caller's thread
 //! ```
 
-use crate::{net::ip_echo, run::clock::Clock};
 use solana_keypair::Keypair;
 use std::{
     collections::BTreeMap,
@@ -19,6 +18,7 @@ use sundog_gossip::{
     registry::AddressSpace,
 };
 use sundog_node::VERSION;
+use sundog_os::{clock::Clock, net::ip_echo};
 use sundog_types::{
     Machine as _, Now, Pubkey,
     peer::{Addresses, Version},

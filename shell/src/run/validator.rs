@@ -4,27 +4,17 @@ pub use crate::run::supervision::Supervision;
 use crate::{
     config::{Settings, limits::packet_limits},
     disk::{
-        files,
         known_peers::{Keeper, KnownPeers},
-        latency::Disk,
-        snapshots::{self, Served, fetch, taker::Taker},
+        snapshots::{fetch, taker::Taker},
         storage,
-        store::{FjallStore, OpenError},
-        tower_file::TowerFile,
         written::Recent,
     },
     net::{
-        faults::{Faults, Flow, QuicSocket, Rules},
-        ip_echo,
-        quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
         sockets::Sockets,
-        sync::SyncNet,
-        tls::Credentials,
         udp::{Arrival, Outgoing, receive},
     },
     run::{
         chain::NodeChain,
-        clock::Clock,
         driver::{self, World},
         feed::Feed,
         joining::{self, Chain},
@@ -33,7 +23,6 @@ use crate::{
         readers::{self, Readers},
         recorder,
         shell::Shell,
-        signals::Signals,
         supervision::Ended,
         watch::Watch,
         workers::Workers,
@@ -46,6 +35,24 @@ use std::{net::UdpSocket, path::Path, sync::Arc, thread::JoinHandle, time::Durat
 use sundog_ledger::Ledger;
 use sundog_node::{
     Boot, Effect, GossipSettings, Input, Node, RestartOrder, Retention, Socket, SyncBounds, TowerPolicy, Voter, stored,
+};
+use sundog_os::{
+    clock::Clock,
+    disk::{
+        files,
+        latency::Disk,
+        snapshots::{self, Served},
+        store::{FjallStore, OpenError},
+        tower_file::TowerFile,
+    },
+    net::{
+        faults::{Faults, Flow, QuicSocket, Rules},
+        ip_echo,
+        quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
+        sync::{SyncLimits, SyncNet},
+        tls::Credentials,
+    },
+    signals::Signals,
 };
 use sundog_poh::Recorder;
 use sundog_rpc::budget::{BUDGET_BYTES, Budget};
@@ -302,7 +309,7 @@ impl Parts {
             udp: listen(&shell, udp)?,
             turbine,
             tpu,
-            sync: SyncNet::start(sockets.sync, &credentials, shell.clone(), sync_bounds(settings).into())?,
+            sync: SyncNet::start(sockets.sync, &credentials, shell.owner(), sync_limits(settings))?,
             feed: feed.clone(),
             stop,
         };
@@ -388,6 +395,13 @@ fn sync_bounds(settings: &Settings) -> SyncBounds {
     }
 }
 
+/// The part of these bounds that the links enforce.
+fn sync_limits(settings: &Settings) -> SyncLimits {
+    let bounds = sync_bounds(settings);
+    let SyncBounds { frame_bytes_max, connections_per_address: per_address_max, .. } = bounds;
+    SyncLimits { frame_bytes_max, per_address_max, ..SyncLimits::default() }
+}
+
 /// What the operator's settings say about coordinated restarts.
 fn restart_order(settings: &Settings) -> anyhow::Result<RestartOrder> {
     if settings.expected_bank_hash.is_some() && settings.wait_for_supermajority.is_none() {
@@ -409,7 +423,7 @@ async fn give_memory_back() {
     let mut every = tokio::time::interval(GIVEN_BACK_EVERY);
     loop {
         every.tick().await;
-        let _ = tokio::task::spawn_blocking(crate::kernel::memory::trim).await;
+        let _ = tokio::task::spawn_blocking(sundog_os::kernel::memory::trim).await;
     }
 }
 
@@ -417,7 +431,7 @@ async fn give_memory_back() {
 fn accept(port: Port, shell: &Shell) -> Arc<Dialer> {
     let dialer = Dialer::new(port.clone());
     let stake_of = peer_stake::of_view(Arc::clone(&shell.view));
-    let acceptor = Acceptor::new(port, shell.lanes.clone(), stake_of, Arc::clone(&dialer));
+    let acceptor = Acceptor::new(port, Arc::new(shell.lanes.clone()), stake_of, Arc::clone(&dialer));
     tokio::spawn(acceptor.run());
     dialer
 }

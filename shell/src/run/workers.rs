@@ -1,14 +1,12 @@
 //! The threads that do the node's heavy work.
 
-use crate::{
-    lock,
-    run::{shell::Shell, watch::Watch},
-};
+use crate::run::{shell::Shell, watch::Watch};
 use std::{
     collections::VecDeque,
     sync::{Arc, Condvar, Mutex, PoisonError},
 };
 use sundog_node::{Input, Job};
+use sundog_os::lock;
 
 /// How many batches of each kind may wait for a thread. The node keeps at most a tenth of this under way, so that it
 /// never waits here while its answers wait for it.

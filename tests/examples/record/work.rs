@@ -20,7 +20,7 @@ use std::{
     fmt,
     time::{Duration, Instant},
 };
-use sundog_shell::{disk::files::read_keypair, net::client::Client};
+use sundog_os::{disk::files::read_keypair, net::client::Client};
 use sundog_types::{Hash, Pubkey};
 
 const SOL: u64 = 1_000_000_000;

@@ -1,13 +1,13 @@
 //! `sundog keygen`.
 
-use super::{say, say_json};
 use anyhow::anyhow;
 use clap::Args;
 use serde::Serialize;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::path::PathBuf;
-use sundog_shell::disk::files::{self, FileError};
+use sundog_os::disk::files::{self, FileError};
+use sundog_terminal::{say, say_json};
 
 /// Arguments of `sundog keygen`.
 #[derive(Args)]

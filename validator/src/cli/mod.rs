@@ -1,29 +1,18 @@
 //! The command line: one binary with a subcommand for each task.
 
-mod accounts;
 mod bench;
-mod genesis;
 mod gossip;
-mod invocation;
-mod json;
 mod keygen;
 mod ledger;
-mod localnet;
-mod member;
-mod screen;
 mod sim;
-mod table;
 mod validator;
 mod votes;
 
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
-use invocation::Invocation;
-use std::{
-    fmt::Display,
-    io::{self, Write as _},
-    process::ExitCode,
-};
+use std::process::ExitCode;
+use sundog_cluster::{LocalnetArgs, genesis};
+use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
 
 /// A real Solana cluster on your laptop that you can break, replay from a seed, and watch recover.
@@ -37,7 +26,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Command {
     /// Start a cluster of validators on this machine, or act on the running one.
-    Localnet(Box<localnet::LocalnetArgs>),
+    Localnet(Box<LocalnetArgs>),
     /// Run one validator.
     Validator(Box<validator::ValidatorArgs>),
     /// Make a genesis file.
@@ -58,21 +47,6 @@ enum Command {
     Bench(bench::BenchArgs),
 }
 
-/// Prints a line for the user. If the reader has gone, that is no error.
-pub(crate) fn say(line: impl Display) {
-    let _ = writeln!(io::stdout().lock(), "{line}");
-}
-
-/// Tells the user something on standard error, apart from the output of a command.
-pub(crate) fn tell(line: impl Display) {
-    let _ = writeln!(io::stderr().lock(), "{line}");
-}
-
-/// Prints facts as JSON.
-pub(crate) fn say_json(facts: &impl serde::Serialize) {
-    say(json::page(facts));
-}
-
 /// Obeys `SUNDOG_CPU`. It is a variable and no flag, so that the nodes of a localnet obey it too.
 fn limit_cpu() -> anyhow::Result<()> {
     match std::env::var("SUNDOG_CPU").unwrap_or_default().trim() {
@@ -85,7 +59,7 @@ fn limit_cpu() -> anyhow::Result<()> {
 pub fn main() -> ExitCode {
     let cli = Cli::parse();
     let done = limit_cpu().and_then(|()| match cli.command {
-        Command::Localnet(args) => localnet::run(&args),
+        Command::Localnet(args) => sundog_cluster::run(&args, &ledger::restart::NodeLedgers),
         Command::Validator(args) => validator::run(*args),
         Command::Genesis(args) => genesis::run(&args),
         Command::Keygen(args) => keygen::run(&args),
@@ -109,13 +83,6 @@ pub fn main() -> ExitCode {
 mod tests {
     use super::*;
     use clap::CommandFactory as _;
-
-    /// Parses a command's arguments, without its name.
-    pub fn parse<A: clap::Args>(line: impl IntoIterator<Item = impl AsRef<str>>) -> Result<A, clap::Error> {
-        let line = line.into_iter().map(|word| word.as_ref().to_owned());
-        let command = A::augment_args(clap::Command::new("sundog").no_binary_name(true));
-        A::from_arg_matches(&command.try_get_matches_from(line)?)
-    }
 
     #[test]
     fn the_command_line_is_consistent() {

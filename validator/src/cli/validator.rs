@@ -1,14 +1,14 @@
 //! `sundog validator`.
 
-use super::say;
 use anyhow::Context as _;
 use clap::Args;
 use std::path::PathBuf;
+use sundog_os::disk::log_file::LogFile;
 use sundog_shell::{
     config::{self, Settings},
-    disk::log_file::LogFile,
     run::validator::{self, Supervision},
 };
+use sundog_terminal::say;
 
 /// Arguments of `sundog validator`.
 #[derive(Args)]
@@ -50,7 +50,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     let settings = settings.validate()?;
-    sundog_shell::kernel::memory::share_arenas();
+    sundog_os::kernel::memory::share_arenas();
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
     if let Some(log) = &args.log {
         LogFile::new(log).take_stderr()?;

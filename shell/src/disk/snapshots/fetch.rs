@@ -4,14 +4,8 @@
 //! genesis must have the hash that the operator expects, if he names one, and the accounts of a snapshot must add up to
 //! the bank hash that it states.
 
-use super::archive;
 use crate::{
     config::Settings,
-    disk::{
-        files::{self, FileError},
-        ledger_files::renew::{self, RenewError},
-        store::FjallStore,
-    },
     run::spy::{Spy, SpyError},
 };
 use std::{
@@ -23,6 +17,12 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_ledger::{Ledger, Restarts, put_restarts, set_root};
+use sundog_os::disk::{
+    files::{self, FileError},
+    ledger_files::renew::{self, RenewError},
+    snapshots::archive,
+    store::FjallStore,
+};
 use sundog_runtime::{
     GenesisConfig,
     genesis::{GenesisError, MAX_GENESIS_BYTES},

@@ -4,7 +4,6 @@
 //! reaches only some seconds later: until then, nothing that it reads changes. The archive gets its name, and is
 //! announced, once that block is final.
 
-use super::{Name, archive};
 use crate::run::shell::Shell;
 use std::{
     fs,
@@ -13,6 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_node::{Input, View};
+use sundog_os::disk::snapshots::{Name, archive};
 use sundog_runtime::{Bank, snapshot::SnapshotError};
 use sundog_types::{Hash, Slot};
 

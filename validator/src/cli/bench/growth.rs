@@ -4,10 +4,6 @@
 //! at their own pace they would take hours. Then the node is started and asked as clients ask.
 
 use super::{execute::ticked, localnet::OwnLocalnet};
-use crate::cli::{
-    localnet::{disk_bytes, memory_bytes},
-    say, say_json,
-};
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -20,11 +16,13 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::{path::Path, sync::Arc, time::Instant};
 use sundog_ledger::Ledger;
 use sundog_node::{Tally, meta_of};
-use sundog_runtime::{Bank, RootedAccounts};
-use sundog_shell::{
+use sundog_os::{
     disk::{files, store::FjallStore},
     net::client::Client,
+    usage::{disk_bytes, memory_bytes},
 };
+use sundog_runtime::{Bank, RootedAccounts};
+use sundog_terminal::{say, say_json};
 use sundog_types::{
     Hash, Pubkey, Signature,
     store::{Batch, Store},

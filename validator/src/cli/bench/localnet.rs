@@ -1,13 +1,13 @@
 //! A localnet that runs only for one measurement.
 
-use crate::cli::localnet::{Cluster, Layout, continues};
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
-use sundog_shell::{disk::files, net::client::Client};
+use sundog_cluster::{Cluster, Layout, continues};
+use sundog_os::{disk::files, net::client::Client};
 
 /// How long it may take to start: on a busy machine, processes wait for their turn.
 const START_WAIT: Duration = Duration::from_secs(180);

@@ -10,7 +10,6 @@ mod parts;
 mod tps;
 mod turns;
 
-use super::{say, say_json};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
@@ -20,6 +19,7 @@ use std::{
     hint::black_box,
     time::{Duration, Instant},
 };
+use sundog_terminal::{say, say_json};
 use turns::Rate;
 
 /// Arguments of `sundog bench`.

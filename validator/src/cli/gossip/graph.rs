@@ -1,10 +1,6 @@
 //! Who pushes to whom on a localnet, as its nodes report.
 
 use super::svg;
-use crate::cli::{
-    localnet::{Cluster, ClusterNode, Layout},
-    say, say_json,
-};
 use anyhow::{Context as _, bail};
 use serde::Serialize;
 use std::{
@@ -12,7 +8,10 @@ use std::{
     path::Path,
     time::Duration,
 };
-use sundog_shell::{net::client::Client, run::pushes::PushPage};
+use sundog_cluster::{Cluster, ClusterNode, Layout};
+use sundog_os::net::client::Client;
+use sundog_shell::run::pushes::PushPage;
+use sundog_terminal::{say, say_json};
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(2);

@@ -5,13 +5,6 @@ mod stakes;
 mod svg;
 mod table;
 
-use super::{
-    json,
-    localnet::{Cluster, Layout},
-    member::{USUAL_DIR, dir_flag},
-    say,
-    screen::Screen,
-};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use stakes::Stakes;
@@ -21,7 +14,12 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use sundog_cluster::{
+    Cluster, Layout,
+    member::{USUAL_DIR, dir_flag},
+};
 use sundog_shell::run::spy::Spy;
+use sundog_terminal::{json, say, screen::Screen};
 use sundog_types::Pubkey;
 use table::Seen;
 
@@ -254,7 +252,7 @@ impl Search<'_> {
 
 fn print(seen: &Seen, json: bool) {
     if json {
-        super::say_json(seen);
+        sundog_terminal::say_json(seen);
     } else {
         say(Screen::now().once(|room| table::page(seen, usize::MAX, room.columns)));
     }
@@ -307,7 +305,14 @@ mod tests {
         let found = || entrypoints(&args(&["--dir", dir])).map_err(|error| error.to_string());
         let at = |ports: &[u16]| ports.iter().map(|port| ([127, 0, 0, 1], *port).into()).collect::<Vec<SocketAddr>>();
         // Of four nodes, one is paused and one does not run.
-        let mut cluster = crate::cli::member::tests::cluster();
+        let node = |at: u16| sundog_cluster::ClusterNode {
+            name: format!("node-{at}"),
+            pid: (at < 3).then_some(7),
+            gossip: format!("127.0.0.1:{}", 8_000 + 10 * at),
+            ..Default::default()
+        };
+        let mut cluster = Cluster { nodes: (0..4).map(node).collect(), ..Cluster::default() };
+        cluster.network.paused = vec![2];
         write(&cluster);
         assert_eq!(found(), Ok(at(&[8_000, 8_010])));
         cluster.nodes[0].pid = None;

@@ -214,7 +214,8 @@ fn drawn_node(disc: &Disc<'_>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::graph::tests::graph, *};
+    use super::*;
+    use crate::cli::gossip::graph::tests::graph;
 
     /// The values of all attributes with this name.
     fn attribute(svg: &str, name: &str) -> Vec<f64> {

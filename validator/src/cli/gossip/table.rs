@@ -1,13 +1,11 @@
 //! The nodes that a spy sees, as a page of text and as JSON.
 
 use super::stakes::Stakes;
-use crate::{
-    cli::table::{Column, Table},
-    node::VERSION,
-};
+use crate::node::VERSION;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_shell::run::spy::{Sighting, Spy};
+use sundog_terminal::table::{Column, Table};
 use sundog_types::peer::{Addresses, Version};
 
 /// Lamports in a SOL.

@@ -1,12 +1,5 @@
 //! `sundog ledger diff`: which accounts two nodes have differently after a slot.
 
-use crate::cli::{
-    localnet::{Cluster, ClusterNode, Layout},
-    member::{USUAL_DIR, awake},
-    say, say_json,
-    screen::Screen,
-    table::{Column, Table},
-};
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use clap::Args;
@@ -17,9 +10,16 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
 };
-use sundog_shell::{
-    disk::written::{Written, WrittenAccount},
-    net::client::Client,
+use sundog_cluster::{
+    Cluster, ClusterNode, Layout,
+    member::{USUAL_DIR, awake},
+};
+use sundog_os::net::client::Client;
+use sundog_shell::disk::written::{Written, WrittenAccount};
+use sundog_terminal::{
+    say, say_json,
+    screen::Screen,
+    table::{Column, Table},
 };
 use sundog_types::Hash;
 

@@ -5,13 +5,16 @@
 mod diff;
 mod picture;
 mod renew;
+pub(super) mod restart;
 
-use super::{localnet::Cluster, member::Member, say, say_json, screen::Screen};
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
+use sundog_cluster::{Cluster, member::Member};
 use sundog_ledger::Ledger;
-use sundog_shell::{disk::store::FjallStore, net::client::Client, run::shreds::SlotShreds};
+use sundog_os::{disk::store::FjallStore, net::client::Client};
+use sundog_shell::run::shreds::SlotShreds;
+use sundog_terminal::{say, say_json, screen::Screen};
 use sundog_types::Slot;
 
 /// Characters in a line unless another number is given.
@@ -114,7 +117,7 @@ fn name(shreds: &mut SlotShreds, cluster: &Cluster) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::tests::parse;
+    use sundog_terminal::invocation::parse;
 
     #[test]
     fn a_directory_that_is_not_there_is_named_and_not_made() {

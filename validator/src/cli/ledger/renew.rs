@@ -1,9 +1,9 @@
 //! `sundog ledger renew`.
 
-use crate::cli::say;
 use clap::Args;
 use std::path::PathBuf;
-use sundog_shell::disk::ledger_files::renew::renew;
+use sundog_os::disk::ledger_files::renew::renew;
+use sundog_terminal::say;
 
 /// Arguments of `sundog ledger renew`.
 #[derive(Args)]

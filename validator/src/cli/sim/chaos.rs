@@ -1,13 +1,11 @@
 //! `sundog sim --scenario chaos`.
 
 use super::SimArgs;
-use crate::{
-    cli::{say, say_json},
-    sim::votes::{self, VotesConfig, VotesOutcome, checker::Standstill},
-};
+use crate::sim::votes::{self, VotesConfig, VotesOutcome, checker::Standstill};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use std::{fmt::Display, ops::Range};
+use sundog_terminal::{say, say_json};
 use sundog_tower::Checks;
 
 /// How many seeds to run between progress reports.
@@ -158,7 +156,7 @@ mod tests {
 
     fn played(arguments: &str) -> Result<(), String> {
         let words = ["--scenario", "chaos"].into_iter().chain(arguments.split(' '));
-        play(&crate::cli::tests::parse(words).expect("arguments")).map_err(|error| error.to_string())
+        play(&sundog_terminal::invocation::parse(words).expect("arguments")).map_err(|error| error.to_string())
     }
 
     #[test]

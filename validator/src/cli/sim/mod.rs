@@ -6,11 +6,11 @@ mod report;
 mod turbine;
 mod whole;
 
-use super::{say, say_json};
 use crate::sim::{Network, OnViolation, World, WorldConfig};
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use std::time::Duration;
+use sundog_terminal::{say, say_json};
 use sundog_types::Slot;
 
 /// Arguments of `sundog sim`.

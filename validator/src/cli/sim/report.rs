@@ -1,9 +1,6 @@
 //! Runs simulations in parallel, and writes their figures to a page of the documentation.
 
-use crate::{
-    cli::{say, say_json},
-    sim::page::{self, Column, Place},
-};
+use crate::sim::page::{self, Column, Place};
 use anyhow::Context as _;
 use clap::Args;
 use rayon::prelude::*;
@@ -12,6 +9,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
+use sundog_terminal::{say, say_json};
 
 /// Runs all plans, at most `at_once` in parallel; the rows are in the order of the plans.
 fn run_all<P: Sync, R: Send>(

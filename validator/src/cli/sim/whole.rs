@@ -1,11 +1,9 @@
 //! `sundog sim --scenario chaos --whole`.
 
 use super::chaos::verdict;
-use crate::{
-    cli::{say, say_json},
-    sim::chaos::{self, ChaosConfig, ChaosOutcome},
-};
+use crate::sim::chaos::{self, ChaosConfig, ChaosOutcome};
 use std::ops::Range;
+use sundog_terminal::{say, say_json};
 
 /// How many seeds to run between progress reports.
 const PROGRESS_SEEDS: u64 = 10;

@@ -1,10 +1,10 @@
 //! `sundog forks`.
 
 use super::{Names, View, stopped};
-use crate::cli::{say, screen::Room};
 use clap::Args;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _};
 use sundog_rpc::votes::{ForkBlock, ForksFacts};
+use sundog_terminal::{say, screen::Room};
 
 /// Characters in the bar that shows how much of the stake is behind a block.
 const BAR: u64 = 20;

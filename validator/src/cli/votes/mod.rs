@@ -9,13 +9,6 @@ mod tower;
 pub use forks::{ForksArgs, run as forks};
 pub use tower::{TowerArgs, run as tower};
 
-use super::{
-    json,
-    localnet::Cluster,
-    member::Member,
-    say, say_json,
-    screen::{Room, Screen},
-};
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use serde::{Serialize, de::DeserializeOwned};
@@ -25,7 +18,12 @@ use std::{
     thread,
     time::Duration,
 };
-use sundog_shell::net::client::{CallError, Client};
+use sundog_cluster::{Cluster, member::Member};
+use sundog_os::net::client::{CallError, Client};
+use sundog_terminal::{
+    json, say, say_json,
+    screen::{Room, Screen},
+};
 
 /// How often a live view is redrawn.
 const DRAW_EVERY: Duration = Duration::from_millis(400);

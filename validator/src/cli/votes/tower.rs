@@ -1,16 +1,16 @@
 //! `sundog tower`.
 
 use super::{Names, View, stopped};
-use crate::cli::{
-    screen::{Room, folded},
-    table::{Column, Table},
-};
 use clap::Args;
 use std::{
     fmt::Write as _,
     time::{SystemTime, UNIX_EPOCH},
 };
 use sundog_rpc::votes::{TowerFacts, TowerVote};
+use sundog_terminal::{
+    screen::{Room, folded},
+    table::{Column, Table},
+};
 
 /// Number of votes in a full tower.
 const FULL: usize = 31;

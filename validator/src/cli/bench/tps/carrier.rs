@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
     time::Instant,
 };
-use sundog_shell::net::{
+use sundog_os::net::{
     client::Client,
     quic::{Dialer, Port, Protocol, QuicLimits},
     tls::Credentials,

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use sundog_gulfstream::VALID_BLOCKS;
-use sundog_shell::net::client::Client;
+use sundog_os::net::client::Client;
 use sundog_types::Signature;
 
 /// Number of signatures asked about in one request (protocol/rpc.md#methods).

@@ -12,10 +12,6 @@ mod swap;
 mod tip;
 
 use super::localnet::OwnLocalnet;
-use crate::cli::{
-    localnet::{Cluster, ClusterNode, Layout},
-    say, say_json,
-};
 use carrier::{Batch, Carrier};
 use clap::{Args, value_parser};
 use confirmations::Confirmations;
@@ -29,7 +25,9 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_shell::{disk::files, net::client::Client};
+use sundog_cluster::{Cluster, ClusterNode, Layout};
+use sundog_os::{disk::files, net::client::Client};
+use sundog_terminal::{say, say_json};
 use tip::Tip;
 
 /// How long to wait for confirmations after the last transaction if no node answers for the transactions.

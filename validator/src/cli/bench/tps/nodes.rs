@@ -1,8 +1,11 @@
 //! What the nodes of a localnet tell of a run: their processor time, and how long transactions waited where.
 
-use crate::cli::localnet::{ClusterNode, cpu_seconds};
 use serde::Serialize;
-use sundog_shell::{net::client::Client, run::metrics::stage_counts};
+use sundog_cluster::ClusterNode;
+use sundog_os::{
+    net::{client::Client, scrape::stage_counts},
+    usage::cpu_seconds,
+};
 use sundog_types::stages::{Counts, Stage, median};
 
 /// The median time in a stage.

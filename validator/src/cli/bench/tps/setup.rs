@@ -7,7 +7,7 @@ use serde_json::json;
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
-use sundog_shell::net::client::Client;
+use sundog_os::net::client::Client;
 
 /// How long the transactions that are sent together may take.
 const PATIENCE: Duration = Duration::from_secs(120);

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use serde_json::json;
 use std::net::SocketAddr;
-use sundog_shell::net::client::Client;
+use sundog_os::net::client::Client;
 use sundog_types::{Hash, Pubkey};
 
 /// Number of slots to whose leaders transactions are sent.

@@ -1,0 +1,117 @@
+//! Accounts in files, as `solana account --output json` writes them.
+
+use anyhow::anyhow;
+use serde_json::{Value, json};
+use solana_account::Account;
+use solana_account_decoder::{UiAccount, UiAccountData};
+use solana_address::Address;
+use std::path::Path;
+use sundog_os::disk::{files::read_bytes, text::Text};
+
+/// The largest file: an account of 10 MiB takes 14 MiB in base64.
+const FILE_BYTES_MAX: u64 = 32 << 20;
+/// How to get a file that can be read.
+const WRITE: &str = "write the file with `solana account ADDRESS --output json --output-file FILE`";
+
+/// An account from a file, and its address if the file has it.
+pub fn read(path: &Path) -> anyhow::Result<(Option<Address>, Account)> {
+    let bytes = read_bytes(path, FILE_BYTES_MAX)?;
+    parse(&bytes).map_err(|why| anyhow!("{} does not hold an account: {why}", path.display()))
+}
+
+fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
+    let Text { text, unread } = Text::decode(bytes);
+    if !unread.is_empty() {
+        return Err(format!("it is not text; {WRITE}"));
+    }
+    if text.trim().is_empty() {
+        return Err(format!("it is empty; {WRITE}"));
+    }
+    let mut value: Value = serde_json::from_str(&text).map_err(|why| format!("it is not JSON ({why}); {WRITE}"))?;
+    let address = match value.get("pubkey").and_then(Value::as_str) {
+        Some(text) => Some(text.trim().parse().map_err(|_| format!("its `pubkey`, `{text}`, is not an address"))?),
+        None => None,
+    };
+    let account = value.get_mut("account").filter(|account| account.is_object());
+    let account = account.ok_or_else(|| format!("it has no part `account`; {WRITE}"))?.take();
+    Ok((address, decode(account)?))
+}
+
+/// An account in the JSON of JSON-RPC.
+pub fn decode(mut value: Value) -> Result<Account, String> {
+    // Programs that keep numbers as floating point, such as those in JavaScript, round the usual value up, beyond what
+    // the field can hold.
+    if value["rentEpoch"].as_u64().is_none() {
+        value["rentEpoch"] = json!(u64::MAX);
+    }
+    let account: UiAccount = serde_json::from_value(value).map_err(|why| format!("its account has {why}; {WRITE}"))?;
+    if matches!(account.data, UiAccountData::Json(_)) {
+        return Err(format!("its data is explained, not encoded; {WRITE}"));
+    }
+    if account.owner.parse::<Address>().is_err() {
+        return Err(format!("its `owner`, `{}`, is not an address", account.owner));
+    }
+    account.to_account().ok_or_else(|| format!("its `data` is damaged, or in another encoding than it says; {WRITE}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_account_decoder::{UiAccountEncoding, encode_ui_account};
+
+    const OWNER: &str = "TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA";
+
+    fn account() -> Account {
+        Account { lamports: 5, data: vec![7; 100], owner: OWNER.parse().expect("an address"), ..Account::default() }
+    }
+
+    fn dump(encoding: UiAccountEncoding) -> Value {
+        let address = Address::new_from_array([3; 32]);
+        let account = encode_ui_account(&address, &account(), encoding, None, None);
+        json!({"pubkey": address.to_string(), "account": account})
+    }
+
+    #[test]
+    fn an_account_is_read_in_every_encoding_and_however_the_text_was_saved() {
+        let expected = Ok((Some(Address::new_from_array([3; 32])), account()));
+        for encoding in [UiAccountEncoding::Base58, UiAccountEncoding::Base64, UiAccountEncoding::Base64Zstd] {
+            assert_eq!(parse(dump(encoding).to_string().as_bytes()), expected, "{encoding:?}");
+        }
+        let text = serde_json::to_string_pretty(&dump(UiAccountEncoding::Base64)).expect("JSON").replace('\n', "\r\n");
+        assert_eq!(parse(format!("\u{FEFF}{text}\r\n ").as_bytes()), expected);
+        let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(parse(&wide), expected);
+    }
+
+    #[test]
+    fn a_rent_epoch_that_javascript_has_rounded_does_not_matter() {
+        let text = dump(UiAccountEncoding::Base64)
+            .to_string()
+            .replace("\"rentEpoch\":0", "\"rentEpoch\":18446744073709552000");
+        assert!(text.contains("709552000"), "{text}");
+        assert_eq!(parse(text.as_bytes()).expect("an account").1, Account { rent_epoch: u64::MAX, ..account() });
+    }
+
+    #[test]
+    fn what_is_no_account_is_refused_with_the_cause() {
+        let changed = |change: &dyn Fn(&mut Value)| {
+            let mut dump = dump(UiAccountEncoding::Base64);
+            change(&mut dump);
+            dump.to_string().into_bytes()
+        };
+        for (bytes, says) in [
+            (b" \r\n".to_vec(), "it is empty"),
+            (vec![0xFF; 9], "it is not text"),
+            (b"Public Key: 3".to_vec(), "it is not JSON"),
+            (b"[1, 2]".to_vec(), "no part `account`"),
+            (changed(&|dump| dump["pubkey"] = json!("abc")), "`abc`, is not an address"),
+            (changed(&|dump| dump["account"]["owner"] = json!("abc")), "its `owner`, `abc`"),
+            (changed(&|dump| dump["account"]["lamports"] = json!("many")), "its account has invalid type"),
+            (changed(&|dump| dump["account"]["data"][0] = json!("?")), "`data` is damaged"),
+            (changed(&|dump| dump["account"]["data"] = json!({"program": "x", "parsed": 1, "space": 1})), "explained"),
+        ] {
+            let refused = parse(&bytes).expect_err(says);
+            assert!(refused.contains(says), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Agave's own validators as nodes of a localnet.
+//!
+//! An Agave node starts from a snapshot of slot 0, which this program makes from the genesis. It has a ledger directory
+//! of its own beside that of a Sundog node, so that a node may change its client between two starts.
+
+use super::{nodes::Localnet, parted::Hashes};
+use anyhow::{Context as _, bail};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::{
+    fs::File,
+    io::{Read as _, Seek as _, SeekFrom},
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+    time::Duration,
+};
+use sundog_ledger::MemoryStore;
+use sundog_os::{
+    disk::{files, snapshots},
+    kernel::parent,
+    net::client::Client,
+};
+use sundog_runtime::{
+    Bank, RootedAccounts,
+    genesis::{GenesisConfig, MAX_GENESIS_BYTES},
+};
+
+/// The name of the client in `cluster.json`.
+pub const CLIENT: &str = "agave";
+/// How long a node may take to answer.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// How much of a log's end is searched for bank hashes: some thousand slots.
+const LOG_BYTES: u64 = 1 << 20;
+/// What Agave logs: warnings, and the hash of every bank. Its service for epoch slots would warn in each slot of a chain
+/// with short epochs.
+const LOGGED: &str = "warn,solana_runtime::bank=info,solana_core::cluster_slots_service=error";
+/// Causes in Agave's log for which the user can do something.
+const REMEDIES: [(&str, &str); 3] = [
+    (
+        "unable to increase the nofile limit",
+        "Agave insists on 1,000,000 open files, and this system allows less; run `sudo prlimit --pid $$ \
+         --nofile=1000000:1000000` in this shell, and start again",
+    ),
+    (
+        "Unable to increase the maximum memory lock limit",
+        "Agave wants to lock more memory than this system allows; run `sudo prlimit --pid $$ --memlock=unlimited` in \
+         this shell, and start again",
+    ),
+    ("Illegal instruction", "this Agave was built for another processor; build it on this machine"),
+];
+
+/// Which validators are Agave's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Agave {
+    /// Its `agave-validator`.
+    pub program: PathBuf,
+    /// How many: the last ones.
+    pub nodes: usize,
+}
+
+/// Reads `PATH` or `PATH=N`.
+pub fn parse(text: &str) -> Result<Agave, String> {
+    let counted = text.rsplit_once('=').and_then(|(path, count)| Some((path, count.trim().parse::<usize>().ok()?)));
+    let (path, nodes) = counted.unwrap_or((text, 1));
+    if nodes == 0 {
+        return Err("0 nodes are none; give at least 1, or leave it out".into());
+    }
+    let path = PathBuf::from(path.trim());
+    // Agave's own archives have the program in a directory with others.
+    let inside = path.join("agave-validator");
+    let program = if path.is_dir() { inside } else { path };
+    if !program.is_file() {
+        return Err(format!("{} is not there; name the file agave-validator of an Agave release", program.display()));
+    }
+    let program = program.canonicalize().map_err(|error| error.to_string())?;
+    Ok(Agave { program, nodes })
+}
+
+impl Agave {
+    /// Whether one of this many validators is Agave's.
+    pub const fn runs(&self, node: usize, validators: usize) -> bool {
+        node < validators && node + self.nodes >= validators
+    }
+}
+
+/// The ports of an Agave node: gossip, JSON-RPC, and a range for all others.
+pub struct AgavePorts {
+    pub gossip: u16,
+    pub rpc: u16,
+    pub others: (u16, u16),
+}
+
+impl Localnet<'_> {
+    /// Whether a node is Agave's.
+    pub fn is_agave(&self, node: usize) -> bool {
+        self.plan.agave.as_ref().is_some_and(|agave| agave.runs(node, self.plan.stakes.len()))
+    }
+
+    /// The command line that starts an Agave node, and its ports.
+    pub fn agave_command(&mut self, node: usize) -> anyhow::Result<(Command, AgavePorts)> {
+        let agave = self.plan.agave.as_ref().context("no node is Agave's")?;
+        let mut command = Command::new(&agave.program);
+        let file = |name: &str| self.layout.of_node(node, name);
+        let ledger = file(CLIENT);
+        make_ledger(&self.layout.genesis(), &ledger)?;
+        command.arg("--identity").arg(file("identity.json")).arg("--vote-account").arg(file("vote-account.json"));
+        for voter in ["vote-account.json", "identity.json"] {
+            command.arg("--authorized-voter").arg(file(voter));
+        }
+        command.arg("--ledger").arg(&ledger).arg("--log").arg(file("validator.log"));
+        if let Some(entrypoint) = self.cluster.entrypoint(node) {
+            command.arg("--entrypoint").arg(&entrypoint.gossip);
+        }
+        let ports = self.ports.agave(node)?;
+        command.args(["--bind-address", "127.0.0.1", "--allow-private-addr", "--no-port-check"]);
+        command.arg("--max-genesis-archive-unpacked-size").arg(MAX_GENESIS_BYTES.to_string());
+        command.args(["--gossip-port", &ports.gossip.to_string(), "--rpc-port", &ports.rpc.to_string()]);
+        command.args(["--dynamic-port-range", &format!("{}-{}", ports.others.0, ports.others.1), "--full-rpc-api"]);
+        // It has both, and a laptop is no data centre.
+        command.args(["--no-genesis-fetch", "--no-snapshot-fetch", "--no-wait-for-vote-to-start-leader"]);
+        command.args(["--no-poh-speed-test", "--no-os-network-limits-test"]);
+        command.args(["--full-snapshot-interval-slots", "5000", "--snapshot-interval-slots", "500"]);
+        // All nodes share one address.
+        command.args(["--tpu-max-connections-per-ipaddr-per-minute", "10000"]);
+        if std::env::var_os("RUST_LOG").is_none() {
+            command.env("RUST_LOG", LOGGED);
+        }
+        parent::end_with_parent(&mut command);
+        Ok((command, ports))
+    }
+
+    /// Asks Agave nodes that answer by now where they listen, since they choose most ports themselves. Returns whether
+    /// anything is new.
+    pub fn learn_addresses(&mut self) -> bool {
+        let mut is_new = false;
+        for node in &mut self.cluster.nodes {
+            if node.client.is_none() || node.pid.is_none() || !node.tpu.is_empty() {
+                continue;
+            }
+            let listed = Client::patient(&node.rpc, PATIENCE).call("getClusterNodes", &json!([])).unwrap_or_default();
+            let own = listed.as_array().and_then(|all| all.iter().find(|one| one["pubkey"] == *node.identity));
+            let at = |name: &str| own.and_then(|own| own[name].as_str()).unwrap_or_default().to_owned();
+            (node.tpu, node.tvu_quic) = (at("tpuQuic"), at("tvu"));
+            is_new |= !node.tpu.is_empty();
+        }
+        is_new
+    }
+
+    /// Refuses what only works if every node is Sundog's.
+    pub fn needs_own_nodes(&self, what: &str) -> anyhow::Result<()> {
+        match (0..self.running.len()).find(|node| self.is_agave(*node)) {
+            Some(node) => bail!("node {node} is Agave's, and {what}; start this localnet without --agave for that"),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Makes a ledger directory from which Agave starts at slot 0, unless there is one.
+fn make_ledger(genesis: &Path, ledger: &Path) -> anyhow::Result<()> {
+    let copy = ledger.join("genesis.bin");
+    if copy.exists() {
+        return Ok(());
+    }
+    files::make_directory(ledger)?;
+    let genesis: GenesisConfig = files::read_genesis(genesis)?;
+    let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
+    let bank = Bank::genesis_block(&genesis, accounts)?;
+    snapshots::write(&bank, ledger)?;
+    // Agave serves this file to others, but does not make it.
+    files::write_whole(&ledger.join("genesis.tar.bz2"), &snapshots::pack_genesis(&genesis.encode())?)?;
+    Ok(files::write_whole(&copy, &genesis.encode())?)
+}
+
+/// What a user can do about the cause in an Agave node's log.
+pub fn remedy(log: &str) -> Option<&'static str> {
+    REMEDIES.iter().find(|(cause, _)| log.contains(cause)).map(|(_, remedy)| *remedy)
+}
+
+/// The bank hashes in the log of an Agave node, by slot.
+pub fn hashes(log: &Path) -> Hashes {
+    let read = || {
+        let mut file = File::open(log)?;
+        let length = file.metadata()?.len();
+        file.seek(SeekFrom::Start(length.saturating_sub(LOG_BYTES)))?;
+        let mut bytes = Vec::new();
+        file.take(LOG_BYTES).read_to_end(&mut bytes)?;
+        std::io::Result::Ok(bytes)
+    };
+    let bytes = read().unwrap_or_default();
+    String::from_utf8_lossy(&bytes).lines().filter_map(frozen).collect()
+}
+
+/// The slot and the bank hash in a line such as `… bank frozen: 12 hash: 4vJ9… signature_count: 2 …`.
+fn frozen(line: &str) -> Option<(u64, String)> {
+    let (slot, rest) = line.split_once("bank frozen: ")?.1.split_once(" hash: ")?;
+    Some((slot.parse().ok()?, rest.split_whitespace().next()?.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        Layout,
+        accounts::Brought,
+        plan::{make_genesis, tests::plan},
+    };
+
+    #[test]
+    fn the_last_validators_are_agaves_and_a_program_that_is_not_there_is_named() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let program = directory.path().join("agave-validator");
+        std::fs::write(&program, "").expect("written");
+        let [whole, inside] = [&program, &directory.path().to_owned()].map(|path| path.display().to_string());
+        let two = parse(&format!("{whole}=2")).expect("it is there");
+        assert_eq!(two.nodes, 2);
+        assert_eq!([0, 1, 2, 3, 4].map(|node| two.runs(node, 4)), [false, false, true, true, false]);
+        assert_eq!(parse(&inside).map(|agave| agave.nodes), Ok(1));
+        assert!(parse("/nowhere=2").is_err_and(|why| why.contains("agave-validator")));
+        assert!(parse(&format!("{whole}=0")).is_err_and(|why| why.contains("at least 1")));
+    }
+
+    #[test]
+    fn bank_hashes_are_read_from_the_log_and_so_is_what_to_do() {
+        let line = "[2026-12-24T09:00:00Z INFO  solana_runtime::bank] bank frozen: 12 hash: 4vJ9 signature_count: 2";
+        assert_eq!(frozen(line), Some((12, "4vJ9".to_owned())));
+        assert_eq!(frozen("bank frozen: x hash: y"), None);
+        let log = "ERROR unable to increase the nofile limit to 1000000 from 1024; setrlimit() error: -1";
+        assert!(remedy(log).is_some_and(|what| what.contains("prlimit")));
+        assert_eq!(remedy("all is well"), None);
+    }
+
+    #[test]
+    fn a_ledger_for_agave_has_the_genesis_and_a_snapshot_of_slot_0() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = Layout::new(directory.path());
+        let plan = plan(&["--validators", "1"], None);
+        make_genesis(&layout, &plan, Brought::default()).expect("a genesis");
+        let ledger = directory.path().join("agave");
+        make_ledger(&layout.genesis(), &ledger).expect("a ledger");
+        let [name] = snapshots::Name::all_in(&ledger)[..] else { panic!("one snapshot") };
+        assert_eq!(name.slot, 0);
+        assert!(ledger.join("genesis.bin").exists());
+    }
+}

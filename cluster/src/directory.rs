@@ -1,0 +1,279 @@
+//! Prepares a localnet's directory for a start, whatever an earlier start has left in it.
+
+use super::{
+    Layout, LocalnetArgs, control,
+    interrupt::Interrupt,
+    plan::{Plan, make_genesis},
+};
+use crate::accounts::{Brought, wallet};
+use anyhow::{Context as _, bail};
+use solana_signer::Signer as _;
+use std::{
+    fs::{self, File, TryLockError},
+    io::ErrorKind,
+    time::{Duration, Instant},
+};
+use sundog_os::disk::files;
+use sundog_terminal::tell;
+
+/// How long the nodes of a killed localnet may take to notice that and end.
+const LEAVE_WAIT: Duration = Duration::from_secs(35);
+/// How often to check for that.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// The right to run a localnet in a directory. When it is dropped, the files that say one runs there are removed.
+pub struct Claim<'a> {
+    pub layout: &'a Layout,
+    /// Stays locked while this process, or a node with a share of it, is alive.
+    lock: File,
+}
+
+impl<'a> Claim<'a> {
+    /// Takes the claim, and creates the directory if needed. Waits for the nodes of a localnet that was killed a moment
+    /// ago.
+    pub fn take(layout: &'a Layout, interrupt: &Interrupt) -> anyhow::Result<Self> {
+        files::make_directory(&layout.dir)?;
+        let place = layout.dir.display();
+        let lock = File::options().create(true).append(true).open(layout.lock());
+        let lock = lock.with_context(|| format!("{place} cannot be written; check that this user may"))?;
+        let deadline = Instant::now() + LEAVE_WAIT;
+        // Where files cannot be locked, a running localnet is found because it answers.
+        while !control::answers(layout) {
+            if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
+                return Ok(Self { layout, lock });
+            }
+            if interrupt.is_asked() || Instant::now() > deadline {
+                break;
+            }
+            std::thread::sleep(LOOK_EVERY);
+        }
+        bail!("{}", taken(layout));
+    }
+
+    /// A share of the claim for a node: nobody else can run a localnet there until that node has ended too.
+    pub fn share(&self) -> std::io::Result<File> {
+        self.lock.try_clone()
+    }
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        forget(self.layout);
+    }
+}
+
+/// What to tell somebody who wants to start a localnet where one runs.
+pub fn taken(layout: &Layout) -> String {
+    let place = layout.dir.display();
+    format!("a localnet already runs in {place}; stop it with `sundog localnet down`, or give another --dir")
+}
+
+/// Removes the files that say that a localnet runs in this directory.
+pub fn forget(layout: &Layout) {
+    let _ = fs::remove_file(layout.cluster());
+    let _ = fs::remove_file(layout.control());
+}
+
+/// What a directory holds.
+enum Found {
+    /// No localnet.
+    Nothing,
+    /// The remains of a start that failed: no block of it was ever confirmed.
+    Untried,
+    /// A localnet.
+    Localnet(Plan),
+    /// A localnet whose plan is missing or cannot be read.
+    Unreadable,
+}
+
+impl Found {
+    fn look(layout: &Layout) -> Self {
+        match fs::read(layout.plan()) {
+            Ok(text) => match serde_json::from_slice::<Plan>(&text) {
+                Ok(plan) if plan.untried => Self::Untried,
+                Ok(plan) => Self::Localnet(plan),
+                Err(_) => Self::Unreadable,
+            },
+            Err(error) if error.kind() == ErrorKind::NotFound && !layout.node(0).exists() => Self::Nothing,
+            Err(_) => Self::Unreadable,
+        }
+    }
+
+    const fn plan(&self) -> Option<&Plan> {
+        if let Self::Localnet(plan) = self { Some(plan) } else { None }
+    }
+}
+
+/// Whether the directory has a localnet that the next start would continue.
+pub fn continues(layout: &Layout) -> bool {
+    Found::look(layout).plan().is_some()
+}
+
+/// The plan that the arguments ask for in a directory, and what its genesis gets beside that if a new one is to be made,
+/// before anything in it is changed.
+pub fn asked(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<(Plan, Option<Brought>)> {
+    let found = if args.reset { Found::Untried } else { Found::look(layout) };
+    let plan = Plan::of(args, found.plan())?;
+    if found.plan().is_some() {
+        return Ok((plan, None));
+    }
+    let mut brought = args.accounts.read_and_clone()?;
+    if !args.accounts.has_mint() {
+        brought.fund(wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref()));
+    }
+    Ok((plan, Some(brought)))
+}
+
+/// Says which of the arguments ask for accounts that the localnet's genesis does not have.
+fn tell_unmet(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<()> {
+    let faucet = files::read_keypair(&layout.faucet())?.pubkey();
+    let unmet = args.accounts.unmet(&files::read_genesis(&layout.genesis())?, &faucet)?;
+    if !unmet.is_empty() {
+        tell(format_args!(
+            "{} continues as it was made; without effect: {}; give --reset to start over",
+            layout.dir.display(),
+            unmet.join(", ")
+        ));
+    }
+    Ok(())
+}
+
+/// Prepares a claimed directory for the localnet that the arguments ask for: the one that it holds, or a new one with
+/// the accounts that are `brought`.
+pub fn prepare(args: &LocalnetArgs, layout: &Layout, brought: Option<Brought>) -> anyhow::Result<Plan> {
+    let found = if args.reset { Found::Untried } else { Found::look(layout) };
+    let plan = Plan::of(args, found.plan())?;
+    let place = layout.dir.display();
+    match found {
+        Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(
+            "{place} has a different genesis ({kept}; the arguments ask for {plan}); leave out these settings to continue it, or give --reset to start over, or another --dir"
+        ),
+        Found::Localnet(_) => {
+            tell_unmet(args, layout)?;
+            files::write_json(&layout.plan(), &plan)?;
+        }
+        Found::Unreadable => bail!(
+            "{place} holds a localnet whose plan.json cannot be read; give --reset to start over, or another --dir"
+        ),
+        Found::Untried => {
+            reset(layout)?;
+            if args.reset {
+                let _ = fs::remove_file(layout.faucet());
+            }
+            make_genesis(layout, &plan, brought.unwrap_or_default())?;
+        }
+        Found::Nothing => make_genesis(layout, &plan, brought.unwrap_or_default())?,
+    }
+    Ok(plan)
+}
+
+/// Removes what a localnet has created, and nothing else.
+fn reset(layout: &Layout) -> anyhow::Result<()> {
+    for file in [layout.cluster(), layout.genesis()] {
+        let _ = fs::remove_file(file);
+    }
+    let mut node = 0;
+    while layout.node(node).is_dir() {
+        fs::remove_dir_all(layout.node(node))
+            .with_context(|| format!("{} cannot be removed", layout.node(node).display()))?;
+        node += 1;
+    }
+    // The plan goes last: until then it says what the other files belong to.
+    let _ = fs::remove_file(layout.plan());
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::parsed;
+    use std::path::Path;
+
+    /// The result of a start with these arguments: its stakes, or why it failed.
+    fn start(directory: &Path, line: &[&str]) -> Result<Vec<u64>, String> {
+        let layout = Layout::new(directory);
+        let args = parsed(line)?;
+        let prepared = asked(&args, &layout).and_then(|(_, brought)| {
+            let _claim = Claim::take(&layout, &Interrupt::default())?;
+            prepare(&args, &layout, brought)
+        });
+        prepared.map(|plan| plan.stakes).map_err(|error| format!("{error:#}"))
+    }
+
+    /// Marks the plan as if a block had been confirmed.
+    fn tried(directory: &Path) {
+        let layout = Layout::new(directory);
+        let plan: Plan = serde_json::from_slice(&fs::read(layout.plan()).expect("a plan")).expect("a plan");
+        assert!(plan.untried);
+        files::write_json(&layout.plan(), &Plan { untried: false, ..plan }).expect("written");
+    }
+
+    #[test]
+    fn a_start_that_came_to_nothing_hinders_no_other() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let at = directory.path().join("a new/net");
+        assert!(start(&at, &["--stakes", "5,much"]).is_err());
+        assert!(!at.exists(), "a typo leaves nothing");
+        assert_eq!(start(&at, &["--stakes", "5,6"]), Ok(vec![5, 6]));
+        fs::create_dir(at.join("node-0/ledger")).expect("a directory");
+        assert_eq!(start(&at, &[]), Ok(vec![1_000, 600, 400]), "nothing is kept of it");
+        fs::remove_file(at.join("genesis.bin")).expect("it was there");
+        assert_eq!(start(&at, &["--validators", "1"]), Ok(vec![1_000]), "ended while it made its genesis");
+    }
+
+    #[test]
+    fn a_localnet_that_ran_is_kept_until_it_is_reset() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let at = directory.path();
+        start(at, &["--stakes", "5, 6"]).expect("a start");
+        let genesis = || fs::read(at.join("genesis.bin")).expect("a genesis");
+        let first = genesis();
+        tried(at);
+        assert_eq!((start(at, &[]), genesis() == first), (Ok(vec![5, 6]), true));
+        let refused = start(at, &["--fast"]).expect_err("another genesis");
+        assert!(refused.contains("stakes 5,6, slots of 400 ms") && refused.contains("--reset"), "{refused}");
+        for broken in ["", "{"] {
+            fs::write(at.join("plan.json"), broken).expect("written");
+            assert!(start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")));
+        }
+        fs::remove_file(at.join("plan.json")).expect("it was there");
+        assert!(start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")), "it is gone");
+        assert_eq!(start(at, &["--reset", "--stakes", "7"]), Ok(vec![7]));
+        assert_ne!(genesis(), first);
+    }
+
+    #[test]
+    fn a_faucet_that_is_there_already_stays_the_faucet() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("faucet.json");
+        files::write_keypair(&path, &solana_keypair::Keypair::new(), false).expect("written");
+        let faucet = fs::read(&path).expect("read");
+        for _ in 0..2 {
+            start(directory.path(), &[]).expect("a start that comes to nothing");
+            assert!(fs::read(&path).expect("read") == faucet, "somebody's key is not replaced");
+        }
+        start(directory.path(), &["--reset"]).expect("a start");
+        assert!(fs::read(&path).expect("read") != faucet, "unless that is asked for");
+    }
+
+    #[test]
+    fn one_localnet_runs_in_a_directory() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = Layout::new(directory.path());
+        let take = || Claim::take(&layout, &Interrupt::default());
+        let claim = take().expect("nobody runs there");
+        let requests = control::listen(&layout).expect("a port");
+        assert!(take().is_err_and(|why| why.to_string().contains("runs in")));
+        // The localnet was killed: nobody answers, but one of its nodes still runs for a moment.
+        drop(requests);
+        let node = claim.share().expect("a handle");
+        drop(claim);
+        std::thread::scope(|scope| {
+            let next = scope.spawn(|| take().map(drop));
+            std::thread::yield_now();
+            assert!(!next.is_finished(), "it waits for the node");
+            drop(node);
+            next.join().expect("no panic").expect("the node has ended");
+        });
+    }
+}

@@ -1,0 +1,210 @@
+//! Starts a localnet and runs it until it ends.
+
+use super::{
+    Layout, Ledgers, LocalnetArgs,
+    control::{self, Answer, PendingRequest, Request},
+    directory::{self, Claim},
+    interrupt::Interrupt,
+    nodes::Localnet,
+    ports::Ports,
+    terminal::Terminal,
+    watch::Watch,
+};
+use anyhow::bail;
+use solana_keypair::Keypair;
+use std::{
+    sync::mpsc::{Receiver, RecvTimeoutError},
+    time::{Duration, Instant},
+};
+use sundog_os::disk::files;
+use sundog_runtime::genesis::FEATURE_GATES;
+use sundog_terminal::{invocation::Invocation, tell};
+
+/// How long to wait for a request before checking on the nodes.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// Starts a localnet, and runs it until it is told to end.
+pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
+    let started = Instant::now();
+    let left = layout.clone();
+    let interrupt = Interrupt::listen(move || directory::forget(&left))?;
+    let mut ports = Ports::new(args.rpc_port, &layout.dir);
+    args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
+    for gate in args.deactivated.iter().filter(|id| !FEATURE_GATES.iter().any(|gate| gate.id == **id)) {
+        tell(format_args!("--deactivate-feature {gate} has no effect: this version has no such gate"));
+    }
+    // Wrong arguments are reported before anything is changed.
+    let (asked, brought) = directory::asked(args, layout)?;
+    for node in 0..asked.stakes.len() {
+        ports.of(node)?;
+    }
+    let claim = Claim::take(layout, &interrupt)?;
+    let requests = control::listen(layout)?;
+    let quiet = args.quiet || args.awaited;
+    let terminal =
+        if quiet { Terminal::silent(called.clone()) } else { Terminal::open(called.clone(), std::io::stdout()) }?;
+    let ran = directory::prepare(args, layout, brought).and_then(|plan| {
+        let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
+        (localnet.faults, localnet.bind) = (args.faults, args.bind_address);
+        let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
+        let session = Session {
+            requests,
+            ledgers,
+            terminal: &terminal,
+            watch: Watch::of(layout, started)?,
+            unwritten: false,
+            limit,
+            interrupt: &interrupt,
+        };
+        let ran = session.live(&mut localnet);
+        localnet.stop_nodes();
+        ran
+    });
+    terminal.close();
+    // A user who interrupts a start knows why it failed.
+    if interrupt.is_asked() { Ok(()) } else { ran }
+}
+
+/// Everything that a localnet takes orders from and reports to while it runs.
+struct Session<'a> {
+    requests: Receiver<PendingRequest>,
+    ledgers: &'a dyn Ledgers,
+    terminal: &'a Terminal,
+    watch: Watch,
+    /// Whether `cluster.json` is out of date.
+    unwritten: bool,
+    /// When it ends by itself, if a limit was given.
+    limit: Option<Instant>,
+    interrupt: &'a Interrupt,
+}
+
+impl Session<'_> {
+    fn live(mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        self.terminal.waits_for("starting the validators");
+        localnet.start(&(0..localnet.running.len()).collect::<Vec<_>>())?;
+        localnet.write_cluster()?;
+        self.terminal.waits_for("waiting for the first confirmed block");
+        loop {
+            if self.interrupt.is_asked() {
+                return Ok(());
+            }
+            if self.terminal.closed() {
+                tell(
+                    "nobody reads the output any more, so the localnet ends; redirect it to a file to keep the localnet running",
+                );
+                return Ok(());
+            }
+            if self.limit.is_some_and(|limit| Instant::now() >= limit) {
+                return self.verdict(localnet);
+            }
+            match self.requests.recv_timeout(LOOK_EVERY) {
+                Ok(asked) if asked.request == Request::Down => {
+                    localnet.stop_nodes();
+                    directory::forget(localnet.layout);
+                    asked.answer(&Answer { ok: true, message: "the localnet is down".into() });
+                    return Ok(());
+                }
+                Ok(asked) => self.serve(asked, localnet),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => bail!("the control connection ended"),
+            }
+            self.look_after(localnet)?;
+            self.unwritten |= self.watch.ready && localnet.learn_addresses();
+            self.watch.look(&localnet.cluster, &localnet.awaited(), self.terminal);
+            if self.watch.confirmed {
+                localnet.tried();
+            }
+        }
+    }
+
+    fn serve(&mut self, asked: PendingRequest, localnet: &mut Localnet<'_>) {
+        let done = act(localnet, self.ledgers, &asked.request);
+        // A failed request may have changed something too.
+        let written = localnet.write_cluster();
+        let done = done.and_then(|message| written.map(|()| message));
+        if let (Request::HardFork { .. }, Ok(message)) = (&asked.request, &done) {
+            self.watch.went_back();
+            self.terminal.say(message);
+        }
+        asked.answer(&match done {
+            Ok(message) => Answer { ok: true, message },
+            Err(error) => Answer { ok: false, message: format!("{error:#}") },
+        });
+    }
+
+    /// Reports which nodes have ended by themselves. The others go on; if none is left, the localnet ends.
+    fn look_after(&mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        let news = localnet.look_after();
+        self.unwritten |= !news.is_empty();
+        // If a full disk ended a node, there may be no room for this file either; it is written once there is.
+        self.unwritten = self.unwritten && localnet.write_cluster().is_err();
+        if news.is_empty() {
+            return Ok(());
+        }
+        news.iter().for_each(|line| self.terminal.warn(line));
+        if localnet.failed().len() == localnet.running.len() {
+            bail!("all nodes have ended by themselves; `sundog localnet` starts them again once the causes are fixed");
+        }
+        if localnet.running.iter().all(|running| running.process.is_none()) {
+            self.terminal.warn(
+                "no node is running any more; `sundog localnet restart 0` starts one, `sundog localnet down` ends it",
+            );
+        }
+        Ok(())
+    }
+
+    /// The result of a localnet that was to run for a limited time.
+    fn verdict(&self, localnet: &Localnet<'_>) -> anyhow::Result<()> {
+        if !self.watch.ready {
+            bail!(
+                "the localnet was not ready within the seconds given; give more --seconds, or see `sundog localnet logs 0`"
+            );
+        }
+        match localnet.failed()[..] {
+            [] => Ok(()),
+            [node, ..] => bail!("node {node} ended by itself; see `sundog localnet logs {node}`"),
+        }
+    }
+}
+
+/// Carries out a request to a running localnet; returns what was done.
+fn act(localnet: &mut Localnet<'_>, ledgers: &dyn Ledgers, request: &Request) -> anyhow::Result<String> {
+    match request {
+        Request::Hello | Request::Down => Ok("the localnet runs".into()),
+        Request::Kill { node } => {
+            localnet.end(*node, true)?;
+            Ok(format!("node {node} is killed; `sundog localnet restart {node}` brings it back"))
+        }
+        Request::Stop { node } => {
+            localnet.end(*node, false)?;
+            Ok(format!("node {node} is stopped; `sundog localnet restart {node}` brings it back"))
+        }
+        Request::Restart { node } => {
+            localnet.exists(*node)?;
+            if localnet.running[*node].process.is_some() {
+                localnet.end(*node, false)?;
+            }
+            localnet.start(&[*node])?;
+            localnet.spread_addresses()?;
+            Ok(format!("node {node} is started; it catches up by itself"))
+        }
+        Request::HardFork { slot } => {
+            localnet.needs_own_nodes("it cannot go back to the slot of a restart")?;
+            localnet.hard_fork(ledgers, *slot)
+        }
+        Request::Pause { node } => localnet.halt(*node, true),
+        Request::Resume { node } => localnet.halt(*node, false),
+        Request::Partition { groups } => localnet.partition(groups),
+        Request::Heal => localnet.heal(),
+        Request::Link(order) => localnet.link(order),
+        Request::Add => {
+            let (node, layout) = (localnet.running.len(), localnet.layout);
+            files::make_directory(&layout.node(node))?;
+            files::write_keypair(&layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
+            localnet.adopt(0)?;
+            localnet.start(&[node])?;
+            localnet.spread_addresses()?;
+            Ok(format!("node {node} is added without stake; its RPC is {}", localnet.cluster.nodes[node].rpc))
+        }
+    }
+}

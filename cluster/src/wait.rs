@@ -1,0 +1,135 @@
+//! `--wait`: a localnet in the background, for scripts that go on once it is ready.
+
+use super::{
+    Cluster, Layout, LocalnetArgs, control, directory, faults::signal, interrupt::Interrupt, terminal::Terminal,
+    watch::Watch,
+};
+use anyhow::{Context as _, bail};
+use std::{
+    env,
+    fs::{self, File},
+    io,
+    process::{Child, Command, Stdio},
+    time::{Duration, Instant},
+};
+use sundog_os::disk::files;
+use sundog_terminal::invocation::Invocation;
+
+/// How often to look whether it is ready.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+/// Starts a localnet in the background, unless one runs in the directory already, and returns once all of its nodes are
+/// ready. If they are not after so many `seconds`, what was started is ended again.
+pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocation) -> anyhow::Result<()> {
+    let interrupt = Interrupt::listen(|| ())?;
+    let terminal =
+        if args.quiet { Terminal::silent(called.clone()) } else { Terminal::open(called.clone(), io::stdout()) }?;
+    terminal.waits_for("starting the validators");
+    let runs = control::answers(layout);
+    if runs && args.reset {
+        bail!("{}", directory::taken(layout));
+    }
+    let mut background = if runs { None } else { Some(Background::start(layout)?) };
+    let ready = until_ready(background.as_mut(), layout, &terminal, || interrupt.is_asked(), seconds);
+    match (ready, background) {
+        (Ok(()), None) => {
+            terminal.say("it ran already, and keeps its own settings and accounts; `sundog localnet down` ends it");
+        }
+        (Ok(()), Some(background)) => {
+            background.said().lines().for_each(|line| terminal.warn(line));
+            terminal.say("it runs in the background; `sundog localnet down` ends it");
+        }
+        (Err(why), None) => return Err(why),
+        (Err(why), Some(background)) => {
+            background.end()?;
+            return Err(why);
+        }
+    }
+    terminal.close();
+    Ok(())
+}
+
+fn until_ready(
+    mut background: Option<&mut Background<'_>>,
+    layout: &Layout,
+    terminal: &Terminal,
+    is_interrupted: impl Fn() -> bool,
+    seconds: u64,
+) -> anyhow::Result<()> {
+    let started = Instant::now();
+    let mut watch: Option<Watch> = None;
+    while started.elapsed() < Duration::from_secs(seconds) {
+        if is_interrupted() {
+            bail!("interrupted before the localnet was ready");
+        }
+        if let Some(background) = &mut background {
+            background.check()?;
+        }
+        if let Ok(cluster) = Cluster::read(&layout.cluster()) {
+            let mut nodes = cluster.nodes.iter();
+            if background.is_some()
+                && let Some((node, why)) = nodes.find_map(|node| Some((&node.name, node.ended.as_ref()?)))
+            {
+                bail!("{node} has ended by itself: {why}");
+            }
+            if watch.is_none() {
+                watch = Some(Watch::of(layout, started)?);
+            }
+            if watch.as_mut().is_some_and(|watch| watch.sees_ready(&cluster, terminal)) {
+                return Ok(());
+            }
+        }
+        std::thread::sleep(LOOK_EVERY);
+    }
+    bail!("the localnet was not ready after {seconds} s; `sundog localnet logs 0` may tell why")
+}
+
+/// A localnet that this process has started, and that outlives it.
+struct Background<'a> {
+    child: Child,
+    layout: &'a Layout,
+}
+
+impl<'a> Background<'a> {
+    /// Starts this program again with the same arguments.
+    fn start(layout: &'a Layout) -> anyhow::Result<Self> {
+        files::make_directory(&layout.dir)?;
+        // A localnet that was killed has left its own.
+        directory::forget(layout);
+        let log = File::create(layout.log()).with_context(|| format!("{}", layout.log().display()))?;
+        let mut command = Command::new(env::current_exe().context("the program's own file")?);
+        command.args(env::args_os().skip(1)).arg("--awaited");
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        // Ctrl-C in this terminal is not meant for it.
+        #[cfg(unix)]
+        std::os::unix::process::CommandExt::process_group(&mut command, 0);
+        Ok(Self { child: command.spawn().context("the program cannot be started")?, layout })
+    }
+
+    /// What it has said to be wrong.
+    fn said(&self) -> String {
+        fs::read_to_string(self.layout.log()).unwrap_or_default()
+    }
+
+    /// Fails with what it said if it has ended.
+    fn check(&mut self) -> anyhow::Result<()> {
+        let Some(status) = self.child.try_wait()? else { return Ok(()) };
+        let said = self.said();
+        let _ = fs::remove_file(self.layout.log());
+        // A start that came to nothing leaves no directory that was not there before.
+        let _ = fs::remove_dir(&self.layout.dir);
+        let why = said.trim_end().trim_start_matches("error: ");
+        if why.is_empty() {
+            bail!("the localnet has ended: {status}");
+        }
+        bail!("{why}")
+    }
+
+    fn end(mut self) -> anyhow::Result<()> {
+        if self.child.try_wait()?.is_none() {
+            signal(self.child.id(), "TERM")?;
+            self.child.wait()?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,114 @@
+//! Flags of `solana-test-validator` that mean nothing to a localnet. Scripts give them, so they are taken, and each is
+//! answered with the reason.
+
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
+
+/// A flag, with another name for it, how many values it takes, and why it has no effect.
+struct Flag {
+    name: &'static str,
+    other: &'static str,
+    values: (usize, usize),
+    why: &'static str,
+}
+
+const fn flag(name: &'static str, values: (usize, usize), why: &'static str) -> Flag {
+    Flag { name, other: "", values, why }
+}
+
+const AIRDROPS: &str = "airdrops come over JSON-RPC from every node, up to 1,000,000 SOL at a time";
+const PORTS: &str = "every node has ports of its own, which cluster.json lists; with --rpc-port 0 all are free ones";
+const BIGTABLE: &str = "the blocks are in the nodes' own ledgers";
+const SUBSCRIPTIONS: &str = "docs/compatibility.md says which subscriptions there are, and their limits";
+const RULES: &str = "all nodes keep to the rules of the protocol, or they would disagree";
+
+/// All of them.
+const FLAGS: &[Flag] = &[
+    flag("account-index", (1, 99), "accounts are found by program, owner and mint without an index"),
+    flag("advertised-ip", (1, 1), PORTS),
+    Flag { other: "max-compute-units", ..flag("compute-unit-limit", (1, 1), RULES) },
+    flag("dynamic-port-range", (1, 1), PORTS),
+    flag("enable-bigtable-ledger-upload", (0, 0), BIGTABLE),
+    flag("enable-rpc-bigtable-ledger-storage", (0, 0), BIGTABLE),
+    flag("faucet-per-request-sol-cap", (0, 1), AIRDROPS),
+    flag("faucet-per-time-sol-cap", (0, 1), AIRDROPS),
+    flag("faucet-port", (1, 1), AIRDROPS),
+    flag("faucet-time-slice-secs", (1, 1), AIRDROPS),
+    Flag {
+        other: "accountsdb-plugin-config",
+        ..flag("geyser-plugin-config", (1, 99), "there are no Geyser plugins; use subscriptions over WebSocket")
+    },
+    flag("gossip-host", (1, 1), "the nodes of a localnet find each other by themselves"),
+    flag("gossip-port", (1, 1), PORTS),
+    flag("inflation-fixed", (1, 1), "--inflation sets what stakers earn: none, pico or full"),
+    flag("log", (0, 0), "every node has a log of its own; `sundog localnet logs 0` prints it"),
+    flag("log-messages-bytes-limit", (1, 1), RULES),
+    flag("rpc-bigtable-app-profile-id", (1, 1), BIGTABLE),
+    flag("rpc-bigtable-instance", (1, 1), BIGTABLE),
+    flag("rpc-pubsub-enable-block-subscription", (0, 0), "blockSubscribe is always on"),
+    flag("rpc-pubsub-enable-vote-subscription", (0, 0), "voteSubscribe is always on"),
+    flag("rpc-pubsub-max-active-subscriptions", (1, 1), SUBSCRIPTIONS),
+    flag("rpc-pubsub-notification-threads", (1, 1), SUBSCRIPTIONS),
+    flag("rpc-pubsub-queue-capacity-bytes", (1, 1), SUBSCRIPTIONS),
+    flag("rpc-pubsub-queue-capacity-items", (1, 1), SUBSCRIPTIONS),
+    flag("rpc-pubsub-worker-threads", (1, 1), SUBSCRIPTIONS),
+    flag("transaction-account-lock-limit", (1, 1), RULES),
+];
+
+/// Those of them that were given.
+#[derive(Clone, Debug, Default)]
+pub struct WithoutEffect(Vec<&'static str>);
+
+impl WithoutEffect {
+    /// A line for each flag that was given.
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        let given = FLAGS.iter().filter(|flag| self.0.contains(&flag.name));
+        given.map(|flag| format!("--{} has no effect here: {}", flag.name, flag.why))
+    }
+}
+
+impl Args for WithoutEffect {
+    fn augment_args(command: Command) -> Command {
+        FLAGS.iter().fold(command, |command, flag| {
+            let arg = Arg::new(flag.name).long(flag.name).hide(true);
+            let arg = match flag.values {
+                (0, 0) => arg.action(ArgAction::SetTrue),
+                (min, max) => arg.action(ArgAction::Append).num_args(min..=max),
+            };
+            command.arg(if flag.other.is_empty() { arg } else { arg.alias(flag.other) })
+        })
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for WithoutEffect {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let given = |name: &&str| matches.value_source(name) == Some(ValueSource::CommandLine);
+        Ok(Self(FLAGS.iter().map(|flag| flag.name).filter(given).collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::plan::tests::parsed;
+
+    #[test]
+    fn a_flag_without_effect_is_taken_and_told_with_the_reason() {
+        let line =
+            ["--geyser-plugin-config", "a.json", "b.json", "--gossip-host", "a", "--faucet-port", "9900", "--log"];
+        let lines: Vec<_> = parsed(&line).expect("they are taken").without_effect.lines().collect();
+        assert_eq!(lines.len(), 4, "{lines:?}");
+        assert!(lines[0].starts_with("--faucet-port has no effect here: airdrops come"), "{lines:?}");
+        for same in [["--max-compute-units", "5"], ["--accountsdb-plugin-config", "a"]] {
+            assert_eq!(parsed(&same).expect("it is taken").without_effect.lines().count(), 1);
+        }
+        assert_eq!(parsed(&["--fast"]).expect("it has an effect").without_effect.lines().count(), 0);
+    }
+}

@@ -1,0 +1,36 @@
+//! What connections need of a node: somewhere to put what they receive, and the stake of their peers.
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use sundog_gulfstream::Source;
+use sundog_turbine::sync;
+use sundog_types::Pubkey;
+
+/// Takes what connections receive.
+pub trait Inbox: Send + Sync {
+    /// Takes a shred, or drops it if too many wait.
+    fn shred(&self, from: Pubkey, bytes: Bytes);
+
+    /// Takes transactions, or drops them if too many wait.
+    fn transactions(&self, source: Source, packets: Vec<Bytes>);
+
+    /// Whether more transactions come in than the cluster executes.
+    fn is_saturated(&self) -> bool;
+
+    /// Takes what bulk sync received, in the order of the calls, once there is room. False if the node has ended.
+    fn sync(&self, input: sync::Input) -> BoxFuture<'_, bool>;
+}
+
+/// What is known about an identity.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PeerStake {
+    /// Whether gossip knows it as a node.
+    pub known: bool,
+    /// The stake behind it, in lamports.
+    pub stake: u64,
+    /// The stake behind all nodes that gossip knows, in lamports.
+    pub total: u64,
+}
+
+/// Looks up an identity's stake.
+pub type PeerStakeOf = dyn Fn(&Pubkey) -> PeerStake + Send + Sync;

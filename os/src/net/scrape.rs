@@ -1,0 +1,31 @@
+//! Reads a node's metrics page.
+
+use sundog_types::stages::{Counts, Stage};
+
+/// The prefix of every metric's name.
+pub const PREFIX: &str = "sundog";
+
+/// Finds a metric without labels on a node's page, by the name that the node registers it with. The page adds a prefix,
+/// a suffix to counters, and braces for the absent labels.
+#[must_use]
+pub fn value(page: &str, name: &str) -> Option<u64> {
+    page.lines().find_map(|line| {
+        let (written, value) = line.strip_prefix(PREFIX)?.strip_prefix('_')?.split_once(' ')?;
+        let written = written.strip_suffix("{}").unwrap_or(written);
+        (written.strip_suffix("_total").unwrap_or(written) == name).then(|| value.parse().ok())?
+    })
+}
+
+/// The name of the histograms of the stages.
+pub const STAGES: &str = "transaction_stage_seconds";
+
+/// Finds the histogram of a stage on a node's page. All zero if it is not there.
+#[must_use]
+pub fn stage_counts(page: &str, stage: Stage) -> Counts {
+    let (name, label) = (format!("{PREFIX}_{STAGES}_bucket"), format!("stage=\"{}\"", stage.name()));
+    let lines = page.lines().filter(|line| line.starts_with(&name) && line.contains(&label));
+    // On the page, each bucket includes those before it.
+    let mut sums = lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok());
+    let mut below = 0;
+    std::array::from_fn(|_| sums.next().map_or(0, |sum| sum.saturating_sub(std::mem::replace(&mut below, sum))))
+}

@@ -1,0 +1,35 @@
+//! Show things in a terminal, in the room that it has.
+//!
+//! # Design
+//! Commands hand over lines, tables and facts. A table drops the columns that matter least until it fits.
+//!
+//! # Invariants
+//! - A reader that has gone is no error.
+//!
+//! # What this crate does not know
+//! The node, and the commands.
+
+pub mod invocation;
+pub mod json;
+pub mod screen;
+pub mod table;
+
+use std::{
+    fmt::Display,
+    io::{self, Write as _},
+};
+
+/// Prints a line for the user. If the reader has gone, that is no error.
+pub fn say(line: impl Display) {
+    let _ = writeln!(io::stdout().lock(), "{line}");
+}
+
+/// Tells the user something on standard error, apart from the output of a command.
+pub fn tell(line: impl Display) {
+    let _ = writeln!(io::stderr().lock(), "{line}");
+}
+
+/// Prints facts as JSON.
+pub fn say_json(facts: &impl serde::Serialize) {
+    say(json::page(facts));
+}

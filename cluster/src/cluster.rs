@@ -49,6 +49,9 @@ pub struct Cluster {
     /// The faucet's keypair file, relative to the localnet's directory.
     pub faucet: String,
     pub nodes: Vec<ClusterNode>,
+    /// URL of the page that shows the cluster.
+    #[serde(default)]
+    pub page: String,
     /// The faults that were set on purpose.
     #[serde(default, skip_serializing_if = "Network::is_whole")]
     pub network: Network,
@@ -68,9 +71,12 @@ impl Cluster {
         })?;
         serde_json::from_slice(&text).with_context(|| format!("{} is incomplete; restart the localnet", path.display()))
     }
-}
 
-impl Cluster {
+    /// The node with this number, if it runs and is not paused.
+    pub fn awake(&self, node: usize) -> Option<&ClusterNode> {
+        self.nodes.get(node).filter(|listed| listed.pid.is_some() && !self.network.paused.contains(&node))
+    }
+
     /// The node through which a starting node finds the others: the first one that runs and can be reached from it.
     pub fn entrypoint(&self, starting: usize) -> Option<&ClusterNode> {
         let others = || (0..self.nodes.len()).filter(|node| *node != starting && self.nodes[*node].pid.is_some());
@@ -107,7 +113,7 @@ mod tests {
             serde_json::from_value(text).expect("a node as it was always written")
         };
         let nodes = running.iter().enumerate().map(node).collect();
-        Cluster { genesis_hash: String::new(), faucet: String::new(), nodes, network: Network::default() }
+        Cluster { nodes, ..Cluster::default() }
     }
 
     #[test]
@@ -116,7 +122,7 @@ mod tests {
         let layout = Layout::new(directory.path());
         let why = || Cluster::read(&layout.cluster()).expect_err("it is not written yet").to_string();
         assert!(why().contains("no localnet runs in this directory"), "{}", why());
-        let _requests = control::listen(&layout).expect("a port");
+        let _requests = control::listen(&layout, control::token(), None).expect("a port");
         assert!(why().contains("is starting"), "{}", why());
     }
 

@@ -9,7 +9,10 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::Duration,
 };
-use sundog_os::net::faults::{Flow, Treatment};
+use sundog_os::net::{
+    faults::{Flow, Treatment},
+    page::{Outcome, Remote},
+};
 
 /// Maximum length of a request line: ours are short, so a longer one comes from another program.
 const LINE_BYTES_MAX: u64 = 4_096;
@@ -71,15 +74,6 @@ pub enum Request {
     Down,
 }
 
-/// The answer to a request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
-    /// Whether it was done.
-    pub ok: bool,
-    /// What was done, or why not.
-    pub message: String,
-}
-
 /// `control.json`.
 #[derive(Serialize, Deserialize)]
 struct ControlFile {
@@ -87,6 +81,8 @@ struct ControlFile {
     /// Only those who can read this file may give orders.
     token: String,
     pid: u32,
+    /// The URL of the page.
+    page: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -104,17 +100,21 @@ pub struct PendingRequest {
 
 impl PendingRequest {
     /// Sends the answer. It has left when this returns, so the process may end then.
-    pub fn answer(self, answer: &Answer) {
+    pub fn answer(self, answer: &Outcome) {
         reply(&self.stream, answer);
     }
 }
 
-/// Listens for requests until the process ends.
-pub fn listen(layout: &Layout) -> anyhow::Result<Receiver<PendingRequest>> {
+/// A new token: 140 random bits, and short enough for a link to fit a line.
+pub fn token() -> String {
+    solana_keypair::Keypair::new().to_base58_string()[1..25].to_owned()
+}
+
+/// Listens for requests with this token until the process ends.
+pub fn listen(layout: &Layout, token: String, page: Option<String>) -> anyhow::Result<Receiver<PendingRequest>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no port for the control connection")?;
-    let token = solana_keypair::Keypair::new().to_base58_string();
-    let file = ControlFile { port: listener.local_addr()?.port(), token: token.clone(), pid: std::process::id() };
-    sundog_os::disk::files::write_json(&layout.control(), &file)?;
+    let file = ControlFile { port: listener.local_addr()?.port(), token: token.clone(), pid: std::process::id(), page };
+    sundog_os::disk::files::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
     std::thread::Builder::new().name("control".into()).spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -133,18 +133,18 @@ fn serve(stream: TcpStream, token: &str, pending: &SyncSender<PendingRequest>) {
         return;
     }
     match serde_json::from_str::<Envelope>(&line) {
-        Ok(Envelope { request: Request::Hello, .. }) => reply(&stream, &Answer { ok: true, message: "hello".into() }),
+        Ok(Envelope { request: Request::Hello, .. }) => reply(&stream, &Outcome { ok: true, message: "hello".into() }),
         Ok(envelope) if envelope.token == token => {
             let _ = pending.send(PendingRequest { request: envelope.request, stream });
         }
         _ => {
             let message = "wrong token: control.json belongs to another run".into();
-            reply(&stream, &Answer { ok: false, message });
+            reply(&stream, &Outcome { ok: false, message });
         }
     }
 }
 
-fn reply(mut stream: &TcpStream, answer: &Answer) {
+fn reply(mut stream: &TcpStream, answer: &Outcome) {
     let mut text = serde_json::to_vec(answer).expect("an answer serialises");
     text.push(b'\n');
     let _ = stream.write_all(&text);
@@ -152,19 +152,31 @@ fn reply(mut stream: &TcpStream, answer: &Answer) {
 
 /// Whether a process answers that runs or starts a localnet in this directory.
 pub fn answers(layout: &Layout) -> bool {
-    let file = std::fs::read(layout.control()).ok().and_then(|text| serde_json::from_slice::<ControlFile>(&text).ok());
     // Any answer will do: an older version does not know this request.
-    file.is_some_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok())
+    read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok())
+}
+
+fn absent(layout: &Layout) -> String {
+    format!("no localnet runs in {}; start one with `sundog localnet`, or name its --dir", layout.dir.display())
+}
+
+fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
+    let absent = || absent(layout);
+    serde_json::from_slice(&std::fs::read(layout.control()).with_context(absent)?).with_context(absent)
+}
+
+/// The page of the localnet that runs in this directory.
+pub fn page(layout: &Layout) -> anyhow::Result<Remote> {
+    ask(layout, &Request::Hello)?;
+    let ControlFile { page, token, .. } = read(layout)?;
+    let url = page.context("this localnet was started by a version without a page; start it again")?;
+    Ok(Remote::new(&format!("{url}#token={token}")))
 }
 
 /// Asks the process that runs the cluster.
 pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
-    let absent =
-        || format!("no localnet runs in {}; start one with `sundog localnet`, or name its --dir", layout.dir.display());
-    let file: ControlFile =
-        serde_json::from_slice(&std::fs::read(layout.control()).with_context(absent)?).with_context(absent)?;
-    let answer = match exchange(file, request, WAIT) {
-        Err(Unanswered::Absent(error)) => return Err(error).with_context(absent),
+    let answer = match exchange(read(layout)?, request, WAIT) {
+        Err(Unanswered::Absent(error)) => return Err(error).context(absent(layout)),
         Err(Unanswered::Silent) => bail!(
             "the localnet in {} does not answer; it may have just ended, be suspended (Ctrl-Z; `fg` resumes it), or be busy: `sundog localnet status` says more",
             layout.dir.display()
@@ -185,7 +197,7 @@ enum Unanswered {
     Silent,
 }
 
-fn exchange(file: ControlFile, request: &Request, wait: Duration) -> Result<Answer, Unanswered> {
+fn exchange(file: ControlFile, request: &Request, wait: Duration) -> Result<Outcome, Unanswered> {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, file.port));
     let mut stream = TcpStream::connect_timeout(&address, HELLO_WAIT).map_err(Unanswered::Absent)?;
     let mut text =
@@ -209,12 +221,12 @@ mod tests {
         let layout = Layout::new(directory.path());
         assert!(ask(&layout, &Request::Down).is_err(), "nobody runs here");
         assert!(!answers(&layout));
-        let requests = listen(&layout).expect("listens");
+        let requests = listen(&layout, token(), None).expect("listens");
         assert!(answers(&layout), "also while nobody takes the requests");
         let owner = std::thread::spawn(move || {
             let pending = requests.recv().expect("a request");
             let message = format!("{:?}", pending.request);
-            pending.answer(&Answer { ok: true, message });
+            pending.answer(&Outcome { ok: true, message });
         });
         assert_eq!(ask(&layout, &Request::Kill { node: 2 }).expect("answered"), "Kill { node: 2 }");
         owner.join().expect("no panic");

@@ -262,7 +262,7 @@ mod tests {
         let layout = Layout::new(directory.path());
         let take = || Claim::take(&layout, &Interrupt::default());
         let claim = take().expect("nobody runs there");
-        let requests = control::listen(&layout).expect("a port");
+        let requests = control::listen(&layout, control::token(), None).expect("a port");
         assert!(take().is_err_and(|why| why.to_string().contains("runs in")));
         // The localnet was killed: nobody answers, but one of its nodes still runs for a moment.
         drop(requests);

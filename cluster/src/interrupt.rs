@@ -22,13 +22,18 @@ impl Interrupt {
         let mut signals = BlockingSignals::listen()?;
         std::thread::Builder::new().name("signals".into()).spawn(move || {
             signals.wait();
-            asked.0.store(true, Ordering::Relaxed);
+            asked.ask();
             tell("stopping; press Ctrl-C again to end at once");
             signals.wait();
             at_once();
             std::process::exit(ENDED_BY_CTRL_C);
         })?;
         Ok(interrupt)
+    }
+
+    /// Asks this process to end, as the first Ctrl-C does.
+    pub fn ask(&self) {
+        self.0.store(true, Ordering::Relaxed);
     }
 
     /// Whether this process was asked to end.

@@ -22,14 +22,17 @@ mod directory;
 mod faults;
 pub mod genesis;
 mod hard_fork;
+mod hub;
 mod interrupt;
 mod layout;
 pub mod member;
+pub mod monitor;
 mod network;
 mod node_process;
 mod nodes;
 mod notation;
 mod pace;
+pub mod page;
 mod parted;
 mod plan;
 mod ports;
@@ -75,6 +78,7 @@ Examples:
   sundog localnet
   sundog localnet --validators 4 --fast --reset
   sundog localnet kill 2        (from another terminal)
+  sundog localnet page          (from another terminal)
   sundog localnet --wait && npm test; sundog localnet down
   sundog localnet --faults      (then: sundog localnet partition 0,1 2; sundog localnet heal)
   sundog localnet --rpc-port 0 --dir OTHER        (a second cluster beside the first)
@@ -132,7 +136,7 @@ pub struct LocalnetArgs {
     /// Run the last N validators with Agave: PATH is its `agave-validator`, or the directory with it. Default for N: 1.
     #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
     agave: Option<agave::Agave>,
-    /// Start every node with fault injection, for `partition`, `heal` and `link`.
+    /// Start every node with fault injection, for `partition`, `heal` and `link`. The live view does so by itself.
     #[arg(long)]
     faults: bool,
     /// End after this many seconds, successfully if every node was ready and none ended by itself. Default: run until
@@ -146,7 +150,7 @@ pub struct LocalnetArgs {
     /// Somebody waits for this localnet, and reads of it only what is wrong.
     #[arg(long, hide = true)]
     awaited: bool,
-    /// Plain lines instead of a live view. There is no live view yet, so this changes nothing.
+    /// Print plain lines instead of the live view, as happens in a pipe, in CI and with TERM=dumb.
     #[arg(long)]
     no_tui: bool,
     /// Print nothing but what is wrong.
@@ -177,6 +181,10 @@ struct Which {
 enum Verb {
     /// Show every node: slots, peers, memory, processor, disk.
     Status(status::StatusArgs),
+    /// Print the link to the page that shows the cluster, with the token for its buttons. On a terminal, open it too.
+    Page,
+    /// Write the last minutes into one file that a browser opens from disk.
+    Record(page::RecordArgs),
     /// Print a node's log.
     Logs {
         #[command(flatten)]
@@ -295,6 +303,8 @@ impl Verb {
     fn run(&self, layout: &Layout, called: &Invocation) -> anyhow::Result<()> {
         let request = match self {
             Self::Status(args) => return status::run(layout, called, args),
+            Self::Page => return page::open(layout),
+            Self::Record(args) => return page::record(layout, args),
             Self::Logs { which, lines } => return logs(layout, which.node, *lines),
             Self::Restart { hard_fork: Some(slot), .. } => return hard_fork::ask(layout, called, *slot),
             Self::Restart { node, .. } => Request::Restart { node: node.unwrap_or_default() },

@@ -1,8 +1,8 @@
 //! The nodes of a running localnet: starting, stopping and checking on them.
 
 use super::{
-    Cluster, ClusterNode, Layout, agave, directory::Claim, interrupt::Interrupt, network::Network,
-    node_process::NodeProcess, plan::Plan, ports::Ports,
+    Cluster, ClusterNode, Layout, agave, directory::Claim, interrupt::Interrupt, node_process::NodeProcess, plan::Plan,
+    ports::Ports,
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
@@ -69,8 +69,7 @@ impl<'a> Localnet<'a> {
     pub fn new(claim: &'a Claim<'a>, ports: Ports, plan: Plan, interrupt: &Interrupt) -> anyhow::Result<Self> {
         let layout = claim.layout;
         let genesis_hash = files::read_genesis(&layout.genesis())?.hash().to_string();
-        let cluster =
-            Cluster { genesis_hash, faucet: "faucet.json".into(), nodes: Vec::new(), network: Network::default() };
+        let cluster = Cluster { genesis_hash, faucet: "faucet.json".into(), ..Cluster::default() };
         let program = std::env::current_exe().context("the program's own file")?;
         let ((running, news), interrupt) = (Default::default(), interrupt.clone());
         let (wait, order, faults, bind) = (None, 0, false, None);

@@ -4,12 +4,15 @@ use super::agave::AgavePorts;
 use anyhow::Context as _;
 use std::{
     collections::{BTreeMap, btree_map::Entry},
+    net::{Ipv4Addr, TcpListener},
     path::Path,
 };
 use sundog_os::net::port_claim::{PORTS, PortClaim};
 
 /// Port of node 0's JSON-RPC, unless another is asked for.
 pub const RPC_PORT: u16 = 8_899;
+/// Port of the localnet's page, if JSON-RPC is on that port.
+const PAGE_PORT: u16 = 8_901;
 /// Port of node 0's gossip, if its JSON-RPC is on that port.
 const GOSSIP_PORT: u16 = 8_000;
 /// Each node's ports lie within a range of this many.
@@ -74,6 +77,12 @@ impl Ports {
             ports.push((flag, port));
         }
         Ok(ports)
+    }
+
+    /// Opens the port of the page, always on loopback. If the usual one is taken, any will do.
+    pub fn page(&self) -> anyhow::Result<TcpListener> {
+        let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+        bind(if self.rpc == RPC_PORT { PAGE_PORT } else { 0 }).or_else(|_| bind(0)).context("no port for the page")
     }
 
     /// The port on which a node gossips.

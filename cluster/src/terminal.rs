@@ -1,6 +1,7 @@
 //! What a localnet prints while it runs. Printing has its own thread, so that a reader that is slow, halted or gone
 //! does not hold up the localnet.
 
+use super::hub::Hub;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{
     fmt::Display,
@@ -29,6 +30,8 @@ enum News {
 pub struct Terminal {
     called: Invocation,
     silent: bool,
+    /// Takes the lines in place of the output while the live view is shown.
+    hub: Option<Arc<Hub>>,
     news: SyncSender<News>,
     closed: Arc<AtomicBool>,
     /// Disconnected when everything is printed.
@@ -46,6 +49,16 @@ impl Terminal {
         Self::with(called, std::io::sink(), None)
     }
 
+    /// Makes events of the lines, for the live view.
+    pub fn live(called: Invocation, hub: Arc<Hub>) -> std::io::Result<Self> {
+        Ok(Self { hub: Some(hub), ..Self::silent(called)? })
+    }
+
+    /// Whether anybody reads lines about what is routine.
+    pub const fn is_read(&self) -> bool {
+        !self.silent
+    }
+
     fn with(
         called: Invocation,
         out: impl Write + Send + 'static,
@@ -61,17 +74,21 @@ impl Terminal {
             print(&to_print, out, (&spinner, &sees));
             drop(end);
         })?;
-        Ok(Self { called, silent, news, closed, ended })
+        Ok(Self { called, silent, hub: None, news, closed, ended })
     }
 
     /// Prints a line, or drops it if too many are waiting.
     pub fn say(&self, line: impl Display) {
-        let _ = self.news.try_send(News::Line(self.called.reworded(&line.to_string())));
+        let line = self.called.reworded(&line.to_string());
+        match &self.hub {
+            Some(hub) => hub.event(line),
+            None => drop(self.news.try_send(News::Line(line))),
+        }
     }
 
     /// Prints a line about what is wrong, to standard error if nothing else is printed.
     pub fn warn(&self, line: &str) {
-        if self.silent {
+        if self.silent && self.hub.is_none() {
             tell(self.called.reworded(line));
         } else {
             self.say(line);

@@ -2,8 +2,9 @@
 
 use super::{
     Layout, Ledgers, LocalnetArgs,
-    control::{self, Answer, PendingRequest, Request},
+    control::{self, PendingRequest, Request},
     directory::{self, Claim},
+    hub::Hub,
     interrupt::Interrupt,
     nodes::Localnet,
     ports::Ports,
@@ -13,12 +14,18 @@ use super::{
 use anyhow::bail;
 use solana_keypair::Keypair;
 use std::{
-    sync::mpsc::{Receiver, RecvTimeoutError},
+    sync::{
+        Arc,
+        mpsc::{Receiver, RecvTimeoutError},
+    },
     time::{Duration, Instant},
 };
-use sundog_os::disk::files;
+use sundog_os::{
+    disk::files,
+    net::page::{Outcome, Source},
+};
 use sundog_runtime::genesis::FEATURE_GATES;
-use sundog_terminal::{invocation::Invocation, tell};
+use sundog_terminal::{invocation::Invocation, live, tell};
 
 /// How long to wait for a request before checking on the nodes.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -27,7 +34,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let started = Instant::now();
     let left = layout.clone();
-    let interrupt = Interrupt::listen(move || directory::forget(&left))?;
+    let quiet = args.quiet || args.awaited;
+    let is_live = !quiet && !args.no_tui && live::is_possible();
+    let interrupt = Interrupt::listen(move || {
+        directory::forget(&left);
+        is_live.then(live::leave);
+    })?;
     let mut ports = Ports::new(args.rpc_port, &layout.dir);
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
     for gate in args.deactivated.iter().filter(|id| !FEATURE_GATES.iter().any(|gate| gate.id == **id)) {
@@ -39,24 +51,30 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         ports.of(node)?;
     }
     let claim = Claim::take(layout, &interrupt)?;
-    let requests = control::listen(layout)?;
-    let quiet = args.quiet || args.awaited;
-    let terminal =
-        if quiet { Terminal::silent(called.clone()) } else { Terminal::open(called.clone(), std::io::stdout()) }?;
+    let (listener, token) = (ports.page()?, control::token());
+    let page = format!("http://{}", listener.local_addr()?);
+    let hub = Hub::start(listener, token.clone(), layout, called)?;
+    let requests = control::listen(layout, token, Some(page.clone()))?;
+    let terminal = match (quiet, is_live) {
+        (true, _) => Terminal::silent(called.clone()),
+        (_, true) => Terminal::live(called.clone(), Arc::clone(&hub)),
+        _ => Terminal::open(called.clone(), std::io::stdout()),
+    }?;
     let ran = directory::prepare(args, layout, brought).and_then(|plan| {
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
-        (localnet.faults, localnet.bind) = (args.faults, args.bind_address);
+        (localnet.faults, localnet.bind, localnet.cluster.page) = (args.faults || is_live, args.bind_address, page);
         let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
         let session = Session {
             requests,
             ledgers,
+            hub,
             terminal: &terminal,
             watch: Watch::of(layout, started)?,
             unwritten: false,
             limit,
             interrupt: &interrupt,
         };
-        let ran = session.live(&mut localnet);
+        let ran = if is_live { session.run_in_view(&mut localnet) } else { session.run(&mut localnet) };
         localnet.stop_nodes();
         ran
     });
@@ -71,6 +89,7 @@ struct Session<'a> {
     ledgers: &'a dyn Ledgers,
     terminal: &'a Terminal,
     watch: Watch,
+    hub: Arc<Hub>,
     /// Whether `cluster.json` is out of date.
     unwritten: bool,
     /// When it ends by itself, if a limit was given.
@@ -79,7 +98,31 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    fn live(mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+    /// Runs while the live view is shown. Each ends the other.
+    fn run_in_view(self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        let (source, interrupt, over) =
+            (Source::Page(control::page(localnet.layout)?), self.interrupt, Interrupt::default());
+        let show = || match live::show(source, "stop", &|| over.is_asked()) {
+            Ok(()) if over.is_asked() => {}
+            Ok(()) => interrupt.ask(),
+            Err(error) => {
+                tell(format_args!("the live view failed ({error}); the localnet goes on, and Ctrl-C stops it"))
+            }
+        };
+        let ran = std::thread::scope(|scope| {
+            scope.spawn(show);
+            let ran = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.run(localnet)));
+            over.ask();
+            ran.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        });
+        // The events have gone with the view.
+        for node in localnet.failed().into_iter().map(|node| &localnet.cluster.nodes[node]) {
+            tell(format_args!("{} has ended by itself: {}", node.name, node.ended.as_deref().unwrap_or_default()));
+        }
+        ran
+    }
+
+    fn run(mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
         self.terminal.waits_for("starting the validators");
         localnet.start(&(0..localnet.running.len()).collect::<Vec<_>>())?;
         localnet.write_cluster()?;
@@ -101,7 +144,7 @@ impl Session<'_> {
                 Ok(asked) if asked.request == Request::Down => {
                     localnet.stop_nodes();
                     directory::forget(localnet.layout);
-                    asked.answer(&Answer { ok: true, message: "the localnet is down".into() });
+                    asked.answer(&Outcome { ok: true, message: "the localnet is down".into() });
                     return Ok(());
                 }
                 Ok(asked) => self.serve(asked, localnet),
@@ -109,6 +152,7 @@ impl Session<'_> {
                 Err(RecvTimeoutError::Disconnected) => bail!("the control connection ended"),
             }
             self.look_after(localnet)?;
+            self.hub.show(&localnet.cluster)?;
             self.unwritten |= self.watch.ready && localnet.learn_addresses();
             self.watch.look(&localnet.cluster, &localnet.awaited(), self.terminal);
             if self.watch.confirmed {
@@ -127,8 +171,8 @@ impl Session<'_> {
             self.terminal.say(message);
         }
         asked.answer(&match done {
-            Ok(message) => Answer { ok: true, message },
-            Err(error) => Answer { ok: false, message: format!("{error:#}") },
+            Ok(message) => Outcome { ok: true, message },
+            Err(error) => Outcome { ok: false, message: format!("{error:#}") },
         });
     }
 

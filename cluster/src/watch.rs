@@ -77,7 +77,9 @@ impl Watch {
             if self.ready {
                 for node in &cluster.nodes {
                     let (name, stake, identity, rpc) = (&node.name, node.stake, &node.identity, &node.rpc);
-                    terminal.say(format_args!("{name}  stake {stake:>5}  {identity}  rpc {rpc}"));
+                    let details =
+                        if terminal.is_read() { format!("  stake {stake:>5}  {identity}") } else { String::new() };
+                    terminal.say(format_args!("{name}{details}  rpc {rpc}"));
                 }
                 terminal.say(format_args!("localnet ready after {seconds:.1} s"));
                 terminal.waits_for("waiting for the first root (32 votes deep)");
@@ -89,7 +91,9 @@ impl Watch {
             terminal.say(format_args!("first root on every node after {seconds:.1} s"));
             terminal.settled();
         }
-        self.print_slots(cluster, &clients, terminal);
+        if terminal.is_read() {
+            self.print_slots(cluster, &clients, terminal);
+        }
     }
 
     fn print_slots(&mut self, cluster: &Cluster, clients: &[Client], terminal: &Terminal) {

@@ -37,10 +37,6 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    pub(crate) const fn is_late(&self) -> bool {
-        self.delay_percent > LATE_PERCENT
-    }
-
     /// Whether to accept one more transaction, which has `blocks_left` blocks left to land in. `handed_in` is how many
     /// RPC has submitted by now: some may have been on their way when this backlog was recorded.
     ///
@@ -56,7 +52,7 @@ impl Backlog {
     }
 }
 
-/// How many of the waiting transactions landed recently.
+/// How many transactions landed recently.
 #[derive(Default)]
 pub(crate) struct Landings {
     /// Block height and number landed, ascending.

@@ -45,11 +45,15 @@ impl Buffer {
         rank.and_then(|rank| self.ranked.get(rank)).is_some_and(|held| held.packet() == packet)
     }
 
-    /// Offers a transaction that arrived at `since`.
+    /// Offers a transaction that arrived at `since`. Returns the cheapest one, if that was evicted for it.
     ///
     /// # Errors
-    /// Why it is not held. `Ok(true)` means that the cheapest one was evicted for it.
-    pub(crate) fn offer(&mut self, since: Now, mut transaction: VerifiedTransaction) -> Result<bool, DropReason> {
+    /// Why it is not held.
+    pub(crate) fn offer(
+        &mut self,
+        since: Now,
+        mut transaction: VerifiedTransaction,
+    ) -> Result<Option<Signature>, DropReason> {
         let signature = transaction.signature();
         if self.by_signature.contains_key(&signature) {
             return Err(DropReason::Duplicate);
@@ -59,9 +63,9 @@ impl Buffer {
         transaction.held_since = Some(since);
         self.by_signature.insert(signature, rank);
         self.by_age.insert((since, rank));
-        let Some((cheapest, evicted)) = self.ranked.insert(rank, transaction) else { return Ok(false) };
+        let Some((cheapest, evicted)) = self.ranked.insert(rank, transaction) else { return Ok(None) };
         self.forget_rank(cheapest, &evicted);
-        if cheapest == rank { Err(DropReason::Outbid) } else { Ok(true) }
+        if cheapest == rank { Err(DropReason::Outbid) } else { Ok(Some(evicted.signature())) }
     }
 
     /// Takes the best one, if it is no larger than `bytes_max`.
@@ -80,13 +84,12 @@ impl Buffer {
         }
     }
 
-    /// Removes those held for too long, and returns how many.
-    pub(crate) fn expire(&mut self, now: Now) -> u64 {
-        let mut expired = 0;
+    /// Removes those held for too long, and returns them.
+    pub(crate) fn expire(&mut self, now: Now) -> Vec<Signature> {
+        let mut expired = Vec::new();
         while self.next_expiry().is_some_and(|expiry| now.reached(expiry)) {
             let (_, rank) = *self.by_age.first().expect("one expires");
-            self.remove(rank);
-            expired += 1;
+            expired.extend(self.remove(rank).map(|transaction| transaction.signature()));
         }
         expired
     }
@@ -142,18 +145,18 @@ mod tests {
     fn when_full_the_cheapest_loses() {
         let mut buffer = Buffer::new(SLOT);
         for number in 0..BUFFER_MAX as u64 {
-            assert_eq!(buffer.offer(T0, samples::unsigned(number, 1_000)), Ok(false));
+            assert_eq!(buffer.offer(T0, samples::unsigned(number, 1_000)), Ok(None));
         }
         let newcomer = |price| samples::unsigned(u64::MAX - price, price);
         assert_eq!(buffer.offer(T0, newcomer(1_000)), Err(DropReason::Outbid), "as cheap, but later");
         assert_eq!(buffer.offer(T0, newcomer(0)), Err(DropReason::Outbid));
-        assert_eq!(buffer.offer(T0, newcomer(2_000)), Ok(true));
+        assert!(matches!(buffer.offer(T0, newcomer(2_000)), Ok(Some(_))));
         assert_eq!(buffer.offer(T0, newcomer(2_000)), Err(DropReason::Duplicate));
         assert_eq!(buffer.len(), BUFFER_MAX);
         assert!(buffer.holds(newcomer(2_000).packet()) && !buffer.holds(newcomer(0).packet()) && !buffer.holds(&[1]));
         assert_eq!(buffer.take_best(9_999), Some(held(newcomer(2_000))));
         assert_eq!((buffer.by_signature.len(), buffer.by_age.len()), (buffer.len(), buffer.len()));
-        assert_eq!(buffer.expire(T0.after(SLOT * HELD_SLOTS)), BUFFER_MAX as u64 - 1);
+        assert_eq!(buffer.expire(T0.after(SLOT * HELD_SLOTS)).len(), BUFFER_MAX - 1);
     }
 
     fn held(mut transaction: VerifiedTransaction) -> VerifiedTransaction {
@@ -165,7 +168,7 @@ mod tests {
     fn at_the_same_price_the_first_goes_first() {
         let mut buffer = Buffer::new(SLOT);
         for number in 1..4 {
-            assert_eq!(buffer.offer(T0, samples::unsigned(number, 5)), Ok(false));
+            assert_eq!(buffer.offer(T0, samples::unsigned(number, 5)), Ok(None));
         }
         buffer.forget(&samples::unsigned(2, 5).signature());
         let best = std::iter::from_fn(|| buffer.take_best(9_999)).map(|t| t.signature());

@@ -1,6 +1,9 @@
 //! Packets that wait for their signature checks, votes first.
 
-use crate::{DropReason, Effect, Source, submissions::SUBMISSIONS_MAX};
+use crate::{
+    DropReason, Effect, Source,
+    submissions::{SUBMISSIONS_MAX, signature_of},
+};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -43,8 +46,8 @@ pub(crate) enum Origin {
     Submitted(Signature),
 }
 
-/// Where a packet came from, and when.
-type Arrival = (Origin, Now);
+/// Where a packet came from, when, and the signature that it claims unless it is a vote.
+type Arrival = (Origin, Now, Option<Signature>);
 
 /// Bounded queues, and the batches that are being checked.
 #[derive(Default)]
@@ -73,7 +76,8 @@ impl Lanes {
         if lane.len() >= max {
             return Err(DropReason::LaneFull);
         }
-        lane.push_back(((origin, now), packet));
+        let signature = signature_of(&packet).filter(|_| origin != Origin::Outside(Source::Vote));
+        lane.push_back(((origin, now, signature), packet));
         Ok(())
     }
 
@@ -163,7 +167,7 @@ mod tests {
         assert_eq!(votes, CHECKS_RESERVED_FOR_VOTES);
         assert_eq!(lanes.returned(ids[0]).len(), CHECK_BATCH_MAX);
         let id = next_id(&mut lanes).expect("room for one more");
-        assert!(lanes.returned(id).iter().all(|(origin, _)| *origin == Origin::Outside(Source::Vote)));
+        assert!(lanes.returned(id).iter().all(|(origin, ..)| *origin == Origin::Outside(Source::Vote)));
         assert!(lanes.returned(id).is_empty(), "a batch comes back once");
     }
 

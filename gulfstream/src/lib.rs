@@ -37,11 +37,13 @@ mod ingress;
 mod lanes;
 mod machine;
 mod metrics;
+mod pace;
 mod ports;
 mod price;
 #[cfg(test)]
 mod samples;
 mod submissions;
+mod trail;
 
 pub use backlog::{Backlog, VALID_BLOCKS};
 pub use ballots::BALLOTS_MAX;
@@ -56,3 +58,4 @@ pub use metrics::{DropReason, Metrics};
 pub use ports::{Effect, GulfstreamConfig, Input, Source};
 pub use price::{Price, price};
 pub use submissions::{RETRY_SLOTS, SUBMISSIONS_MAX, signature_of};
+pub use trail::{MARKS_MAX, Mark, Step, Trail};

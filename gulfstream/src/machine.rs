@@ -1,5 +1,6 @@
 //! The machine: takes transactions in and decides where they go.
 
+use crate::backlog::{LATE_PERCENT, Landings};
 use crate::ballots::Ballots;
 use crate::buffer::Buffer;
 use crate::dedup::Seen;
@@ -7,13 +8,16 @@ use crate::forward::{Horizon, LeaderPort, Outbox};
 use crate::ingress::Ingress;
 use crate::lanes::{Lanes, Origin};
 use crate::submissions::{REPEATS_PER_CALL_MAX, Submissions, signature_of};
-use crate::{Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, VALID_BLOCKS, VerifiedTransaction};
+use crate::{
+    Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, Trail, VALID_BLOCKS,
+    VerifiedTransaction,
+};
 use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 use sundog_types::machine::earliest;
 use sundog_types::stages::{Stage, Stages};
 use sundog_types::transaction::TRANSACTION_BYTES_MAX;
-use sundog_types::{Effects, Machine, Now, Pubkey, Slot};
+use sundog_types::{Effects, Machine, Now, Pubkey, Signature, Slot};
 
 /// How many leftover transactions are forwarded when this node stops leading.
 const LEFTOVERS_MAX: usize = 1_024;
@@ -37,6 +41,8 @@ pub struct Gulfstream {
     buffer: Buffer,
     ballots: Ballots,
     submissions: Submissions,
+    /// Of all transactions, whoever sent them.
+    landings: Landings,
     horizon: Horizon,
     outbox: Outbox,
     leading: Option<Slot>,
@@ -44,6 +50,8 @@ pub struct Gulfstream {
     metrics: Metrics,
     /// How long transactions waited where. The leader adds the stages after this machine.
     pub stages: Stages,
+    /// What happened to each transaction. The leader adds its steps here, too.
+    pub trail: Trail,
 }
 
 impl Gulfstream {
@@ -62,12 +70,14 @@ impl Gulfstream {
             buffer: Buffer::new(config.slot),
             ballots: Ballots::new(),
             submissions: Submissions::new(config.slot),
+            landings: Landings::default(),
             horizon: Horizon::new(me, config.slot),
             outbox: Outbox::default(),
             leading: None,
             block_height: 0,
             metrics: Metrics::default(),
             stages: Stages::default(),
+            trail: Trail::default(),
         }
     }
 
@@ -83,10 +93,12 @@ impl Gulfstream {
         self.submissions.backlog(self.metrics.submitted)
     }
 
-    /// Whether more comes in than the cluster executes: blocks are confirmed late, or this leader does not keep up.
+    /// How many transactions all clients together may send over QUIC in a slot.
     #[must_use]
-    pub fn is_saturated(&self) -> bool {
-        self.backlog().is_late() || (self.leading.is_some() && self.buffer.len() > QUEUE_LONG)
+    pub fn clients_per_slot(&self) -> u64 {
+        let is_behind = self.leading.is_some() && self.buffer.len() > QUEUE_LONG;
+        let delay = if is_behind { 4 * LATE_PERCENT } else { self.backlog().delay_percent };
+        crate::pace::per_slot(self.landings.per_block(), delay)
     }
 
     /// Transactions and votes that wait for this node to lead.
@@ -130,18 +142,31 @@ impl Gulfstream {
         }
     }
 
+    /// Counts a transaction as dropped.
+    fn discard(&mut self, signature: impl Into<Option<Signature>>, why: DropReason) {
+        self.metrics.dropped[why] += 1;
+        self.trail.mark(signature, Step::Dropped(why));
+    }
+
+    /// Counts a transaction from RPC as lost, and so as dropped.
+    fn lose(&mut self, signature: impl Into<Option<Signature>>, why: DropReason) {
+        self.metrics.lost[why] += 1;
+        self.discard(signature, why);
+    }
+
     /// Keeps a transaction from RPC, and has it checked.
     fn submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
         self.metrics.submitted += 1;
         let last_valid = last_valid.unwrap_or(self.block_height.saturating_add(VALID_BLOCKS));
         let signature = signature_of(&packet).filter(|_| packet.len() <= TRANSACTION_BYTES_MAX);
-        let Some(signature) = signature else { return self.metrics.lose(DropReason::Malformed, 1) };
+        let Some(signature) = signature else { return self.lose(None, DropReason::Malformed) };
+        self.trail.mark(signature, Step::Submitted);
         if let Err(why) = self.submissions.keep(signature, last_valid, retries_max) {
-            return self.metrics.lose(why, 1);
+            return self.lose(signature, why);
         }
         if let Err(why) = self.lanes.push(now, Origin::Submitted(signature), packet) {
             self.submissions.forget(&signature);
-            self.metrics.lose(why, 1);
+            self.lose(signature, why);
         }
     }
 
@@ -166,18 +191,23 @@ impl Gulfstream {
         self.lanes.push(now, Origin::Outside(source), packet)
     }
 
-    fn checked(&mut self, now: Now, origin: Origin, result: Result<VerifiedTransaction, DropReason>) {
-        let outcome = match (origin, result) {
-            (Origin::Submitted(_), Ok(transaction)) => return self.send_submitted(now, transaction),
+    /// Takes the result of a check. Returns why a packet from outside is dropped.
+    fn checked(
+        &mut self,
+        now: Now,
+        origin: Origin,
+        result: Result<VerifiedTransaction, DropReason>,
+    ) -> Result<(), DropReason> {
+        match (origin, result) {
+            (Origin::Outside(source), result) => self.came(now, source, result?)?,
+            (Origin::Submitted(_), Ok(transaction)) => self.send_submitted(now, transaction),
             (Origin::Submitted(signature), Err(why)) => {
-                return self.metrics.lose(why, u64::from(self.submissions.forget(&signature)));
+                if self.submissions.forget(&signature) {
+                    self.lose(signature, why);
+                }
             }
-            (Origin::Outside(source), Ok(transaction)) => self.came(now, source, transaction),
-            (Origin::Outside(_), Err(why)) => Err(why),
-        };
-        if let Err(why) = outcome {
-            self.metrics.dropped[why] += 1;
         }
+        Ok(())
     }
 
     /// Handles a transaction from outside whose signatures hold.
@@ -270,9 +300,13 @@ impl Gulfstream {
                 Ok(()) => return,
             }
         }
+        let signature = transaction.signature();
         match self.buffer.offer(since, transaction) {
-            Ok(displaced) => self.metrics.dropped[DropReason::Outbid] += u64::from(displaced),
-            Err(why) => self.metrics.dropped[why] += 1,
+            Ok(displaced) => {
+                self.trail.mark(signature, Step::Held);
+                displaced.into_iter().for_each(|cheapest| self.discard(cheapest, DropReason::Outbid));
+            }
+            Err(why) => self.discard(signature, why),
         }
     }
 
@@ -307,8 +341,10 @@ impl Machine for Gulfstream {
         match input {
             Input::Packets { source, packets } => {
                 for packet in packets {
+                    let signature = signature_of(&packet).filter(|_| source != Source::Vote);
+                    self.trail.mark(signature, Step::Received(source));
                     if let Err(why) = self.admit(now, source, packet) {
-                        self.metrics.dropped[why] += 1;
+                        self.discard(signature, why);
                     }
                 }
             }
@@ -316,13 +352,15 @@ impl Machine for Gulfstream {
                 self.submit(now, packet, last_valid_block_height, retries_max);
             }
             Input::Checked { id, results } => {
-                for ((origin, since), result) in self.lanes.returned(id).into_iter().zip(results) {
+                for ((origin, since, signature), result) in self.lanes.returned(id).into_iter().zip(results) {
                     self.stages.note(
                         Stage::Check,
                         now.since(since),
                         u32::from(origin != Origin::Outside(Source::Vote)),
                     );
-                    self.checked(now, origin, result);
+                    if let Err(why) = self.checked(now, origin, result) {
+                        self.discard(signature, why);
+                    }
                 }
             }
             Input::Leaders(leaders) => self.horizon.leaders = leaders,
@@ -334,7 +372,7 @@ impl Machine for Gulfstream {
             Input::Tip { slot, block_height } => {
                 self.horizon.set_tip(now, slot);
                 self.block_height = block_height;
-                self.metrics.lose(DropReason::Expired, self.submissions.expire(block_height));
+                self.submissions.expire(block_height).into_iter().for_each(|late| self.lose(late, DropReason::Expired));
             }
             Input::Leading { slot } => {
                 let over = self.leading.is_some() && slot.is_none();
@@ -345,6 +383,7 @@ impl Machine for Gulfstream {
             }
             Input::Confirmed { after } => self.submissions.confirmed(after),
             Input::Landed { block_height, signatures } => {
+                self.landings.note(block_height, signatures.len() as u64);
                 self.metrics.landed += self.submissions.landed(block_height, &signatures);
                 signatures.iter().for_each(|signature| self.buffer.forget(signature));
             }
@@ -356,7 +395,7 @@ impl Machine for Gulfstream {
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         self.horizon.pass_to(now);
         self.repeat_submitted(now);
-        self.metrics.dropped[DropReason::Stale] += self.buffer.expire(now);
+        self.buffer.expire(now).into_iter().for_each(|old| self.discard(old, DropReason::Stale));
         out.extend(std::iter::from_fn(|| self.lanes.next_batch(now)));
         self.outbox.send(out);
     }
@@ -726,12 +765,26 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_saturated_while_block_after_block_is_confirmed_late() {
+    fn clients_are_slowed_down_while_block_after_block_is_confirmed_late() {
         let mut cluster = Cluster::new(&[2, 3]);
-        let saturated = [10, 900, 10, 10, 120, 120, 120, 10, 10].map(|ms| {
+        cluster.give(T0, Input::Landed { block_height: 1, signatures: vec![Signature::default(); 4_000] });
+        let slowed = [10, 900, 10, 10, 120, 120, 120, 10, 10].map(|ms| {
             cluster.give(T0, Input::Confirmed { after: Duration::from_millis(ms) });
-            u8::from(cluster.gulfstream.is_saturated())
+            u8::from(cluster.gulfstream.clients_per_slot() < 2_000)
         });
-        assert_eq!(saturated, [0, 0, 0, 0, 0, 1, 1, 0, 0]);
+        assert_eq!(slowed, [0, 0, 0, 0, 0, 1, 1, 0, 0]);
+    }
+
+    #[test]
+    fn the_trail_tells_why_a_transaction_was_dropped_and_nothing_of_votes() {
+        let mut cluster = Cluster::new(&[2, 3]);
+        let mut forged = samples::transfer(Sample::default()).to_vec();
+        forged[1..65].fill(7);
+        cluster.packet(T0, Source::Client(None), &forged.into());
+        cluster.packet(T0, Source::Vote, &samples::vote(1, 5));
+        let marks = cluster.gulfstream.trail.take();
+        assert!(marks.iter().all(|mark| mark.is_of(&[7; 64].into())));
+        let steps: Vec<Step> = marks.into_iter().map(|mark| mark.step).collect();
+        assert_eq!(steps, [Step::Received(Source::Client(None)), Step::Dropped(DropReason::BadSignature)]);
     }
 }

@@ -70,10 +70,30 @@ sundog_types::metrics! {
     }
 }
 
-impl Metrics {
-    /// Counts transactions from RPC as lost, and so as dropped.
-    pub(crate) fn lose(&mut self, why: DropReason, count: u64) {
-        self.lost[why] += count;
-        self.dropped[why] += count;
+impl DropReason {
+    /// The reason, for the transaction's sender.
+    #[must_use]
+    pub const fn words(self) -> &'static str {
+        match self {
+            Self::TooLarge => "it has more than 1,232 bytes",
+            Self::Malformed | Self::Unsanitary => "it is not a well-formed transaction",
+            Self::Version => "its version is neither legacy nor 0",
+            Self::SignatureCount => "it has the wrong number of signatures",
+            Self::NoInstructions => "it has no instructions",
+            Self::TooManyInstructions => "it has too many instructions",
+            Self::AccountTwice => "it names an account twice",
+            Self::TooManyLocks => "it names too many accounts",
+            Self::BadSignature => "a signature does not hold",
+            Self::RateLimited => "its sender sends more than its share",
+            Self::Duplicate => "the node had it already",
+            Self::LaneFull | Self::VotesFull | Self::RelayBudget | Self::RetriesFull => "the node is overloaded",
+            Self::NotAVote => "it came as a vote and is none",
+            Self::OldVote => "its voter has a newer vote",
+            Self::NotLeadingSoon => "the node does not lead soon",
+            Self::Outbid => "the queue is full of transactions that pay at least as much",
+            Self::Stale => "it waited for 300 slots",
+            Self::NoLeader => "no coming leader can be reached",
+            Self::Expired => "its blockhash expired before it landed",
+        }
     }
 }

@@ -143,11 +143,11 @@ impl Submissions {
         self.delay_percent = (2 * self.delay_percent + percent as u64) / 3;
     }
 
-    /// Removes the transactions that cannot land in a block above this height, and returns how many.
-    pub(crate) fn expire(&mut self, block_height: u64) -> u64 {
+    /// Removes the transactions that cannot land in a block above this height, and returns them.
+    pub(crate) fn expire(&mut self, block_height: u64) -> Vec<Signature> {
         let expired = self.waiting.iter().filter(|(_, waiting)| waiting.last_valid_block_height < block_height);
         let expired: Vec<Signature> = expired.map(|(signature, _)| *signature).collect();
-        expired.iter().filter(|signature| self.forget(signature)).count() as u64
+        expired.into_iter().filter(|signature| self.forget(signature)).collect()
     }
 
     /// When the next transaction is due to be sent again.
@@ -204,7 +204,7 @@ mod tests {
             assert!(submissions.repeat(slots(RETRY_SLOTS * round)).is_some());
             assert!(submissions.repeat(slots(RETRY_SLOTS * round)).is_none());
         }
-        assert_eq!((submissions.expire(150), submissions.expire(151)), (0, 1));
+        assert_eq!((submissions.expire(150).len(), submissions.expire(151).len()), (0, 1));
         assert_eq!((submissions.next_due(), submissions.backlog(1).waiting), (None, 0));
     }
 

@@ -16,10 +16,10 @@ impl View {
 }
 
 impl Node {
-    /// Whether clients that can be made to wait should send more slowly.
+    /// The time from one transaction that clients may send over QUIC to the next.
     #[must_use]
-    pub fn is_saturated(&self) -> bool {
-        self.gulfstream.is_saturated()
+    pub fn client_interval(&self) -> std::time::Duration {
+        self.config.slot / u32::try_from(self.gulfstream.clients_per_slot()).unwrap_or(u32::MAX)
     }
 
     /// Takes a transaction from RPC. Clients resend what they hear nothing of, so it may have landed meanwhile.

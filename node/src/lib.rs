@@ -30,6 +30,7 @@ mod job;
 mod leading;
 mod memory;
 mod missing_tower;
+mod observer;
 mod own_block;
 pub mod payments;
 mod ports;
@@ -50,10 +51,12 @@ mod voting;
 mod waiting;
 mod windows;
 mod wiring;
+mod witness;
 
 pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored};
 pub use from_gossip::ProofCheck;
 pub use job::{Done, Job, ShredJob};
+pub use observer::Observer;
 pub use ports::{Effect, Event, Input, Socket, transactions_batch};
 pub use replay::{ChainSoFar, Replay, Replayed, Start, Tally};
 pub use restart::{RestartError, RestartOrder, WayBack, blocks_above, way_back};
@@ -62,9 +65,10 @@ pub use roots::meta_of;
 pub use slots::{Frozen, Slots};
 pub use sundog_runtime::FEATURE_SET;
 pub use sundog_tower::Divergence;
-pub use view::{Counters, GossipNow, Sample, View};
+pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
 pub use vote_view::{VoteView, fork_blocks, votes_of};
 pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
+pub use witness::Witness;
 
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -243,6 +247,11 @@ impl Node {
         heard && !behind && self.startup.wait.is_none() && self.startup.reexecuting.is_none()
     }
 
+    fn set_time(&mut self, now: Now) {
+        self.now = now;
+        self.gulfstream.trail.unix_ms = now.unix_ms;
+    }
+
     fn take(&mut self, input: Input) {
         match input {
             Input::Gossip { from, bytes } => {
@@ -302,7 +311,7 @@ impl Machine for Node {
     type Effect = Effect;
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
-        self.now = now;
+        self.set_time(now);
         let brings_blocks = matches!(input, Input::Shred { .. } | Input::RepairResponse { .. });
         if self.startup.wait.is_none() || !brings_blocks {
             self.take(input);
@@ -311,7 +320,7 @@ impl Machine for Node {
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
-        self.now = now;
+        self.set_time(now);
         self.machines_timeout();
         self.settle();
         self.lead_timeout();

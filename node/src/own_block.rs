@@ -2,8 +2,9 @@
 
 use super::{Effect, Frozen, Node, job::Job, windows};
 use solana_transaction::versioned::VersionedTransaction;
+use solana_transaction_error::TransactionError;
 use std::time::Duration;
-use sundog_gulfstream::VerifiedTransaction;
+use sundog_gulfstream::{DropReason, Step, VerifiedTransaction};
 use sundog_poh::RecorderInput;
 use sundog_runtime::{Bank, Executed};
 use sundog_types::{Hash, Now, Slot, TickHeight, entry::Entry, stages::Stage, vote::is_simple_vote};
@@ -147,9 +148,16 @@ impl Node {
         };
         block.bank = Some(bank);
         block.left.extend(left);
-        for error in executed.rejections().into_iter().flatten() {
+        for (transaction, error) in transactions.iter().zip(executed.rejections()) {
+            let Some(error) = error else { continue };
             tracing::debug!(slot = %block.slot, %error, "a transaction cannot be in this block");
             self.counters.rejected += 1;
+            let step = match error {
+                _ if transaction.is_vote() => continue,
+                TransactionError::AlreadyProcessed => Step::Dropped(DropReason::Duplicate),
+                error => Step::Rejected(error.to_string().into()),
+            };
+            self.gulfstream.trail.mark(transaction.signature(), step);
         }
         let processed = executed.processed();
         if processed.is_empty() {
@@ -169,7 +177,11 @@ impl Node {
         let Some(recording) = block.recording.take_if(|r| r.id == id) else { return };
         let bank = block.bank.as_mut().expect("the bank stays here while its entry is recorded");
         let transactions = recording.processed;
-        let timed = transactions.iter().filter(|transaction| !is_simple_vote(transaction)).count() as u32;
+        let mut timed = 0;
+        for transaction in transactions.iter().filter(|transaction| !is_simple_vote(transaction)) {
+            self.gulfstream.trail.mark(transaction.signatures.first().copied(), Step::Executed(block.slot));
+            timed += 1;
+        }
         self.gulfstream.stages.note(Stage::Execute, self.now.since(block.taken), timed);
         block.recorded.push((self.now, timed));
         let committed = bank.commit(*recording.executed);

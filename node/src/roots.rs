@@ -2,7 +2,7 @@
 //! forgotten.
 
 use super::{Effect, Event, Frozen, Node, Tally, memory::Awaited, slots::Block};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_ledger::SlotMeta;
 use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_runtime::Bank;
@@ -65,6 +65,7 @@ impl Node {
         if !mine {
             self.counters.propagation_ms += tally.ms;
             self.counters.propagated += 1;
+            self.view.block_times.replay.note(Duration::from_millis(tally.ms), 1);
         }
         let block = Arc::new(frozen_block(&bank, meta, executed));
         self.disk.frozen.push(Arc::clone(&block));
@@ -118,6 +119,7 @@ impl Node {
             self.roots.confirmed = slot;
             self.out.push(Effect::Event(Event::Confirmed { slot }));
             if let Some(ended) = self.slots.record(slot).and_then(|record| record.ended) {
+                self.view.block_times.confirmation.note(self.now.since(ended), 1);
                 self.gulf(sundog_gulfstream::Input::Confirmed { after: self.now.since(ended) });
             }
             self.settle_transactions(slot);
@@ -259,6 +261,7 @@ impl Node {
     fn report_skipped(&mut self, old: Slot, chain: &[Slot]) {
         let end = chain.last().map_or(0, |slot| slot.get());
         for slot in (old.next().get()..end).map(Slot::new).filter(|slot| chain.binary_search(slot).is_err()) {
+            self.counters.skipped += 1;
             if let Some(leader) = self.cluster.leaders.leader(slot) {
                 self.out.push(Effect::Event(Event::Skipped { slot, leader }));
             }

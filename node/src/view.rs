@@ -10,7 +10,8 @@ use sundog_rpc::chain::{Health, Leaderless};
 use sundog_runtime::Bank;
 use sundog_tower::Abstain;
 use sundog_types::{
-    Now, Pubkey, Slot, executed::ExecutedTransaction, peer::Peer, schedule::Leaders, vote::is_simple_vote,
+    Now, Pubkey, Slot, executed::ExecutedTransaction, peer::Peer, schedule::Leaders, stages::Histogram,
+    vote::is_simple_vote,
 };
 
 /// Samples of the chain's pace kept: twelve hours of one-minute samples, as clients ask for at most 720.
@@ -81,10 +82,22 @@ pub struct View {
     pub gulfstream: Arc<sundog_gulfstream::Metrics>,
     /// How long transactions waited where.
     pub stages: Arc<sundog_types::stages::Stages>,
+    pub block_times: BlockTimes,
+    /// What happened to transactions since the view before.
+    pub marks: Vec<sundog_gulfstream::Mark>,
     /// The transactions from RPC that wait to land.
     pub backlog: sundog_gulfstream::Backlog,
     /// The tower and the forks.
     pub vote_view: Arc<VoteView>,
+}
+
+/// How long blocks took.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BlockTimes {
+    /// From the first shred of another leader's block until it is executed.
+    pub replay: Histogram,
+    /// From the end of a block until it is confirmed.
+    pub confirmation: Histogram,
 }
 
 /// Gossip at one moment.
@@ -137,6 +150,8 @@ sundog_types::metrics! {
         transactions { transactions }
         /// Votes cast
         votes { votes }
+        /// Slots without a block on the finalized chain
+        skipped_slots { skipped }
         /// Blocks found dead
         dead_blocks { dead }
         /// Executed blocks of which the cluster chose another version, by what became of them
@@ -215,6 +230,7 @@ pub(super) struct Publisher {
     gossip: Arc<GossipNow>,
     gossip_since: Option<Now>,
     samples: Samples,
+    pub(super) block_times: BlockTimes,
     /// The last block not voted for, and why not.
     pub(super) abstained: Option<(Slot, Abstain)>,
 }
@@ -252,7 +268,8 @@ impl Node {
             self.view.gossip_since = Some(self.now);
             self.view.gossip = Arc::new(self.gossip_now());
         }
-        self.out.push(Effect::Publish(Arc::new(self.look())));
+        let view = Arc::new(self.look());
+        self.out.push(Effect::Publish(view));
     }
 
     fn gossip_now(&self) -> GossipNow {
@@ -268,7 +285,8 @@ impl Node {
     }
 
     /// A view of the node at this moment.
-    fn look(&self) -> View {
+    fn look(&mut self) -> View {
+        let marks = self.gulfstream.trail.take();
         let root = self.slots.root_bank();
         let at = |slot: Slot| Arc::clone(self.slots.get(slot).map_or(root, |frozen| &frozen.bank));
         let processed = at(self.leading.reset.map_or(self.slots.root(), |reset| reset.slot));
@@ -297,6 +315,8 @@ impl Node {
             gossip_now: Arc::clone(&self.view.gossip),
             gulfstream: Arc::new(self.gulfstream.metrics().clone()),
             stages: Arc::new(self.gulfstream.stages.clone()),
+            block_times: self.view.block_times,
+            marks,
             backlog: self.gulfstream.backlog(),
             vote_view: Arc::new(self.vote_view()),
         }

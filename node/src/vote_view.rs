@@ -15,8 +15,8 @@ pub struct VoteView {
     identity: Pubkey,
     account: Option<Pubkey>,
     tower: Tower,
-    choice: ForkChoice,
-    decision: Option<Decision>,
+    pub(super) choice: ForkChoice,
+    pub(super) decision: Option<Decision>,
     abstained: Option<(Slot, Abstain)>,
     /// The bank of the heaviest block, which tells which own votes have landed.
     heaviest: Option<Arc<Bank>>,
@@ -109,7 +109,7 @@ fn last_decision(decision: &Decision) -> LastDecision {
 }
 
 /// Why a block was not voted for, for people.
-fn reason(why: &Abstain) -> String {
+pub(super) fn reason(why: &Abstain) -> String {
     let share = |stake: u64, total: u64| 100.0 * stake as f64 / total.max(1) as f64;
     match *why {
         Abstain::NotNewer { last } => format!("it is not newer than the last vote, {last}"),

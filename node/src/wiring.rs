@@ -3,7 +3,7 @@
 use super::{Done, Effect, Event, Job, Node, Socket, Tally, memory::Awaited, replaying::EntryBatch};
 use std::{collections::VecDeque, sync::Arc};
 use sundog_gossip::wire::duplicate::DuplicateProof;
-use sundog_gulfstream::Source;
+use sundog_gulfstream::{Source, Step, signature_of};
 use sundog_types::{Machine, Pubkey, ShredIndex, Slot, store::Batch};
 
 /// What the machines asked for and the node has not handled yet, in the order in which it arose. Empty between two
@@ -217,6 +217,9 @@ impl Node {
         match effect {
             E::Check { id, packets } => self.out.push(Effect::Run(Job::CheckTransactions { id, packets })),
             E::Forward { to, addr, transactions } => {
+                transactions
+                    .iter()
+                    .for_each(|packet| self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to)));
                 self.out.push(Effect::SendTransactions { to, address: addr, transactions });
             }
         }

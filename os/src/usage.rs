@@ -1,10 +1,31 @@
 //! What a process takes of the machine.
 
-use std::path::Path;
+use std::{path::Path, time::Instant};
+use sundog_watch::Usage;
 
 /// Size of a memory page and clock ticks per second, as Linux has them on every machine that this runs on.
 const PAGE_BYTES: u64 = 4_096;
 const CLOCK_TICKS: f64 = 100.0;
+
+/// Measures a process again and again.
+#[derive(Default)]
+pub struct Gauge {
+    /// When it last did, and the processor time until then.
+    last: Option<(Instant, f64)>,
+}
+
+impl Gauge {
+    /// What a process with this ledger has taken since the last reading, if that is at least a second ago.
+    pub fn read(&mut self, pid: u32, ledger: &Path) -> Option<Usage> {
+        if self.last.is_some_and(|(at, _)| at.elapsed().as_secs() == 0) {
+            return None;
+        }
+        let seconds = cpu_seconds(pid)?;
+        let (at, before) = self.last.replace((Instant::now(), seconds))?;
+        let cpu_percent = (100.0 * (seconds - before).max(0.0) / at.elapsed().as_secs_f64()) as f32;
+        Some(Usage { cpu_percent, memory_bytes: memory_bytes(pid)?, disk_bytes: disk_bytes(ledger) })
+    }
+}
 
 /// Processor time that a process has used so far, where the system has `/proc`.
 pub fn cpu_seconds(pid: u32) -> Option<f64> {

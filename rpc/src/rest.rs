@@ -4,8 +4,10 @@ use crate::{
     chain::{Chain, Health},
     commitment::Commitment,
 };
+use serde_json::{Value, json};
+use sundog_types::{peer::Peer, vote::is_simple_vote};
 
-/// An answer to a GET: an HTTP status and a body of plain text.
+/// An answer to a GET: an HTTP status and a body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
     /// The HTTP status.
@@ -13,15 +15,29 @@ pub struct Page {
     pub body: String,
 }
 
+impl Page {
+    /// The media type of its body.
+    #[must_use]
+    pub fn media_type(&self) -> &'static str {
+        if self.body.starts_with('{') { "application/json; charset=utf-8" } else { "text/plain; charset=utf-8" }
+    }
+}
+
 /// Answers a GET of `path` (protocol/rpc.md#http). Health is always status 200: load balancers read the word.
 #[must_use]
 pub fn get(chain: &dyn Chain, path: &str) -> Page {
-    let body = match path {
-        "/health" => match chain.health() {
-            Health::Ok => "ok".to_owned(),
-            Health::Behind(_) => "behind".to_owned(),
-            Health::Unknown | Health::Leaderless(_) | Health::Waiting { .. } => "unknown".to_owned(),
+    let body = match path.trim_end_matches('/') {
+        "/health" => health(chain).to_owned(),
+        "/api/v1/openapi.json" => include_str!("openapi.json").to_owned(),
+        "/api/v1/node/info" => node_info(chain).to_string(),
+        "/api/v1/node/peers" => peers(chain).to_string(),
+        "/api/v1/blocks/latest" => match latest_block(chain) {
+            Some(block) => block.to_string(),
+            None => return refusal(503, "this node has no confirmed block yet; ask again in a moment"),
         },
+        path if path.starts_with("/api") => {
+            return refusal(404, "there is no such path; /api/v1/openapi.json lists them");
+        }
         "/v0/circulating-supply" | "/v0/total-supply" => {
             lamports_as_sol(chain.bank(Commitment::Finalized).capitalization())
         }
@@ -30,6 +46,68 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         }
     };
     Page { status: 200, body }
+}
+
+fn refusal(status: u16, why: &str) -> Page {
+    Page { status, body: json!({ "error": why }).to_string() }
+}
+
+fn health(chain: &dyn Chain) -> &'static str {
+    match chain.health() {
+        Health::Ok => "ok",
+        Health::Behind(_) => "behind",
+        Health::Unknown | Health::Leaderless(_) | Health::Waiting { .. } => "unknown",
+    }
+}
+
+fn node_info(chain: &dyn Chain) -> Value {
+    let node = chain.node();
+    // The oldest first, so that they are in order although the node goes on meanwhile.
+    let [finalized, confirmed, processed] =
+        [Commitment::Finalized, Commitment::Confirmed, Commitment::Processed].map(|level| chain.bank(level).slot());
+    json!({
+        "identity": node.identity.to_string(),
+        "voteAccount": chain.tower().vote_account,
+        "version": node.version,
+        "genesisHash": node.genesis_hash.to_string(),
+        "shredVersion": node.shred_version,
+        "health": health(chain),
+        "epoch": chain.leaders().epoch(processed).get(),
+        "processedSlot": processed.get(),
+        "confirmedSlot": confirmed.get(),
+        "finalizedSlot": finalized.get(),
+    })
+}
+
+fn peers(chain: &dyn Chain) -> Value {
+    let facts = |peer: &Peer| {
+        json!({
+            "identity": peer.identity.to_string(),
+            "stake": peer.stake.to_string(),
+            "version": peer.version.number.map(|part| part.to_string()).join("."),
+            "shredVersion": peer.shred_version,
+            "gossip": peer.addresses.gossip,
+            "tpuQuic": peer.addresses.tpu_quic,
+            "rpc": peer.addresses.rpc,
+        })
+    };
+    json!({ "peers": chain.peers().iter().filter(|peer| peer.identity != chain.node().identity).map(facts).collect::<Value>() })
+}
+
+fn latest_block(chain: &dyn Chain) -> Option<Value> {
+    let slot = chain.bank(Commitment::Confirmed).slot();
+    let block = chain.history().block(slot)?;
+    Some(json!({
+        "slot": slot.get(),
+        "parentSlot": block.meta.parent.get(),
+        "leader": chain.leaders().leader(slot).map(|leader| leader.to_string()),
+        "blockHeight": block.meta.block_height,
+        "blockTime": block.meta.block_time,
+        "blockhash": block.meta.blockhash.to_string(),
+        "previousBlockhash": block.meta.previous_blockhash.to_string(),
+        "transactions": block.transactions.len(),
+        "votes": block.transactions.iter().filter(|executed| is_simple_vote(&executed.transaction)).count(),
+    }))
 }
 
 /// Lamports as a decimal number of SOL, exactly.

@@ -468,3 +468,15 @@ async fn below_quic_a_peer_that_is_not_heard_is_lost_and_heard_again_on_the_same
     });
     assert_eq!(numbers.collect::<Vec<_>>(), [1, 3], "what was not heard is lost");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_together_are_read_no_faster_than_the_node_allows_and_lose_nothing() {
+    let (address, ends) = serve(Protocol::Tpu, &credentials(&key(1)));
+    ends.set_client_interval(Duration::from_millis(2));
+    let (started, clients) = (Instant::now(), [2, 3].map(|number| dial(Protocol::Tpu, &credentials(&key(number)))));
+    clients.iter().for_each(|client| client.send_all(address, None, vec![Bytes::from_static(b"a transaction"); 300]));
+    let count = |input: &Input| if let Input::Transactions { packets, .. } = input { packets.len() } else { 0 };
+    receive(ends, move |taken| taken.iter().map(count).sum::<usize>() == 600).await;
+    // A burst of 100 ms is free, and so is the last batch of each client. A slow machine only takes longer.
+    assert!(started.elapsed() >= Duration::from_millis(2 * (600 - 2 * 64) - 100));
+}

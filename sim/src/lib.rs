@@ -22,6 +22,7 @@ mod config;
 mod cuts;
 mod engine;
 mod faults;
+mod film;
 mod fork;
 pub mod gossip;
 mod host;

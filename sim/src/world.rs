@@ -4,6 +4,7 @@ use super::{
     Fault, Host, Port, Wire, WorldConfig,
     config::UNIX_START_MS,
     engine::{Engine, Play},
+    film::Film,
     links::Links,
     votes::Checker,
     work::Work,
@@ -18,7 +19,7 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gulfstream::Source;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_node::{
-    Boot, BootError, Done, Effect, GossipSettings, Input, Job, Retention, Socket, SyncBounds, Voter, stored,
+    Boot, BootError, Done, Effect, GossipSettings, Input, Job, Observer, Retention, Socket, SyncBounds, Voter, stored,
 };
 use sundog_poh::Recorder;
 use sundog_runtime::genesis::GenesisConfig;
@@ -55,6 +56,7 @@ pub struct World {
     pub wire: Wire,
     /// Shared by all nodes: what one has verified is valid for all.
     work: Work,
+    pub(super) film: Option<Film<Observer>>,
 }
 
 impl World {
@@ -75,6 +77,7 @@ impl World {
             links: Links::default(),
             wire: Wire::default(),
             work: Work::default(),
+            film: None,
         };
         for host in 0..world.hosts.len() {
             world.start(host);
@@ -301,6 +304,7 @@ impl Play for World {
 
     fn carry_out(&mut self, host: usize, effects: Effects<Effect>) {
         for effect in effects {
+            self.film(host, &effect);
             match effect {
                 Effect::SendUdp { socket, to, bytes } => self.send_udp(host, socket, to, bytes),
                 Effect::SendShred { addresses, shred, .. } => {

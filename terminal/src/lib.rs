@@ -1,7 +1,8 @@
 //! Show things in a terminal, in the room that it has.
 //!
 //! # Design
-//! Commands hand over lines, tables and facts. A table drops the columns that matter least until it fits.
+//! Commands hand over lines, tables and facts. A table drops the columns that matter least until it fits. The [`live`]
+//! view follows a cluster as its page does.
 //!
 //! # Invariants
 //! - A reader that has gone is no error.
@@ -11,6 +12,7 @@
 
 pub mod invocation;
 pub mod json;
+pub mod live;
 pub mod screen;
 pub mod table;
 

@@ -13,15 +13,30 @@ use std::{
     time::Duration,
 };
 use sundog_gossip::{
-    Contact, CrdsData, CrdsValue, Effect, Gossip, GossipConfig, Input, check,
+    Contact, CrdsData, CrdsValue, Effect, Gossip, GossipConfig, Input, check, check_with,
     wire::{Protocol, Prune, contact::ContactInfo, duplicate::DuplicateProof},
 };
 use sundog_types::{
     Machine as _, Now, Pubkey, Signature, Slot,
+    kernel::ed25519::Check,
     peer::Addresses,
     ping::Pong,
+    sign::Verify,
     sign::{Identity, Sign as _, SignRole},
 };
+
+/// Takes every signature for good, so that only the decoder's memory is counted.
+struct Trusting;
+
+impl Verify for Trusting {
+    fn holds_all(&self, checks: &[Check<'_>]) -> Vec<bool> {
+        vec![true; checks.len()]
+    }
+
+    fn holds_once(&self, _: &Pubkey, _: &[u8], _: &Signature) -> bool {
+        true
+    }
+}
 
 /// Reads everything in a datagram.
 fn read_datagram(bytes: &Bytes) -> bool {
@@ -43,7 +58,7 @@ fn read_datagram(bytes: &Bytes) -> bool {
         }
         Protocol::PruneMessage(..) | Protocol::PingMessage(_) | Protocol::PongMessage(_) => {}
     }
-    black_box(check(bytes).is_ok());
+    black_box(check_with(bytes, &Trusting).is_ok());
     true
 }
 
@@ -59,8 +74,8 @@ fn read_value(data: &CrdsData) {
 #[test]
 fn mutated_gossip_packets_are_survived() {
     // The slots of a vote grow most: two bytes on the wire are sixteen in a list, which grows by doubling and is then cut
-    // to its length. And a signature with its key, 96 bytes, takes under 12 KB while it is checked.
-    survives(samples::gossip, PerByte(24 + 128), read_datagram);
+    // to its length.
+    survives(samples::gossip, PerByte(24), read_datagram);
 }
 
 /// What may be allocated to read one part of epoch slots: its slots in a list that grows by doubling, its bitmap, and

@@ -9,6 +9,7 @@ mod chaos;
 mod clocks;
 mod crashes;
 mod epochs;
+mod films;
 mod first_slot;
 mod found_out;
 mod gaps;

@@ -27,11 +27,19 @@ pub const BOUNDS_US: [u64; 20] = [
 /// How many times fell into each bucket.
 pub type Counts = [u64; BOUNDS_US.len() + 1];
 
-/// The times in one stage.
+/// Times, counted in buckets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Histogram {
     pub counts: Counts,
     pub sum: Duration,
+}
+
+impl Histogram {
+    /// Counts a time so often.
+    pub fn note(&mut self, time: Duration, count: u32) {
+        self.counts[BOUNDS_US.partition_point(|bound| u128::from(*bound) < time.as_micros())] += u64::from(count);
+        self.sum = self.sum.saturating_add(time.saturating_mul(count));
+    }
 }
 
 /// A histogram for each stage.
@@ -41,9 +49,7 @@ pub struct Stages([Histogram; Stage::COUNT]);
 impl Stages {
     /// Counts so many transactions that spent this time in a stage.
     pub fn note(&mut self, stage: Stage, time: Duration, transactions: u32) {
-        let Histogram { counts, sum } = &mut self.0[stage as usize];
-        counts[BOUNDS_US.partition_point(|bound| u128::from(*bound) < time.as_micros())] += u64::from(transactions);
-        *sum = sum.saturating_add(time.saturating_mul(transactions));
+        self.0[stage as usize].note(time, transactions);
     }
 
     /// The times in a stage.

@@ -145,7 +145,7 @@ impl Table {
         self.bytes += bytes;
         self.history.insert(order, value.clone());
         self.prefixes.insert((hash_prefix(value.hash()), order), value.clone());
-        if node != self.me {
+        if need.origins > 0 && node != self.me {
             self.by_stake.insert((self.stake(&node), node));
         }
         let origin = self.origins.entry(node).or_insert_with(|| Origin { values: BTreeMap::new(), seen: now });

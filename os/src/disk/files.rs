@@ -132,6 +132,21 @@ pub fn read_keypair(path: &Path) -> Result<Keypair, FileError> {
 /// If the file exists and `overwrite` is not set, or cannot be written.
 pub fn write_keypair(path: &Path, keypair: &Keypair, overwrite: bool) -> Result<(), FileError> {
     let text = serde_json::to_string(&keypair.to_bytes().to_vec()).expect("numbers serialise");
+    write_private(path, &text, overwrite)
+}
+
+/// Writes facts as JSON, to a file that only its owner can read and that is complete as soon as it appears.
+///
+/// # Errors
+/// If it cannot be written.
+pub fn write_secret(path: &Path, facts: &impl Serialize) -> Result<(), FileError> {
+    let new = path.with_extension("new");
+    let _ = fs::remove_file(&new);
+    write_private(&new, &serde_json::to_string_pretty(facts).expect("facts serialise"), false)?;
+    fs::rename(&new, path).map_err(io_error(path))
+}
+
+fn write_private(path: &Path, text: &str, overwrite: bool) -> Result<(), FileError> {
     let mut options = fs::OpenOptions::new();
     options.write(true).create(true).truncate(true).create_new(!overwrite);
     #[cfg(unix)]

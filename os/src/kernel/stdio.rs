@@ -1,4 +1,4 @@
-//! Changes where standard error goes while the process runs.
+//! The standard streams of this process.
 #![allow(unsafe_code)]
 
 /// Redirects this process's standard error to a file. No line is lost or cut, whichever thread or library writes it:
@@ -22,4 +22,14 @@ pub fn redirect_stderr(file: &std::fs::File) -> std::io::Result<()> {
         let _ = file;
         Err(std::io::Error::from(std::io::ErrorKind::Unsupported))
     }
+}
+
+/// Whether standard input is a terminal that this process may read. The system halts one that tries from the background.
+#[must_use]
+pub fn is_in_foreground() -> bool {
+    #[cfg(unix)]
+    // SAFETY: both take and return numbers. The first fails with -1, which is no group's number.
+    return unsafe { libc::tcgetpgrp(libc::STDIN_FILENO) == libc::getpgrp() };
+    #[cfg(not(unix))]
+    return std::io::IsTerminal::is_terminal(&std::io::stdin());
 }

@@ -59,6 +59,14 @@ impl Capped {
         Self { listener, places, leaving, silence, take_wait: TAKE_WAIT, traffic }
     }
 
+    /// The address on which it listens.
+    ///
+    /// # Errors
+    /// If the system does not tell.
+    pub fn address(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+
     /// The next connection, and where it comes from.
     pub async fn accept(&mut self) -> (Connection, SocketAddr) {
         loop {

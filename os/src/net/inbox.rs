@@ -14,8 +14,8 @@ pub trait Inbox: Send + Sync {
     /// Takes transactions, or drops them if too many wait.
     fn transactions(&self, source: Source, packets: Vec<Bytes>);
 
-    /// Whether more transactions come in than the cluster executes.
-    fn is_saturated(&self) -> bool;
+    /// The time from one transaction that clients may send to the next, all clients together.
+    fn client_interval(&self) -> std::time::Duration;
 
     /// Takes what bulk sync received, in the order of the calls, once there is room. False if the node has ended.
     fn sync(&self, input: sync::Input) -> BoxFuture<'_, bool>;

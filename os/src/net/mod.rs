@@ -8,6 +8,7 @@ pub mod faults;
 pub mod host;
 pub mod inbox;
 pub mod ip_echo;
+pub mod page;
 pub mod places;
 pub mod port_claim;
 pub mod quic;

@@ -152,7 +152,7 @@ async fn page(shared: &Shared, client: &Arc<Client>, uri: Uri) -> Response {
         Ok(Ok(Found::At(place))) => (StatusCode::SEE_OTHER, [(header::LOCATION, place)]).into_response(),
         Ok(Err(page)) => {
             let status = StatusCode::from_u16(page.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-            (status, page.body).into_response()
+            (status, [(header::CONTENT_TYPE, page.media_type())], page.body).into_response()
         }
         Err(refusal) => refusal,
     }

@@ -3,7 +3,7 @@
 use crate::{
     disk::storage::Order,
     net::udp::Outgoing,
-    run::{feed::Feed, lanes::Ends, shell::Shell, workers::Workers},
+    run::{feed::Feed, lanes::Ends, notes::Scribe, shell::Shell, workers::Workers},
 };
 use flume::Sender;
 use std::{sync::Arc, time::Duration};
@@ -45,8 +45,11 @@ pub fn run(mut node: Node, ends: &Ends, world: &World, mut effects: Vec<Effect>)
     // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most urgent
     // job.
     let mut checks: [Vec<Job>; 2] = Default::default();
+    let mut scribe = Scribe::new(&node.identity(), Arc::clone(&world.shell.notes));
+    let mut now = world.shell.clock.now();
     loop {
         for effect in effects.drain(..) {
+            scribe.see(now.unix_ms, &effect);
             match effect {
                 Effect::Run(job) if job.is_check() => checks[usize::from(job.can_wait())].push(job),
                 effect => world.carry_out(effect),
@@ -58,15 +61,15 @@ pub fn run(mut node: Node, ends: &Ends, world: &World, mut effects: Vec<Effect>)
                 world.workers.run(some);
             }
         }
-        let now = world.shell.clock.now();
-        ends.set_saturated(node.is_saturated());
+        now = world.shell.clock.now();
+        ends.set_client_interval(node.client_interval());
         let wait = node.poll_timeout().map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
         if !ends.take(wait, &mut inputs) || world.feed.closed() {
             node.shut_down(&mut effects);
             effects.drain(..).for_each(|effect| world.carry_out(effect));
             return;
         }
-        let now = world.shell.clock.now();
+        now = world.shell.clock.now();
         for input in inputs.drain(..) {
             node.handle(now, input, &mut effects);
         }

@@ -10,7 +10,7 @@ use std::{
     collections::VecDeque,
     sync::{
         Arc, Condvar, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -99,7 +99,7 @@ struct Shared {
     arrived: Condvar,
     room: Condvar,
     dropped: [AtomicU64; Lane::COUNT],
-    saturated: AtomicBool,
+    client_interval_ns: AtomicU64,
 }
 
 impl Shared {
@@ -200,8 +200,8 @@ impl Inbox for Lanes {
         self.offer(Lane::Transactions, Input::Transactions { source, packets });
     }
 
-    fn is_saturated(&self) -> bool {
-        self.shared().saturated.load(Ordering::Relaxed)
+    fn client_interval(&self) -> Duration {
+        Duration::from_nanos(self.shared().client_interval_ns.load(Ordering::Relaxed))
     }
 
     fn sync(&self, input: sync::Input) -> BoxFuture<'_, bool> {
@@ -235,9 +235,9 @@ impl Drop for Ends {
 }
 
 impl Ends {
-    /// Sets what [`Inbox::is_saturated`] says.
-    pub fn set_saturated(&self, saturated: bool) {
-        self.shared.saturated.store(saturated, Ordering::Relaxed);
+    /// Sets what [`Inbox::client_interval`] says.
+    pub fn set_client_interval(&self, interval: Duration) {
+        self.shared.client_interval_ns.store(interval.as_nanos() as u64, Ordering::Relaxed);
     }
 
     /// Takes the inputs that wait, most important first; if there are none, waits for at most `timeout`. False once
@@ -398,5 +398,17 @@ mod tests {
         });
         assert!(lanes.offer(Lane::Votes, transactions()));
         assert_eq!(node.join().expect("it ends"), 1);
+    }
+
+    #[test]
+    fn a_node_that_has_just_taken_transactions_is_woken_by_a_vote_but_not_by_more_and_soon_looks_itself() {
+        let (lanes, ends) = Lanes::new();
+        let mut taken = Vec::new();
+        assert!(lanes.offer(Lane::Transactions, transactions()) && ends.take(Duration::ZERO, &mut taken));
+        lock(&lanes.shared().queues).node_sleeps = true;
+        let sleeps_after = |lane| lanes.offer(lane, transactions()) && lock(&lanes.shared().queues).node_sleeps;
+        assert_eq!([Lane::Transactions, Lane::Votes].map(sleeps_after), [true, false]);
+        assert!(ends.take(Duration::ZERO, &mut taken) && taken.len() == 3);
+        assert!(ends.take(Duration::MAX, &mut Vec::new()), "it returns though nothing comes");
     }
 }

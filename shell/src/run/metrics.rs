@@ -4,43 +4,38 @@ use crate::{
     disk::written::Recent,
     run::{
         lanes::{Lane, Lanes},
-        pushes::PushPage,
-        shreds::{ShredsError, SlotShreds},
+        notes::Notes,
     },
 };
 use arc_swap::ArcSwapOption;
-use axum::{
-    Router,
-    extract::{Path, State},
-    http::{StatusCode, header},
-    response::{IntoResponse as _, Response},
-    routing::get,
-};
 use prometheus_client::{
     collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric as _, NoLabelSet, text::encode},
+    encoding::{DescriptorEncoder, EncodeGaugeValue, EncodeMetric as _, MetricEncoder, NoLabelSet, text::encode},
     metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
     registry::Registry,
 };
-use std::{collections::BTreeSet, fmt, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    fmt,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
 use sundog_ledger::Ledger;
 use sundog_node::View;
 use sundog_os::{
     disk::latency::Disk,
     net::{
-        capped::Capped,
         faults::Faults,
-        host,
         scrape::{PREFIX, STAGES},
         traffic::{Traffic, TrafficKind},
     },
+    usage,
 };
-use sundog_rpc::Budget;
+use sundog_rpc::{Budget, chain::Health};
 use sundog_types::{
-    Slot,
     metrics::{Family, Value},
     reasons::Reason,
-    stages::{BOUNDS_US, Stage, Stages},
+    stages::{BOUNDS_US, Histogram, Stage},
 };
 
 /// Where the metrics come from.
@@ -60,6 +55,9 @@ pub struct Sources {
     pub budget: Arc<Budget>,
     /// What the last blocks wrote.
     pub written: Arc<Recent>,
+    pub notes: Arc<Mutex<Notes>>,
+    /// The ledger's directory.
+    pub directory: PathBuf,
 }
 
 impl fmt::Debug for Sources {
@@ -68,97 +66,100 @@ impl fmt::Debug for Sources {
     }
 }
 
-/// Serves the metrics at `/metrics`, how a slot's shreds arrived at `/shreds/SLOT`, which accounts it wrote at
-/// `/accounts/SLOT`, and the peers that gossip pushes to at `/gossip`, until the runtime ends.
-///
-/// # Errors
-/// If the listener fails.
-pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
-    let router = Router::new()
-        .route("/metrics", get(page))
-        .route("/shreds/{slot}", get(shreds))
-        .route("/accounts/{slot}", get(accounts))
-        .route("/gossip", get(gossip))
-        .with_state(sources);
-    host::serve(listener, |_, _| router.clone()).await
-}
+/// Names that an earlier release had, and what to use instead. They stay on the page.
+const ALIASES: [(&str, &str); 20] = [
+    ("block_propagation_count", "block_replay_seconds"),
+    ("block_propagation_ms_sum", "block_replay_seconds"),
+    ("bytes", "transport_bytes_total"),
+    ("disk_slowest_ms", "disk_slowest_seconds"),
+    ("gossip_held", "gossip_held_items"),
+    ("gossip_sent", "transport_bytes_total"),
+    ("messages", "transport_messages_total"),
+    ("slot_clock", "slot"),
+    ("slot_confirmed", "slot"),
+    ("slot_finalized", "slot"),
+    ("slot_processed", "slot"),
+    ("slot_rooted", "slot"),
+    ("sync_links_accepted", "sync_open_links"),
+    ("sync_links_dialed", "sync_open_links"),
+    ("sync_milli_slots_per_second", "sync_remaining_slots"),
+    ("sync_seconds_left", "sync_remaining_seconds"),
+    ("sync_slots_to_go", "sync_remaining_slots"),
+    ("sync_stranded_below", "sync_stranded_slot"),
+    ("turbine_held", "turbine_held_items"),
+    ("turbine_under_way", "turbine_jobs"),
+];
 
-async fn page(State(sources): State<Sources>) -> String {
-    sources.page()
-}
+/// What machines keep among their counters although it rises and falls. Under its newer name it is a gauge.
+const LEVELS: [&str; 6] = [
+    "gossip_held",
+    "sync_seconds_left",
+    "sync_slots_to_go",
+    "sync_stranded_below",
+    "turbine_held",
+    "turbine_under_way",
+];
 
-/// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.
-async fn shreds(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
-    let Ok(slot) = slot.parse().map(Slot::new) else {
-        return (StatusCode::BAD_REQUEST, format!("{slot} is no slot; ask for /shreds/NUMBER\n")).into_response();
-    };
-    // Reading the disk may take a while.
-    let read = tokio::task::spawn_blocking(move || SlotShreds::read(&sources.ledger, slot)).await;
-    match read {
-        Ok(Ok(shreds)) => {
-            let json = serde_json::to_vec(&shreds).expect("facts serialise");
-            ([(header::CONTENT_TYPE, "application/json; charset=utf-8")], json).into_response()
-        }
-        Ok(Err(error @ ShredsError::Unknown { .. })) => (StatusCode::NOT_FOUND, format!("{error}\n")).into_response(),
-        Ok(Err(error)) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
-        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
-}
-
-/// Which accounts the block of a slot wrote, as JSON; 404 with the slots that are known if it is not one of them.
-async fn accounts(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
-    match slot.parse().ok().and_then(|slot| sources.written.at(slot)) {
-        Some(written) => {
-            let json = serde_json::to_vec(&written).expect("facts serialise");
-            ([(header::CONTENT_TYPE, "application/json; charset=utf-8")], json).into_response()
-        }
-        None => {
-            let known = sources.written.range().map_or_else(
-                || "no block yet; ask again in a moment".to_owned(),
-                |(first, last)| format!("the blocks from slot {first} to {last} that are on its fork"),
-            );
-            (StatusCode::NOT_FOUND, format!("slot {slot}: this node remembers the accounts of {known}\n"))
-                .into_response()
-        }
-    }
-}
-
-/// The peers that this node pushes to in gossip, as JSON.
-async fn gossip(State(sources): State<Sources>) -> Response {
-    match sources.view.load_full() {
-        Some(view) => {
-            let json = serde_json::to_vec(&PushPage::new(&view)).expect("facts serialise");
-            ([(header::CONTENT_TYPE, "application/json; charset=utf-8")], json).into_response()
-        }
-        None => (StatusCode::SERVICE_UNAVAILABLE, "the node is starting; ask again\n").into_response(),
-    }
+fn newer(name: &str) -> Option<&'static str> {
+    ALIASES.iter().find(|(old, _)| *old == name).map(|(_, new)| *new)
 }
 
 /// A page that is being written.
 struct Page<'a, 'e>(&'a mut DescriptorEncoder<'e>);
 
 impl Page<'_, '_> {
-    fn counters(&mut self, Family { name, help, values }: Family) -> fmt::Result {
-        let mut metric = self.0.encode_descriptor(name, help, None, MetricType::Counter)?;
-        values.iter().try_for_each(|value| ConstCounter::new(value.count).encode(metric.encode_family(&value.labels)?))
+    fn write(
+        &mut self,
+        name: &str,
+        help: &str,
+        kind: MetricType,
+        values: impl FnOnce(MetricEncoder<'_>) -> fmt::Result,
+    ) -> fmt::Result {
+        let help = newer(name).map_or_else(|| format!("{help}."), |new| format!("Deprecated: use {PREFIX}_{new}."));
+        values(self.0.encode_descriptor(name, &help, None, kind)?)
     }
 
-    fn stages(&mut self, stages: &Stages) -> fmt::Result {
-        let help = "Time that transactions spent at this node, by stage";
-        let mut metric = self.0.encode_descriptor(STAGES, help, None, MetricType::Histogram)?;
-        Stage::ALL.into_iter().try_for_each(|stage| {
-            let (times, labels) = (stages.of(stage), [("stage", stage.name())]);
-            let bounds = BOUNDS_US.iter().map(|us| *us as f64 / 1e6).chain([f64::MAX]);
-            let buckets: Vec<(f64, u64)> = bounds.zip(times.counts).collect();
-            let (sum, count) = (times.sum.as_secs_f64(), times.counts.iter().sum());
-            metric.encode_family(&labels)?.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
+    fn counters(&mut self, Family { name, help, values }: Family) -> fmt::Result {
+        if let Some(name) = newer(name).filter(|_| LEVELS.contains(&name)) {
+            // Bytes have metrics of their own.
+            let items = values.iter().filter(|value| !value.labels.iter().any(|(_, what)| what.ends_with("bytes")));
+            self.gauges(Family { name, help, values: items.cloned().collect() })?;
+        }
+        self.write(name, help, MetricType::Counter, |mut metric| {
+            values
+                .iter()
+                .try_for_each(|value| ConstCounter::new(value.count).encode(metric.encode_family(&value.labels)?))
         })
     }
 
-    fn gauge(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
-        let value = i64::try_from(value).unwrap_or(i64::MAX);
-        let metric = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        ConstGauge::new(value).encode(metric)
+    fn gauges(&mut self, Family { name, help, values }: Family) -> fmt::Result {
+        self.write(name, help, MetricType::Gauge, |mut metric| {
+            values
+                .iter()
+                .try_for_each(|value| ConstGauge::new(value.count).encode(metric.encode_family(&value.labels)?))
+        })
+    }
+
+    fn gauge(&mut self, name: &str, help: &str, value: impl EncodeGaugeValue) -> fmt::Result {
+        self.write(name, help, MetricType::Gauge, |metric| ConstGauge::new(value).encode(metric))
+    }
+
+    fn times(&mut self, view: &View) -> fmt::Result {
+        let encode = |mut metric: MetricEncoder<'_>, times: &Histogram| {
+            let bounds = BOUNDS_US.iter().map(|us| *us as f64 / 1e6).chain([f64::MAX]);
+            let buckets: Vec<(f64, u64)> = bounds.zip(times.counts).collect();
+            metric.encode_histogram::<NoLabelSet>(times.sum.as_secs_f64(), times.counts.iter().sum(), &buckets, None)
+        };
+        let (kind, blocks) = (MetricType::Histogram, &view.block_times);
+        let help = "Time from the first shred of another leader's block until it is executed";
+        self.write("block_replay_seconds", help, kind, |metric| encode(metric, &blocks.replay))?;
+        let help = "Time from the end of a block until two thirds of the stake have voted for it";
+        self.write("block_confirmation_seconds", help, kind, |metric| encode(metric, &blocks.confirmation))?;
+        self.write(STAGES, "Time that transactions spent at this node, by stage", kind, |mut metric| {
+            Stage::ALL
+                .into_iter()
+                .try_for_each(|stage| encode(metric.encode_family(&[("stage", stage.name())])?, view.stages.of(stage)))
+        })
     }
 }
 
@@ -189,12 +190,13 @@ impl Collector for Sources {
         self.encode_traffic(&mut page)?;
         self.encode_faults(&mut page)?;
         self.encode_disk(&mut page)?;
+        self.encode_process(&mut page)?;
         page.gauge("answer_bytes", "Memory that answers to readers take", self.budget.taken() as u64)?;
         let help = "Answers, parts of them and notifications that there was no memory for";
         page.counters(one("answers_refused", help, self.budget.refused()))?;
         let Some(view) = self.view.load_full() else { return Ok(()) };
         encode_chain(&view, &mut page)?;
-        page.stages(&view.stages)?;
+        page.times(&view)?;
         let machines = [
             view.turbine.families(),
             view.sync.families(),
@@ -232,9 +234,13 @@ impl Sources {
             TrafficKind::ALL.iter().map(value).collect()
         };
         let help = "Messages by protocol, transport and direction";
-        page.counters(Family { name: "messages", help, values: counted(|(messages, _)| messages) })?;
+        for name in ["transport_messages", "messages"] {
+            page.counters(Family { name, help, values: counted(|(messages, _)| messages) })?;
+        }
         let help = "Bytes by protocol, transport and direction";
-        page.counters(Family { name: "bytes", help, values: counted(|(_, bytes)| bytes) })?;
+        for name in ["transport_bytes", "bytes"] {
+            page.counters(Family { name, help, values: counted(|(_, bytes)| bytes) })?;
+        }
         let help = "Inputs dropped because their lane into the node was full";
         let dropped = Lane::ALL.iter().map(|lane| (lane.name(), self.lanes.dropped(*lane)));
         page.counters(by("lane_dropped", help, "lane", dropped))?;
@@ -245,8 +251,10 @@ impl Sources {
         let help = "Connections opened by this node that ended, by reason";
         page.counters(why("transport_ended", help, "why", |why| traffic.ended(why)))?;
         let sync = &traffic.sync;
-        page.gauge("sync_links_accepted", "Links of bulk sync that peers opened", sync.accepted() as u64)?;
-        page.gauge("sync_links_dialed", "Links of bulk sync that this node opened", sync.dialed() as u64)?;
+        let (help, links) =
+            ("Open links of bulk sync", [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)]);
+        page.gauges(by("sync_open_links", help, "kind", links))?;
+        links.into_iter().try_for_each(|(kind, count)| page.gauge(&format!("sync_links_{kind}"), help, count))?;
         page.gauge("sync_queued_bytes", "Bytes of bulk sync that wait to be written", sync.queued() as u64)?;
         let help = "Connections of bulk sync refused, failed or given up, by reason";
         page.counters(why("sync_faults", help, "why", |fault| sync.faults(fault)))
@@ -260,21 +268,43 @@ impl Sources {
         page.counters(why("faults", help, "what", |done| self.faults.done(done)))
     }
 
+    /// Writes only what the system tells.
+    fn encode_process(&self, page: &mut Page<'_, '_>) -> fmt::Result {
+        page.gauge("ledger_bytes", "Space that the ledger directory takes", usage::disk_bytes(&self.directory))?;
+        let pid = std::process::id();
+        let Some((seconds, bytes)) = usage::cpu_seconds(pid).zip(usage::memory_bytes(pid)) else { return Ok(()) };
+        page.gauge("process_resident_memory_bytes", "Memory that the process takes", bytes)?;
+        let help = "Processor time that the process has used";
+        page.write("process_cpu_seconds", help, MetricType::Counter, |metric| ConstCounter::new(seconds).encode(metric))
+    }
+
     fn encode_disk(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let slowest = u64::try_from(self.disk.slowest().as_millis()).unwrap_or(u64::MAX);
-        let help =
-            "Longest that the disk took within a minute, milliseconds, a wait under way included; 0: never over 1 s";
+        let help = "Longest that the disk took within a minute, a wait under way included; 0 if never over a second";
+        page.gauge("disk_slowest_seconds", help, self.disk.slowest().as_secs_f64())?;
         page.gauge("disk_slowest_ms", help, slowest)?;
         page.counters(one("disk_slow", "Times that the disk took over a second", self.disk.slow_answers()))
     }
 }
 
 fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
-    page.gauge("slot_processed", "Slot of the block that this node builds on", view.processed.slot().get())?;
-    page.gauge("slot_confirmed", "Newest slot confirmed by two thirds of the stake", view.confirmed.slot().get())?;
-    page.gauge("slot_rooted", "The tower's root", view.root.get())?;
-    page.gauge("slot_finalized", "Newest slot rooted by two thirds of the stake", view.finalized.slot().get())?;
-    page.gauge("slot_clock", "Slot that the clock is in", view.clock_slot.get())?;
+    let help =
+        "The newest slot at each level, from that of the clock to that which two thirds of the stake have rooted";
+    let slots = [
+        ("clock", view.clock_slot),
+        ("processed", view.processed.slot()),
+        ("confirmed", view.confirmed.slot()),
+        ("rooted", view.root),
+        ("finalized", view.finalized.slot()),
+    ];
+    page.gauges(by("slot", help, "level", slots.map(|(level, slot)| (level, slot.get()))))?;
+    slots.into_iter().try_for_each(|(level, slot)| page.gauge(&format!("slot_{level}"), help, slot.get()))?;
+    page.gauge(
+        "healthy",
+        "1 if the node keeps up with its cluster, otherwise 0",
+        u64::from(view.health() == Health::Ok),
+    )?;
+    page.gauge("gossip_table_bytes", "Memory that gossip's table takes", view.gossip_now.table_bytes as u64)?;
     page.gauge("gulfstream_waiting", "Transactions that RPC took and that wait to land", view.backlog.waiting)?;
     page.gauge("peers", "Other nodes in the registry", view.peers.len().saturating_sub(1) as u64)
 }
@@ -290,7 +320,7 @@ fn catching_up(view: &View) -> Vec<Family> {
         families.push(one("sync_slots_to_go", "Slots to go while the node catches up", progress.slots_left()));
         let (name, help) = ("sync_milli_slots_per_second", "Its rate, thousandths of a slot");
         families.push(one(name, help, progress.milli_slots_per_second));
-        let help = "Time until the node has caught up at this rate";
+        let help = "Time until the node has caught up at its present rate";
         families.extend(progress.left.map(|left| one("sync_seconds_left", help, left.as_secs())));
     }
     families
@@ -317,6 +347,7 @@ pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
 pub(crate) mod tests {
     use super::*;
     use crate::run::shreds::{ArrivedBy, ShredKind};
+    use crate::run::{pages::serve, shreds::SlotShreds};
     use std::{fs, path::Path, time::Duration};
     use sundog_ledger::{MemoryStore, SlotMeta, put_duplicate, put_meta, put_timeline, set_root};
     use sundog_os::net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};
@@ -326,6 +357,7 @@ pub(crate) mod tests {
         gather::timeline::{Arrival, How, Timeline},
         sync::Progress,
     };
+    use sundog_types::Slot;
     use sundog_types::{
         Pubkey,
         shred::Kind,
@@ -373,22 +405,63 @@ pub(crate) mod tests {
             disk: Disk::default(),
             budget: Budget::new(1),
             written: Arc::default(),
+            notes: Arc::default(),
+            directory: PathBuf::new(),
         }
     }
 
+    /// The page of a node that has every metric.
+    fn whole_page() -> String {
+        let view = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a node has a view from its start");
+        let progress =
+            Progress { at: Slot::ZERO, target: Slot::ZERO, milli_slots_per_second: 1, left: Some(Duration::ZERO) };
+        let counters = Arc::new(sundog_node::Counters { abstained: [("switch", 1)].into(), ..Default::default() });
+        let view = View { catching_up: Some(progress), stranded: Some(Slot::ZERO), counters, ..(*view).clone() };
+        sources(Some(Arc::new(view)), Faults::on(&Rules::default()).expect("no rules are fine")).page()
+    }
+
+    /// The row of a metric in the manual, from its lines on the page.
+    fn row(lines: &str) -> String {
+        let mut lines = lines.lines();
+        let (name, help) = lines.next().and_then(|line| line.split_once(' ')).expect("a help");
+        let (_, kind) = lines.next().and_then(|line| line.rsplit_once(' ')).expect("a type");
+        let pairs = lines.next().unwrap_or_default().split(['{', ',']);
+        let labels: Vec<&str> = pairs.filter_map(|pair| Some(pair.split_once('=')?.0)).collect();
+        let suffix = if kind == "counter" { "_total" } else { "" };
+        format!("| `{name}{suffix}` | {kind} | {} | {help} |\n", labels.join(", "))
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn the_manual_lists_the_metrics_as_they_are_defined() {
+        let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
+        rows.sort_by_key(|row| (row.contains("Deprecated"), row.clone()));
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/metrics.md");
+        let manual = fs::read_to_string(path).expect("a text");
+        let head = manual.split_inclusive("|---|---|---|---|\n").next().expect("a table");
+        if std::env::var_os("SUNDOG_WRITE_DOCS").is_some() {
+            return fs::write(path, head.to_owned() + &rows.concat()).expect("it can be written");
+        }
+        assert!(
+            manual[head.len()..] == rows.concat(),
+            "docs/metrics.md is out of date; run this with SUNDOG_WRITE_DOCS=1"
+        );
+    }
+
+    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn every_metric_that_a_release_had_or_the_documentation_names_is_on_the_page() {
-        let view = World::new(WorldConfig::default()).hosts[0].view.clone();
-        assert!(view.is_some(), "a node has a view from its start");
-        let page = sources(view, Faults::on(&Rules::default()).expect("no rules are fine")).page();
+        let page = whole_page();
         let repository = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("a workspace");
         let pages = fs::read_dir(repository.join("docs")).expect("a directory").map(|entry| entry.expect("it").path());
-        let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+        let pages = pages.filter(|path| {
+            path.extension().is_some_and(|extension| ["md", "json", "yml"].iter().any(|kind| extension == *kind))
+        });
         for path in pages.chain([repository.join("tests/released/66ceb08/answers.json")]) {
             let text = fs::read_to_string(&path).expect("a text");
             for word in text.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c)) {
                 if word.starts_with("sundog_") && !word.contains(|c: char| c.is_uppercase() || c == ':') {
-                    let family = format!("\n# TYPE {} ", word.trim_end_matches("_total"));
+                    let family = format!("\n# TYPE {} ", word.trim_end_matches("_total").trim_end_matches("_bucket"));
                     assert!(page.contains(&family), "{word} of {} is missing from\n{page}", path.display());
                 }
             }
@@ -408,22 +481,8 @@ pub(crate) mod tests {
     async fn served() -> String {
         let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let traffic = Arc::new(Traffic::default());
-        let capped = Capped::new(listener, 4, Duration::from_secs(9), Arc::clone(&traffic));
-        let view = Arc::new(ArcSwapOption::empty());
-        tokio::spawn(serve(
-            capped,
-            Sources {
-                view,
-                traffic,
-                lanes: Lanes::new().0,
-                ledger: ledger(),
-                faults: Faults::off(),
-                disk: Disk::default(),
-                budget: Budget::new(1),
-                written: Arc::default(),
-            },
-        ));
+        let capped = sundog_os::net::capped::Capped::new(listener, 4, Duration::from_secs(9), Arc::default());
+        tokio::spawn(serve(capped, sources(None, Faults::off())));
         format!("http://{address}")
     }
 

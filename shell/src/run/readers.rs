@@ -3,7 +3,7 @@
 use crate::{
     config::Settings,
     net::{http, websocket},
-    run::{feed::Feed, metrics, validator::guard},
+    run::{feed::Feed, metrics, pages, validator::guard},
 };
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
@@ -22,8 +22,8 @@ use tokio::{
 const OTHER_HANDLES: usize = 256;
 /// Newcomers that may wait until the server takes them.
 const NEWCOMERS_MAX: i32 = 4_096;
-/// Connections to the metrics.
-const METRICS_CONNECTIONS_MAX: usize = 16;
+/// Connections to the metrics and the page.
+const METRICS_CONNECTIONS_MAX: usize = 32;
 /// How long an HTTP connection may be silent.
 const HTTP_SILENCE: Duration = Duration::from_secs(60);
 /// How long a WebSocket without subscriptions may be silent.
@@ -78,7 +78,7 @@ impl Readers {
             http::serve(rpc, (Arc::new(Rpc::new()), Arc::clone(&chain)), files, Arc::clone(&budget)),
         );
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
-        guard(fail, "metrics", metrics::serve(metrics, sources));
+        guard(fail, "metrics", pages::serve(metrics, sources));
         Ok(())
     }
 }

@@ -1,8 +1,11 @@
 //! What every part of the shell needs.
 
-use crate::{disk::queued::Queued, run::lanes::Lanes};
+use crate::{
+    disk::queued::Queued,
+    run::{lanes::Lanes, notes::Notes},
+};
 use arc_swap::ArcSwapOption;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use sundog_node::View;
 use sundog_os::{
     clock::Clock,
@@ -27,14 +30,16 @@ pub struct Shell {
     pub queued: Arc<Queued>,
     /// Checks signatures, and remembers those that held.
     pub verifier: Arc<Verifier>,
+    /// What is kept for those who watch.
+    pub notes: Arc<Mutex<Notes>>,
 }
 
 impl Shell {
     /// The shell of a node that has not published a view yet.
     #[must_use]
     pub fn new(clock: Clock, lanes: Lanes, faults: Faults) -> Self {
-        let (view, traffic, queued, verifier) = Default::default();
-        Self { clock, lanes, view, traffic, faults, queued, verifier }
+        let (view, traffic, queued, verifier, notes) = Default::default();
+        Self { clock, lanes, view, traffic, faults, queued, verifier, notes }
     }
 
     /// What the links of bulk sync need of it.

@@ -331,11 +331,23 @@ impl Parts {
             .with_snapshots(snapshots.clone());
         let files = Served::new(self.genesis.encode(), snapshots.clone());
         readers.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone()).run());
-        let Shell { lanes, view, traffic, faults, .. } = shell;
-        let (disk, budget) = (self.disk, Budget::new(BUDGET_BYTES));
+        let Shell { lanes, view, traffic, faults, notes, .. } = shell;
+        let (disk, budget, directory) =
+            (self.disk, Budget::new(BUDGET_BYTES), settings.ledger.clone().unwrap_or_default());
         let written = Arc::<Recent>::default();
         readers.spawn(Arc::clone(&written).follow(Arc::clone(&view)));
-        let sources = metrics::Sources { view, traffic, lanes: lanes.clone(), ledger, faults, disk, budget, written };
+        let sources = metrics::Sources {
+            view,
+            traffic,
+            lanes: lanes.clone(),
+            ledger,
+            faults,
+            disk,
+            budget,
+            written,
+            notes,
+            directory,
+        };
         Readers { chain: Arc::new(chain), files: Arc::new(files), feed: feed.clone(), sources }.serve(
             settings,
             [sockets.rpc, sockets.websocket, sockets.metrics],

@@ -78,6 +78,11 @@ pub struct ChaosOutcome {
 /// Runs a seed.
 #[must_use]
 pub fn run(config: &ChaosConfig) -> ChaosOutcome {
+    play(config, |_| {}).0
+}
+
+/// Runs a seed in a world that `prepare` has seen first, and returns the world too.
+pub fn play(config: &ChaosConfig, prepare: fn(&mut World)) -> (ChaosOutcome, World) {
     let mut plan = Plan::new(config);
     let mut world = World::new(WorldConfig {
         seed: config.seed,
@@ -87,6 +92,7 @@ pub fn run(config: &ChaosConfig) -> ChaosOutcome {
         on_violation: OnViolation::Stop,
         ..WorldConfig::default()
     });
+    prepare(&mut world);
     let began = world.run_until(SLOT * START_SLOTS, |world| world.rooted_everywhere() > Slot::ZERO);
     if let Some((liar, (_, fault))) = plan.liar {
         world.hosts[liar].fault = Some((fault, world.clock_slot()));
@@ -107,7 +113,7 @@ pub fn run(config: &ChaosConfig) -> ChaosOutcome {
     let stuck = (!began || is_stuck(&recovery, plan.forks(), standstill))
         .then(|| recovery.stuck(Slot::new(config.slots), world.hosts.iter().map(Host::root).collect()).to_string());
     let blocks = world.hosts.iter().flat_map(|host| host.blocks.iter().chain(&host.lost));
-    ChaosOutcome {
+    let outcome = ChaosOutcome {
         seed: config.seed,
         lie: plan.liar.map(|(_, lie)| lie.0),
         slots: world.clock_slot().get(),
@@ -122,7 +128,8 @@ pub fn run(config: &ChaosConfig) -> ChaosOutcome {
         violation: shown.violation.or(shown.conflict).or(stuck),
         history: shown.history,
         stakes: plan.stakes,
-    }
+    };
+    (outcome, world)
 }
 
 /// Whether nothing explains that no new root came in time. If a leader made two versions of a block, the votes may be

@@ -18,6 +18,7 @@ pub mod checker;
 mod config;
 mod ending;
 mod exchange;
+mod film;
 mod host;
 mod outcome;
 mod plan;
@@ -26,5 +27,6 @@ mod world;
 
 pub use checker::{Checker, Violation, Voter};
 pub use config::{Liars, VotesConfig};
+pub use film::film;
 pub use outcome::VotesOutcome;
 pub use world::run;

@@ -4,6 +4,7 @@ use super::{
     chain::{Cast, Chain, Draft},
     checker::{Checker, Violation, Voter},
     config::VotesConfig,
+    film::Taker,
     host::{Host, Unsigned},
     outcome::VotesOutcome,
     plan::{Lie, Plan, Seat, Step},
@@ -11,6 +12,7 @@ use super::{
 use crate::{
     cast::keypairs,
     engine::{Engine, Play},
+    film::Film,
     recovery::Recovery,
     tree::BlockId,
 };
@@ -73,21 +75,14 @@ pub(super) struct VotesWorld {
     pub(super) stakes: Arc<EpochStakes>,
     pub(super) keys: Vec<Keypair>,
     pub(super) engine: Engine<Event>,
+    pub(super) film: Option<Film<Taker>>,
 }
 
 /// Runs a seed.
 #[must_use]
 pub fn run(config: &VotesConfig) -> VotesOutcome {
     let mut world = VotesWorld::new(*config);
-    for host in 0..world.hosts.len() {
-        world.start(host);
-    }
-    let mut slot = 0;
-    while world.judge.broken.is_none() && !world.is_over(slot) {
-        slot += 1;
-        world.run_for(SLOT);
-        world.begin_slot(slot);
-    }
+    let slot = world.play();
     world.into_outcome(slot)
 }
 
@@ -121,12 +116,28 @@ impl VotesWorld {
             hosts: plan.hosts.iter().map(|seat| Host::new(*seat, plan.seats.len())).collect(),
             stakes: Arc::new(stakes),
             recovery: None,
+            film: None,
             config,
             plan,
             chain,
             rng,
             keys,
         }
+    }
+
+    /// Runs until the end or a broken rule. Returns the last slot.
+    pub(super) fn play(&mut self) -> u64 {
+        for host in 0..self.hosts.len() {
+            self.start(host);
+        }
+        let mut slot = 0;
+        while self.judge.broken.is_none() && !self.is_over(slot) {
+            slot += 1;
+            self.run_for(SLOT);
+            self.begin_slot(slot);
+            self.film_slot(slot);
+        }
+        slot
     }
 
     pub(super) fn seat(&self, host: usize) -> &Seat {
@@ -301,6 +312,7 @@ impl VotesWorld {
         let (slot, hash) = self.chain.key(block);
         self.judge.hear(|judge| judge.block(slot, hash, self.chain.key(draft.parent)));
         self.outcome.blocks += 1;
+        self.film_block(block);
         block
     }
 }
@@ -329,7 +341,12 @@ impl Play for VotesWorld {
             Event::Message(_, Message::Blocks(blocks)) => {
                 blocks.into_iter().for_each(|block| self.receive(host, block));
             }
-            Event::Message(_, Message::Vote(cast)) => self.receive_vote(host, &cast),
+            Event::Message(_, Message::Vote(cast)) => {
+                if host != cast.voter && host == self.plan.leader(self.slot()) {
+                    self.film_vote(host, &cast);
+                }
+                self.receive_vote(host, &cast);
+            }
             Event::Message(from, Message::Heard) => self.receive_votes(from, host),
             Event::Message(_, Message::Proof(slot)) => self.prove(host, slot),
             Event::Message(from, Message::Has(slot)) => {
@@ -342,6 +359,7 @@ impl Play for VotesWorld {
     /// Nobody judges what a liar reports.
     fn carry_out(&mut self, host: usize, effects: Vec<Effect>) {
         for effect in effects {
+            self.film_effect(host, &effect);
             match effect {
                 Effect::Save { id, bytes } => {
                     self.hosts[host].writing = Some(bytes);

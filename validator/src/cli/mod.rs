@@ -11,7 +11,7 @@ mod votes;
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
-use sundog_cluster::{LocalnetArgs, genesis};
+use sundog_cluster::{LocalnetArgs, genesis, monitor};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
 
@@ -27,6 +27,8 @@ struct Cli {
 enum Command {
     /// Start a cluster of validators on this machine, or act on the running one.
     Localnet(Box<LocalnetArgs>),
+    /// Watch a running cluster in the terminal: a localnet, or any cluster by its JSON-RPC.
+    Monitor(monitor::MonitorArgs),
     /// Run one validator.
     Validator(Box<validator::ValidatorArgs>),
     /// Make a genesis file.
@@ -60,6 +62,7 @@ pub fn main() -> ExitCode {
     let cli = Cli::parse();
     let done = limit_cpu().and_then(|()| match cli.command {
         Command::Localnet(args) => sundog_cluster::run(&args, &ledger::restart::NodeLedgers),
+        Command::Monitor(args) => monitor::run(&args),
         Command::Validator(args) => validator::run(*args),
         Command::Genesis(args) => genesis::run(&args),
         Command::Keygen(args) => keygen::run(&args),

@@ -20,7 +20,7 @@ use quinn::{Connection, Incoming, RecvStream};
 use std::{
     pin::pin,
     sync::{Arc, Mutex},
-    time::Duration,
+    time::{Duration, Instant},
 };
 use sundog_gulfstream::Source;
 use sundog_types::Pubkey;
@@ -29,9 +29,8 @@ use sundog_types::Pubkey;
 const HANDSHAKE: Duration = Duration::from_secs(2);
 /// The most transactions of one peer that are handed to the node together.
 const TOGETHER_MAX: u32 = 64;
-/// How long a client's connection is not read for each transaction, while the node is saturated. QUIC has no answer with
-/// which to refuse one, but its flow control then makes the client wait, before any work is spent.
-const SATURATED_PAUSE: Duration = Duration::from_micros(150);
+/// How much of the time in which clients sent nothing they may make up for.
+const BURST: Duration = Duration::from_millis(100);
 /// How often a connection's rate is adjusted to the stake.
 const RATE_EVERY: Duration = Duration::from_secs(1);
 
@@ -43,6 +42,8 @@ pub struct Acceptor {
     stake_of: Arc<PeerStakeOf>,
     dialer: Arc<Dialer>,
     guests: Mutex<Guests<Connection>>,
+    /// Until when the transactions that clients have sent use up their time.
+    booked: Mutex<Instant>,
 }
 
 impl Acceptor {
@@ -54,7 +55,15 @@ impl Acceptor {
             Protocol::Tpu => OverLimit::Refuse,
         };
         let guests = Mutex::new(Guests::new(port.limits, over_limit));
-        Arc::new(Self { port, clock: Clock::start(), inbox, stake_of, dialer, guests })
+        Arc::new(Self {
+            port,
+            clock: Clock::start(),
+            inbox,
+            stake_of,
+            dialer,
+            guests,
+            booked: Mutex::new(Instant::now()),
+        })
     }
 
     /// Accepts until the endpoint is closed.
@@ -176,10 +185,19 @@ impl Acceptor {
             }
             self.hand_in(peer, &mut packets);
             lock(&self.guests).sends(number, false);
-            if self.inbox.is_saturated() && !(self.stake_of)(&peer).known {
-                tokio::time::sleep(SATURATED_PAUSE * read).await;
+            if !(self.stake_of)(&peer).known
+                && let Some(wait) = self.book(read)
+            {
+                tokio::time::sleep(wait).await;
             }
         }
+    }
+
+    /// Books time for a client's transactions. Returns how long its connection is not read, which makes it wait.
+    fn book(&self, transactions: u32) -> Option<Duration> {
+        let (now, mut booked) = (Instant::now(), lock(&self.booked));
+        *booked = now.max(*booked) + self.inbox.client_interval() * transactions;
+        booked.checked_duration_since(now + BURST)
     }
 
     /// Reads a stream to its end. Transactions that were read before do not wait for it. False if the peer breaks the

@@ -5,8 +5,10 @@ use crate::sim::votes::{self, VotesConfig, VotesOutcome, checker::Standstill};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use std::{fmt::Display, ops::Range};
+use sundog_cluster::page::write_replay;
 use sundog_terminal::{say, say_json};
 use sundog_tower::Checks;
+use sundog_watch::Recording;
 
 /// How many seeds to run between progress reports.
 const PROGRESS_SEEDS: u64 = 200;
@@ -92,14 +94,24 @@ fn play(args: &SimArgs) -> anyhow::Result<()> {
         ..Checks::default()
     };
     let nodes = args.nodes.map(usize::from);
-    ensure!(nodes.is_none_or(|nodes| (3..=16).contains(&nodes)), "chaos runs 3 to 16 nodes");
+    let most = if args.chaos.whole { 16 } else { 200 };
+    ensure!(nodes.is_none_or(|nodes| (3..=most).contains(&nodes)), "chaos runs 3 to {most} nodes");
+    ensure!(args.slots.is_none_or(|slots| (50..=100_000).contains(&slots)), "chaos lasts 50 to 100,000 slots");
     if args.chaos.whole {
         let seeds = args.chaos.seeds.clone().unwrap_or(args.seed..args.seed + 1);
-        return super::whole::run(seeds, nodes, args.json);
+        return super::whole::run(seeds, args);
     }
-    let config = VotesConfig { nodes, checks, ..VotesConfig::default() };
+    let usual = VotesConfig::default();
+    let config = VotesConfig { seed: args.seed, nodes, checks, slots: args.slots.unwrap_or(usual.slots), ..usual };
     let Some(seeds) = args.chaos.seeds.clone() else {
-        let outcome = votes::run(&VotesConfig { seed: args.seed, ..config });
+        let outcome = match &args.page {
+            None => votes::run(&config),
+            Some(path) => {
+                let (outcome, batch) = votes::film(&config);
+                write_replay(path, &Recording::new(batch, |_| Vec::new()))?;
+                outcome
+            }
+        };
         tell(&outcome, args.json);
         return verdict(outcome.seed, outcome.violation.as_ref());
     };

@@ -2,14 +2,14 @@
 
 mod chaos;
 mod gossip;
+mod page;
 mod report;
 mod turbine;
 mod whole;
 
 use crate::sim::{Network, OnViolation, World, WorldConfig};
-use anyhow::bail;
 use clap::{Args, Subcommand};
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 use sundog_terminal::{say, say_json};
 use sundog_types::Slot;
 
@@ -17,7 +17,7 @@ use sundog_types::Slot;
 #[derive(Args)]
 #[command(
     args_conflicts_with_subcommands = true,
-    after_help = "Examples:\n  sundog sim --seed 7 --nodes 3 --slots 40 --loss 10\n  sundog sim --scenario chaos --nodes 5 --seeds 0..2000\n  sundog sim --scenario chaos --whole --seeds 0..100\n  sundog sim turbine --nodes 2000 --fanout 200 --loss 5\n  sundog sim gossip --nodes 1000 --loss 30"
+    after_help = "Examples:\n  sundog sim --seed 7 --nodes 3 --slots 40 --loss 10\n  sundog sim --scenario chaos --seed 567 --page out.html\n  sundog sim --scenario chaos --nodes 5 --seeds 0..2000\n  sundog sim --scenario chaos --whole --seeds 0..100\n  sundog sim turbine --nodes 2000 --fanout 200 --loss 5\n  sundog sim gossip --nodes 1000 --loss 30"
 )]
 pub struct SimArgs {
     #[command(subcommand)]
@@ -27,11 +27,15 @@ pub struct SimArgs {
     seed: u64,
     /// How many validators. Default: 3, or in chaos 4 to 6 as the seed says. The first three have stakes 1000, 600 and
     /// 400, further ones 100; in chaos stakes are random.
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=200))]
     nodes: Option<u16>,
-    /// Run until every node has rooted this slot.
-    #[arg(long, default_value_t = 40, conflicts_with = "scenario")]
-    slots: u64,
+    /// Run until every node has rooted this slot. Default: 40. In chaos: for how many slots things go wrong, 200, or 100
+    /// with --whole.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..=100_000_000))]
+    slots: Option<u64>,
+    /// Write the run into this file, as a page that a browser opens from disk.
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
+    page: Option<PathBuf>,
     #[command(flatten)]
     chaos: chaos::ChaosArgs,
     /// Percentage of datagrams lost.
@@ -64,7 +68,8 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         return chaos::run(args);
     }
     sundog_shell::log_to_stderr("warn");
-    let nodes = args.nodes.unwrap_or(3).into();
+    let (nodes, slots) = (args.nodes.unwrap_or(3).into(), args.slots.unwrap_or(40));
+    anyhow::ensure!(nodes <= 64, "at most 64 whole nodes run; --scenario chaos runs up to 200 with consensus alone");
     let stakes = [1_000, 600, 400].into_iter().chain(std::iter::repeat(100)).take(nodes).collect();
     let network = Network { loss_ppm: args.loss * 10_000, ..Network::default() };
     let config = WorldConfig {
@@ -76,9 +81,12 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         ..WorldConfig::default()
     };
     // Rooting a slot takes 32 votes after it; four times that, plus a minute, is generous on a bad network.
-    let limit = config.slot * u32::try_from((args.slots + 64) * 4)? + Duration::from_secs(60);
+    let limit = config.slot * u32::try_from((slots + 64) * 4)? + Duration::from_secs(60);
     let mut world = World::new(config);
-    let target = Slot::new(args.slots);
+    if args.page.is_some() {
+        world.start_film();
+    }
+    let target = Slot::new(slots);
     let done = world.run_until(limit, |world| world.rooted_everywhere() >= target);
     let outcome = world.outcome();
     if args.json {
@@ -93,14 +101,12 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         say(format_args!("{:.1} s of virtual time, {} events", outcome.virtual_ms as f64 / 1e3, outcome.delivered));
         say(format_args!("history {}", outcome.history));
     }
-    if let Some(conflict) = outcome.conflict {
-        bail!("seed {}: nodes rooted conflicting blocks: {conflict}", args.seed);
+    let conflict = outcome.conflict.map(|conflict| format!("nodes rooted conflicting blocks: {conflict}"));
+    let late =
+        (!done).then(|| format!("slot {target} was not rooted everywhere in {} s of virtual time", limit.as_secs()));
+    let broken = conflict.or(outcome.violation).or(late);
+    if let Some(path) = &args.page {
+        page::write(path, &mut world, broken.clone())?;
     }
-    if let Some(violation) = outcome.violation {
-        bail!("seed {}: {violation}", args.seed);
-    }
-    if !done {
-        bail!("seed {}: slot {target} was not rooted everywhere in {} s of virtual time", args.seed, limit.as_secs());
-    }
-    Ok(())
+    chaos::verdict(args.seed, broken.as_ref())
 }

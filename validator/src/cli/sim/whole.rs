@@ -1,6 +1,7 @@
 //! `sundog sim --scenario chaos --whole`.
 
-use super::chaos::verdict;
+use super::{SimArgs, chaos::verdict, page};
+use crate::sim::World;
 use crate::sim::chaos::{self, ChaosConfig, ChaosOutcome};
 use std::ops::Range;
 use sundog_terminal::{say, say_json};
@@ -21,10 +22,16 @@ struct Found {
 }
 
 /// Runs the seeds until a rule is broken.
-pub(super) fn run(seeds: Range<u64>, nodes: Option<usize>, json: bool) -> anyhow::Result<()> {
+pub(super) fn run(seeds: Range<u64>, args: &SimArgs) -> anyhow::Result<()> {
+    let (nodes, json) = (args.nodes.map(usize::from), args.json);
+    let slots = args.slots.unwrap_or(ChaosConfig::default().slots);
     let (mut found, single) = (Found::default(), seeds.end - seeds.start == 1);
     for seed in seeds {
-        let outcome = chaos::run(&ChaosConfig { seed, nodes, ..ChaosConfig::default() });
+        let prepare: fn(&mut World) = if args.page.is_some() { World::start_film } else { |_| {} };
+        let (outcome, mut world) = chaos::play(&ChaosConfig { seed, nodes, slots }, prepare);
+        if let Some(path) = &args.page {
+            page::write(path, &mut world, outcome.violation.clone())?;
+        }
         found.seeds += 1;
         found.slots += outcome.slots;
         found.votes += outcome.votes;

@@ -1,0 +1,76 @@
+//! `sundog localnet page` and `sundog localnet record`.
+
+use super::{Layout, control, interrupt::Interrupt};
+use anyhow::Context as _;
+use clap::Args;
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+use sundog_terminal::{invocation::meant, live, say, tell};
+use sundog_watch::{Journal, Recording};
+
+/// Notes of a recording: hours of three nodes. Of a longer one the end is kept.
+const NOTES_MAX: usize = 1 << 20;
+/// How often a recording asks for notes. Within this time a localnet has also fetched the newest from its nodes.
+pub(crate) const ASK_EVERY: Duration = Duration::from_millis(500);
+
+/// Arguments of `sundog localnet record`.
+#[derive(Args)]
+pub(crate) struct RecordArgs {
+    /// The file to write.
+    #[arg(default_value = "localnet.html")]
+    file: PathBuf,
+    /// Go on recording for so long, or until Ctrl-C or the end of the localnet.
+    #[arg(long, default_value_t = 0)]
+    seconds: u32,
+}
+
+/// Prints the link to the page, and opens it for a person.
+pub(crate) fn open(layout: &Layout) -> anyhow::Result<()> {
+    let link = control::page(layout)?.link();
+    say(&link);
+    if live::is_possible() && !live::open(&link) {
+        tell("no browser was found; open the link yourself");
+    }
+    Ok(())
+}
+
+/// Writes what the localnet remembers, and what happens in the next seconds.
+pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
+    let (mut remote, interrupt) = (control::page(layout)?, Interrupt::listen(|| {})?);
+    // Nobody should learn only after an hour that the file cannot be written.
+    let file = meant(&args.file);
+    std::fs::File::options().append(true).create(true).open(&file).with_context(|| unwritable(&file))?;
+    let end = Instant::now() + Duration::from_secs(args.seconds.into()).max(ASK_EVERY);
+    let mut batch = remote.notes()?;
+    let mut journal = Journal::new(batch.about.clone(), NOTES_MAX);
+    while batch.about.began == journal.about.began {
+        journal.about = batch.about;
+        batch.notes.into_iter().for_each(|note| journal.push(note));
+        if !batch.more {
+            if Instant::now() >= end || interrupt.is_asked() {
+                break;
+            }
+            std::thread::sleep(ASK_EVERY);
+        }
+        batch = remote
+            .notes()
+            .inspect_err(|error| tell(format_args!("the recording ends here: {error}")))
+            .unwrap_or_default();
+    }
+    journal.about.title = format!("recording of the {}", journal.about.title);
+    write_replay(&args.file, &Recording::new(journal.into_batch(), |question| remote.ask(question)))
+}
+
+/// Writes a recording as a page, and says so.
+pub fn write_replay(file: &Path, recording: &Recording) -> anyhow::Result<()> {
+    let page = sundog_watch::page::replay(recording);
+    std::fs::write(meant(file), &page).with_context(|| unwritable(file))?;
+    tell(format_args!("wrote {} ({} KB); open it in a browser", file.display(), page.len() / 1_000));
+    Ok(())
+}
+
+fn unwritable(file: &Path) -> String {
+    format!("{} cannot be written; name a file in a directory that you may write to", file.display())
+}

@@ -1,0 +1,83 @@
+//! What happened to each transaction here, for whoever asks why one did not land. Nothing is decided by it.
+
+use crate::{DropReason, Source};
+use sundog_types::{Pubkey, Signature, Slot};
+
+/// Marks that wait to be taken: a second of a flood. Further ones are not made.
+pub const MARKS_MAX: usize = 65_536;
+
+/// Something that happened to a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// RPC handed it in.
+    Submitted,
+    /// It came from outside.
+    Received(Source),
+    /// It was sent to this leader.
+    Forwarded(Pubkey),
+    /// It waits for a block of this node.
+    Held,
+    /// It went into this node's block.
+    Executed(Slot),
+    /// The bank did not let it into that block, for this reason.
+    Rejected(Box<str>),
+    /// Gulf Stream let it go.
+    Dropped(DropReason),
+}
+
+/// A step of a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mark {
+    tag: u64,
+    pub unix_ms: u64,
+    pub step: Step,
+}
+
+impl Mark {
+    /// Whether it is about the transaction with this signature.
+    #[must_use]
+    pub fn is_of(&self, signature: &Signature) -> bool {
+        self.tag == tag(signature)
+    }
+}
+
+/// Eight bytes that stand for a signature. A copy with a damaged byte has others.
+fn tag(signature: &Signature) -> u64 {
+    signature.as_ref().as_chunks().0.iter().fold(0, |tag: u64, word| tag.rotate_left(5) ^ u64::from_le_bytes(*word))
+}
+
+/// The marks that were made since they were last taken.
+#[derive(Default)]
+pub struct Trail {
+    /// The time that new marks get. The node sets it.
+    pub unix_ms: u64,
+    marks: Vec<Mark>,
+}
+
+impl Trail {
+    /// Notes a step. A packet without a signature leaves no mark.
+    pub fn mark(&mut self, signature: impl Into<Option<Signature>>, step: Step) {
+        if let Some(signature) = signature.into().filter(|_| self.marks.len() < MARKS_MAX) {
+            self.marks.push(Mark { tag: tag(&signature), unix_ms: self.unix_ms, step });
+        }
+    }
+
+    /// Takes all marks.
+    pub fn take(&mut self) -> Vec<Mark> {
+        std::mem::take(&mut self.marks)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_trail_makes_no_marks_until_they_are_taken() {
+        let (mut trail, signature) = (Trail::default(), Signature::from([1; 64]));
+        (0..=MARKS_MAX).for_each(|_| trail.mark(signature, Step::Held));
+        assert_eq!(trail.take().len(), MARKS_MAX);
+        trail.mark(signature, Step::Held);
+        assert!(matches!(&trail.take()[..], [mark] if mark.is_of(&signature) && !mark.is_of(&[2; 64].into())));
+    }
+}

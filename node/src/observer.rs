@@ -1,0 +1,157 @@
+//! Turns a node's effects into notes for those who watch. It stands beside the node, which knows nothing of it.
+
+use super::{Effect, Event, View, Witness};
+use std::{collections::BTreeSet, sync::Arc};
+use sundog_rpc::{chain::Health, subscriptions::FrozenBlock};
+use sundog_types::{
+    Hash, Pubkey, Slot,
+    bounded::{BoundedMap, Evict},
+    vote::is_simple_vote,
+};
+use sundog_watch::{LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
+
+/// Blocks whose bank hashes are kept, the newest. An older parent is named by its slot alone.
+const HASHES_MAX: usize = 256;
+/// How often gossip is noted, in milliseconds.
+const GOSSIP_EVERY_MS: u64 = 2_000;
+
+/// Turns a node's effects into notes.
+pub struct Observer {
+    witness: Witness,
+    view: Option<Arc<View>>,
+    hashes: BoundedMap<Slot, Hash>,
+    /// The first slot whose leader is not noted.
+    leaders_end: u64,
+    gossip_at: u64,
+}
+
+impl Observer {
+    /// An observer of the node with this identity.
+    #[must_use]
+    pub fn new(identity: &Pubkey) -> Self {
+        let (witness, hashes) = (Witness::new(Who::of(identity)), BoundedMap::new(HASHES_MAX, Evict::Lowest));
+        Self { witness, view: None, hashes, leaders_end: 0, gossip_at: 0 }
+    }
+
+    /// The notes about an effect. Most effects have none.
+    pub fn see(&mut self, unix_ms: u64, effect: &Effect) -> impl Iterator<Item = Note> {
+        self.witness.at = unix_ms;
+        match effect {
+            Effect::Publish(view) => self.published(view),
+            Effect::Event(event) => self.event(event),
+            _ => {}
+        }
+        self.witness.notes.drain(..)
+    }
+
+    fn published(&mut self, view: &Arc<View>) {
+        let slots = [view.clock_slot, view.processed.slot(), view.confirmed.slot(), view.finalized.slot()];
+        let [clock, tip, confirmed, finalized] = slots.map(Slot::get);
+        // The slot of a whole block is over, even if this node's clock is a moment behind its leader's.
+        let clock = clock.max(tip + 1);
+        self.note_leaders(view, clock);
+        let state = State { clock, tip, confirmed, finalized, why: None, trouble: trouble(view).map(str::to_owned) };
+        let totals = Totals { blocks: view.confirmed.block_height(), transactions: view.confirmed.transaction_count() };
+        self.witness.reached(state, totals, view.vote_view.decision.as_ref());
+        if self.witness.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
+            self.gossip_at = self.witness.at;
+            let knows = view.peers.iter().map(|peer| Who::of(&peer.identity)).filter(|peer| *peer != self.witness.me);
+            let pushes: BTreeSet<Who> = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| Who::of(peer)).collect();
+            self.witness.note(What::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
+        }
+        self.view = Some(Arc::clone(view));
+    }
+
+    fn note_leaders(&mut self, view: &View, clock: u64) {
+        self.leaders_end = self.leaders_end.max(clock - clock % LEADERS_AT_ONCE);
+        while self.leaders_end < clock + 2 * LEADERS_AT_ONCE {
+            let from = self.leaders_end;
+            let leader = |slot| Some(Who::of(&view.leaders.leader(Slot::new(slot))?));
+            let Some(leaders) = (from..from + LEADERS_AT_ONCE).map(leader).collect() else { return };
+            self.witness.note(What::Leaders { from, leaders });
+            self.leaders_end += LEADERS_AT_ONCE;
+        }
+    }
+
+    fn event(&mut self, event: &Event) {
+        match (event, &self.view) {
+            (Event::BlockComplete { block, .. }, _) => self.block(block),
+            (Event::Voted { vote, .. }, Some(view)) => {
+                self.witness.voted(vote, &view.vote_view.choice, view.finalized.current_epoch_stakes().total());
+            }
+            (Event::VoteSeen { vote, .. }, Some(view)) => {
+                let stakes = view.processed.current_epoch_stakes();
+                let voter = stakes.by_vote_account.get(&vote.vote_account).map(|stake| Who::of(&stake.node));
+                if let Some(voter) = voter.filter(|voter| *voter != self.witness.me) {
+                    self.witness.note(What::Vote(Vote::new(voter, vote)));
+                }
+            }
+            _ => words(event).into_iter().for_each(|words| self.witness.note(What::Event(words))),
+        }
+    }
+
+    fn block(&mut self, FrozenBlock { slot, meta, transactions, .. }: &FrozenBlock) {
+        self.hashes.insert(*slot, meta.bank_hash);
+        let others = || transactions.iter().filter(|executed| !is_simple_vote(&executed.transaction));
+        self.witness.note(What::Block {
+            key: (*slot, meta.bank_hash).into(),
+            parent: (meta.parent, self.hashes.get(&meta.parent).copied().unwrap_or_default()).into(),
+            transactions: others().count() as u64,
+            last: others().next_back().map(|executed| executed.signature().to_string()),
+        });
+        // An own block that is executed again after a restart was made of shreds.
+        if meta.last_index.is_none()
+            && self
+                .view
+                .as_ref()
+                .and_then(|view| view.leaders.leader(*slot))
+                .is_some_and(|leader| Who::of(&leader) == self.witness.me)
+        {
+            self.witness.made(*slot, meta.parent);
+        }
+    }
+}
+
+fn trouble(view: &View) -> Option<&'static str> {
+    Some(match view.health() {
+        _ if view.stranded.is_some() => "stranded",
+        _ if view.catching_up.is_some() => "catching up",
+        Health::Ok => return None,
+        Health::Behind(_) => "behind",
+        Health::Unknown => "starting",
+        Health::Waiting { .. } => "waiting",
+        Health::Leaderless(_) => "no leaders",
+    })
+}
+
+/// What a person is told of an event that is not routine.
+fn words(event: &Event) -> Option<String> {
+    Some(match event {
+        Event::Lost { slot, .. } => format!("threw its block of slot {slot} away: another version won"),
+        Event::Dead { slot, why } => format!("found slot {slot} dead: {why}"),
+        Event::Duplicate { slot, why } => format!("saw two versions of slot {slot}: {why}"),
+        Event::CaughtUp { slot } => format!("caught up, at slot {slot}"),
+        Event::Stranded { lowest, .. } => format!("cannot catch up: no peer has blocks before slot {lowest}"),
+        Event::Unpropagated { slot, last } => format!("left out its slot {slot}: too few nodes have its block {last}"),
+        Event::Diverged(found) => format!("stopped voting: it executes slot {} differently", found.slot),
+        Event::Abandoned { slot, root, .. } => format!("rooted {root}, which leaves the confirmed slot {slot} behind"),
+        Event::GoesOn(who) => format!("goes on from slot {}: {} % of the stake is online", who.slot, who.percent()),
+        Event::Leaderless(leaderless) => format!("says: {leaderless}"),
+        Event::Gossip(trouble) => format!("says: {trouble}"),
+        _ => return None,
+    })
+}
+
+impl View {
+    /// The nodes that have stake or are in gossip, the heaviest first.
+    #[must_use]
+    pub fn members(&self) -> Vec<Member> {
+        let mut stakes = self.processed.current_epoch_stakes().by_node();
+        for peer in self.peers.iter() {
+            stakes.entry(peer.identity).or_default();
+        }
+        let mut members: Vec<Member> = stakes.iter().map(|(identity, stake)| Member::new(identity, *stake)).collect();
+        members.sort_by_key(|member| std::cmp::Reverse(member.stake));
+        members
+    }
+}

@@ -1,0 +1,90 @@
+//! What a node keeps for those who watch it, and how its thread writes that without ever waiting for them.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex},
+};
+use sundog_gulfstream::Mark;
+use sundog_node::{Effect, Observer};
+use sundog_os::{clock::unix_ms, usage::Gauge};
+use sundog_types::Pubkey;
+use sundog_watch::{About, Journal, Note};
+
+/// Notes that a node keeps: three minutes of three nodes, in half a megabyte. A localnet keeps them for longer.
+const NOTES_MAX: usize = 4_096;
+/// Steps of transactions that a node keeps, three or four of each, in 7 MB. The oldest go first.
+const MARKS_MAX: usize = 1 << 17;
+
+/// What a node keeps for those who watch it.
+pub struct Notes {
+    pub journal: Journal,
+    pub marks: VecDeque<Mark>,
+    /// Measures the process while somebody reads.
+    pub gauge: Gauge,
+}
+
+impl Default for Notes {
+    fn default() -> Self {
+        let journal = Journal::new(About { began: unix_ms(), ..About::default() }, NOTES_MAX);
+        Self { journal, marks: VecDeque::new(), gauge: Gauge::default() }
+    }
+}
+
+/// Writes the notes. While a reader has them, new ones wait here; beyond the same capacities they are lost.
+pub struct Scribe {
+    observer: Observer,
+    notes: Vec<Note>,
+    marks: Vec<Mark>,
+    kept: Arc<Mutex<Notes>>,
+}
+
+impl Scribe {
+    /// A scribe of the node with this identity.
+    #[must_use]
+    pub fn new(identity: &Pubkey, kept: Arc<Mutex<Notes>>) -> Self {
+        Self { observer: Observer::new(identity), notes: Vec::new(), marks: Vec::new(), kept }
+    }
+
+    /// Notes an effect. Readers get that together with the node's next view.
+    pub fn see(&mut self, unix_ms: u64, effect: &Effect) {
+        self.notes.extend(self.observer.see(unix_ms, effect).take(NOTES_MAX - self.notes.len()));
+        let Effect::Publish(view) = effect else { return };
+        self.marks.extend(view.marks.iter().take(MARKS_MAX - self.marks.len()).cloned());
+        let Ok(mut kept) = self.kept.try_lock() else { return };
+        self.notes.drain(..).for_each(|note| kept.journal.push(note));
+        for mark in std::mem::take(&mut self.marks) {
+            if kept.marks.len() == MARKS_MAX {
+                kept.marks.pop_front();
+            }
+            kept.marks.push_back(mark);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_gulfstream::{Step, Trail};
+    use sundog_node::{Event, View};
+    use sundog_os::lock;
+    use sundog_sim::{World, WorldConfig};
+    use sundog_types::{Signature, Slot};
+
+    #[test]
+    fn a_reader_never_holds_up_the_node_and_nothing_grows_beyond_its_capacity() {
+        let (mut trail, kept) = (Trail::default(), Arc::<Mutex<Notes>>::default());
+        (0..100).for_each(|_| trail.mark(Signature::default(), Step::Held));
+        let view = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a view");
+        let publish = Effect::Publish(Arc::new(View { marks: trail.take(), ..(*view).clone() }));
+        let (mut scribe, reader) = (Scribe::new(&Pubkey::default(), Arc::clone(&kept)), lock(&kept));
+        for _ in 0..=NOTES_MAX {
+            scribe.see(0, &Effect::Event(Event::CaughtUp { slot: Slot::ZERO }));
+            scribe.see(0, &publish);
+        }
+        assert_eq!((scribe.notes.len(), scribe.marks.len()), (NOTES_MAX, MARKS_MAX));
+        drop(reader);
+        (0..2).for_each(|_| scribe.see(0, &publish));
+        let kept = lock(&kept);
+        assert_eq!((kept.journal.since(0).notes.len(), kept.marks.len()), (NOTES_MAX, MARKS_MAX));
+    }
+}

@@ -1,0 +1,113 @@
+//! What a node knows of the way of a transaction.
+
+use crate::run::shreds::{ArrivedBy, ShredKind, SlotShreds};
+use serde::Serialize;
+use sundog_gulfstream::{DropReason, Mark, Source, Step};
+use sundog_ledger::{Ledger, LedgerError};
+use sundog_node::View;
+use sundog_types::{Signature, Slot, shred::Shred};
+use sundog_watch::Who;
+
+/// What a node knows of a transaction.
+#[derive(Debug, Serialize)]
+pub struct Trace {
+    steps: Vec<TracedStep>,
+    blocks: Vec<TracedBlock>,
+}
+
+#[derive(Debug, Serialize)]
+struct TracedStep {
+    at: u64,
+    /// They stand between the names of the node and of the peer.
+    words: String,
+    peer: Option<Who>,
+    /// Whether this may be why it did not land.
+    is_drop: bool,
+}
+
+/// A block that holds the transaction.
+#[derive(Debug, Serialize)]
+struct TracedBlock {
+    slot: u64,
+    fate: &'static str,
+    /// The data shred in which it begins, and when that left if this node made it.
+    shred: Option<u32>,
+    left_at: Option<u64>,
+    error: Option<String>,
+    logs: Vec<String>,
+}
+
+impl Trace {
+    /// The trace from a transaction's marks and the ledger. A step that is repeated stands once.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    pub fn read(signature: &Signature, marks: &[Mark], ledger: &Ledger, view: &View) -> Result<Self, LedgerError> {
+        let mut firsts: Vec<&Mark> = Vec::new();
+        for mark in marks {
+            if firsts.iter().all(|first| first.step != mark.step) {
+                firsts.push(mark);
+            }
+        }
+        let mut blocks = Vec::new();
+        for (slot, index) in ledger.positions(signature)? {
+            let Some(executed) = ledger.transaction_at(slot, index)? else { continue };
+            let shred = shred_with(ledger, slot, signature)?;
+            blocks.push(TracedBlock {
+                slot: slot.get(),
+                fate: fate(ledger, view, slot)?,
+                shred,
+                left_at: shred.and_then(|shred| left_at(ledger, slot, shred)),
+                error: executed.meta.status.err().map(|error| error.to_string()),
+                logs: executed.meta.logs.unwrap_or_default(),
+            });
+        }
+        Ok(Self { steps: firsts.into_iter().map(step).collect(), blocks })
+    }
+}
+
+fn step(mark: &Mark) -> TracedStep {
+    let (words, peer, is_drop) = match &mark.step {
+        Step::Submitted => ("received it by RPC".into(), None, false),
+        Step::Received(Source::Forwarded(peer)) => ("received it from".into(), Some(peer), false),
+        Step::Received(_) => ("received it from a client".into(), None, false),
+        Step::Forwarded(leader) => ("forwarded it to the leader".into(), Some(leader), false),
+        Step::Held => ("queued it for its own block".into(), None, false),
+        Step::Executed(slot) => (format!("executed it in slot {slot}"), None, false),
+        Step::Rejected(why) => (format!("could not put it into its block: {}", why.trim_end_matches('.')), None, true),
+        Step::Dropped(DropReason::Duplicate) => ("ignored a copy of it".into(), None, false),
+        Step::Dropped(why) => (format!("dropped it: {}", why.words()), None, true),
+    };
+    TracedStep { at: mark.unix_ms, words, peer: peer.map(Who::of), is_drop }
+}
+
+fn fate(ledger: &Ledger, view: &View, slot: Slot) -> Result<&'static str, LedgerError> {
+    let confirmed = view.confirmed.slot();
+    Ok(if slot <= view.finalized.slot() {
+        if view.unwritten_roots.contains(&slot) || ledger.is_rooted(slot)? { "finalized" } else { "abandoned" }
+    } else if slot <= confirmed && view.fork.contains(&confirmed) {
+        if view.fork.contains(&slot) { "confirmed" } else { "abandoned" }
+    } else {
+        "open"
+    })
+}
+
+/// The data shred in which a signature begins.
+fn shred_with(ledger: &Ledger, slot: Slot, signature: &Signature) -> Result<Option<u32>, LedgerError> {
+    let (mut block, mut ends) = (Vec::new(), Vec::new());
+    for shred in ledger.data_shreds(slot)?.into_iter().map_while(|payload| Shred::raw(payload).parse().ok()) {
+        block.extend_from_slice(shred.data());
+        ends.push(block.len());
+    }
+    let place = block.windows(size_of::<Signature>()).position(|bytes| bytes == signature.as_ref());
+    Ok(place.map(|place| ends.partition_point(|end| *end <= place) as u32))
+}
+
+fn left_at(ledger: &Ledger, slot: Slot, index: u32) -> Option<u64> {
+    let shreds = SlotShreds::read(ledger, slot).ok()?;
+    let own = shreds
+        .arrivals
+        .iter()
+        .find(|one| (one.how, one.kind, one.index) == (ArrivedBy::Own, ShredKind::Data, index))?;
+    Some(shreds.first_unix_ms + u64::from(own.at_ms))
+}

@@ -1,0 +1,240 @@
+//! The lines of the live view, for a screen of any size.
+
+use super::keys::View;
+use crate::table::{Column, Table};
+use ratatui::{
+    style::{Color, Style, Stylize as _},
+    text::Line,
+};
+use sundog_watch::{Glance, State};
+
+/// A node of which only votes are known counts as silent if the last is this many slots old.
+const SILENT_SLOTS: u64 = 32;
+
+const HEAD: [Column; 11] = [
+    Column::left("  node", 0),
+    Column::left("role", 2).at_least(6),
+    Column::right("slot", 3),
+    Column::right("lag", 4),
+    Column::right("root", 6),
+    Column::right("vote", 5),
+    Column::right("stake", 7),
+    Column::right("cpu", 8).at_least(4),
+    Column::right("memory", 9),
+    Column::left("state", 1).at_least(10),
+    Column::left("identity", 10),
+];
+
+const HELP: &str = "\
+up, down, 0-9  choose a node
+k  kill it, as a power cut does
+r  restart it
+p  pause it, or let it go on
+/  part it from the others, or heal the network
+o  open the page in a browser
+q  leave; a localnet that was started here stops
+
+slot     the block that the node would build on
+lag      slots behind the foremost node
+root     the newest block that it will never leave
+vote     the slot of its last vote
+tx/s     confirmed transactions, votes included
+latency  from the start of a slot to its confirmation
+
+Any key closes this help.";
+
+/// The whole screen.
+pub(super) fn screen(view: &View, columns: usize, rows: usize) -> Vec<Line<'static>> {
+    let mut foot = wrapped(view.trouble.as_ref().unwrap_or(&view.status), columns, Color::Yellow.into());
+    let orders = if view.acts { "k kill  r restart  p pause  / part, heal  " } else { "" };
+    let keys = format!("{orders}{}? help  q {}", if view.link.is_some() { "o page  " } else { "" }, view.quit);
+    foot.push(Line::from(if keys.len() > columns { keys.replace(", heal", "") } else { keys }).reversed());
+    let room = rows.saturating_sub(foot.len());
+    let mut lines = if view.shows_help { HELP.lines().map(Line::from).collect() } else { cluster(view, columns, room) };
+    lines.resize(room, Line::default());
+    lines.extend(foot);
+    lines
+}
+
+/// The summary, the nodes, and as many of the last events as there is room for.
+pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'static>> {
+    let glance = &view.glance;
+    let page = view.link.iter().filter_map(|link| link.split('#').next()).map(|url| format!("page {url}"));
+    let mut lines = vec![fitted([format!("Sundog {}", glance.about.title)].into_iter().chain(page), columns).bold()];
+    let foremost = glance.foremost().cloned().unwrap_or_default();
+    let (state, pace) = (foremost.state.unwrap_or_default(), foremost.pace.unwrap_or_default());
+    let slots = [("slot", state.clock), ("confirmed", state.confirmed), ("finalized", state.finalized)];
+    lines.push(fitted(slots.map(|(name, slot)| format!("{name} {slot}")), columns));
+    let latency =
+        pace.latency_ms.map_or_else(|| "nothing is being confirmed".to_owned(), |ms| format!("latency {ms} ms"));
+    lines.push(fitted([format!("{} tx/s", pace.tps), latency, format!("skipped {} %", pace.skipped_percent)], columns));
+    let turns = glance.leaders.range(state.clock..).filter(|(slot, _)| **slot == state.clock || *slot % 4 == 0);
+    let when = |slot: u64| if slot == state.clock { "leader".to_owned() } else { format!("{slot}:") };
+    lines.push(fitted(turns.map(|(slot, leader)| format!("{} {}", when(*slot), glance.name(*leader))), columns));
+    let links = glance.network.links.iter().map(|link| format!("{} to {}: {}", link.from, link.to, link.fault));
+    lines.push(
+        fitted(glance.network.partition().map(|groups| format!("parted: {groups}")).into_iter().chain(links), columns)
+            .red(),
+    );
+    lines.extend(nodes(view, &state, columns, rows.saturating_sub(12).max(3)));
+    lines.push(Line::default());
+    let mut events = Vec::new();
+    for (at, words) in glance.events.iter().rev() {
+        let seconds = at.saturating_sub(glance.about.began) / 1_000;
+        let event = wrapped(&format!("{}:{:02} {words}", seconds / 60, seconds % 60), columns, Style::new());
+        if !events.is_empty() && lines.len() + events.len() + event.len() > rows {
+            break;
+        }
+        events.splice(..0, event);
+    }
+    lines.extend(events);
+    lines
+}
+
+/// The table, with so many nodes around the chosen one.
+fn nodes(view: &View, cluster: &State, columns: usize, most: usize) -> Vec<Line<'static>> {
+    let all = view.glance.about.members.len();
+    let first = view.chosen.unwrap_or_default().saturating_sub(most / 2).min(all.saturating_sub(most));
+    let rows: Vec<_> = (first..all.min(first + most)).map(|place| cells(view, cluster, place)).collect();
+    let style = |[_, role, .., state, _]: &[String; 11]| match (role.as_str(), state.as_str()) {
+        (_, "down") => Color::Red.into(),
+        ("leader", "ok") => Color::Green.into(),
+        (_, "ok") => Style::new(),
+        _ => Color::Yellow.into(),
+    };
+    let styles: Vec<Style> = [Style::new().bold()].into_iter().chain(rows.iter().map(style)).collect();
+    let lines = Table::new(HEAD, rows)
+        .lines(columns)
+        .into_iter()
+        .zip(styles)
+        .map(|(line, style)| Line::styled(plain(&line), style));
+    lines
+        .chain((all > most).then(|| Line::from(format!("  {most} of {all} nodes; up and down show the others"))))
+        .collect()
+}
+
+fn cells(view: &View, cluster: &State, place: usize) -> [String; 11] {
+    let glance = &view.glance;
+    let (member, row) = (&glance.about.members[place], glance.row(place));
+    let shown = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+    let number = |number: Option<u64>| shown(number.map(|number| number.to_string()));
+    let (tip, voted) = (row.state.as_ref().map(|state| state.tip), row.vote.as_ref().map(|vote| vote.block.0));
+    let lag = tip.or(voted).map(|slot| cluster.tip.saturating_sub(slot));
+    let total: f64 = glance.about.members.iter().map(|member| member.stake as f64).sum();
+    let usage = row.usage.filter(|_| glance.runs(place));
+    let leads = glance.leaders.get(&cluster.clock) == Some(&member.id);
+    [
+        format!("{} {}", if view.chosen == Some(place) { '>' } else { ' ' }, member.name),
+        if leads {
+            "leader"
+        } else if member.stake > 0 || voted.is_some() {
+            "voter"
+        } else {
+            "rpc"
+        }
+        .to_owned(),
+        number(tip),
+        number(lag),
+        number(row.vote.as_ref().map(|vote| vote.root).or(row.state.as_ref().map(|state| state.finalized))),
+        number(voted),
+        format!("{:.1}%", 100.0 * member.stake as f64 / total.max(1.0)),
+        shown(usage.map(|usage| format!("{:.0}%", usage.cpu_percent))),
+        shown(usage.map(|usage| format!("{} MiB", usage.memory_bytes >> 20))),
+        condition(glance, place, lag).to_owned(),
+        member.identity.clone(),
+    ]
+}
+
+fn condition(glance: &Glance, place: usize, lag: Option<u64>) -> &str {
+    match (&glance.row(place).state, lag) {
+        _ if glance.network.down.contains(&place) => "down",
+        _ if glance.network.paused.contains(&place) => "paused",
+        (Some(State { trouble: Some(trouble), .. }), _) => trouble,
+        (Some(State { why: Some(_), .. }), _) => "not voting",
+        (None, Some(SILENT_SLOTS..)) => "silent",
+        (None, None) => "unknown",
+        _ => "ok",
+    }
+}
+
+/// Text from elsewhere, without what would steer the terminal.
+fn plain(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+/// A line with as many whole parts as fit, and the first in any case.
+fn fitted(parts: impl IntoIterator<Item = String>, columns: usize) -> Line<'static> {
+    let mut width = 0;
+    let fits = |part: &String| {
+        let before = width;
+        width += part.chars().count() + 3;
+        before == 0 || width <= columns.saturating_add(3)
+    };
+    Line::from(plain(&parts.into_iter().take_while(fits).collect::<Vec<_>>().join("   ")))
+}
+
+/// A text on as many lines as it takes. All but the first are indented.
+fn wrapped(text: &str, columns: usize, style: Style) -> Vec<Line<'static>> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in plain(text).split_whitespace() {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.chars().count() < columns => *line += &format!(" {word}"),
+            Some(_) => lines.push(format!("     {word}")),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines.into_iter().map(|line| Line::styled(line, style)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_watch::{About, Batch, Member, Note, Usage, Vote, What, Who};
+
+    fn view(nodes: u8) -> View {
+        let members: Vec<_> =
+            (0..nodes).map(|node| Member::new(&[node + 1; 32].into(), 5).numbered(node.into())).collect();
+        let notes = |node: Who| {
+            let state = What::State(State { clock: 120_001, tip: 120_000, ..State::default() });
+            let vote = What::Vote(Vote {
+                voter: node,
+                block: sundog_watch::BlockKey(120_000, 1),
+                root: 119_969,
+                tower: Vec::new(),
+            });
+            let usage = What::Usage(Usage { cpu_percent: 104.0, memory_bytes: 150 << 20, disk_bytes: 0 });
+            let event = What::Event(format!("says \x1b[2J {}the end", "word ".repeat(20)));
+            [state, vote, usage, event].map(|what| Note { at: 0, node, what })
+        };
+        let mut view = View {
+            acts: true,
+            quit: "stop",
+            link: Some(String::new()),
+            chosen: Some(members.len() - 1),
+            ..View::default()
+        };
+        let notes = members.iter().flat_map(|member| notes(member.id)).collect();
+        view.glance.take(Batch { about: About { members, ..About::default() }, notes, ..Batch::default() });
+        view
+    }
+
+    fn shown(view: &View, columns: usize, rows: usize) -> String {
+        let lines = screen(view, columns, rows);
+        assert!(lines.len() == rows && lines.iter().all(|line| line.width() <= columns), "{lines:#?}");
+        ratatui::text::Text::from(lines).to_string()
+    }
+
+    #[test]
+    fn a_usual_terminal_has_every_figure_and_a_narrow_one_the_most_important() {
+        let head = |text: String| text.lines().nth(5).expect("a head").split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(head(shown(&view(3), 80, 24)), "node role slot lag root vote stake cpu memory state");
+        assert_eq!(head(shown(&view(3), 60, 20)), "node role slot lag root vote state");
+    }
+
+    #[test]
+    fn the_chosen_one_of_many_nodes_and_the_whole_last_event_are_shown_as_text() {
+        let text = shown(&view(200), 60, 20);
+        assert!(text.contains("> node-199") && text.contains("the end") && !text.contains('\x1b'), "{text}");
+        assert_eq!(screen(&view(200), 0, 0).len(), 1, "and no screen is too small");
+    }
+}

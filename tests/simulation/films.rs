@@ -1,0 +1,44 @@
+//! The notes that the page shows of a simulation.
+
+use super::three;
+use std::time::Duration;
+use sundog_validator::sim::votes::{self, VotesConfig};
+use sundog_watch::{Glance, What};
+
+#[test]
+fn a_fork_and_its_end_are_told_in_words_and_watching_changes_no_history() {
+    let [unwatched, mut world] = [false, true].map(|is_watched| {
+        let mut world = three(7);
+        is_watched.then(|| world.start_film());
+        for (groups, seconds) in [(&[][..], 3), (&[&[1][..]], 6), (&[], 12)] {
+            world.part(groups);
+            world.run_until(Duration::from_secs(seconds), |_| false);
+        }
+        world
+    });
+    assert_eq!(unwatched.history(), world.history());
+    let mut glance = Glance::default();
+    glance.take(world.end_film(None));
+    let mut events = glance.events.iter().map(|(_, words)| words);
+    for words in
+        ["the network is parted: 0,2 | 1", "skipping", "the partition is healed", "node-1 left the fork of slot"]
+    {
+        assert!(events.any(|event| event.contains(words)), "{words}: {:#?}", glance.events);
+    }
+    for (place, host) in world.hosts.iter().enumerate() {
+        let vote = glance.row(place).vote.as_ref().expect("a vote");
+        assert_eq!(Some(vote.block.0), host.voted.last().map(|slot| slot.get()));
+    }
+}
+
+#[test]
+fn consensus_alone_has_the_same_outcome_when_it_is_watched_and_every_block_is_noted() {
+    for config in (0..5).map(|seed| VotesConfig { seed, ..VotesConfig::default() }) {
+        let (outcome, batch) = votes::film(&config);
+        assert_eq!(outcome, votes::run(&config));
+        assert_eq!(
+            batch.notes.iter().filter(|note| matches!(note.what, What::Block { .. })).count() as u64,
+            outcome.blocks
+        );
+    }
+}

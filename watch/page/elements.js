@@ -1,0 +1,81 @@
+// Views describe elements, and `patch` changes only what differs, so that focus and selection outlive an update.
+// Text becomes text nodes, never markup.
+
+const h = (tag, attributes = {}, ...children) => ({
+  tag,
+  attributes,
+  children: children.flat(Infinity).filter((child) => child !== undefined && child !== null && child !== false),
+});
+
+function patch(parent, children) {
+  let present = parent.firstChild;
+  for (const child of children) {
+    let element = present;
+    if (!present || present.localName !== child.tag) {
+      element = create(parent, child.tag);
+      if (present) present.replaceWith(element);
+      else parent.append(element);
+    }
+    if (child.tag) {
+      setAttributes(element, child.attributes);
+      patch(element, child.children);
+    } else if (element.data !== String(child)) {
+      element.data = child;
+    }
+    present = element.nextSibling;
+  }
+  while (parent.childNodes.length > children.length) parent.lastChild.remove();
+}
+
+function create(parent, tag) {
+  if (!tag) return document.createTextNode('');
+  return document.createElementNS(tag === 'svg' ? 'http://www.w3.org/2000/svg' : parent.namespaceURI, tag);
+}
+
+function setAttributes(element, attributes) {
+  const before = element.described ?? {};
+  for (const name of Object.keys({ ...attributes, ...before })) {
+    const value = attributes[name];
+    if (value === before[name]) continue;
+    if (name.startsWith('on') || name === 'value' || name === 'checked') element[name] = value ?? null;
+    else if (value === undefined || value === false) element.removeAttribute(name);
+    else element.setAttribute(name, value);
+  }
+  element.described = attributes;
+}
+
+const range = (length, from = 0) => Array.from({ length }, (_, index) => from + index);
+const sum = (numbers) => numbers.reduce((all, number) => all + number, 0);
+const figure = new Intl.NumberFormat('en', { maximumFractionDigits: 1 }).format;
+
+const button = (words, onclick, more) => h('button', { type: 'button', onclick, ...more }, words);
+const guide = (...words) => h('p', { class: 'grey' }, words.join(' '));
+const picture = (about, width, height, ...parts) => h('svg', { role: 'img', 'aria-label': about, width, height }, parts);
+const label = (x, y, words, kind) => h('text', { x, y, class: kind }, words);
+const box = ([x, y], width, height, kind) => h('rect', { x, y, width: Math.max(0, width), height, rx: 2, class: kind });
+const line = (points, kind) => h('path', { d: `M${points.join('L')}`, class: kind });
+
+/** The first cell of a row names it. */
+function table(caption, heads, rows) {
+  const row = ([name, ...cells]) =>
+    h('tr', {}, h('th', { scope: 'row' }, name), cells.map((cell) => h('td', {}, cell ?? '–')));
+  const head = h('thead', {}, h('tr', {}, heads.map((name) => h('th', { scope: 'col' }, name))));
+  const whole = h('table', {}, h('caption', {}, caption), head, h('tbody', {}, rows.map(row)));
+  return h('div', { class: 'scrolls', tabindex: 0, role: 'group', 'aria-label': caption }, whole);
+}
+
+/** A field with a button. */
+function question(name, value, submit, ...more) {
+  const onsubmit = (event) => {
+    event.preventDefault();
+    submit(event.target.elements.asked.value.trim());
+  };
+  const field = h('input', { type: 'text', id: 'asked', class: 'wide', autocomplete: 'off', spellcheck: 'false', value });
+  return h('form', { class: 'row', onsubmit }, h('label', { for: 'asked' }, name), field, h('button', {}, 'Show'), more);
+}
+
+/** The width of each of as many tiles as fit into a row. */
+function tileWidth(width, least, most) {
+  const count = Math.max(1, Math.min(most, Math.floor(width / least)));
+  return Math.floor((width - 16 * (count - 1)) / count);
+}

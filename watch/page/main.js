@@ -1,0 +1,80 @@
+// The state of the page, its address, and the loop that keeps it up to date.
+
+const TICK_MS = 200;
+/** How far a live page can go back. */
+const KEPT_MS = 30 * 60_000;
+/** The part of the state that a link holds. */
+const LINKED = ['view', 'at', 'slot', 'shred', 'signature'];
+
+/** `at` is the moment that is shown; without it, the newest. */
+const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false };
+const root = document.getElementById('page');
+const packed = document.getElementById('recording').textContent;
+const source = packed ? await Recording.unpack(packed) : new Server(redraw);
+let past = new Past();
+let isDue = false;
+
+const within = (at) => Math.min(past.last, Math.max(past.first, at));
+const go = (at) => set({ at: within(at), plays: false, hint: undefined });
+
+function set(changes) {
+  Object.assign(ui, changes);
+  const linked = LINKED.filter((name) => ui[name] && !(name === 'at' && ui.plays));
+  redraw();
+  try {
+    history.replaceState(null, '', `#${new URLSearchParams(linked.map((name) => [name, ui[name]]))}`);
+  } catch {
+    // Some browsers refuse that while the slider is dragged.
+  }
+}
+
+/** Follows a link. Its token leaves the address, so that links to moments can be passed on. */
+function readAddress() {
+  const named = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+  if (named.token) sessionStorage.setItem('token', named.token);
+  const at = Number(named.at) || (source.isLive ? undefined : past.last);
+  const view = VIEWS.has(named.view) ? named.view : 'time';
+  set({ ...Object.fromEntries(LINKED.map((name) => [name, named[name]])), view, at, plays: !at });
+}
+
+function redraw() {
+  if (isDue) return;
+  isDue = true;
+  requestAnimationFrame(() => {
+    isDue = false;
+    const moment = new Moment(past, within(ui.at ?? Infinity));
+    // The padding of the page and of a card, and its border.
+    const width = root.clientWidth - 50;
+    patch(root, frame({ past, moment, source, width, ui, set, go }));
+  });
+}
+
+function play() {
+  if (!ui.plays || ui.at === undefined) return;
+  ui.at += TICK_MS;
+  if (ui.at < past.last) redraw();
+  else if (source.isLive) set({ at: undefined });
+  else go(past.last);
+}
+
+async function follow(next) {
+  let batch;
+  try {
+    batch = await source.notes(next);
+    if (batch.about.began !== past.about.began) past = new Past();
+    past.take(batch);
+    past.forget(past.last - KEPT_MS);
+    ui.trouble = undefined;
+  } catch {
+    ui.trouble = 'The cluster does not answer. This page shows what it last knew, and keeps asking.';
+  }
+  if (!batch?.more) redraw();
+  setTimeout(() => follow(batch?.next ?? next), batch ? (batch.more ? 0 : TICK_MS) : 10 * TICK_MS);
+}
+
+if (source.isLive) follow(0);
+else past.take(source.batch);
+readAddress();
+addEventListener('hashchange', readAddress);
+new ResizeObserver(redraw).observe(root);
+setInterval(play, TICK_MS);

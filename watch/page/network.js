@@ -1,0 +1,77 @@
+// Network: the faults on links and nodes, and the buttons that set them.
+
+const TREATMENTS = [
+  ['Cut', { block: true }],
+  ['Slow down by 300 ms', { delay_ms: 300 }],
+  ['Lose 30 %', { loss_percent: 30 }],
+  ['Heal this link', {}],
+];
+
+/** Why no orders can be given, if they cannot. */
+function hindrance({ past, source }) {
+  if (!source.isLive) return 'This is a recording, so nothing can be changed.';
+  if (!past.about.acts) return 'This page shows what one node sees. `sundog localnet page` opens the one that knows and sets faults.';
+  if (!source.token) return 'The buttons need the link with the token: `sundog localnet page` prints it.';
+  return undefined;
+}
+
+function nodeOrders({ moment, nodes }, order) {
+  const row = (member) => {
+    const [node, halted] = [member.place, moment.halted(member)];
+    const give = (words, request) => order(words, request, `${words} ${member.name}`);
+    return [member.name, moment.condition(member), [
+      give('Part', { verb: 'partition', groups: [[node]] }),
+      halted === 'paused' ? give('Resume', { verb: 'resume', node }) : give('Pause', { verb: 'pause', node }),
+      give('Kill', { verb: 'kill', node }),
+      give('Restart', { verb: 'restart', node }),
+    ]];
+  };
+  return table('Nodes', ['node', 'state', 'orders'], nodes.map(row));
+}
+
+function linkOrders({ past, ui, set }, order) {
+  const [from, to] = ui.link.map((place) => past.nodes[place]);
+  const give = ([words, treatment]) => order(words, { verb: 'link', ends: ui.link, one_way: ui.oneWay, protocols: [], treatment });
+  const oneWay = h('input', { type: 'checkbox', checked: ui.oneWay, onchange: () => set({ oneWay: !ui.oneWay }) });
+  return from && to && [
+    h('h3', {}, `The link from ${from.name} to ${to.name}`),
+    h('div', { class: 'row' }, TREATMENTS.map(give), h('label', {}, oneWay, ' this direction only')),
+  ];
+}
+
+function networkView(context) {
+  const { past, moment, source, nodes, ui, set } = context;
+  const hindered = hindrance(context);
+  const act = async (request) => {
+    set({ at: undefined, plays: true, done: { ok: true, message: 'Under way…' } });
+    set({ done: await source.act(request) });
+  };
+  const order = (words, request, name) => button(words, () => act(request), { disabled: Boolean(hindered), 'aria-label': name });
+  const link = (from, to) => {
+    const fault = moment.fault(from, to);
+    return {
+      words: fault?.fault ?? (source.isLive && !past.about.acts ? 'unknown' : 'ok'),
+      kind: fault ? (fault.blocked ? 'red dashed' : 'orange dotted') : 'grey',
+      isChosen: String(ui.link) === String([from.place, to.place]),
+      onclick: () => set({ link: [from.place, to.place] }),
+    };
+  };
+  const cell = (from, to) => {
+    const { words, kind, isChosen, onclick } = link(from, to);
+    const more = { class: kind, 'aria-pressed': String(isChosen), 'aria-label': `${from.name} to ${to.name}: ${words}` };
+    return from === to ? '' : button(words, onclick, more);
+  };
+  const rows = nodes.map((from) => [from.name, ...nodes.map((to) => cell(from, to))]);
+  return {
+    main: [
+      guide('A link is whole (grey), slow or lossy (orange, dotted), or cut (red, dashed). Choose one here or in the table.',
+        'Part a node from the others for some seconds, heal the network, and see under Time how the fork ends.'),
+      h('div', { class: 'tiles' }, ringPicture('The links between nodes', context, link), h('div', {},
+        nodeOrders(context, order),
+        h('div', { class: 'row' }, order('Heal the network', { verb: 'heal' })),
+        linkOrders(context, order),
+        h('p', { role: 'status', class: ui.done?.ok === false ? 'red' : '' }, hindered ?? ui.done?.message))),
+    ],
+    tables: table('Links', ['from', ...nodes.map(({ name }) => `to ${name}`)], rows),
+  };
+}

@@ -1,0 +1,100 @@
+// All notes so far (src/note.rs), sorted so that any moment is found quickly.
+
+const COLOURS = ['blue', 'orange', 'green', 'purple', 'teal', 'pink'];
+const STRANGER = { name: 'another node', short: '?', colour: 'grey', share: 0 };
+/** The kinds of notes that each node has a series of. */
+const KINDS = ['state', 'vote', 'arrival', 'pace', 'usage', 'gossip'];
+
+/** Things with a time `at`, in its order. */
+class Series {
+  items = [];
+
+  /** How many there are up to a time. */
+  count(at) {
+    let [low, high] = [0, this.items.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.items[middle].at <= at) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  add(item) {
+    this.items.splice(this.count(item.at), 0, item);
+  }
+
+  last(at) {
+    return this.items[this.count(at) - 1];
+  }
+
+  /** The newest up to a time. */
+  latest(at, most) {
+    const count = this.count(at);
+    return this.items.slice(Math.max(0, count - most), count);
+  }
+
+  between(after, at) {
+    return this.items.slice(this.count(after), this.count(at));
+  }
+
+  /** Keeps what still holds at a time, and all that is later. */
+  forget(at) {
+    this.items.splice(0, this.count(at) - 1);
+  }
+}
+
+class Past {
+  about = { title: '', members: [] };
+  nodes = [];
+  #byId = new Map();
+  leaders = new Map();
+  blocks = new Series();
+  networks = new Series();
+  events = new Series();
+  broken;
+  first = Infinity;
+  last = 0;
+
+  node(id) {
+    return this.#byId.get(id) ?? STRANGER;
+  }
+
+  take({ about, notes }) {
+    this.about = about;
+    const total = sum(about.members.map(({ stake }) => stake)) || 1;
+    this.nodes = about.members.map((member, place) => {
+      const node = this.#byId.get(member.id) ?? Object.fromEntries(KINDS.map((kind) => [kind, new Series()]));
+      const short = member.name.replace('node-', '').slice(0, 3);
+      const colour = COLOURS[place % COLOURS.length];
+      return Object.assign(node, member, { place, short, colour, share: (100 * member.stake) / total });
+    });
+    this.#byId = new Map(this.nodes.map((node) => [node.id, node]));
+    for (const note of notes) this.#note(note);
+  }
+
+  #note({ at, node: id, what }) {
+    const [[kind, facts]] = Object.entries(what);
+    const node = this.#byId.get(id);
+    if (kind === 'state') this.first = Math.min(this.first, at);
+    this.last = Math.max(this.last, at);
+    if (kind === 'event') this.events.add({ at, words: node ? `${node.name} ${facts}` : facts });
+    else if (kind === 'broken') this.events.add((this.broken = { at, words: `A rule is broken: ${facts}` }));
+    else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));
+    else if (kind === 'block') this.blocks.add({ at, ...facts });
+    else if (kind === 'network') this.networks.add({ at, ...facts });
+    else if (kind === 'vote') this.node(facts.voter)[facts.voter === id ? 'vote' : 'arrival']?.add({ at, ...facts });
+    else node?.[kind]?.add({ at, ...facts });
+  }
+
+  forget(at) {
+    if (at <= this.first) return;
+    this.first = at;
+    const ofNodes = this.nodes.flatMap((node) => KINDS.map((kind) => node[kind]));
+    for (const series of [this.blocks, this.networks, this.events, ...ofNodes]) series.forget(at);
+    for (const slot of this.leaders.keys()) if (slot < this.blocks.items[0]?.key[0]) this.leaders.delete(slot);
+  }
+}
+
+/** A node's votes as it cast them, or else as they arrived at another. */
+const votesOf = (node) => (node.vote.items.length ? node.vote : node.arrival);

@@ -1,0 +1,122 @@
+// Turbine: how the shreds of one slot reached each node.
+
+const WAYS = {
+  own: ['grey', 'made'],
+  turbine: ['blue', 'by Turbine'],
+  recovered: ['green', 'recovered'],
+  repair: ['orange', 'repaired'],
+  synced: ['purple', 'by bulk sync'],
+  stored: ['teal', 'from disk'],
+};
+const ROUTES_MAX = 40;
+const spreads = new WeakMap();
+
+const shredName = ({ kind, index }) => `${kind} ${index}`;
+
+/** What all nodes say of a slot, on one clock, and for each shred who got it from whom. */
+function spreadOf(past, answers) {
+  if (spreads.has(answers)) return spreads.get(answers);
+  const names = new Map(past.nodes.map(({ identity, name }) => [identity, name]));
+  const start = Math.min(...answers.map(({ facts }) => facts.first_unix_ms));
+  const nodes = answers.map(({ node: id, facts }) => {
+    const [node, offset] = [past.node(id), facts.first_unix_ms - start];
+    const arrivals = facts.arrivals.map((arrival) =>
+      ({ ...arrival, to: node.name, from: names.get(arrival.from) ?? arrival.from, ms: offset + arrival.at_ms }));
+    return { ...facts, node, arrivals, whole: facts.complete_ms === null ? undefined : offset + facts.complete_ms };
+  });
+  const shreds = Map.groupBy(nodes.flatMap(({ arrivals }) => arrivals), shredName);
+  const route = (hops) => hops.filter(({ how }) => how === 'turbine').sort((a, b) => a.layer - b.layer)
+    .map(({ from, to }) => `${from} → ${to}`).join(', ');
+  const routes = [...Map.groupBy(shreds, ([, hops]) => route(hops))].filter(([words]) => words);
+  routes.sort(([, some], [, others]) => others.length - some.length);
+  return spreads.set(answers, { nodes, shreds, routes, leader: names.get(nodes[0].leader) ?? 'the leader' }).get(answers);
+}
+
+function sharePicture(rows, width) {
+  const data = rows.map(({ arrivals }) => arrivals.filter(({ kind }) => kind === 'data'));
+  const most = Math.max(1, ...data.map(({ length }) => length));
+  const end = 1.15 * Math.max(10, ...data.map((arrivals) => arrivals.at(-1)?.ms ?? 0));
+  const x = (ms) => MARGIN + (ms * (width - MARGIN)) / end;
+  const layers = (arrivals, floor) => Object.entries(WAYS).map(([how, [colour]], place) => {
+    if (!arrivals.some((arrival) => arrival.how === how)) return undefined;
+    const below = arrivals.filter((arrival) => Object.keys(WAYS).indexOf(arrival.how) <= place);
+    const steps = [...new Map(below.map(({ ms }, count) => [ms, count + 1]))];
+    const path = steps.map(([ms, count]) => `H${x(ms)}V${floor - (56 * count) / most}`).join('');
+    return h('path', { d: `M${MARGIN},${floor}${path}H${width}V${floor}Z`, class: colour });
+  }).reverse();
+  const row = ({ node }, place) => {
+    const floor = 66 * (place + 1);
+    return h('g', {}, label(0, floor - 28, node.name), box([MARGIN, floor - 56], width, 56, 'faint grey'), layers(data[place], floor));
+  };
+  const tick = (part) => label(x((end * part) / 4), 66 * rows.length + 12, `${figure(Math.round((end * part) / 4))} ms`, 'grey');
+  return picture('The share of the block that each node had over time', width, 66 * rows.length + 24, rows.map(row), range(4).map(tick));
+}
+
+/** The way of one shred: each node stands below the one that sent it. */
+function treePicture(leader, hops, width) {
+  const from = new Map(hops.map((hop) => [hop.to, hop.from]));
+  const depth = (name, most = 5) => (name === leader ? 0 : most && from.get(name) ? 1 + depth(from.get(name), most - 1) : 1);
+  const names = [...new Set([leader, ...hops.flatMap((hop) => [hop.to, hop.from ?? leader])])];
+  const layers = Map.groupBy(names, (name) => depth(name));
+  const place = (name) => {
+    const layer = layers.get(depth(name));
+    return [(width * (layer.indexOf(name) + 0.5)) / layer.length, 22 + 78 * depth(name)];
+  };
+  const node = (name) => {
+    const [[x, y], hop] = [place(name), hops.find(({ to }) => to === name)];
+    const room = Math.min(150, width / layers.get(depth(name)).length - 4);
+    const words = hop && (room > 120 ? `${WAYS[hop.how][1]}, ${figure(hop.ms)} ms` : room > 44 && `${hop.ms} ms`);
+    return h('g', { class: WAYS[hop?.how ?? 'own'][0] }, box([x - room / 2, y - 20], room, 40, 'hollow'),
+      label(x, y - 7, room > 56 ? name : name.replace('node-', ''), 'middle'), label(x, y + 9, words, 'middle small'));
+  };
+  const edges = hops.filter((hop) => hop.from).map((hop) => line([place(hop.from), place(hop.to)], `line ${WAYS[hop.how][0]}`));
+  return picture('The way of this shred', width, 46 + 78 * Math.max(...layers.keys()), edges, names.map(node));
+}
+
+function turbineTables({ routes }, rows, hops, set) {
+  const arrivalRow = ({ node, arrivals, whole, left_out: more }) => {
+    const ways = Map.groupBy(arrivals, ({ how, from }) => WAYS[how][1] + (from ? ` from ${from}` : ''));
+    const words = [...ways].map(([way, { length }]) => `${length} ${way}`).join('; ') + (more ? `; ${more} more` : '');
+    const data = arrivals.filter(({ kind }) => kind === 'data');
+    return [node.name, arrivals[0]?.ms, data[(data.length - 1) >> 1]?.ms, whole ?? 'never', words];
+  };
+  const routeRow = ([words, shreds]) => [shreds.length, words, button(shreds[0][0], () => set({ shred: shreds[0][0] }))];
+  return [
+    table('Arrivals, in ms', ['node', 'first', 'half', 'whole', 'shreds'], rows.map(arrivalRow)),
+    table('The most common ways', ['shreds', 'hops', 'example'], routes.slice(0, ROUTES_MAX).map(routeRow)),
+    table('This shred', ['node', 'how', 'from', 'ms'], hops.map(({ to, how, from, ms }) => [to, WAYS[how][1], from, ms])),
+  ];
+}
+
+function turbineView({ past, moment, source, nodes, width, ui, set }) {
+  const show = (slot) => set({ slot: String(slot).replace(/[\s,_']/g, ''), shred: undefined });
+  const newest = moment.tree.findLast(({ slot }) => slot < moment.confirmed)?.slot;
+  if (!ui.slot && newest) show(newest);
+  const slot = ui.slot ?? '0';
+  const head = [
+    guide('A leader cuts its block into data shreds, adds as many code shreds, and sends each to one node, which passes it',
+      'on. The tree is drawn anew for each shred. Shreds come by Turbine (blue), are recovered from any 32 of their set',
+      'of 64 (green), or are asked of a peer by repair (orange).'),
+    question('Slot', slot, show, button('Newest', () => show(newest ?? 0))),
+  ];
+  const say = (words) => ({ main: [head, h('p', {}, words)] });
+  if (!/^\d{1,15}$/.test(slot)) return say('A slot is a whole number, such as 40.');
+  const answers = source.ask(`shreds/${Number(slot)}`);
+  if (!answers) return say('Asking the nodes…');
+  if (!answers.length) {
+    return say(source.isLive ? `No node that runs has shreds of slot ${slot}. It was skipped, is still to come, or is no longer kept.`
+      : `This file has no shreds of slot ${slot}. It keeps those of the newest blocks; chaos has shreds only with --whole.`);
+  }
+  const spread = spreadOf(past, answers);
+  const [rows, all] = [spread.nodes.filter(({ node }) => nodes.includes(node)), [...spread.shreds.keys()]];
+  const shred = spread.shreds.has(ui.shred) ? ui.shred : all[0];
+  const hops = spread.shreds.get(shred) ?? [];
+  const step = (words, by) => button(words, () => set({ shred: all.at((all.indexOf(shred) + by) % all.length) }));
+  const half = tileWidth(width, 420, 2);
+  const tiles = h('div', { class: 'tiles' },
+    h('section', {}, h('h3', {}, `The block of ${spread.leader}: each node's share over time`), sharePicture(rows, half)),
+    h('section', {},
+      h('div', { class: 'row' }, h('h3', { class: 'wide' }, `The way of shred ${shred}`), step('Previous', -1), step('Next', 1)),
+      treePicture(spread.leader, hops, half)));
+  return { main: [head, tiles], tables: turbineTables(spread, rows, hops, set) };
+}

@@ -1,0 +1,33 @@
+//! Tell what happens in a cluster: notes with a time, and the page that shows them.
+//!
+//! # Design
+//!
+//! ```text
+//!   a node's effects ----.                      ,--> the page, live (page/)
+//!   a stock node's RPC ---+--> Note --> Journal --+--> Recording --> the page, in one file
+//!   a simulated world ---'                      `--> Glance --> the terminal
+//! ```
+//!
+//! What is too much to note, the way of each shred and transaction, is asked for when somebody looks: [`Question`].
+//!
+//! # Invariants
+//! - Notes say what nodes did. No reader works out a rule of the protocol again.
+//! - Text in a note stays text: the page never reads it as markup.
+//!
+//! # What this crate does not know
+//! Nodes, sockets and clocks.
+
+mod glance;
+mod journal;
+mod meter;
+mod network;
+mod note;
+pub mod page;
+mod question;
+
+pub use glance::{Glance, Row};
+pub use journal::{About, Batch, Journal};
+pub use meter::{Meter, Pace, Totals};
+pub use network::{Link, Network};
+pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
+pub use question::{Answer, Question, Recording};

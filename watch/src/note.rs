@@ -1,0 +1,168 @@
+//! What is noted.
+
+use crate::{Network, Pace};
+use serde::{Deserialize, Serialize};
+use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
+
+/// Leaders are noted for so many slots at once, from a multiple of this.
+pub const LEADERS_AT_ONCE: u64 = 16;
+
+/// A node, as a number that JavaScript holds exactly.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Who(pub u64);
+
+impl Who {
+    /// Stands for the cluster as a whole.
+    pub const ALL: Self = Self(0);
+
+    /// The first six bytes of an identity.
+    #[must_use]
+    pub fn of(identity: &Pubkey) -> Self {
+        Self(identity.as_ref()[..6].iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
+    }
+}
+
+/// A node of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    pub id: Who,
+    pub name: String,
+    /// In base58.
+    pub identity: String,
+    /// In any unit: only shares are shown.
+    pub stake: u64,
+}
+
+impl Member {
+    /// A node that is called by the beginning of its identity.
+    #[must_use]
+    pub fn new(identity: &Pubkey, stake: u64) -> Self {
+        let text = identity.to_string();
+        Self { id: Who::of(identity), name: text[..7].to_owned(), identity: text, stake }
+    }
+
+    /// The same node, called by its number.
+    #[must_use]
+    pub fn numbered(self, number: usize) -> Self {
+        Self { name: format!("node-{number}"), ..self }
+    }
+}
+
+/// A slot, and enough of a bank hash to tell versions of its block apart; 0 if the hash is not known.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct BlockKey(pub u64, pub u32);
+
+impl From<(Slot, Hash)> for BlockKey {
+    fn from((slot, hash): (Slot, Hash)) -> Self {
+        let [a, b, c, d, ..] = hash.to_bytes();
+        Self(slot.get(), u32::from_be_bytes([a, b, c, d]))
+    }
+}
+
+/// Something that happened at a node.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Note {
+    /// Milliseconds since the Unix epoch.
+    pub at: u64,
+    pub node: Who,
+    pub what: What,
+}
+
+/// What happened.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum What {
+    /// Who leads the slots from this one on.
+    Leaders { from: u64, leaders: Vec<Who> },
+    /// The node executed a block with so many transactions that are not votes. `last` is the signature of the last.
+    Block { key: BlockKey, parent: BlockKey, transactions: u64, last: Option<String> },
+    /// The node cast a vote, or that of another arrived.
+    Vote(Vote),
+    /// The node moved on.
+    State(State),
+    /// How fast the chain grows, as the node sees it.
+    Pace(Pace),
+    /// What its process takes.
+    Usage(Usage),
+    /// The peers in its gossip table, and those that it pushes to.
+    Gossip { knows: Vec<Who>, pushes: Vec<Who> },
+    /// The faults changed.
+    Network(Box<Network>),
+    /// An event in words. They follow the node's name.
+    Event(String),
+    /// A rule was broken.
+    Broken(String),
+}
+
+/// A vote with its tower.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Vote {
+    pub voter: Who,
+    pub block: BlockKey,
+    pub root: u64,
+    /// Runs of votes, oldest first: a slot, its confirmations, and the length of the run. Each further vote of a run is
+    /// for the next slot and has one confirmation less, so a tower without gaps is one run.
+    pub tower: Vec<[u64; 3]>,
+}
+
+impl Vote {
+    /// The note of a vote.
+    #[must_use]
+    pub fn new(voter: Who, vote: &VoteOnWire) -> Self {
+        let follows =
+            |a: &(u64, u32), b: &(u64, u32)| b.0.checked_sub(a.0) == Some(1) && a.1.checked_sub(b.1) == Some(1);
+        let tower = vote.slots.chunk_by(follows).map(|run| [run[0].0, run[0].1.into(), run.len() as u64]).collect();
+        let block = (Slot::new(vote.last_slot().unwrap_or_default()), vote.hash).into();
+        Self { voter, block, root: vote.root.unwrap_or_default(), tower }
+    }
+}
+
+/// The slots that a node has reached.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct State {
+    /// The slot that its clock is in.
+    pub clock: u64,
+    /// The block that it would build on.
+    pub tip: u64,
+    pub confirmed: u64,
+    pub finalized: u64,
+    /// Why it does not vote for the heaviest block.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub why: Option<String>,
+    /// What is wrong with it, in a word or two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<String>,
+}
+
+/// What a process takes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Usage {
+    /// Of one core.
+    pub cpu_percent: f32,
+    pub memory_bytes: u64,
+    pub disk_bytes: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn runs(slots: Vec<(u64, u32)>) -> Vec<[u64; 3]> {
+        let (vote_account, root, hash, block_id, timestamp) = Default::default();
+        Vote::new(Who(1), &VoteOnWire { vote_account, slots, root, hash, block_id, timestamp, switch: false }).tower
+    }
+
+    #[test]
+    fn a_tower_without_gaps_is_one_run() {
+        assert_eq!(runs((100..).zip((1..=31).rev()).collect()), [[100, 31, 31]]);
+    }
+
+    proptest! {
+        #[test]
+        fn the_runs_give_back_any_tower(slots in prop::collection::vec((u64::MAX - 3..=u64::MAX, 0..4_u32), 0..32)) {
+            let votes = |[slot, count, length]: [u64; 3]| (0..length).map(move |at| (slot + at, (count - at) as u32));
+            prop_assert_eq!(runs(slots.clone()).into_iter().flat_map(votes).collect::<Vec<_>>(), slots);
+        }
+    }
+}

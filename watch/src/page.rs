@@ -1,0 +1,72 @@
+//! The page as one document, put together from the files in `page/`.
+
+use crate::Recording;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use flate2::{Compression, write::GzEncoder};
+use sha2::{Digest as _, Sha256};
+use std::io::{self, BufWriter};
+
+const STYLE: &str = include_str!("../page/style.css");
+
+/// These files make one module, and share its names.
+const SCRIPT: &str = concat!(
+    include_str!("../page/elements.js"),
+    include_str!("../page/past.js"),
+    include_str!("../page/moment.js"),
+    include_str!("../page/source.js"),
+    include_str!("../page/time.js"),
+    include_str!("../page/towers.js"),
+    include_str!("../page/turbine.js"),
+    include_str!("../page/ring.js"),
+    include_str!("../page/gossip.js"),
+    include_str!("../page/network.js"),
+    include_str!("../page/transaction.js"),
+    include_str!("../page/numbers.js"),
+    include_str!("../page/frame.js"),
+    include_str!("../page/main.js"),
+);
+
+/// The page that asks its server.
+#[must_use]
+pub fn live() -> String {
+    document("")
+}
+
+/// The page with a history in it. That is packed and in base64, so no text in it can end its element.
+#[must_use]
+pub fn replay(recording: &Recording) -> String {
+    let pack = || -> io::Result<Vec<u8>> {
+        let mut packer = BufWriter::new(GzEncoder::new(Vec::new(), Compression::default()));
+        serde_json::to_writer(&mut packer, recording)?;
+        packer.into_inner()?.finish()
+    };
+    document(&STANDARD.encode(pack().expect("writing to memory does not fail")))
+}
+
+/// The browser runs this script and this style, which it knows by their hashes, and nothing else.
+fn document(recording: &str) -> String {
+    // Browsers hash a text after they have made its line ends plain.
+    let [style_hash, script_hash] = [STYLE, SCRIPT].map(|text| STANDARD.encode(Sha256::digest(text.replace('\r', ""))));
+    format!(
+        include_str!("../page/index.html"),
+        style = STYLE,
+        style_hash = style_hash,
+        script = SCRIPT,
+        script_hash = script_hash,
+        recording = recording
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_page_is_small_needs_nothing_from_elsewhere_and_makes_no_markup_of_text() {
+        let page = live().replace("http://www.w3.org/2000/svg", "");
+        assert!(page.len() < 300_000);
+        for word in ["://", "innerHTML", "outerHTML", "insertAdjacentHTML", "eval("] {
+            assert!(!page.contains(word), "{word}");
+        }
+    }
+}

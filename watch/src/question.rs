@@ -1,0 +1,100 @@
+//! What nodes are asked when somebody looks, and a recording that has the answers ready.
+
+use crate::{Batch, What, Who};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{collections::BTreeMap, fmt, str::FromStr};
+use sundog_types::{Signature, Slot};
+
+/// The most bytes of answers in a recording, before it is packed. The newest blocks come first.
+const ANSWER_BYTES_MAX: usize = 32 << 20;
+
+/// A question to every node. As text, it is a path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// How the shreds of a slot arrived.
+    Shreds(Slot),
+    /// What became of a transaction.
+    Transaction(Signature),
+}
+
+impl fmt::Display for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Shreds(slot) => write!(f, "shreds/{slot}"),
+            Self::Transaction(signature) => write!(f, "transaction/{signature}"),
+        }
+    }
+}
+
+impl FromStr for Question {
+    type Err = &'static str;
+
+    fn from_str(path: &str) -> Result<Self, Self::Err> {
+        match path.split_once('/') {
+            Some(("shreds", slot)) => slot.parse().map(Slot::new).map(Self::Shreds).or(Err("a slot is a whole number")),
+            Some(("transaction", text)) => {
+                text.parse().map(Self::Transaction).or(Err("a signature is 64 bytes in base58"))
+            }
+            _ => Err("ask for notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
+        }
+    }
+}
+
+/// What a node that knows something answers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Answer {
+    pub node: Who,
+    pub facts: Value,
+}
+
+/// All that the page needs to show a history without a server.
+#[derive(Debug, Serialize)]
+pub struct Recording {
+    pub batch: Batch,
+    /// By question, as JSON. The page decodes only what it shows.
+    answers: BTreeMap<String, String>,
+}
+
+impl Recording {
+    /// Notes, with what `ask` answers about their blocks and the last transaction of each.
+    pub fn new(batch: Batch, mut ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
+        let (mut answers, mut bytes) = (BTreeMap::new(), 0);
+        for note in batch.notes.iter().rev() {
+            let What::Block { key, last, .. } = &note.what else { continue };
+            let transaction = last.as_ref().and_then(|text| text.parse().ok()).map(Question::Transaction);
+            for question in transaction.into_iter().chain([Question::Shreds(Slot::new(key.0))]) {
+                let json = serde_json::to_string(&ask(question)).expect("facts serialise");
+                bytes += json.len();
+                answers.insert(question.to_string(), json);
+            }
+            if bytes >= ANSWER_BYTES_MAX {
+                break;
+            }
+        }
+        Self { batch, answers }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{BlockKey, Note};
+
+    #[test]
+    fn a_question_is_read_from_its_path() {
+        for question in [Question::Shreds(Slot::new(7)), Question::Transaction([9; 64].into())] {
+            assert_eq!(question.to_string().parse(), Ok(question));
+        }
+        assert!(["", "shreds/-1", "transaction/0", "other/1"].iter().all(|path| path.parse::<Question>().is_err()));
+    }
+
+    #[test]
+    fn a_full_recording_has_the_answers_about_the_newest_blocks() {
+        let block = |slot| What::Block { key: BlockKey(slot, 1), parent: BlockKey(0, 1), transactions: 0, last: None };
+        let notes = (1..=5).map(|slot| Note { at: slot, node: Who(1), what: block(slot) }).collect();
+        let half = |_| vec![Answer { node: Who(1), facts: "x".repeat(ANSWER_BYTES_MAX / 2).into() }];
+        let recording = Recording::new(Batch { notes, ..Batch::default() }, half);
+        assert_eq!(recording.answers.keys().collect::<Vec<_>>(), ["shreds/4", "shreds/5"]);
+    }
+}

@@ -472,11 +472,26 @@ async fn below_quic_a_peer_that_is_not_heard_is_lost_and_heard_again_on_the_same
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_together_are_read_no_faster_than_the_node_allows_and_lose_nothing() {
     let (address, ends) = serve(Protocol::Tpu, &credentials(&key(1)));
-    ends.set_client_interval(Duration::from_millis(2));
+    ends.set_client_interval(Duration::from_millis(1));
     let (started, clients) = (Instant::now(), [2, 3].map(|number| dial(Protocol::Tpu, &credentials(&key(number)))));
     clients.iter().for_each(|client| client.send_all(address, None, vec![Bytes::from_static(b"a transaction"); 300]));
     let count = |input: &Input| if let Input::Transactions { packets, .. } = input { packets.len() } else { 0 };
     receive(ends, move |taken| taken.iter().map(count).sum::<usize>() == 600).await;
     // A burst of 100 ms is free, and so is the last batch of each client. A slow machine only takes longer.
-    assert!(started.elapsed() >= Duration::from_millis(2 * (600 - 2 * 64) - 100));
+    assert!(started.elapsed() >= Duration::from_millis(600 - 2 * 64 - 100));
+}
+
+#[tokio::test]
+async fn batches_that_wait_for_streams_arrive_in_their_order() {
+    let (address, ends) = serve(Protocol::Tpu, &credentials(&key(1)));
+    let (client, _ends) = Peer::on(Protocol::Tpu, &credentials(&key(2)), socket(), FAST);
+    client.dialer.send(address, None, Bytes::from_static(&[0]));
+    client.eventually("it is connected", |traffic| traffic.counted(TrafficKind::TpuQuicOut).0 == 1).await;
+    (1..=8).for_each(|batch| client.dialer.send_all(address, None, vec![vec![batch].into(); 50]));
+    let packets = |taken: &[Input]| -> Vec<Bytes> {
+        let of =
+            |input: &Input| if let Input::Transactions { packets, .. } = input { packets.clone() } else { Vec::new() };
+        taken.iter().flat_map(of).collect()
+    };
+    assert!(packets(&receive(ends, move |taken| packets(taken).len() == 401).await).is_sorted());
 }

@@ -122,7 +122,9 @@ impl Lockouts {
     pub fn forbidding(&self, slot: Slot, is_ancestor: impl Fn(Slot) -> bool) -> Option<Lockout> {
         let mut after = self.clone();
         after.vote(slot);
-        after.votes.into_iter().find(|vote| vote.slot != slot && !is_ancestor(vote.slot))
+        let forbidding = after.votes.into_iter().find(|vote| vote.slot != slot && !is_ancestor(vote.slot))?;
+        // With the lockout that it has: the vote that would double it is not cast.
+        self.votes.iter().copied().find(|vote| vote.slot == forbidding.slot)
     }
 
     /// Whether `other` holds every promise of this stack, at least as deep. Votes at or below the root of `other` are
@@ -205,5 +207,12 @@ mod tests {
         assert_eq!(stack.to_parts(), [(3, 4), (9, 1)]);
         let long: Vec<(u64, u32)> = (1..100).map(|slot| (slot, 1)).collect();
         assert_eq!(Lockouts::from_parts(&long, None).votes().len(), MAX_LOCKOUTS);
+    }
+
+    #[test]
+    fn a_forbidding_vote_names_the_last_slot_that_it_really_forbids() {
+        let lockouts = Lockouts::from_parts(&[(64, 4), (65, 3), (66, 2), (67, 1)], None);
+        let until = |slot| lockouts.forbidding(Slot::new(slot), |_| false).map(|vote| vote.last_locked_out().get());
+        assert_eq!([68, 80, 81].map(until), [Some(80), Some(80), None]);
     }
 }

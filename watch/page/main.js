@@ -15,7 +15,7 @@ let past = new Past();
 let isDue = false;
 
 const within = (at) => Math.min(past.last, Math.max(past.first, at));
-const go = (at) => set({ at: within(at), plays: false, hint: undefined });
+const go = (at) => set({ at: within(at), plays: false, hint: undefined, done: undefined });
 
 function set(changes) {
   Object.assign(ui, changes);

@@ -129,7 +129,7 @@ function validatorTable(moment, nodes) {
 function slotTable(moment, slots) {
   const voters = Map.groupBy(moment.past.nodes.flatMap((node) => votesOf(node).latest(moment.at, slots.length)),
     ({ block }) => moment.block(block));
-  const rows = slots.toReversed().flatMap((slot) => {
+  const rows = slots.filter((slot) => slot <= moment.clock || slot % 4 === 0).reverse().flatMap((slot) => {
     const leader = moment.leader(slot)?.name;
     const row = (block) => {
       const names = [...new Set(voters.get(block)?.map(({ voter }) => moment.past.node(voter).short))];

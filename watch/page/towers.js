@@ -5,14 +5,17 @@ const FLOOR = 12;
 
 /** The votes of a tower, newest first. */
 function floorsOf(moment, node) {
-  const floor = (slot, confirmations) => {
+  // Votes leave from the top, so one stays for as long as any above it binds.
+  let isExpired = true;
+  const floor = ([slot, confirmations]) => {
     const until = slot + 2 ** confirmations;
+    isExpired &&= until < moment.clock;
     const versions = moment.versions(slot);
     const isLost = versions.length > 0 && versions.every(({ fate }) => fate === 'abandoned');
-    return { slot, confirmations, until, status: until < moment.clock ? 'expired' : isLost ? 'on a lost fork' : 'binds' };
+    return { slot, confirmations, until, status: isExpired ? 'expired' : isLost ? 'on a lost fork' : 'binds' };
   };
   const runs = votesOf(node).last(moment.at)?.tower ?? [];
-  return runs.flatMap(([slot, count, length]) => range(length).map((at) => floor(slot + at, count - at))).reverse();
+  return runs.flatMap(([slot, count, length]) => range(length).map((at) => [slot + at, count - at])).reverse().map(floor);
 }
 
 function votingWords(moment, node) {

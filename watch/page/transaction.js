@@ -70,7 +70,7 @@ function transactionWay({ past, set }, answers) {
     h('pre', {}, logs.join('\n')),
   ];
   return [
-    h('h3', { role: 'status' }, verdict(blocks, steps)),
+    h('div', { role: 'status' }, h('h3', {}, verdict(blocks, steps))),
     h('div', { class: 'tiles' }, h('div', {}, h('ol', { class: 'steps' }, steps.map(step))), h('div', {}, blocks.map(details))),
   ];
 }

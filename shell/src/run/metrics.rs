@@ -146,7 +146,7 @@ impl Page<'_, '_> {
 
     fn times(&mut self, view: &View) -> fmt::Result {
         let encode = |mut metric: MetricEncoder<'_>, times: &Histogram| {
-            let bounds = BOUNDS_US.iter().map(|us| *us as f64 / 1e6).chain([f64::MAX]);
+            let bounds = BOUNDS_US.iter().map(|us| *us as f64 / 1e6).chain([f64::INFINITY]);
             let buckets: Vec<(f64, u64)> = bounds.zip(times.counts).collect();
             metric.encode_histogram::<NoLabelSet>(times.sum.as_secs_f64(), times.counts.iter().sum(), &buckets, None)
         };
@@ -418,6 +418,12 @@ pub(crate) mod tests {
         let counters = Arc::new(sundog_node::Counters { abstained: [("switch", 1)].into(), ..Default::default() });
         let view = View { catching_up: Some(progress), stranded: Some(Slot::ZERO), counters, ..(*view).clone() };
         sources(Some(Arc::new(view)), Faults::on(&Rules::default()).expect("no rules are fine")).page()
+    }
+
+    #[tokio::test]
+    async fn every_histogram_ends_with_the_bucket_without_which_prometheus_has_no_quantiles() {
+        let page = whole_page();
+        assert_eq!(["le=\"64.0\"", "le=\"+Inf\""].map(|bound| page.matches(bound).count()), [Stage::COUNT + 2; 2]);
     }
 
     /// The row of a metric in the manual, from its lines on the page.

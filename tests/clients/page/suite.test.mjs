@@ -25,7 +25,7 @@ const errors = [];
 let localnet, browser, page, link, signature;
 
 const cluster = () => JSON.parse(readFileSync(join(localnet.directory, 'cluster.json')));
-const click = (name, on = page) => button(on, name).click();
+const click = (name, on = page) => button(on, name).click().then(() => on.evaluate(() => new Promise(requestAnimationFrame)));
 const shows = (text, on = page) => on.getByText(text).filter({ visible: true }).last().waitFor();
 const holds = (what, check) => until(what, FINALIZED_MS, async () => (await check()) || undefined);
 const slot = async (on = page) => Number(await on.locator('#slot').textContent());
@@ -58,6 +58,7 @@ async function look(name) {
     const { violations } = await page.evaluate(() => globalThis.axe.run({ resultTypes: ['violations'] }));
     assert.deepEqual(violations.map(({ id, nodes }) => `${name}: ${id}: ${nodes[0].html}`), []);
     await page.evaluate(() => scrollTo(0, 0));
+    await page.mouse.move(0, 0);
     const path = join(process.env.SUNDOG_PICTURES ?? scratch, `${name.toLowerCase()}-${width}.png`);
     await page.screenshot({ path, caret: 'initial' });
   }
@@ -99,7 +100,7 @@ describe('the page', () => {
 
   test('shows the leader change, as the schedule says', async () => {
     const seen = new Set();
-    await holds('two leaders', async () => seen.add(await page.locator('#leader').textContent()).size > 1);
+    await holds('two leaders', async () => seen.add(await page.locator('#leader', { hasText: 'node' }).textContent()).size > 1);
     const [[number, leader]] = await rows('Slots');
     const [identity] = await new Connection(localnet.nodes[0].rpc).getSlotLeaders(Number(number), 1);
     assert.equal(leader, localnet.nodes.find((node) => node.identity === identity.toBase58()).name);
@@ -135,19 +136,26 @@ describe('the page', () => {
     await button(page, 'node-2 to node-0: parted').waitFor();
     assert.deepEqual(cluster().network.groups, [[2]]);
     await view('Time');
-    const isForked = ([, leader, , fork, , voters]) => leader === 'node-2' && fork > 'A' && voters === '2';
+    const parted = await slot();
+    const isForked = ([number, leader, , fork, , voters]) => number >= parted && leader === 'node-2' && fork > 'A' && voters === '2';
     await holds('a fork', async () => (await rows('Slots')).some(isForked));
     await view('Network');
     await click('Heal the network');
-    await shows('the partition is healed');
-    await shows(/node-2 left the fork of slot \d+: \d+ % voted for \d+/);
+    const hasLeft = /node-2 left the fork of slot \d+: \d+ % voted for \d+.*the partition is healed/;
+    // After several turns in a row, its lockouts last for hundreds of slots.
+    await page.getByRole('list').filter({ hasText: hasLeft }).waitFor({ timeout: 3 * FINALIZED_MS });
     assert.equal(cluster().network, undefined);
-    const goTo = (hasText) => page.getByRole('listitem').filter({ hasText }).first().getByRole('button').click();
+    const goTo = async (hasText) => {
+      await click('Pause');
+      await page.getByRole('listitem').filter({ hasText }).first().getByRole('button').click();
+    };
     await goTo('node-2 left the fork');
     for (const name of ['Time', 'Numbers']) await look(name);
-    await goTo('the partition is healed');
     await click('Previous block');
-    for (const name of ['Towers', 'Network', 'Gossip']) await look(name);
+    await look('Towers');
+    await click('Live');
+    await goTo('the network is parted');
+    for (const name of ['Network', 'Gossip']) await look(name);
     assert.equal((await rows('Who hears whom'))[2][1], 'nobody');
   });
 

@@ -78,7 +78,7 @@ fn a_vote_that_still_binds_elsewhere_forbids_another_fork_even_with_proof() {
     frozen(&mut machine, block(3, 0, &[]));
     let others: &[(u64, u32)] = &[(3, 2)];
     frozen(&mut machine, block(4, 3, &[&[], others, others]));
-    let why = Abstain::LockedOut { by: Slot::new(1), until: Slot::new(9) };
+    let why = Abstain::LockedOut { by: Slot::new(1), until: Slot::new(5) };
     assert_eq!(decided(&machine), (Verdict::Abstain(why), Reset::Switched, 4), "what is built there breaks no promise");
 }
 

@@ -38,6 +38,8 @@ pub struct Dialer {
     port: Port,
     links: Mutex<Links<Connection>>,
     streams: Arc<Semaphore>,
+    /// For each connection on which transactions wait, the turn to send. So there are no more than these.
+    turns: Mutex<HashMap<usize, Arc<Semaphore>>>,
     runtime: tokio::runtime::Handle,
 }
 
@@ -46,7 +48,7 @@ impl Dialer {
     #[must_use]
     pub fn new(port: Port) -> Arc<Self> {
         let (links, streams) = (Mutex::new(Links::new(port.limits)), Arc::new(Semaphore::new(STREAMS_WAITING_MAX)));
-        Arc::new(Self { port, links, streams, runtime: tokio::runtime::Handle::current() })
+        Arc::new(Self { port, links, streams, turns: Mutex::default(), runtime: tokio::runtime::Handle::current() })
     }
 
     /// Links of every state: open, being opened, and failed ones that are remembered for their back-off.
@@ -224,16 +226,24 @@ impl Dialer {
         }
     }
 
+    /// Batches take turns in their order. If they raced for streams, one could lose until it is given up.
+    fn turn_on(&self, connection: &Connection) -> Arc<Semaphore> {
+        let mut turns = lock(&self.turns);
+        turns.retain(|_, turn| Arc::strong_count(turn) > 1);
+        Arc::clone(turns.entry(connection.stable_id()).or_insert_with(|| Arc::new(Semaphore::new(1))))
+    }
+
     fn put_streams(&self, connection: &Connection, transactions: Vec<Bytes>) {
         let mut unsent = transactions.len();
         let Ok(places) = Arc::clone(&self.streams).try_acquire_many_owned(unsent.try_into().unwrap_or(u32::MAX)) else {
             self.port.traffic.lose(Unsent::SlowPeer, unsent);
             return;
         };
-        let connection = connection.clone();
+        let (turn, connection) = (self.turn_on(connection), connection.clone());
         let traffic = Arc::clone(&self.port.traffic);
         self.runtime.spawn(async move {
             let send = async {
+                let _turn = turn.acquire().await;
                 for bytes in transactions {
                     let (len, mut stream) = (bytes.len(), connection.open_uni().await.ok()?);
                     stream.write_chunk(bytes).await.ok()?;

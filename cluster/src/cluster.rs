@@ -77,6 +77,11 @@ impl Cluster {
         self.nodes.get(node).filter(|listed| listed.pid.is_some() && !self.network.paused.contains(&node))
     }
 
+    /// Those of these nodes that run Sundog.
+    pub fn own_awake(&self) -> impl Iterator<Item = &ClusterNode> {
+        (0..self.nodes.len()).filter_map(|node| self.awake(node)).filter(|node| node.client.is_none())
+    }
+
     /// The node through which a starting node finds the others: the first one that runs and can be reached from it.
     pub fn entrypoint(&self, starting: usize) -> Option<&ClusterNode> {
         let others = || (0..self.nodes.len()).filter(|node| *node != starting && self.nodes[*node].pid.is_some());

@@ -14,9 +14,9 @@ use sundog_os::{
     usage::Gauge,
 };
 use sundog_terminal::invocation::Invocation;
-use sundog_watch::{About, Answer, Batch, Journal, Member, Note, Question, What};
+use sundog_watch::{About, Answer, Batch, Journal, Member, Note, Question, State, What, Who};
 
-/// Notes that are kept: a quarter of an hour of three nodes, in 5 MB.
+/// Notes that are kept: ten minutes of three nodes, in 5 MB.
 const NOTES_MAX: usize = 32_768;
 /// How often nodes are asked while somebody watches.
 const WATCHED_EVERY: Duration = Duration::from_millis(200);
@@ -70,6 +70,11 @@ impl Hub {
             let hub = Arc::clone(self);
             thread::Builder::new().name("notes".into()).spawn(move || hub.follow(place))?;
         }
+        for (before, node) in known.nodes.iter().zip(&cluster.nodes) {
+            if before.pid.zip(node.pid).is_some_and(|(old, new)| old != new) {
+                journal.event(unix_ms(), format!("{} was restarted", node.name));
+            }
+        }
         journal.about.title = format!("localnet at {}", cluster.nodes[0].rpc);
         let down = (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].pid.is_none()).collect();
         journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
@@ -79,6 +84,7 @@ impl Hub {
 
     fn follow(&self, place: usize) {
         let (mut source, mut gauge, mut asked) = (None, Gauge::default(), Instant::now());
+        let mut last = None;
         loop {
             // All threads ask at the same moments, so that no node seems to lag.
             let every = WATCHED_EVERY.as_millis() as u64;
@@ -88,18 +94,34 @@ impl Hub {
                 gathered.read.is_some_and(|at| at.elapsed() < UNWATCHED_EVERY) || asked.elapsed() >= UNWATCHED_EVERY;
             let Some(node) = gathered.cluster.awake(place).filter(|_| is_due).cloned() else { continue };
             let id = gathered.journal.about.members[place].id;
+            let is_heard = gathered.cluster.own_awake().next().is_some();
             drop(gathered);
             asked = Instant::now();
             let source = source.get_or_insert_with(|| match node.client {
                 None => Source::Page(Remote::new(&node.metrics)),
                 Some(_) => Source::Rpc(Box::new(Stock::new(&node.rpc))),
             });
-            let mut notes = source.notes().unwrap_or_default().notes;
+            let note = |what| Note { at: unix_ms(), node: id, what };
+            let silence = |state| note(What::State(State { trouble: Some("silent".to_owned()), ..state }));
+            let mut notes =
+                source.notes().map_or_else(|_| last.take().map(silence).into_iter().collect(), |batch| batch.notes);
+            last = notes
+                .iter()
+                .rev()
+                .find_map(|note| if let What::State(state) = &note.what { Some(state.clone()) } else { None })
+                .or(last);
             if let (Source::Rpc(_), Some(pid)) = (source, node.pid) {
-                // The other nodes hear its votes, and with their towers.
-                notes.retain(|note| !matches!(note.what, What::Vote(_) | What::Event(_)));
+                // Sundog's nodes hear votes sooner, and with their towers.
+                notes.retain_mut(|note| match note.what {
+                    What::Vote(_) => {
+                        note.node = Who::ALL;
+                        !is_heard
+                    }
+                    What::Event(_) => false,
+                    _ => true,
+                });
                 let usage = gauge.read(pid, &self.layout.dir.join(&node.ledger));
-                notes.extend(usage.map(|usage| Note { at: unix_ms(), node: id, what: What::Usage(usage) }));
+                notes.extend(usage.map(What::Usage).map(note));
             }
             let journal = &mut lock(&self.gathered).journal;
             notes.into_iter().for_each(|note| journal.merge(note));
@@ -116,9 +138,7 @@ impl Site for Hub {
 
     fn ask(&self, question: Question) -> Vec<Answer> {
         let cluster = lock(&self.gathered).cluster.clone();
-        let own =
-            (0..cluster.nodes.len()).filter_map(|place| cluster.awake(place)).filter(|node| node.client.is_none());
-        own.flat_map(|node| Remote::new(&node.metrics).ask(question)).collect()
+        cluster.own_awake().flat_map(|node| Remote::new(&node.metrics).ask(question)).collect()
     }
 
     fn control(&self) -> Option<&dyn Control> {

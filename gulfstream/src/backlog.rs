@@ -32,7 +32,7 @@ pub struct Backlog {
     pub waiting: u64,
     /// How many of them land in a block, averaged over the newest blocks.
     pub landed_per_block: u64,
-    /// How long after their end the newest blocks were confirmed, in percent of a slot.
+    /// How much later than without load the newest blocks were confirmed, in percent of a slot.
     pub delay_percent: u64,
 }
 

@@ -7,6 +7,7 @@ use crate::dedup::Seen;
 use crate::forward::{Horizon, LeaderPort, Outbox};
 use crate::ingress::Ingress;
 use crate::lanes::{Lanes, Origin};
+use crate::pace::{self, Baseline};
 use crate::submissions::{REPEATS_PER_CALL_MAX, Submissions, signature_of};
 use crate::{
     Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, Trail, VALID_BLOCKS,
@@ -43,6 +44,7 @@ pub struct Gulfstream {
     submissions: Submissions,
     /// Of all transactions, whoever sent them.
     landings: Landings,
+    baseline: Baseline,
     horizon: Horizon,
     outbox: Outbox,
     leading: Option<Slot>,
@@ -71,6 +73,7 @@ impl Gulfstream {
             ballots: Ballots::new(),
             submissions: Submissions::new(config.slot),
             landings: Landings::default(),
+            baseline: Baseline::default(),
             horizon: Horizon::new(me, config.slot),
             outbox: Outbox::default(),
             leading: None,
@@ -98,7 +101,7 @@ impl Gulfstream {
     pub fn clients_per_slot(&self) -> u64 {
         let is_behind = self.leading.is_some() && self.buffer.len() > QUEUE_LONG;
         let delay = if is_behind { 4 * LATE_PERCENT } else { self.backlog().delay_percent };
-        crate::pace::per_slot(self.landings.per_block(), delay)
+        pace::per_slot(self.landings.per_block(), delay)
     }
 
     /// Transactions and votes that wait for this node to lead.
@@ -381,7 +384,9 @@ impl Machine for Gulfstream {
                     self.pass_on_leftovers(now);
                 }
             }
-            Input::Confirmed { after } => self.submissions.confirmed(after),
+            Input::Confirmed { after } => {
+                self.submissions.confirmed(self.baseline.excess(after, self.landings.per_block()))
+            }
             Input::Landed { block_height, signatures } => {
                 self.landings.note(block_height, signatures.len() as u64);
                 self.metrics.landed += self.submissions.landed(block_height, &signatures);

@@ -43,7 +43,12 @@ impl Mark {
 
 /// Eight bytes that stand for a signature. A copy with a damaged byte has others.
 fn tag(signature: &Signature) -> u64 {
-    signature.as_ref().as_chunks().0.iter().fold(0, |tag: u64, word| tag.rotate_left(5) ^ u64::from_le_bytes(*word))
+    signature
+        .as_ref()
+        .as_chunks()
+        .0
+        .iter()
+        .fold(0, |tag: u64, word| tag.wrapping_mul(31).wrapping_add(u64::from_le_bytes(*word)))
 }
 
 /// The marks that were made since they were last taken.

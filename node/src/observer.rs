@@ -132,7 +132,10 @@ fn words(event: &Event) -> Option<String> {
         Event::Duplicate { slot, why } => format!("saw two versions of slot {slot}: {why}"),
         Event::CaughtUp { slot } => format!("caught up, at slot {slot}"),
         Event::Stranded { lowest, .. } => format!("cannot catch up: no peer has blocks before slot {lowest}"),
-        Event::Unpropagated { slot, last } => format!("left out its slot {slot}: too few nodes have its block {last}"),
+        // Once for a turn of four.
+        Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => {
+            format!("left out its slot {slot}: too few nodes have its block {last}")
+        }
         Event::Diverged(found) => format!("stopped voting: it executes slot {} differently", found.slot),
         Event::Abandoned { slot, root, .. } => format!("rooted {root}, which leaves the confirmed slot {slot} behind"),
         Event::GoesOn(who) => format!("goes on from slot {}: {} % of the stake is online", who.slot, who.percent()),

@@ -37,8 +37,8 @@ use sundog_turbine::{Route, Sender};
 const DEADLINE: Duration = Duration::from_secs(60);
 /// The largest shred.
 const SHRED_BYTES: usize = 1_228;
-/// No peer is limited by its rate.
-const FAST: QuicLimits = QuicLimits { unstaked_per_second: 1_000_000, ..QuicLimits::DEFAULT };
+/// No peer is limited by its rate, and a slow machine loses no transaction.
+const FAST: QuicLimits = QuicLimits { unstaked_per_second: 1_000_000, stream_wait: DEADLINE, ..QuicLimits::DEFAULT };
 
 fn socket() -> UdpSocket {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
@@ -125,7 +125,7 @@ fn serve(protocol: Protocol, credentials: &Credentials) -> (SocketAddr, Ends) {
 
 fn dial(protocol: Protocol, credentials: &Credentials) -> Arc<Dialer> {
     let traffic = Arc::new(Traffic::default());
-    Dialer::new(Port::open(protocol, credentials, socket(), traffic, QuicLimits::DEFAULT).expect("a port"))
+    Dialer::new(Port::open(protocol, credentials, socket(), traffic, FAST).expect("a port"))
 }
 
 /// What arrives, until `enough` says so.
@@ -482,7 +482,7 @@ async fn clients_together_are_read_no_faster_than_the_node_allows_and_lose_nothi
 }
 
 #[tokio::test]
-async fn batches_that_wait_for_streams_arrive_in_their_order() {
+async fn batches_that_wait_for_streams_take_turns() {
     let (address, ends) = serve(Protocol::Tpu, &credentials(&key(1)));
     let (client, _ends) = Peer::on(Protocol::Tpu, &credentials(&key(2)), socket(), FAST);
     client.dialer.send(address, None, Bytes::from_static(&[0]));

@@ -26,7 +26,7 @@ function nodeOrders({ moment, nodes }, order) {
       give('Restart', { verb: 'restart', node }),
     ]];
   };
-  return table('Nodes', ['node', 'state', 'orders'], nodes.map(row));
+  return table('Nodes', ['node', 'state', 'actions'], nodes.map(row));
 }
 
 function linkOrders({ past, ui, set }, order) {

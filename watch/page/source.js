@@ -28,9 +28,9 @@ class Server {
     const asked = this.#asked;
     if (asked.due <= Date.now()) {
       asked.due = Infinity;
-      this.#fetch(path).catch(() => asked.answers ?? []).then((answers) => {
+      this.#fetch(path).catch(() => asked.answers).then((answers) => {
         // Shreds are many, so they are asked for less often.
-        const wait = answers.length && path.startsWith('shreds') ? 10 * FRESH_MS : FRESH_MS;
+        const wait = answers?.length && path.startsWith('shreds') ? 10 * FRESH_MS : FRESH_MS;
         Object.assign(asked, { answers, due: Date.now() + wait });
         this.changed();
       });

@@ -3,18 +3,19 @@
 /** The signature in what was pasted, which may be a link to an explorer or a line of a log. */
 const signatureIn = (text) => text?.match(/(?<!\w)[1-9A-HJ-NP-Za-km-z]{64,88}(?!\w)/)?.[0];
 
-/** When the first node took a slot, or a later one, for confirmed or finalized. */
-function reachedAt(past, level, slot) {
-  return Math.min(...past.nodes.map(({ state }) => state.items.find((item) => item[level] >= slot)?.at ?? Infinity));
+/** When a node first took a block's slot, or a later one, for confirmed or finalized. Slots repeat after a hard fork. */
+function reachedAt(past, level, { at, key: [slot] }) {
+  const reached = ({ state }) => state.between(at - 1, Infinity).find((item) => item[level] >= slot)?.at ?? Infinity;
+  return Math.min(...past.nodes.map(reached));
 }
 
 /** The votes that confirmed a block: each validator's first for it or above it. */
 function confirmingVotes(past, block) {
-  const then = new Moment(past, Math.min(past.last, reachedAt(past, 'confirmed', block.key[0])));
+  const then = new Moment(past, Math.min(past.last, reachedAt(past, 'confirmed', block)));
   const isAbove = (key) => {
     let voted = then.block(key);
     while (voted?.slot > block.key[0]) voted = voted.below;
-    return voted?.slot === block.key[0];
+    return voted?.key === block.key;
   };
   const first = (node) => votesOf(node).latest(then.at, TREE_BLOCKS).find((vote) => isAbove(vote.block)) ?? [];
   let share = 0;
@@ -27,10 +28,10 @@ function confirmingVotes(past, block) {
 
 /** What happened to a block that holds the transaction. */
 function blockSteps(past, { slot, shred, left_at: left, fate }) {
-  const block = past.blocks.items.find(({ key }) => key[0] === slot);
+  const block = past.blocks.items.findLast(({ key }) => key[0] === slot);
   const sent = left ? [{ at: left, words: `it left in data shred ${shred} of slot ${slot}` }] : [];
   if (!block) return sent;
-  const level = (name, words) => ({ at: reachedAt(past, name, slot), colour: FATES[name].kind, words });
+  const level = (name, words) => ({ at: reachedAt(past, name, block), colour: FATES[name].kind, words });
   const ends = fate === 'abandoned'
     ? [{ ...level('confirmed', `another fork was confirmed, and slot ${slot} abandoned`), colour: 'red' }]
     : [level('confirmed', `slot ${slot} is confirmed`), level('finalized', `slot ${slot} is finalized`)];
@@ -45,7 +46,7 @@ function verdict(blocks, steps) {
     return `It is in slot ${landed.slot}, which is ${fate}. It ${landed.error ? `failed: ${landed.error}` : 'succeeded'}.`;
   }
   if (blocks.length) return 'It has not landed: its block was abandoned.';
-  const dropped = steps.findLast(({ is_drop: isDrop }) => isDrop);
+  const dropped = steps.filter(({ blame }) => blame).sort((a, b) => a.blame - b.blame).at(-1);
   if (dropped) return `It has not landed: ${dropped.words}.`;
   if (steps.length) return 'It is on its way.';
   return 'No node knows it. It was not sent here, RPC refused it and told the sender why, or it is no longer kept.';
@@ -57,7 +58,7 @@ function transactionWay({ past, set }, answers) {
   const blocks = [...told.values()].map((same) => ({ ...same[0], left_at: same.find((one) => one.left_at)?.left_at }));
   const steps = answers.flatMap(({ node: id, facts }) => facts.steps.map((step) => {
     const words = `${past.node(id).name} ${step.words}${step.peer ? ` ${past.node(step.peer).name}` : ''}`;
-    return { ...step, words, colour: step.is_drop ? 'red' : past.node(id).colour };
+    return { ...step, words, colour: step.blame ? 'red' : past.node(id).colour };
   }));
   steps.push(...blocks.flatMap((block) => blockSteps(past, block)));
   steps.sort((a, b) => a.at - b.at);

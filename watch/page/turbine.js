@@ -70,7 +70,7 @@ function treePicture(leader, hops, width) {
       label(x, y - 7, room > 56 ? name : name.replace('node-', ''), 'middle'), label(x, y + 9, words, 'middle small'));
   };
   const edges = hops.filter((hop) => hop.from).map((hop) => line([place(hop.from), place(hop.to)], `line ${WAYS[hop.how][0]}`));
-  return picture('The way of this shred', width, 46 + 78 * Math.max(...layers.keys()), edges, names.map(node));
+  return picture('The path of this shred', width, 46 + 78 * Math.max(...layers.keys()), edges, names.map(node));
 }
 
 function turbineTables({ routes }, rows, hops, set) {
@@ -83,7 +83,7 @@ function turbineTables({ routes }, rows, hops, set) {
   const routeRow = ([words, shreds]) => [shreds.length, words, button(shreds[0][0], () => set({ shred: shreds[0][0] }))];
   return [
     table('Arrivals, in ms', ['node', 'first', 'half', 'whole', 'shreds'], rows.map(arrivalRow)),
-    table('The most common ways', ['shreds', 'hops', 'example'], routes.slice(0, ROUTES_MAX).map(routeRow)),
+    table('The most common paths', ['shreds', 'hops', 'example'], routes.slice(0, ROUTES_MAX).map(routeRow)),
     table('This shred', ['node', 'how', 'from', 'ms'], hops.map(({ to, how, from, ms }) => [to, WAYS[how][1], from, ms])),
   ];
 }
@@ -116,7 +116,7 @@ function turbineView({ past, moment, source, nodes, width, ui, set }) {
   const tiles = h('div', { class: 'tiles' },
     h('section', {}, h('h3', {}, `The block of ${spread.leader}: each node's share over time`), sharePicture(rows, half)),
     h('section', {},
-      h('div', { class: 'row' }, h('h3', { class: 'wide' }, `The way of shred ${shred}`), step('Previous', -1), step('Next', 1)),
+      h('div', { class: 'row' }, h('h3', { class: 'wide' }, `The path of ${shred?.replace(' ', ' shred ')}`), step('Previous', -1), step('Next', 1)),
       treePicture(spread.leader, hops, half)));
   return { main: [head, tiles], tables: turbineTables(spread, rows, hops, set) };
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::{collections::BTreeMap, fmt, str::FromStr};
 use sundog_types::{Signature, Slot};
 
-/// The most bytes of answers in a recording, before it is packed. The newest blocks come first.
+/// The most bytes of answers in a recording, before it is packed. Transactions come before shreds, newer before older.
 const ANSWER_BYTES_MAX: usize = 32 << 20;
 
 /// A question to every node. As text, it is a path.
@@ -60,14 +60,16 @@ impl Recording {
     /// Notes, with what `ask` answers about their blocks and the last transaction of each.
     pub fn new(batch: Batch, mut ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
         let (mut answers, mut bytes) = (BTreeMap::new(), 0);
-        for note in batch.notes.iter().rev() {
-            let What::Block { key, last, .. } = &note.what else { continue };
-            let transaction = last.as_ref().and_then(|text| text.parse().ok()).map(Question::Transaction);
-            for question in transaction.into_iter().chain([Question::Shreds(Slot::new(key.0))]) {
-                let json = serde_json::to_string(&ask(question)).expect("facts serialise");
-                bytes += json.len();
-                answers.insert(question.to_string(), json);
-            }
+        let blocks = batch.notes.iter().rev().filter_map(|note| match &note.what {
+            What::Block { key, last, .. } => Some((Slot::new(key.0), last)),
+            _ => None,
+        });
+        let transactions =
+            blocks.clone().filter_map(|(_, last)| last.as_ref()?.parse().ok()).map(Question::Transaction);
+        for question in transactions.chain(blocks.map(|(slot, _)| Question::Shreds(slot))) {
+            let json = serde_json::to_string(&ask(question)).expect("facts serialise");
+            bytes += json.len();
+            answers.insert(question.to_string(), json);
             if bytes >= ANSWER_BYTES_MAX {
                 break;
             }

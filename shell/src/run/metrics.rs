@@ -5,6 +5,7 @@ use crate::{
     run::{
         lanes::{Lane, Lanes},
         notes::Notes,
+        shell::Shell,
     },
 };
 use arc_swap::ArcSwapOption;
@@ -31,7 +32,7 @@ use sundog_os::{
     },
     usage,
 };
-use sundog_rpc::{Budget, chain::Health};
+use sundog_rpc::{Budget, budget::BUDGET_BYTES, chain::Health};
 use sundog_types::{
     metrics::{Family, Value},
     reasons::Reason,
@@ -210,6 +211,14 @@ impl Collector for Sources {
 }
 
 impl Sources {
+    /// The sources of a node whose ledger is in this directory.
+    #[must_use]
+    pub fn new(shell: Shell, ledger: Ledger, disk: Disk, directory: PathBuf) -> Self {
+        let Shell { lanes, view, traffic, faults, notes, .. } = shell;
+        let (budget, written) = (Budget::new(BUDGET_BYTES), Arc::default());
+        Self { view, traffic, lanes, ledger, faults, disk, budget, written, notes, directory }
+    }
+
     /// The page `/metrics`.
     ///
     /// # Panics

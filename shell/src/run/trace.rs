@@ -21,8 +21,8 @@ struct TracedStep {
     /// They stand between the names of the node and of the peer.
     words: String,
     peer: Option<Who>,
-    /// Whether this may be why it did not land.
-    is_drop: bool,
+    /// How well this explains that it did not land, from 0 for not at all. What a bank refuses expires too, later.
+    blame: u8,
 }
 
 /// A block that holds the transaction.
@@ -67,18 +67,21 @@ impl Trace {
 }
 
 fn step(mark: &Mark) -> TracedStep {
-    let (words, peer, is_drop) = match &mark.step {
-        Step::Submitted => ("received it by RPC".into(), None, false),
-        Step::Received(Source::Forwarded(peer)) => ("received it from".into(), Some(peer), false),
-        Step::Received(_) => ("received it from a client".into(), None, false),
-        Step::Forwarded(leader) => ("forwarded it to the leader".into(), Some(leader), false),
-        Step::Held => ("queued it for its own block".into(), None, false),
-        Step::Executed(slot) => (format!("executed it in slot {slot}"), None, false),
-        Step::Rejected(why) => (format!("could not put it into its block: {}", why.trim_end_matches('.')), None, true),
-        Step::Dropped(DropReason::Duplicate) => ("ignored a copy of it".into(), None, false),
-        Step::Dropped(why) => (format!("dropped it: {}", why.words()), None, true),
+    let (words, peer, blame) = match &mark.step {
+        Step::Submitted => ("received it by RPC".into(), None, 0),
+        Step::Received(Source::Forwarded(peer)) => ("received it from".into(), Some(peer), 0),
+        Step::Received(_) => ("received it from a client".into(), None, 0),
+        Step::Forwarded(leader) => ("forwarded it to the leader".into(), Some(leader), 0),
+        Step::Held => ("queued it for its own block".into(), None, 0),
+        Step::Executed(slot) => (format!("executed it in slot {slot}"), None, 0),
+        Step::Rejected(why) => (format!("could not put it into its block: {}", why.trim_end_matches('.')), None, 3),
+        Step::Dropped(DropReason::Duplicate) => ("ignored a copy of it".into(), None, 0),
+        Step::Dropped(why) => {
+            let is_incidental = matches!(why, DropReason::Expired | DropReason::Stale | DropReason::NotLeadingSoon);
+            (format!("dropped it: {}", why.words()), None, if is_incidental { 1 } else { 2 })
+        }
     };
-    TracedStep { at: mark.unix_ms, words, peer: peer.map(Who::of), is_drop }
+    TracedStep { at: mark.unix_ms, words, peer: peer.map(Who::of), blame }
 }
 
 fn fate(ledger: &Ledger, view: &View, slot: Slot) -> Result<&'static str, LedgerError> {

@@ -7,7 +7,6 @@ use crate::{
         known_peers::{Keeper, KnownPeers},
         snapshots::{fetch, taker::Taker},
         storage,
-        written::Recent,
     },
     net::{
         sockets::Sockets,
@@ -55,7 +54,6 @@ use sundog_os::{
     signals::Signals,
 };
 use sundog_poh::Recorder;
-use sundog_rpc::budget::{BUDGET_BYTES, Budget};
 use sundog_runtime::GenesisConfig;
 use sundog_types::{Pubkey, Slot, store::Store};
 use tokio::{runtime::Handle, sync::mpsc};
@@ -331,23 +329,9 @@ impl Parts {
             .with_snapshots(snapshots.clone());
         let files = Served::new(self.genesis.encode(), snapshots.clone());
         readers.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone()).run());
-        let Shell { lanes, view, traffic, faults, notes, .. } = shell;
-        let (disk, budget, directory) =
-            (self.disk, Budget::new(BUDGET_BYTES), settings.ledger.clone().unwrap_or_default());
-        let written = Arc::<Recent>::default();
-        readers.spawn(Arc::clone(&written).follow(Arc::clone(&view)));
-        let sources = metrics::Sources {
-            view,
-            traffic,
-            lanes: lanes.clone(),
-            ledger,
-            faults,
-            disk,
-            budget,
-            written,
-            notes,
-            directory,
-        };
+        let sources = metrics::Sources::new(shell, ledger, self.disk, settings.ledger.clone().unwrap_or_default());
+        readers.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
+        let lanes = sources.lanes.clone();
         Readers { chain: Arc::new(chain), files: Arc::new(files), feed: feed.clone(), sources }.serve(
             settings,
             [sockets.rpc, sockets.websocket, sockets.metrics],

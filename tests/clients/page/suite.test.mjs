@@ -22,7 +22,8 @@ const MARKUP = '</script><b id=markup>this memo stays text</b>';
 const scratch = mkdtempSync(join(tmpdir(), 'sundog-page-'));
 const sundog = (...words) => promisify(execFile)(process.env.SUNDOG_PROGRAM, words);
 const errors = [];
-let localnet, browser, page, link, signature;
+const payer = Keypair.generate();
+let localnet, browser, page, link;
 
 const cluster = () => JSON.parse(readFileSync(join(localnet.directory, 'cluster.json')));
 const click = (name, on = page) => button(on, name).click().then(() => on.evaluate(() => new Promise(requestAnimationFrame)));
@@ -71,10 +72,20 @@ async function lookPaused(...names) {
   await click('Live');
 }
 
-async function sendMemo(payer) {
-  const connection = new Connection(localnet.nodes[2].rpc, 'confirmed');
+/** Waits for an event of node-2 or of the cluster after a time. Lockouts may last for hundreds of slots. */
+function timeOf(words, since) {
+  let next = 0;
+  return until(words, 3 * FINALIZED_MS, async () => {
+    const { about, notes, ...batch } = await (await fetch(`${cluster().page}/watch/notes/${next}`)).json();
+    next = batch.next;
+    return notes.find(({ at, node, what }) => at > since && [0, about.members[2].id].includes(node) && words.test(what.event))?.at;
+  });
+}
+
+async function sendMemo(from) {
+  const connection = new Connection(localnet.nodes[1].rpc, 'confirmed');
   const transaction = new Transaction(await connection.getLatestBlockhash());
-  transaction.add({ programId: MEMO, keys: [], data: Buffer.from(MARKUP) }).sign(payer);
+  transaction.add({ programId: MEMO, keys: [], data: Buffer.from(MARKUP) }).sign(from);
   return connection.sendRawTransaction(transaction.serialize(), { skipPreflight: true });
 }
 
@@ -107,15 +118,14 @@ describe('the page', () => {
   });
 
   test('follows a transaction from the wallet to finality, and its memo stays text', async () => {
-    const payer = Keypair.generate();
     await localnet.fund(payer.publicKey);
-    signature = await sendMemo(payer);
+    const signature = await sendMemo(payer);
     await paste(` https://explorer.example/tx/${signature}?cluster=custom `);
-    const steps = [/node-2 received it by RPC/, /executed it in slot/, /left in data shred/, /% of the stake so far/];
+    const steps = [/node-1 received it by RPC/, /executed it in slot/, /left in data shred/, /% of the stake so far/];
     for (const step of [...steps, /slot \d+ is confirmed/, /slot \d+ is finalized/, /finalized. It succeeded/, MARKUP]) await shows(step);
     assert.equal(await page.locator('#markup').count(), 0);
     await lookPaused('Transaction');
-    await page.getByRole('button', { name: /^Follow shred/ }).last().click();
+    await page.getByRole('button', { name: /^Follow shred/ }).first().click();
     await holds('the shred at every node', async () => (await rows('This shred')).length === 3);
     await lookPaused('Turbine');
   });
@@ -123,7 +133,7 @@ describe('the page', () => {
   test('says why a transaction did not land', async () => {
     await paste(await sendMemo(Keypair.generate()));
     await shows(/It has not landed: node-\d could not put it into its block: .*no record of a prior credit/);
-    await shows(/node-2 forwarded it to the leader node-/);
+    await shows(/node-1 forwarded it to the leader node-/);
     await paste(localnet.nodes[0].identity);
     await shows('That is no signature');
     await paste('1'.repeat(64));
@@ -141,20 +151,16 @@ describe('the page', () => {
     await holds('a fork', async () => (await rows('Slots')).some(isForked));
     await view('Network');
     await click('Heal the network');
-    const hasLeft = /node-2 left the fork of slot \d+: \d+ % voted for \d+.*the partition is healed/;
-    // After several turns in a row, its lockouts last for hundreds of slots.
-    await page.getByRole('list').filter({ hasText: hasLeft }).waitFor({ timeout: 3 * FINALIZED_MS });
+    await button(page, 'node-2 to node-0: ok').waitFor();
     assert.equal(cluster().network, undefined);
-    const goTo = async (hasText) => {
-      await click('Pause');
-      await page.getByRole('listitem').filter({ hasText }).first().getByRole('button').click();
-    };
-    await goTo('node-2 left the fork');
+    const began = await timeOf(/^the network is parted/, 0);
+    await page.goto(`${cluster().page}/#at=${await timeOf(/^left the fork/, began)}`);
+    await shows(/node-2 left the fork of slot \d+: \d+ % voted for \d+/);
     for (const name of ['Time', 'Numbers']) await look(name);
     await click('Previous block');
     await look('Towers');
-    await click('Live');
-    await goTo('the network is parted');
+    await page.goto(`${cluster().page}/#at=${began}`);
+    await page.getByRole('heading', { name: 'Time' }).waitFor();
     for (const name of ['Network', 'Gossip']) await look(name);
     assert.equal((await rows('Who hears whom'))[2][1], 'nobody');
   });
@@ -203,10 +209,13 @@ describe('the page', () => {
 
   test('opens from disk as a recording', async () => {
     const file = join(scratch, 'a recording.html');
+    const signature = await sendMemo(payer);
+    await paste(signature);
+    await shows(/slot \d+ is confirmed/);
     await sundog('localnet', 'record', file, '--dir', localnet.directory);
     const replay = await open(pathToFileURL(file).href);
     await paste(signature, replay);
-    for (const text of [MARKUP, 'the partition is healed']) await shows(text, replay);
+    for (const text of [MARKUP, 'node-2 has started']) await shows(text, replay);
     await replay.close();
   });
 

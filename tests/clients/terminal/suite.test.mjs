@@ -1,11 +1,11 @@
 // The live view in a real terminal.
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, afterEach, test } from 'node:test';
 import { FINALIZED_MS, until } from '../cluster.mjs';
 
 const cwd = mkdtempSync(join(tmpdir(), 'sundog-terminal-'));
@@ -31,6 +31,8 @@ function terminal(command, [columns, rows] = [80, 24]) {
   };
   return { shows, press };
 }
+
+afterEach(() => spawnSync(env.SUNDOG_PROGRAM, ['localnet', 'down'], { cwd }));
 
 after(() => {
   tmux('kill-server');
@@ -84,7 +86,7 @@ test('monitor shows a localnet by its directory and by JSON-RPC, and leaves it r
   await own.press('q', /exit 0/, / icanon/);
   await stock.shows(new RegExp(`${identity.slice(0, 7)} .* 20.0%`), /latency \d+ ms/);
   await stock.press('k', /only a localnet takes orders/);
-  assert.match(run(env.SUNDOG_PROGRAM, 'monitor'), /node-2 is down/);
+  assert.match(run(env.SUNDOG_PROGRAM, 'monitor'), /node-2 .* down/);
   run(env.SUNDOG_PROGRAM, 'localnet', 'down');
   await localnet.shows(/exit 0/, / icanon/);
   await stock.shows(/does not answer/);

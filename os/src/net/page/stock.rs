@@ -17,6 +17,7 @@ const REST: u32 = 4;
 pub struct Stock {
     client: Client,
     about: About,
+    identity: Pubkey,
     meter: Meter,
     /// Whether each validator was delinquent in the last round.
     delinquent: BTreeMap<Who, bool>,
@@ -45,6 +46,7 @@ impl Stock {
         Self {
             client: Client::new(url),
             about,
+            identity: Pubkey::default(),
             meter: Meter::default(),
             delinquent: BTreeMap::new(),
             due: Instant::now(),
@@ -67,9 +69,18 @@ impl Stock {
     fn round(&mut self) -> Result<Vec<Note>, CallError> {
         let epoch = self.client.call("getEpochInfo", &json!([{"commitment": "confirmed"}]))?;
         let (at, tip, finalized) = (unix_ms(), self.client.slot("processed")?, self.client.slot("finalized")?);
-        // Nodes may have switched any of the further methods off.
+        // Nodes may refuse any of the further methods, always or when they are busy. What is known then stays.
         let ask = |method, params| self.client.call(method, &params).unwrap_or_default();
-        let trouble = ask("getHealth", json!([])).is_null().then(|| "unhealthy".to_owned());
+        let trouble = match self.client.call("getHealth", &json!([])) {
+            Err(CallError::Refused { message, .. }) => {
+                ["behind", "unhealthy"].into_iter().find(|word| message.contains(word))
+            }
+            _ => None,
+        }
+        .map(str::to_owned);
+        if self.identity == Pubkey::default() {
+            self.identity = identity(&ask("getIdentity", json!([]))["identity"]);
+        }
         let state = State {
             clock: tip.saturating_add(1),
             tip,
@@ -78,7 +89,7 @@ impl Stock {
             why: None,
             trouble,
         };
-        let (me, from) = (identity(&ask("getIdentity", json!([]))["identity"]), tip - tip % LEADERS_AT_ONCE);
+        let (me, from) = (self.identity, tip - tip % LEADERS_AT_ONCE);
         let leaders = ask("getSlotLeaders", json!([from, 3 * LEADERS_AT_ONCE]));
         let accounts = ask("getVoteAccounts", json!([{"commitment": "processed"}]));
         let leaders =
@@ -91,6 +102,9 @@ impl Stock {
 
     fn voters(&mut self, me: Pubkey, accounts: &Value) -> Vec<(Who, What)> {
         let (mut stakes, mut notes) = (BTreeMap::from([(me, 0_u64)]), Vec::new());
+        if accounts.is_null() && self.about.members.first().is_some_and(|first| first.id == Who::of(&me)) {
+            return notes;
+        }
         let before = std::mem::take(&mut self.delinquent);
         for (kind, words) in [("current", "votes again"), ("delinquent", "is delinquent: its votes do not land")] {
             for account in list(&accounts[kind]) {

@@ -31,6 +31,8 @@ const HANDSHAKE: Duration = Duration::from_secs(2);
 const TOGETHER_MAX: u32 = 64;
 /// How much of the time in which clients sent nothing they may make up for.
 const BURST: Duration = Duration::from_millis(100);
+/// The longest that a client is made to wait, however many others send: clients give up after two seconds.
+const WAIT_MAX: Duration = Duration::from_secs(1);
 /// How often a connection's rate is adjusted to the stake.
 const RATE_EVERY: Duration = Duration::from_secs(1);
 
@@ -196,7 +198,7 @@ impl Acceptor {
     /// Books time for a client's transactions. Returns how long its connection is not read, which makes it wait.
     fn book(&self, transactions: u32) -> Option<Duration> {
         let (now, mut booked) = (Instant::now(), lock(&self.booked));
-        *booked = now.max(*booked) + self.inbox.client_interval() * transactions;
+        *booked = (now.max(*booked) + self.inbox.client_interval() * transactions).min(now + WAIT_MAX);
         booked.checked_duration_since(now + BURST)
     }
 

@@ -24,7 +24,7 @@ use std::{
 use sundog_types::{Pubkey, peer::Peer};
 use tokio::sync::Semaphore;
 
-/// How long a handshake, or sending a transaction, may take (protocol/transport.md#transactions).
+/// How long a handshake may take (protocol/transport.md#transactions).
 const HANDSHAKE: Duration = Duration::from_secs(2);
 /// Transactions that may wait for their peers to allow another stream: 20 MB, over all connections.
 const STREAMS_WAITING_MAX: usize = 16_384;
@@ -226,7 +226,7 @@ impl Dialer {
         }
     }
 
-    /// Batches take turns in their order. If they raced for streams, one could lose until it is given up.
+    /// Batches take turns. If they raced for streams, one could lose until it is given up.
     fn turn_on(&self, connection: &Connection) -> Arc<Semaphore> {
         let mut turns = lock(&self.turns);
         turns.retain(|_, turn| Arc::strong_count(turn) > 1);
@@ -240,7 +240,7 @@ impl Dialer {
             return;
         };
         let (turn, connection) = (self.turn_on(connection), connection.clone());
-        let traffic = Arc::clone(&self.port.traffic);
+        let (traffic, wait) = (Arc::clone(&self.port.traffic), self.port.limits.stream_wait);
         self.runtime.spawn(async move {
             let send = async {
                 let _turn = turn.acquire().await;
@@ -253,7 +253,7 @@ impl Dialer {
                 }
                 Some(())
             };
-            let _ = tokio::time::timeout(HANDSHAKE, send).await;
+            let _ = tokio::time::timeout(wait, send).await;
             traffic.lose(Unsent::Unreachable, unsent);
             drop(places);
         });

@@ -27,6 +27,8 @@ pub struct QuicLimits {
     pub waiting_max: usize,
     /// How long a peer's send buffer may stay full before the connection is closed.
     pub slow_for: Duration,
+    /// How long a transaction may wait to be sent (protocol/transport.md#transactions).
+    pub stream_wait: Duration,
     /// How long a peer is left alone after its first failure, and at most. The time doubles with every failure.
     pub backoff: (Duration, Duration),
     /// A connection that lived for this long proves its peer, and the next back-off starts from the beginning.
@@ -63,6 +65,7 @@ impl QuicLimits {
         waiting_per_link_max: 1_024,
         waiting_max: 16_384,
         slow_for: Duration::from_secs(2),
+        stream_wait: Duration::from_secs(2),
         backoff: (Duration::from_millis(100), Duration::from_secs(5)),
         settled: Duration::from_secs(1),
         unstaked_per_second: 2_000,

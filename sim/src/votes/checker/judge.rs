@@ -3,6 +3,7 @@
 use super::{
     Checker, Promise, Violation, Votes,
     stack::{is_tower, last_bound, push},
+    voters::Voters,
 };
 use crate::tree::BlockId;
 use std::cmp::Reverse;
@@ -107,13 +108,15 @@ impl Checker {
         let counts =
             |block| !self.tree.one_line(block, from) && self.tree.descends(to, self.tree.fork_point(block, from));
         let mut known = vec![None; self.tree.all().len()];
-        let mut bound = 0_u64;
+        let mut bound = Voters::default();
         for promise in self.promises.iter().filter(|promise| is_visible(promise.block)) {
             let mut at = promise.block;
             for &(slot, _) in promise.stack.iter().rev().filter(|(slot, count)| last_bound(*slot, *count) >= last) {
                 at = self.tree.not_above(at, Slot::new(slot));
                 let counts = self.slot(at).get() == slot && *known[at].get_or_insert_with(|| counts(at));
-                bound |= u64::from(counts) << promise.voter;
+                if counts {
+                    bound.insert(promise.voter);
+                }
             }
         }
         self.stake(bound, self.slot(to))
@@ -131,7 +134,7 @@ impl Checker {
         let heads: Vec<&Promise> = honest.collect();
         let on = |tip: BlockId| {
             let on = heads.iter().filter(|head| self.tree.descends(tip, head.block));
-            self.stake(on.fold(0, |bits, head| bits | 1 << head.voter), self.slot(tip))
+            self.stake(on.map(|head| head.voter).collect(), self.slot(tip))
         };
         let best = heads.iter().map(|head| head.block).max_by_key(|head| on(*head).0)?;
         let (stake, total) = on(best);
@@ -183,9 +186,9 @@ impl Checker {
     /// The tip that the newest votes lead to. The votes of silent liars count too, since they weigh until they are
     /// outvoted. The tip is never on a version of a contested block that does not have more than 52 % behind it.
     fn heaviest(&self) -> BlockId {
-        let mut voters = vec![0_u64; self.tree.all().len()];
+        let mut voters = vec![Voters::default(); self.tree.all().len()];
         for vote in self.newest.iter().flatten() {
-            self.tree.line(vote.block).for_each(|block| voters[block] |= 1 << vote.voter);
+            self.tree.line(vote.block).for_each(|block| voters[block].insert(vote.voter));
         }
         let weight =
             |block: &BlockId| (self.stake(voters[*block], self.slot(*block)).0, Reverse(self.tree.key(*block)));
@@ -205,12 +208,12 @@ impl Checker {
     }
 
     /// Whether more than 52 % of the stake is among these votes for a block.
-    fn has_won(&self, block: BlockId, voters: impl Fn(Votes) -> u64) -> bool {
+    fn has_won(&self, block: BlockId, voters: impl Fn(Votes) -> Voters) -> bool {
         share(self.stake(voters(self.tree[block].notes), self.slot(block))) > 0.52
     }
 
     /// Whether a block has other versions, and at most 52 % of the stake is for this one.
-    fn is_contested(&self, block: BlockId, voters: impl Fn(Votes) -> u64) -> bool {
+    fn is_contested(&self, block: BlockId, voters: impl Fn(Votes) -> Voters) -> bool {
         !self.has_won(block, voters) && self.others(block).next().is_some()
     }
 

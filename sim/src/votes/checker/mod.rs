@@ -11,6 +11,7 @@
 mod judge;
 pub(super) mod stack;
 mod violation;
+mod voters;
 
 pub use judge::Standstill;
 pub use violation::Violation;
@@ -19,9 +20,7 @@ use crate::tree::{BlockId, BlockKey, Tree};
 use stack::Stack;
 use std::collections::BTreeMap;
 use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
-
-/// The most voters: sets of voters are bits of one word.
-const MAX_VOTERS: usize = 64;
+use voters::{MAX_VOTERS, Voters};
 
 /// A voter.
 #[derive(Clone, Copy, Debug)]
@@ -34,13 +33,13 @@ pub struct Voter {
     pub honest: bool,
 }
 
-/// Who voted for a block, one bit for each voter.
+/// Who voted for a block.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Votes {
     /// For exactly this block.
-    exact: u64,
+    exact: Voters,
     /// For this block or a descendant.
-    behind: u64,
+    behind: Voters,
 }
 
 /// A vote as sent.
@@ -80,7 +79,7 @@ impl Checker {
     /// A judge that knows only the block all nodes start from.
     ///
     /// # Panics
-    /// If there are more than 64 voters.
+    /// If there are more than 256 voters.
     #[must_use]
     pub fn new(voters: Vec<Voter>, start: BlockKey) -> Self {
         assert!(voters.len() <= MAX_VOTERS, "{} voters, but at most {MAX_VOTERS} can be counted", voters.len());
@@ -158,10 +157,10 @@ impl Checker {
             Err(unknown) => return if honest { Err(unknown) } else { Ok(()) },
         };
         let judged = if honest { self.judge(voter, block, vote) } else { Ok(()) };
-        self.tree[block].notes.exact |= 1 << voter;
+        self.tree[block].notes.exact.insert(voter);
         let mut at = block;
-        while self.tree[at].notes.behind & 1 << voter == 0 {
-            self.tree[at].notes.behind |= 1 << voter;
+        while !self.tree[at].notes.behind.contains(voter) {
+            self.tree[at].notes.behind.insert(voter);
             at = self.tree[at].parent;
         }
         let promise = Promise { voter, block, stack: vote.slots.clone(), root: vote.root.unwrap_or(0) };
@@ -260,9 +259,9 @@ impl Checker {
     }
 
     /// The stake of these voters in the epoch of a slot, and the total stake.
-    fn stake(&self, voters: u64, slot: Slot) -> (u64, u64) {
+    fn stake(&self, voters: Voters, slot: Slot) -> (u64, u64) {
         let (_, stakes) = self.stakes.range(..=slot).next_back().expect("there is an epoch from the first slot on");
-        let theirs = stakes.iter().enumerate().filter(|(n, _)| voters & (1 << n) != 0).map(|(_, stake)| *stake);
+        let theirs = stakes.iter().enumerate().filter(|(n, _)| voters.contains(*n)).map(|(_, stake)| *stake);
         (theirs.sum(), stakes.iter().sum())
     }
 }

@@ -3,13 +3,11 @@
 use super::{
     control::LinkOrder,
     network::{Endpoint, Link, Network},
+    node_process::signal,
     nodes::Localnet,
 };
-use anyhow::{Context as _, bail};
-use std::{
-    process::{Command, Stdio},
-    time::{Duration, Instant},
-};
+use anyhow::bail;
+use std::time::{Duration, Instant};
 use sundog_os::net::{
     client::Client,
     faults::{Flow, Treatment},
@@ -204,18 +202,4 @@ impl Localnet<'_> {
         }
         Ok(())
     }
-}
-
-/// Sends a signal to a process that this one started and has not waited for, so its id cannot belong to another yet.
-pub fn signal(pid: u32, name: &str) -> anyhow::Result<()> {
-    if !cfg!(unix) {
-        bail!("this system cannot pause a process");
-    }
-    let mut command = Command::new("sh");
-    command.args(["-c", "kill -s \"$0\" \"$1\"", name, &pid.to_string()]).stdin(Stdio::null());
-    let sent = command.status().context("no shell to send a signal with")?;
-    if !sent.success() {
-        bail!("process {pid} cannot be sent the signal {name}");
-    }
-    Ok(())
 }

@@ -16,6 +16,7 @@
 
 mod accounts;
 mod agave;
+mod agave_node;
 mod cluster;
 mod control;
 mod directory;

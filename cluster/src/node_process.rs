@@ -1,7 +1,7 @@
 //! A node's process: how it is started, given orders and ended, and why it ended by itself.
 
-use super::{agave, faults::signal};
-use anyhow::Context as _;
+use super::agave;
+use anyhow::{Context as _, bail};
 use std::{
     fs::File,
     io::{Read as _, Seek as _, SeekFrom, Write as _},
@@ -111,6 +111,20 @@ fn why(last: &str, status: &str) -> String {
         Some(line) => format!("{} ({status})", line.trim_start_matches("error: ")),
         None => format!("{status}, and its log gives no cause; was it killed, or is the disk full?"),
     }
+}
+
+/// Sends a signal to a process that this one started and has not waited for, so its id cannot belong to another yet.
+pub fn signal(pid: u32, name: &str) -> anyhow::Result<()> {
+    if !cfg!(unix) {
+        bail!("this system cannot pause a process");
+    }
+    let mut command = Command::new("sh");
+    command.args(["-c", "kill -s \"$0\" \"$1\"", name, &pid.to_string()]).stdin(Stdio::null());
+    let sent = command.status().context("no shell to send a signal with")?;
+    if !sent.success() {
+        bail!("process {pid} cannot be sent the signal {name}");
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! `--wait`: a localnet in the background, for scripts that go on once it is ready.
 
 use super::{
-    Cluster, Layout, LocalnetArgs, control, directory, faults::signal, interrupt::Interrupt, terminal::Terminal,
+    Cluster, Layout, LocalnetArgs, control, directory, interrupt::Interrupt, node_process::signal, terminal::Terminal,
     watch::Watch,
 };
 use anyhow::{Context as _, bail};

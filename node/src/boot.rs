@@ -186,7 +186,7 @@ impl Boot {
         let account = self.voter.as_ref().map(|voter| voter.account);
         let consensus = ConsensusConfig { start, ..ConsensusConfig::default() };
         // Genesis has no shreds, nor has a block that came without them.
-        let block_id = restart::last_shred(&ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
+        let block_id = super::sync::last_shred(&ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
         let mut node = Node {
             now,
             out: Vec::new(),

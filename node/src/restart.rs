@@ -14,16 +14,17 @@ use super::{
     boot::BootError,
     replay::{Replay, Start},
     roots::{meta_of, schedule_of},
+    sync::last_shred,
 };
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_ledger::{Ledger, LedgerError, Restarts, SlotMeta};
+use sundog_ledger::{Ledger, Restarts, SlotMeta};
 use sundog_runtime::Bank;
 use sundog_types::{
     HardForks, Hash, Pubkey, ShredIndex, Slot,
     schedule::Leaders,
-    shred::{Parsed, Shred},
+    shred::Shred,
     sign::Verifier,
     store::{Batch, Store},
 };
@@ -122,12 +123,6 @@ pub struct WayBack {
     pub chain: Vec<Slot>,
     forks: HardForks,
     batch: Batch,
-}
-
-/// The last shred of a block, if it is here.
-pub(super) fn last_shred(ledger: &Ledger, slot: Slot) -> Result<Option<Shred<Parsed>>, LedgerError> {
-    let highest = ledger.highest_data_shred(slot)?.and_then(|bytes| Shred::raw(bytes).parse().ok());
-    Ok(highest.filter(|shred| shred.last_in_slot()))
 }
 
 /// The whole blocks that descend from a root, each with its parent.

@@ -4,14 +4,14 @@
 //!   heard votes, roots --Chain--> sync --Block--> turbine --Data--> replay --frozen--> applied --Chain--> sync
 //! ```
 
-use super::{Effect, Event, Job, Node, restart::last_shred};
+use super::{Effect, Event, Job, Node};
 use std::sync::Arc;
 use sundog_ledger::Ledger;
 use sundog_turbine::sync::{self, ChainState, Load, LoadWhat, Loaded, Progress, StoredBlock};
 use sundog_types::{
     Hash, Now, Pubkey, Slot,
     rate::{Bucket, Rate},
-    shred::{Shred, Signed},
+    shred::{Parsed, Shred, Signed},
 };
 
 /// A node keeps up if its tip is no further than this behind what more than a third of the stake voted for: the 64
@@ -218,6 +218,12 @@ impl Node {
             self.sync(sync::Input::Chain(state));
         }
     }
+}
+
+/// The last shred of a block, if it is here.
+pub(super) fn last_shred(ledger: &Ledger, slot: Slot) -> Result<Option<Shred<Parsed>>, sundog_ledger::LedgerError> {
+    let highest = ledger.highest_data_shred(slot)?.and_then(|bytes| Shred::raw(bytes).parse().ok());
+    Ok(highest.filter(|shred| shred.last_in_slot()))
 }
 
 #[cfg(test)]

@@ -166,3 +166,8 @@ pub fn at_least_confirmed(commitment: Option<CommitmentConfig>) -> Result<Commit
         commitment => Ok(commitment),
     }
 }
+
+/// What a call names, as text.
+pub(crate) fn named<T: std::str::FromStr>(text: &str, what: &str) -> Result<T, RpcError> {
+    text.parse().map_err(|_| RpcError::invalid_params(format!("Invalid Request: Invalid {what} provided")))
+}

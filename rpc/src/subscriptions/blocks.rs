@@ -1,12 +1,12 @@
 //! What `blockSubscribe` tells of a block.
 
-use super::{FrozenBlock, topic::named};
+use super::FrozenBlock;
 use crate::{
     commitment::Commitment,
     encoding::transactions::Shape,
     error::RpcError,
     methods::write_block,
-    params::{Params, at_least_confirmed},
+    params::{Params, at_least_confirmed, named},
     text::Writer,
 };
 use solana_rpc_client_types::{

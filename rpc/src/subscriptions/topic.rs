@@ -10,7 +10,7 @@ use crate::{
     commitment::Commitment,
     error::RpcError,
     methods::{View, check_filters, passes},
-    params::Params,
+    params::{Params, named},
     text::Text,
 };
 use serde_json::Value;
@@ -23,7 +23,7 @@ use solana_rpc_client_types::{
     filter::RpcFilterType,
     response::{ProcessedSignatureResult, SlotTransactionStats, SlotUpdate},
 };
-use std::{collections::BTreeSet, str::FromStr, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 use sundog_types::{Now, Pubkey, Signature, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
 /// The names of all topics: the prefixes of their methods' names.
@@ -226,11 +226,6 @@ impl Topic {
             _ => Notifications::default(),
         }
     }
-}
-
-/// What a call names, as text.
-pub(super) fn named<T: FromStr>(text: &str, what: &str) -> Result<T, RpcError> {
-    text.parse().map_err(|_| RpcError::invalid_params(format!("Invalid Request: Invalid {what} provided")))
 }
 
 /// How an account is shown. Subscribers get all of its data, as from the reference, whatever part they ask for.

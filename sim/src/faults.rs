@@ -1,40 +1,7 @@
 //! Faults of a world's network, clocks and processes, by name.
 
-use super::{World, engine::Play as _, world::Event};
-use std::{collections::VecDeque, time::Duration};
-use sundog_node::Input;
-
-/// Datagrams that the system buffers for a halted process: a socket's usual buffer of 208 KB. When it is full, new ones
-/// are dropped.
-const DATAGRAMS_MAX: usize = 160;
-
-/// The events held back for a halted process.
-#[derive(Default)]
-pub(super) struct Pause {
-    waiting: VecDeque<Event>,
-    datagrams: usize,
-}
-
-impl Pause {
-    /// Holds an event back. Datagrams are lost if there are too many. All other inputs come from the process itself or
-    /// over links that retransmit.
-    pub(super) fn hold(&mut self, event: Event) {
-        let is_datagram = matches!(
-            event,
-            Event::Input(
-                Input::Gossip { .. }
-                    | Input::Shred { .. }
-                    | Input::RepairResponse { .. }
-                    | Input::RepairRequest { .. }
-                    | Input::Transactions { .. }
-            )
-        );
-        if !is_datagram || self.datagrams < DATAGRAMS_MAX {
-            self.datagrams += usize::from(is_datagram);
-            self.waiting.push_back(event);
-        }
-    }
-}
+use super::{World, engine::Play as _};
+use std::time::Duration;
 
 impl World {
     /// Partitions the network: machines in different groups cannot reach each other on any path. Machines in no group

@@ -1,6 +1,6 @@
 //! A simulated machine: a node, its recorder and its disk.
 
-use super::{Fault, SyncFault, World, WorldConfig, clock::Clock, config::UNIX_START_MS, faults::Pause, fork::Other};
+use super::{Fault, SyncFault, World, WorldConfig, clock::Clock, config::UNIX_START_MS, event::Pause, fork::Other};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use solana_keypair::Keypair;

@@ -21,6 +21,7 @@ mod clock;
 mod config;
 mod cuts;
 mod engine;
+mod event;
 mod faults;
 mod film;
 mod fork;

@@ -4,6 +4,7 @@ use super::{
     Fault, Host, Port, Wire, WorldConfig,
     config::UNIX_START_MS,
     engine::{Engine, Play},
+    event::Event,
     film::Film,
     links::Links,
     votes::Checker,
@@ -30,14 +31,6 @@ use sundog_types::{Effects, Hash, Now, Slot, store::Store as _};
 const FLOOD: usize = 10;
 /// A durable write takes 1 to 4 milliseconds.
 const DISK_US: std::ops::Range<u64> = 1_000..4_000;
-
-/// Something that happens to a machine.
-pub enum Event {
-    /// An input arrives at its node.
-    Input(Input),
-    /// Its tower file is replaced.
-    TowerSaved { id: u64, bytes: Vec<u8> },
-}
 
 /// A cluster in virtual time.
 pub struct World {

@@ -1,13 +1,26 @@
 //! The configuration of Turbine.
 
-use crate::{
-    checks::WAITING_MAX,
-    gather::{MARKS_MAX, SETS_MAX, SLOTS_MAX},
-    repair::BUDGET,
-};
+use crate::checks::WAITING_MAX;
 use std::time::Duration;
 use sundog_types::Slot;
 use thiserror::Error;
+
+/// Slots held above the root: nearly two hours without a new root. Each costs up to three shreds in addition to its
+/// sets. Full: the slot farthest from the root is evicted.
+pub const SLOTS_MAX: usize = 16_384;
+
+/// FEC sets whose bytes are held: at most 170 MB. A set is held until its batch is finished. Full: the set farthest
+/// from replay is evicted, counted in slots from the root and in sets from the first of its slot.
+pub const SETS_MAX: usize = 2_048;
+
+/// Marks: FEC sets whose bytes were released, of which one shred and the places that were seen are kept. Some 55 MB,
+/// enough for 32 full slots, or for all slots that may be held if they are small. Full: the mark farthest from the root
+/// is forgotten. Nothing more of its set is taken then, and a second version of it is not noticed.
+pub const MARKS_MAX: usize = 32_768;
+
+/// Default number of requests made in one tick: 6,400 in a second cost an eighth of a core here and a third of one at
+/// the servers.
+pub const REPAIR_BUDGET: usize = 64;
 
 /// The configuration of Turbine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +82,7 @@ impl TurbineConfig {
             tick: Duration::from_micros(6_250),
             ticks_per_slot: 64,
             patience: Duration::from_millis(250),
-            repair_budget: BUDGET,
+            repair_budget: REPAIR_BUDGET,
             slots_max: SLOTS_MAX,
             sets_max: SETS_MAX,
             marks_max: MARKS_MAX,

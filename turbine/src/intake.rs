@@ -14,12 +14,13 @@
 //! Only then may a shred evict another.
 
 use crate::{
+    SendKind,
     gather::block::Status,
     gather::set::Set,
     gather::timeline::How,
     machine::Turbine,
     metrics::{DropReason, TreePlace},
-    ports::{DeadReason, Effect, Judged, SendKind},
+    ports::{DeadReason, Effect, Judged},
     recover::RecoverError,
     set_id::SetId,
     spread::Receiver,

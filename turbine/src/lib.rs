@@ -91,10 +91,8 @@ pub use config::{ConfigError, TurbineConfig, Versions};
 pub use gather::block::Status;
 pub use gather::timeline::{Arrival, How, Timeline, TimelineError};
 pub use machine::Turbine;
-pub use metrics::{DropReason, Metrics, Refusal};
-pub use ports::{
-    DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, SendKind, Sender, VerifyItem,
-};
+pub use metrics::{DropReason, Metrics, Refusal, SendKind};
+pub use ports::{DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, Sender, VerifyItem};
 pub use recover::{Codec, RecoverError, RecoverJob};
 pub use repair::peers::RepairPeer;
 pub use repair::serve::{ServedKind, ShredSource};

@@ -1,8 +1,19 @@
 //! What Turbine counts.
 
-use crate::ports::SendKind;
 use std::fmt;
 use sundog_types::{metrics::Tally, shred::DropReason as ShredDrop};
+
+sundog_types::reasons! {
+    /// Why a shred is sent.
+    pub enum SendKind {
+        /// From the leader to the root of the tree.
+        Broadcast = "broadcast",
+        /// Received, and passed on.
+        Retransmit = "retransmit",
+        /// Recovered by erasure decoding, and passed on.
+        RetransmitRecovered = "retransmit_recovered",
+    }
+}
 
 sundog_types::reasons! {
     /// Why something that arrived was dropped, other than for what a shred's own bytes show.

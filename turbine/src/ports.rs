@@ -2,7 +2,7 @@
 
 use crate::{
     gather::timeline::Timeline,
-    metrics::Refusal,
+    metrics::{Refusal, SendKind},
     recover::{RecoverError, RecoverJob},
     repair::serve::ServedKind,
     shredder::FecSet,
@@ -160,18 +160,6 @@ impl Route {
     ) -> Option<Self> {
         let (tvu_quic, tvu) = (self.tvu_quic.filter(quic), self.tvu.filter(udp));
         tvu_quic.or(tvu).is_some().then_some(Self { tvu_quic, tvu })
-    }
-}
-
-sundog_types::reasons! {
-    /// Why a shred is sent.
-    pub enum SendKind {
-        /// From the leader to the root of the tree.
-        Broadcast = "broadcast",
-        /// Received, and passed on.
-        Retransmit = "retransmit",
-        /// Recovered by erasure decoding, and passed on.
-        RetransmitRecovered = "retransmit_recovered",
     }
 }
 

@@ -1,6 +1,6 @@
 //! FEC sets that are being decoded on the pool, and those that wait for that.
 
-use crate::{gather::SETS_MAX, recover::RecoverJob, set_id::SetId};
+use crate::{config::SETS_MAX, recover::RecoverJob, set_id::SetId};
 use std::collections::BTreeMap;
 use sundog_types::{
     Hash, Slot,

@@ -10,6 +10,7 @@ pub mod proof;
 pub(crate) mod set;
 pub mod timeline;
 
+pub use crate::config::{MARKS_MAX, SETS_MAX, SLOTS_MAX};
 use crate::{
     config::TurbineConfig,
     gather::block::{BLOCK_BYTES, Block, SHRED_BYTES, Status},
@@ -32,17 +33,6 @@ use sundog_types::{
     bounded::{BoundedMap, Evict},
     shred::{MAX_SHREDS_PER_SLOT, Shred, Signed, variant::CODE_SHRED_SIZE},
 };
-
-/// Slots held above the root: nearly two hours without a new root. Each costs up to three shreds in addition to its
-/// sets. Full: the slot farthest from the root is evicted.
-pub const SLOTS_MAX: usize = 16_384;
-/// FEC sets whose bytes are held: at most 170 MB. A set is held until its batch is finished. Full: the set farthest
-/// from replay is evicted, counted in slots from the root and in sets from the first of its slot.
-pub const SETS_MAX: usize = 2_048;
-/// Marks: FEC sets whose bytes were released, of which one shred and the places that were seen are kept. Some 55 MB,
-/// enough for 32 full slots, or for all slots that may be held if they are small. Full: the mark farthest from the root
-/// is forgotten. Nothing more of its set is taken then, and a second version of it is not noticed.
-pub const MARKS_MAX: usize = 32_768;
 
 /// The end of every slot's sets.
 const END: FecSetIndex = FecSetIndex::new(MAX_SHREDS_PER_SLOT);

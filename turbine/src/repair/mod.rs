@@ -13,6 +13,7 @@ pub mod quota;
 pub mod serve;
 pub mod wire;
 
+pub use crate::config::REPAIR_BUDGET as BUDGET;
 use crate::{
     config::TurbineConfig,
     gather::Gather,
@@ -38,9 +39,6 @@ use sundog_types::{
 
 /// How often repair looks for missing shreds while there is work.
 pub const TICK: Duration = Duration::from_millis(10);
-/// Default number of requests made in one tick: 6,400 in a second cost an eighth of a core here and a third of one at
-/// the servers.
-pub const BUDGET: usize = 64;
 /// Requests that may be open. Full: the oldest is given up, and answers to it are refused.
 pub const OPEN_MAX: usize = 16_384;
 /// Requests that are remembered so that they are not repeated too soon. Full: the oldest is forgotten.

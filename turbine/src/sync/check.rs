@@ -1,6 +1,6 @@
 //! Checks an answer: pure computation for the pool, some 25 ms for 100 empty blocks.
 
-use super::ports::StoredBlock;
+use super::wire::StoredBlock;
 use crate::{config::Versions, ports::EpochInfo};
 use bytes::Bytes;
 use sundog_types::{

@@ -4,11 +4,10 @@ use super::{
     check::{RangeCheck, RangeChecked},
     progress::Progress,
     refusal::Refusal,
-    wire::put_shreds,
+    wire::StoredBlock,
 };
 use crate::ports::EpochInfo;
 use bytes::Bytes;
-use serde::Serialize;
 use std::{fmt, net::SocketAddr, sync::Arc};
 use sundog_types::{
     Hash, Pubkey, Slot,
@@ -51,14 +50,6 @@ pub struct ChainState {
     /// The highest slot that the cluster seems to work on, according to votes, gossip and shreds. It only makes the
     /// node check whether it is behind; nothing else depends on it.
     pub tip: Slot,
-}
-
-/// A block read from a ledger: all of its data shreds, by index.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct StoredBlock {
-    pub slot: Slot,
-    #[serde(serialize_with = "put_shreds")]
-    pub shreds: Vec<Bytes>,
 }
 
 /// What to read from the ledger.

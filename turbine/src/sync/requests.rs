@@ -1,9 +1,10 @@
 //! Requests to peers that are not fully answered yet.
 
 use super::{
+    StoredBlock,
     config::{FRAME_BYTES_AIM, RANGE_SLOTS_MAX, SyncConfig},
     links::Source,
-    ports::{LinkId, StoredBlock},
+    ports::LinkId,
     refusal::Refusal,
     wire::Held,
 };

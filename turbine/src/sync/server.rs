@@ -1,8 +1,9 @@
 //! Answers requests from the ledger, within a budget.
 
 use super::{
+    StoredBlock,
     config::{FRAME_BYTES_AIM, SyncConfig},
-    ports::{Effect, LinkId, Load, LoadWhat, Loaded, StoredBlock},
+    ports::{Effect, LinkId, Load, LoadWhat, Loaded},
     refusal::Refusal,
     wire::Message,
 };

@@ -8,7 +8,6 @@
 
 use super::{
     config::{PEERS_MAX, RANGE_SLOTS_MAX},
-    ports::StoredBlock,
     refusal::Refusal,
 };
 use bytes::Bytes;
@@ -68,6 +67,14 @@ pub struct PeerEntry {
     pub root: Slot,
     /// Its highest slot if known, otherwise 0.
     pub highest: Slot,
+}
+
+/// A block read from a ledger: all of its data shreds, by index.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct StoredBlock {
+    pub slot: Slot,
+    #[serde(serialize_with = "put_shreds")]
+    pub shreds: Vec<Bytes>,
 }
 
 /// A message. An answer has the id of its request. The variants are in the order of their tags.

@@ -8,8 +8,9 @@ mod frequent;
 pub(crate) mod strict;
 mod verifier;
 
+pub use crate::kernel::ed25519::portable::VerifyingKey;
 pub use frequent::TABLES_MAX;
-pub use strict::{VerifyingKey, verify};
+pub use strict::verify;
 pub use verifier::{HELD_MAX, KEYS_MAX, Verifier};
 
 use crate::{Pubkey, Signature, kernel::ed25519::Check};

@@ -1,6 +1,6 @@
 //! Signature verification with a cache, which saves time and never changes an answer.
 
-use super::{frequent::Frequent, strict::VerifyingKey};
+use super::{VerifyingKey, frequent::Frequent};
 use crate::{
     Pubkey, Signature,
     kernel::{

@@ -1,10 +1,10 @@
 //! Verification of eight signatures, one in each lane.
 
+use super::portable::SMALL_ORDER;
 use super::{
     Check, LANES,
     point::{DIGITS, Multiples, Point, Table},
 };
-use crate::sign::strict::SMALL_ORDER;
 use curve25519_dalek::{EdwardsPoint, Scalar};
 use sha2::{Digest as _, Sha512};
 use std::sync::OnceLock;

@@ -16,7 +16,10 @@ mod lanes;
 #[cfg(target_arch = "x86_64")]
 mod point;
 
-use crate::{Pubkey, Signature, sign::VerifyingKey};
+pub(crate) mod portable;
+
+use crate::{Pubkey, Signature};
+use portable::VerifyingKey;
 
 /// The number of signatures verified side by side.
 pub const LANES: usize = 8;

@@ -15,7 +15,7 @@ mod multiples;
 mod point;
 
 use super::Check;
-use crate::{Pubkey, sign::strict::SMALL_ORDER};
+use crate::{Pubkey, kernel::ed25519::portable::SMALL_ORDER};
 use curve25519_dalek::{Scalar, constants::ED25519_BASEPOINT_COMPRESSED};
 use field::P;
 use integer::{Fraction, Integer};

@@ -10,7 +10,7 @@ fn a_fork_and_its_end_are_told_in_words_and_watching_changes_no_history() {
     let [unwatched, mut world] = [false, true].map(|is_watched| {
         let mut world = three(7);
         is_watched.then(|| world.start_film());
-        for (groups, seconds) in [(&[][..], 3), (&[&[1][..]], 3), (&[], 12)] {
+        for (groups, seconds) in [(&[][..], 3), (&[&[1][..]], 3), (&[], 20)] {
             world.part(groups);
             world.run_until(Duration::from_secs(seconds), |_| false);
         }

@@ -1,9 +1,10 @@
 //! `cluster.json`: what other programs need to know about a localnet.
 
-use super::{Layout, control, network::Network};
+use super::{Layout, control};
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
+use sundog_faults::Network;
 use sundog_os::net::bound::Bound;
 
 /// A node of a localnet.
@@ -55,6 +56,9 @@ pub struct Cluster {
     /// The faults that were set on purpose.
     #[serde(default, skip_serializing_if = "Network::is_whole")]
     pub network: Network,
+    /// The verbs that were given for a time, with when they are undone, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub timers: Vec<(String, u64)>,
 }
 
 impl Cluster {

@@ -9,10 +9,8 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::Duration,
 };
-use sundog_os::net::{
-    faults::{Flow, Treatment},
-    page::{Outcome, Remote},
-};
+use sundog_faults::{Act, LinkOrder, Order, Verb};
+use sundog_os::net::page::{Outcome, Remote};
 
 /// Maximum length of a request line: ours are short, so a longer one comes from another program.
 const LINE_BYTES_MAX: u64 = 4_096;
@@ -25,25 +23,16 @@ const WAIT: Duration = Duration::from_secs(60);
 /// How long to wait for a sign that the process is there.
 const HELLO_WAIT: Duration = Duration::from_secs(2);
 
-/// What should happen on a link.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct LinkOrder {
-    /// The two nodes.
-    pub ends: (usize, usize),
-    /// Whether only what the first node sends to the second is affected.
-    pub one_way: bool,
-    /// The protocols affected; all, if none is named.
-    pub protocols: Vec<Flow>,
-    /// What happens to the traffic.
-    pub treatment: Treatment,
-}
-
 /// What the localnet is asked to do.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase", tag = "verb")]
 pub enum Request {
     /// Check that the process is there. It answers even while the localnet is busy, as when it starts.
     Hello,
+    /// Any verb, as on the command line. The live views give theirs in the forms below.
+    Order { line: String },
+    /// End what this verb has begun.
+    Undo { line: String },
     /// Kill a node.
     Kill { node: usize },
     /// Stop a node cleanly.
@@ -72,6 +61,27 @@ pub enum Request {
     Add,
     /// Stop the whole localnet.
     Down,
+}
+
+impl Request {
+    /// The verb that it is about, if any.
+    pub fn order(&self) -> anyhow::Result<Option<Order>> {
+        let verb = match self.clone() {
+            Self::Hello | Self::Down => return Ok(None),
+            Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
+            Self::Kill { node } => Verb::Act(node, Act::Kill),
+            Self::Stop { node } => Verb::Act(node, Act::Stop),
+            Self::Restart { node } => Verb::Act(node, Act::RESTART),
+            Self::Pause { node } => Verb::Act(node, Act::Pause),
+            Self::Resume { node } => Verb::Act(node, Act::Resume),
+            Self::HardFork { slot } => Verb::HardFork(slot),
+            Self::Partition { groups } => Verb::Partition(groups),
+            Self::Heal => Verb::Heal,
+            Self::Link(order) => Verb::Link(order),
+            Self::Add => Verb::Add,
+        };
+        Ok(Some(Order { verb, span: None }))
+    }
 }
 
 /// `control.json`.

@@ -1,18 +1,10 @@
-//! Injects faults into a running localnet's network, and halts its nodes.
+//! Injects faults into a running localnet, and halts its nodes.
 
-use super::{
-    control::LinkOrder,
-    network::{Endpoint, Link, Network},
-    node_process::signal,
-    nodes::Localnet,
-};
+use super::{node_process::signal, nodes::Localnet};
 use anyhow::bail;
 use std::time::{Duration, Instant};
-use sundog_os::net::{
-    client::Client,
-    faults::{Flow, Treatment},
-    scrape,
-};
+use sundog_faults::{Endpoint, Fault, LinkOrder, Network, Verb};
+use sundog_os::net::{client::Client, scrape};
 
 /// How long a node may take to apply new rules.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);
@@ -20,16 +12,62 @@ const FOLLOW_WAIT: Duration = Duration::from_secs(10);
 const ASK_EVERY: Duration = Duration::from_millis(10);
 
 impl Localnet<'_> {
-    /// Splits the nodes into groups that cannot reach each other.
-    pub fn partition(&mut self, groups: &[Vec<usize>]) -> anyhow::Result<String> {
+    /// Carries out `heal`, or a verb that it ends. Returns what is wrong now.
+    pub fn set_fault(&mut self, verb: &Verb) -> anyhow::Result<String> {
         self.needs_faults()?;
         let mut network = self.cluster.network.clone();
-        network.partition(groups, self.running.len())?;
-        self.can_part(&network)?;
+        network.apply(verb, self.running.len())?;
+        let message = match verb {
+            Verb::Partition(_) => {
+                self.can_part(&network)?;
+                format!("partitioned: {}", network.partitioned(self.running.len()).unwrap_or_default())
+            }
+            Verb::Link(order) => {
+                self.can_treat(order)?;
+                let links: Vec<String> = network.links.iter().map(|link| format!("link {link}")).collect();
+                if links.is_empty() { "no link has faults".into() } else { links.join("\n") }
+            }
+            Verb::Fault(fault) => fault.sentence(),
+            _ if self.cluster.network.faults.is_empty() => "every node can reach every other again".into(),
+            _ => "every node can reach every other again, and none has a fault".into(),
+        };
+        self.set_network(network).map(|()| message)
+    }
+
+    /// Makes these the faults.
+    pub fn set_network(&mut self, network: Network) -> anyhow::Result<()> {
+        let (nodes, old) = (0..self.running.len(), self.cluster.network.clone());
+        for node in nodes.clone().filter(|node| old.has(*node, Fault::Corrupt) != network.has(*node, Fault::Corrupt)) {
+            self.flip_byte(node, network.has(node, Fault::Corrupt))?;
+        }
+        let freed: Vec<usize> =
+            nodes.filter(|node| old.has(*node, Fault::FullDisk) && !network.has(*node, Fault::FullDisk)).collect();
         self.cluster.network = network;
-        self.spread_rules()?;
-        let groups = self.cluster.network.partitioned(self.running.len()).unwrap_or_default();
-        Ok(format!("partitioned: {groups}; `sundog localnet heal` ends it"))
+        for node in freed {
+            // One that still runs may be ending at this moment.
+            if self.running[node].failed || self.running[node].process.is_some() {
+                self.restart(node)?;
+            }
+        }
+        self.spread_rules()
+    }
+
+    /// Refuses what only the sender can do, if that is an Agave node.
+    fn can_treat(&self, order: &LinkOrder) -> anyhow::Result<()> {
+        for link in order.links(self.running.len()).filter(|link| self.is_agave(link.from)) {
+            let (node, other) = (link.from, link.to);
+            if self.is_agave(other) {
+                bail!(
+                    "nodes {node} and {other} are both Agave's, and faults can only be set where Sundog runs; name another node"
+                );
+            }
+            if !order.only_blocks() {
+                bail!(
+                    "node {node} is Agave's, so that what it sends can only be blocked; give --block, or set the fault --one-way from the other node"
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a partition between two Agave nodes: the nodes themselves enforce it, and these cannot.
@@ -43,51 +81,6 @@ impl Localnet<'_> {
             ),
             None => Ok(()),
         }
-    }
-
-    /// Mends every link.
-    pub fn heal(&mut self) -> anyhow::Result<String> {
-        self.needs_faults()?;
-        self.cluster.network.heal();
-        self.spread_rules()?;
-        Ok("every node can reach every other again".into())
-    }
-
-    /// Sets what happens to the traffic on a link.
-    pub fn link(&mut self, order: &LinkOrder) -> anyhow::Result<String> {
-        self.needs_faults()?;
-        let (a, b) = order.ends;
-        for node in [a, b] {
-            self.exists(node)?;
-        }
-        if a == b {
-            bail!("node {a} has no link to itself; name two nodes");
-        }
-        order.treatment.validate()?;
-        let only_block = Treatment { block: order.treatment.block, ..Treatment::default() };
-        if order.protocols == [Flow::Sync] && order.treatment != only_block {
-            bail!(
-                "bulk sync runs over TCP, which lost and late packets do not affect; give it --block, or another --protocol"
-            );
-        }
-        let agave: Vec<usize> = [a, b].into_iter().filter(|node| self.is_agave(*node)).collect();
-        match agave[..] {
-            [a, b] => bail!(
-                "nodes {a} and {b} are both Agave's, and faults can only be set where Sundog runs; name another node"
-            ),
-            [node] if order.treatment != only_block && !(order.one_way && node == b) => bail!(
-                "node {node} is Agave's, so that what it sends can only be blocked; give --block, or set the fault --one-way from the other node"
-            ),
-            _ => {}
-        }
-        let directions: &[(usize, usize)] = if order.one_way { &[(a, b)] } else { &[(a, b), (b, a)] };
-        for (from, to) in directions.iter().copied() {
-            let (protocols, treatment) = (order.protocols.clone(), order.treatment);
-            self.cluster.network.treat(Link { from, to, protocols, treatment });
-        }
-        self.spread_rules()?;
-        let links: Vec<String> = self.cluster.network.links.iter().map(|link| format!("link {link}")).collect();
-        Ok(if links.is_empty() { "no link has faults".into() } else { links.join("\n") })
     }
 
     /// Halts a node's process, or lets it continue.
@@ -153,8 +146,7 @@ impl Localnet<'_> {
 
     /// Tells all nodes the addresses of one that has just started, if there are faults that depend on them.
     pub fn spread_addresses(&mut self) -> anyhow::Result<()> {
-        let network = &self.cluster.network;
-        if network.groups.is_empty() && network.links.is_empty() { Ok(()) } else { self.spread_rules() }
+        if self.cluster.network.is_whole() { Ok(()) } else { self.spread_rules() }
     }
 
     fn send_rules(&mut self, node: usize) {
@@ -179,7 +171,10 @@ impl Localnet<'_> {
             if scrape::value(&page, "fault_order").is_some_and(|order| order >= self.order) {
                 return Ok(());
             }
-            self.check(node)?;
+            // That a node has ended is among the news. It gets the rules with its next start.
+            if self.check(node).is_err() {
+                return Ok(());
+            }
             std::thread::sleep(ASK_EVERY);
         }
         bail!(
@@ -188,7 +183,7 @@ impl Localnet<'_> {
         )
     }
 
-    fn needs_faults(&self) -> anyhow::Result<()> {
+    pub fn needs_faults(&self) -> anyhow::Result<()> {
         if !self.faults {
             bail!("this localnet runs without fault injection; start it with `sundog localnet --faults`");
         }

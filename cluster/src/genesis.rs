@@ -14,6 +14,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 use sundog_os::disk::files;
+use sundog_runtime::genesis::leaders_ahead;
 use sundog_runtime::genesis::{
     FEATURE_GATES, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES,
 };
@@ -92,11 +93,6 @@ impl InflationKind {
 
 /// The shortest epoch that the protocol knows.
 const EPOCH_SLOTS_MIN: u64 = 32;
-/// The fewest slots before an epoch in which its leaders are fixed. A rooted block fixes them, and a root takes 32 votes,
-/// more when blocks are missing; a cluster that is late with it runs out of leaders.
-const LEADERS_AHEAD_MIN: u64 = 128;
-/// The least time ahead: a node that stands still for ten seconds may lock itself out for as long again.
-const LEADERS_AHEAD_TIME: Duration = Duration::from_secs(25);
 /// The longest epoch: more than twice that of the public clusters.
 const EPOCH_SLOTS_MAX: u64 = 1_000_000;
 
@@ -290,12 +286,6 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan) -> anyhow::Result<Option<Genesis
         ),
         Err(_) => bail!("{out} already exists and is not a genesis; give another --out, or --force to replace it"),
     }
-}
-
-/// How many slots before an epoch its leaders are fixed: one epoch, or several short ones.
-fn leaders_ahead(slots_per_epoch: u64, slot: Duration) -> u64 {
-    let slots = LEADERS_AHEAD_MIN.max(LEADERS_AHEAD_TIME.div_duration_f64(slot) as u64);
-    slots.div_ceil(slots_per_epoch).min(LEADERS_AHEAD_MIN / EPOCH_SLOTS_MIN) * slots_per_epoch
 }
 
 fn founder(text: &str) -> anyhow::Result<Founder> {

@@ -19,6 +19,7 @@ mod agave;
 mod agave_node;
 mod cluster;
 mod control;
+mod damage;
 mod directory;
 mod faults;
 pub mod genesis;
@@ -28,15 +29,17 @@ mod interrupt;
 mod layout;
 pub mod member;
 pub mod monitor;
-mod network;
 mod node_process;
 mod nodes;
 mod notation;
+mod orders;
+mod own;
 mod pace;
 pub mod page;
 mod parted;
 mod plan;
 mod ports;
+mod stage;
 mod status;
 mod terminal;
 mod up;
@@ -47,7 +50,10 @@ mod without_effect;
 pub use cluster::{Cluster, ClusterNode};
 pub use directory::continues;
 pub use hard_fork::{Ledgers, Survey};
+pub use interrupt::Interrupt;
 pub use layout::Layout;
+pub use own::OwnLocalnet;
+pub use stage::LocalStage;
 
 use crate::{accounts::AccountArgs, member::USUAL_DIR};
 use anyhow::Context as _;
@@ -55,10 +61,8 @@ use clap::{Args, Subcommand};
 use control::Request;
 use solana_address::Address;
 use std::{collections::VecDeque, net::IpAddr, path::PathBuf};
-use sundog_os::{
-    disk::log_file::LogFile,
-    net::faults::{Flow, Treatment},
-};
+use sundog_faults::Order;
+use sundog_os::disk::log_file::LogFile;
 use sundog_terminal::{
     invocation::{self, Invocation},
     say,
@@ -82,6 +86,7 @@ Examples:
   sundog localnet page          (from another terminal)
   sundog localnet --wait && npm test; sundog localnet down
   sundog localnet --faults      (then: sundog localnet partition 0,1 2; sundog localnet heal)
+  sundog localnet lag 2 20 --for 30s        (from another terminal)
   sundog localnet --rpc-port 0 --dir OTHER        (a second cluster beside the first)
   sundog localnet --reset --bpf-program ADDRESS target/deploy/mine.so --account - state.json
   sundog localnet --validators 4 --agave ~/agave/bin=2        (two validators of each client)"
@@ -137,9 +142,13 @@ pub struct LocalnetArgs {
     /// Run the last N validators with Agave: PATH is its `agave-validator`, or the directory with it. Default for N: 1.
     #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
     agave: Option<agave::Agave>,
-    /// Start every node with fault injection, for `partition`, `heal` and `link`. The live view does so by itself.
+    /// Start every node with fault injection, for `partition`, `link`, `lag` and the like. The live view does so by itself.
     #[arg(long)]
     faults: bool,
+    /// Keep each node's inputs for `sundog replay`, up to so many mebibytes from each of its last four starts. Without a
+    /// number: 256.
+    #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
+    record: Option<u32>,
     /// End after this many seconds, successfully if every node was ready and none ended by itself. Default: run until
     /// told to end.
     #[arg(long)]
@@ -169,14 +178,6 @@ pub struct LocalnetArgs {
     verb: Option<Verb>,
 }
 
-/// A node of the cluster.
-#[derive(Args)]
-struct Which {
-    /// Which node: 2 or node-2.
-    #[arg(value_parser = notation::node)]
-    node: usize,
-}
-
 /// What to do with a running cluster.
 #[derive(Subcommand)]
 enum Verb {
@@ -188,104 +189,17 @@ enum Verb {
     Record(page::RecordArgs),
     /// Print a node's log.
     Logs {
-        #[command(flatten)]
-        which: Which,
+        /// Which node: 2 or node-2.
+        #[arg(value_parser = sundog_faults::notation::node)]
+        node: usize,
         /// How many of its last lines to print.
         #[arg(long, short = 'n', default_value_t = 40)]
         lines: usize,
     },
-    /// Kill a node at once, as a power cut does.
-    Kill(Which),
-    /// Stop a node cleanly.
-    Stop(Which),
-    /// Start a node that was killed or stopped, or restart a running one. With --hard-fork, restart the whole cluster.
-    Restart {
-        /// Which node: 2 or node-2.
-        #[arg(value_parser = notation::node, required_unless_present = "hard_fork", conflicts_with = "hard_fork")]
-        node: Option<usize>,
-        /// Stop all nodes and start them from this slot on another shred version, as operators restart a cluster that
-        /// has stopped. Without a slot: from the newest that more than two thirds of the stake support.
-        #[arg(long, value_name = "SLOT", num_args = 0..=1)]
-        hard_fork: Option<Option<u64>>,
-    },
-    /// Halt a node's process: it sends nothing, while the clock runs on.
-    Pause(Which),
-    /// Let a paused node continue.
-    Resume(Which),
-    /// Split the network into groups that cannot reach each other. Nodes that are not named form one more group. Needs
-    /// a localnet that was started with --faults.
-    Partition {
-        /// Nodes of a group, such as 0,1. Give one or more groups.
-        #[arg(required = true, value_name = "GROUP")]
-        groups: Vec<String>,
-    },
-    /// Mend the network: end any partition, and undo what `link` has set.
-    Heal,
-    /// Block, lose, delay, duplicate or slow down what two nodes send to each other; without options, undo that.
-    Link(LinkArgs),
-    /// Add a node without stake that is given the address of one other node.
-    Add,
     /// Stop the whole cluster cleanly.
     Down,
-}
-
-/// Arguments of `sundog localnet link`.
-#[derive(Args)]
-#[command(after_help = "\
-Loss, delay, jitter, duplicates and the rate are for packets (gossip, Turbine, repair, votes, transactions). Bulk sync runs
-over TCP and is only affected by --block, which cuts its connections. JSON-RPC and metrics are never touched. In each protocol
-only the newest order for a link counts.
-
-Examples:
-  sundog localnet link 0 1 --loss 10 --delay 50 --jitter 20
-  sundog localnet link 0 2 --one-way --block --protocol turbine,repair
-  sundog localnet link 0 1                                        (back to normal)")]
-struct LinkArgs {
-    /// One node: 0 or node-0.
-    #[arg(value_parser = notation::node)]
-    from: usize,
-    /// The other node.
-    #[arg(value_parser = notation::node)]
-    to: usize,
-    /// Affect only what the first node sends to the second.
-    #[arg(long)]
-    one_way: bool,
-    /// Affect only these protocols; bulk sync, over TCP, can only be blocked.
-    #[arg(long, value_enum, value_delimiter = ',', value_name = "PROTOCOL")]
-    protocol: Vec<Flow>,
-    /// Let nothing through.
-    #[arg(long)]
-    block: bool,
-    /// Percentage of packets to lose.
-    #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
-    loss: f64,
-    /// Delay every packet by this much.
-    #[arg(long, value_name = "MS", default_value_t = 0)]
-    delay: u32,
-    /// Delay each packet by a random extra time up to this, so that some overtake others.
-    #[arg(long, value_name = "MS", default_value_t = 0)]
-    jitter: u32,
-    /// Percentage of packets to send twice.
-    #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
-    duplicate: f64,
-    /// Let at most this many kilobits a second through, in each protocol.
-    #[arg(long, value_name = "KBIT")]
-    rate: Option<u32>,
-}
-
-impl LinkArgs {
-    fn order(&self) -> control::LinkOrder {
-        let treatment = Treatment {
-            block: self.block,
-            loss_percent: self.loss,
-            delay_ms: self.delay,
-            jitter_ms: self.jitter,
-            duplicate_percent: self.duplicate,
-            rate_kbit: self.rate,
-        };
-        let (ends, one_way) = ((self.from, self.to), self.one_way);
-        control::LinkOrder { ends, one_way, protocols: self.protocol.clone(), treatment }
-    }
+    #[command(flatten)]
+    Order(Order),
 }
 
 /// Runs `sundog localnet`.
@@ -306,19 +220,11 @@ impl Verb {
             Self::Status(args) => return status::run(layout, called, args),
             Self::Page => return page::open(layout),
             Self::Record(args) => return page::record(layout, args),
-            Self::Logs { which, lines } => return logs(layout, which.node, *lines),
-            Self::Restart { hard_fork: Some(slot), .. } => return hard_fork::ask(layout, called, *slot),
-            Self::Restart { node, .. } => Request::Restart { node: node.unwrap_or_default() },
-            Self::Kill(which) => Request::Kill { node: which.node },
-            Self::Stop(which) => Request::Stop { node: which.node },
-            Self::Pause(which) => Request::Pause { node: which.node },
-            Self::Resume(which) => Request::Resume { node: which.node },
-            Self::Partition { groups } => {
-                Request::Partition { groups: notation::groups(groups).map_err(anyhow::Error::msg)? }
+            Self::Logs { node, lines } => return logs(layout, *node, *lines),
+            Self::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. }) => {
+                return hard_fork::ask(layout, called, *slot);
             }
-            Self::Heal => Request::Heal,
-            Self::Link(link) => Request::Link(link.order()),
-            Self::Add => Request::Add,
+            Self::Order(order) => Request::Order { line: order.to_string() },
             Self::Down => Request::Down,
         };
         ask(layout, called, &request)

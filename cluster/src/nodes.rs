@@ -36,7 +36,13 @@ pub struct Running {
     /// The addresses that it sends packets to other nodes from, or sent them from when it last ran.
     pub addresses: Vec<SocketAddr>,
     /// Whether it ended without being asked to.
-    failed: bool,
+    pub failed: bool,
+    /// Whether its next start lets it vote without a tower file.
+    pub votes_without_tower: bool,
+    /// The file in which `corrupt` has flipped a byte, and a hash of it since.
+    pub corrupted: Option<(PathBuf, u64)>,
+    /// Its tower file as it was at its last start.
+    pub old_tower: Option<Vec<u8>>,
 }
 
 /// The localnet that this process runs.
@@ -52,6 +58,10 @@ pub struct Localnet<'a> {
     pub wait: Option<(u64, Hash)>,
     /// Whether the nodes have fault injection.
     pub faults: bool,
+    /// When faults end, in milliseconds since the Unix epoch.
+    pub timers: sundog_faults::Timers,
+    /// How much of its inputs each node keeps.
+    pub record_mib: Option<u32>,
     /// The address on which the nodes listen, if it was given.
     pub bind: Option<IpAddr>,
     /// Number of the latest fault rules that nodes were given.
@@ -71,10 +81,25 @@ impl<'a> Localnet<'a> {
         let genesis_hash = files::read_genesis(&layout.genesis())?.hash().to_string();
         let cluster = Cluster { genesis_hash, faucet: "faucet.json".into(), ..Cluster::default() };
         let program = std::env::current_exe().context("the program's own file")?;
-        let ((running, news), interrupt) = (Default::default(), interrupt.clone());
+        let ((running, news, timers, record_mib), interrupt) = (Default::default(), interrupt.clone());
         let (wait, order, faults, bind) = (None, 0, false, None);
-        let mut localnet =
-            Self { claim, layout, program, ports, plan, wait, faults, bind, order, cluster, running, news, interrupt };
+        let mut localnet = Self {
+            claim,
+            layout,
+            program,
+            ports,
+            plan,
+            wait,
+            faults,
+            timers,
+            record_mib,
+            bind,
+            order,
+            cluster,
+            running,
+            news,
+            interrupt,
+        };
         for stake in localnet.plan.stakes.clone() {
             localnet.adopt(stake)?;
         }
@@ -118,6 +143,7 @@ impl<'a> Localnet<'a> {
 
     fn start_own(&mut self, node: usize) -> anyhow::Result<()> {
         let _ = std::fs::remove_file(self.layout.of_node(node, BOUND));
+        self.running[node].old_tower = self.tower_file(node)?.load().ok().flatten();
         let log = self.layout.of_node(node, "validator.log");
         let process = NodeProcess::start(&mut self.command(node)?, &log, self.claim.share()?)?;
         self.runs(node, process);
@@ -217,6 +243,9 @@ impl<'a> Localnet<'a> {
                 command.args(["--public-address", here, "--port-check", "false"]);
             }
         }
+        command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
+        command
+            .args(std::mem::take(&mut self.running[node].votes_without_tower).then_some("--vote-without-tower=true"));
         if self.faults {
             // The network's faults apply to it from its first packet on.
             command.args(["--faults", "true", "--fault-rules"]).arg(self.rules(node));

@@ -1,14 +1,7 @@
-//! How nodes, groups of nodes and stakes are written on the command line.
+//! How addresses, sizes and stakes are written on the command line.
 
 use crate::genesis::{LAMPORTS_PER_SOL, lamports};
 use std::net::{IpAddr, Ipv4Addr};
-
-/// A node: `2`, or `node-2` as `status` prints it.
-pub fn node(text: &str) -> Result<usize, String> {
-    let name = text.trim().to_ascii_lowercase();
-    let number = name.strip_prefix("node").map_or(name.as_str(), |number| number.trim_start_matches(['-', '_', ' ']));
-    number.parse().map_err(|_| format!("`{text}` is not a node; give its number or its name, such as 2 or node-2"))
-}
 
 /// An address of this machine.
 pub fn host(text: &str) -> Result<IpAddr, String> {
@@ -22,16 +15,6 @@ pub fn host(text: &str) -> Result<IpAddr, String> {
 pub fn shreds(text: &str) -> Result<u64, String> {
     let number = text.trim().replace('_', "").parse();
     number.map_err(|_| "it is not a number of shreds; give one such as 10000, or none for that".to_owned())
-}
-
-/// Groups of nodes: `0,1 2`, with or without spaces after the commas, or `0,1 | 2`, as `status` prints them.
-pub fn groups(words: &[String]) -> Result<Vec<Vec<usize>>, String> {
-    let text = words.join(" ");
-    let closed = text.split(',').map(str::trim).collect::<Vec<_>>().join(",");
-    let groups = closed.split(|c: char| c.is_whitespace() || "|/;".contains(c));
-    let group = |group: &str| group.split(',').filter(|part| !part.is_empty()).map(node).collect::<Result<Vec<_>, _>>();
-    let groups = groups.map(group).collect::<Result<Vec<_>, _>>()?;
-    Ok(groups.into_iter().filter(|group| !group.is_empty()).collect())
 }
 
 /// Stakes in SOL: `1000,600`, with or without spaces, also as `1_000` or `1000 SOL`.
@@ -64,26 +47,6 @@ mod tests {
 
     fn words(text: &str) -> Vec<String> {
         text.split(' ').map(str::to_owned).collect()
-    }
-
-    #[test]
-    fn a_node_is_its_number_or_its_name() {
-        for text in ["2", "node-2", "Node-2", "node2", "node 2", " 2 "] {
-            assert_eq!(node(text), Ok(2), "{text}");
-        }
-        for text in ["", "node", "two", "-2", "2.0", "note-2", "2,1"] {
-            assert!(node(text).is_err_and(|why| why.contains("as 2 or node-2")), "{text}");
-        }
-    }
-
-    #[test]
-    fn groups_are_parted_by_blanks_and_their_nodes_by_commas_however_they_are_spaced() {
-        for text in ["0,1 2", "0, 1 2", "0 ,1 2", "0,1, 2,", "node-0,node-1 node-2", "0,1 | 2", "0,1/2", "0,1;2"] {
-            let expected = if text == "0,1, 2," { vec![vec![0, 1, 2]] } else { vec![vec![0, 1], vec![2]] };
-            assert_eq!(groups(&words(text)), Ok(expected), "{text}");
-        }
-        assert_eq!(groups(&["0, 1 2".to_owned()]), Ok(vec![vec![0, 1], vec![2]]), "in quotes");
-        assert!(groups(&words("0,x 2")).is_err_and(|why| why.contains("`x` is not a node")));
     }
 
     #[test]

@@ -7,8 +7,9 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use sundog_os::{clock::unix_ms, net::page::Remote};
 use sundog_terminal::{invocation::meant, live, say, tell};
-use sundog_watch::{Journal, Recording};
+use sundog_watch::{Journal, Note, Recording, What, Who};
 
 /// Notes of a recording: hours of three nodes. Of a longer one the end is kept.
 const NOTES_MAX: usize = 1 << 20;
@@ -38,11 +39,21 @@ pub(crate) fn open(layout: &Layout) -> anyhow::Result<()> {
 
 /// Writes what the localnet remembers, and what happens in the next seconds.
 pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
-    let (mut remote, interrupt) = (control::page(layout)?, Interrupt::listen(|| {})?);
+    let (remote, interrupt) = (control::page(layout)?, Interrupt::listen(|| {})?);
     // Nobody should learn only after an hour that the file cannot be written.
     let file = meant(&args.file);
     std::fs::File::options().append(true).create(true).open(&file).with_context(|| unwritable(&file))?;
-    let end = Instant::now() + Duration::from_secs(args.seconds.into()).max(ASK_EVERY);
+    write_replay(&args.file, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None)?)
+}
+
+/// What a localnet remembers and what happens for this time, with the rule that was broken just now if one was.
+pub(crate) fn gather(
+    mut remote: Remote,
+    time: Duration,
+    interrupt: &Interrupt,
+    broken: Option<String>,
+) -> anyhow::Result<Recording> {
+    let (end, at) = (Instant::now() + time.max(ASK_EVERY), unix_ms());
     let mut batch = remote.notes()?;
     let mut journal = Journal::new(batch.about.clone(), NOTES_MAX);
     while batch.about.began == journal.about.began {
@@ -60,7 +71,8 @@ pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
             .unwrap_or_default();
     }
     journal.about.title = format!("recording of the {}", journal.about.title);
-    write_replay(&args.file, &Recording::new(journal.into_batch(), |question| remote.ask(question)))
+    broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
+    Ok(Recording::new(journal.into_batch(), |question| remote.ask(question)))
 }
 
 /// Writes a recording as a page, and says so.

@@ -2,13 +2,13 @@
 
 use super::{
     Cluster, ClusterNode, Layout, agave,
-    network::Network,
     parted::{self, Hashes},
 };
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
+use sundog_faults::{Network, NodeFault};
 use sundog_os::{
     net::{
         catching_up::CatchingUp,
@@ -47,6 +47,8 @@ struct NodeStatus {
     paused: bool,
     /// Its group, counted from 0, while the network is partitioned.
     group: Option<usize>,
+    /// Its faults, as the verbs that set them.
+    faults: Vec<String>,
     /// Its progress, while it fetches blocks in bulk.
     catching_up: Option<CatchingUp>,
     /// The first slot in which it has another bank hash than most of the stake.
@@ -117,6 +119,9 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
         say_json(&nodes);
     } else {
         say(called.reworded(&Screen::now().once(|room| page(&nodes, &cluster.network, room.columns))));
+        for (verb, end) in &cluster.timers {
+            say(format_args!("`{verb}` ends in {} s", end.saturating_sub(sundog_os::clock::unix_ms()).div_ceil(1_000)));
+        }
     }
     Ok(())
 }
@@ -147,6 +152,7 @@ impl NodeStatus {
             health,
             paused,
             group: cluster.network.group_of(at),
+            faults: cluster.network.faults.iter().filter(|fault| fault.node == at).map(NodeFault::to_string).collect(),
             catching_up: CatchingUp::read(&metrics),
             parted_at: None,
             hashes: match node.client {
@@ -251,6 +257,7 @@ fn page(nodes: &[NodeStatus], network: &Network, columns: usize) -> String {
     lines.extend(nodes.iter().flat_map(NodeStatus::more));
     lines.extend(network.partitioned(nodes.len()).map(|groups| format!("partitioned: {groups}")));
     lines.extend(network.links.iter().map(|link| format!("link {link}")));
+    lines.extend(network.faults.iter().map(NodeFault::sentence));
     lines.join("\n")
 }
 
@@ -274,6 +281,7 @@ mod tests {
             health: health.into(),
             paused: health == "paused",
             group: None,
+            faults: Vec::new(),
             catching_up: None,
             parted_at: None,
             hashes: Hashes::new(),

@@ -12,7 +12,6 @@ use super::{
     watch::Watch,
 };
 use anyhow::bail;
-use solana_keypair::Keypair;
 use std::{
     sync::{
         Arc,
@@ -20,10 +19,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_os::{
-    disk::files,
-    net::page::{Outcome, Source},
-};
+use sundog_os::net::page::{Outcome, Source};
 use sundog_runtime::genesis::FEATURE_GATES;
 use sundog_terminal::{invocation::Invocation, live, tell};
 
@@ -63,6 +59,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let ran = directory::prepare(args, layout, brought).and_then(|plan| {
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
         (localnet.faults, localnet.bind, localnet.cluster.page) = (args.faults || is_live, args.bind_address, page);
+        localnet.record_mib = args.record;
         let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
         let session = Session {
             requests,
@@ -75,7 +72,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
             interrupt: &interrupt,
         };
         let ran = if is_live { session.run_in_view(&mut localnet) } else { session.run(&mut localnet) };
-        localnet.stop_nodes();
+        localnet.close();
         ran
     });
     terminal.close();
@@ -142,7 +139,7 @@ impl Session<'_> {
             }
             match self.requests.recv_timeout(LOOK_EVERY) {
                 Ok(asked) if asked.request == Request::Down => {
-                    localnet.stop_nodes();
+                    localnet.close();
                     directory::forget(localnet.layout);
                     asked.answer(&Outcome { ok: true, message: "the localnet is down".into() });
                     return Ok(());
@@ -162,7 +159,11 @@ impl Session<'_> {
     }
 
     fn serve(&mut self, asked: PendingRequest, localnet: &mut Localnet<'_>) {
-        let done = act(localnet, self.ledgers, &asked.request);
+        let done = asked.request.order().and_then(|order| match (order, &asked.request) {
+            (None, _) => Ok("the localnet runs".to_owned()),
+            (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
+            (Some(order), _) => localnet.obey(&order, self.ledgers),
+        });
         // A failed request may have changed something too.
         let written = localnet.write_cluster();
         let done = done.and_then(|message| written.map(|()| message));
@@ -178,6 +179,13 @@ impl Session<'_> {
 
     /// Reports which nodes have ended by themselves. The others go on; if none is left, the localnet ends.
     fn look_after(&mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        for ended in localnet.end_what_is_due() {
+            self.unwritten = true;
+            match ended {
+                Ok(message) => self.terminal.say(&message),
+                Err(error) => self.terminal.warn(&format!("{error:#}")),
+            }
+        }
         let news = localnet.look_after();
         self.unwritten |= !news.is_empty();
         // If a full disk ended a node, there may be no room for this file either; it is written once there is.
@@ -186,7 +194,7 @@ impl Session<'_> {
             return Ok(());
         }
         news.iter().for_each(|line| self.terminal.warn(line));
-        if localnet.failed().len() == localnet.running.len() {
+        if localnet.failed().len() == localnet.running.len() && localnet.cluster.network.faults.is_empty() {
             bail!("all nodes have ended by themselves; `sundog localnet` starts them again once the causes are fixed");
         }
         if localnet.running.iter().all(|running| running.process.is_none()) {
@@ -207,48 +215,6 @@ impl Session<'_> {
         match localnet.failed()[..] {
             [] => Ok(()),
             [node, ..] => bail!("node {node} ended by itself; see `sundog localnet logs {node}`"),
-        }
-    }
-}
-
-/// Carries out a request to a running localnet; returns what was done.
-fn act(localnet: &mut Localnet<'_>, ledgers: &dyn Ledgers, request: &Request) -> anyhow::Result<String> {
-    match request {
-        Request::Hello | Request::Down => Ok("the localnet runs".into()),
-        Request::Kill { node } => {
-            localnet.end(*node, true)?;
-            Ok(format!("node {node} is killed; `sundog localnet restart {node}` brings it back"))
-        }
-        Request::Stop { node } => {
-            localnet.end(*node, false)?;
-            Ok(format!("node {node} is stopped; `sundog localnet restart {node}` brings it back"))
-        }
-        Request::Restart { node } => {
-            localnet.exists(*node)?;
-            if localnet.running[*node].process.is_some() {
-                localnet.end(*node, false)?;
-            }
-            localnet.start(&[*node])?;
-            localnet.spread_addresses()?;
-            Ok(format!("node {node} is started; it catches up by itself"))
-        }
-        Request::HardFork { slot } => {
-            localnet.needs_own_nodes("it cannot go back to the slot of a restart")?;
-            localnet.hard_fork(ledgers, *slot)
-        }
-        Request::Pause { node } => localnet.halt(*node, true),
-        Request::Resume { node } => localnet.halt(*node, false),
-        Request::Partition { groups } => localnet.partition(groups),
-        Request::Heal => localnet.heal(),
-        Request::Link(order) => localnet.link(order),
-        Request::Add => {
-            let (node, layout) = (localnet.running.len(), localnet.layout);
-            files::make_directory(&layout.node(node))?;
-            files::write_keypair(&layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
-            localnet.adopt(0)?;
-            localnet.start(&[node])?;
-            localnet.spread_addresses()?;
-            Ok(format!("node {node} is added without stake; its RPC is {}", localnet.cluster.nodes[node].rpc))
         }
     }
 }

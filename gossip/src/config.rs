@@ -23,7 +23,7 @@ pub struct Contact {
 }
 
 /// A peer known from an earlier run of this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct KnownPeer {
     pub identity: Pubkey,
     pub gossip: SocketAddr,

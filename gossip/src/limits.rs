@@ -22,7 +22,7 @@ use sundog_types::{
 };
 
 /// Limits on what gossip takes in. The defaults are several times what an honest node in a cluster of 10,000 sends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct PacketLimits {
     /// Datagrams from one proven host. A peer that passes every vote of 2,000 voters to us alone sends about 1,500 a
     /// second.

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 use sundog_types::{Pubkey, Signature, Slot, peer::Peer};
 
 /// Where transactions come from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Source {
     /// A client over QUIC; its identity, if its certificate was read.
     Client(Option<Pubkey>),

@@ -90,3 +90,14 @@ fn signatures_are_verified_strictly() {
         assert_eq!(Some(valid), case["valid"].as_bool(), "{}", case["name"]);
     }
 }
+
+#[test]
+fn the_transfers_of_the_faucet_and_the_benchmarks_pass_the_checks() {
+    use sundog_types::payments::{numbered_transfer, transfer};
+    let (payer, payee) = (solana_keypair::Keypair::new_from_array([1; 32]), [2; 32].into());
+    for paid in
+        [transfer(&payer, &payee, 5, Default::default()), numbered_transfer(&payer, &payee, 5, Default::default())]
+    {
+        assert!(sundog_gulfstream::check(&bincode::serialize(&paid).expect("a transaction serialises")).is_ok());
+    }
+}

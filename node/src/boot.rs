@@ -76,7 +76,7 @@ pub struct Boot {
 }
 
 /// What a voting node does if its tower file is missing, or older than its votes on the chain.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct TowerPolicy {
     /// Without a tower file it does not even start.
     pub require: bool,
@@ -85,7 +85,7 @@ pub struct TowerPolicy {
 }
 
 /// How a node takes part in gossip, apart from where it listens and which nodes it contacts first.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct GossipSettings {
     /// Peers known from an earlier run, contacted when no entrypoint answers.
     pub known: Vec<KnownPeer>,
@@ -98,7 +98,7 @@ pub struct GossipSettings {
 }
 
 /// The limits for other nodes on bulk-sync links; beyond them they are refused by name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct SyncBounds {
     /// The most bytes in a frame.
     pub frame_bytes_max: usize,
@@ -239,6 +239,7 @@ impl Boot {
             shred_version,
             first_slot: Slot::new(self.genesis.first_slot),
             health_distance_slots: self.health_distance_slots,
+            omits: super::Omissions::default(),
         }
     }
 

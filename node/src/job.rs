@@ -50,6 +50,8 @@ pub enum Job {
     CheckRange(Box<RangeCheck>),
     /// Work out what a new root changes on disk, if it is to be written: a root that stays in memory costs nothing here.
     Root { bank: Arc<Bank>, write: bool },
+    /// A job whose answer carries this number, so that a recording can name it.
+    Numbered(u64, Box<Job>),
 }
 
 /// The shredding of one entry batch.
@@ -95,6 +97,8 @@ pub enum Done {
     Shredded { shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool },
     /// The new root, and what changes on disk if it is written.
     Rooted { bank: Arc<Bank>, batch: Option<Batch> },
+    /// To [`Job::Numbered`].
+    Numbered(u64, Box<Done>),
 }
 
 impl Job {
@@ -115,21 +119,29 @@ impl Job {
             Self::Load { .. } => "load",
             Self::CheckRange(_) => "check_range",
             Self::Root { .. } => "root",
+            Self::Numbered(_, job) => job.name(),
         }
+    }
+
+    const fn bare(&self) -> &Self {
+        if let Self::Numbered(_, job) = self { job } else { self }
     }
 
     /// Whether it is a check of something that others sent. These are many, and each is short. Checks of transactions
     /// are not among them: they come in batches already.
     #[must_use]
     pub const fn is_check(&self) -> bool {
-        matches!(self, Self::CheckGossip { .. } | Self::VerifyShreds { .. } | Self::CheckVote(_) | Self::CheckProof(_))
+        matches!(
+            self.bare(),
+            Self::CheckGossip { .. } | Self::VerifyShreds { .. } | Self::CheckVote(_) | Self::CheckProof(_)
+        )
     }
 
     /// Whether it serves other nodes, or checks what anybody may send: jobs for blocks and votes go first.
     #[must_use]
     pub const fn can_wait(&self) -> bool {
         matches!(
-            self,
+            self.bare(),
             Self::CheckGossip { .. }
                 | Self::CheckProof(_)
                 | Self::CheckTransactions { .. }
@@ -189,6 +201,7 @@ impl Job {
                 Done::Frozen(bank)
             }
             Self::Shred(job) => job.run(),
+            Self::Numbered(number, job) => Done::Numbered(number, Box::new(job.run(verifier))),
             Self::Load { load, ledger, unwritten } => {
                 Done::Sync(sync::Input::Loaded(super::sync::load(&ledger, &unwritten, load)))
             }

@@ -330,7 +330,8 @@ impl Node {
 
     fn may_begin(&self, planned: Planned) -> bool {
         let Some(reset) = self.leading.reset else { return false };
-        if self.slots.is_nearly_full()
+        if self.config.omits.slots
+            || self.slots.is_nearly_full()
             || self.leading.broadcast.is_behind()
             || !self.ready_to_lead()
             || self.leading.begun.is_some_and(|begun| planned.slot <= begun)

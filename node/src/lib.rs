@@ -32,7 +32,6 @@ mod memory;
 mod missing_tower;
 mod observer;
 mod own_block;
-pub mod payments;
 mod ports;
 mod reexecution;
 mod replay;
@@ -42,6 +41,7 @@ mod retention;
 #[cfg(test)]
 mod rig;
 mod roots;
+mod saboteur;
 mod shred_buffer;
 mod slots;
 mod sync;
@@ -62,9 +62,11 @@ pub use replay::{ChainSoFar, Replay, Replayed, Start, Tally};
 pub use restart::{RestartError, RestartOrder, WayBack, blocks_above, way_back};
 pub use retention::{LEDGER_SLOTS_MIN, Retention};
 pub use roots::meta_of;
+pub use saboteur::{Lie, Saboteur};
 pub use slots::{Frozen, Slots};
 pub use sundog_runtime::FEATURE_SET;
 pub use sundog_tower::Divergence;
+pub use sundog_types::payments;
 pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
 pub use vote_view::{VoteView, fork_blocks, votes_of};
 pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
@@ -92,7 +94,7 @@ const TEND_EVERY: Duration = Duration::from_millis(500);
 /// A node leads no slot before it sees peers with two thirds of the stake, or this much time has passed.
 const LEAD_AFTER: Duration = Duration::from_secs(10);
 
-/// What does not change while a node runs.
+/// What a node is set up with.
 struct Config {
     identity: Pubkey,
     /// The identity's key, for vote transactions.
@@ -111,6 +113,15 @@ struct Config {
     first_slot: Slot,
     /// A node whose confirmed slot is further than this behind the cluster's says that it is behind.
     health_distance_slots: u64,
+    omits: Omissions,
+}
+
+/// What a [`Saboteur`] makes a node leave out.
+#[derive(Default)]
+struct Omissions {
+    slots: bool,
+    votes: bool,
+    block_ids: bool,
 }
 
 /// A vote account, and the keys that may vote for it.
@@ -208,6 +219,12 @@ impl Node {
     #[must_use]
     pub const fn slots(&self) -> &Slots {
         &self.slots
+    }
+
+    /// Its tower and its fork choice.
+    #[must_use]
+    pub const fn tower_bft(&self) -> &Consensus {
+        &self.consensus
     }
 
     /// The ledger it reads.

@@ -70,6 +70,15 @@ pub struct Replayed {
     pub frozen: bool,
 }
 
+impl Start {
+    /// The bank of a block of which nothing is executed yet.
+    pub(super) fn child(parent: &Arc<Bank>, slot: Slot, leader: sundog_types::Pubkey) -> (Box<Bank>, ChainSoFar) {
+        let bank = Box::new(Bank::child(parent, slot, leader));
+        let ticks = TickPosition { height: bank.tick_height(), end: bank.max_tick_height(), hashes: 0 };
+        (bank, ChainSoFar { hash: parent.last_blockhash(), ticks })
+    }
+}
+
 impl Replay {
     /// Verifies and executes the stretch. A panic, which only a bug can cause, makes this block dead and does not end the
     /// process. Otherwise a block that provokes one would end every node, and again after each restart.
@@ -88,11 +97,7 @@ impl Replay {
 
     fn execute(self, verifier: &Verifier) -> Result<Stretch<'_>, String> {
         let (bank, chain) = match self.start {
-            Start::Child { parent, leader } => {
-                let bank = Box::new(Bank::child(&parent, self.slot, leader));
-                let ticks = TickPosition { height: bank.tick_height(), end: bank.max_tick_height(), hashes: 0 };
-                (bank, ChainSoFar { hash: parent.last_blockhash(), ticks })
-            }
+            Start::Child { parent, leader } => Start::child(&parent, self.slot, leader),
             Start::Bank { bank, chain } => (bank, chain),
         };
         let mut stretch = Stretch { bank, chain, committed: Vec::new(), verifier };

@@ -37,7 +37,7 @@ const PURGE_MAX: usize = 4_096;
 const NAMED_MAX: usize = 8;
 
 /// The operator's settings for coordinated restarts.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RestartOrder {
     /// The slots at which the cluster was restarted, in any order; the ledger remembers those that it has gone through.
     pub hard_forks: Vec<Slot>,

@@ -9,7 +9,7 @@ use sundog_types::Slot;
 pub const LEDGER_SLOTS_MIN: u64 = 512;
 
 /// What the operator wants kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Retention {
     /// The most slots below the root.
     pub slots: u64,

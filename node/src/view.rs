@@ -118,6 +118,19 @@ pub struct GossipNow {
 }
 
 impl View {
+    /// What the node and its machines have counted.
+    #[must_use]
+    pub fn families(&self) -> Vec<sundog_types::metrics::Family> {
+        [
+            self.counters.families(),
+            self.gossip.families(),
+            self.turbine.families(),
+            self.sync.families(),
+            self.gulfstream.families(),
+        ]
+        .concat()
+    }
+
     /// Whether the node keeps up with its cluster: a block after genesis is confirmed, and the confirmed ones are near
     /// what the cluster votes for. `getHealth` reports this, and clients that wait for a node to be ready rely on it.
     #[must_use]

@@ -40,11 +40,16 @@ impl Node {
                 return;
             }
         };
+        let bare = self.config.omits.block_ids.then(|| VoteOnWire { block_id: Default::default(), ..vote.clone() });
+        let vote = bare.as_ref().unwrap_or(vote);
         let transaction = vote::tower_sync_transaction(vote, blockhash, &self.config.key, key);
         let Ok(bytes) = bincode::serialize(&transaction) else { return };
         let bytes = bytes::Bytes::from(bytes);
         let root = vote.root.map_or(Slot::ZERO, Slot::new);
         self.out.push(Effect::Event(Event::Voted { slot: last_slot, root, vote: Arc::new(vote.clone()) }));
+        if self.config.omits.votes {
+            return;
+        }
         self.startup.first_vote.cast.get_or_insert(last_slot);
         self.counters.votes += 1;
         self.gossip(sundog_gossip::Input::PublishVote { transaction: transaction.clone(), slot: last_slot });

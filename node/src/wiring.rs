@@ -36,6 +36,7 @@ impl Node {
             Done::Frozen(bank) => self.lead_frozen(bank),
             Done::Shredded { shredder, sets, last_in_slot } => self.broadcast_shredded((shredder, sets, last_in_slot)),
             Done::Rooted { bank, batch } => self.root_computed(&bank, batch),
+            Done::Numbered(_, done) => self.done(*done),
         }
     }
 

@@ -34,7 +34,7 @@ pub enum RecorderInput {
 }
 
 /// An effect of a recorder.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum RecorderEffect {
     /// A tick was made.
     Tick {
@@ -59,6 +59,7 @@ pub enum RecorderEffect {
 
 sundog_types::reasons! {
     /// Why mixins were not recorded. A normal outcome: the transactions go back to where they came from.
+    #[derive(serde::Serialize, serde::Deserialize)]
     pub enum Refusal {
         /// The recorder is not ticking.
         Asleep = "asleep",

@@ -19,6 +19,7 @@
 pub mod config;
 pub mod disk;
 pub mod net;
+pub mod recording;
 pub mod run;
 
 /// Writes the log to standard error; `RUST_LOG` beats the default filter.

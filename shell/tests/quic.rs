@@ -454,12 +454,12 @@ async fn below_quic_a_peer_that_is_not_heard_is_lost_and_heard_again_on_the_same
     let unheard = [Flow::Turbine].into();
     let (identity, addresses) = (a.pubkey().to_string(), vec![sender.address]);
     let peer = PeerRules { identity, addresses, unheard, ..PeerRules::default() };
-    faults.set(&Rules { order: 1, peers: vec![peer] }).expect("good rules");
+    faults.set(&Rules { order: 1, peers: vec![peer], ..Rules::default() }).expect("good rules");
     send(2);
     receiver.eventually("the second shred is not heard", |_| faults.done(Done::Unheard) > 0).await;
     assert_eq!(receiver.traffic.counted(TrafficKind::TurbineQuicIn).0, 1);
 
-    faults.set(&Rules { order: 2, peers: Vec::new() }).expect("good rules");
+    faults.set(&Rules { order: 2, peers: Vec::new(), ..Rules::default() }).expect("good rules");
     send(3);
     let taken = receive(ends, |taken| taken.len() >= 2).await;
     let numbers = taken.iter().map(|input| match input {

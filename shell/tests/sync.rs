@@ -155,7 +155,7 @@ async fn a_block_cuts_a_live_link_and_new_ones_either_way_until_it_is_lifted() {
     let identity = b.identity.pubkey().to_string();
     let unheard = [Flow::Sync].into();
     let peers = vec![PeerRules { identity, addresses: vec![b.address], unheard, ..PeerRules::default() }];
-    faults.set(&Rules { order: 1, peers }).expect("these rules can be followed");
+    faults.set(&Rules { order: 1, peers, ..Rules::default() }).expect("these rules can be followed");
     assert_eq!((a.closed(), b.closed()), (at_a, at_b));
     a.counted(Fault::Cut, 1).await;
 
@@ -168,7 +168,7 @@ async fn a_block_cuts_a_live_link_and_new_ones_either_way_until_it_is_lifted() {
     assert_eq!(b.closed(), at_b, "it is cut once it has said who it is");
     a.counted(Fault::Cut, 3).await;
 
-    faults.set(&Rules { order: 2, peers: Vec::new() }).expect("no rules can be followed");
+    faults.set(&Rules { order: 2, peers: Vec::new(), ..Rules::default() }).expect("no rules can be followed");
     b.net.dial(a.identity.pubkey(), a.address);
     let (at_b, _) = (b.opened(), a.opened());
     b.net.send(at_b, body(2, 100));

@@ -2,6 +2,7 @@
 
 use super::{Port, World, links::Arrival};
 use solana_signer::Signer as _;
+use sundog_faults::Flow;
 use sundog_node::Input;
 use sundog_turbine::sync::{self, LinkId};
 
@@ -14,7 +15,7 @@ impl World {
             sync::Effect::Dial { peer, address } => {
                 let there = Port::resolve(address).map(|(to, _)| to).filter(|to| {
                     let alive = self.hosts.get(*to).filter(|there| there.node.is_some());
-                    alive.is_some_and(|there| there.identity.pubkey() == peer) && self.engine.cuts.connects(host, *to)
+                    alive.is_some_and(|there| there.identity.pubkey() == peer) && self.connects(host, *to, Flow::Sync)
                 });
                 let Some(to) = there else {
                     return self.deliver(host, delay, Input::Sync(sync::Input::DialFailed { peer, address }));

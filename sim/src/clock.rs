@@ -8,7 +8,7 @@ pub(super) struct Clock {
     /// How far its monotonic clock is ahead, in microseconds. This clock never runs backwards.
     ahead_us: u64,
     /// The error of its wall clock, in milliseconds.
-    wall_ms: i64,
+    pub(super) wall_ms: i64,
     /// The recorder's speed, in percent of the normal speed.
     pub(super) poh_percent: u32,
     /// The start of the recorder's time, by this machine's clock.

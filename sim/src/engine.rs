@@ -174,12 +174,17 @@ impl<E> Engine<E> {
     /// Sends a datagram from one host to another: the event happens after a delay, unless the datagram is lost or a cut
     /// is in its way. Returns whether it will arrive.
     pub(crate) fn send(&mut self, from: usize, to: usize, event: E) -> bool {
+        self.send_late(Duration::ZERO, from, to, event)
+    }
+
+    /// As [`Self::send`], but so much later.
+    pub(crate) fn send_late(&mut self, late: Duration, from: usize, to: usize, event: E) -> bool {
         if !self.cuts.reaches(from, to) {
             return false;
         }
         let (lost, delay) = (self.network.loses(&mut self.rng), self.delay());
         if !lost {
-            self.push(delay, to, event);
+            self.push(late + delay, to, event);
         }
         !lost
     }

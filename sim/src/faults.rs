@@ -26,8 +26,7 @@ impl World {
     }
 
     fn close_cut_links(&mut self) {
-        let cuts = &self.engine.cuts;
-        for link in self.links.between(|[one, other]| !cuts.connects(*one, *other)) {
+        for link in self.links.between(|[one, other]| !self.connects(*one, *other, sundog_faults::Flow::Sync)) {
             self.close_link(link);
         }
     }

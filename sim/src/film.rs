@@ -64,7 +64,12 @@ impl World {
         if matches!(effect, Effect::Publish(_)) {
             let down = (0..hosts.len()).filter(|host| hosts[*host].node.is_none()).collect();
             let paused = (0..hosts.len()).filter(|host| hosts[*host].pause.is_some()).collect();
-            journal.set_network(at, Network { down, paused, ..self.engine.cuts.shown(hosts.len()) });
+            let faults = if self.faults.is_whole() {
+                self.engine.cuts.shown(hosts.len())
+            } else {
+                self.faults.shown(hosts.len(), Vec::new())
+            };
+            journal.set_network(at, Network { down, paused, ..faults });
         }
     }
 }

@@ -1,18 +1,12 @@
-//! Leaders that lie: they change the entries of their block before it is shredded, make other versions of it, or sign
-//! FEC sets that do not decode.
+//! Single lies at a chosen slot, for tests that follow one block.
 
 use super::{Host, World};
-use bytes::BytesMut;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use sundog_node::{Done, ShredJob, payments::transfer};
-use sundog_turbine::{FecSet, Shredder};
-use sundog_types::{
-    Hash, Pubkey, Slot,
-    entry::{self, Entry},
-    shred::{SHREDS_PER_KIND, View, seal},
-    sign::Identity,
-};
+use sundog_faults::Flaw;
+use sundog_node::{Lie, ShredJob};
+use sundog_turbine::FecSet;
+use sundog_types::{Slot, shred::View};
 
 /// What a lying leader does to its block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,56 +28,28 @@ pub enum Fault {
     Floods,
 }
 
-/// Another version of the block that a leader lied in, as far as it has been made.
-pub(super) struct Other {
-    shredder: Shredder,
-    /// The last hash of its PoH chain so far.
-    hash: Hash,
-}
-
 impl Host {
     /// Lets a lying leader change the batch that it is about to shred. Returns the batch of every other version of its
     /// block, starting with the second.
     pub(super) fn lie_in(&mut self, batch: &mut ShredJob, seed: u64) -> Vec<Vec<FecSet>> {
-        let Some((fault, from)) = self.fault else { return Vec::new() };
+        let Some(((fault, from), node)) = self.fault.zip(self.node.as_ref()) else { return Vec::new() };
         let slot = batch.shredder.slot();
-        let begins = self.lie.is_none() && slot >= from;
-        if !begins && self.lied_in() != Some(slot) {
-            return Vec::new();
-        }
-        let parent = self.node.as_ref().and_then(|node| node.slots().get(batch.shredder.parent()));
-        let start = parent.map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
-        let start = self.lie.map_or(start, |(_, hash)| hash);
-        self.lies.insert(slot);
-        self.lie = Some((slot, tell(fault, begins, start, &mut batch.entries)));
-        if begins {
-            let versions = self.versions.iter().copied().max().filter(|_| fault == Fault::TwoVersions);
-            let other = |_| Other { shredder: batch.shredder.as_ref().clone(), hash: start };
-            self.others = (0..versions.unwrap_or_default()).map(other).collect();
-        }
-        let made = (1..).zip(&mut self.others).map(|(number, other)| {
-            let mut entries = batch.entries.clone();
-            if begins {
-                let payee = Keypair::new_from_array([6; 32]).pubkey();
-                pay(&mut entries, &World::faucet(seed), &payee, 1_000_000_000 * number, start);
+        if self.lie.is_none() && slot >= from {
+            let flaw = match fault {
+                Fault::WrongEntryHash => Some(Flaw::Hash),
+                Fault::WrongTickCount => Some(Flaw::Ticks),
+                Fault::InvalidTransaction => Some(Flaw::Transaction),
+                Fault::NotDecodable => Some(Flaw::Erasure),
+                Fault::TwoVersions | Fault::Floods => None,
+            };
+            let lie = self.lie.insert(Lie::new(node, batch, flaw));
+            for _ in 0..self.versions.iter().copied().max().filter(|_| fault == Fault::TwoVersions).unwrap_or_default()
+            {
+                lie.add_version(batch, World::faucet(seed), Keypair::new_from_array([6; 32]).pubkey());
             }
-            other.hash = chain(other.hash, &mut entries);
-            let bytes = entry::encode_batch(&entries);
-            let made = other.shredder.shred(&bytes, batch.reference_tick, batch.last_in_slot, &*batch.signer);
-            made.expect("a simulated block is small")
-        });
-        made.collect()
-    }
-
-    /// Spoils the last FEC set of the block that it lied in, if that is how it lies.
-    pub(super) fn spoil(&self, done: &mut Done) {
-        let Done::Shredded { shredder, sets, last_in_slot: true } = done else { return };
-        if let Some(last) = sets.last_mut()
-            && self.has(Fault::NotDecodable)
-            && self.lied_in() == Some(shredder.slot())
-        {
-            spoil(last, &Identity::new(self.identity.insecure_clone()));
+            self.lies.insert(slot);
         }
+        self.lie.as_mut().filter(|lie| lie.slot == slot).map(|lie| lie.tell(batch)).unwrap_or_default()
     }
 
     /// Whether it withholds a shred from the node with this number, because that node is to get another version.
@@ -107,56 +73,6 @@ impl Host {
     /// The slot it lied in.
     #[must_use]
     pub fn lied_in(&self) -> Option<Slot> {
-        self.lie.map(|(slot, _)| slot)
+        self.lie.as_ref().map(|lie| lie.slot)
     }
-}
-
-/// Changes the entries of a batch. Returns the hash from which the next batch continues.
-fn tell(fault: Fault, begins: bool, start: Hash, entries: &mut Vec<Entry>) -> Hash {
-    match (fault, begins) {
-        (Fault::WrongEntryHash, true) => {
-            if let Some(entry) = entries.first_mut() {
-                entry.hash = Hash::new_from_array([7; 32]);
-            }
-        }
-        (Fault::WrongTickCount, true) => drop(entries.pop()),
-        (Fault::InvalidTransaction, true) => {
-            let (poor, nobody) = (Keypair::new_from_array([9; 32]), Pubkey::new_from_array([8; 32]));
-            pay(entries, &poor, &nobody, 1, start);
-        }
-        _ => {}
-    }
-    // The PoH chain itself stays valid, so that only the transaction can be found wrong.
-    if fault == Fault::InvalidTransaction { chain(start, entries) } else { start }
-}
-
-/// Puts a transfer in front of a batch.
-fn pay(entries: &mut Vec<Entry>, payer: &Keypair, payee: &Pubkey, lamports: u64, blockhash: Hash) {
-    if let Some(first) = entries.first_mut() {
-        first.num_hashes -= 1;
-    }
-    let transactions = vec![transfer(payer, payee, lamports, blockhash)];
-    entries.insert(0, Entry { num_hashes: 1, hash: Hash::default(), transactions });
-}
-
-/// Gives entries the hashes of a PoH chain that continues from `start`. Returns the last one.
-fn chain(start: Hash, entries: &mut [Entry]) -> Hash {
-    entries.iter_mut().fold(start, |hash, entry| {
-        entry.hash = sundog_poh::next_hash(hash, entry);
-        entry.hash
-    })
-}
-
-/// Overwrites the code shreds of a set with noise, under a valid signature.
-fn spoil(set: &mut FecSet, signer: &Identity) {
-    let shreds = set.data.iter().chain(&set.code).enumerate().map(|(place, shred)| {
-        let mut bytes = BytesMut::from(&shred.payload()[..]);
-        if place >= SHREDS_PER_KIND {
-            bytes[200..900].fill(place as u8);
-        }
-        bytes
-    });
-    let mut data = seal::sign(shreds.collect(), signer).expect("the set was whole");
-    let code = data.split_off(SHREDS_PER_KIND);
-    *set = FecSet { root: data[0].merkle_root(), data, code };
 }

@@ -1,6 +1,6 @@
 //! A simulated machine: a node, its recorder and its disk.
 
-use super::{Fault, SyncFault, World, WorldConfig, clock::Clock, config::UNIX_START_MS, event::Pause, fork::Other};
+use super::{Fault, SyncFault, World, WorldConfig, clock::Clock, config::UNIX_START_MS, disk::Disk, event::Pause};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use solana_keypair::Keypair;
@@ -11,7 +11,7 @@ use std::{
     sync::Arc,
 };
 use sundog_ledger::MemoryStore;
-use sundog_node::{Effect, Event, Input, Node, RestartOrder, TowerPolicy, View};
+use sundog_node::{Effect, Event, Input, Lie, Node, RestartOrder, Saboteur, TowerPolicy, View};
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_runtime::genesis::{GenesisConfig, GenesisValidator, LocalnetGenesis};
 use sundog_types::{
@@ -74,20 +74,23 @@ pub struct Host {
     pub votes: Vec<VoteOnWire>,
     /// The leaders of the slots that it saw begin.
     pub started: BTreeMap<Slot, Pubkey>,
-    /// Whether its votes include block ids.
-    pub tells_block_ids: bool,
+    /// Brings about the faults that verbs give it.
+    pub(super) saboteur: Saboteur,
+    pub(super) disk: Disk,
+    /// Why it has ended by itself or refused to start, if it has.
+    pub(super) failure: Option<String>,
+    /// The node through which it finds the others when it starts.
+    pub(super) entrypoint: usize,
     /// How it lies, once, in the first of its own slots from the given one on.
     pub fault: Option<(Fault, Slot)>,
     /// How it misbehaves towards nodes that fetch blocks from it.
     pub sync_fault: Option<SyncFault>,
-    /// The slot it lied in, and the last hash of its own PoH chain there.
-    pub(super) lie: Option<(Slot, Hash)>,
+    /// Its last such lie.
+    pub(super) lie: Option<Lie>,
     /// Every slot it lied in.
     pub(super) lies: BTreeSet<Slot>,
     /// When it makes several versions of its block: which one each node gets, by node number.
     pub versions: Vec<usize>,
-    /// The other versions of the block it lied in, starting with the second.
-    pub(super) others: Vec<Other>,
     /// The events held back while its process is halted.
     pub(super) pause: Option<Pause>,
     pub(super) clock: Clock,
@@ -145,13 +148,15 @@ pub(super) fn hosts(config: &WorldConfig, rng: &mut ChaCha8Rng) -> Vec<Host> {
         voted: Vec::new(),
         votes: Vec::new(),
         started: BTreeMap::new(),
-        tells_block_ids: true,
+        saboteur: Saboteur::default(),
+        disk: Disk::default(),
+        failure: None,
+        entrypoint: 0,
         fault: None,
         sync_fault: None,
         lie: None,
         lies: BTreeSet::new(),
         versions: (0..config.stakes.len()).map(|node| node % 2).collect(),
-        others: Vec::new(),
         pause: None,
         clock: Clock::default(),
     };
@@ -240,7 +245,7 @@ impl Machine for Host {
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         if let Some(node) = &mut self.node {
-            node.handle(self.clock.read(now), input, out);
+            self.saboteur.handle(node, self.clock.read(now), input, out);
         }
     }
 
@@ -253,15 +258,13 @@ impl Machine for Host {
         }
         let Some(node) = &mut self.node else { return };
         for tick in ticks {
-            node.handle(here, Input::Poh(tick), out);
+            self.saboteur.handle(node, here, Input::Poh(tick), out);
         }
-        if node.poll_timeout().is_some_and(|due| here.reached(due)) {
-            node.handle_timeout(here, out);
-        }
+        self.saboteur.handle_timeout(node, here, out);
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        let node = self.node.as_ref()?.poll_timeout();
+        let node = self.saboteur.poll_timeout(self.node.as_ref()?);
         let tick = self.recorder.as_ref().and_then(Recorder::poll_timeout);
         earliest(node, tick.map(|due| self.clock.poh_due(due))).map(|due| self.clock.when(due))
     }

@@ -44,14 +44,16 @@ fn judge(judge: &mut Checker, number: usize, host: &Host, event: &Event) -> Resu
             let Some(block) = block_of(judge, host, *slot) else { return Ok(()) };
             judge.confirmed(number, block.0, block.1)
         }
-        Event::Diverged(divergence) => Err(Violation::FalseAlarm { node: number, slot: divergence.slot }),
+        Event::Diverged(divergence) if !judge.has_diverged => {
+            Err(Violation::FalseAlarm { node: number, slot: divergence.slot })
+        }
         _ => Ok(()),
     }
 }
 
 /// Whether a machine's vote was for a block in which it had lied itself, or for a descendant, and it has found out since:
 /// after a crash it executes the block as all others do and finds it dead. It then has nothing left of that fork, and the
-/// reference lets it leave on any evidence (8.5.4). No other node can be in this position.
+/// reference lets it leave on any evidence (protocol/votes.md#switching). No other node can be in this position.
 fn stood_on_own_lie(judge: &Checker, host: &Host, voted: Option<BlockId>) -> bool {
     let found_out = |slot: Slot| host.lies.contains(&slot) && host.dead.contains_key(&slot);
     voted.is_some_and(|block| judge.tree.line(block).any(|block| found_out(judge.tree[block].slot)))
@@ -73,6 +75,13 @@ impl World {
     /// Tells the judge what a machine reported.
     pub(super) fn report(&mut self, host: usize, event: &Event) {
         self.judge.hear(|checker| judge(checker, host, &self.hosts[host], event));
+        if let Event::Dead { slot, .. } | Event::Duplicate { slot, .. } | Event::BlockComplete { slot, .. } = event
+            && let Some(hash) =
+                self.hosts.iter().find(|host| host.lies.contains(slot)).and_then(|liar| liar.blocks.get(slot))
+            && self.hosts.iter().any(|host| host.dead.contains_key(slot) || host.duplicates.contains_key(slot))
+        {
+            self.judge.invalid((*slot, *hash));
+        }
     }
 
     /// Tells the judge of a vote that leaves a machine through its socket. It contains no more than the vote that was

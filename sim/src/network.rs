@@ -80,6 +80,12 @@ impl Port {
 }
 
 impl Network {
+    /// As a scenario describes it.
+    pub(super) fn of(sim: &sundog_scenario::Sim) -> Self {
+        let [delay_min, delay_max] = sim.delay_ms.map(|ms| Duration::from_millis(ms.into()));
+        Self { delay_min, delay_max, loss_ppm: u32::from(sim.loss) * 10_000 }
+    }
+
     /// Draws whether a datagram is lost.
     pub(super) fn loses(&self, rng: &mut ChaCha8Rng) -> bool {
         rng.gen_range(0..1_000_000) < self.loss_ppm

@@ -62,7 +62,7 @@ impl World {
     }
 
     /// Looks for two nodes that rooted different blocks. It relies on what the nodes reported, not on their own checks.
-    fn conflict(&self) -> Option<String> {
+    pub(super) fn conflict(&self) -> Option<String> {
         let mut rooted = BTreeMap::<Slot, (usize, Option<Hash>)>::new();
         for (number, host) in self.hosts.iter().enumerate() {
             for slot in &host.rooted {

@@ -1,36 +1,33 @@
 //! A cluster of whole nodes: how they start and stop, and what becomes of what they ask for.
 
 use super::{
-    Fault, Host, Port, Wire, WorldConfig,
+    Coverage, Fault, Host, Port, Wire, WorldConfig,
     config::UNIX_START_MS,
     engine::{Engine, Play},
     event::Event,
     film::Film,
     links::Links,
+    packets::Path,
     votes::Checker,
     work::Work,
 };
-use bytes::Bytes;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use sha2::{Digest as _, Sha256};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
-use sundog_gulfstream::Source;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_node::{
-    Boot, BootError, Done, Effect, GossipSettings, Input, Job, Observer, Retention, Socket, SyncBounds, Voter, stored,
+    Boot, BootError, Done, Effect, GossipSettings, Input, Job, Observer, Retention, Saboteur, SyncBounds, Voter, stored,
 };
 use sundog_poh::Recorder;
 use sundog_runtime::genesis::GenesisConfig;
-use sundog_turbine::Sender;
-use sundog_types::{Effects, Hash, Now, Slot, store::Store as _};
-
-/// How many times a flooding node sends each shred.
-const FLOOD: usize = 10;
-/// A durable write takes 1 to 4 milliseconds.
-const DISK_US: std::ops::Range<u64> = 1_000..4_000;
+use sundog_types::{Effects, Hash, Now, Slot};
 
 /// A cluster in virtual time.
 pub struct World {
@@ -50,6 +47,12 @@ pub struct World {
     /// Shared by all nodes: what one has verified is valid for all.
     work: Work,
     pub(super) film: Option<Film<Observer>>,
+    /// What verbs have left behind.
+    pub(super) faults: sundog_faults::Network,
+    /// When each line with a limited rate is free again.
+    pub(super) lines: BTreeMap<Path, Now>,
+    /// The decisions that nodes have come to.
+    pub coverage: Coverage,
 }
 
 impl World {
@@ -71,6 +74,9 @@ impl World {
             wire: Wire::default(),
             work: Work::default(),
             film: None,
+            faults: sundog_faults::Network::default(),
+            lines: BTreeMap::new(),
+            coverage: Coverage::default(),
         };
         for host in 0..world.hosts.len() {
             world.start(host);
@@ -95,6 +101,7 @@ impl World {
         let killed = &mut self.hosts[host];
         (killed.node, killed.recorder, killed.pause) = (None, None, None);
         killed.store.crash();
+        killed.disk.stop();
         self.judge.died(host);
         for link in self.links.of(host) {
             self.close_link(link);
@@ -124,7 +131,11 @@ impl World {
             tower_policy: host.tower_policy,
             restart: host.restart.clone(),
             addresses: Port::advertised(number),
-            entrypoints: if number == 0 { Vec::new() } else { vec![Port::Gossip.address(0)] },
+            entrypoints: if number == host.entrypoint {
+                Vec::new()
+            } else {
+                vec![Port::Gossip.address(host.entrypoint)]
+            },
             allow_private: true,
             fanout: self.config.fanout,
             gossip: GossipSettings::default(),
@@ -136,9 +147,10 @@ impl World {
         let recorder = Recorder::new(boot.recorder());
         let (node, effects) = boot.start(host.clock.read(now))?;
         (host.node, host.recorder) = (Some(node), Some(recorder));
-        (host.pause, host.handed_in) = (None, 0);
+        (host.pause, host.handed_in, host.saboteur) = (None, 0, Saboteur::default());
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
         self.restarted(number);
+        self.set_conduct(number);
         for shreds in stored(&ledger).expect("memory does not fail") {
             self.deliver(number, Duration::ZERO, Input::Stored { shreds });
         }
@@ -172,7 +184,7 @@ impl World {
             }
             job => job.run(&self.work.verifier),
         };
-        self.hosts[host].spoil(&mut done);
+        self.hosts[host].lie.iter().for_each(|lie| lie.spoil(&mut done));
         // Other versions of a block go directly to the nodes that are to get them, bypassing the trees.
         for (version, sets) in (1..).zip(others) {
             let versions = self.hosts[host].versions.iter().enumerate();
@@ -183,49 +195,6 @@ impl World {
         }
         let effort = self.draw_effort(&done);
         self.deliver(host, effort, Input::Done(done));
-    }
-
-    /// Sends a shred to every other node many times, both as it is and with forged signatures.
-    fn flood(&mut self, host: usize, shred: &Bytes) {
-        for to in (0..self.hosts.len()).filter(|to| *to != host) {
-            for _ in 0..FLOOD {
-                self.send_shred(host, to, shred.clone());
-                let mut forged = shred.to_vec();
-                forged[..8].copy_from_slice(&self.rng.r#gen::<u64>().to_le_bytes());
-                self.send_shred(host, to, forged.into());
-            }
-        }
-    }
-
-    fn send_shred(&mut self, host: usize, to: usize, bytes: Bytes) {
-        let from = Sender::Peer(self.hosts[host].identity.pubkey());
-        self.engine.send(host, to, Event::Input(Input::Shred { from, bytes }));
-    }
-
-    fn send_udp(&mut self, host: usize, socket: Socket, to: SocketAddr, bytes: Bytes) {
-        let bytes = self.hosts[host].leaving(socket, bytes);
-        let from = match socket {
-            Socket::Gossip => {
-                self.wire.note_gossip(&bytes);
-                Port::Gossip
-            }
-            Socket::TpuVote => {
-                self.report_vote(host, &bytes);
-                Port::TpuVote
-            }
-            Socket::Repair => Port::Repair,
-            Socket::ServeRepair => Port::ServeRepair,
-        };
-        let Some((to, port)) = Port::resolve(to).filter(|(to, _)| *to < self.hosts.len()) else { return };
-        let from = from.address(host);
-        let input = match port {
-            Port::Gossip => Input::Gossip { from, bytes },
-            Port::Repair => Input::RepairResponse { from, bytes },
-            Port::ServeRepair => Input::RepairRequest { from, bytes },
-            Port::TpuVote => Input::Transactions { source: Source::Vote, packets: vec![bytes] },
-            Port::TvuQuic | Port::TpuQuic => return,
-        };
-        self.engine.send(host, to, Event::Input(input));
     }
 
     /// Hands an input to a node after this time, whoever it is from.
@@ -296,6 +265,11 @@ impl Play for World {
     }
 
     fn carry_out(&mut self, host: usize, effects: Effects<Effect>) {
+        let Host { node, saboteur, lies, .. } = &mut self.hosts[host];
+        lies.extend(saboteur.lied_in());
+        if let Some(node) = node.as_ref().filter(|_| !effects.is_empty()) {
+            self.coverage.see(host, node.tower_bft());
+        }
         for effect in effects {
             self.film(host, &effect);
             match effect {
@@ -304,19 +278,22 @@ impl Play for World {
                     let to = addresses.tvu_quic.and_then(Port::resolve).map(|(to, _)| to);
                     let there = to.filter(|to| *to < self.hosts.len() && !self.hosts[host].keeps_from(*to, &shred));
                     let Some(to) = there else { continue };
-                    self.wire.note(self.engine.now(), host, &shred);
+                    // What a flood forges is no version of a block.
+                    if !self.hosts[host]
+                        .saboteur
+                        .conduct()
+                        .faults
+                        .iter()
+                        .any(|fault| matches!(fault, sundog_faults::Fault::Flood { .. }))
+                    {
+                        self.wire.note(self.engine.now(), host, &shred);
+                    }
                     if self.hosts[host].has(Fault::Floods) {
                         self.flood(host, &shred);
                     }
                     self.send_shred(host, to, shred);
                 }
-                Effect::SendTransactions { to, transactions, .. } => {
-                    let to = self.hosts.iter().position(|host| host.identity.pubkey() == to);
-                    let Some(to) = to.filter(|to| self.engine.cuts.connects(host, *to)) else { continue };
-                    let delay = self.engine.delay();
-                    let source = Source::Forwarded(self.hosts[host].identity.pubkey());
-                    self.deliver(to, delay, Input::Transactions { source, packets: transactions });
-                }
+                Effect::SendTransactions { to, transactions, .. } => self.send_transactions(host, &to, transactions),
                 Effect::Sync(effect) => self.sync(host, effect),
                 Effect::Run(job) => self.run_job(host, job),
                 Effect::Poh(input) => {
@@ -324,20 +301,10 @@ impl Play for World {
                         self.deliver(host, Duration::ZERO, answer);
                     }
                 }
-                Effect::Write { batch, durable } => {
-                    self.hosts[host].store.commit(&batch, durable.is_some()).expect("memory does not fail");
-                    if let Some(id) = durable {
-                        let delay = Duration::from_micros(self.rng.gen_range(DISK_US));
-                        self.deliver(host, delay, Input::Durable { id });
+                Effect::Write { .. } | Effect::WriteTransactions(_) | Effect::SaveTower { .. } => {
+                    if !self.write(host, effect) {
+                        return;
                     }
-                }
-                Effect::WriteTransactions(block) => {
-                    let batch = sundog_node::transactions_batch(&block);
-                    self.hosts[host].store.commit(&batch, false).expect("memory does not fail");
-                }
-                Effect::SaveTower { id, bytes } => {
-                    let delay = Duration::from_micros(self.rng.gen_range(DISK_US));
-                    self.engine.push(delay, host, Event::TowerSaved { id, bytes });
                 }
                 Effect::Publish(view) => self.hosts[host].view = Some(view),
                 Effect::Event(event) => {
@@ -345,7 +312,7 @@ impl Play for World {
                     tracing::info_span!("node", host, ms).in_scope(|| self.hosts[host].note(&event));
                     self.report(host, &event);
                 }
-                Effect::Stop { .. } => self.hosts[host].node = None,
+                Effect::Stop { why } => (self.hosts[host].node, self.hosts[host].failure) = (None, Some(why)),
             }
         }
     }

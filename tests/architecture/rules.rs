@@ -77,7 +77,10 @@ pub fn arrows(manifests: &[Manifest]) -> Vec<String> {
                 ));
             }
         }
-        let shell = |name: &&String| SHELL_PACKAGES.contains(&name.as_str()) && !OUTER.contains(&folder);
+        // Verbs have one grammar, on the command line and in files.
+        let reads_verbs = |name: &str| name == "clap" && matches!(folder, "faults" | "scenario");
+        let shell =
+            |name: &&String| SHELL_PACKAGES.contains(&name.as_str()) && !OUTER.contains(&folder) && !reads_verbs(name);
         for name in manifest.dependencies.iter().filter(shell) {
             wrong.push(format!("{folder}/Cargo.toml: builds with {name}; protocol crates may not"));
         }

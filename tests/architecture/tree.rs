@@ -16,14 +16,36 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     ("gulfstream", &["types"]),
     ("rpc", &["types", "ledger"]),
     ("watch", &["types"]),
-    ("node", &["watch", "types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "rpc"]),
-    ("sim", &["watch", "types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "node"]),
-    ("os", &["watch", "types", "turbine", "ledger", "runtime", "gulfstream", "rpc"]),
+    ("faults", &["watch"]),
+    ("scenario", &["types", "watch", "faults"]),
+    (
+        "node",
+        &["faults", "watch", "types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "rpc"],
+    ),
+    (
+        "sim",
+        &[
+            "faults",
+            "scenario",
+            "watch",
+            "types",
+            "poh",
+            "gossip",
+            "turbine",
+            "ledger",
+            "runtime",
+            "tower",
+            "gulfstream",
+            "node",
+        ],
+    ),
+    ("os", &["faults", "watch", "types", "turbine", "ledger", "runtime", "gulfstream", "rpc"]),
     ("terminal", &["watch", "os"]),
-    ("cluster", &["watch", "types", "poh", "ledger", "runtime", "rpc", "os", "terminal"]),
+    ("cluster", &["faults", "scenario", "watch", "types", "poh", "ledger", "runtime", "rpc", "os", "terminal"]),
     (
         "shell",
         &[
+            "faults",
             "watch",
             "types",
             "poh",
@@ -41,6 +63,8 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     (
         "validator",
         &[
+            "faults",
+            "scenario",
             "types",
             "poh",
             "gossip",
@@ -62,6 +86,8 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     (
         "tests",
         &[
+            "faults",
+            "scenario",
             "types",
             "poh",
             "gossip",

@@ -1,7 +1,7 @@
 //! Safety by search: thousands of clusters in which everything goes wrong, and a judge that checks what their nodes
 //! say. docs/chaos.md describes what the search shows and what it does not.
 
-use sundog_tower::Checks;
+use sundog_scenario::Without;
 use sundog_validator::sim::votes::{self, Liars, Violation, VotesConfig, VotesOutcome, checker::Standstill};
 
 /// The number of seeds within which the judge must notice a missing check.
@@ -37,8 +37,8 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
 }
 
 /// The kinds of violations that are found when honest nodes skip a check.
-fn found_without(checks: Checks) -> Vec<Violation> {
-    let config = |seed| VotesConfig { seed, checks, liars: Some(Liars::None), ..VotesConfig::default() };
+fn found_without(check: Without) -> Vec<Violation> {
+    let config = |seed| VotesConfig { seed, without: Some(check), liars: Some(Liars::None), ..VotesConfig::default() };
     (0..SOON).filter_map(|seed| votes::run(&config(seed)).violation).collect()
 }
 
@@ -54,19 +54,19 @@ fn rules_hold_in_seeds_from_1000() {
 
 #[test]
 fn without_the_switch_check_nodes_leave_forks_without_proof() {
-    let found = found_without(Checks { switch: false, ..Checks::default() });
+    let found = found_without(Without::Switch);
     assert!(found.iter().any(|violation| matches!(violation, Violation::NoSwitchProof { .. })), "{found:?}");
 }
 
 #[test]
 fn without_the_lockout_check_nodes_break_promises() {
-    let found = found_without(Checks { lockout: false, ..Checks::default() });
+    let found = found_without(Without::Lockout);
     assert!(found.iter().any(|violation| matches!(violation, Violation::PromiseBroken { .. })), "{found:?}");
 }
 
 #[test]
 fn without_the_threshold_check_nodes_bury_votes_alone() {
-    let found = found_without(Checks { threshold: false, ..Checks::default() });
+    let found = found_without(Without::Threshold);
     assert!(found.iter().any(|violation| matches!(violation, Violation::Buried { .. })), "{found:?}");
 }
 

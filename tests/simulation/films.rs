@@ -34,7 +34,7 @@ fn a_fork_and_its_end_are_told_in_words_and_watching_changes_no_history() {
 #[test]
 fn consensus_alone_has_the_same_outcome_when_it_is_watched_and_every_block_is_noted() {
     for config in (0..5).map(|seed| VotesConfig { seed, ..VotesConfig::default() }) {
-        let (outcome, batch) = votes::film(&config);
+        let (outcome, batch) = votes::film(&votes::scenario(&config));
         assert_eq!(outcome, votes::run(&config));
         assert_eq!(
             batch.notes.iter().filter(|note| matches!(note.what, What::Block { .. })).count() as u64,

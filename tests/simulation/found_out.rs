@@ -14,8 +14,8 @@ use sundog_validator::{
 
 /// Removes block ids from all votes from here on, so that no chosen block can be traced back.
 fn tell_no_block_ids(world: &mut World) {
-    for host in &mut world.hosts {
-        host.tells_block_ids = false;
+    for host in 0..world.hosts.len() {
+        world.act(&sundog_faults::Fault::Downgrade.of(host)).expect("there is such a node");
     }
 }
 

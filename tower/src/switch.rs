@@ -77,22 +77,19 @@ pub fn check(question: &Question<'_>) -> Switch {
     {
         return Switch::Rollback { duplicate };
     }
-    let descends = |slot: Slot, under: &BTreeSet<Slot>| question.known && (slot == last || under.contains(&last));
-    if descends(question.candidate, &under_candidate) {
+    if question.known && (question.candidate == last || under_candidate.contains(&last)) {
         return Switch::SameFork;
     }
     // Answers are cached by block: many voters vote for few blocks.
     let mut asked = BTreeMap::new();
     let counts_at = |block: Slot| {
-        let under_block = question.ancestors(block);
-        if descends(block, &under_block) {
-            return false;
+        // The newest block that its fork shares with the last vote's.
+        let is_last = |slot: &Slot| question.known && *slot == last;
+        let mut line = std::iter::successors(Some(block), |&slot| (question.parents)(slot));
+        match line.find(|slot| is_last(slot) || *slot != block && under_last.contains(slot)) {
+            Some(shared) => !is_last(&shared) && under_candidate.contains(&shared),
+            None => under_last.is_empty(),
         }
-        if under_last.is_empty() {
-            return true;
-        }
-        let shared = under_block.iter().rev().find(|slot| under_last.contains(slot));
-        shared.is_some_and(|shared| under_candidate.contains(shared))
     };
     let mut counts_at = |block: Slot| *asked.entry(block).or_insert_with(|| counts_at(block));
     let mut counted = BTreeSet::new();
@@ -108,8 +105,8 @@ pub fn check(question: &Question<'_>) -> Switch {
             continue;
         }
         for vote in *intervals {
-            let elsewhere = vote.start > question.root && !under_last.contains(&vote.start);
-            if vote.end >= last && elsewhere && count(&vote.voter) {
+            let elsewhere = || vote.start > question.root && !under_last.contains(&vote.start);
+            if vote.end >= last && elsewhere() && count(&vote.voter) {
                 return Switch::Proven;
             }
         }

@@ -35,6 +35,21 @@ pub enum Abstain {
 }
 
 impl Abstain {
+    /// The names of all kinds.
+    pub const NAMES: [&str; 11] = [
+        "not_newer",
+        "locked_out",
+        "threshold",
+        "switch",
+        "rollback",
+        "propagation",
+        "waiting",
+        "diverged",
+        "listening",
+        "recalling",
+        "forgotten",
+    ];
+
     /// The kind's name in metrics and logs.
     #[must_use]
     pub const fn name(&self) -> &'static str {

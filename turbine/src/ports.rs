@@ -48,7 +48,7 @@ impl EpochInfo {
 }
 
 /// Who handed a shred to this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum Sender {
     /// A peer, authenticated by its connection.
     Peer(Pubkey),

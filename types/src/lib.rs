@@ -28,6 +28,7 @@ pub mod hard_forks;
 pub mod kernel;
 pub mod machine;
 pub mod metrics;
+pub mod payments;
 pub mod peer;
 pub mod ping;
 pub mod position;

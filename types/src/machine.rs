@@ -7,7 +7,7 @@ use std::time::Duration;
 /// Protocol code never reads a clock. The monotonic part orders moments and drives timers; the Unix
 /// part is only what the wire carries (wallclocks, vote timestamps), may jump, and is never compared
 /// with a timer. In the order of moments it only breaks ties, so that equality and order agree.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct Now {
     /// Microseconds since an arbitrary origin that never moves while the process lives.
     pub mono_us: u64,

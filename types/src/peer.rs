@@ -4,7 +4,7 @@ use crate::{Now, Pubkey, Slot};
 use std::net::SocketAddr;
 
 /// Where a node listens. `None` if it does not offer that service.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Addresses {
     /// Gossip, UDP (and TCP for the ip echo).
     pub gossip: Option<SocketAddr>,

@@ -31,7 +31,7 @@ impl Host {
 }
 
 /// A rate limit: an average per second, and a burst after a silence.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Rate {
     /// How many a second on average.
     pub per_second: u32,

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 crate::reasons! {
     /// A family of keys, with its name on disk. Each belongs to one crate, which defines its encoding.
+    #[derive(serde::Serialize, serde::Deserialize)]
     pub enum Space {
         /// `ledger`: data shreds of incomplete FEC sets, by slot and index.
         DataShreds = "data_shreds",

@@ -2,7 +2,7 @@
 
 /** The blocks that the tree of forks is drawn from. */
 const TREE_BLOCKS = 400;
-const NO_FAULTS = { groups: [], links: [], paused: [], down: [] };
+const NO_FAULTS = { groups: [], links: [], paused: [], down: [], faults: [] };
 
 class Moment {
   constructor(past, at) {

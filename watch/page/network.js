@@ -69,6 +69,7 @@ function networkView(context) {
       h('div', { class: 'tiles' }, ringPicture('The links between nodes', context, link), h('div', {},
         nodeOrders(context, order),
         h('div', { class: 'row' }, order('Heal the network', { verb: 'heal' })),
+        moment.network.faults.map((fault) => h('p', {}, `${fault}.`)),
         linkOrders(context, order),
         h('p', { role: 'status', class: ui.done?.ok === false ? 'red' : '' }, hindered ?? ui.done?.message))),
     ],

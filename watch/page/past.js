@@ -81,10 +81,18 @@ class Past {
     if (kind === 'event') this.events.add({ at, words: node ? `${node.name} ${facts}` : facts });
     else if (kind === 'broken') this.events.add((this.broken = { at, words: `A rule is broken: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));
-    else if (kind === 'block') this.blocks.add({ at, ...facts });
+    else if (kind === 'block') this.#block({ at, ...facts });
     else if (kind === 'network') this.networks.add({ at, ...facts });
     else if (kind === 'vote') this.node(facts.voter)[facts.voter === id ? 'vote' : 'arrival']?.add({ at, ...facts });
     else node?.[kind]?.add({ at, ...facts });
+  }
+
+  /** A block is noted again if another node had it sooner. */
+  #block(block) {
+    const { items } = this.blocks;
+    const later = items.slice(this.blocks.count(block.at)).find(({ key }) => `${key}` === `${block.key}`);
+    if (later) items.splice(items.lastIndexOf(later), 1);
+    this.blocks.add(block);
   }
 
   forget(at) {

@@ -43,7 +43,7 @@ pub struct Journal {
     network: Network,
     /// The faults as they were at the oldest note.
     oldest_network: Option<Note>,
-    shared: BoundedMap<(BlockKey, Option<Who>), ()>,
+    shared: BoundedMap<(BlockKey, Option<Who>), u64>,
 }
 
 impl Journal {
@@ -73,8 +73,9 @@ impl Journal {
             What::Vote(vote) if vote.voter != note.node => (vote.block, Some(vote.voter)),
             _ => return self.push(note),
         };
-        if !self.shared.contains_key(&key) {
-            self.shared.insert(key, ());
+        // Nodes are not heard in the order of time, and a block must be there before any vote for it.
+        if self.shared.get(&key).is_none_or(|at| key.1.is_none() && note.at < *at) {
+            self.shared.insert(key, note.at);
             self.push(note);
         }
     }
@@ -161,5 +162,13 @@ mod tests {
             (1..=4).for_each(|node| journal.merge(Note { at: node, node: Who(node), what: What::Vote(vote.clone()) }));
         }
         assert_eq!((times(&journal.since(0)), journal.shared.len()), (vec![1, 2, 1, 2], SHARED_MAX));
+    }
+
+    #[test]
+    fn a_block_is_noted_again_if_another_node_had_it_sooner() {
+        let mut journal = journal(4);
+        let block = What::Block { key: BlockKey(2, 1), parent: BlockKey(1, 1), transactions: 0, last: None };
+        [7, 9, 5, 6].into_iter().for_each(|at| journal.merge(Note { at, node: Who(at), what: block.clone() }));
+        assert_eq!(times(&journal.since(0)), [7, 5]);
     }
 }

@@ -72,6 +72,14 @@ impl TowerFile {
         self.replace(bytes).map_err(named)
     }
 
+    /// Renames the file, if it exists, so that the node does not find it.
+    ///
+    /// # Errors
+    /// If the system refuses.
+    pub fn move_aside(&self) -> io::Result<()> {
+        if self.path.exists() { fs::rename(&self.path, self.path.with_extension("lost")) } else { Ok(()) }
+    }
+
     fn replace(&self, bytes: &[u8]) -> io::Result<()> {
         let new = self.path.with_extension("bin.new");
         let mut file = File::create(&new)?;

@@ -16,6 +16,16 @@ pub fn value(page: &str, name: &str) -> Option<u64> {
     })
 }
 
+/// Adds up a counter's values on a node's page: all, or those with this value of any label. `None` if it is not there.
+#[must_use]
+pub fn count(page: &str, name: &str, label: Option<&str>) -> Option<u64> {
+    let (start, label) =
+        (format!("{PREFIX}_{name}_total"), label.map(|label| format!("=\"{label}\"")).unwrap_or_default());
+    let values = page.lines().filter_map(|line| line.strip_prefix(&start)).filter(|rest| rest.contains(&label));
+    page.contains(&format!("# TYPE {PREFIX}_{name} "))
+        .then(|| values.filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<u64>().ok()).sum())
+}
+
 /// The name of the histograms of the stages.
 pub const STAGES: &str = "transaction_stage_seconds";
 

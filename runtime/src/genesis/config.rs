@@ -273,6 +273,18 @@ impl GenesisConfig {
 const MAX_ACCOUNT_BYTES: usize = 10 << 20;
 /// How many epochs ahead leaders may be fixed. Nodes keep the schedules of ten epochs, past ones among them.
 const EPOCHS_AHEAD_MAX: u64 = 4;
+/// The fewest slots before an epoch in which its leaders are fixed. A rooted block fixes them, and a root takes 32 votes,
+/// more when blocks are missing; a cluster that is late with it runs out of leaders.
+const LEADERS_AHEAD_MIN: u64 = 128;
+/// The least time ahead: a node that stands still for ten seconds may lock itself out for as long again.
+const LEADERS_AHEAD_TIME: Duration = Duration::from_secs(25);
+
+/// How many slots before an epoch a localnet's leaders are fixed: one epoch, or several short ones.
+#[must_use]
+pub fn leaders_ahead(slots_per_epoch: u64, slot: Duration) -> u64 {
+    let slots = LEADERS_AHEAD_MIN.max(LEADERS_AHEAD_TIME.div_duration_f64(slot) as u64);
+    slots.div_ceil(slots_per_epoch).min(EPOCHS_AHEAD_MAX) * slots_per_epoch
+}
 /// A slot has 64 ticks everywhere. The limit keeps a foreign genesis from making slot 0 take forever to hash.
 const MAX_TICKS_PER_SLOT: u64 = 4_096;
 /// The main network has 62,500. The limit keeps a foreign genesis from making slot 0 take forever to hash.

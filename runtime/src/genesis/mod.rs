@@ -8,6 +8,7 @@ mod programs;
 pub use builder::{BuildError, DEFAULT_FAUCET_LAMPORTS, DEFAULT_SLOTS_PER_EPOCH, GenesisValidator, LocalnetGenesis};
 pub use config::{
     ClusterType, FeeRateGovernor, GenesisConfig, GenesisError, Inflation, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, PohConfig,
+    leaders_ahead,
 };
 pub use features::{FEATURE_GATES, FeatureGate};
 pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, minimum_lamports, program_accounts};

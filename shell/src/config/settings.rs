@@ -182,9 +182,12 @@ settings! {
     port_check: bool as "BOOL";
     /// Whether peers are remembered in the ledger directory, to be asked when no entrypoint answers.
     known_peers: bool as "BOOL" = true;
-    /// Whether packets between nodes can be blocked, lost and delayed on purpose, by rules that come as JSON lines on
-    /// standard input: to rehearse failures, never where it matters.
+    /// Whether packets between nodes can be blocked, lost and delayed, and the node made to misbehave, by rules that
+    /// come as JSON lines on standard input: to rehearse failures, never where it matters.
     faults: bool as "BOOL" = false;
+    /// Mebibytes of the node's inputs that are kept from each start on, for `sundog replay`; 0 keeps none. A recording holds
+    /// the node's keys.
+    record_mib: u32 as "MIB" = 0;
     /// Pull filters of gossip are made for at least this many values. Firedancer refuses filters made for fewer than 65,536;
     /// a small value lets one datagram cover a small cluster.
     gossip_pull_items_min: usize as "COUNT" = 512;

@@ -2,13 +2,14 @@
 
 use crate::{
     disk::queued::Ticket,
-    run::{lanes::Lanes, watch::Watch},
+    run::{shell::Shell, watch::Watch},
 };
 use flume::{Receiver, Sender, bounded};
 use std::{
     sync::{Arc, Weak},
     time::Duration,
 };
+use sundog_faults::Fault;
 use sundog_node::{Input, transactions_batch};
 use sundog_os::disk::{latency::Disk, store::FjallStore, tower_file::TowerFile};
 use sundog_rpc::subscriptions::FrozenBlock;
@@ -39,7 +40,7 @@ pub enum Order {
 pub fn start(
     store: Arc<FjallStore>,
     tower: TowerFile,
-    lanes: Lanes,
+    shell: Shell,
     disk: Disk,
     watch: Watch,
 ) -> std::io::Result<(Sender<Order>, std::thread::JoinHandle<()>)> {
@@ -54,7 +55,7 @@ pub fn start(
         disk
     };
     let thread = std::thread::Builder::new().name("storage".into()).spawn(move || {
-        if let Err(error) = run(&store, &tower, &disk, &lanes, &orders) {
+        if let Err(error) = run(&store, &tower, &disk, &shell, &orders) {
             tracing::error!(%error, "a write failed");
             watch.fail(&format!(
                 "a write failed ({error}); check the ledger directory's disk, and start the node again"
@@ -69,10 +70,16 @@ fn run(
     store: &FjallStore,
     tower: &TowerFile,
     disk: &Disk,
-    lanes: &Lanes,
+    shell: &Shell,
     orders: &Receiver<Order>,
 ) -> anyhow::Result<()> {
     for order in orders {
+        if let Some(conduct) = shell.faults.conduct() {
+            anyhow::ensure!(!conduct.has(&Fault::FullDisk), std::io::Error::from(std::io::ErrorKind::StorageFull));
+            if matches!(order, Order::Ledger { durable: Some(_), .. } | Order::Tower { .. }) {
+                disk.wait(|| std::thread::sleep(conduct.disk_delay()));
+            }
+        }
         let done = match order {
             Order::Ledger { batch, durable } => {
                 disk.wait(|| store.commit(&batch, durable.is_some()))?;
@@ -90,7 +97,7 @@ fn run(
             }
         };
         if let Some(id) = done {
-            let _ = lanes.answer(Input::Durable { id });
+            let _ = shell.lanes.answer(Input::Durable { id });
         }
     }
     Ok(store.commit(&Batch::default(), true)?)

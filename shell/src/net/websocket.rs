@@ -182,6 +182,11 @@ async fn listen(mut news: broadcast::Receiver<News>, sockets: Arc<Sockets>) {
         let events = match news.recv().await {
             Ok(News::Event(event)) => crate::run::chain::events(event),
             Ok(News::Moved) => vec![ChainEvent::Moved],
+            Ok(News::HangUp) => {
+                let open: Vec<u64> = sockets.open.iter().map(|open| *open.key()).collect();
+                open.into_iter().for_each(|connection| sockets.cut(connection, "this node has the fault hang-up"));
+                continue;
+            }
             Err(broadcast::error::RecvError::Lagged(_)) => continue,
             Err(broadcast::error::RecvError::Closed) => return,
         };

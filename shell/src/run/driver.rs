@@ -3,15 +3,23 @@
 use crate::{
     disk::storage::Order,
     net::udp::Outgoing,
-    run::{feed::Feed, lanes::Ends, notes::Scribe, shell::Shell, workers::Workers},
+    recording::Writer,
+    run::{
+        feed::Feed,
+        lanes::Ends,
+        notes::Scribe,
+        round::{Driven, Round},
+        shell::Shell,
+        workers::Workers,
+    },
 };
 use flume::Sender;
 use std::{sync::Arc, time::Duration};
-use sundog_node::{Effect, Input, Job, Node};
+use sundog_faults::Fault;
+use sundog_node::{Effect, Job, Node};
 use sundog_os::net::{quic::Dialer, sync::SyncNet};
 use sundog_poh::RecorderInput;
 use sundog_turbine::sync;
-use sundog_types::Machine as _;
 
 /// The longest sleep of the node's thread.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
@@ -40,18 +48,18 @@ pub struct World {
 }
 
 /// Runs a node until nobody can send it input any more, or its feed is closed.
-pub fn run(mut node: Node, ends: &Ends, world: &World, mut effects: Vec<Effect>) {
-    let mut inputs: Vec<Input> = Vec::new();
+pub fn run(node: Node, mut recording: Writer, ends: &Ends, world: &World, mut effects: Vec<Effect>) {
     // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most urgent
     // job.
     let mut checks: [Vec<Job>; 2] = Default::default();
     let mut scribe = Scribe::new(&node.identity(), Arc::clone(&world.shell.notes));
-    let mut now = world.shell.clock.now();
+    let (mut driven, mut round) = (Driven::new(node), Round { now: world.shell.clock.now(), ..Round::default() });
     loop {
         for effect in effects.drain(..) {
-            scribe.see(now.unix_ms, &effect);
+            scribe.see(round.now.unix_ms, &effect);
             match effect {
-                Effect::Run(job) if job.is_check() => checks[usize::from(job.can_wait())].push(job),
+                Effect::Run(job) if job.is_check() => checks[usize::from(job.can_wait())].push(recording.number(job)),
+                Effect::Run(job) => world.carry_out(Effect::Run(recording.number(job))),
                 effect => world.carry_out(effect),
             }
         }
@@ -61,21 +69,17 @@ pub fn run(mut node: Node, ends: &Ends, world: &World, mut effects: Vec<Effect>)
                 world.workers.run(some);
             }
         }
-        now = world.shell.clock.now();
+        let (now, Driven { node, saboteur }) = (world.shell.clock.now(), &driven);
         ends.set_client_interval(node.client_interval());
-        let wait = node.poll_timeout().map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
-        if !ends.take(wait, &mut inputs) || world.feed.closed() {
+        let wait = saboteur.poll_timeout(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
+        if !ends.take(wait, &mut round.inputs) || world.feed.closed() {
             node.shut_down(&mut effects);
             effects.drain(..).for_each(|effect| world.carry_out(effect));
             return;
         }
-        now = world.shell.clock.now();
-        for input in inputs.drain(..) {
-            node.handle(now, input, &mut effects);
-        }
-        if node.poll_timeout().is_some_and(|due| now.reached(due)) {
-            node.handle_timeout(now, &mut effects);
-        }
+        round.now = world.shell.clock.now();
+        round.conduct = world.shell.faults.conduct().filter(|new| **new != *saboteur.conduct()).as_deref().cloned();
+        recording.step(&mut driven, &mut round, &mut effects);
     }
 }
 
@@ -106,6 +110,9 @@ impl World {
                 self.tpu.keep_warm(&view.peers, &self.feed.identity);
                 // In this order: subscribers read the view when they hear that it moved.
                 self.shell.view.store(Some(view));
+                if self.shell.faults.conduct().is_some_and(|conduct| conduct.has(&Fault::HangUp)) {
+                    self.feed.hang_up();
+                }
                 self.feed.moved();
             }
             Effect::Event(event) => self.feed.event(event),

@@ -17,6 +17,8 @@ pub enum News {
     Event(Event),
     /// The banks changed.
     Moved,
+    /// A fault closes all WebSockets.
+    HangUp,
 }
 
 /// Passes news on to the log and the subscribers.
@@ -53,6 +55,11 @@ impl Feed {
         if self.news.receiver_count() > 0 {
             let _ = self.news.send(News::Moved);
         }
+    }
+
+    /// Closes all WebSockets.
+    pub fn hang_up(&self) {
+        let _ = self.news.send(News::HangUp);
     }
 
     /// Logs an event and tells the subscribers.

@@ -488,7 +488,7 @@ pub(crate) mod tests {
         let off = sources(None, Faults::off()).page();
         assert_eq!((value(&off, "fault_order"), value(&off, "sync_links_accepted")), (None, Some(0)));
         assert_eq!(value(&off, "disk_slowest_ms"), Some(0));
-        let rules = Rules { order: 7, peers: Vec::new() };
+        let rules = Rules { order: 7, peers: Vec::new(), ..Rules::default() };
         let on = sources(None, Faults::on(&rules).expect("no rules are fine"));
         assert_eq!(value(&on.page(), "fault_order"), Some(7));
     }

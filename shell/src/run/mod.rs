@@ -12,6 +12,7 @@ pub mod peer_stake;
 pub mod pushes;
 pub mod readers;
 pub mod recorder;
+pub mod round;
 pub mod shell;
 pub mod shreds;
 pub mod spy;

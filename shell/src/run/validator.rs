@@ -12,6 +12,7 @@ use crate::{
         sockets::Sockets,
         udp::{Arrival, Outgoing, receive},
     },
+    recording::Writer,
     run::{
         chain::NodeChain,
         driver::{self, World},
@@ -126,9 +127,8 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
     })?;
     let (tower_file, tower) = tower_of(ledger_path, &identity.pubkey(), voter.is_some())?;
     let clock = Clock::start();
-    let remember = settings.known_peers();
-    let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, remember)?;
-    let boot = Boot {
+    let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
+    let mut boot = Boot {
         genesis: Arc::clone(&genesis),
         identity: Arc::clone(&identity),
         voter,
@@ -151,13 +151,14 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
         health_distance_slots: settings.health_distance_slots(),
         seed: seed(),
     };
-    let recorder = Recorder::new(boot.recorder());
-    let (node, effects) = boot.start(clock.now())?;
+    let (recorder, now) = (Recorder::new(boot.recorder()), clock.now());
+    let recording = Writer::begin(ledger_path, settings.record_mib(), &mut boot, now)?;
+    let (node, effects) = boot.start(now)?;
     tracing::info!(identity = %identity.pubkey(), genesis = %genesis.hash(), root = %node.slots().root(), ?bound, "validator started");
     let (lanes, ends) = Lanes::new();
     let shell = Shell::new(clock, lanes, faults);
-    let parts =
-        Parts { node, effects, ends, genesis, store, disk, identity, faucet, chain, known_peers, recorder, tower_file };
+    let node = Begun { node, effects, ends, recording };
+    let parts = Parts { node, genesis, store, disk, identity, faucet, chain, known_peers, recorder, tower_file };
     let (mut running, failed) = parts.start(shell, settings, sockets, readers)?;
     if let Some(directory) = ledger_path.parent() {
         files::write_json(&directory.join("addresses.json"), &bound)?;
@@ -223,12 +224,18 @@ async fn wait_for_end(supervisor: Ended, stop: &mut mpsc::Receiver<String>, mut 
     }
 }
 
-/// What the threads of the process are made from.
-struct Parts {
+/// What the node's thread is made from.
+struct Begun {
     node: Node,
     /// The node's first effects.
     effects: Vec<Effect>,
     ends: Ends,
+    recording: Writer,
+}
+
+/// What the threads of the process are made from.
+struct Parts {
+    node: Begun,
     genesis: Arc<GenesisConfig>,
     store: Arc<FjallStore>,
     disk: Disk,
@@ -285,9 +292,13 @@ impl Parts {
         let (stop, stopped) = mpsc::channel(1);
         let (fail, failed) = mpsc::channel(4);
         let watch = |what| Watch::new(what, feed.clone(), fail.clone());
-        let (store, lanes) = (Arc::clone(&self.store), shell.lanes.clone());
-        let (storage, storage_thread) =
-            storage::start(store, self.tower_file, lanes, self.disk.clone(), watch("storage"))?;
+        let (storage, storage_thread) = storage::start(
+            Arc::clone(&self.store),
+            self.tower_file,
+            shell.clone(),
+            self.disk.clone(),
+            watch("storage"),
+        )?;
         let credentials = Credentials::new(&self.identity)?;
         let port = |protocol, socket, flow, limits| {
             let socket = QuicSocket::new(socket, &shell.faults, flow);
@@ -316,7 +327,8 @@ impl Parts {
         end_on_failure(&self.store, fail.clone());
         let node_watch = watch("node");
         let node_thread = std::thread::Builder::new().name("node".into()).spawn(move || {
-            driver::run(self.node, &self.ends, &world, self.effects);
+            let Begun { node, effects, ends, recording } = self.node;
+            driver::run(node, recording, &ends, &world, effects);
             drop(node_watch);
         })?;
         let entrypoints = settings.entrypoints.as_deref().unwrap_or_default();

@@ -1,8 +1,9 @@
-//! Whole nodes under chaos drawn from a seed, watched by the judge: partitions, crashes, slow and lossy networks, wrong
-//! clocks and lying leaders. Then everything heals, and all nodes must agree.
+//! Whole nodes under chaos drawn from a seed, watched by the judge: partitions, power cuts, bad packets, slow and full
+//! disks, jumping clocks, older clients and lying leaders.
+//! Then everything heals, and all nodes must agree.
 //!
 //! ```text
-//!   seed --> Plan: stakes, a liar, what happens at which slot --> World, slot by slot --> healed --> Recovery
+//!   seed --> Scenario: stakes, what happens at which slot --> World, slot by slot --> healed --> Recovery
 //!                                                                   |
 //!                                          blocks, votes, roots --> Checker
 //! ```
@@ -12,16 +13,13 @@
 
 mod plan;
 
-use super::{Host, OnViolation, Recovery, World, WorldConfig};
-use plan::{Plan, Step};
-use serde::Serialize;
-use std::{collections::BTreeSet, time::Duration};
-use sundog_types::Slot;
+pub use plan::scenario;
 
-/// Length of a slot: long enough for a block to cross the slowest network of a plan in a fraction of it.
-const SLOT: Duration = Duration::from_millis(200);
-/// The most slots that the fault-free start may take until the first root.
-const START_SLOTS: u32 = 400;
+use super::{SimStage, World};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use sundog_faults::{Act, Fault, Flaw, NodeFault, Verb};
+use sundog_scenario::{Report, Scenario};
 
 /// The settings of a run. What is left open is drawn from the seed.
 #[derive(Clone, Copy, Debug)]
@@ -78,115 +76,46 @@ pub struct ChaosOutcome {
 /// Runs a seed.
 #[must_use]
 pub fn run(config: &ChaosConfig) -> ChaosOutcome {
-    play(config, |_| {}).0
+    play(&scenario(config)).0
 }
 
-/// Runs a seed in a world that `prepare` has seen first, and returns the world too.
-pub fn play(config: &ChaosConfig, prepare: fn(&mut World)) -> (ChaosOutcome, World) {
-    let mut plan = Plan::new(config);
-    let mut world = World::new(WorldConfig {
-        seed: config.seed,
-        stakes: plan.stakes.clone(),
-        slot: SLOT,
-        network: plan.network,
-        on_violation: OnViolation::Stop,
-        ..WorldConfig::default()
-    });
-    prepare(&mut world);
-    let began = world.run_until(SLOT * START_SLOTS, |world| world.rooted_everywhere() > Slot::ZERO);
-    if let Some((liar, (_, fault))) = plan.liar {
-        world.hosts[liar].fault = Some((fault, world.clock_slot()));
-    }
-    let (mut crashes, mut cuts) = (0, 0);
-    for slot in 0..config.slots {
-        for step in plan.steps.remove(&slot).unwrap_or_default() {
-            crashes += u64::from(matches!(step, Step::Crash(_)));
-            cuts += u64::from(matches!(step, Step::Part(_) | Step::Cut(..)));
-            take(&mut world, step);
-        }
-        world.run_until(SLOT, |_| false);
-    }
-    heal(&mut world, &plan);
-    let recovery = world.recover();
-    let shown = world.outcome();
-    let standstill = plan.forks() && world.judge.standstill().is_some();
-    let stuck = (!began || is_stuck(&recovery, plan.forks(), standstill))
-        .then(|| recovery.stuck(Slot::new(config.slots), world.hosts.iter().map(Host::root).collect()).to_string());
+/// Plays the scenario of a seed, and returns its report and the world too.
+#[must_use]
+pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
+    let mut stage = SimStage::new(scenario);
+    let report = stage.play(scenario, &|_, _| {});
+    let SimStage { world, recovery, .. } = stage;
     let blocks = world.hosts.iter().flat_map(|host| host.blocks.iter().chain(&host.lost));
+    let count = |is: fn(&&Verb) -> bool| scenario.verbs().filter(is).count() as u64;
     let outcome = ChaosOutcome {
-        seed: config.seed,
-        lie: plan.liar.map(|(_, lie)| lie.0),
+        seed: scenario.sim.seed,
+        stakes: scenario.cluster.stakes.clone(),
+        lie: scenario.verbs().find_map(lie),
         slots: world.clock_slot().get(),
         blocks: blocks.collect::<BTreeSet<_>>().len(),
         votes: world.hosts.iter().map(|host| host.voted.len()).sum(),
-        crashes,
-        cuts,
-        roots: shown.nodes.iter().map(|node| node.root).collect(),
-        recovered_in: recovery.slots,
-        allowed: Some(recovery.allowed()),
-        late: !began || !recovery.in_time(),
-        violation: shown.violation.or(shown.conflict).or(stuck),
-        history: shown.history,
-        stakes: plan.stakes,
+        crashes: count(|verb| matches!(verb, Verb::Act(_, Act::Kill | Act::PowerCut { .. }))),
+        cuts: count(|verb| {
+            matches!(verb, Verb::Partition(_)) || matches!(verb, Verb::Link(order) if order.treatment.block)
+        }),
+        roots: world.hosts.iter().map(|host| host.root().get()).collect(),
+        recovered_in: recovery.and_then(|recovery| recovery.slots),
+        allowed: recovery.map(|recovery| recovery.allowed()),
+        late: recovery.is_some_and(|recovery| !recovery.in_time()),
+        violation: report.broken.as_ref().map(|broken| broken.why.clone()),
+        history: world.history().to_string(),
     };
-    (outcome, world)
+    (outcome, report, world)
 }
 
-/// Whether nothing explains that no new root came in time. If a leader made two versions of a block, the votes may be
-/// so divided that it takes longer. If no new root came at all, the judge must also find that the rules let no node
-/// continue.
-const fn is_stuck(recovery: &Recovery, forks: bool, standstill: bool) -> bool {
-    match recovery.slots {
-        Some(slots) => slots > recovery.explained() && !forks,
-        None => !(forks && standstill),
-    }
-}
-
-fn take(world: &mut World, step: Step) {
-    match step {
-        Step::Part(groups) => {
-            let groups: Vec<&[usize]> = groups.iter().map(Vec::as_slice).collect();
-            world.part(&groups);
-        }
-        Step::Cut(from, to) => world.cut_one_way(from, to),
-        Step::Join => world.heal(),
-        Step::Crash(host) => world.kill(host),
-        Step::Start(host) if world.hosts[host].node.is_some() => {}
-        Step::Start(host) => world.start(host),
-        Step::Skew(host, ms) => world.skew(host, ms),
-        Step::Pace(host, percent) => world.poh_rate(host, percent),
-        Step::Network(network) => world.engine.network = network,
-        Step::Lie(host) => {
-            let from = world.clock_slot();
-            world.hosts[host].lie_again(from);
-        }
-    }
-}
-
-/// Ends every fault.
-fn heal(world: &mut World, plan: &Plan) {
-    world.heal();
-    world.engine.network = plan.network;
-    for host in 0..world.hosts.len() {
-        world.hosts[host].fault = None;
-        for step in [Step::Skew(host, 0), Step::Pace(host, 100), Step::Start(host)] {
-            take(world, step);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn late_is_stuck_unless_a_leader_forked_and_never_is_unless_the_rules_let_nobody_go_on() {
-        let recovery = |slots| Recovery { root: Slot::new(3), slots, promised: 2, promised_since: 6 };
-        let stuck = |slots, forks, standstill| is_stuck(&recovery(slots), forks, standstill);
-        assert!(!stuck(Some(70), false, false), "6 that were promised, before or since, and 64 more");
-        assert!(stuck(Some(71), false, false) && stuck(Some(71), false, true));
-        assert!(!stuck(Some(71), true, false));
-        assert!(stuck(None, false, true) && stuck(None, true, false));
-        assert!(!stuck(None, true, true));
-    }
+const fn lie(verb: &Verb) -> Option<&'static str> {
+    let Verb::Fault(NodeFault { fault, .. }) = verb else { return None };
+    Some(match fault {
+        Fault::Equivocate { .. } => "two versions",
+        Fault::Spoil { how: Flaw::Hash } => "wrong entry hash",
+        Fault::Spoil { how: Flaw::Ticks } => "wrong tick count",
+        Fault::Spoil { how: Flaw::Transaction } => "invalid transaction",
+        Fault::Spoil { how: Flaw::Erasure } => "not decodable",
+        _ => return None,
+    })
 }

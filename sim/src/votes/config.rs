@@ -1,6 +1,6 @@
 //! The settings of a run.
 
-use sundog_tower::Checks;
+use sundog_scenario::Without;
 
 /// How much of the stake lies in its votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,12 +27,12 @@ pub struct VotesConfig {
     /// Whether a crash also loses the newest blocks of a ledger. The reference's rule for a last vote whose block is
     /// unknown then lets nodes leave forks without proof (docs/chaos.md), so this is off by default.
     pub torn_ledgers: bool,
-    /// The checks that honest nodes make before they vote.
-    pub checks: Checks,
+    /// A check that honest nodes leave out before they vote.
+    pub without: Option<Without>,
 }
 
 impl Default for VotesConfig {
     fn default() -> Self {
-        Self { seed: 1, nodes: None, slots: 200, liars: None, torn_ledgers: false, checks: Checks::default() }
+        Self { seed: 1, nodes: None, slots: 200, liars: None, torn_ledgers: false, without: None }
     }
 }

@@ -1,14 +1,10 @@
 //! Keeps notes of consensus alone for the page.
 
-use super::{
-    VotesConfig, VotesOutcome,
-    chain::Cast,
-    plan::{Lie, TOTAL_STAKE},
-    world::VotesWorld,
-};
+use super::{VotesOutcome, chain::Cast, plan::Lie, world::VotesWorld};
 use crate::{film::Film, tree::BlockId};
 use solana_signer::Signer as _;
 use sundog_node::Witness;
+use sundog_scenario::Scenario;
 use sundog_tower::Effect;
 use sundog_types::Slot;
 use sundog_watch::{Batch, LEADERS_AT_ONCE, Member, Network, State, Totals, Vote, What, Who};
@@ -25,10 +21,10 @@ const fn who(host: usize) -> Who {
     Who(host as u64 + 1)
 }
 
-/// Runs a seed, and keeps notes of it.
+/// Plays a scenario, and keeps notes of it.
 #[must_use]
-pub fn film(config: &VotesConfig) -> (VotesOutcome, Batch) {
-    let mut world = VotesWorld::new(*config);
+pub fn film(scenario: &Scenario) -> (VotesOutcome, Batch) {
+    let mut world = VotesWorld::of(scenario);
     let member = |(host, seat): (usize, &usize)| {
         let stake = if host == *seat { world.seat(host).stake } else { 0 };
         Member { id: who(host), ..Member::new(&world.keys[*seat].pubkey(), stake).numbered(host) }
@@ -36,7 +32,7 @@ pub fn film(config: &VotesConfig) -> (VotesOutcome, Batch) {
     let members: Vec<Member> = world.plan.hosts.iter().enumerate().map(member).collect();
     let taker = |member: &Member| Taker { witness: Witness::new(member.id), confirmed: 0, finalized: Slot::ZERO };
     let takers = members.iter().map(taker).collect();
-    world.film = Some(Film::new(config.seed, world.engine.now().unix_ms, members, takers));
+    world.film = Some(Film::new(scenario.sim.seed, world.engine.now().unix_ms, members, takers));
     for host in 0..world.hosts.len() {
         world.film_event(host, |world| match world.seat(host).lie? {
             Lie::Twin => Some("is a liar: one of two machines with the same key".to_owned()),
@@ -105,7 +101,7 @@ impl VotesWorld {
     pub(super) fn film_vote(&mut self, host: usize, cast: &Cast) {
         self.film_host(host, |world, Taker { witness, .. }| match &world.hosts[host].machine {
             Some(machine) if world.hosts[host].seat == cast.voter => {
-                witness.voted(&cast.vote, machine.fork_choice(), TOTAL_STAKE)
+                witness.voted(&cast.vote, machine.fork_choice(), world.stakes.total())
             }
             _ => witness.note(What::Vote(Vote::new(who(cast.voter), &cast.vote))),
         });

@@ -2,7 +2,7 @@
 //! judge that checks what they send.
 //!
 //! ```text
-//!   seed --> Plan: stakes, liars, partitions, crashes, delays
+//!   seed --> Scenario: stakes, liars, partitions, crashes, delays
 //!                |
 //!   leaders' blocks, votes --> network --> Host: Consensus + disk --> votes, roots, confirmations --> Checker
 //!                ^                              |                                                       |
@@ -16,6 +16,7 @@
 mod chain;
 pub mod checker;
 mod config;
+mod draw;
 mod ending;
 mod exchange;
 mod film;
@@ -27,6 +28,7 @@ mod world;
 
 pub use checker::{Checker, Violation, Voter};
 pub use config::{Liars, VotesConfig};
+pub use draw::scenario;
 pub use film::film;
 pub use outcome::VotesOutcome;
-pub use world::run;
+pub use world::{play, run};

@@ -1,19 +1,13 @@
-//! What goes wrong in a run, and when: drawn from the seed before it starts.
+//! A scenario in the terms of this world.
 
-use super::config::{Liars, VotesConfig};
 use crate::Network;
-use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
-use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
+use sundog_faults::Verb;
+use sundog_scenario::{Scenario, Without};
+use sundog_tower::Checks;
 
 /// Consecutive slots of one leader.
 pub(super) const WINDOW: u64 = 4;
-/// The total stake, in lamports.
-pub(super) const TOTAL_STAKE: u64 = 1_000_000;
-/// The most stake that liars may have for optimistic confirmation to hold: 4 %.
-const FEW: u64 = TOTAL_STAKE / 25;
-/// Slots without faults at the start.
-const CALM_START: u64 = 8;
 
 /// How a voter lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
@@ -38,11 +32,9 @@ pub(super) struct Seat {
 #[derive(Clone, Debug)]
 pub(super) enum Step {
     /// Only hosts with the same number can reach each other.
-    Part(Vec<u8>),
-    /// The first host can no longer reach the second.
-    Cut(usize, usize),
-    /// All links work.
-    Join,
+    Part(BTreeMap<usize, usize>),
+    /// Whether the way from the first host to the second is cut.
+    Cut(usize, usize, bool),
     /// A host dies.
     Crash(usize),
     /// A host starts again.
@@ -53,6 +45,10 @@ pub(super) enum Step {
 
 /// The whole run.
 pub(super) struct Plan {
+    /// The slot in which everything heals.
+    pub(super) slots: u64,
+    pub(super) checks: Checks,
+    pub(super) torn_ledgers: bool,
     pub(super) seats: Vec<Seat>,
     /// The seat of each host. A twin's second machine comes after all others.
     pub(super) hosts: Vec<usize>,
@@ -66,33 +62,49 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) fn new(config: &VotesConfig) -> Self {
-        let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
-        let nodes = config.nodes.unwrap_or_else(|| rng.gen_range(4..=6));
-        let liars =
-            config.liars.unwrap_or_else(|| *[Liars::None, Liars::Few, Liars::Many].choose(&mut rng).expect("some"));
-        let seats = seats(&mut rng, nodes, liars);
-        let mut hosts: Vec<usize> = (0..nodes).collect();
-        hosts.extend((0..nodes).filter(|seat| seats[*seat].lie == Some(Lie::Twin)));
-        let leaders = (0..=(config.slots * 8) / WINDOW).map(|_| by_stake(&mut rng, &seats)).collect();
-        let slowest = *[60, 150, 150, 300, 700].choose(&mut rng).expect("some");
-        let mut plan = Self {
-            seats,
-            steps: BTreeMap::new(),
-            network: Network {
-                delay_min: Duration::from_millis(20),
-                delay_max: Duration::from_millis(slowest),
-                loss_ppm: *[0, 0, 20_000, 100_000].choose(&mut rng).expect("some"),
-            },
-            save_ms: *[5, 20, 200].choose(&mut rng).expect("some"),
-            leaders,
-            hosts,
+    pub(super) fn new(scenario: &Scenario) -> Self {
+        let alone = scenario.consensus.clone().unwrap_or_default();
+        let lie = |seat| {
+            [(alone.twin, Lie::Twin), (alone.free_voter, Lie::Free)].into_iter().find(|(liar, _)| *liar == Some(seat))
         };
-        plan.outages(&mut rng, config.slots);
-        for host in 0..plan.hosts.len() {
-            plan.troubles(&mut rng, host, config.slots);
+        let seat = |(seat, stake): (usize, &u64)| Seat {
+            stake: *stake,
+            lie: lie(seat).map(|(_, lie)| lie),
+            forks: alone.equivocate.contains(&seat),
+        };
+        let hosts: Vec<usize> = (0..scenario.nodes()).chain(alone.twin).collect();
+        let mut steps = BTreeMap::<u64, Vec<Step>>::new();
+        for (step, verb) in scenario.steps.iter().zip(scenario.verbs()) {
+            let at = step.at.map_or(1, |at| at.0.max(1).into());
+            steps.entry(at).or_default().extend(steps_of(verb, hosts.len(), true));
+            if let Some(span) = step.span {
+                steps.entry(at + span.slots(scenario.slot()).max(1)).or_default().extend(steps_of(
+                    verb,
+                    hosts.len(),
+                    false,
+                ));
+            }
         }
-        plan
+        // Within a slot: the network first, then host by host.
+        let order = |step: &Step| match *step {
+            Step::Part(_) | Step::Cut(..) => None,
+            Step::Crash(host) | Step::Start(host) => Some((host, 0)),
+            Step::Slow(host, _) => Some((host, 1)),
+        };
+        steps.values_mut().for_each(|steps| steps.sort_by_key(order));
+        let [switch, lockout, threshold] =
+            [Without::Switch, Without::Lockout, Without::Threshold].map(|check| alone.without != Some(check));
+        Self {
+            slots: scenario.slots.unwrap_or_default().into(),
+            checks: Checks { switch, lockout, threshold, ..Checks::default() },
+            torn_ledgers: false,
+            seats: scenario.cluster.stakes.iter().enumerate().map(seat).collect(),
+            hosts,
+            steps,
+            network: Network::of(&scenario.sim),
+            save_ms: alone.disk_ms.into(),
+            leaders: alone.leaders,
+        }
     }
 
     /// Whether nobody lies, in votes or in blocks.
@@ -104,89 +116,24 @@ impl Plan {
     pub(super) fn leader(&self, slot: u64) -> usize {
         self.leaders[(slot / WINDOW) as usize % self.leaders.len()]
     }
-
-    fn at(&mut self, slot: u64, step: Step) {
-        self.steps.entry(slot).or_default().push(step);
-    }
-
-    /// Plans successive periods in which links are cut.
-    fn outages(&mut self, rng: &mut ChaCha8Rng, end: u64) {
-        let hosts = self.hosts.len();
-        let mut slot = CALM_START + rng.gen_range(0..16);
-        while slot < end {
-            self.at(slot, Step::Join);
-            match rng.gen_range(0..100) {
-                0..25 => {}
-                25..75 => {
-                    let parts = rng.gen_range(2..=3_u8);
-                    let groups = (0..hosts).map(|_| rng.gen_range(0..parts)).collect();
-                    self.at(slot, Step::Part(groups));
-                }
-                _ => {
-                    for _ in 0..rng.gen_range(1..=hosts) {
-                        let (from, to) = (rng.gen_range(0..hosts), rng.gen_range(0..hosts));
-                        self.at(slot, Step::Cut(from, to));
-                    }
-                }
-            }
-            slot += match rng.gen_range(0..3) {
-                0 => rng.gen_range(2..8),
-                1 => rng.gen_range(8..24),
-                _ => rng.gen_range(24..70),
-            };
-        }
-    }
-
-    /// Plans a host's crashes and slow periods.
-    fn troubles(&mut self, rng: &mut ChaCha8Rng, host: usize, end: u64) {
-        let mut slot = rng.gen_range(CALM_START..end);
-        for _ in 0..rng.gen_range(0..3) {
-            let down = rng.gen_range(1..30);
-            if slot + down >= end {
-                break;
-            }
-            self.at(slot, Step::Crash(host));
-            self.at(slot + down, Step::Start(host));
-            slot += down + rng.gen_range(1..60);
-        }
-        if rng.gen_bool(0.3) {
-            let from = rng.gen_range(CALM_START..end);
-            self.at(from, Step::Slow(host, rng.gen_range(200..2_500)));
-            self.at(from + rng.gen_range(4..40), Step::Slow(host, 0));
-        }
-    }
 }
 
-fn by_stake(rng: &mut ChaCha8Rng, seats: &[Seat]) -> usize {
-    let mut at = rng.gen_range(0..seats.iter().map(|seat| seat.stake).sum());
-    let mut led = 0;
-    while at >= seats[led].stake {
-        at -= seats[led].stake;
-        led += 1;
+/// What a verb does among so many hosts, when it begins or when it ends.
+fn steps_of(verb: &Verb, hosts: usize, begins: bool) -> Vec<Step> {
+    match verb {
+        Verb::Partition(groups) => {
+            let numbered =
+                groups.iter().zip(1..).flat_map(|(hosts, group)| hosts.iter().map(move |host| (*host, group)));
+            vec![Step::Part(numbered.filter(|_| begins).collect())]
+        }
+        Verb::Link(order) if order.treatment.block => {
+            order.links(hosts).map(|link| Step::Cut(link.from, link.to, begins)).collect()
+        }
+        Verb::Link(order) => order
+            .links(hosts)
+            .map(|link| Step::Slow(link.from, u64::from(begins) * u64::from(link.treatment.delay_ms)))
+            .collect(),
+        Verb::Act(host, _) => vec![if begins { Step::Crash(*host) } else { Step::Start(*host) }],
+        _ => Vec::new(),
     }
-    led
-}
-
-/// Draws random stakes. The liar, if there is one, has the last seat.
-fn seats(rng: &mut ChaCha8Rng, nodes: usize, liars: Liars) -> Vec<Seat> {
-    let lying = match liars {
-        Liars::None => 0,
-        Liars::Few => rng.gen_range(FEW / 2..=FEW),
-        Liars::Many => rng.gen_range(TOTAL_STAKE / 10..(TOTAL_STAKE - 1) / 3),
-    };
-    let honest = if lying > 0 { nodes - 1 } else { nodes };
-    let shares: Vec<u64> = (0..honest).map(|_| rng.gen_range(1..=10)).collect();
-    let (all, left) = (shares.iter().sum::<u64>(), TOTAL_STAKE - lying);
-    let forking = rng.gen_bool(0.4);
-    let mut seats: Vec<Seat> = shares
-        .into_iter()
-        .map(|share| Seat { stake: left * share / all, lie: None, forks: forking && rng.gen_bool(0.4) })
-        .collect();
-    // Gives the remainder of the division to the first seat, so that the stakes add up to exactly the total.
-    seats[0].stake += left - seats.iter().map(|seat| seat.stake).sum::<u64>();
-    if lying > 0 {
-        let lie = if rng.gen_bool(0.5) { Lie::Twin } else { Lie::Free };
-        seats.push(Seat { stake: lying, lie: Some(lie), forks: true });
-    }
-    seats
 }

@@ -3,7 +3,6 @@
 use super::{
     chain::Chain,
     host::{Fetch, Host},
-    plan::TOTAL_STAKE,
     world::{Message, VotesWorld},
 };
 use crate::{engine::Play as _, tree::BlockId};
@@ -114,7 +113,7 @@ impl VotesWorld {
             block_id: content(hash),
             mine: leader == host,
             votes,
-            total_stake: TOTAL_STAKE,
+            total_stake: self.stakes.total(),
             epoch_stakes: Arc::clone(&self.stakes),
         };
         self.note(host, (block as u64) << 8);

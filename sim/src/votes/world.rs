@@ -10,6 +10,7 @@ use super::{
     plan::{Lie, Plan, Seat, Step},
 };
 use crate::{
+    Coverage,
     cast::keypairs,
     engine::{Engine, Play},
     film::Film,
@@ -21,6 +22,7 @@ use rand_chacha::ChaCha8Rng;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
+use sundog_scenario::Scenario;
 use sundog_tower::{Checks, Consensus, ConsensusConfig, Effect, Input, Versions};
 use sundog_types::{
     Now, Pubkey, Slot,
@@ -63,7 +65,6 @@ pub(super) enum Message {
 
 /// All hosts, and the network between them.
 pub(super) struct VotesWorld {
-    pub(super) config: VotesConfig,
     pub(super) plan: Plan,
     pub(super) chain: Chain,
     pub(super) hosts: Vec<Host>,
@@ -76,6 +77,7 @@ pub(super) struct VotesWorld {
     pub(super) keys: Vec<Keypair>,
     pub(super) engine: Engine<Event>,
     pub(super) film: Option<Film<Taker>>,
+    coverage: Coverage,
 }
 
 /// Runs a seed.
@@ -86,10 +88,24 @@ pub fn run(config: &VotesConfig) -> VotesOutcome {
     world.into_outcome(slot)
 }
 
+/// Plays a scenario with a table `[consensus]` that has passed its check.
+#[must_use]
+pub fn play(scenario: &Scenario) -> (VotesOutcome, Coverage) {
+    let mut world = VotesWorld::of(scenario);
+    let (slot, coverage) = (world.play(), std::mem::take(&mut world.coverage));
+    (world.into_outcome(slot), coverage)
+}
+
 impl VotesWorld {
     pub(super) fn new(config: VotesConfig) -> Self {
-        let plan = Plan::new(&config);
-        let mut rng = ChaCha8Rng::seed_from_u64(config.seed ^ u64::MAX);
+        let mut world = Self::of(&super::draw::scenario(&config));
+        world.plan.torn_ledgers = config.torn_ledgers;
+        world
+    }
+
+    pub(super) fn of(scenario: &Scenario) -> Self {
+        let (plan, seed) = (Plan::new(scenario), scenario.sim.seed);
+        let mut rng = ChaCha8Rng::seed_from_u64(seed ^ u64::MAX);
         let keys = keypairs(plan.seats.len(), &mut rng);
         let voter = |(number, seat): (u8, &Seat)| {
             let account = Pubkey::new_from_array([number; 32]);
@@ -105,9 +121,9 @@ impl VotesWorld {
         let chain = Chain::of(voters.iter().map(|voter| (voter.account, voter.stake)));
         Self {
             judge: Checker::new(voters, chain.key(0)),
-            engine: Engine::new(START, config.seed, plan.network, GRAIN),
+            engine: Engine::new(START, seed, plan.network, GRAIN),
             outcome: VotesOutcome {
-                seed: config.seed,
+                seed,
                 stakes: plan.seats.iter().map(|seat| seat.stake).collect(),
                 lying: liar.map_or(0, |seat| seat.stake),
                 lie: liar.and_then(|seat| seat.lie),
@@ -117,7 +133,7 @@ impl VotesWorld {
             stakes: Arc::new(stakes),
             recovery: None,
             film: None,
-            config,
+            coverage: Coverage::default(),
             plan,
             chain,
             rng,
@@ -157,7 +173,7 @@ impl VotesWorld {
         }
         let (slot, hash) = self.chain.key(this.root);
         let (key, account) = (&self.keys[this.seat], self.chain[0].notes.voters[this.seat].vote_account);
-        let checks = if lie.is_none() { self.config.checks } else { Checks::default() };
+        let checks = if lie.is_none() { self.plan.checks } else { Checks::default() };
         let config = ConsensusConfig { checks, ..ConsensusConfig::default() };
         let voter = (lie != Some(Lie::Free)).then_some(account);
         let (saved, signer) = (this.saved(key), Arc::new(Unsigned(key.pubkey())));
@@ -174,7 +190,7 @@ impl VotesWorld {
     /// A host dies. What was not durable is lost, and a write in progress may or may not have reached the disk.
     fn crash(&mut self, host: usize) {
         let written = self.rng.gen_bool(0.5);
-        let lost_from = Slot::new(self.slot() - self.rng.gen_range(0..4));
+        let lost_from = Slot::new(self.slot().saturating_sub(self.rng.gen_range(0..4)));
         let this = &mut self.hosts[host];
         if this.machine.take().is_none() {
             return;
@@ -182,7 +198,7 @@ impl VotesWorld {
         let writing = this.writing.take().filter(|_| written);
         this.disk = writing.or(this.disk.take());
         let executed = std::mem::take(&mut this.executed);
-        if self.config.torn_ledgers {
+        if self.plan.torn_ledgers {
             let lost = executed.range(lost_from..).map(|(_, block)| block);
             for block in lost.filter(|block| self.chain[**block].notes.leader != host && **block != this.root) {
                 this.have.remove(block);
@@ -227,7 +243,7 @@ impl VotesWorld {
             for step in self.plan.steps.remove(&slot).unwrap_or_default() {
                 self.take(step);
             }
-            if slot >= self.config.slots {
+            if slot >= self.plan.slots {
                 self.heal(slot);
             }
         }
@@ -253,11 +269,9 @@ impl VotesWorld {
 
     fn take(&mut self, step: Step) {
         match step {
-            Step::Part(groups) => self.engine.cuts.groups = groups.into_iter().map(usize::from).enumerate().collect(),
-            Step::Cut(from, to) => {
-                self.engine.cuts.one_way.insert((from, to));
-            }
-            Step::Join => self.engine.cuts = Default::default(),
+            Step::Part(groups) => self.engine.cuts.groups = groups,
+            Step::Cut(from, to, true) => self.engine.cuts.one_way.extend([(from, to)]),
+            Step::Cut(from, to, false) => self.engine.cuts.one_way.retain(|cut| *cut != (from, to)),
             Step::Crash(host) => self.crash(host),
             Step::Start(host) => self.start(host),
             Step::Slow(host, ms) => self.hosts[host].slow = Duration::from_millis(ms),
@@ -266,7 +280,7 @@ impl VotesWorld {
 
     /// Ends every fault.
     fn heal(&mut self, slot: u64) {
-        self.take(Step::Join);
+        self.engine.cuts = Default::default();
         for host in 0..self.hosts.len() {
             self.take(Step::Slow(host, 0));
             self.take(Step::Start(host));
@@ -358,6 +372,9 @@ impl Play for VotesWorld {
 
     /// Nobody judges what a liar reports.
     fn carry_out(&mut self, host: usize, effects: Vec<Effect>) {
+        if let Some(machine) = self.hosts[host].machine.as_ref().filter(|_| !effects.is_empty()) {
+            self.coverage.see(host, machine);
+        }
         for effect in effects {
             self.film_effect(host, &effect);
             match effect {

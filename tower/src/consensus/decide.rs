@@ -8,6 +8,7 @@ use crate::ports::Effect;
 use crate::saved::SavedTower;
 use crate::switch::{self, Switch};
 use crate::tower::{Abstain, Ballot};
+use std::{cell::LazyCell, cmp::Reverse};
 use sundog_types::{Effects, Hash, Now, Pubkey, Slot};
 
 impl Consensus {
@@ -153,7 +154,8 @@ impl Consensus {
             return Err(Abstain::Rollback { duplicate });
         }
         let checks = self.config.checks;
-        let is_ancestor = |old| !checks.lockout || self.forks.is_ancestor(old, slot);
+        let ancestors = LazyCell::new(|| self.forks.ancestors(slot).map(Reverse).collect::<Vec<_>>());
+        let is_ancestor = |old| !checks.lockout || ancestors.binary_search(&Reverse(old)).is_ok();
         self.tower.allows(slot, is_ancestor)?;
         if let Some(slot) = self.diverged {
             return Err(Abstain::Diverged { slot });

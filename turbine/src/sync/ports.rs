@@ -16,7 +16,7 @@ use sundog_types::{
 };
 
 /// A link to another node. The shell numbers the links and never reuses a number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct LinkId(u64);
 
 impl LinkId {

@@ -4,6 +4,8 @@ mod bench;
 mod gossip;
 mod keygen;
 mod ledger;
+mod replay;
+mod scenario;
 mod sim;
 mod validator;
 mod votes;
@@ -45,6 +47,11 @@ enum Command {
     Forks(votes::ForksArgs),
     /// Run a cluster in virtual time: the same seed gives the same history.
     Sim(sim::SimArgs),
+    /// Play failures from files, on a localnet or in the simulator, and check what must hold.
+    #[command(subcommand, after_help = scenario::EXAMPLES)]
+    Scenario(scenario::Command),
+    /// Step the nodes of a localnet through what it has recorded, without network.
+    Replay(replay::ReplayArgs),
     /// Measure single parts, or a whole cluster.
     Bench(bench::BenchArgs),
 }
@@ -71,6 +78,8 @@ pub fn main() -> ExitCode {
         Command::Tower(args) => votes::tower(&args),
         Command::Forks(args) => votes::forks(&args),
         Command::Sim(args) => sim::run(&args),
+        Command::Scenario(command) => scenario::run(&command),
+        Command::Replay(args) => replay::run(&args),
         Command::Bench(args) => bench::run(args),
     });
     match done {

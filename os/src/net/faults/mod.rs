@@ -20,12 +20,11 @@
 mod late;
 mod orders;
 mod quic;
-mod rules;
 mod table;
 
 pub use orders::follow;
 pub use quic::QuicSocket;
-pub use rules::{Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesError, Treatment};
+pub use sundog_faults::{Conduct, Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesError, Treatment};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -68,6 +67,7 @@ pub struct Faults(Option<Arc<Point>>);
 
 struct Point {
     table: ArcSwap<Table>,
+    conduct: ArcSwap<Conduct>,
     changed: watch::Sender<u64>,
     late: mpsc::Sender<Late>,
     done: [AtomicU64; Done::COUNT],
@@ -104,8 +104,14 @@ impl Faults {
     pub fn on(rules: &Rules) -> Result<Self, RulesError> {
         let table = Table::new(rules)?;
         let (changed, _) = watch::channel(rules.order);
-        let late = late::start();
-        Ok(Self(Some(Arc::new(Point { table: ArcSwap::from_pointee(table), changed, late, done: Default::default() }))))
+        let (late, conduct) = (late::start(), ArcSwap::from_pointee(rules.conduct.clone()));
+        Ok(Self(Some(Arc::new(Point {
+            table: ArcSwap::from_pointee(table),
+            conduct,
+            changed,
+            late,
+            done: Default::default(),
+        }))))
     }
 
     /// Replaces all rules.
@@ -114,7 +120,10 @@ impl Faults {
     /// If they cannot be followed, or faults are off; the old ones then stay in force.
     pub fn set(&self, rules: &Rules) -> Result<(), RulesError> {
         let point = self.0.as_ref().ok_or(RulesError::Off)?;
-        point.table.store(Arc::new(Table::new(rules)?));
+        let table = Table::new(rules)?;
+        // First, since the table says that the rules are in force.
+        point.conduct.store(Arc::new(rules.conduct.clone()));
+        point.table.store(Arc::new(table));
         point.changed.send_replace(rules.order);
         Ok(())
     }
@@ -123,6 +132,12 @@ impl Faults {
     #[must_use]
     pub fn order(&self) -> Option<u64> {
         self.0.as_ref().map(|point| point.table.load().order())
+    }
+
+    /// What the node itself does wrong; `None` if faults are off.
+    #[must_use]
+    pub fn conduct(&self) -> Option<Arc<Conduct>> {
+        self.0.as_ref().map(|point| point.conduct.load_full())
     }
 
     /// How often something was done.
@@ -225,7 +240,7 @@ mod tests {
             outbound,
             ..PeerRules::default()
         };
-        Rules { order, peers: vec![peer] }
+        Rules { order, peers: vec![peer], ..Rules::default() }
     }
 
     #[test]
@@ -246,7 +261,7 @@ mod tests {
         assert!(faults.set(&bad).is_err());
         assert_eq!(faults.order(), Some(1));
         assert_eq!(faults.fate(Flow::Votes, to, 1), Fate::Never);
-        faults.set(&Rules { order: 3, peers: Vec::new() }).expect("good rules");
+        faults.set(&Rules { order: 3, peers: Vec::new(), ..Rules::default() }).expect("good rules");
         assert_eq!((faults.order(), faults.fate(Flow::Votes, to, 1)), (Some(3), Fate::Now));
     }
 

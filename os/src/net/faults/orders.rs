@@ -1,9 +1,6 @@
 //! Fault rules from whoever started the node, one line at a time.
 
-use super::{
-    Faults,
-    rules::{LINE_BYTES_MAX, Rules},
-};
+use super::{Faults, LINE_BYTES_MAX, Rules};
 use std::io::{self, BufRead, Read as _};
 
 /// Follows the orders of a reader until it ends. An invalid line is logged and changes nothing. After a line that is

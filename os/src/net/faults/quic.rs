@@ -1,6 +1,6 @@
 //! The fault point below QUIC: the library's socket, wrapped in rules.
 
-use super::{Fate, Faults, late::Exit, rules::Flow};
+use super::{Fate, Faults, Flow, late::Exit};
 use bytes::Bytes;
 use quinn::{
     AsyncUdpSocket, Runtime as _, UdpPoller,

@@ -1,9 +1,6 @@
 //! Rules in a form that can be looked up for every packet.
 
-use super::{
-    Done, Fate,
-    rules::{Flow, Rules, RulesError, Treatment},
-};
+use super::{Done, Fate, Flow, Rules, RulesError, Treatment};
 use crate::lock;
 use std::{
     collections::HashMap,
@@ -131,7 +128,7 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::faults::rules::PeerRules;
+    use crate::net::faults::PeerRules;
     use std::collections::BTreeMap;
 
     fn to(port: u16) -> SocketAddr {
@@ -145,7 +142,7 @@ mod tests {
             unheard: unheard.iter().copied().collect(),
             outbound: outbound.iter().copied().collect::<BTreeMap<_, _>>(),
         };
-        Table::new(&Rules { order: 1, peers: vec![peer] }).expect("good rules")
+        Table::new(&Rules { order: 1, peers: vec![peer], ..Rules::default() }).expect("good rules")
     }
 
     fn fate(table: &Table, flow: Flow, port: u16) -> Fate {

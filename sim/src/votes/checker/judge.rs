@@ -35,7 +35,12 @@ impl Checker {
             return Err(Violation::NoTower { node, voted, slots: vote.slots.clone() });
         }
         let root = Slot::new(vote.root.unwrap_or(0));
-        if let Some(&(slot, count)) = vote.slots.iter().find(|(slot, _)| !self.is_on_line(block, Slot::new(*slot))) {
+        let (mut at, mut off_line) = (block, None);
+        for &(slot, count) in vote.slots.iter().rev() {
+            at = self.tree.not_above(at, Slot::new(slot));
+            off_line = Some((slot, count)).filter(|_| self.slot(at).get() != slot).or(off_line);
+        }
+        if let Some((slot, count)) = off_line {
             let until = Slot::new(last_bound(slot, count));
             return Err(Violation::PromiseBroken { node, promise: Slot::new(slot), until, voted });
         }
@@ -108,8 +113,13 @@ impl Checker {
         let counts =
             |block| !self.tree.one_line(block, from) && self.tree.descends(to, self.tree.fork_point(block, from));
         let mut known = vec![None; self.tree.all().len()];
+        let mut on_line = vec![false; known.len()];
+        self.tree.line(from).for_each(|block| on_line[block] = true);
         let mut bound = Voters::default();
-        for promise in self.promises.iter().filter(|promise| is_visible(promise.block)) {
+        for promise in self.promises.iter().rev().filter(|promise| is_visible(promise.block)) {
+            if bound.contains(promise.voter) || on_line[promise.block] {
+                continue;
+            }
             let mut at = promise.block;
             for &(slot, _) in promise.stack.iter().rev().filter(|(slot, count)| last_bound(*slot, *count) >= last) {
                 at = self.tree.not_above(at, Slot::new(slot));
@@ -212,9 +222,9 @@ impl Checker {
         share(self.stake(voters(self.tree[block].notes), self.slot(block))) > 0.52
     }
 
-    /// Whether a block has other versions, and at most 52 % of the stake is for this one.
+    /// Whether a block is invalid or has other versions, and at most 52 % of the stake is for this one.
     fn is_contested(&self, block: BlockId, voters: impl Fn(Votes) -> Voters) -> bool {
-        !self.has_won(block, voters) && self.others(block).next().is_some()
+        !self.has_won(block, voters) && (self.tree[block].notes.is_invalid || self.others(block).next().is_some())
     }
 
     /// By block: whether it is on a version of a block that may still get more than 52 % of the votes but does not have

@@ -40,6 +40,8 @@ pub(crate) struct Votes {
     exact: Voters,
     /// For this block or a descendant.
     behind: Voters,
+    /// Whether only its leader can execute it.
+    is_invalid: bool,
 }
 
 /// A vote as sent.
@@ -73,6 +75,8 @@ pub struct Checker {
     top_root: (BlockId, usize),
     /// The newest confirmed block.
     top_confirmed: BlockId,
+    /// Whether a node was made to compute other bank hashes.
+    pub(crate) has_diverged: bool,
 }
 
 impl Checker {
@@ -97,6 +101,7 @@ impl Checker {
             roots: vec![0; voters.len()],
             top_root: (0, 0),
             top_confirmed: 0,
+            has_diverged: false,
             voters,
         }
     }
@@ -139,7 +144,11 @@ impl Checker {
     /// If another node got a different hash.
     pub fn executed(&mut self, node: usize, slot: Slot, content: Hash, hash: Hash) -> Result<(), Violation> {
         let first = *self.executed.entry(content).or_insert(hash);
-        if first == hash { Ok(()) } else { Err(Violation::HashesDiffer { node, slot, hashes: [first, hash] }) }
+        if first == hash || self.has_diverged {
+            Ok(())
+        } else {
+            Err(Violation::HashesDiffer { node, slot, hashes: [first, hash] })
+        }
     }
 
     /// A node sends a vote. The same vote may be reported more than once.
@@ -180,6 +189,18 @@ impl Checker {
 
     fn known(&self, node: usize, slot: Slot, hash: Hash) -> Result<BlockId, Violation> {
         self.tree.find((slot, hash)).ok_or(Violation::UnknownBlock { node, slot, hash })
+    }
+
+    /// A node computes other bank hashes from now on. Its votes are for blocks that nobody else has, and are not judged.
+    pub(crate) fn diverges(&mut self, node: usize) {
+        (self.has_diverged, self.voters[node].honest) = (true, false);
+    }
+
+    /// A leader has made its block invalid. Votes for it, and for what is built on it, are lost stake to all others.
+    pub(crate) fn invalid(&mut self, block: BlockKey) {
+        if let Some(block) = self.tree.find(block) {
+            self.tree[block].notes.is_invalid = true;
+        }
     }
 
     /// A node died, and may restart from an older root. What it roots then must be on one fork with all other roots,

@@ -1,5 +1,6 @@
 //! The rules that can be broken.
 
+use sundog_scenario::{Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, RECOVERS};
 use sundog_types::{Hash, Slot};
 
 /// A broken rule, with the facts. `node` is the one that broke it, as an index into the list of voters. Stakes are in
@@ -56,7 +57,10 @@ pub enum Violation {
     FalseAlarm { node: usize, slot: Slot },
     /// Some honest node had no new root in time after all faults had healed: 64 slots after the longest remaining
     /// lockout ends.
-    #[error("no common new root by slot {by}: healed at {healed}, roots {roots:?}, the newest then {root}")]
+    #[error(
+        "no common new root by slot {by}: healed at {healed}, roots {}, the newest then {root}",
+        sundog_faults::notation::listed(roots)
+    )]
     Stuck {
         healed: Slot,
         by: Slot,
@@ -65,4 +69,25 @@ pub enum Violation {
         /// The roots of the honest nodes since.
         roots: Vec<Slot>,
     },
+}
+
+impl From<&Violation> for Broken {
+    fn from(violation: &Violation) -> Self {
+        use Violation as V;
+        let rule = match violation {
+            V::RootConflict { .. } | V::RootWentBack { .. } => NO_TWO_ROOTS,
+            V::ConfirmedConflict { .. } | V::Abandoned { .. } => "no confirmed block is left",
+            V::Unconfirmed { .. } => "no confirmation without two thirds",
+            V::WentBack { .. } | V::VotedTwice { .. } | V::PromiseBroken { .. } | V::NoTower { .. } => {
+                NO_BROKEN_LOCKOUT
+            }
+            V::NoSwitchProof { .. } => "no switch without proof",
+            V::Buried { .. } => "no deep vote without two thirds",
+            V::UnknownBlock { .. } | V::HashesDiffer { .. } | V::TwoParents { .. } | V::FalseAlarm { .. } => {
+                "one result for a block"
+            }
+            V::Stuck { .. } => RECOVERS,
+        };
+        Self::new(rule, violation)
+    }
 }

@@ -3,7 +3,7 @@
 //! The blocks are executed here and written straight into the ledger of a stopped node, without signatures and shreds:
 //! at their own pace they would take hours. Then the node is started and asked as clients ask.
 
-use super::{execute::ticked, localnet::OwnLocalnet};
+use super::execute::ticked;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -14,6 +14,7 @@ use solana_signer::Signer as _;
 use solana_system_interface::instruction::{create_account, transfer};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{path::Path, sync::Arc, time::Instant};
+use sundog_cluster::OwnLocalnet;
 use sundog_ledger::Ledger;
 use sundog_node::{Tally, meta_of};
 use sundog_os::{
@@ -92,7 +93,7 @@ pub fn run(args: &GrowthArgs, json: bool) -> anyhow::Result<()> {
 }
 
 fn measure(accounts: u64) -> anyhow::Result<Size> {
-    let mut localnet = OwnLocalnet::new();
+    let mut localnet = OwnLocalnet::new(None)?;
     let cluster = localnet.start(&["--validators", "1"])?;
     localnet.stop();
     let ledger = localnet.layout.dir.join(&cluster.nodes[0].ledger);

@@ -5,7 +5,6 @@ mod execute;
 mod forkchoice;
 mod gossip;
 mod growth;
-mod localnet;
 mod parts;
 mod tps;
 mod turns;

@@ -1,17 +1,16 @@
 //! `sundog sim --scenario chaos`.
 
-use super::SimArgs;
-use crate::sim::votes::{self, VotesConfig, VotesOutcome, checker::Standstill};
+use super::{SimArgs, page, search};
+use crate::sim::{
+    chaos::{self, ChaosConfig, ChaosOutcome},
+    search::{Outcome, Trial},
+    votes::{self, VotesConfig, VotesOutcome},
+};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
-use std::{fmt::Display, ops::Range};
-use sundog_cluster::page::write_replay;
+use std::{fmt::Display, ops::Range, path::PathBuf};
+use sundog_scenario::Without;
 use sundog_terminal::{say, say_json};
-use sundog_tower::Checks;
-use sundog_watch::Recording;
-
-/// How many seeds to run between progress reports.
-const PROGRESS_SEEDS: u64 = 200;
 
 /// What goes wrong in the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -20,24 +19,13 @@ enum Scenario {
     Chaos,
 }
 
-/// A check that honest nodes can be made to skip.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Check {
-    /// The proof that is needed to switch forks.
-    Switch,
-    /// The lockouts of earlier votes.
-    Lockout,
-    /// Two thirds of the stake behind a vote that is deep in the tower.
-    Threshold,
-}
-
 /// Arguments of the scenario.
 #[derive(Args)]
 pub struct ChaosArgs {
     /// Search for broken rules instead: exits with code 1 and the seed if one is found.
     #[arg(long, value_enum)]
     scenario: Option<Scenario>,
-    /// Range of seeds to run, as FROM..TO, without TO itself. Default: only the one of --seed.
+    /// Range of seeds to run, as FROM..TO, without TO itself, on all processors. Default: only the one of --seed.
     #[arg(long, requires = "scenario", value_parser = range)]
     seeds: Option<Range<u64>>,
     /// Run whole nodes, with banks, shreds and disks, which is far slower. Default for --nodes: 4 or 5, as the seed
@@ -46,7 +34,17 @@ pub struct ChaosArgs {
     whole: bool,
     /// Leave out a check, to see that the search finds what it prevents.
     #[arg(long, requires = "scenario", value_enum)]
-    without: Option<Check>,
+    without: Option<Without>,
+    /// The scenario file to write. With --seeds: the smallest that breaks the same rule, by default seed-N.toml. With one
+    /// seed: its steps as they are.
+    #[arg(long, requires = "scenario", value_name = "FILE")]
+    pub(super) out: Option<PathBuf>,
+    /// How many runs may be spent on shrinking. Default: 5000, or 300 with --whole.
+    #[arg(long, requires = "seeds", value_name = "RUNS")]
+    pub(super) shrink: Option<usize>,
+    /// Go on after a broken rule, list each seed that breaks one, and shrink the first.
+    #[arg(long, requires = "seeds")]
+    pub(super) keep_going: bool,
 }
 
 impl ChaosArgs {
@@ -62,20 +60,6 @@ fn range(text: &str) -> anyhow::Result<Range<u64>> {
     Ok(from..to)
 }
 
-/// The results of all seeds.
-#[derive(serde::Serialize)]
-struct Found {
-    seeds: u64,
-    slots: u64,
-    votes: u64,
-    /// Runs with lies in which no new root came in time, because the rules allowed no node to continue.
-    late: u64,
-    /// How many of these had votes divided among versions of a block.
-    versions: u64,
-    /// The first violation.
-    first: Option<VotesOutcome>,
-}
-
 /// Runs the seeds until a rule is broken.
 ///
 /// # Errors
@@ -83,69 +67,63 @@ struct Found {
 pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     // Whole nodes log a lot themselves.
     sundog_shell::log_to_stderr(if args.chaos.whole { "off,sundog_validator::cli=info" } else { "info" });
-    play(args)
-}
-
-fn play(args: &SimArgs) -> anyhow::Result<()> {
-    let checks = Checks {
-        switch: args.chaos.without != Some(Check::Switch),
-        lockout: args.chaos.without != Some(Check::Lockout),
-        threshold: args.chaos.without != Some(Check::Threshold),
-        ..Checks::default()
-    };
     let nodes = args.nodes.map(usize::from);
     let most = if args.chaos.whole { 16 } else { 200 };
     ensure!(nodes.is_none_or(|nodes| (3..=most).contains(&nodes)), "chaos runs 3 to {most} nodes");
     ensure!(args.slots.is_none_or(|slots| (50..=100_000).contains(&slots)), "chaos lasts 50 to 100,000 slots");
-    if args.chaos.whole {
-        let seeds = args.chaos.seeds.clone().unwrap_or(args.seed..args.seed + 1);
-        return super::whole::run(seeds, args);
-    }
-    let usual = VotesConfig::default();
-    let config = VotesConfig { seed: args.seed, nodes, checks, slots: args.slots.unwrap_or(usual.slots), ..usual };
-    let Some(seeds) = args.chaos.seeds.clone() else {
-        let outcome = match &args.page {
-            None => votes::run(&config),
-            Some(path) => {
-                let (outcome, batch) = votes::film(&config);
-                write_replay(path, &Recording::new(batch, |_| Vec::new()))?;
-                outcome
-            }
-        };
-        tell(&outcome, args.json);
-        return verdict(outcome.seed, outcome.violation.as_ref());
+    let draw = |seed| {
+        if args.chaos.whole {
+            return chaos::scenario(&ChaosConfig {
+                seed,
+                nodes,
+                slots: args.slots.unwrap_or(ChaosConfig::default().slots),
+            });
+        }
+        let usual = VotesConfig::default();
+        votes::scenario(&VotesConfig {
+            seed,
+            nodes,
+            without: args.chaos.without,
+            slots: args.slots.unwrap_or(usual.slots),
+            ..usual
+        })
     };
-    let mut found = Found { seeds: 0, slots: 0, votes: 0, late: 0, versions: 0, first: None };
-    for seed in seeds {
-        let outcome = votes::run(&VotesConfig { seed, ..config });
-        found.seeds += 1;
-        found.slots += outcome.slots;
-        found.votes += outcome.votes;
-        found.late += u64::from(outcome.late);
-        found.versions += u64::from(outcome.late && outcome.standstill == Some(Standstill::Versions));
-        if outcome.violation.is_some() {
-            found.first = Some(outcome);
-            break;
-        }
-        if found.seeds.is_multiple_of(PROGRESS_SEEDS) {
-            tracing::info!("{} seeds, {} slots, {} votes: every rule held", found.seeds, found.slots, found.votes);
-        }
+    let scenario = match args.chaos.seeds.clone() {
+        // Of whole nodes, a range of one seed is told as that seed.
+        Some(seeds) if !args.chaos.whole || seeds.end - seeds.start > 1 => return search::run(args, seeds, draw),
+        seeds => draw(seeds.map_or(args.seed, |seeds| seeds.start)),
+    };
+    args.chaos.out.iter().try_for_each(|path| search::write(path, &scenario))?;
+    let Trial { scenario, outcome, broken, .. } = Trial::of(scenario);
+    let why = broken.map(|(broken, _)| broken.why);
+    match &args.page {
+        Some(path) if args.chaos.whole => page::write(path, &mut chaos::play(&scenario).2, why.clone())?,
+        Some(path) => page::write_alone(path, &scenario)?,
+        None => {}
     }
-    if args.json {
-        say_json(&found);
-    } else {
-        let Found { seeds, slots, votes, late, versions, .. } = &found;
-        say(format_args!(
-            "{seeds} seeds  {slots} slots  {votes} votes  {late} late, {versions} of them over two versions"
-        ));
+    match &outcome {
+        _ if args.json => say_json(&outcome),
+        Outcome::Alone(outcome) => tell_alone(outcome),
+        Outcome::Whole(outcome) => tell_whole(outcome),
+        Outcome::Panicked { .. } => {}
     }
-    found.first.as_ref().map_or(Ok(()), |outcome| verdict(outcome.seed, outcome.violation.as_ref()))
+    verdict(scenario.sim.seed, why.as_ref())
 }
 
-fn tell(outcome: &VotesOutcome, json: bool) {
-    if json {
-        return say_json(outcome);
+fn tell_whole(outcome: &ChaosOutcome) {
+    for (node, (stake, root)) in outcome.stakes.iter().zip(&outcome.roots).enumerate() {
+        say(format_args!("node {node}  stake {stake:>5}  root {root:>5}"));
     }
+    let ChaosOutcome { slots, blocks, votes, crashes, cuts, .. } = outcome;
+    say(format_args!("{slots} slots  {blocks} blocks  {votes} votes  {crashes} crashes  {cuts} cuts"));
+    say(format_args!("a leader's lie: {}", outcome.lie.unwrap_or("none")));
+    if let (Some(slots), Some(allowed)) = (outcome.recovered_in, outcome.allowed) {
+        say(format_args!("a new root everywhere {slots} slots after the faults, {allowed} allowed"));
+    }
+    say(format_args!("history {}", outcome.history));
+}
+
+fn tell_alone(outcome: &VotesOutcome) {
     for (node, root) in outcome.roots.iter().enumerate() {
         let stake = outcome.stakes.get(node).map_or_else(|| "a twin".to_owned(), ToString::to_string);
         say(format_args!("node {node}  stake {stake:>7}  root {root:>5}"));
@@ -165,20 +143,6 @@ pub(super) fn verdict(seed: u64, violation: Option<&impl Display>) -> anyhow::Re
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn played(arguments: &str) -> Result<(), String> {
-        let words = ["--scenario", "chaos"].into_iter().chain(arguments.split(' '));
-        play(&sundog_terminal::invocation::parse(words).expect("arguments")).map_err(|error| error.to_string())
-    }
-
-    #[test]
-    fn a_broken_rule_is_an_error_that_names_the_seed() {
-        assert_eq!(played("--seed 3"), Ok(()));
-        let error = played("--seeds 0..20 --without lockout").expect_err("a search finds it");
-        let seed = error.strip_prefix("seed ").and_then(|rest| rest.split(':').next()).expect("the seed comes first");
-        assert!(seed.parse::<u64>().is_ok_and(|seed| seed < 20), "{error}");
-        assert_eq!(played(&format!("--seed {seed} --without lockout")), Err(error), "and plays again");
-    }
 
     #[test]
     fn seeds_are_a_range_with_something_in_it() {

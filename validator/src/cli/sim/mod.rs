@@ -2,10 +2,10 @@
 
 mod chaos;
 mod gossip;
-mod page;
+pub(super) mod page;
 mod report;
+mod search;
 mod turbine;
-mod whole;
 
 use crate::sim::{Network, OnViolation, World, WorldConfig};
 use clap::{Args, Subcommand};

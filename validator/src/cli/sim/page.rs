@@ -9,7 +9,7 @@ use sundog_shell::run::shreds::SlotShreds;
 use sundog_watch::{Answer, Question, Recording, Who};
 
 /// Writes the notes of a world, with the shreds that its ledgers tell of.
-pub(super) fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::Result<()> {
+pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::Result<()> {
     let batch = world.end_film(broken);
     let ask = |question| {
         let Question::Shreds(slot) = question else { return Vec::new() };
@@ -20,4 +20,9 @@ pub(super) fn write(path: &Path, world: &mut World, broken: Option<String>) -> a
         answers.collect()
     };
     write_replay(path, &Recording::new(batch, ask))
+}
+
+/// Plays a scenario of consensus alone, and writes its notes.
+pub fn write_alone(path: &Path, scenario: &sundog_scenario::Scenario) -> anyhow::Result<()> {
+    write_replay(path, &Recording::new(crate::sim::votes::film(scenario).1, |_| Vec::new()))
 }

@@ -11,7 +11,6 @@ mod setup;
 mod swap;
 mod tip;
 
-use super::localnet::OwnLocalnet;
 use carrier::{Batch, Carrier};
 use clap::{Args, value_parser};
 use confirmations::Confirmations;
@@ -25,6 +24,7 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use sundog_cluster::OwnLocalnet;
 use sundog_cluster::{Cluster, ClusterNode, Layout};
 use sundog_os::{disk::files, net::client::Client};
 use sundog_terminal::{say, say_json};
@@ -77,7 +77,7 @@ pub fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
     if let (Some(url), Some(faucet)) = (&args.url, &args.faucet) {
         return measure(args, url, faucet, json);
     }
-    let mut localnet = OwnLocalnet::new();
+    let mut localnet = OwnLocalnet::new(None)?;
     let cluster = localnet.start(args.fast.then_some("--fast").as_slice())?;
     measure(args, &cluster.nodes[0].rpc, &localnet.layout.dir.join(&cluster.faucet), json)
 }

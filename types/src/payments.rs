@@ -1,12 +1,12 @@
 //! Plain system transfers: what the faucet, the benchmarks and the tests send.
 
+use crate::{Hash, Pubkey};
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use solana_message::{Message, VersionedMessage};
 use solana_signer::Signer as _;
 use solana_system_interface::instruction;
 use solana_transaction::versioned::VersionedTransaction;
-use sundog_types::{Hash, Pubkey};
 
 /// A signed transfer of `lamports` from `payer` to `to`.
 #[must_use]
@@ -23,9 +23,19 @@ pub fn signed(payer: &Keypair, instructions: &[Instruction], blockhash: Hash) ->
 }
 
 /// The compute budget program.
-pub(crate) const COMPUTE_BUDGET: Pubkey = Pubkey::from_str_const("ComputeBudget111111111111111111111111111111");
+pub const COMPUTE_BUDGET: Pubkey = Pubkey::from_str_const("ComputeBudget111111111111111111111111111111");
 /// More compute units than a transfer can use: the number is added to it.
 const UNITS: u32 = 10_000;
+
+/// The instructions that ask for compute units, and that bid a price for each, in micro-lamports.
+#[must_use]
+pub fn budget(units: u32, price: u64) -> [Instruction; 2] {
+    [[&[2][..], &units.to_le_bytes()].concat(), [&[3][..], &price.to_le_bytes()].concat()].map(|data| Instruction {
+        program_id: COMPUTE_BUDGET,
+        accounts: Vec::new(),
+        data,
+    })
+}
 
 /// As [`transfer`], but another transaction for every number below a million: without it, two equal payments on one
 /// blockhash would be one transaction, and only one would be made.
@@ -36,9 +46,7 @@ pub fn numbered_transfer(
     lamports: u64,
     (blockhash, number): (Hash, u32),
 ) -> VersionedTransaction {
-    let mut units = vec![2];
-    units.extend_from_slice(&(UNITS + number % 1_000_000).to_le_bytes());
-    let limit = Instruction { program_id: COMPUTE_BUDGET, accounts: Vec::new(), data: units };
+    let [limit, _] = budget(UNITS + number % 1_000_000, 0);
     signed(payer, &[limit, instruction::transfer(&payer.pubkey(), to, lamports)], blockhash)
 }
 
@@ -51,15 +59,5 @@ mod tests {
         let payer = Keypair::new_from_array([1; 32]);
         let pay = |number| numbered_transfer(&payer, &Pubkey::new_from_array([2; 32]), 5, (Hash::default(), number));
         assert_ne!(pay(1).signatures, pay(2).signatures);
-        let bytes = bincode::serialize(&pay(3)).expect("a transaction serialises");
-        assert!(sundog_gulfstream::check(&bytes).is_ok());
-    }
-
-    #[test]
-    fn a_transfer_passes_the_checks_of_gulf_stream() {
-        let payer = Keypair::new_from_array([1; 32]);
-        let transfer = transfer(&payer, &Pubkey::new_from_array([2; 32]), 5, Hash::default());
-        let bytes = bincode::serialize(&transfer).expect("a transaction serialises");
-        assert!(sundog_gulfstream::check(&bytes).is_ok());
     }
 }

@@ -1,34 +1,43 @@
-//! A localnet that runs only for one measurement.
+//! A localnet that runs only for one measurement or scenario.
 
+use super::{Cluster, Layout, continues};
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
-use sundog_cluster::{Cluster, Layout, continues};
 use sundog_os::{disk::files, net::client::Client};
 
 /// How long it may take to start: on a busy machine, processes wait for their turn.
 const START_WAIT: Duration = Duration::from_secs(180);
 
 /// A localnet in its own directory.
-pub(super) struct OwnLocalnet {
+pub struct OwnLocalnet {
     pub layout: Layout,
+    /// 0 for free ports.
+    pub rpc_port: u16,
     child: Option<Child>,
+    _temporary: Option<tempfile::TempDir>,
 }
 
 impl OwnLocalnet {
-    /// One that has never run.
-    pub(super) fn new() -> Self {
-        let directory = std::env::temp_dir().join(format!("sundog-bench-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&directory);
-        Self { layout: Layout::new(&directory), child: None }
+    /// One that does not run yet: in a directory that stays, or else in a temporary one.
+    pub fn new(directory: Option<&std::path::Path>) -> anyhow::Result<Self> {
+        let temporary = directory.is_none().then(|| tempfile::TempDir::with_prefix("sundog-")).transpose()?;
+        let layout =
+            Layout::new(directory.or(temporary.as_ref().map(tempfile::TempDir::path)).expect("one of the two"));
+        if super::control::answers(&layout) {
+            bail!("a localnet runs in {}; name another directory", layout.dir.display());
+        }
+        Ok(Self { layout, rpc_port: 0, child: None, _temporary: temporary })
     }
 
     /// Starts it with these flags, and waits until every node is ready by the localnet's own criterion.
-    pub(super) fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
-        let child = self.command().args(["--rpc-port", "0"]).args(flags).spawn();
+    pub fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
+        let mut command = self.command();
+        sundog_os::kernel::parent::end_with_parent(&mut command);
+        let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
         let child = self.child.insert(child.context("the localnet cannot be started")?);
         let deadline = Instant::now() + START_WAIT;
         while Instant::now() < deadline {
@@ -47,9 +56,10 @@ impl OwnLocalnet {
     }
 
     /// Stops it. Its directory stays.
-    pub(super) fn stop(&mut self) {
+    pub fn stop(&mut self) {
         let Some(mut child) = self.child.take() else { return };
-        if !self.command().arg("down").status().is_ok_and(|status| status.success()) {
+        // One that does not answer may be ending already, as after Ctrl-C.
+        if super::control::ask(&self.layout, &super::control::Request::Down).is_err() {
             let _ = child.kill();
         }
         let _ = child.wait();
@@ -65,6 +75,5 @@ impl OwnLocalnet {
 impl Drop for OwnLocalnet {
     fn drop(&mut self) {
         self.stop();
-        let _ = std::fs::remove_dir_all(&self.layout.dir);
     }
 }

@@ -1,5 +1,6 @@
-//! What is to be done to packets: plain data, checked before it takes effect.
+//! What one node is to do wrong: plain data, checked before it takes effect.
 
+use crate::Conduct;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -101,6 +102,9 @@ pub struct Rules {
     pub order: u64,
     /// The peers whose packets are affected.
     pub peers: Vec<PeerRules>,
+    /// The faults of the node itself.
+    #[serde(default)]
+    pub conduct: Conduct,
 }
 
 /// Why rules cannot be followed.
@@ -175,7 +179,7 @@ mod tests {
             unheard: [Flow::Gossip, Flow::Sync].into(),
             outbound: [(Flow::Turbine, treatment)].into(),
         };
-        let rules = Rules { order: u64::MAX, peers: vec![peer] };
+        let rules = Rules { order: u64::MAX, peers: vec![peer], ..Rules::default() };
         let line = serde_json::to_string(&rules).expect("rules serialise");
         assert_eq!(Rules::read(&line).expect("good rules"), rules, "{line}");
     }
@@ -190,7 +194,8 @@ mod tests {
         refused("{\"order\":1,\"peers\":[],\"more\":1}", "more");
         refused("", "not fault rules");
         let peers = |peer: &PeerRules, count| {
-            serde_json::to_string(&Rules { order: 1, peers: vec![peer.clone(); count] }).expect("rules serialise")
+            serde_json::to_string(&Rules { order: 1, peers: vec![peer.clone(); count], ..Rules::default() })
+                .expect("rules serialise")
         };
         refused(&peers(&PeerRules::default(), PEERS_MAX + 1), "peers");
         let addresses = vec![([127, 0, 0, 1], 1).into(); ADDRESSES_MAX + 1];

@@ -1,9 +1,8 @@
-//! The faults set on purpose in a localnet's network, and the rules that each node must follow for them.
+//! The faults set on purpose in a cluster, and the rules that each node must follow for them.
 
-use anyhow::bail;
+use crate::{Act, Conduct, Fault, File, Flow, Link, NodeFault, PeerRules, Refusal, Rules, Treatment, Verb, refuse};
 use serde::{Deserialize, Serialize};
-use std::{fmt, net::SocketAddr};
-use sundog_os::net::faults::{Flow, PeerRules, Rules, Treatment};
+use std::net::SocketAddr;
 
 /// The faults set on purpose. By default there are none.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -15,19 +14,9 @@ pub struct Network {
     pub links: Vec<Link>,
     /// Nodes whose processes are halted.
     pub paused: Vec<usize>,
-}
-
-/// One direction of a link between two nodes, and what happens there.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Link {
-    /// The sender.
-    pub from: usize,
-    /// The receiver.
-    pub to: usize,
-    /// The protocols affected; all, if none is named.
-    pub protocols: Vec<Flow>,
-    /// What happens to the traffic.
-    pub treatment: Treatment,
+    /// What single nodes do wrong: at most one fault of a kind for each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<NodeFault>,
 }
 
 /// A node as others see it.
@@ -44,19 +33,88 @@ impl Network {
         *self == Self::default()
     }
 
+    /// Takes what a verb leaves behind among so many nodes.
+    ///
+    /// # Errors
+    /// If the verb does not fit these nodes. Nothing is changed then.
+    pub fn apply(&mut self, verb: &Verb, nodes: usize) -> Result<(), Refusal> {
+        if let Some(node) = verb.nodes().into_iter().find(|node| *node >= nodes) {
+            refuse!("there is no node {node}; nodes are 0 to {}", nodes.saturating_sub(1));
+        }
+        match verb {
+            Verb::Partition(groups) => self.partition(groups, nodes)?,
+            Verb::Heal => self.heal(),
+            Verb::Link(order) => {
+                order.check()?;
+                order.links(nodes).for_each(|link| self.treat(link));
+            }
+            Verb::Fault(new) => {
+                new.check(nodes)?;
+                self.faults.retain(|old| !new.replaces(old));
+                self.faults.push(new.clone());
+            }
+            Verb::Act(node, Act::Lose { what: File::Ledger }) => self.undo(&Fault::Corrupt.of(*node), nodes),
+            Verb::Act(..) | Verb::Add | Verb::HardFork(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Removes what a verb has left behind, unless a later one has replaced it.
+    pub fn undo(&mut self, verb: &Verb, nodes: usize) {
+        match verb {
+            Verb::Partition(groups) if *groups == self.groups => self.groups.clear(),
+            Verb::Link(order) => {
+                for mut link in order.links(nodes) {
+                    let lasts = |flow: &Flow| {
+                        link.carries(*flow) && self.treatment(link.from, link.to, *flow) == Some(link.treatment)
+                    };
+                    link.protocols = Flow::ALL.into_iter().filter(lasts).collect();
+                    if !link.protocols.is_empty() {
+                        self.treat(Link { treatment: Treatment::default(), ..link });
+                    }
+                }
+            }
+            Verb::Fault(fault) => self.faults.retain(|other| other != fault),
+            _ => {}
+        }
+    }
+
+    /// What is done to one protocol on one direction of a link, apart from a partition.
+    #[must_use]
+    pub fn treatment(&self, from: usize, to: usize, flow: Flow) -> Option<Treatment> {
+        self.links
+            .iter()
+            .find(|link| (link.from, link.to) == (from, to) && link.carries(flow))
+            .map(|link| link.treatment)
+    }
+
+    /// Whether a node has this fault.
+    #[must_use]
+    pub fn has(&self, node: usize, fault: Fault) -> bool {
+        self.faults.contains(&NodeFault { node, fault })
+    }
+
+    /// What a node does wrong among the nodes with these identities.
+    #[must_use]
+    pub fn conduct(&self, node: usize, identities: impl Iterator<Item = String>) -> Conduct {
+        let faults: Vec<_> =
+            self.faults.iter().filter(|fault| fault.node == node).map(|own| own.fault.clone()).collect();
+        Conduct { identities: identities.filter(|_| !faults.is_empty()).collect(), faults }
+    }
+
     /// Splits `nodes` nodes into groups, which replace the previous ones.
-    pub fn partition(&mut self, groups: &[Vec<usize>], nodes: usize) -> anyhow::Result<()> {
+    pub fn partition(&mut self, groups: &[Vec<usize>], nodes: usize) -> Result<(), Refusal> {
         let mut grouped = vec![false; nodes];
         for node in groups.iter().flatten() {
             match grouped.get_mut(*node) {
-                None => bail!("there is no node {node}; nodes are 0 to {}", nodes.saturating_sub(1)),
-                Some(grouped) if *grouped => bail!("node {node} is named twice; a node is in one group"),
+                None => refuse!("there is no node {node}; nodes are 0 to {}", nodes.saturating_sub(1)),
+                Some(grouped) if *grouped => refuse!("node {node} is named twice; a node is in one group"),
                 Some(grouped) => *grouped = true,
             }
         }
         let rest = usize::from(grouped.contains(&false));
         if groups.iter().filter(|group| !group.is_empty()).count() + rest < 2 {
-            bail!("all nodes are in one group, which separates nobody; name two groups, or `heal` the network");
+            refuse!("all nodes are in one group, which separates nobody; name two groups, or `heal` the network");
         }
         self.groups = groups.to_vec();
         Ok(())
@@ -64,7 +122,7 @@ impl Network {
 
     /// Sets the treatment of one direction of a link. It replaces everything set there before for the same protocols:
     /// only the newest treatment of a protocol counts. One that does nothing only removes the old ones.
-    pub fn treat(&mut self, link: Link) {
+    fn treat(&mut self, link: Link) {
         let named = |link: &Link| if link.protocols.is_empty() { Flow::ALL.to_vec() } else { link.protocols.clone() };
         let new = named(&link);
         for old in self.links.iter_mut().filter(|old| (old.from, old.to) == (link.from, link.to)) {
@@ -79,10 +137,11 @@ impl Network {
         }
     }
 
-    /// Removes all partitions and treatments. Halted nodes stay halted.
-    pub fn heal(&mut self) {
+    /// Removes all faults. Halted nodes stay halted.
+    fn heal(&mut self) {
         self.groups.clear();
         self.links.clear();
+        self.faults.clear();
     }
 
     /// The group that a node is in, counted from 0; `None` without a partition.
@@ -124,7 +183,7 @@ impl Network {
                 peers.push(peer);
             }
         }
-        Rules { order, peers }
+        Rules { order, peers, conduct: self.conduct(node, endpoints.iter().map(|place| place.identity.clone())) }
     }
 
     /// As the page shows it among this many nodes, of which some are down.
@@ -141,6 +200,7 @@ impl Network {
             links: self.links.iter().map(link).collect(),
             paused: self.paused.clone(),
             down,
+            faults: self.faults.iter().map(NodeFault::sentence).collect(),
         }
     }
 
@@ -150,29 +210,6 @@ impl Network {
         let groups = self.groups.iter().chain([&rest]).filter(|group| !group.is_empty());
         let text = |group: &Vec<usize>| group.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         (!self.groups.is_empty()).then(|| groups.map(text).collect::<Vec<_>>().join(" | "))
-    }
-}
-
-impl fmt::Display for Link {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Treatment { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
-        write!(f, "{} to {}:", self.from, self.to)?;
-        let facts = [
-            block.then(|| "blocked".to_owned()),
-            (loss_percent > 0.0).then(|| format!("loses {loss_percent} %")),
-            (delay_ms > 0).then(|| format!("{delay_ms} ms late")),
-            (jitter_ms > 0).then(|| format!("up to {jitter_ms} ms jitter")),
-            (duplicate_percent > 0.0).then(|| format!("doubles {duplicate_percent} %")),
-            rate_kbit.map(|rate| format!("{rate} kbit/s")),
-        ];
-        for (place, fact) in facts.into_iter().flatten().enumerate() {
-            write!(f, "{} {fact}", if place > 0 { "," } else { "" })?;
-        }
-        if !self.protocols.is_empty() {
-            let names: Vec<String> = self.protocols.iter().map(|flow| format!("{flow:?}").to_lowercase()).collect();
-            write!(f, " ({})", names.join(", "))?;
-        }
-        Ok(())
     }
 }
 
@@ -215,7 +252,7 @@ mod tests {
         text.join(" ")
     }
 
-    fn partitioned(groups: &[&[usize]], nodes: usize) -> anyhow::Result<Network> {
+    fn partitioned(groups: &[&[usize]], nodes: usize) -> Result<Network, Refusal> {
         let mut network = Network::default();
         network.partition(&groups.iter().map(|group| group.to_vec()).collect::<Vec<_>>(), nodes)?;
         Ok(network)
@@ -302,5 +339,25 @@ mod tests {
         assert_eq!((does(&network, Flow::Repair), network.links.len()), ((7.0, 0), 1));
         lay(&mut network, &[], 0.0, 0);
         assert!(network.is_whole());
+    }
+
+    #[test]
+    fn the_end_of_a_fault_leaves_the_one_that_replaced_it() {
+        let pairs = [
+            ("partition 0", "partition 1"),
+            ("lag 1 5", "lag 1 9"),
+            ("withhold 1 votes", "withhold 1 shreds"),
+            ("link all all --loss 5", "link 0 1 --delay 5 --protocol gossip"),
+        ];
+        for lines in pairs {
+            let [first, second] = [lines.0, lines.1].map(|line| line.parse::<crate::Order>().unwrap().verb);
+            let [mut both, mut alone] = <[Network; 2]>::default();
+            both.apply(&first, 3).and(both.apply(&second, 3)).and(alone.apply(&second, 3)).unwrap();
+            both.undo(&first, 3);
+            assert_eq!(both, alone);
+            assert_eq!(serde_json::from_value::<Network>(serde_json::json!(both)).unwrap(), both);
+            both.undo(&second, 3);
+            assert!(both.is_whole(), "{both:?}");
+        }
     }
 }

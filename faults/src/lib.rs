@@ -1,0 +1,46 @@
+//! Name what can go wrong: verbs that read the same on the command line and in a file, and the faults that they leave.
+//!
+//! # Design
+//!
+//! ```text
+//!   "lag 2 20 --for 5s" --> Order --> Network (all that is wrong now) --> Rules of each node: its packets, its Conduct
+//!                             `-----> Timers --(when due)--> undone
+//! ```
+//!
+//! A localnet and the simulator both keep a [`Network`], so a verb means the same in both.
+//!
+//! # Invariants
+//! - What a verb prints reads back as the same verb.
+//! - When a fault's time is over, only that fault ends, and not one that has replaced it.
+//!
+//! # What this crate does not know
+//! How a fault is brought about.
+
+mod fault;
+mod link;
+mod network;
+pub mod notation;
+mod order;
+mod rules;
+mod timers;
+mod verb;
+
+pub use fault::{Conduct, Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, Withheld};
+pub use link::{End, Link, LinkOrder};
+pub use network::{Endpoint, Network};
+pub use notation::Span;
+pub use order::Order;
+pub use rules::{Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesError, Treatment};
+pub use timers::Timers;
+pub use verb::{Act, File, Verb};
+
+/// Why a verb cannot be read or carried out, with the remedy.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Refusal(pub String);
+
+/// Returns a [`Refusal`] with this message.
+#[macro_export]
+macro_rules! refuse {
+    ($($message:tt)*) => { return Err($crate::Refusal(format!($($message)*)).into()) };
+}

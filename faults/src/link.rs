@@ -1,0 +1,193 @@
+//! Faults of the links between nodes.
+
+use crate::{
+    Flow, Refusal, Treatment,
+    notation::{self, listed, word},
+    refuse,
+};
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use std::{fmt, str::FromStr};
+
+/// One direction of a link between two nodes, and what happens there.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Link {
+    /// The sender.
+    pub from: usize,
+    /// The receiver.
+    pub to: usize,
+    /// The protocols affected; all, if none is named.
+    pub protocols: Vec<Flow>,
+    /// What happens to the traffic.
+    pub treatment: Treatment,
+}
+
+impl Link {
+    /// Whether it affects this protocol.
+    #[must_use]
+    pub fn carries(&self, flow: Flow) -> bool {
+        self.protocols.is_empty() || self.protocols.contains(&flow)
+    }
+}
+
+impl fmt::Display for Link {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Treatment { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
+        write!(f, "{} to {}:", self.from, self.to)?;
+        let facts = [
+            block.then(|| "blocked".to_owned()),
+            (loss_percent > 0.0).then(|| format!("loses {loss_percent} %")),
+            (delay_ms > 0).then(|| format!("{delay_ms} ms late")),
+            (jitter_ms > 0).then(|| format!("up to {jitter_ms} ms jitter")),
+            (duplicate_percent > 0.0).then(|| format!("doubles {duplicate_percent} %")),
+            rate_kbit.map(|rate| format!("{rate} kbit/s")),
+        ];
+        for (place, fact) in facts.into_iter().flatten().enumerate() {
+            write!(f, "{} {fact}", if place > 0 { "," } else { "" })?;
+        }
+        if !self.protocols.is_empty() {
+            let names: Vec<String> = self.protocols.iter().map(|flow| format!("{flow:?}").to_lowercase()).collect();
+            write!(f, " ({})", names.join(", "))?;
+        }
+        Ok(())
+    }
+}
+
+/// An end of links: one node, or with `None` all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct End(pub Option<usize>);
+
+impl FromStr for End {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        (!text.eq_ignore_ascii_case("all")).then(|| notation::node(text)).transpose().map(Self)
+    }
+}
+
+/// What should happen on a link.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LinkOrder {
+    /// The two nodes.
+    pub ends: (End, End),
+    /// Whether only what the first node sends to the second is affected.
+    pub one_way: bool,
+    /// The protocols affected; all, if none is named.
+    pub protocols: Vec<Flow>,
+    /// What happens to the traffic.
+    pub treatment: Treatment,
+}
+
+impl LinkOrder {
+    /// A treatment of all that one end sends to the other.
+    #[must_use]
+    pub const fn one_way(from: Option<usize>, to: Option<usize>, treatment: Treatment) -> Self {
+        Self { ends: (End(from), End(to)), one_way: true, protocols: Vec::new(), treatment }
+    }
+
+    /// The links that it names among so many nodes.
+    pub fn links(&self, nodes: usize) -> impl Iterator<Item = Link> {
+        let is = |end: End, node| end.0.is_none_or(|end| end == node);
+        let names = move |from, to| is(self.ends.0, from) && is(self.ends.1, to);
+        let pairs = (0..nodes).flat_map(move |from| (0..nodes).map(move |to| (from, to)));
+        let named =
+            pairs.filter(move |&(from, to)| from != to && (names(from, to) || !self.one_way && names(to, from)));
+        named.map(|(from, to)| Link { from, to, protocols: self.protocols.clone(), treatment: self.treatment })
+    }
+
+    /// Whether it blocks or mends, and does nothing else.
+    #[must_use]
+    pub fn only_blocks(&self) -> bool {
+        self.treatment == Treatment { block: self.treatment.block, ..Treatment::default() }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), Refusal> {
+        if let Some(node) = self.ends.0.0.filter(|_| self.ends.0 == self.ends.1) {
+            refuse!("node {node} has no link to itself; name two nodes");
+        }
+        if self.protocols == [Flow::Sync] && !self.only_blocks() {
+            refuse!(
+                "bulk sync runs over TCP, which lost and late packets do not affect; give it --block, or another --protocol"
+            );
+        }
+        self.treatment.validate().map_err(|error| Refusal(error.to_string()))
+    }
+}
+
+impl fmt::Display for LinkOrder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let end = |end: End| end.0.map_or_else(|| "all".to_owned(), |node| node.to_string());
+        write!(f, "link {} {}", end(self.ends.0), end(self.ends.1))?;
+        let Treatment { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
+        let number = |name, number: f64| (number != 0.0).then(|| format!("{name}={number}"));
+        let flags = [
+            self.one_way.then(|| "one-way".to_owned()),
+            block.then(|| "block".to_owned()),
+            number("loss", loss_percent),
+            number("delay", delay_ms.into()),
+            number("jitter", jitter_ms.into()),
+            number("duplicate", duplicate_percent),
+            rate_kbit.map(|rate| format!("rate={rate}")),
+            (!self.protocols.is_empty()).then(|| format!("protocol={}", listed(self.protocols.iter().map(word)))),
+        ];
+        flags.iter().flatten().try_for_each(|flag| write!(f, " --{flag}"))
+    }
+}
+
+/// Arguments of `sundog localnet link`.
+#[derive(Args)]
+#[command(after_help = "\
+Loss, delay, jitter, duplicates and the rate are for packets (gossip, Turbine, repair, votes, transactions). Bulk sync runs
+over TCP and is only affected by --block, which cuts its connections. JSON-RPC and metrics are never touched. In each protocol
+only the newest order for a link counts.
+
+Examples:
+  sundog localnet link 0 1 --loss 10 --delay 50 --jitter 20
+  sundog localnet link all all --delay 80 --for 30s
+  sundog localnet link 0 2 --one-way --block --protocol turbine,repair
+  sundog localnet link 0 1                                        (back to normal)")]
+pub(crate) struct LinkArgs {
+    /// One node: 0, node-0, or all.
+    from: End,
+    /// The other node, or all.
+    to: End,
+    /// Affect only what the first node sends to the second.
+    #[arg(long)]
+    one_way: bool,
+    /// Affect only these protocols; bulk sync, over TCP, can only be blocked.
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "PROTOCOL")]
+    protocol: Vec<Flow>,
+    /// Let nothing through.
+    #[arg(long)]
+    block: bool,
+    /// Percentage of packets to lose.
+    #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
+    loss: f64,
+    /// Delay every packet by this much.
+    #[arg(long, value_name = "MS", default_value_t = 0)]
+    delay: u32,
+    /// Delay each packet by a random extra time up to this, so that some overtake others.
+    #[arg(long, value_name = "MS", default_value_t = 0)]
+    jitter: u32,
+    /// Percentage of packets to send twice.
+    #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
+    duplicate: f64,
+    /// Let at most this many kilobits a second through, in each protocol.
+    #[arg(long, value_name = "KBIT")]
+    rate: Option<u32>,
+}
+
+impl LinkArgs {
+    pub(crate) fn order(&self) -> LinkOrder {
+        let treatment = Treatment {
+            block: self.block,
+            loss_percent: self.loss,
+            delay_ms: self.delay,
+            jitter_ms: self.jitter,
+            duplicate_percent: self.duplicate,
+            rate_kbit: self.rate,
+        };
+        let (ends, one_way) = ((self.from, self.to), self.one_way);
+        LinkOrder { ends, one_way, protocols: self.protocol.clone(), treatment }
+    }
+}

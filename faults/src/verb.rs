@@ -1,0 +1,171 @@
+//! All that can be done to a cluster.
+
+use crate::{
+    Fault, LinkOrder, NodeFault,
+    notation::{listed, word},
+};
+use clap::{Subcommand, ValueEnum};
+use std::fmt;
+
+/// Something that is done to a cluster.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Verb {
+    /// Only nodes of the same group reach each other. Those in no group form one more.
+    Partition(Vec<Vec<usize>>),
+    Link(LinkOrder),
+    Fault(NodeFault),
+    /// Ends the three above.
+    Heal,
+    Act(usize, Act),
+    /// Adds a node without stake.
+    Add,
+    /// Restarts all nodes from this slot, or from the newest that is safe.
+    HardFork(Option<u64>),
+}
+
+/// Something that is done to a node's process or files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
+pub enum Act {
+    /// Kill a node at once, as a power cut does.
+    Kill,
+    /// Stop a node cleanly.
+    Stop,
+    /// Start a node, after stopping it if it runs.
+    #[command(skip)]
+    Restart { vote_without_tower: bool },
+    /// Halt a node's process: it sends nothing, while the clock runs on.
+    Pause,
+    /// Let a paused node continue.
+    Resume,
+    /// Take a file from a node that is down. It is moved aside, not deleted.
+    Lose {
+        /// What the node loses.
+        #[arg(index = 2)]
+        what: File,
+    },
+    /// Cut a node's power in the middle of a write. Any part of what is not durable is lost. Only the simulator can.
+    #[command(hide = true)]
+    PowerCut {
+        /// How many writes succeed before that.
+        #[arg(index = 2, default_value_t = 0)]
+        writes: u32,
+    },
+}
+
+/// What a node can lose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum File {
+    /// Its tower file.
+    Tower,
+    /// The votes of its last run: the tower file is as it was before that.
+    Votes,
+    /// Its blocks and accounts. It keeps its tower file.
+    Ledger,
+}
+
+impl Act {
+    /// A plain start.
+    pub const RESTART: Self = Self::Restart { vote_without_tower: false };
+
+    /// What ends it, if it lasts.
+    #[must_use]
+    pub const fn opposite(self) -> Option<Self> {
+        match self {
+            Self::Kill | Self::Stop | Self::PowerCut { .. } => Some(Self::RESTART),
+            Self::Pause => Some(Self::Resume),
+            Self::Restart { .. } | Self::Resume | Self::Lose { .. } => None,
+        }
+    }
+}
+
+impl Fault {
+    /// The verb that gives a node this fault.
+    #[must_use]
+    pub const fn of(self, node: usize) -> Verb {
+        Verb::Fault(NodeFault { node, fault: self })
+    }
+}
+
+impl Verb {
+    /// Whether `heal` ends it.
+    #[must_use]
+    pub const fn heals(&self) -> bool {
+        matches!(self, Self::Partition(_) | Self::Link(_) | Self::Fault(_))
+    }
+
+    /// Whether it can be done for a time.
+    #[must_use]
+    pub const fn lasts(&self) -> bool {
+        self.heals() || matches!(self, Self::Act(_, act) if act.opposite().is_some())
+    }
+
+    /// Whether only the simulator can do it.
+    #[must_use]
+    pub const fn is_simulated(&self) -> bool {
+        matches!(self, Self::Act(_, Act::PowerCut { .. }) | Self::Fault(NodeFault { fault: Fault::Pace { .. }, .. }))
+    }
+
+    /// The node that must be down for it.
+    #[must_use]
+    pub const fn needs_down(&self) -> Option<usize> {
+        match self {
+            Self::Act(node, Act::Lose { .. }) | Self::Fault(NodeFault { node, fault: Fault::Corrupt }) => Some(*node),
+            _ => None,
+        }
+    }
+
+    /// The nodes that it names.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<usize> {
+        let mut nodes = Vec::new();
+        let _ = self.clone().renumbered(|node| Some(*nodes.push_mut(node)));
+        nodes
+    }
+
+    /// The same verb after nodes have got other numbers or, with `None`, have gone. `None` if it was about such a node.
+    #[must_use]
+    pub fn renumbered(mut self, mut number: impl FnMut(usize) -> Option<usize>) -> Option<Self> {
+        let mut stays = |node: &mut usize| number(*node).map(|new| *node = new).is_some();
+        let stays = match &mut self {
+            Self::Partition(groups) => {
+                groups.iter_mut().for_each(|group| group.retain_mut(&mut stays));
+                groups.retain(|group| !group.is_empty());
+                !groups.is_empty()
+            }
+            Self::Link(LinkOrder { ends: (one, other), .. }) => one.0.iter_mut().chain(&mut other.0).all(stays),
+            Self::Fault(NodeFault { node, fault: Fault::Equivocate { to } }) => {
+                to.retain_mut(&mut stays);
+                stays(node)
+            }
+            Self::Fault(NodeFault { node, .. }) | Self::Act(node, _) => stays(node),
+            Self::Heal | Self::Add | Self::HardFork(_) => true,
+        };
+        stays.then_some(self)
+    }
+}
+
+impl fmt::Display for Verb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Partition(groups) => {
+                write!(f, "partition {}", groups.iter().map(listed).collect::<Vec<_>>().join(" "))
+            }
+            Self::Link(order) => order.fmt(f),
+            Self::Fault(fault) => fault.fmt(f),
+            Self::Heal => f.write_str("heal"),
+            Self::Add => f.write_str("add"),
+            Self::HardFork(None) => f.write_str("restart --hard-fork"),
+            Self::HardFork(Some(slot)) => write!(f, "restart --hard-fork={slot}"),
+            Self::Act(node, act) => match act {
+                Act::Kill => write!(f, "kill {node}"),
+                Act::Stop => write!(f, "stop {node}"),
+                Act::Restart { vote_without_tower: false } => write!(f, "restart {node}"),
+                Act::Restart { vote_without_tower: true } => write!(f, "restart {node} --vote-without-tower"),
+                Act::Pause => write!(f, "pause {node}"),
+                Act::Resume => write!(f, "resume {node}"),
+                Act::Lose { what } => write!(f, "lose {node} {}", word(what)),
+                Act::PowerCut { writes } => write!(f, "power-cut {node} {writes}"),
+            },
+        }
+    }
+}

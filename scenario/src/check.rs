@@ -1,0 +1,195 @@
+//! What can be found wrong in a scenario without playing it.
+
+use crate::{
+    Consensus, Deed, Rule, Scenario, Step,
+    deed::Signing,
+    rule::{Fact, When},
+};
+use std::{collections::BTreeSet, ops::RangeInclusive};
+use sundog_faults::{Act, Network, Refusal, Treatment, Verb, refuse};
+
+/// The longest run. The simulator keeps all of its blocks.
+pub(crate) const SLOTS_MAX: u64 = 100_000;
+
+/// The path of a key, and what is wrong with it.
+type Wrong = (String, Refusal);
+
+fn at(path: &str, checked: Result<(), Refusal>) -> Result<(), Wrong> {
+    checked.map_err(|why| (path.to_owned(), why))
+}
+
+fn demand(path: &str, holds: bool, why: &str) -> Result<(), Wrong> {
+    at(path, if holds { Ok(()) } else { Err(Refusal(why.to_owned())) })
+}
+
+fn within(path: &str, value: impl Into<u64>, range: RangeInclusive<u64>) -> Result<(), Wrong> {
+    let value = value.into();
+    demand(path, range.contains(&value), &format!("{value} is out of range; give {} to {}", range.start(), range.end()))
+}
+
+/// What the steps so far have brought about.
+#[derive(Default)]
+struct SoFar<'a> {
+    nodes: usize,
+    down: BTreeSet<usize>,
+    transfers: BTreeSet<&'a str>,
+    has_load: bool,
+}
+
+impl Scenario {
+    /// Checks all that does not depend on a run.
+    ///
+    /// # Errors
+    /// The path of the first wrong key, and why it is wrong.
+    pub fn check(&self) -> Result<(), Wrong> {
+        let (nodes, most) = (self.cluster.stakes.len(), if self.consensus.is_some() { 200 } else { 32 });
+        within("cluster.nodes", nodes as u64, 1..=most).and(within("step", self.nodes() as u64, 1..=most))?;
+        let agree = self.cluster.nodes.is_none_or(|given| usize::from(given) == nodes);
+        demand("cluster.nodes", agree, "it is not the number of stakes; leave one of the two out")?;
+        self.cluster.stakes.iter().try_for_each(|stake| within("cluster.stakes", *stake, 1..=100_000_000))?;
+        within("cluster.slot-ms", self.cluster.slot_ms, 20..=10_000)?;
+        within("cluster.slots-per-epoch", self.cluster.slots_per_epoch, 32..=1_000_000)?;
+        within("slots", self.slots.unwrap_or(1), 1..=SLOTS_MAX)?;
+        within("sim.loss", self.sim.loss, 0..=90)?;
+        demand("sim.delay-ms", self.sim.delay_ms.is_sorted(), "give the least delay first")?;
+        let is_empty = self.steps.is_empty() && self.slots.is_none() && self.rules.end.is_empty();
+        demand("step", !is_empty, "nothing happens; add a [[step]], or say for how many `slots` it runs")?;
+        let twins = self.consensus.iter().flat_map(|alone| alone.twin).count();
+        let mut so_far = SoFar { nodes: nodes + twins, has_load: self.load.is_some(), ..SoFar::default() };
+        let mut slot = 0;
+        for (number, step) in self.steps.iter().enumerate() {
+            let (path, next) = (format!("step.{number}"), step.at.map_or(slot, |at| at.0));
+            demand(&format!("{path}.at"), next >= slot, "steps are taken in their order; move this one up")?;
+            within(&format!("{path}.at"), next, 0..=SLOTS_MAX)?;
+            so_far.step(&path, step)?;
+            slot = next;
+        }
+        if let Some(load) = &self.load {
+            within("load.rate", load.rate, 1..=1_000)?;
+            at("load.nodes", load.nodes.iter().try_for_each(|node| so_far.exists(*node)))?;
+        }
+        for (key, rules) in [("always", &self.rules.always), ("end", &self.rules.end)] {
+            for (number, rule) in rules.iter().enumerate() {
+                at(&format!("rules.{key}.{number}"), so_far.rule(rule, key))?;
+            }
+        }
+        self.consensus.iter().try_for_each(|alone| self.check_alone(alone))
+    }
+
+    fn check_alone(&self, alone: &Consensus) -> Result<(), Wrong> {
+        let (stakes, liars) = (&self.cluster.stakes, || alone.twin.iter().chain(&alone.free_voter));
+        within("cluster.nodes", stakes.len() as u64, 2..=200)?;
+        let mut named = liars().chain(&alone.leaders).chain(&alone.equivocate);
+        named.try_for_each(|node| within("consensus", *node as u64, 0..=stakes.len() as u64 - 1))?;
+        demand(
+            "consensus.leaders",
+            !alone.leaders.is_empty(),
+            "nobody leads; list the nodes in the order of their turns",
+        )?;
+        let lying: u64 = liars().map(|liar| stakes[*liar]).sum();
+        demand(
+            "consensus",
+            lying * 3 < stakes.iter().sum(),
+            "nothing is promised if a third lies; give the liar less stake",
+        )?;
+        within("consensus.disk-ms", alone.disk_ms, 1..=399).and(within(
+            "cluster.slot-ms",
+            self.cluster.slot_ms,
+            400..=400,
+        ))?;
+        let is_judged = |rule: &Rule| matches!(rule.fact, Fact::Invariant | Fact::Recovers);
+        let is_bare = self.load.is_none()
+            && self.slots.is_some()
+            && self.rules.always.iter().chain(&self.rules.end).all(is_judged);
+        demand(
+            "consensus",
+            is_bare,
+            "this needs `slots`, and has no load and only the judge's rules; leave the table out for whole nodes",
+        )?;
+        for (number, step) in self.steps.iter().enumerate() {
+            let is_known = match step.verb() {
+                Some(Verb::Link(order)) if order.protocols.is_empty() => {
+                    let only_delays =
+                        order.treatment == Treatment { delay_ms: order.treatment.delay_ms, ..Treatment::default() };
+                    order.treatment.block || only_delays && order.one_way && order.ends.1.0.is_none()
+                }
+                verb => matches!(verb, Some(Verb::Partition(_) | Verb::Act(_, Act::Kill))),
+            };
+            let is_timed = step.at.is_some() && step.after.is_none() && step.when.is_none() && step.expect.is_none();
+            let why = "with [consensus], a step has `at`, `do` and `for`, and does partition, kill, link --block or link N all --one-way --delay";
+            demand(&format!("step.{number}"), is_known && is_timed, why)?;
+        }
+        Ok(())
+    }
+}
+
+impl<'a> SoFar<'a> {
+    fn exists(&self, node: usize) -> Result<(), Refusal> {
+        Network::default().apply(&Verb::Act(node, Act::Kill), self.nodes)
+    }
+
+    fn step(&mut self, path: &str, step: &'a Step) -> Result<(), Wrong> {
+        at(&format!("{path}.when"), step.when.iter().try_for_each(|rule| self.rule(rule, "when")))?;
+        at(&format!("{path}.do"), step.deed.iter().try_for_each(|deed| self.deed(deed)))?;
+        let lasts = step.span.is_none() || step.verb().is_some_and(Verb::lasts);
+        demand(
+            &format!("{path}.for"),
+            lasts,
+            "this step does nothing that can be undone; leave `for` out, or wait with `after`",
+        )?;
+        at(&format!("{path}.expect"), step.expect.iter().try_for_each(|rule| self.rule(rule, "expect")))
+    }
+
+    fn deed(&mut self, deed: &'a Deed) -> Result<(), Refusal> {
+        let verb = match deed {
+            Deed::Order(order) if order.span.is_some() => refuse!("there are two times; leave out --for or `for`"),
+            Deed::Order(order) => &order.verb,
+            Deed::Sign(Signing { name, node, .. }) | Deed::Send { name, node, .. } => {
+                self.transfers.insert(name);
+                return self.exists(*node);
+            }
+        };
+        Network::default().apply(verb, self.nodes)?;
+        if let Some(node) = verb.needs_down().filter(|node| !self.down.contains(node)) {
+            refuse!("node {node} must be down for this; put a step with `stop {node}` before it");
+        }
+        match verb {
+            Verb::Add => self.nodes += 1,
+            Verb::Act(node, Act::Kill | Act::Stop | Act::PowerCut { .. }) => self.down.extend([node]),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn rule(&self, rule: &Rule, key: &str) -> Result<(), Refusal> {
+        let (is_always, is_change) = (key == "always", rule.fact.is_change());
+        match (&rule.fact, rule.when) {
+            (Fact::Recovers, when) if key != "end" || when != When::Unsaid || rule.is_denied || rule.node.is_some() => {
+                refuse!(
+                    "this rule heals everything, and the lockouts set its time; put it under `end`, with nothing added"
+                )
+            }
+            (Fact::Transfer(name, _), _) if !self.transfers.contains(&**name) => {
+                refuse!("no transfer is called `{name}` yet; put a step with `send {name}` before it")
+            }
+            (Fact::LoadLands { .. }, _) if !self.has_load => {
+                refuse!("there are no transfers; add [load] with a `rate`")
+            }
+            (_, When::For(_)) if is_always => refuse!("a rule under `always` has no end; leave out `for`"),
+            (_, When::Unsaid) if is_always && is_change && !rule.is_denied => {
+                refuse!("say how often, as in `{rule} within 20 slots`")
+            }
+            (_, when)
+                if is_change
+                    && rule.is_denied
+                    && (matches!(when, When::Within(_)) || when == When::Unsaid && !is_always) =>
+            {
+                refuse!("this is true at once; say for how long it must be, as in `for 20 slots`")
+            }
+            (_, When::For(_)) if is_change && !rule.is_denied => {
+                refuse!("this is false at first; write `within` in place of `for`")
+            }
+            _ => rule.node.iter().try_for_each(|node| self.exists(*node)),
+        }
+    }
+}

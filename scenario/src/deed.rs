@@ -1,0 +1,79 @@
+//! What a step does: something to the cluster, or something that an app would.
+
+use std::{fmt, str::FromStr};
+use sundog_faults::{Order, Refusal, in_words, notation};
+
+/// The `do` of a step.
+#[derive(Clone, Debug, PartialEq, clap::Subcommand)]
+pub enum Deed {
+    /// A verb of `sundog localnet`.
+    #[command(flatten)]
+    Order(Order),
+    /// Signs the transfer with this name, or signs it anew.
+    Sign(Signing),
+    /// Sends the transfer with this name to a node. One that is not signed yet is signed first.
+    Send {
+        name: String,
+        #[arg(value_parser = notation::node, default_value_t = 0)]
+        node: usize,
+        /// The RPC's `maxRetries`.
+        #[arg(long)]
+        retries: Option<u64>,
+        #[arg(long)]
+        skip_preflight: bool,
+    },
+}
+
+/// How a transfer is signed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
+pub struct Signing {
+    pub name: String,
+    /// The node whose confirmed blockhash it takes.
+    #[arg(value_parser = notation::node, default_value_t = 0)]
+    pub node: usize,
+    /// In micro-lamports for a compute unit.
+    #[arg(long, default_value_t = 0)]
+    pub price: u32,
+    /// With a durable nonce in place of a blockhash.
+    #[arg(long)]
+    pub nonce: bool,
+    /// For more than the payer has.
+    #[arg(long)]
+    pub failing: bool,
+    /// Like a swap: it asks for many compute units, and writes the account of `flood heavy`.
+    #[arg(long)]
+    pub hot: bool,
+}
+
+impl FromStr for Deed {
+    type Err = Refusal;
+
+    fn from_str(line: &str) -> Result<Self, Refusal> {
+        Order::read(line.to_lowercase().trim().trim_start_matches("sundog localnet"))
+    }
+}
+
+impl fmt::Display for Deed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let flag = |is_set: &bool, flag| if *is_set { flag } else { "" };
+        match self {
+            Self::Order(order) => order.fmt(f),
+            Self::Sign(Signing { name, node, price, nonce, failing, hot }) => {
+                write!(
+                    f,
+                    "sign {name} {node}{}{}{}",
+                    flag(nonce, " --nonce"),
+                    flag(failing, " --failing"),
+                    flag(hot, " --hot")
+                )?;
+                if *price > 0 { write!(f, " --price={price}") } else { Ok(()) }
+            }
+            Self::Send { name, node, retries, skip_preflight } => {
+                write!(f, "send {name} {node}{}", flag(skip_preflight, " --skip-preflight"))?;
+                retries.iter().try_for_each(|retries| write!(f, " --retries={retries}"))
+            }
+        }
+    }
+}
+
+in_words!(Deed, "kill 2");

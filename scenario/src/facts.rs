@@ -1,0 +1,155 @@
+//! Whether a rule's fact is true at this moment.
+
+use crate::{
+    Broken, Level, Life, Rule, Stage, Transfers,
+    client::Client,
+    picture::{Picture, Seen},
+    rule::Fact,
+};
+use sundog_faults::notation::word;
+
+/// The moment at which a rule began to be checked.
+#[derive(Clone)]
+pub struct Since {
+    pub slot: u64,
+    pub nodes: Vec<Seen>,
+    /// The first event that counts.
+    pub event: u64,
+}
+
+/// All that facts are read from.
+pub struct Facts<'a> {
+    pub stage: &'a mut dyn Stage,
+    pub picture: Picture,
+    pub client: Client,
+}
+
+/// Whether something is true, and what was found.
+pub type Finding = (bool, String);
+
+fn furthest(nodes: &[Seen], level: Level) -> u64 {
+    nodes.iter().map(|node| node.at(level)).max().unwrap_or_default()
+}
+
+impl Facts<'_> {
+    /// The nodes that run.
+    pub fn running(&self) -> Vec<usize> {
+        (0..self.picture.nodes.len()).filter(|node| self.stage.life(*node) == Life::Runs).collect()
+    }
+
+    /// The first of the running nodes that have the newest confirmed block.
+    pub fn best(&self) -> usize {
+        self.running()
+            .into_iter()
+            .rev()
+            .max_by_key(|node| self.picture.nodes[*node].state.confirmed)
+            .unwrap_or_default()
+    }
+
+    /// The slot that the furthest running node is in.
+    pub fn clock(&self) -> u64 {
+        self.running().into_iter().map(|node| self.picture.nodes[node].state.clock).max().unwrap_or_default()
+    }
+
+    /// Whether a rule holds now. It is an error if it never can.
+    pub fn holds(&mut self, rule: &Rule, since: &Since) -> Result<Finding, Broken> {
+        let asked = rule.node.map_or_else(|| self.running(), |node| vec![node]);
+        let beyond = |level, slot: u64| {
+            let slots = asked.iter().map(|node| (self.picture.nodes[*node].at(level), node));
+            let found = if matches!(rule.fact, Fact::Stirs(_)) { slots.max() } else { slots.min() };
+            let words = |(at, node)| {
+                (at > slot, format!("node-{node} has {} slot {at}, and those after {slot} are new", word(&level)))
+            };
+            found.map_or((false, "no node runs".to_owned()), words)
+        };
+        let (is_true, found) = match &rule.fact {
+            Fact::Invariant => (true, String::new()),
+            Fact::Recovers => beyond(Level::Finalized, furthest(&since.nodes, Level::Finalized)),
+            Fact::Advances(level) => beyond(*level, furthest(&since.nodes, *level)),
+            Fact::Stirs(level) => {
+                beyond(*level, rule.node.map_or(furthest(&since.nodes, *level), |node| since.nodes[node].at(*level)))
+            }
+            Fact::NewBlock(level) => beyond(*level, furthest(&since.nodes, Level::Processed)),
+            Fact::Counts(metric, label) => {
+                let counts: Vec<_> =
+                    asked.iter().filter_map(|node| self.stage.count(*node, metric, label.as_deref())).collect();
+                if counts.is_empty() && asked.iter().any(|node| self.stage.life(*node) == Life::Runs) {
+                    return Err(Broken::new(rule, "there is no such counter here; docs/metrics.md lists them"));
+                }
+                (counts.iter().any(|count| *count > 0), format!("the counts are {counts:?}"))
+            }
+            Fact::Transfer(name, fate) => {
+                let node = rule.node.unwrap_or_else(|| self.best());
+                self.client.has_met(self.stage, name, node, *fate)
+            }
+            Fact::NonceAdvancedOnce => {
+                let times = self.client.nonce.map_or(0, |(_, times)| times);
+                (times == 1, format!("it advanced {times} times"))
+            }
+            Fact::LoadLands { may_expire } => {
+                let Transfers { accepted, refused, landed, expired } = self.client.transfers;
+                let found = format!(
+                    "{refused} were refused and {accepted} accepted, of which {landed} landed and {expired} expired"
+                );
+                if expired > 0 && !may_expire && !rule.is_denied {
+                    return Err(Broken::new(rule, found));
+                }
+                (landed > 0 && landed + expired * u64::from(*may_expire) == accepted, found)
+            }
+            Fact::RpcBelow(limit) => {
+                let ms = self.stage.rpc_p99().unwrap_or_default().as_millis();
+                (ms < u128::from(*limit), format!("it is {ms} ms"))
+            }
+            fact => {
+                let asked = rule.node.map_or(0..self.picture.nodes.len(), |node| node..node + 1);
+                let found = asked
+                    .rev()
+                    .map(|node| (self.of_node(fact, node, since), node))
+                    .max_by_key(|((is_true, _), _)| *is_true);
+                found.map(|((is_true, found), node)| (is_true, format!("node-{node} {found}"))).unwrap_or_default()
+            }
+        };
+        Ok((is_true != rule.is_denied, found))
+    }
+
+    fn of_node(&self, fact: &Fact, node: usize, since: &Since) -> Finding {
+        let (seen, clock) = (&self.picture.nodes[node], self.clock());
+        let leads = |ahead| self.picture.leaders.get(&(clock + ahead)) == Some(&node);
+        let role = format!("{} slot {clock}", if leads(0) { "leads" } else { "does not lead" });
+        match fact {
+            // With time left to do something to it.
+            Fact::Leads => (leads(0) && leads(2), role),
+            Fact::LeadsNext => (!leads(0) && leads(2), role),
+            Fact::Behind(slots) => {
+                let behind = furthest(&self.picture.nodes, Level::Processed) - seen.state.tip;
+                (behind >= *slots, format!("is {behind} slots behind"))
+            }
+            Fact::Votes => {
+                let why = seen.state.why.as_ref().map(|why| format!(", and {why}")).unwrap_or_default();
+                (
+                    seen.vote.block.0 > since.nodes[node].vote.block.0,
+                    format!("voted last for slot {}{why}", seen.vote.block.0),
+                )
+            }
+            Fact::MakesBlock => {
+                (seen.made > since.nodes[node].made, format!("made its last block in slot {}", seen.made))
+            }
+            Fact::Says(words) => {
+                let events = self
+                    .picture
+                    .words
+                    .range(since.event..)
+                    .filter(|(_, (who, _))| *who == node)
+                    .map(|(_, (_, said))| said);
+                let said =
+                    events.chain(&seen.state.trouble).chain(&seen.state.why).map(|said| (said.contains(words), said));
+                let found = said.max_by_key(|(is_true, _)| *is_true);
+                found.map_or((false, "says nothing".to_owned()), |(is_true, said)| (is_true, format!("says: {said}")))
+            }
+            _ => match self.stage.life(node) {
+                Life::Runs | Life::Paused => (false, "runs".to_owned()),
+                Life::Down | Life::Failed(_) => (true, "is down".to_owned()),
+            },
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! What a scenario file holds. docs/scenarios.md describes each key.
+
+use crate::{Consensus, Deed, Rule};
+use serde::{Deserialize, Serialize};
+use std::{fmt, str::FromStr, time::Duration};
+use sundog_faults::{Order, Refusal, Span, Verb, in_words};
+
+/// A cluster, what happens to it, and what must hold.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Scenario {
+    pub title: String,
+    pub about: String,
+    /// The slot at which the rules of the end are checked. Without it: when all steps and their times are over.
+    pub slots: Option<u32>,
+    pub cluster: Cluster,
+    pub sim: Sim,
+    pub consensus: Option<Consensus>,
+    pub load: Option<Load>,
+    #[serde(rename = "step", alias = "steps")]
+    pub steps: Vec<Step>,
+    pub rules: Rules,
+}
+
+/// The validators and their timing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Cluster {
+    /// Stands for the usual stakes. Reading a file turns it into those.
+    pub nodes: Option<u8>,
+    /// In SOL.
+    pub stakes: Vec<u64>,
+    pub slot_ms: u64,
+    pub slots_per_epoch: u64,
+}
+
+impl Default for Cluster {
+    fn default() -> Self {
+        Self { nodes: None, stakes: Vec::new(), slot_ms: 100, slots_per_epoch: 8_192 }
+    }
+}
+
+/// The simulator's network while nothing is wrong.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Sim {
+    pub seed: u64,
+    /// The least and the greatest delay.
+    pub delay_ms: [u16; 2],
+    /// In percent.
+    pub loss: u8,
+}
+
+impl Default for Sim {
+    fn default() -> Self {
+        Self { seed: 1, delay_ms: [1, 10], loss: 0 }
+    }
+}
+
+/// Transfers that a client sends by RPC while the steps are taken.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Load {
+    /// Transfers a second.
+    pub rate: u16,
+    /// The nodes that get them in turn. None: all.
+    #[serde(default)]
+    pub nodes: Vec<usize>,
+}
+
+/// Its parts are taken in the order in which they stand here.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Step {
+    pub at: Option<At>,
+    pub after: Option<Span>,
+    pub when: Option<Rule>,
+    #[serde(rename = "do")]
+    pub deed: Option<Deed>,
+    #[serde(rename = "for")]
+    pub span: Option<Span>,
+    pub expect: Option<Rule>,
+}
+
+/// What must hold.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Rules {
+    pub always: Vec<Rule>,
+    pub end: Vec<Rule>,
+}
+
+/// A slot, written as `slot 40`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct At(pub u32);
+
+impl FromStr for At {
+    type Err = Refusal;
+
+    fn from_str(text: &str) -> Result<Self, Refusal> {
+        let slot = text.to_lowercase().trim().trim_start_matches("slot").trim().replace('_', "").parse();
+        slot.map(Self)
+            .map_err(|_| Refusal(format!("`{text}` is not a slot; write \"slot 40\", or use `after` for a time")))
+    }
+}
+
+impl fmt::Display for At {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "slot {}", self.0)
+    }
+}
+
+in_words!(At, "slot 40");
+
+impl Step {
+    /// A verb at a slot, for so many slots.
+    #[must_use]
+    pub fn timed(at: u64, verb: Verb, slots: Option<u64>) -> Self {
+        let (deed, span) =
+            (Some(Deed::Order(Order { verb, span: None })), slots.map(|slots| Span::Slots(slots as u32)));
+        Self { at: Some(At(at as u32)), deed, span, ..Self::default() }
+    }
+
+    /// What it does to the cluster.
+    #[must_use]
+    pub const fn verb(&self) -> Option<&Verb> {
+        if let Some(Deed::Order(order)) = &self.deed { Some(&order.verb) } else { None }
+    }
+}
+
+impl Scenario {
+    /// The length of a slot.
+    #[must_use]
+    pub const fn slot(&self) -> Duration {
+        Duration::from_millis(self.cluster.slot_ms)
+    }
+
+    /// What its steps do to the cluster.
+    pub fn verbs(&self) -> impl Iterator<Item = &Verb> {
+        self.steps.iter().filter_map(Step::verb)
+    }
+
+    /// Its nodes, with those that are added.
+    #[must_use]
+    pub fn nodes(&self) -> usize {
+        self.cluster.stakes.len() + self.verbs().filter(|verb| **verb == Verb::Add).count()
+    }
+
+    /// What in it a localnet cannot do, if anything.
+    #[must_use]
+    pub fn simulated(&self) -> Option<String> {
+        let verb = self.verbs().find(|verb| verb.is_simulated()).map(ToString::to_string);
+        self.consensus.as_ref().map(|_| "[consensus]".to_owned()).or(verb)
+    }
+}
+
+/// As a file.
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&toml::to_string(self).or(Err(fmt::Error))?)
+    }
+}

@@ -1,0 +1,40 @@
+//! Play a failure from a file: a cluster, steps, load and rules, on whatever stage is given, and shrink one that breaks a rule.
+//!
+//! # Design
+//!
+//! ```text
+//!   file --> Scenario --> play --- verbs, transfers ---> Stage (a localnet, or the simulator)
+//!                          ^  `--> Report                  |
+//!                          `------ rules <-- Picture <-- notes
+//! ```
+//!
+//! # Invariants
+//! - Steps and rules are the same code on every stage.
+//! - A rule that was not checked is never reported as held.
+//!
+//! # What this crate does not know
+//! Nodes, processes and clocks.
+
+mod check;
+mod client;
+mod consensus;
+mod deed;
+mod facts;
+mod file;
+mod picture;
+mod play;
+mod read;
+mod report;
+mod rule;
+mod shrink;
+mod stage;
+
+pub use consensus::{Consensus, Without};
+pub use deed::Deed;
+pub use file::{At, Cluster, Load, Rules, Scenario, Sim, Step};
+pub use play::play;
+pub use read::FileError;
+pub use report::{Broken, Check, Report, Transfers, Verdict, junit};
+pub use rule::{NO_BROKEN_LOCKOUT, NO_NODE_FAILS, NO_TWO_ROOTS, RECOVERS, Rule};
+pub use shrink::shrink;
+pub use stage::{Level, Life, Sending, Stage};

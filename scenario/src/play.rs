@@ -1,0 +1,310 @@
+//! Takes the steps of a scenario, and checks its rules four times a slot.
+
+use crate::{
+    Broken, Check, Deed, Life, NO_BROKEN_LOCKOUT, NO_NODE_FAILS, NO_TWO_ROOTS, Report, Rule, Scenario, Sending, Stage,
+    Step, Verdict,
+    check::SLOTS_MAX,
+    client::Client,
+    facts::{Facts, Since},
+    picture::Picture,
+    rule::{Fact, When},
+};
+use std::time::Duration;
+use sundog_faults::{Act, Fault, Network, Order, Refusal, Timers, Verb};
+
+/// How many slots a rule is waited for that names no time. Forks part nodes for at most 512.
+const PATIENCE_SLOTS: u64 = 1_000;
+/// The times of the rules under `always` count from this slot: the first root takes 32 votes.
+const FIRST_ROOT_SLOT: u64 = 40;
+/// If no node's clock gets further for so many slots, slots are counted by time.
+const STILL_SLOTS: u32 = 4;
+
+/// Counts slots as the chain does, and by time while the chain stands still or goes back.
+#[derive(Default)]
+struct Clock {
+    slot: u64,
+    /// The highest slot that a node was in, and the time and the count then.
+    mark: (u64, Duration, u64),
+}
+
+impl Clock {
+    fn advance(&mut self, chain: u64, now: Duration, slot: Duration) {
+        let (highest, since, counted) = self.mark;
+        let still = (now - since).saturating_sub(slot * STILL_SLOTS).as_micros() / slot.as_micros();
+        self.slot = counted + chain.saturating_sub(highest).max(still as u64);
+        if chain > highest {
+            self.mark = (chain, now, self.slot);
+        }
+    }
+}
+
+struct Run<'a> {
+    scenario: &'a Scenario,
+    facts: Facts<'a>,
+    tell: &'a dyn Fn(u64, &str),
+    report: Report,
+    clock: Clock,
+    faults: Network,
+    timers: Timers,
+    /// The rules under `always`, each with when it last held.
+    always: Vec<(&'a Rule, Since)>,
+    /// While there is load: when transfers were last sent.
+    loaded: Option<Duration>,
+    /// The first event that `says` looks at.
+    event: u64,
+    /// By node: whether its failure has been noted.
+    failed: Vec<bool>,
+}
+
+/// Plays a scenario until its end or its first broken rule. `tell` gets each line of the report's log at once.
+pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)) -> Report {
+    let facts = Facts { picture: Picture::new(scenario.nodes()), client: Client::new(stage.faucet()), stage };
+    let (report, clock, faults, timers, always, loaded, event) = Default::default();
+    let failed = vec![false; scenario.nodes()];
+    let mut run = Run { scenario, facts, tell, report, clock, faults, timers, always, loaded, event, failed };
+    let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
+    let rules =
+        of_steps.chain(&scenario.rules.end).chain(&scenario.rules.always).filter(|rule| rule.fact != Fact::Invariant);
+    let invariants = [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS];
+    let rules = rules.map(Rule::to_string).chain(invariants.map(str::to_owned));
+    run.report.rules = rules.map(|rule| Check { rule, verdict: Verdict::Unchecked }).collect();
+    match run.all() {
+        Ok(()) => invariants.iter().for_each(|rule| run.report.note(rule, Verdict::Held)),
+        Err(broken) => run.report.fail(broken),
+    }
+    Report {
+        slot: run.clock.slot,
+        seconds: run.facts.stage.now().as_secs_f64(),
+        transfers: run.facts.client.transfers,
+        ..run.report
+    }
+}
+
+impl Run<'_> {
+    fn all(&mut self) -> Result<(), Broken> {
+        let Scenario { steps, slots, rules, .. } = self.scenario;
+        self.wait_for(&"confirmed".parse().expect("it is a rule"))
+            .map_err(|broken| Broken::new("the cluster starts", broken.why))?;
+        // Transfers are always under way, and a percentile is one of the whole run.
+        let (sums, always): (Vec<_>, Vec<_>) =
+            rules.always.iter().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
+        self.always = always.iter().map(|rule| (*rule, self.since())).collect();
+        self.loaded = Some(self.facts.stage.now());
+        steps.iter().try_for_each(|step| self.step(step))?;
+        let last_timer = self.timers.waiting().iter().map(|(end, _)| *end).max();
+        self.pass_to(slots.map(u64::from).or(last_timer).unwrap_or_default())?;
+        (self.loaded, self.event) = (None, 0);
+        rules.end.iter().chain(sums).try_for_each(|rule| self.expect(rule))?;
+        for rule in always.iter().filter(|rule| rule.fact != Fact::Invariant) {
+            self.report.note(&rule.to_string(), Verdict::Held);
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, step: &Step) -> Result<(), Broken> {
+        self.pass_to(step.at.map_or(0, |at| at.0.into()))?;
+        self.pass_to(self.clock.slot + step.after.map_or(0, |after| after.slots(self.scenario.slot())))?;
+        step.when.iter().try_for_each(|rule| self.expect(rule))?;
+        if let Some(deed) = &step.deed {
+            self.event = self.facts.picture.events;
+            self.log(
+                step.verb()
+                    .map_or_else(|| deed.to_string(), |verb| Order { verb: verb.clone(), span: step.span }.to_string()),
+            );
+            self.carry_out(deed, step.span.map(|span| span.slots(self.scenario.slot())))?;
+        }
+        step.expect.iter().try_for_each(|rule| self.expect(rule))
+    }
+
+    fn carry_out(&mut self, deed: &Deed, slots: Option<u64>) -> Result<(), Broken> {
+        let refused = |why: Refusal| Broken::new(deed, why);
+        match deed {
+            Deed::Order(order) => self.act(&order.verb, slots),
+            Deed::Sign(how) => {
+                if how.nonce && self.facts.client.nonce.is_none() {
+                    self.facts.client.open_nonce(self.facts.stage, how.node).map_err(refused)?;
+                    let end = self.clock.slot + PATIENCE_SLOTS;
+                    while !self.facts.client.read_nonce(self.facts.stage, how.node) {
+                        if self.clock.slot > end {
+                            return Err(Broken::new(deed, "the nonce account is not confirmed"));
+                        }
+                        self.look()?;
+                    }
+                }
+                self.facts.client.sign(self.facts.stage, how).map_err(refused)
+            }
+            Deed::Send { name, node, retries, skip_preflight } => {
+                let how = Sending { retries: *retries, skip_preflight: *skip_preflight };
+                self.facts
+                    .client
+                    .send(self.facts.stage, name, *node, how)
+                    .map(|answer| self.log(answer))
+                    .map_err(refused)
+            }
+        }
+    }
+
+    fn act(&mut self, verb: &Verb, slots: Option<u64>) -> Result<(), Broken> {
+        // Times overlap by chance, and then a node may be as a step wants it already.
+        let is_done = matches!(verb, Verb::Act(node, act) if matches!(
+            (act, self.facts.stage.life(*node)),
+            (Act::Kill | Act::Stop | Act::Pause | Act::Resume | Act::PowerCut { .. }, Life::Down | Life::Failed(_))
+                | (Act::Pause, Life::Paused)
+                | (Act::Resume, Life::Runs)
+        ));
+        if is_done {
+            return Ok(());
+        }
+        let refused = |why| Broken::new(verb, why);
+        self.timers.set(verb, slots.map(|slots| self.clock.slot + slots)).map_err(refused)?;
+        self.faults.apply(verb, self.failed.len()).and_then(|()| self.facts.stage.act(verb)).map_err(refused)?;
+        match verb {
+            // No promise binds beyond a restart of the cluster.
+            Verb::HardFork(_) => self.facts.picture.restart(),
+            Verb::Act(node, Act::Restart { .. }) => self.failed[*node] = false,
+            _ => {}
+        }
+        self.note_failures()
+    }
+
+    fn expect(&mut self, rule: &Rule) -> Result<(), Broken> {
+        match rule.fact {
+            Fact::Invariant => return self.wait_for(rule),
+            Fact::RpcBelow(_) if self.facts.stage.rpc_p99().is_none() => return Ok(()),
+            Fact::Recovers => self.recover(rule)?,
+            _ => self.wait_for(rule)?,
+        }
+        self.report.note(&rule.to_string(), Verdict::Held);
+        self.log(format!("holds: {rule}"));
+        Ok(())
+    }
+
+    fn wait_for(&mut self, rule: &Rule) -> Result<(), Broken> {
+        let (since, lasts) = (self.since(), matches!(rule.when, When::For(_)));
+        let slots = match rule.when {
+            When::Within(span) | When::For(span) => span.slots(self.scenario.slot()),
+            // Waiting would only add quick calls.
+            When::Unsaid if matches!(rule.fact, Fact::RpcBelow(_)) => 0,
+            When::Unsaid => PATIENCE_SLOTS,
+        };
+        loop {
+            let (holds, found) = self.facts.holds(rule, &since)?;
+            if holds != lasts || self.clock.slot >= since.slot + slots {
+                return if holds { Ok(()) } else { Err(Broken::new(rule, found)) };
+            }
+            self.look()?;
+        }
+    }
+
+    fn recover(&mut self, rule: &Rule) -> Result<(), Broken> {
+        self.timers = Timers::default();
+        self.act(&Verb::Heal, None)?;
+        for verb in (0..self.failed.len()).flat_map(|node| [Act::Pause, Act::Kill].map(|act| Verb::Act(node, act))) {
+            self.undo(&verb)?;
+        }
+        match self.facts.stage.recover() {
+            Some(judged) => self.look().and(judged),
+            None => self.wait_for(rule),
+        }
+    }
+
+    fn undo(&mut self, verb: &Verb) -> Result<(), Broken> {
+        self.faults.undo(verb, self.failed.len());
+        self.facts.stage.undo(verb).map_err(|why| Broken::new(verb, why))
+    }
+
+    fn pass_to(&mut self, slot: u64) -> Result<(), Broken> {
+        while self.clock.slot < slot {
+            self.look()?;
+        }
+        Ok(())
+    }
+
+    /// Lets a moment pass, and does all that goes on beside the steps.
+    fn look(&mut self) -> Result<(), Broken> {
+        let (slot, before) = (self.scenario.slot(), self.clock.slot);
+        self.facts.picture.take(self.facts.stage.wait(slot / 4)?)?;
+        self.clock.advance(self.facts.clock(), self.facts.stage.now(), slot);
+        if self.clock.slot > SLOTS_MAX + 2 * PATIENCE_SLOTS {
+            return Err(Broken::new(
+                "the scenario ends",
+                format!("it has run for more than {SLOTS_MAX} slots; shorten its times"),
+            ));
+        }
+        self.note_failures()?;
+        for verb in self.timers.due(self.clock.slot) {
+            self.log(format!("ends: {verb}"));
+            self.undo(&verb)?;
+        }
+        if self.clock.slot > before {
+            self.use_cluster();
+        }
+        for (rule, since) in &mut self.always {
+            let (holds, found) = self.facts.holds(rule, since)?;
+            match rule.when {
+                When::Within(_) if holds => {
+                    *since = Since {
+                        slot: self.clock.slot,
+                        nodes: self.facts.picture.nodes.clone(),
+                        event: self.facts.picture.events,
+                    }
+                }
+                When::Within(span) if self.clock.slot <= since.slot.max(FIRST_ROOT_SLOT) + span.slots(slot) => {}
+                _ if holds => {}
+                _ => return Err(Broken::new(rule, found)),
+            }
+        }
+        Ok(())
+    }
+
+    fn note_failures(&mut self) -> Result<(), Broken> {
+        for node in 0..self.failed.len() {
+            let life = self.facts.stage.life(node);
+            let was_noted = std::mem::replace(&mut self.failed[node], matches!(life, Life::Failed(_)));
+            let (Life::Failed(why), false) = (life, was_noted) else { continue };
+            if !self.faults.has(node, Fault::FullDisk) && !self.faults.has(node, Fault::Corrupt) {
+                return Err(Broken::new(NO_NODE_FAILS, format!("node-{node} has ended: {why}")));
+            }
+            self.facts.picture.hear(node, &why);
+            self.log(format!("node-{node} has ended: {why}"));
+        }
+        Ok(())
+    }
+
+    /// Sends the load that is due, to another node in each slot. What is overdue by more than a second is left out.
+    fn use_cluster(&mut self) {
+        let (now, best, mut nodes) = (self.facts.stage.now(), self.facts.best(), self.facts.running());
+        self.facts.client.follow(self.facts.stage, best);
+        let Some((load, last)) = self.scenario.load.as_ref().zip(self.loaded.as_mut()) else { return };
+        let from = std::mem::replace(last, now).max(now.saturating_sub(self.scenario.slot() + Duration::from_secs(1)));
+        let [sent, due] = [from, now].map(|time| (time * load.rate.into()).as_secs() as usize);
+        nodes.retain(|node| load.nodes.is_empty() || load.nodes.contains(node));
+        if let Some(turn) = (self.clock.slot as usize).checked_rem(nodes.len()).filter(|_| due > sent) {
+            self.facts.client.load(self.facts.stage, nodes[turn], due - sent);
+        }
+    }
+
+    fn since(&self) -> Since {
+        Since { slot: self.clock.slot, nodes: self.facts.picture.nodes.clone(), event: self.event }
+    }
+
+    fn log(&mut self, line: String) {
+        (self.tell)(self.clock.slot, &line);
+        self.report.log.push((self.clock.slot, line));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slots_follow_the_chain_and_go_on_by_time_while_it_stands_still() {
+        let mut clock = Clock::default();
+        let slots = [(5, 6), (4, 7), (6, 9), (0, 13), (3, 23), (7, 24), (8, 25)].map(|(chain, seconds)| {
+            clock.advance(chain, Duration::from_secs(seconds), Duration::from_secs(1));
+            clock.slot
+        });
+        assert_eq!(slots, [5, 5, 6, 6, 16, 17, 18]);
+    }
+}

@@ -1,0 +1,144 @@
+//! What came of a run.
+
+use serde::Serialize;
+use std::fmt::{self, Write as _};
+
+/// A broken rule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Broken {
+    pub rule: String,
+    pub why: String,
+}
+
+impl Broken {
+    /// This rule is broken for this reason.
+    pub fn new(rule: impl ToString, why: impl ToString) -> Self {
+        Self { rule: rule.to_string(), why: why.to_string() }
+    }
+}
+
+impl fmt::Display for Broken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}`: {}", self.rule, self.why)
+    }
+}
+
+/// What came of a rule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Verdict {
+    Held,
+    Broken,
+    /// The run ended before, or the stage cannot tell.
+    Unchecked,
+}
+
+/// A rule with its verdict.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Check {
+    pub rule: String,
+    pub verdict: Verdict,
+}
+
+/// What became of the load.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Transfers {
+    pub accepted: u64,
+    pub refused: u64,
+    /// Of the accepted, those that were confirmed.
+    pub landed: u64,
+    pub expired: u64,
+}
+
+/// What came of a run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Report {
+    pub name: String,
+    /// `sim` or `localnet`.
+    pub on: &'static str,
+    pub seed: Option<u64>,
+    /// The hash of a simulated history.
+    pub history: Option<String>,
+    /// The slot in which the run ended.
+    pub slot: u64,
+    /// By the stage's clock.
+    pub seconds: f64,
+    pub broken: Option<Broken>,
+    pub rules: Vec<Check>,
+    pub transfers: Transfers,
+    /// What was done and seen, by slot.
+    pub log: Vec<(u64, String)>,
+}
+
+impl Report {
+    /// Ends with this rule broken.
+    pub fn fail(&mut self, broken: Broken) {
+        self.note(&broken.rule, Verdict::Broken);
+        self.broken = Some(broken);
+    }
+
+    /// Gives a rule its verdict.
+    pub fn note(&mut self, rule: &str, verdict: Verdict) {
+        match self.rules.iter_mut().find(|check| check.rule == rule && check.verdict == Verdict::Unchecked) {
+            Some(check) => check.verdict = verdict,
+            None => self.rules.push(Check { rule: rule.to_owned(), verdict }),
+        }
+    }
+
+    /// How many rules have this verdict.
+    #[must_use]
+    pub fn count(&self, verdict: Verdict) -> usize {
+        self.rules.iter().filter(|check| check.verdict == verdict).count()
+    }
+}
+
+/// Reports as JUnit XML: a suite for each scenario, a case for each rule.
+#[must_use]
+pub fn junit(reports: &[Report]) -> String {
+    let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n");
+    for report in reports {
+        let (name, tests, time) =
+            (escaped(&format!("{} on {}", report.name, report.on)), report.rules.len(), report.seconds);
+        let [failures, skipped] = [Verdict::Broken, Verdict::Unchecked].map(|verdict| report.count(verdict));
+        let _ = writeln!(
+            xml,
+            r#"<testsuite name="{name}" tests="{tests}" failures="{failures}" errors="0" skipped="{skipped}" time="{time:.3}">"#
+        );
+        for (number, check) in (1..).zip(&report.rules) {
+            let inside = match (check.verdict, &report.broken) {
+                (Verdict::Held, _) => String::new(),
+                (Verdict::Broken, Some(broken)) => {
+                    format!(r#"<failure message="slot {}: {}"/>"#, report.slot, escaped(&broken.why))
+                }
+                _ => "<skipped/>".to_owned(),
+            };
+            let _ = writeln!(
+                xml,
+                r#"<testcase classname="{name}" name="{number}. {}">{inside}</testcase>"#,
+                escaped(&check.rule)
+            );
+        }
+        let log: Vec<String> =
+            report.log.iter().map(|(slot, line)| format!("slot {slot}: {}", escaped(line))).collect();
+        let _ = writeln!(xml, "<system-out>{}</system-out>\n</testsuite>", log.join("\n"));
+    }
+    xml + "</testsuites>\n"
+}
+
+fn escaped(text: &str) -> String {
+    let text = text.replace(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'), " ");
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_stays_text_in_junit() {
+        let mut report = Report { name: "<a>".into(), on: "sim", ..Report::default() };
+        report.fail(Broken::new("rpc p99 < 2 ms", "\"&\u{1b}"));
+        let case = r#"<testcase classname="&lt;a&gt; on sim" name="1. rpc p99 &lt; 2 ms"><failure message="slot 0: &quot;&amp; "/>"#;
+        assert!(junit(&[report]).contains(case));
+    }
+}

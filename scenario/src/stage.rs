@@ -1,0 +1,98 @@
+//! What a scenario is played on.
+
+use crate::Broken;
+use solana_keypair::Keypair;
+use solana_transaction::versioned::VersionedTransaction;
+use std::time::Duration;
+use sundog_faults::{Refusal, Verb};
+use sundog_types::{Hash, Pubkey, Signature};
+use sundog_watch::Batch;
+
+/// A level of commitment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Level {
+    Processed,
+    Confirmed,
+    Finalized,
+}
+
+/// The state of a node's process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Life {
+    Runs,
+    Paused,
+    /// It was told to end, or is not added yet.
+    Down,
+    /// It has ended by itself or refused to start, for this reason.
+    Failed(String),
+}
+
+/// The options of `sendTransaction`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sending {
+    pub retries: Option<u64>,
+    pub skip_preflight: bool,
+}
+
+/// A cluster that can be broken, watched and used. A client's questions are about the confirmed block, and have no
+/// answer from a node that does not run.
+pub trait Stage {
+    /// Lets at least this time pass, and returns the nodes' new notes.
+    ///
+    /// # Errors
+    /// If the stage has a judge of its own that finds a rule broken, or cannot go on.
+    fn wait(&mut self, time: Duration) -> Result<Batch, Broken>;
+
+    /// The time since the start.
+    fn now(&self) -> Duration;
+
+    /// Carries out a verb. A node that refuses to start is no error: it has [failed](Life::Failed).
+    ///
+    /// # Errors
+    /// If the verb cannot be carried out.
+    fn act(&mut self, verb: &Verb) -> Result<(), Refusal>;
+
+    /// Ends what a verb has begun.
+    ///
+    /// # Errors
+    /// As [`Self::act`].
+    fn undo(&mut self, verb: &Verb) -> Result<(), Refusal>;
+
+    /// Waits for a new root everywhere and judges how long that took, if the stage can. Then it returns what is wrong.
+    fn recover(&mut self) -> Option<Result<(), Broken>> {
+        None
+    }
+
+    /// Whether a node runs.
+    fn life(&self, node: usize) -> Life;
+
+    /// What a node has counted since its start, with this value of any label. `None` if there is no such counter.
+    fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64>;
+
+    /// The time within which 99 of 100 calls were answered. `None` on a stage without RPC.
+    fn rpc_p99(&self) -> Option<Duration> {
+        None
+    }
+
+    /// A key with enough lamports.
+    fn faucet(&self) -> Keypair;
+
+    /// The newest blockhash, and the last block height at which it is valid.
+    fn blockhash(&mut self, node: usize) -> Option<(Hash, u64)>;
+
+    /// The block height.
+    fn height(&mut self, node: usize) -> Option<u64>;
+
+    /// The lamports and the data of an account, if it exists.
+    fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)>;
+
+    /// How far each transaction has come.
+    fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>>;
+
+    /// Sends a transaction.
+    ///
+    /// # Errors
+    /// If the node does not accept it.
+    fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal>;
+}

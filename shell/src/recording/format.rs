@@ -1,0 +1,170 @@
+//! What a recording holds. Only the build that wrote one is sure to replay it.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use solana_keypair::Keypair;
+use std::{net::SocketAddr, sync::Arc};
+use sundog_faults::Conduct;
+use sundog_gulfstream::Source;
+use sundog_node::{
+    Boot, Done, Effect, Event, GossipSettings, Input, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter,
+};
+use sundog_poh::RecorderEffect;
+use sundog_runtime::GenesisConfig;
+use sundog_turbine::{
+    Sender,
+    sync::{self, LinkId},
+};
+use sundog_types::{
+    Hash, Now, Pubkey, Slot,
+    peer::Addresses,
+    store::{Space, Store},
+};
+
+pub const MAGIC: &[u8; 16] = b"sundog inputs 1\n";
+/// The most bytes of one record. A genesis with accounts is the largest.
+const RECORD_BYTES_MAX: u64 = 1 << 30;
+
+pub fn codec() -> impl bincode::Options {
+    bincode::Options::with_limit(bincode::options(), RECORD_BYTES_MAX)
+}
+
+/// The hash of a question to the ledger, and its answer.
+pub type Read = (u64, Vec<(Bytes, Bytes)>);
+
+#[derive(Serialize, Deserialize)]
+pub enum Record {
+    /// A row of the ledger as it was before the start.
+    Row(Space, Bytes, Bytes),
+    Start(Box<Start>),
+    /// It is written before the node takes it, so an input that makes the node panic is there.
+    Round {
+        now: Now,
+        conduct: Option<Conduct>,
+        inputs: Vec<Kept>,
+    },
+    Outcome {
+        reads: Vec<Read>,
+        digest: u64,
+    },
+    /// The recording has reached its limit.
+    Full,
+}
+
+/// Defines [`Start`] and its two conversions from the fields that it shares with [`Boot`].
+macro_rules! start {
+    ($($field:ident: $type:ty,)*) => {
+        /// A [`Boot`] without its store.
+        #[derive(Serialize, Deserialize)]
+        pub struct Start {
+            pub now: Now,
+            genesis: Bytes,
+            identity: [u8; 32],
+            voter: Option<(Pubkey, Vec<[u8; 32]>)>,
+            $($field: $type,)*
+        }
+
+        impl Start {
+            pub fn of(boot: &Boot, now: Now) -> Self {
+                let secret = |key: &Arc<Keypair>| *key.secret_bytes();
+                let voter = boot.voter.as_ref().map(|voter| (voter.account, voter.keys.iter().map(secret).collect()));
+                let (genesis, identity) = (boot.genesis.encode().into(), secret(&boot.identity));
+                Self { now, genesis, identity, voter, $($field: boot.$field.clone(),)* }
+            }
+
+            pub fn boot(self, store: Arc<dyn Store>) -> anyhow::Result<Boot> {
+                let key = |secret| Arc::new(Keypair::new_from_array(secret));
+                let voter = self.voter.map(|(account, keys)| Voter { account, keys: keys.into_iter().map(key).collect() });
+                let genesis = Arc::new(GenesisConfig::decode(&self.genesis)?);
+                Ok(Boot { genesis, identity: key(self.identity), voter, store, $($field: self.$field,)* })
+            }
+        }
+    };
+}
+
+start! {
+    tower: Option<Vec<u8>>,
+    tower_policy: TowerPolicy,
+    restart: RestartOrder,
+    addresses: Addresses,
+    entrypoints: Vec<SocketAddr>,
+    allow_private: bool,
+    fanout: Option<usize>,
+    gossip: GossipSettings,
+    sync: SyncBounds,
+    retention: Retention,
+    health_distance_slots: u64,
+    seed: [u8; 32],
+}
+
+/// Defines [`Kept`] and its two conversions from the inputs that are plain data: the node's, and those of bulk sync.
+macro_rules! kept {
+    ($($name:ident { $($field:ident: $type:ty),* })* ; $($sync:ident { $($part:ident: $kind:ty),* })*) => {
+        /// An [`Input`] as it is kept.
+        #[derive(Serialize, Deserialize)]
+        pub enum Kept {
+            /// The answer to the job with this number.
+            Done(u64),
+            Poh(RecorderEffect),
+            $($name { $($field: $type),* },)*
+            $($sync { $($part: $kind),* },)*
+        }
+
+        impl Kept {
+            /// `None` for what never comes from outside the node.
+            pub fn of(input: &Input) -> Option<Self> {
+                Some(match input {
+                    Input::Done(Done::Numbered(number, _)) => Self::Done(*number),
+                    Input::Poh(effect) => Self::Poh(effect.clone()),
+                    $(Input::$name { $($field),* } => Self::$name { $($field: $field.clone()),* },)*
+                    $(Input::Sync(sync::Input::$sync { $($part),* }) => Self::$sync { $($part: $part.clone()),* },)*
+                    Input::Done(_) | Input::Sync(_) => return None,
+                })
+            }
+
+            pub fn input(self, answer: impl FnOnce(u64) -> Option<Done>) -> Option<Input> {
+                Some(match self {
+                    Self::Done(number) => Input::Done(answer(number)?),
+                    Self::Poh(effect) => Input::Poh(effect),
+                    $(Self::$name { $($field),* } => Input::$name { $($field),* },)*
+                    $(Self::$sync { $($part),* } => Input::Sync(sync::Input::$sync { $($part),* }),)*
+                })
+            }
+        }
+    };
+}
+
+kept! {
+    Gossip { from: SocketAddr, bytes: Bytes }
+    Shred { from: Sender, bytes: Bytes }
+    RepairResponse { from: SocketAddr, bytes: Bytes }
+    RepairRequest { from: SocketAddr, bytes: Bytes }
+    Transactions { source: Source, packets: Vec<Bytes> }
+    Submit { packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64> }
+    Durable { id: u64 }
+    Snapshot { slot: Slot, hash: Hash }
+    Stored { shreds: Vec<Bytes> };
+    Opened { link: LinkId, peer: Pubkey, address: SocketAddr, dialed: bool }
+    DialFailed { peer: Pubkey, address: SocketAddr }
+    Frame { link: LinkId, bytes: Bytes }
+    Oversized { link: LinkId, bytes: u64 }
+    Closed { link: LinkId }
+}
+
+/// A hash of what a node did: its packets, towers, jobs and bank hashes. What it serves in bulk is left out: that is read
+/// beside the storage thread, and may be a moment newer in a replay.
+pub fn digest(effects: &[Effect]) -> u64 {
+    hash(effects.iter().map(|effect| match effect {
+        Effect::SendUdp { bytes, .. } | Effect::SendShred { shred: bytes, .. } => &bytes[..],
+        Effect::SaveTower { bytes, .. } => bytes,
+        Effect::Run(job) => job.name().as_bytes(),
+        Effect::Event(Event::BlockComplete { bank_hash, .. }) => bank_hash.as_ref(),
+        _ => &[],
+    }))
+}
+
+pub fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> u64 {
+    let hash = parts.into_iter().fold(Sha256::new(), Sha256::chain_update).finalize();
+    u64::from_le_bytes(*hash.first_chunk().expect("32 bytes"))
+}

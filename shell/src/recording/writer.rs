@@ -1,0 +1,139 @@
+//! Writes a recording, on the node's thread.
+
+use super::{
+    format::{Kept, MAGIC, Record, Start, codec, digest},
+    reads::{self, Remembering},
+};
+use crate::run::round::{Driven, Round};
+use anyhow::Context as _;
+use bincode::Options as _;
+use bytes::Bytes;
+use std::{
+    fs::{self, File},
+    io::{Seek as _, Write as _},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+use sundog_node::{Boot, Done, Effect, Input, Job};
+use sundog_types::{Now, store::Space};
+
+/// The directory of the recordings, in that of the ledger.
+const DIRECTORY: &str = "recordings";
+/// The starts whose recordings are kept. The oldest goes.
+const STARTS_MAX: usize = 4;
+
+/// The recordings in a ledger directory with the numbers of their starts, oldest first.
+#[must_use]
+pub fn recordings(ledger: &Path) -> Vec<(u32, PathBuf)> {
+    let numbered = |path: PathBuf| Some((path.file_name()?.to_str()?.strip_suffix(".inputs")?.parse().ok()?, path));
+    let entries = fs::read_dir(ledger.join(DIRECTORY)).into_iter().flatten().flatten();
+    let mut found: Vec<_> = entries.filter_map(|entry| numbered(entry.path())).collect();
+    found.sort();
+    found
+}
+
+/// Records a node from its start. If the recording is full or cannot be written, it ends and the node goes on.
+#[derive(Default)]
+pub struct Writer {
+    file: Option<zstd::Encoder<'static, File>>,
+    bytes_max: u64,
+    jobs: u64,
+}
+
+impl Writer {
+    /// Begins a recording of at most so many mebibytes with what the node starts from; with 0, none.
+    ///
+    /// # Errors
+    /// If the file cannot be made, or the ledger cannot be read.
+    pub fn begin(ledger: &Path, mib: u32, boot: &mut Boot, now: Now) -> anyhow::Result<Self> {
+        if mib == 0 {
+            return Ok(Self::default());
+        }
+        let file = create(ledger).with_context(|| format!("no recording can be made in {}", ledger.display()))?;
+        let mut writer = Self { file: Some(file), bytes_max: u64::from(mib) << 20, jobs: 0 };
+        for space in Space::ALL {
+            boot.store.scan(space, &mut |key, value| {
+                writer.write(&Record::Row(space, Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
+                writer.file.is_some()
+            })?;
+        }
+        writer.write(&Record::Start(Box::new(Start::of(boot, now))));
+        boot.store = Arc::new(Remembering(Arc::clone(&boot.store)));
+        Ok(writer)
+    }
+
+    fn write(&mut self, record: &Record) {
+        let Some(file) = &mut self.file else { return };
+        let mut write = || {
+            let is_full =
+                !matches!(record, Record::Outcome { .. }) && file.get_mut().stream_position()? >= self.bytes_max;
+            file.write_all(&codec().serialize(if is_full { &Record::Full } else { record })?)?;
+            if is_full || matches!(record, Record::Round { .. }) {
+                file.flush()?;
+            }
+            anyhow::ensure!(!is_full, "it is full; a restart of the node begins a new one");
+            Ok(())
+        };
+        if let Err(why) = write() {
+            tracing::warn!(%why, "the recording ends here");
+            self.file = None;
+        }
+    }
+
+    /// The job as it is handed out.
+    pub fn number(&mut self, job: Job) -> Job {
+        self.jobs += 1;
+        if self.file.is_some() { Job::Numbered(self.jobs, Box::new(job)) } else { job }
+    }
+
+    /// Takes a node through a round, and records it. There are no `effects` before.
+    pub fn step(&mut self, driven: &mut Driven, round: &mut Round, effects: &mut Vec<Effect>) {
+        if self.file.is_none() {
+            return driven.step(round, effects);
+        }
+        let inputs = round.inputs.iter().filter_map(Kept::of).collect();
+        self.write(&Record::Round { now: round.now, conduct: round.conduct.clone(), inputs });
+        let bare = |input| if let Input::Done(Done::Numbered(_, done)) = input { Input::Done(*done) } else { input };
+        round.inputs = round.inputs.drain(..).map(bare).collect();
+        let reads = reads::during(Vec::new(), || driven.step(round, effects));
+        self.write(&Record::Outcome { reads, digest: digest(effects) });
+    }
+}
+
+impl Drop for Writer {
+    fn drop(&mut self) {
+        // Without its end, a recording is read like that of a node that was killed.
+        let _ = self.file.take().map(zstd::Encoder::finish);
+    }
+}
+
+fn create(ledger: &Path) -> std::io::Result<zstd::Encoder<'static, File>> {
+    let earlier = recordings(ledger);
+    earlier.iter().rev().skip(STARTS_MAX - 1).try_for_each(|(_, path)| fs::remove_file(path))?;
+    fs::create_dir_all(ledger.join(DIRECTORY))?;
+    let mut options = File::options();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let name = format!("{}.inputs", earlier.last().map_or(1, |(number, _)| number.saturating_add(1)));
+    let mut file = options.write(true).create_new(true).open(ledger.join(DIRECTORY).join(name))?;
+    file.write_all(MAGIC)?;
+    zstd::Encoder::new(file, 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recording_ends_at_its_limit_and_only_those_of_the_last_starts_are_kept() {
+        let ledger = tempfile::tempdir().unwrap();
+        for _ in 0..STARTS_MAX + 2 {
+            let mut writer = Writer { file: create(ledger.path()).ok(), bytes_max: 500, jobs: 0 };
+            (0..500)
+                .for_each(|_| writer.write(&Record::Round { now: Now::default(), conduct: None, inputs: Vec::new() }));
+        }
+        let (numbers, paths): (Vec<_>, Vec<_>) = recordings(ledger.path()).into_iter().unzip();
+        assert_eq!(numbers, [3, 4, 5, 6]);
+        assert!((500..550).contains(&paths[0].metadata().unwrap().len()));
+    }
+}

@@ -1,0 +1,94 @@
+//! Which branches of the tower and of fork choice a run has reached. It is read from outside, from their decisions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use sundog_tower::{Abstain, Consensus, Decision, Reset, Verdict, switch::Switch};
+
+/// How the heaviest block has moved.
+const MOVES: [&str; 5] = ["same", "descendant", "ancestor", "other_fork", "other_version"];
+const SWITCHES: [&str; 4] = ["same_fork", "proven", "failed", "rollback"];
+const VERDICTS: [&str; 3] = ["cast", "saving", "nothing"];
+/// What the tower counts beside its decisions.
+const RARE: [&str; 5] = ["vote_sent_again", "vote_replaced", "tower_adopted", "confirmed_left", "tree_full"];
+/// The four questions of a decision.
+const PARTS: [&str; 4] = ["heaviest", "switch", "build_on", "vote"];
+
+/// A decision: the branch taken at each of the [`PARTS`].
+type Branches = [&'static str; 4];
+
+/// What runs have reached. It is bounded by the number of branches.
+#[derive(Clone, Debug, Default)]
+pub struct Coverage {
+    /// Two decisions of a node in a row.
+    paths: BTreeSet<[Branches; 2]>,
+    rare: [bool; RARE.len()],
+    /// By host.
+    last: BTreeMap<usize, (Decision, Branches)>,
+}
+
+impl Coverage {
+    /// Looks at a host's machine after it has done something.
+    pub(crate) fn see(&mut self, host: usize, machine: &Consensus) {
+        let counted = machine.metrics();
+        let counts = [counted.refreshed, counted.super_refreshed, counted.adopted, counted.abandoned, counted.evicted];
+        self.rare.iter_mut().zip(counts).for_each(|(seen, count)| *seen |= count > 0);
+        let last = self.last.get(&host).copied();
+        let Some(new) = machine.decision().filter(|new| last.is_none_or(|(old, _)| old != **new)) else { return };
+        let old = last.map_or(new.best, |(old, _)| old.best);
+        let line = std::iter::successors(Some(old.max(new.best)), |key| machine.fork_choice().get(key)?.parent);
+        let is_one_line = line.take_while(|key| *key >= old.min(new.best)).any(|key| key == old.min(new.best));
+        let [same, descendant, ancestor, other_fork, other_version] = MOVES;
+        let moved = match (is_one_line, old.0 == new.best.0) {
+            (true, true) => same,
+            (true, false) if old < new.best => descendant,
+            (true, false) => ancestor,
+            (false, false) => other_fork,
+            (false, true) => other_version,
+        };
+        let ([same_fork, proven, failed, rollback], [cast, saving, nothing]) = (SWITCHES, VERDICTS);
+        let switch = match new.switch {
+            Switch::SameFork => same_fork,
+            Switch::Proven => proven,
+            Switch::Failed { .. } => failed,
+            Switch::Rollback { .. } => rollback,
+        };
+        let vote = match new.vote {
+            Verdict::Vote(_) => cast,
+            Verdict::Saving => saving,
+            Verdict::Nothing => nothing,
+            Verdict::Abstain(why) => why.name(),
+        };
+        let branches = [moved, switch, new.reset.name(), vote];
+        self.paths.insert([last.map_or(branches, |(_, before)| before), branches]);
+        self.last.insert(host, (*new, branches));
+    }
+
+    /// Adds what another run has reached. Returns whether any of it is new.
+    pub fn add(&mut self, other: Self) -> bool {
+        let before = (self.paths.len(), self.rare);
+        self.paths.extend(other.paths);
+        self.rare.iter_mut().zip(other.rare).for_each(|(seen, there)| *seen |= there);
+        before != (self.paths.len(), self.rare)
+    }
+
+    /// How many different pairs of decisions in a row were seen.
+    #[must_use]
+    pub fn paths(&self) -> usize {
+        self.paths.len()
+    }
+
+    /// Every branch, and whether it was reached.
+    #[must_use]
+    pub fn branches(&self) -> BTreeMap<String, bool> {
+        let names = [&MOVES[..], &SWITCHES, &Reset::ALL.map(Reset::name), &[&VERDICTS[..], &Abstain::NAMES].concat()];
+        let all = PARTS
+            .iter()
+            .zip(names)
+            .flat_map(|(part, names)| names.iter().map(move |name| (format!("{part}.{name}"), false)));
+        let reached = self
+            .paths
+            .iter()
+            .flat_map(|[_, last]| PARTS.iter().zip(last))
+            .map(|(part, name)| (format!("{part}.{name}"), true));
+        all.chain(reached).chain(RARE.map(str::to_owned).into_iter().zip(self.rare)).collect()
+    }
+}

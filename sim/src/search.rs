@@ -1,0 +1,156 @@
+//! The search for a broken rule, apart from its threads: what a trial gives, and which trials are worth more.
+
+use crate::{
+    Coverage,
+    chaos::{self, ChaosOutcome},
+    votes::{self, VotesOutcome, checker::Standstill},
+};
+use rand::{Rng as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use serde::Serialize;
+use std::{collections::VecDeque, panic};
+use sundog_faults::Span;
+use sundog_scenario::{At, Broken, NO_NODE_FAILS, Scenario};
+
+/// Scenarios that wait to be varied. When it is full, the oldest goes: what it reached is the least rare.
+const PROMISING_MAX: usize = 256;
+/// How many variations each gets.
+const VARIATIONS: u64 = 4;
+
+/// The results of a run in either world.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+pub enum Outcome {
+    Alone(VotesOutcome),
+    Whole(ChaosOutcome),
+    Panicked { seed: u64, violation: String },
+}
+
+/// A scenario that was played.
+pub struct Trial {
+    pub scenario: Scenario,
+    pub outcome: Outcome,
+    /// The first broken rule, and its slot.
+    pub broken: Option<(Broken, u64)>,
+    coverage: Coverage,
+}
+
+impl Trial {
+    /// Plays a scenario. A node that panics has broken a rule like any other.
+    #[must_use]
+    pub fn of(scenario: Scenario) -> Self {
+        let played = panic::catch_unwind(|| {
+            if scenario.consensus.is_some() {
+                let (outcome, coverage) = votes::play(&scenario);
+                (
+                    outcome.violation.as_ref().map(|violation| (violation.into(), outcome.slots)),
+                    Outcome::Alone(outcome),
+                    coverage,
+                )
+            } else {
+                let (outcome, report, world) = chaos::play(&scenario);
+                (report.broken.map(|broken| (broken, report.slot)), Outcome::Whole(outcome), world.coverage)
+            }
+        });
+        let (broken, outcome, coverage) = played.unwrap_or_else(|panic| {
+            let said = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+            let violation = format!("a panic: {}", said.unwrap_or_default());
+            let broken = (Broken::new(NO_NODE_FAILS, &violation), scenario.slots.unwrap_or_default().into());
+            (Some(broken), Outcome::Panicked { seed: scenario.sim.seed, violation }, Coverage::default())
+        });
+        Self { scenario, outcome, broken, coverage }
+    }
+}
+
+/// The sums over the seeds of a search.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+pub struct Sums {
+    pub seeds: u64,
+    pub slots: u64,
+    pub votes: u64,
+    /// Seeds in which no new root came in time, for a reason that is in the rules.
+    pub late: u64,
+    /// How many of these had votes divided among versions of a block. Only consensus alone tells.
+    pub versions: u64,
+    /// The further runs that promising seeds got. They are in none of the sums above.
+    pub variations: u64,
+}
+
+/// What a search has reached.
+#[derive(Default)]
+pub struct Search {
+    pub sums: Sums,
+    pub coverage: Coverage,
+    /// Scenarios that reached something new, each with the seed that it stems from and the variations left to it.
+    promising: VecDeque<(u64, Scenario, u64)>,
+}
+
+impl Search {
+    /// Takes the trial of a seed, or of a variation that stems from it.
+    pub fn take(&mut self, seed: u64, trial: &mut Trial) {
+        let sums = &mut self.sums;
+        let (slots, votes, late, standstill) = match &trial.outcome {
+            Outcome::Alone(run) => (run.slots, run.votes, run.late, run.standstill),
+            Outcome::Whole(run) => (run.slots, run.votes as u64, run.late, None),
+            Outcome::Panicked { .. } => Default::default(),
+        };
+        if trial.scenario.sim.seed == seed {
+            (sums.seeds, sums.slots, sums.votes) = (sums.seeds + 1, sums.slots + slots, sums.votes + votes);
+            sums.late += u64::from(late);
+            sums.versions += u64::from(late && standstill == Some(Standstill::Versions));
+        } else {
+            sums.variations += 1;
+        }
+        if self.coverage.add(std::mem::take(&mut trial.coverage)) {
+            self.prefer(seed, trial.scenario.clone());
+        }
+    }
+
+    fn prefer(&mut self, seed: u64, scenario: Scenario) {
+        self.promising.truncate(PROMISING_MAX - 1);
+        self.promising.push_front((seed, scenario, VARIATIONS));
+    }
+
+    /// A variation of the scenario that reached something new last, with the seed that it stems from: other delays, and
+    /// some of its faults a little sooner, later, shorter or longer.
+    pub fn variation(&mut self) -> Option<(u64, Scenario)> {
+        let (seed, mut scenario, left) = self.promising.pop_front()?;
+        if left > 1 {
+            self.promising.push_front((seed, scenario.clone(), left - 1));
+        }
+        let rng = &mut ChaCha8Rng::seed_from_u64(scenario.sim.seed ^ left << 60);
+        scenario.sim.seed = rng.gen_range(1 << 40..1 << 50);
+        for step in &mut scenario.steps {
+            if let (Some(At(at)), Some(Span::Slots(slots)), true) = (&mut step.at, &mut step.span, rng.gen_bool(0.25)) {
+                [*at, *slots] = [*at, *slots].map(|number| number.saturating_add_signed(rng.gen_range(-4..=4)).max(1));
+            }
+        }
+        scenario.steps.sort_by_key(|step| step.at);
+        Some((seed, scenario))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_seed_that_reaches_something_new_is_varied() {
+        let (mut search, scenario) = (Search::default(), votes::scenario(&votes::VotesConfig::default()));
+        let varied = [(); 2].map(|()| {
+            search.take(1, &mut Trial::of(scenario.clone()));
+            std::iter::from_fn(|| search.variation()).filter(|(_, new)| new.check().is_ok() && *new != scenario).count()
+                as u64
+        });
+        assert_eq!(varied, [VARIATIONS, 0]);
+        let branches = search.coverage.branches();
+        assert!(branches["vote.cast"] && branches["heaviest.descendant"] && !branches["tree_full"], "{branches:?}");
+    }
+
+    #[test]
+    fn when_too_many_are_promising_the_oldest_go() {
+        let mut search = Search::default();
+        (0..=PROMISING_MAX as u64).for_each(|seed| search.prefer(seed, Scenario::default()));
+        assert_eq!(std::iter::from_fn(|| search.variation()).map(|(seed, _)| seed).min(), Some(1));
+    }
+}

@@ -1,0 +1,188 @@
+//! A world of whole nodes as the stage of a scenario. Its client reads what RPC would.
+
+use super::{Host, Network, OnViolation, Recovery, World, WorldConfig};
+use solana_keypair::Keypair;
+use solana_transaction::versioned::VersionedTransaction;
+use std::time::Duration;
+use sundog_faults::{Act, Refusal, Verb, refuse};
+use sundog_node::View;
+use sundog_scenario::{Broken, Level, Life, NO_TWO_ROOTS, Report, Scenario, Sending, Stage};
+use sundog_types::{Hash, Pubkey, Signature};
+use sundog_watch::Batch;
+
+/// A world that plays a scenario.
+pub struct SimStage {
+    pub world: World,
+    /// How it recovered, if the scenario asked for that.
+    pub recovery: Option<Recovery>,
+    /// The machine that `add` starts.
+    next_host: usize,
+    next_note: u64,
+}
+
+impl SimStage {
+    /// The cluster of a scenario, at time zero.
+    #[must_use]
+    pub fn new(scenario: &Scenario) -> Self {
+        let (mut stakes, next_host) = (scenario.cluster.stakes.clone(), scenario.cluster.stakes.len());
+        stakes.resize(scenario.nodes(), 0);
+        let mut world = World::new(WorldConfig {
+            seed: scenario.sim.seed,
+            stakes,
+            slots_per_epoch: scenario.cluster.slots_per_epoch,
+            slot: scenario.slot(),
+            leaders_ahead: Some(sundog_runtime::genesis::leaders_ahead(
+                scenario.cluster.slots_per_epoch,
+                scenario.slot(),
+            )),
+            network: Network::of(&scenario.sim),
+            on_violation: OnViolation::Stop,
+            ..WorldConfig::default()
+        });
+        (next_host..scenario.nodes()).for_each(|host| world.kill(host));
+        world.start_film();
+        Self { world, recovery: None, next_host, next_note: 0 }
+    }
+
+    /// Plays the scenario that it was made for.
+    pub fn play(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str)) -> Report {
+        let report = sundog_scenario::play(scenario, self, tell);
+        Report { on: "sim", seed: Some(scenario.sim.seed), history: Some(self.world.history().to_string()), ..report }
+    }
+
+    fn view(&self, node: usize) -> Option<&View> {
+        self.world.hosts[node].view.as_deref().filter(|_| self.life(node) == Life::Runs)
+    }
+}
+
+impl Stage for SimStage {
+    fn wait(&mut self, time: Duration) -> Result<Batch, Broken> {
+        self.world.run_until(time, |_| false);
+        if let Some(violation) = self.world.violation() {
+            return Err(violation.into());
+        }
+        // What was led before a restart of the cluster is forgotten with it.
+        let is_excused =
+            |slot| self.world.hosts.iter().any(|host| host.lies.contains(slot) || !host.restart.hard_forks.is_empty());
+        if let Some(slot) = self.world.signed_twice().iter().find(|slot| !is_excused(slot)) {
+            return Err(Broken::new("no two versions by an honest leader", format!("slot {slot} was signed twice")));
+        }
+        let batch = self.world.film.as_ref().map(|film| film.journal.since(self.next_note)).unwrap_or_default();
+        self.next_note = batch.next;
+        Ok(batch)
+    }
+
+    fn now(&self) -> Duration {
+        Duration::from_micros(self.world.engine.now().mono_us)
+    }
+
+    fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
+        if *verb != Verb::Add {
+            return self.world.act(verb);
+        }
+        self.next_host += 1;
+        self.world.act(&Verb::Act(self.next_host - 1, Act::RESTART))
+    }
+
+    fn undo(&mut self, verb: &Verb) -> Result<(), Refusal> {
+        self.world.undo(verb);
+        Ok(())
+    }
+
+    fn recover(&mut self) -> Option<Result<(), Broken>> {
+        let (healed, world) = (self.world.clock_slot(), &mut self.world);
+        let recovery = self.recovery.insert(world.recover());
+        let lied = world.hosts.iter().any(|host| !host.lies.is_empty());
+        let stuck = is_stuck(recovery, lied, lied && world.judge.standstill().is_some())
+            .then(|| (&recovery.stuck(healed, world.hosts.iter().map(Host::root).collect())).into());
+        Some(world.conflict().map(|why| Broken::new(NO_TWO_ROOTS, why)).or(stuck).map_or(Ok(()), Err))
+    }
+
+    fn life(&self, node: usize) -> Life {
+        match &self.world.hosts[node] {
+            Host { node: None, failure, .. } => failure.clone().map_or(Life::Down, Life::Failed),
+            Host { pause: Some(_), .. } => Life::Paused,
+            _ => Life::Runs,
+        }
+    }
+
+    fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64> {
+        let values = self.view(node)?.families().into_iter().find(|family| family.name == metric)?.values.into_iter();
+        Some(
+            values
+                .filter(|value| label.is_none_or(|label| value.labels.iter().any(|pair| pair.1 == label)))
+                .map(|value| value.count)
+                .sum(),
+        )
+    }
+
+    fn faucet(&self) -> Keypair {
+        World::faucet(self.world.config.seed)
+    }
+
+    fn blockhash(&mut self, node: usize) -> Option<(Hash, u64)> {
+        let bank = &self.view(node)?.confirmed;
+        Some((bank.last_blockhash(), bank.last_valid_block_height(&bank.last_blockhash())?))
+    }
+
+    fn height(&mut self, node: usize) -> Option<u64> {
+        Some(self.view(node)?.confirmed.block_height())
+    }
+
+    fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)> {
+        let account = solana_account::Account::from(self.view(node)?.confirmed.account(address)?);
+        Some((account.lamports, account.data))
+    }
+
+    fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>> {
+        let view = self.view(node)?;
+        let banks = [
+            (&view.finalized, Level::Finalized),
+            (&view.confirmed, Level::Confirmed),
+            (&view.processed, Level::Processed),
+        ];
+        let level = |signature| banks.iter().find_map(|(bank, level)| bank.signature_status(signature).map(|_| *level));
+        Some(signatures.iter().map(level).collect())
+    }
+
+    fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
+        let Some(view) = self.view(node) else { refuse!("node-{node} does not run") };
+        let simulate = || view.confirmed.simulate(transaction.clone(), None).outcome.and_then(|meta| meta.status);
+        if let Some(Err(error)) = (!how.skip_preflight).then(simulate) {
+            refuse!("Transaction simulation failed: {error}");
+        }
+        let last_valid = view.confirmed.last_valid_block_height(transaction.message.recent_blockhash());
+        let packet = bincode::serialize(transaction).expect("a transaction serialises");
+        if !self.world.offer(node, packet.into(), (last_valid, how.retries)) {
+            refuse!("the node has no room for more transactions");
+        }
+        Ok(())
+    }
+}
+
+/// Whether nothing explains that no new root came in time. If a leader lied in a block, the votes may be
+/// so divided that it takes longer. If no new root came at all, the judge must also find that the rules let no node
+/// continue.
+const fn is_stuck(recovery: &Recovery, lied: bool, standstill: bool) -> bool {
+    match recovery.slots {
+        Some(slots) => slots > recovery.explained() && !lied,
+        None => !(lied && standstill),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_types::Slot;
+
+    #[test]
+    fn late_is_stuck_unless_a_leader_forked_and_never_is_unless_the_rules_let_nobody_go_on() {
+        let recovery = |slots| Recovery { root: Slot::new(3), slots, promised: 2, promised_since: 6 };
+        let stuck = |slots, forks, standstill| is_stuck(&recovery(slots), forks, standstill);
+        assert!(!stuck(Some(70), false, false), "6 that were promised, before or since, and 64 more");
+        assert!(stuck(Some(71), false, false) && stuck(Some(71), false, true));
+        assert!(!stuck(Some(71), true, false));
+        assert!(stuck(None, false, true) && stuck(None, true, false));
+        assert!(!stuck(None, true, true));
+    }
+}

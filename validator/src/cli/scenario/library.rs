@@ -1,0 +1,64 @@
+//! Finds scenarios: in files, or among those that come with the program.
+
+use anyhow::{anyhow, bail, ensure};
+use std::path::Path;
+use sundog_os::disk::files;
+use sundog_scenario::Scenario;
+use sundog_terminal::invocation::meant;
+
+/// The names and texts of the files in `scenarios/`.
+const LIBRARY: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
+
+/// A scenario that was read.
+pub struct Found {
+    pub name: String,
+    pub text: String,
+    pub scenario: Scenario,
+}
+
+fn read(name: &str, text: &str) -> anyhow::Result<Found> {
+    let scenario = text.parse().map_err(|error| anyhow!("{name}: {error}"))?;
+    Ok(Found { name: name.to_owned(), text: text.to_owned(), scenario })
+}
+
+/// The scenarios that these words name.
+pub fn find(words: &[String]) -> anyhow::Result<Vec<Found>> {
+    let mut found = Vec::new();
+    for word in words {
+        let (path, plain) = (meant(Path::new(word)), |name: &str| name.trim().to_lowercase().replace('_', "-"));
+        let is_meant =
+            |name: &str| word == "all" || name.split('/').chain([name]).any(|part| plain(part) == plain(word));
+        let known: Vec<_> = LIBRARY.iter().filter(|(name, _)| is_meant(name)).collect();
+        // Many projects have a directory `apps`. That one is named as `./apps`.
+        if path.is_file() || path.exists() && known.is_empty() {
+            let before = found.len();
+            in_files(&path, &mut found)?;
+            ensure!(found.len() > before, "{word} holds no .toml file; name a scenario file");
+        } else if known.is_empty() {
+            let distance =
+                |name: &&str| strsim::levenshtein(word, name).saturating_sub(name.len().saturating_sub(word.len()));
+            let nearest = LIBRARY.iter().map(|(name, _)| *name).min_by_key(distance).unwrap_or_default();
+            bail!(
+                "{word} is no file and no scenario of the library, whose nearest is {nearest}; `sundog scenario list` shows all"
+            );
+        } else {
+            known.into_iter().try_for_each(|(name, text)| read(name, text).map(|one| found.push(one)))?;
+        }
+    }
+    Ok(found)
+}
+
+fn in_files(path: &Path, found: &mut Vec<Found>) -> anyhow::Result<()> {
+    if path.is_dir() {
+        let mut paths = std::fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
+        paths.retain(|path| path.is_dir() && !path.is_symlink() || path.extension().is_some_and(|end| end == "toml"));
+        paths.sort();
+        return paths.iter().try_for_each(|path| in_files(path, found));
+    }
+    let text = files::read_text(path)?;
+    if let Some(unread) = text.unread.first() {
+        bail!("{}: line {} is not UTF-8; save the file as UTF-8", path.display(), text.place(unread.at).line);
+    }
+    found.push(read(&path.to_string_lossy(), &text.text)?);
+    Ok(())
+}

@@ -1,0 +1,77 @@
+//! `sundog scenario`.
+
+mod library;
+mod run;
+
+use clap::Subcommand;
+use library::{Found, find};
+use serde_json::json;
+use sundog_terminal::{say, say_json};
+
+pub const EXAMPLES: &str = "A scenario is named by a file, a directory, or a name from the list. `apps`, `outages`, `agave`, `faults` and `all` name several.
+
+Examples:
+  sundog scenario list
+  sundog scenario run rpc-node-behind --on localnet
+  sundog scenario show fee-spike > mine.toml
+  sundog scenario run mine.toml --seed 7 --report reports";
+
+/// The verbs of `sundog scenario`.
+#[derive(Subcommand)]
+pub enum Command {
+    /// List the scenarios that come with this program.
+    List {
+        /// Which ones.
+        #[arg(default_value = "all")]
+        scenarios: Vec<String>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print a scenario's file, to read or to begin one of your own.
+    Show {
+        /// Which one.
+        scenario: String,
+    },
+    /// Look for mistakes in scenarios without playing them.
+    Check {
+        /// Which ones.
+        #[arg(required = true)]
+        scenarios: Vec<String>,
+    },
+    /// Play scenarios. The exit code is 1 if a rule is broken.
+    #[command(after_help = EXAMPLES)]
+    Run(run::RunArgs),
+}
+
+pub fn run(command: &Command) -> anyhow::Result<()> {
+    match command {
+        Command::Run(args) => return run::run(args),
+        Command::List { scenarios, json: true } => {
+            let row = |Found { name, scenario, .. }| json!({"name": name, "title": scenario.title, "about": scenario.about, "localnet": scenario.simulated().is_none()});
+            say_json(&find(scenarios)?.into_iter().map(row).collect::<Vec<_>>());
+        }
+        Command::List { scenarios, .. } => {
+            find(scenarios)?
+                .iter()
+                .for_each(|one| say(format_args!("{}\n    {}", one.name, printable(&one.scenario.title))));
+        }
+        Command::Show { scenario } => {
+            find(std::slice::from_ref(scenario))?.iter().for_each(|one| say(one.text.trim_end()))
+        }
+        Command::Check { scenarios } => {
+            for Found { name, scenario, .. } in find(scenarios)? {
+                let on = scenario.simulated().map_or("in the simulator and on a localnet".to_owned(), |what| {
+                    format!("only in the simulator, because of {what}")
+                });
+                say(format_args!("{name}: {} nodes, {} steps; it runs {on}", scenario.nodes(), scenario.steps.len()));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Text from a file, without what a terminal would obey.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}

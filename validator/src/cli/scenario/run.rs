@@ -1,0 +1,197 @@
+//! `sundog scenario run`.
+
+use super::{
+    library::{Found, find},
+    printable,
+};
+use crate::{
+    cli::sim::page,
+    sim::{SimStage, votes},
+};
+use anyhow::{bail, ensure};
+use clap::{Args, ValueEnum};
+use rayon::prelude::*;
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+use sundog_cluster::{Interrupt, LocalStage, OwnLocalnet, page::write_replay};
+use sundog_os::disk::files;
+use sundog_scenario::{Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, RECOVERS, Report, Verdict, junit};
+use sundog_terminal::{invocation::meant, say, say_json, tell};
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum On {
+    /// In virtual time: quick, and the same for the same seed.
+    Sim,
+    /// On processes that are started for it, with RPC for your app.
+    Localnet,
+}
+
+/// Arguments of `sundog scenario run`.
+#[derive(Args)]
+pub struct RunArgs {
+    /// Files, directories, or names from `sundog scenario list`.
+    #[arg(required = true)]
+    scenarios: Vec<String>,
+    /// Where they are played.
+    #[arg(long, default_value = "sim")]
+    on: On,
+    /// The simulator's seed, in place of the file's.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// The length of a slot, in place of the file's. The public clusters have 400.
+    #[arg(long, value_name = "MS")]
+    slot_ms: Option<u64>,
+    /// Write junit.xml, report.json, and a page that replays each run, into this directory.
+    #[arg(long, value_name = "DIR")]
+    report: Option<PathBuf>,
+    /// Print the report as JSON.
+    #[arg(long)]
+    json: bool,
+    /// How many are played at once. Default: one on each processor, or one localnet.
+    #[arg(long, short, conflicts_with = "rpc_port", value_parser = clap::value_parser!(u8).range(1..))]
+    jobs: Option<u8>,
+    /// The port of node 0's JSON-RPC on a localnet, such as 8899. Default: a free one.
+    #[arg(long)]
+    rpc_port: Option<u16>,
+    /// Keep each localnet's directory beside the report, with its logs and with recordings for `sundog replay`.
+    #[arg(long, requires = "report")]
+    record: bool,
+}
+
+struct Player<'a> {
+    args: &'a RunArgs,
+    interrupt: Interrupt,
+    /// Whether steps are printed as they are taken.
+    tells: bool,
+}
+
+pub fn run(args: &RunArgs) -> anyhow::Result<()> {
+    sundog_shell::log_to_stderr("off");
+    let found = args.find()?;
+    let dir = args.report.as_deref().map(meant);
+    dir.as_deref().map(files::make_directory).transpose()?;
+    let interrupt = if args.on == On::Localnet { Interrupt::listen(|| {})? } else { Interrupt::default() };
+    let player = Player { args, interrupt, tells: found.len() == 1 && !args.json };
+    let mut taken = BTreeSet::new();
+    let placed = found.iter().enumerate().map(|(number, one)| {
+        let name = Path::new(&one.name).file_stem().unwrap_or_default().to_string_lossy().replace('.', "-");
+        let name = if taken.insert(name.clone()) { name } else { format!("{name}-{number}") };
+        (one, dir.as_ref().map(|dir| dir.join(name)))
+    });
+    let runs = placed
+        .collect::<Vec<_>>()
+        .into_par_iter()
+        .with_max_len(1)
+        .map(|(one, place)| player.play(one, place.as_deref()));
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(args.jobs.unwrap_or((args.on == On::Localnet).into()).into())
+        .build()?;
+    let reports = pool.install(|| runs.collect::<anyhow::Result<Vec<Report>>>())?;
+    if let Some(dir) = dir {
+        files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
+        files::write_json(&dir.join("report.json"), &reports)?;
+    }
+    if args.json {
+        say_json(&reports);
+    }
+    match reports.iter().filter(|report| report.broken.is_some()).collect::<Vec<_>>()[..] {
+        [] => Ok(()),
+        [only] => bail!(line(only)),
+        ref failed => {
+            bail!("{} of {} scenarios break a rule; the first is {}", failed.len(), reports.len(), line(failed[0]))
+        }
+    }
+}
+
+/// What came of a run, in one line.
+fn line(report: &Report) -> String {
+    let Report { name, slot, .. } = report;
+    let on = report.seed.map_or_else(|| "on a localnet".to_owned(), |seed| format!("with seed {seed}"));
+    printable(&match (&report.broken, report.count(Verdict::Held), report.count(Verdict::Unchecked)) {
+        (Some(broken), ..) => format!("{name} {on}: slot {slot} breaks {broken}"),
+        (None, held, 0) => format!("{name} {on}: {held} rules held in {slot} slots"),
+        (None, held, others) => {
+            format!("{name} {on}: {held} rules held in {slot} slots; {others} about RPC not checked")
+        }
+    })
+}
+
+impl RunArgs {
+    /// The scenarios as the flags change them. All are checked before any is played.
+    fn find(&self) -> anyhow::Result<Vec<Found>> {
+        ensure!(
+            self.on == On::Localnet || self.rpc_port.is_none() && !self.record,
+            "--rpc-port and --record are for a localnet; add --on localnet"
+        );
+        if self.on == On::Localnet && self.seed.is_some() {
+            tell("--seed has no effect on a localnet, whose timing is the machine's");
+        }
+        let mut found = find(&self.scenarios)?;
+        for Found { name, scenario, .. } in &mut found {
+            scenario.sim.seed = self.seed.unwrap_or(scenario.sim.seed);
+            scenario.cluster.slot_ms = self.slot_ms.unwrap_or(scenario.cluster.slot_ms);
+            scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
+            if let Some(what) = scenario.simulated().filter(|_| self.on == On::Localnet) {
+                bail!("{name}: only the simulator can play `{what}`; give --on sim");
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl Player<'_> {
+    /// `place`: where its files go, without an extension.
+    fn play(&self, Found { name, scenario, .. }: &Found, place: Option<&Path>) -> anyhow::Result<Report> {
+        let tell = |slot: u64, line: &str| {
+            if self.tells {
+                say(format_args!("slot {slot:>4}  {}", printable(line)));
+            }
+        };
+        let (html, why) = (place.map(|place| place.with_extension("html")), |report: &Report| {
+            report.broken.as_ref().map(Broken::to_string)
+        });
+        let mut report;
+        if self.args.on == On::Localnet {
+            let mut localnet = OwnLocalnet::new(
+                place.filter(|_| self.args.record).map(|place| place.with_extension("localnet")).as_deref(),
+            )?;
+            localnet.rpc_port = self.args.rpc_port.unwrap_or_default();
+            let mut stage = LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)?;
+            tell(
+                0,
+                &format!("node-0 serves RPC at {}; the page is at {}", stage.cluster.nodes[0].rpc, stage.cluster.page),
+            );
+            report = Report { on: "localnet", ..sundog_scenario::play(scenario, &mut stage, &tell) };
+            ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
+            // A localnet that has ended has no page, and the report says why.
+            html.and_then(|html| Some(write_replay(&html, &stage.recording(why(&report)).ok()?))).transpose()?;
+        } else if scenario.consensus.is_some() {
+            report = of_consensus(&votes::play(scenario).0);
+            report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
+            html.map(|html| page::write_alone(&html, scenario)).transpose()?;
+        } else {
+            let mut stage = SimStage::new(scenario);
+            report = stage.play(scenario, &tell);
+            html.map(|html| page::write(&html, &mut stage.world, why(&report))).transpose()?;
+        }
+        report.name.clone_from(name);
+        match report.broken {
+            None if !self.args.json => say(format_args!("ok      {}", line(&report))),
+            Some(_) if !self.args.json && !self.tells => say(format_args!("FAILED  {}", line(&report))),
+            _ => {}
+        }
+        Ok(report)
+    }
+}
+
+fn of_consensus(outcome: &votes::VotesOutcome) -> Report {
+    let history = Some(format!("{:016x}", outcome.history));
+    let mut report = Report { on: "sim", seed: Some(outcome.seed), history, slot: outcome.slots, ..Report::default() };
+    match &outcome.violation {
+        Some(violation) => report.fail(violation.into()),
+        None => [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, RECOVERS].iter().for_each(|rule| report.note(rule, Verdict::Held)),
+    }
+    report
+}

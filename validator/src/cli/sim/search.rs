@@ -1,0 +1,137 @@
+//! `sundog sim --scenario chaos --seeds A..B`. Trials are taken in a fixed order, so the number of processors changes
+//! nothing but the time.
+
+use super::SimArgs;
+use crate::sim::search::{Outcome, Search, Sums, Trial};
+use anyhow::bail;
+use rayon::prelude::*;
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+use sundog_os::disk::files;
+use sundog_scenario::{Broken, Scenario, shrink};
+use sundog_terminal::{
+    invocation::{meant, quoted},
+    say, say_json, tell,
+};
+
+/// Seeds in a round. The first rounds are short, so that a common failure is told soon.
+const ROUND_SEEDS: Range<u64> = 16..512;
+/// At most one variation is played for so many seeds.
+const SEEDS_A_VARIATION: usize = 8;
+const PROGRESS_EVERY: Duration = Duration::from_secs(10);
+
+/// The results of all seeds.
+#[derive(serde::Serialize)]
+struct Found<'a> {
+    #[serde(flatten)]
+    sums: Sums,
+    branches: BTreeMap<String, bool>,
+    paths: usize,
+    /// Runs in which a rule was broken.
+    broken: u64,
+    first: Option<&'a Outcome>,
+}
+
+/// Plays the seeds until a rule is broken.
+pub(super) fn run(args: &SimArgs, mut seeds: Range<u64>, draw: impl Fn(u64) -> Scenario) -> anyhow::Result<()> {
+    let (mut search, mut told, mut broken, mut first) = (Search::default(), Instant::now(), 0, None);
+    'rounds: while !seeds.is_empty() {
+        let size = (search.sums.seeds / 4).clamp(ROUND_SEEDS.start, ROUND_SEEDS.end) as usize;
+        let mut round: Vec<_> = seeds.by_ref().take(size).map(|seed| (seed, draw(seed))).collect();
+        round.extend(std::iter::from_fn(|| search.variation()).take(round.len() / SEEDS_A_VARIATION));
+        let trials = round.into_par_iter().with_max_len(1).map(|(seed, scenario)| (seed, Trial::of(scenario)));
+        for (seed, mut trial) in trials.collect::<Vec<_>>() {
+            search.take(seed, &mut trial);
+            let Some((rule, slot)) = trial.broken.clone() else { continue };
+            let varied = if trial.scenario.sim.seed == seed { "" } else { "in a variation of it, " };
+            let line = format!("seed {seed}: {varied}{}", rule.why);
+            tracing::warn!("{line}");
+            broken += 1;
+            first.get_or_insert(Failure { seed, line, trial, rule, slot });
+            if !args.chaos.keep_going {
+                break 'rounds;
+            }
+        }
+        if told.elapsed() >= PROGRESS_EVERY {
+            told = Instant::now();
+            tracing::info!(seeds = search.sums.seeds, paths = search.coverage.paths(), broken, "searching");
+        }
+    }
+    let (sums, branches, paths) = (search.sums, search.coverage.branches(), search.coverage.paths());
+    let found = Found { sums, branches, paths, broken, first: first.as_ref().map(|first| &first.trial.outcome) };
+    if args.json {
+        say_json(&found)
+    } else {
+        found.say()
+    }
+    first.map_or(Ok(()), |first| first.keep(args))
+}
+
+impl Found<'_> {
+    fn say(&self) {
+        let Sums { seeds, slots, votes, late, versions, variations } = self.sums;
+        let versions = if versions > 0 { format!(", {versions} of them over two versions") } else { String::new() };
+        say(format_args!("{seeds} seeds  {slots} slots  {votes} votes  {late} late{versions}"));
+        let missed: Vec<&str> =
+            self.branches.iter().filter(|(_, is_reached)| !**is_reached).map(|(name, _)| &**name).collect();
+        let (all, paths) = (self.branches.len(), self.paths);
+        say(format_args!(
+            "{} of {all} branches  {paths} paths  {variations} variations  {} broken",
+            all - missed.len(),
+            self.broken
+        ));
+        if !missed.is_empty() {
+            say(format_args!("not reached: {}", missed.join(" ")));
+        }
+    }
+}
+
+struct Failure {
+    seed: u64,
+    line: String,
+    trial: Trial,
+    rule: Broken,
+    slot: u64,
+}
+
+impl Failure {
+    /// Shrinks it into a file, and fails.
+    fn keep(self, args: &SimArgs) -> anyhow::Result<()> {
+        let Self { seed, line, trial: Trial { scenario, .. }, rule, slot } = self;
+        let size = |of: &Scenario| {
+            format!("{} nodes, {} steps, {} slots", of.nodes(), of.steps.len(), of.slots.unwrap_or_default())
+        };
+        tell(format_args!("shrinking {}", size(&scenario)));
+        let runs = args.chaos.shrink.unwrap_or(if scenario.consensus.is_some() { 5_000 } else { 300 });
+        let breaks = |(place, smaller): &(usize, &Scenario)| {
+            Trial::of((*smaller).clone())
+                .broken
+                .filter(|(broken, _)| broken.rule == rule.rule)
+                .map(|(_, slot)| (*place, slot))
+        };
+        let mut shrunk = shrink(scenario, slot, runs, |tries| {
+            let tries: Vec<_> = tries.iter().enumerate().collect();
+            tries.chunks(rayon::current_num_threads()).find_map(|some| some.par_iter().find_map_first(breaks))
+        });
+        shrunk.title = format!("Seed {seed} breaks `{}`", rule.rule);
+        shrunk.about = Trial::of(shrunk.clone()).broken.map_or(rule.why, |(broken, _)| broken.why);
+        let path = args.chaos.out.clone().unwrap_or_else(|| PathBuf::from(format!("seed-{seed}.toml")));
+        match write(&path, &shrunk) {
+            Ok(()) => tell(format_args!(
+                "shrunk to {}: `sundog scenario run {}` plays it",
+                size(&shrunk),
+                quoted(&path.to_string_lossy())
+            )),
+            Err(error) => tell(format_args!("{error:#}; here is the scenario:\n{shrunk}")),
+        }
+        bail!(line)
+    }
+}
+
+pub(super) fn write(path: &Path, scenario: &Scenario) -> anyhow::Result<()> {
+    Ok(files::write_whole(&meant(path), scenario.to_string().as_bytes())?)
+}

@@ -5,11 +5,11 @@ use anyhow::Context as _;
 use std::{
     fs,
     hash::{DefaultHasher, Hasher as _},
+    io::Write as _,
     path::Path,
 };
 use sundog_faults::{Fault, File, notation::word};
 use sundog_os::disk::{
-    files,
     ledger_files::{journal_paths, renew::renew},
     tower_file::TowerFile,
 };
@@ -26,7 +26,7 @@ fn hash(bytes: &[u8]) -> u64 {
 /// Writes a file with the byte flipped, and returns its hash.
 fn flip(path: &Path, mut bytes: Vec<u8>) -> anyhow::Result<u64> {
     *bytes.get_mut(BYTE).context("the ledger's journal is empty; let the node run for a moment first")? ^= 0xff;
-    files::write_whole(path, &bytes)?;
+    fs::File::options().write(true).open(path)?.write_all(&bytes[..=BYTE])?;
     Ok(hash(&bytes))
 }
 

@@ -102,6 +102,9 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let cluster = Cluster::read(&layout.cluster())?;
     let before: Vec<Usage> = cluster.nodes.iter().map(|node| Usage::of(layout, node)).collect();
     std::thread::sleep(Duration::from_secs(args.measure.clamp(1, 600)));
+    // Faults may have ended meanwhile.
+    let cluster =
+        Cluster::read(&layout.cluster()).ok().filter(|new| new.nodes.len() == before.len()).unwrap_or(cluster);
     // All are asked at once, since a silent one takes until its timeout.
     let mut nodes: Vec<NodeStatus> = std::thread::scope(|scope| {
         let cluster = &cluster;

@@ -88,6 +88,7 @@ impl Node {
             parent_hash: bank.parent_hash(),
             hash: bank.hash(),
             block_id,
+            leader: bank.leader(),
             mine,
             votes,
             total_stake: epoch_stakes.total(),

@@ -1,6 +1,7 @@
 //! The app of a scenario: it sends the load, and the transfers that steps call by name.
 
 use crate::{Level, Sending, Stage, Transfers, deed::Signing, rule::Fate};
+use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::{instruction, program};
@@ -116,7 +117,10 @@ impl Client {
         let mut instructions =
             Vec::from_iter(nonce.map(|_| instruction::advance_nonce_account(&self.address("nonce"), &payer)));
         instructions.extend(payments::budget(if how.hot { HOT_UNITS } else { UNITS }, how.price.into()));
-        instructions.extend(how.hot.then(|| instruction::transfer(&payer, &HOT_ACCOUNT.into(), 0)));
+        // An instruction that checks no signatures, and so does nothing but name the account.
+        let (program_id, accounts) =
+            (solana_sdk_ids::ed25519_program::ID, vec![AccountMeta::new(HOT_ACCOUNT.into(), false)]);
+        instructions.extend(how.hot.then(|| Instruction { program_id, accounts, data: vec![0, 0] }));
         instructions.push(instruction::transfer(&payer, &payee, if how.failing { u64::MAX } else { LAMPORTS }));
         let transaction = payments::signed(&self.payer, &instructions, blockhash);
         self.named.insert(how.name.clone(), Named { payee, transaction, last_valid, refusal: None });

@@ -83,8 +83,10 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
 impl Run<'_> {
     fn all(&mut self) -> Result<(), Broken> {
         let Scenario { steps, slots, rules, .. } = self.scenario;
-        self.wait_for(&"confirmed".parse().expect("it is a rule"))
-            .map_err(|broken| Broken::new("the cluster starts", broken.why))?;
+        let named = |broken: Broken| {
+            if broken.rule == "confirmed" { Broken::new("the cluster starts", broken.why) } else { broken }
+        };
+        self.wait_for(&"confirmed".parse().expect("it is a rule")).map_err(named)?;
         // Transfers are always under way, and a percentile is one of the whole run.
         let (sums, always): (Vec<_>, Vec<_>) =
             rules.always.iter().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));

@@ -112,8 +112,9 @@ fn plainer(best: &Scenario, _: u64) -> Vec<Scenario> {
     changes.into_iter().map(|change| best.with(change)).collect()
 }
 
-/// With everything sooner by whole turns of leaders, with an earlier end, or with a fault of half its time.
-fn shorter(best: &Scenario, _: u64) -> Vec<Scenario> {
+/// With everything sooner by whole turns of leaders, with a fault of half its time, or with an earlier healing if the
+/// rule is broken after that.
+fn shorter(best: &Scenario, slot: u64) -> Vec<Scenario> {
     let turn = LEADER_WINDOW_SLOTS as u32;
     let calm = best.steps.first().and_then(|step| step.at).map_or(0, |at| at.0.saturating_sub(1) / turn);
     let sooner = [calm, calm / 2, calm / 4].map(|turns| {
@@ -135,7 +136,7 @@ fn shorter(best: &Scenario, _: u64) -> Vec<Scenario> {
     });
     let last = best.steps.last().and_then(|step| step.at).map_or(0, |at| at.0);
     let earlier_end = best.with(|new| new.slots = new.slots.map(|slots| slots.min((slots + last).div_ceil(2))));
-    sooner.into_iter().chain(halved).chain([earlier_end]).collect()
+    sooner.into_iter().chain(halved).chain(Some(earlier_end).filter(|_| best.slots < Some(slot as u32))).collect()
 }
 
 #[cfg(test)]

@@ -17,11 +17,13 @@ mod program;
 mod readers;
 mod released;
 mod restart;
+mod scenarios;
 mod sim;
 mod spy;
 mod stranger;
 mod sync_refusals;
 mod towers;
+mod verbs;
 mod waited;
 mod warped;
 

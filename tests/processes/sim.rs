@@ -14,11 +14,19 @@ fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_o
     assert!(held.stdout.starts_with("3 seeds  ") && !held.stderr.contains("error: "), "{}{}", held.stdout, held.stderr);
 
     // Nodes that skip a check break a rule.
-    let broken = chaos("--nodes 5 --seeds 0..100 --without lockout");
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("shrunk.toml").display().to_string();
+    let broken = chaos(&format!("--nodes 5 --seeds 0..100 --without lockout --out {file}"));
     assert_eq!(broken.status.code(), Some(1), "{}", broken.stdout);
     let told = broken.stderr.lines().last().and_then(|line| line.strip_prefix("error: seed "));
     let (seed, violation) = told.and_then(|told| told.split_once(": ")).expect("the last line names the seed");
     assert!(seed.parse::<u64>().is_ok_and(|seed| seed < 100) && !violation.is_empty(), "{}", broken.stderr);
+
+    // The scenario that it was shrunk to breaks the same rule.
+    let shrunk: sundog_scenario::Scenario =
+        std::fs::read_to_string(&file).expect("it is written").parse().expect("a scenario");
+    assert!(shrunk.nodes() <= 3 && shrunk.steps.len() <= 5, "{shrunk}");
+    assert!(run(&["scenario".to_owned(), "run".to_owned(), file]).stderr.contains("breaks `no broken lockout`"));
 
     // The seed alone reproduces it, also with `--json`; with the check in place nothing breaks.
     let again = chaos(&format!("--nodes 5 --seed {seed} --without lockout --json"));

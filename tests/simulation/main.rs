@@ -26,6 +26,7 @@ mod outages;
 mod partitions;
 mod promises;
 mod restart;
+mod scenarios;
 mod storms;
 mod timelines;
 mod transfers;

@@ -29,6 +29,8 @@ pub struct Block {
     pub hash: Hash,
     /// The Merkle root of its last FEC set.
     pub block_id: Hash,
+    /// The identity of the node that produced it.
+    pub leader: Pubkey,
     /// Whether this node produced it.
     pub mine: bool,
     /// Every vote account with stake in the block's epoch, as recorded in this bank, and this node's own account even

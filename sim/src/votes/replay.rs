@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{engine::Play as _, tree::BlockId};
 use rand::Rng as _;
+use solana_signer::Signer as _;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_tower::{
     Block, Consensus, Input, Versions,
@@ -111,6 +112,7 @@ impl VotesWorld {
             parent_hash: parent.1,
             hash,
             block_id: content(hash),
+            leader: self.keys[self.hosts[leader].seat].pubkey(),
             mine: leader == host,
             votes,
             total_stake: self.stakes.total(),

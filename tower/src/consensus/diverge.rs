@@ -25,7 +25,12 @@ impl Consensus {
         let (electorate, total) = (self.commitment.electorate(slot), self.commitment.total(slot));
         let others = self.commitment.versions(slot).filter(|hash| *hash != kept.hash);
         let dissents = others.map(|theirs| {
-            let voters = self.commitment.voters(slot, theirs).filter(|(_, id)| same(*id));
+            // A leader's vote names no block id. It counts once another voter has its result for this version: if that is
+            // false, both are faulty, and so less than a third together.
+            let is_named = self.commitment.voters(slot, theirs).any(|(_, id)| id == kept.block_id);
+            let leads = |voter| electorate.by_vote_account.get(voter).is_some_and(|stake| stake.node == kept.leader);
+            let voters =
+                self.commitment.voters(slot, theirs).filter(|(voter, id)| same(*id) || is_named && leads(*voter));
             let voters: Vec<Pubkey> = voters.map(|(voter, _)| *voter).collect();
             let stake = voters.iter().map(|voter| electorate.of_vote_account(voter)).fold(0, u64::saturating_add);
             Divergence { slot, ours: kept.hash, theirs, stake, total, voters }
@@ -134,6 +139,7 @@ mod tests {
                 parent_hash: hash(0, slot - 1),
                 hash: hash(0, slot),
                 block_id: hash(1, slot),
+                leader: Default::default(),
                 mine: false,
                 votes: stakes.by_vote_account.iter().map(state).collect(),
                 total_stake: 100,

@@ -12,6 +12,7 @@ use sundog_types::{Hash, Pubkey, Slot};
 pub(super) struct Kept {
     pub(super) hash: Hash,
     pub(super) block_id: Hash,
+    pub(super) leader: Pubkey,
     pub(super) mine: bool,
     /// The newest own block among this one and its ancestors above the root at that time.
     pub(super) newest_own: Option<Slot>,
@@ -51,6 +52,7 @@ impl Kept {
         Self {
             hash: block.hash,
             block_id: block.block_id,
+            leader: block.leader,
             mine: block.mine,
             newest_own: if block.mine { Some(block.slot) } else { parent.newest_own },
             height: parent.height + 1,

@@ -166,6 +166,7 @@ impl Cluster {
             parent_hash,
             hash: hash_of(slot),
             block_id: hash_of(slot),
+            leader: Default::default(),
             mine: false,
             votes: voters.collect(),
             total_stake: self.stakes.total(),

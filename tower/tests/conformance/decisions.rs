@@ -363,6 +363,21 @@ fn another_result_for_the_same_block_ends_the_voting() {
 }
 
 #[test]
+fn a_large_leader_counts_for_another_result_once_a_voter_names_the_same_version() {
+    for (named, diverged) in [(hash_of(1_001), Some(Slot::new(1))), (hash_of(9_999), None)] {
+        let epoch_stakes = electorate(&[400, 1_000, 600]);
+        let leader = epoch_stakes.by_vote_account[&account(1)].node;
+        let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(0)), ROOT, None, signer(0));
+        frozen(&mut machine, Block { leader, epoch_stakes, ..block(1, 0, &[]) });
+        saved(&mut machine, 1);
+        tell(&mut machine, heard(1, 1, hash_of(777), Hash::default()));
+        assert_eq!(machine.diverged(), None, "the leader alone may have made two versions");
+        tell(&mut machine, heard(2, 1, hash_of(777), named));
+        assert_eq!(machine.diverged(), diverged);
+    }
+}
+
+#[test]
 fn another_version_of_a_block_is_no_divergence() {
     let mut machine = voted();
     for (voter, id) in [(1, hash_of(9_999)), (2, Hash::default())] {

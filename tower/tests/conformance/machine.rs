@@ -174,6 +174,7 @@ pub fn block(slot: u64, parent: u64, towers: &[&[(u64, u32)]]) -> Block {
         parent_hash: if parent == 0 { ROOT.1 } else { hash_of(parent) },
         hash: hash_of(slot),
         block_id: hash_of(slot + 1_000),
+        leader: Default::default(),
         mine: false,
         votes: voters.collect(),
         total_stake: 2_000,

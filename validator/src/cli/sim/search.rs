@@ -102,10 +102,8 @@ impl Failure {
     /// Shrinks it into a file, and fails.
     fn keep(self, args: &SimArgs) -> anyhow::Result<()> {
         let Self { seed, line, trial: Trial { scenario, .. }, rule, slot } = self;
-        let size = |of: &Scenario| {
-            format!("{} nodes, {} steps, {} slots", of.nodes(), of.steps.len(), of.slots.unwrap_or_default())
-        };
-        tell(format_args!("shrinking {}", size(&scenario)));
+        let size = |of: &Scenario, slot: u64| format!("{} nodes, {} steps, {slot} slots", of.nodes(), of.steps.len());
+        tell(format_args!("shrinking {}", size(&scenario, slot)));
         let runs = args.chaos.shrink.unwrap_or(if scenario.consensus.is_some() { 5_000 } else { 300 });
         let breaks = |(place, smaller): &(usize, &Scenario)| {
             Trial::of((*smaller).clone())
@@ -118,12 +116,13 @@ impl Failure {
             tries.chunks(rayon::current_num_threads()).find_map(|some| some.par_iter().find_map_first(breaks))
         });
         shrunk.title = format!("Seed {seed} breaks `{}`", rule.rule);
-        shrunk.about = Trial::of(shrunk.clone()).broken.map_or(rule.why, |(broken, _)| broken.why);
+        let (rule, slot) = Trial::of(shrunk.clone()).broken.unwrap_or((rule, slot));
+        shrunk.about = format!("In slot {slot}: {}.", rule.why);
         let path = args.chaos.out.clone().unwrap_or_else(|| PathBuf::from(format!("seed-{seed}.toml")));
         match write(&path, &shrunk) {
             Ok(()) => tell(format_args!(
                 "shrunk to {}: `sundog scenario run {}` plays it",
-                size(&shrunk),
+                size(&shrunk, slot),
                 quoted(&path.to_string_lossy())
             )),
             Err(error) => tell(format_args!("{error:#}; here is the scenario:\n{shrunk}")),

@@ -1,0 +1,86 @@
+//! `sundog scenario`: the library in both worlds, and what a failure leaves behind.
+
+use super::program::{Ended, run};
+use serde_json::Value;
+
+/// A third of the library. These are short, and their times leave room for a busy machine.
+const ON_PROCESSES: [&str; 2] = [
+    "rpc-node-behind sent-twice websocket-dropped-in-fork 2021-01-12-shred-storm 2022-01-21-duplicate-transactions \
+     2022-03-28-rpc-nodes-fork-off 2022-06-01-failed-nonce 2022-09-30-hot-spare 2024-02-06-block-that-cannot-run \
+     2026-01-16-broken-proofs 2026-01-16-forged-votes 2026-09-09-restart",
+    "corrupt-ledger full-disk slow-disk tower-deleted wrong-clocks gossip-flood forwarding no_voting oc_bad_signatures \
+     restart_node future_tower_master_slave",
+];
+
+fn scenario(line: &str, paths: &[&std::path::Path]) -> Ended {
+    let words = ["scenario"].into_iter().chain(line.split(' ')).map(str::to_owned);
+    run(&words.chain(paths.iter().map(|path| path.display().to_string())).collect::<Vec<_>>())
+}
+
+fn passes(line: &str) {
+    let ended = scenario(line, &[]);
+    assert!(ended.status.success() && ended.stdout.starts_with("ok "), "{}{}", ended.stdout, ended.stderr);
+}
+
+#[test]
+fn those_for_apps_and_the_outages_pass_on_processes() {
+    passes(&format!("run --on localnet {}", ON_PROCESSES[0]));
+}
+
+#[test]
+fn those_of_faults_and_of_agave_pass_on_processes() {
+    passes(&format!("run --on localnet {}", ON_PROCESSES[1]));
+}
+
+#[test]
+fn each_has_its_story_and_a_mutant_that_fits_the_code_and_a_third_run_on_processes() {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let mutants: toml::Table = include_str!("../mutants/mutants.toml").parse().expect("TOML");
+    let mut guarded = Vec::new();
+    for (name, mutant) in &mutants {
+        let code = std::fs::read_to_string(root.join(mutant["file"].as_str().expect("a path"))).expect(name);
+        assert_eq!(
+            code.matches(mutant["old"].as_str().expect("code")).count(),
+            1,
+            "mend `old` of {name} in mutants.toml"
+        );
+        guarded.extend(
+            mutant.get("breaks").and_then(toml::Value::as_array).into_iter().flatten().map(toml::Value::as_str),
+        );
+    }
+    let listed: Vec<Value> = serde_json::from_str(&scenario("list --json", &[]).stdout).expect("JSON");
+    guarded.sort_unstable();
+    assert_eq!(guarded, listed.iter().map(|one| one["name"].as_str()).collect::<Vec<_>>());
+    assert!(listed.iter().all(|one| one["about"].as_str().is_some_and(|about| about.contains("\n\n"))));
+    assert!(ON_PROCESSES.join(" ").split(' ').count() * 3 >= listed.len());
+}
+
+#[test]
+fn a_broken_rule_gives_exit_code_1_one_line_reports_and_a_page_in_both_worlds() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (file, reports) = (dir.path().join("my case.toml"), dir.path().join("reports"));
+    let steps = "[[step]]\ndo = 'send rent'\nexpect = 'rpc p99 < 20 s'\n[[step]]\ndo = 'kill 0'\nexpect = 'a new block is finalized within 8 slots'";
+    std::fs::write(&file, format!("\u{feff}{}", steps.replace('\n', "\r\n"))).expect("it is written");
+    for (on, of_rpc) in [("sim", "unchecked"), ("localnet", "held")] {
+        let ended = scenario(&format!("run --on {on} --report"), &[&reports, &file]);
+        assert_eq!(ended.status.code(), Some(1), "{}", ended.stderr);
+        assert!(
+            ended
+                .stderr
+                .lines()
+                .last()
+                .is_some_and(|line| line.contains("breaks `a new block is finalized within 8 slots`: node-")),
+            "{}",
+            ended.stderr
+        );
+        let read = |name| std::fs::read_to_string(reports.join(name)).expect(name);
+        let report = &serde_json::from_str::<Value>(&read("report.json")).expect("JSON")[0];
+        assert_eq!(
+            [&report["on"], &report["rules"][0]["verdict"], &report["rules"][1]["verdict"]],
+            [on, of_rpc, "broken"]
+        );
+        assert!(
+            read("junit.xml").contains("failures=\"1\"") && read("my case.html").contains("finalized within 8 slots")
+        );
+    }
+}

@@ -112,6 +112,13 @@ impl Node {
         true
     }
 
+    /// Takes the proof of two versions that an earlier run has kept for a slot, if there is one.
+    pub(super) fn recall_proof(&mut self, slot: Slot) {
+        if self.disk.ledger.duplicate(slot).ok().flatten().is_some_and(|proof| self.duplicate_proven(slot, proof)) {
+            self.out.push(Effect::Event(Event::Duplicate { slot, why: "the ledger has a proof of it".to_owned() }));
+        }
+    }
+
     /// Tells gossip what this node has, and what it wants to hear of others.
     pub(super) fn tell_gossip_root(&mut self) {
         let slot = self.slots.root();

@@ -291,6 +291,7 @@ impl Node {
             Input::Stored { shreds } => {
                 let slot = shreds.first().and_then(|shred| ShredView::read(shred).ok()).map(|shred| shred.slot());
                 self.startup.first_vote.was_stored(slot.unwrap_or_default());
+                self.recall_proof(slot.unwrap_or_default());
                 // Only from here on can a block be late.
                 self.startup.reexecuting = self.startup.reexecuting.map(|_| self.now);
                 self.turbine(turbine::Input::Stored { shreds });

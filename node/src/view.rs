@@ -161,6 +161,8 @@ sundog_types::metrics! {
         blocks { blocks }
         /// Transactions executed, votes included
         transactions { transactions }
+        /// Transactions from clients and other nodes whose signatures were checked
+        transactions_checked { checked }
         /// Votes cast
         votes { votes }
         /// Slots without a block on the finalized chain

@@ -26,6 +26,7 @@ impl Node {
             Done::Proof { slot, proof } => self.proof_checked(slot, proof),
             Done::Vote(None) => self.counters.unsigned_votes += 1,
             Done::Transactions { id, results } => {
+                self.counters.checked += results.len() as u64;
                 self.gulf(sundog_gulfstream::Input::Checked { id, results });
                 self.produce();
             }

@@ -70,13 +70,13 @@ impl Facts<'_> {
                 beyond(*level, rule.node.map_or(furthest(&since.nodes, *level), |node| since.nodes[node].at(*level)))
             }
             Fact::NewBlock(level) => beyond(*level, furthest(&since.nodes, Level::Processed)),
-            Fact::Counts(metric, label) => {
+            Fact::Counts(least, metric, label) => {
                 let counts: Vec<_> =
                     asked.iter().filter_map(|node| self.stage.count(*node, metric, label.as_deref())).collect();
                 if counts.is_empty() && asked.iter().any(|node| self.stage.life(*node) == Life::Runs) {
                     return Err(Broken::new(rule, "there is no such counter here; docs/metrics.md lists them"));
                 }
-                (counts.iter().any(|count| *count > 0), format!("the counts are {counts:?}"))
+                (counts.iter().any(|count| count >= least), format!("the counts are {counts:?}"))
             }
             Fact::Transfer(name, fate) => {
                 let node = rule.node.unwrap_or_else(|| self.best());

@@ -173,7 +173,12 @@ impl Run<'_> {
         match rule.fact {
             Fact::Invariant => return self.wait_for(rule),
             Fact::RpcBelow(_) if self.facts.stage.rpc_p99().is_none() => return Ok(()),
-            Fact::Recovers => self.recover(rule)?,
+            Fact::Recovers => {
+                if !self.recover(rule)? {
+                    self.log("the cluster stands still: after that lie, the protocol lets no node go on".to_owned());
+                    return Ok(());
+                }
+            }
             _ => self.wait_for(rule)?,
         }
         self.report.note(&rule.to_string(), Verdict::Held);
@@ -198,7 +203,7 @@ impl Run<'_> {
         }
     }
 
-    fn recover(&mut self, rule: &Rule) -> Result<(), Broken> {
+    fn recover(&mut self, rule: &Rule) -> Result<bool, Broken> {
         self.timers = Timers::default();
         self.act(&Verb::Heal, None)?;
         for verb in (0..self.failed.len()).flat_map(|node| [Act::Pause, Act::Kill].map(|act| Verb::Act(node, act))) {
@@ -206,7 +211,7 @@ impl Run<'_> {
         }
         match self.facts.stage.recover() {
             Some(judged) => self.look().and(judged),
-            None => self.wait_for(rule),
+            None => self.wait_for(rule).map(|()| true),
         }
     }
 

@@ -55,8 +55,8 @@ pub(crate) enum Fact {
     Votes,
     MakesBlock,
     Says(String),
-    /// A metric's name, and perhaps the value of a label.
-    Counts(String, Option<String>),
+    /// At least so many of a metric, perhaps with this value of a label.
+    Counts(u64, String, Option<String>),
     Transfer(String, Fate),
     NonceAdvancedOnce,
     LoadLands {
@@ -118,8 +118,14 @@ impl Fact {
             ["votes" | "vote"] => Self::Votes,
             ["makes" | "make", "a", "block"] => Self::MakesBlock,
             ["says" | "say"] if !quoted.is_empty() => Self::Says(quoted.to_owned()),
-            ["counts" | "count", name] => Self::Counts(metric(name), None),
-            ["counts" | "count", name, label] => Self::Counts(metric(name), Some((*label).to_owned())),
+            ["counts" | "count", rest @ ..] => {
+                let least = rest.first()?.parse().ok();
+                match &rest[usize::from(least.is_some())..] {
+                    [name] => Self::Counts(least.unwrap_or(1), metric(name), None),
+                    [name, label] => Self::Counts(least.unwrap_or(1), metric(name), Some((*label).to_owned())),
+                    _ => return None,
+                }
+            }
             _ => return None,
         })
     }

@@ -59,8 +59,9 @@ pub trait Stage {
     /// As [`Self::act`].
     fn undo(&mut self, verb: &Verb) -> Result<(), Refusal>;
 
-    /// Waits for a new root everywhere and judges how long that took, if the stage can. Then it returns what is wrong.
-    fn recover(&mut self) -> Option<Result<(), Broken>> {
+    /// Waits for a new root everywhere and judges how long that took, if the stage can. `Ok(false)`: none came, and
+    /// after a lie the protocol promises none.
+    fn recover(&mut self) -> Option<Result<bool, Broken>> {
         None
     }
 

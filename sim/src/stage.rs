@@ -89,13 +89,19 @@ impl Stage for SimStage {
         Ok(())
     }
 
-    fn recover(&mut self) -> Option<Result<(), Broken>> {
+    fn recover(&mut self) -> Option<Result<bool, Broken>> {
         let (healed, world) = (self.world.clock_slot(), &mut self.world);
         let recovery = self.recovery.insert(world.recover());
         let lied = world.hosts.iter().any(|host| !host.lies.is_empty());
         let stuck = is_stuck(recovery, lied, lied && world.judge.standstill().is_some())
             .then(|| (&recovery.stuck(healed, world.hosts.iter().map(Host::root).collect())).into());
-        Some(world.conflict().map(|why| Broken::new(NO_TWO_ROOTS, why)).or(stuck).map_or(Ok(()), Err))
+        Some(
+            world
+                .conflict()
+                .map(|why| Broken::new(NO_TWO_ROOTS, why))
+                .or(stuck)
+                .map_or(Ok(recovery.slots.is_some()), Err),
+        )
     }
 
     fn life(&self, node: usize) -> Life {

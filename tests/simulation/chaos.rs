@@ -42,14 +42,10 @@ fn found_without(check: Without) -> Vec<Violation> {
     (0..SOON).filter_map(|seed| votes::run(&config(seed)).violation).collect()
 }
 
+/// `.ci/run` searches the first 2,000.
 #[test]
-fn rules_hold_in_seeds_from_0() {
-    rules_hold(0..100);
-}
-
-#[test]
-fn rules_hold_in_seeds_from_1000() {
-    rules_hold(1_000..1_100);
+fn rules_hold_in_seeds_from_2000() {
+    rules_hold(2_000..2_100);
 }
 
 #[test]

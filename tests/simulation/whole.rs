@@ -18,14 +18,10 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
     }
 }
 
+/// `.ci/run` searches the first hundred.
 #[test]
-fn rules_hold_in_seeds_from_0() {
-    rules_hold(0..10);
-}
-
-#[test]
-fn rules_hold_in_seeds_from_50() {
-    rules_hold(50..60);
+fn rules_hold_in_seeds_from_100() {
+    rules_hold(100..104);
 }
 
 #[test]
@@ -35,15 +31,16 @@ fn a_seed_gives_one_history() {
     assert_ne!(run(5).history, run(6).history);
 }
 
-/// The leader crashes after it made two versions, with a vote for its own block among its last ones. When it comes
-/// back, that block is dead for it as for all others. It must switch to the others' fork without the proof that a node
-/// on a valid fork needs.
+/// A leader votes for its own invalid block and crashes. When it comes back, that block is dead for it as for all
+/// others. It joins them without the proof that a node on a valid fork needs.
 #[test]
-fn a_liar_that_finds_its_own_block_dead_joins_the_others_in_seed_27() {
-    rules_hold(27..28);
-}
-
-#[test]
-fn a_dead_block_on_another_fork_is_no_reason_to_leave_ones_own_in_seed_20() {
-    rules_hold(20..21);
+fn a_liar_that_finds_its_own_block_dead_joins_the_others() {
+    let scenario = r#"step = [
+        { at = "slot 8", when = "node-2 leads next", do = "spoil 2", expect = "node-0 says 'dead'" },
+        { after = "3 slots", do = "kill 2" },
+        { do = "heal" },
+        { do = "restart 2", expect = "node-2 says 'dead' within 8 slots" },
+        { expect = "node-2 votes within 64 slots" },
+    ]"#;
+    assert_eq!(chaos::play(&scenario.parse().expect("a scenario")).1.broken, None);
 }

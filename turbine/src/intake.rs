@@ -205,6 +205,10 @@ impl Turbine {
         let awaits = |gathered: &Set| gathered.root() == root && gathered.is_recoverable();
         if !self.gather.gathered(set).is_some_and(awaits) {
             self.metrics.decoded_too_late += 1;
+        } else if outcome.is_err() {
+            // The slot is not dead: a node that has all data shreds never decodes, and all must judge a block alike.
+            self.metrics.sets_corrupt += 1;
+            self.gather.blocks.get_mut(&set.slot).into_iter().for_each(|block| block.distrust_code(set.index));
         } else if let Some(shreds) = outcome.ok().filter(|shreds| self.are_sound(shreds)) {
             self.metrics.sets_recovered += 1;
             for shred in shreds {

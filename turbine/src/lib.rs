@@ -29,7 +29,7 @@
 //! leader's slots cannot take all the room.
 //!
 //! **Decoding** runs on the pool, too, as soon as 32 of a set's 64 shreds are here. Recovered shreds are passed on like
-//! received ones. A set that does not decode to what was signed makes its slot dead.
+//! received ones. Of a set that does not decode to what was signed, all data shreds are repaired.
 //!
 //! **Repair** goes through every slot that is being gathered, the nearest to the root first. A missing shred is
 //! requested 250 ms after it was due by the reference ticks of its neighbours; a whole slot is overdue when the clock

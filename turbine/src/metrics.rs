@@ -156,7 +156,7 @@ sundog_types::metrics! {
         turbine_verifications by of { verifications = leader, relay_verifications = retransmitter }
         /// Blocks of which every data shred arrived
         turbine_complete { complete }
-        /// Slots given up because their leader contradicted itself or made what does not decode
+        /// Slots given up because their leader contradicted itself or signed invalid shreds
         turbine_dead { dead }
         /// What leaders who contradicted themselves were found in
         turbine_duplicates by what {

@@ -187,8 +187,8 @@ pub enum DeadReason {
     /// A shred is marked as the last, but later ones are there.
     #[error("its leader ended it before its last shred")]
     LastTooEarly,
-    /// An FEC set does not decode to what its leader signed, or contains shreds that are never valid.
-    #[error("its leader signed an FEC set that does not decode to what was signed")]
+    /// An FEC set decodes to shreds that are never valid.
+    #[error("its leader signed an FEC set with invalid shreds in it")]
     CorruptSet,
     /// The shreds of one FEC set name different parents.
     #[error("its leader named two parents for it")]

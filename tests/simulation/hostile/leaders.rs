@@ -160,15 +160,18 @@ pub fn undecodable(seed: u64, withheld: bool) -> Trial {
 }
 
 #[test]
-fn a_set_that_does_not_decode_ends_its_slot_and_nothing_else() {
+fn a_set_that_does_not_decode_harms_nothing_else_and_its_slot_is_dead_nowhere() {
     let trial = undecodable(7, true);
     trial.check("does not decode", SMALL);
     for (number, host) in trial.honest() {
-        assert_eq!(host.reports.dead.values().collect::<Vec<_>>(), [&DeadReason::CorruptSet], "node {number}");
+        assert!(host.reports.dead.is_empty(), "node {number}");
         assert_eq!(host.turbine.metrics().sets_corrupt, 1, "node {number} decodes it once");
     }
     let trial = undecodable(8, false);
     trial.check("does not decode, all data sent", SMALL);
-    let dead = trial.honest().filter(|(_, host)| !host.reports.dead.is_empty()).count();
-    assert!(dead > 20, "{dead} nodes decoded before all data was there");
+    let tried = trial
+        .honest()
+        .filter(|(_, host)| host.turbine.metrics().sets_corrupt == 1 && host.reports.dead.is_empty())
+        .count();
+    assert!(tried > 20, "{tried} nodes decoded before all data was there");
 }

@@ -51,14 +51,13 @@ fn two_versions_are_proved_to_everybody_once_and_the_cluster_goes_on() {
     }
 }
 
+/// If only those who had to decode took it for dead, the cluster could part over it for good.
 #[test]
-fn a_block_that_does_not_decode_is_dead_everywhere_and_the_cluster_goes_on() {
+fn a_block_with_bad_code_shreds_is_executed_everywhere_from_its_data_shreds() {
     let (world, slot) = faulty(54, Fault::NotDecodable);
     for number in HONEST {
-        let why = world.hosts[number].dead.get(&slot);
-        assert!(why.is_some_and(|why| why.contains("does not decode")), "node {number}: {why:?}");
-        assert!(world.hosts[number].duplicates.is_empty());
-        assert!(!world.hosts[number].rooted_chain(root(&world, number)).contains(&slot));
+        assert!(world.hosts[number].dead.is_empty() && world.hosts[number].duplicates.is_empty(), "node {number}");
+        assert!(world.hosts[number].rooted_chain(root(&world, number)).contains(&slot));
     }
 }
 

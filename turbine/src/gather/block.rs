@@ -252,6 +252,11 @@ impl Block {
         self.sets.get(&index)
     }
 
+    /// Notes that a set cannot be decoded.
+    pub(crate) fn distrust_code(&mut self, index: FecSetIndex) {
+        self.sets.entry(index).and_modify(|set| set.has_bad_code = true);
+    }
+
     pub(crate) fn held_bytes(&self) -> usize {
         let sets: usize = self.sets.values().map(Set::held_bytes).sum();
         BLOCK_BYTES + sets + self.claims.held() * SHRED_BYTES

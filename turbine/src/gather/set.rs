@@ -34,12 +34,22 @@ pub(crate) struct Set {
     shreds: Vec<Option<Shred<Signed>>>,
     /// The slot's tick when its batch was made, if a data shred is known.
     pub(crate) tick: Option<u8>,
+    /// Whether its code shreds do not fit its data shreds. Only those complete it then.
+    pub(crate) has_bad_code: bool,
 }
 
 impl Set {
     /// An empty set of the version that `shred` belongs to.
     pub(crate) fn new(shred: &Shred<Signed>) -> Self {
-        Self { witness: shred.clone(), seen: 0, second: None, twice: None, shreds: Vec::new(), tick: None }
+        Self {
+            witness: shred.clone(),
+            seen: 0,
+            second: None,
+            twice: None,
+            shreds: Vec::new(),
+            tick: None,
+            has_bad_code: false,
+        }
     }
 
     /// Judges a shred of this set: the set may lack it, have it, or be another version. A second version is noted.
@@ -136,7 +146,7 @@ impl Set {
     /// How many more shreds of any kind are needed to complete it.
     pub(crate) fn lacks(&self) -> u32 {
         let data_missing = (!self.seen & DATA_MASK).count_ones();
-        SET.saturating_sub(self.seen.count_ones()).min(data_missing)
+        if self.has_bad_code { data_missing } else { SET.saturating_sub(self.seen.count_ones()).min(data_missing) }
     }
 
     /// The shreds to decode it from, if it lacks data shreds and there are enough.

@@ -205,7 +205,7 @@ fn a_root_that_was_signed_twice_is_reported_with_a_proof() {
 }
 
 #[test]
-fn a_set_that_does_not_decode_to_what_was_signed_kills_its_slot_once_and_frees_its_bytes() {
+fn a_set_that_does_not_decode_to_what_was_signed_is_decoded_once_and_completed_by_its_data_shreds() {
     let (mut world, slot, parent) = stage(70);
     let sets = block(&world, slot, parent, (2, 1));
     let noise = remake(&world, &sets[1], |place, bytes| {
@@ -216,11 +216,13 @@ fn a_set_that_does_not_decode_to_what_was_signed_kills_its_slot_once_and_frees_i
     give(&mut world, &sets[0].data[..20]);
     give(&mut world, &noise.data[1..]);
     give(&mut world, &noise.code);
+    give(&mut world, &sets[0].data[20..]);
+    give(&mut world, &noise.data[..1]);
     for node in &world.nodes[1..] {
-        assert_eq!(node.dead[&slot], DeadReason::CorruptSet);
-        assert_eq!(node.turbine.slot_status(slot), Some(Status::Dead(DeadReason::CorruptSet)));
-        let metrics = node.turbine.metrics();
-        assert_eq!((metrics.sets_corrupt, metrics.sets_held), (1, 0));
+        assert_eq!(
+            (node.turbine.slot_status(slot), node.turbine.metrics().sets_corrupt),
+            (Some(Status::Complete(Some(noise.root))), 1)
+        );
     }
 }
 

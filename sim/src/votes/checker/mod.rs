@@ -586,6 +586,20 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_on_its_own_invalid_block_does_not_make_two_thirds_with_those_below_it() {
+        let mut judge = judge_of([27, 15, 28, 30, 0]);
+        for (slot, parent) in [(45, 1), (108, 45), (117, 1)] {
+            judge.block(Slot::new(slot), hash(slot, 0), key(parent, 0)).expect("a new block");
+        }
+        for (voter, slot) in [(0, 108), (1, 45), (2, 45), (3, 117)] {
+            last(&mut judge, &[(voter, 0, &[(slot, 1)])]).expect("fine");
+        }
+        assert_eq!(judge.standstill(), None);
+        judge.invalid(key(108, 0));
+        assert_eq!(judge.standstill(), Some(Standstill::Divided));
+    }
+
+    #[test]
     fn who_is_bound_for_long_by_what_liars_deepened_cannot_go_on() {
         let standstill = |count| {
             let mut judge = judge_of([20, 30, 10, 7, 33]);

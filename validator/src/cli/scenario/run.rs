@@ -109,11 +109,15 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
 fn line(report: &Report) -> String {
     let Report { name, slot, .. } = report;
     let on = report.seed.map_or_else(|| "on a localnet".to_owned(), |seed| format!("with seed {seed}"));
-    printable(&match (&report.broken, report.count(Verdict::Held), report.count(Verdict::Unchecked)) {
+    printable(&match (
+        &report.broken,
+        report.count(Verdict::Held),
+        report.rules.iter().find(|check| check.verdict == Verdict::Unchecked),
+    ) {
         (Some(broken), ..) => format!("{name} {on}: slot {slot} breaks {broken}"),
-        (None, held, 0) => format!("{name} {on}: {held} rules held in {slot} slots"),
-        (None, held, others) => {
-            format!("{name} {on}: {held} rules held in {slot} slots; {others} about RPC not checked")
+        (None, held, None) => format!("{name} {on}: {held} rules held in {slot} slots"),
+        (None, held, Some(other)) => {
+            format!("{name} {on}: {held} rules held in {slot} slots; `{}` has no verdict", other.rule)
         }
     })
 }
@@ -191,7 +195,11 @@ fn of_consensus(outcome: &votes::VotesOutcome) -> Report {
     let mut report = Report { on: "sim", seed: Some(outcome.seed), history, slot: outcome.slots, ..Report::default() };
     match &outcome.violation {
         Some(violation) => report.fail(violation.into()),
-        None => [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, RECOVERS].iter().for_each(|rule| report.note(rule, Verdict::Held)),
+        None => {
+            [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT].iter().for_each(|rule| report.note(rule, Verdict::Held));
+            let stands_still = outcome.late && outcome.standstill.is_some();
+            report.note(RECOVERS, if stands_still { Verdict::Unchecked } else { Verdict::Held });
+        }
     }
     report
 }

@@ -91,6 +91,7 @@ fn fewer_nodes(best: &Scenario, _: u64) -> Vec<Scenario> {
         best.with(|new| {
             new.cluster.stakes[heir] += new.cluster.stakes[gone];
             new.cluster.stakes.remove(gone);
+            new.cluster.nodes = None;
             new.forget(gone, heir);
         })
     };

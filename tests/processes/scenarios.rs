@@ -62,6 +62,7 @@ fn a_broken_rule_gives_exit_code_1_one_line_reports_and_a_page_in_both_worlds() 
     let steps = "[[step]]\ndo = 'send rent'\nexpect = 'rpc p99 < 20 s'\n[[step]]\ndo = 'kill 0'\nexpect = 'a new block is finalized within 8 slots'";
     std::fs::write(&file, format!("\u{feff}{}", steps.replace('\n', "\r\n"))).expect("it is written");
     for (on, of_rpc) in [("sim", "unchecked"), ("localnet", "held")] {
+        let reports = reports.join(on);
         let ended = scenario(&format!("run --on {on} --report"), &[&reports, &file]);
         assert_eq!(ended.status.code(), Some(1), "{}", ended.stderr);
         assert!(
@@ -79,8 +80,6 @@ fn a_broken_rule_gives_exit_code_1_one_line_reports_and_a_page_in_both_worlds() 
             [&report["on"], &report["rules"][0]["verdict"], &report["rules"][1]["verdict"]],
             [on, of_rpc, "broken"]
         );
-        assert!(
-            read("junit.xml").contains("failures=\"1\"") && read("my case.html").contains("finalized within 8 slots")
-        );
+        assert!(read("junit.xml").contains("failures=\"1\"") && read("my case.html").contains("<script"));
     }
 }

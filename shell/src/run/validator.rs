@@ -233,6 +233,15 @@ struct Begun {
     recording: Writer,
 }
 
+impl Begun {
+    fn run(self, world: World, watch: Watch) -> std::io::Result<JoinHandle<()>> {
+        std::thread::Builder::new().name("node".into()).spawn(move || {
+            driver::run(self.node, self.recording, &self.ends, &world, self.effects);
+            drop(watch);
+        })
+    }
+}
+
 /// What the threads of the process are made from.
 struct Parts {
     node: Begun,
@@ -325,12 +334,7 @@ impl Parts {
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&self.store) as Arc<dyn Store>);
         feed_stored(&ledger, &shell.lanes)?;
         end_on_failure(&self.store, fail.clone());
-        let node_watch = watch("node");
-        let node_thread = std::thread::Builder::new().name("node".into()).spawn(move || {
-            let Begun { node, effects, ends, recording } = self.node;
-            driver::run(node, recording, &ends, &world, effects);
-            drop(node_watch);
-        })?;
+        let node_thread = self.node.run(world, watch("node"))?;
         let entrypoints = settings.entrypoints.as_deref().unwrap_or_default();
         joining::compare_chains(entrypoints, self.chain, &fail, &shell.faults);
         let known_peers = Keeper::start(self.known_peers, self.identity.pubkey(), Arc::clone(&shell.view));

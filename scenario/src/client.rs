@@ -38,12 +38,21 @@ pub struct Client {
     named: BTreeMap<String, Named>,
     /// The confirmed nonce once there is one, and how often it has changed.
     pub nonce: Option<(Hash, u64)>,
+    /// The node that is asked for it. Another may be behind, and its answer would look like one more change.
+    nonce_node: usize,
 }
 
 impl Client {
     /// One that pays with this key.
     pub fn new(payer: Keypair) -> Self {
-        Self { payer, transfers: Transfers::default(), waiting: Vec::new(), named: BTreeMap::new(), nonce: None }
+        Self {
+            payer,
+            transfers: Transfers::default(),
+            waiting: Vec::new(),
+            named: BTreeMap::new(),
+            nonce: None,
+            nonce_node: 0,
+        }
     }
 
     fn address(&self, seed: &str) -> Pubkey {
@@ -68,7 +77,7 @@ impl Client {
     /// Asks a node what has become of the load and of the nonce.
     pub fn follow(&mut self, stage: &mut dyn Stage, node: usize) {
         if self.nonce.is_some() {
-            self.read_nonce(stage, node);
+            self.read_nonce(stage, self.nonce_node);
         }
         // The height first: what has not landed after that never will.
         let signatures: Vec<_> = self.waiting.iter().map(|(signature, _)| *signature).collect();
@@ -86,6 +95,7 @@ impl Client {
 
     /// Asks a node for the nonce. Returns whether there is one.
     pub fn read_nonce(&mut self, stage: &mut dyn Stage, node: usize) -> bool {
+        self.nonce_node = node;
         let account = stage.account(node, &self.address("nonce"));
         if let Some(new) = account.and_then(|(_, data)| data.get(NONCE)?.try_into().ok()).map(Hash::new_from_array) {
             self.nonce = Some((new, self.nonce.map_or(0, |(old, changes)| changes + u64::from(old != new))));

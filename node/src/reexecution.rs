@@ -27,7 +27,10 @@ pub(super) fn executed_before(ledger: &Ledger, root: Slot) -> Result<BTreeMap<Sl
     let mut blocks = BTreeMap::new();
     for slot in ledger.shred_slots(root.next(), STORED_SLOTS_MAX)? {
         let meta = ledger.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead);
-        if let Some(meta) = meta.filter(|meta| meta.parent == root || blocks.contains_key(&meta.parent)) {
+        // An own block is executed before its last shreds are made. If the node died between the two, it has not voted for it.
+        if let Some(meta) = meta.filter(|meta| meta.parent == root || blocks.contains_key(&meta.parent))
+            && (meta.last_index.is_some() || super::sync::last_shred(ledger, slot)?.is_some())
+        {
             blocks.insert(slot, meta.parent);
         }
     }

@@ -28,6 +28,8 @@ export interface LocalnetNode {
   rpc: string;
   /** URL of its JSON-RPC over WebSocket. */
   websocket: string;
+  /** URL of its Yellowstone gRPC. */
+  grpc: string;
 }
 
 /** The localnet cannot do what it was asked to. The message says why, mostly in the words of the `sundog` program. */

@@ -91,7 +91,7 @@ export class Localnet {
   }
 
   get nodes() {
-    return this.#cluster().nodes.map(({ name, identity, rpc, websocket }) => ({ name, identity, rpc, websocket }));
+    return this.#cluster().nodes.map(({ name, identity, rpc, websocket, grpc }) => ({ name, identity, rpc, websocket, grpc }));
   }
 
   async fund(address, lamports = LAMPORTS_PER_SOL) {

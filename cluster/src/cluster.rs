@@ -36,6 +36,9 @@ pub struct ClusterNode {
     pub websocket: String,
     /// URL of its Prometheus metrics.
     pub metrics: String,
+    /// URL of its Yellowstone gRPC; empty for another client.
+    #[serde(default)]
+    pub grpc: String,
     /// Its log, relative to the localnet's directory.
     pub log: String,
     /// Its ledger, relative to the localnet's directory.
@@ -106,6 +109,7 @@ impl ClusterNode {
         self.rpc = format!("http://{}", bound.rpc);
         self.websocket = format!("ws://{}", bound.websocket);
         self.metrics = format!("http://{}/metrics", bound.metrics);
+        self.grpc = bound.grpc.map(|grpc| format!("http://{grpc}")).unwrap_or_default();
     }
 }
 

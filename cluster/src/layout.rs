@@ -1,6 +1,10 @@
 //! Where a localnet keeps its files.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+use sundog_os::disk::snapshots::{self, root::Root};
 
 /// The files of a localnet's directory.
 #[derive(Clone, Debug)]
@@ -55,6 +59,17 @@ impl Layout {
 
     pub fn node(&self, node: usize) -> PathBuf {
         self.dir.join(Self::node_name(node))
+    }
+
+    /// The roots that the nodes serve.
+    pub fn roots(&self) -> Vec<Root> {
+        let nodes = (0..).take_while(|node| self.node(*node).is_dir());
+        nodes.flat_map(|node| Root::served_in(&snapshots::directory(&self.of_node(node, "ledger")))).collect()
+    }
+
+    /// Their checkpoints, which the localnet hands to its own nodes and wallets.
+    pub fn checkpoints(&self) -> BTreeSet<String> {
+        self.roots().iter().flat_map(Root::checkpoints).collect()
     }
 
     /// A file in a node's directory.

@@ -1,8 +1,12 @@
 //! The nodes of a running localnet: starting, stopping and checking on them.
 
 use super::{
-    Cluster, ClusterNode, Layout, agave, directory::Claim, interrupt::Interrupt, node_process::NodeProcess, plan::Plan,
-    ports::Ports,
+    Cluster, ClusterNode, Layout, agave,
+    directory::Claim,
+    interrupt::Interrupt,
+    node_process::NodeProcess,
+    plan::Plan,
+    ports::{self, Ports},
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
@@ -12,15 +16,20 @@ use std::{
     process::Command,
     time::{Duration, Instant},
 };
-use sundog_os::{disk::files, net::bound::Bound};
+use sundog_os::{
+    disk::{files, store::FjallStore},
+    net::bound::Bound,
+};
 use sundog_types::Hash;
 
 /// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.
 const SYNC_CONNECTIONS: usize = 64;
+/// Up to this slot, executing all blocks takes a new node only seconds.
+const REPLAYED_SLOTS_MAX: u64 = 2_000;
 /// The file in which a node tells the addresses that it has bound.
 const BOUND: &str = "addresses.json";
-/// How long a node may take to bind its sockets: opening a large ledger takes seconds.
-const BIND_WAIT: Duration = Duration::from_secs(60);
+/// How long a node may take to bind its sockets: opening a large ledger takes seconds, and fetching one minutes.
+const BIND_WAIT: Duration = Duration::from_secs(300);
 
 /// The addresses of a node, as text, as this machine reaches them: a node that listens on all of the machine's addresses
 /// is reached on the one for itself.
@@ -131,7 +140,10 @@ impl<'a> Localnet<'a> {
 
     /// Starts nodes side by side and waits for their addresses. Those that choose them themselves are not waited for.
     pub fn start(&mut self, nodes: &[usize]) -> anyhow::Result<()> {
-        for node in nodes {
+        // A node without a ledger needs an entrypoint that has one.
+        let mut nodes = nodes.to_vec();
+        nodes.sort_by_cached_key(|node| !FjallStore::is_at(&self.layout.of_node(*node, "ledger")));
+        for node in &nodes {
             if self.is_agave(*node) {
                 self.start_agave(*node)?;
             } else {
@@ -222,12 +234,7 @@ impl<'a> Localnet<'a> {
         if let Some(shreds) = self.plan.limit_ledger_size {
             command.arg("--limit-ledger-size").arg(shreds.to_string());
         }
-        // The first blocks may be gone everywhere; and an older release may have made a restart, whose block must not be
-        // executed by newer rules.
-        let is_cut = self.plan.limit_ledger_size.is_some() && !self.plan.untried;
-        if is_cut || !self.plan.hard_forks.is_empty() {
-            command.args(["--fetch-snapshot", "true"]);
-        }
+        command.args(self.way_to_join());
         if let Some((slot, hash)) = &self.wait {
             command.arg("--wait-for-supermajority").arg(slot.to_string());
             command.arg("--expected-bank-hash").arg(hash.to_string());
@@ -251,9 +258,23 @@ impl<'a> Localnet<'a> {
             command.args(["--faults", "true", "--fault-rules"]).arg(self.rules(node));
         }
         for (flag, port) in self.ports.of(node)? {
-            command.arg(flag).arg(port.to_string());
+            let is_taken =
+                || std::net::TcpListener::bind((self.bind.unwrap_or(Ipv4Addr::LOCALHOST.into()), port)).is_err();
+            command.arg(flag).arg(if flag == ports::GRPC && is_taken() { 0 } else { port }.to_string());
         }
         Ok(command)
+    }
+
+    /// The flags that tell a node without a ledger where to start: from genesis, which gives it all blocks, or from the
+    /// state of the others, by the checkpoints in their directories.
+    fn way_to_join(&self) -> Vec<String> {
+        let is_old = self.layout.roots().iter().any(|root| root.slot.get() > REPLAYED_SLOTS_MAX);
+        // The first blocks may be gone everywhere; and an older release may have made a restart, whose block must not be
+        // executed by newer rules.
+        let is_cut = self.plan.limit_ledger_size.is_some() && !self.plan.untried;
+        let fetches = is_old || is_cut || !self.plan.hard_forks.is_empty();
+        let checkpoints = self.layout.checkpoints().into_iter().map(|checkpoint| format!("--checkpoint={checkpoint}"));
+        checkpoints.chain([format!("--fetch-snapshot={fetches}")]).collect()
     }
 
     /// Writes `cluster.json`, which tells other programs about the localnet.

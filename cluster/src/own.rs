@@ -65,6 +65,12 @@ impl OwnLocalnet {
         let _ = child.wait();
     }
 
+    /// Gives it an order in the words of `sundog localnet`, and waits until that is done.
+    pub fn order(&self, words: &[&str]) -> anyhow::Result<()> {
+        anyhow::ensure!(self.command().args(words).status()?.success(), "`{}` failed; see above", words.join(" "));
+        Ok(())
+    }
+
     fn command(&self) -> Command {
         let mut command = Command::new(std::env::current_exe().unwrap_or_default());
         command.args(["localnet", "--dir"]).arg(&self.layout.dir).stdout(Stdio::null());

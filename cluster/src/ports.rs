@@ -30,8 +30,10 @@ const BETWEEN_NODES: [&str; 8] = [
     "--tpu-vote-port",
     "--tpu-port",
 ];
+/// The flag of the one port that a localnet can do without.
+pub const GRPC: &str = "--grpc-port";
 /// The ports for clients, and how far each is above that of JSON-RPC.
-const TO_CLIENTS: [(&str, u16); 3] = [("--rpc-port", 0), ("--websocket-port", 1), ("--metrics-port", 3)];
+const TO_CLIENTS: [(&str, u16); 4] = [("--rpc-port", 0), ("--websocket-port", 1), ("--metrics-port", 3), (GRPC, 4)];
 
 /// Adjacent claims that give an Agave node its range of at least 25 ports.
 const AGAVE_CLAIMS: usize = 3;

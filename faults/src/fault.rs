@@ -83,6 +83,8 @@ pub enum Fault {
     },
     /// Make a node compute other bank hashes than the rest. It stops voting, until it is restarted without the fault.
     Diverge,
+    /// Make a node send false accounts to nodes that join.
+    Forge,
     /// Make a node act like an older client: no block ids in its votes, and no bulk sync.
     Downgrade,
     /// Change the speed of a leader's Proof of History. Only the simulator can.
@@ -191,6 +193,7 @@ impl NodeFault {
             Fault::HangUp => "closes its WebSockets".to_owned(),
             Fault::Truncate { percent } => format!("cuts {percent} % of its packets short"),
             Fault::Diverge => "computes other bank hashes".to_owned(),
+            Fault::Forge => "sends false accounts to nodes that join".to_owned(),
             Fault::Downgrade => "acts like an older client".to_owned(),
             Fault::Pace { percent } => format!("hashes at {percent} % of the usual speed"),
         };
@@ -219,6 +222,7 @@ impl fmt::Display for NodeFault {
             Fault::HangUp => write!(f, "hang-up {node}"),
             Fault::Truncate { percent } => write!(f, "truncate {node} {percent}"),
             Fault::Diverge => write!(f, "diverge {node}"),
+            Fault::Forge => write!(f, "forge {node}"),
             Fault::Downgrade => write!(f, "downgrade {node}"),
             Fault::Pace { percent } => write!(f, "pace {node} {percent}"),
         }

@@ -3,7 +3,7 @@
 use crate::LedgerError;
 use sundog_types::{Pubkey, Signature, Slot};
 
-/// The version of the layout of keys and values. Any change to either increments it.
+/// The version of the layout of keys and values. Any change to either increments it; a new kind of row does not.
 pub(crate) const FORMAT: u64 = 4;
 
 pub(crate) const ROOT: &[u8] = b"ledger/root";
@@ -43,6 +43,21 @@ pub(crate) fn indexed(slot: Slot, index: u32) -> [u8; 12] {
     key[..8].copy_from_slice(&slot.get().to_be_bytes());
     key[8..].copy_from_slice(&index.to_be_bytes());
     key
+}
+
+/// The rows that follow a block's transactions. That space is written in order of slots, which costs the database least.
+#[derive(Clone, Copy)]
+#[repr(u8)]
+pub(crate) enum Detail {
+    Header = b'h',
+    Size = b's',
+    Writes = b'w',
+}
+
+impl Detail {
+    pub(crate) fn key(self, of: Slot) -> Vec<u8> {
+        [&slot(of)[..], &[u8::MAX, self as u8]].concat()
+    }
 }
 
 /// The length of a key in the index of signatures.

@@ -25,6 +25,9 @@
 //! | `Slots` | `t`, slot | how its shreds arrived, as recorded by Turbine |
 //! | `Slots` | `d`, slot | the proof that its leader signed two versions of it |
 //! | `Transactions` | slot, index | up to eight of [`ExecutedTransaction`](sundog_types::executed::ExecutedTransaction) |
+//! | `Transactions` | slot, 255, `h` | the block's [`Header`](sundog_types::header::Header) |
+//! | `Transactions` | slot, 255, `s` | how much the block has of everything |
+//! | `Transactions` | slot, 255, `w` | the accounts that it wrote, without the zeros at their ends |
 //! | `Signatures` | a part of the signature, slot, index | nothing |
 //! | `Addresses` | address, slot | the indexes of the transactions that name it |
 //! | `Singles` | a name | root, last led slot, genesis hash, format, purge progress, coordinated restarts |
@@ -40,6 +43,7 @@
 //! # What this crate does not know
 //! Files, which database stores the keys, whether a block is valid, what a fork is.
 
+mod details;
 mod error;
 mod history;
 mod keys;
@@ -55,6 +59,7 @@ mod stretch;
 mod transactions;
 mod write;
 
+pub use details::{put_block, put_header};
 pub use error::LedgerError;
 pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Page};
 pub use memory::{MemoryStore, PENDING_MAX};

@@ -177,7 +177,7 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a value does not decode.
     pub fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
-        let (from, to) = (keys::slot(slot), keys::slot(slot.saturating_add(1)));
+        let (from, to) = (keys::slot(slot), keys::Detail::Header.key(slot));
         let mut transactions = Vec::new();
         for (key, value) in self.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX)? {
             if key[..] != keys::indexed(slot, transactions.len() as u32) {

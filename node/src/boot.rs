@@ -367,6 +367,7 @@ impl Boot {
         sundog_ledger::set_root(&mut batch, bank.slot(), &[]);
         let meta = SlotMeta { previous_blockhash: Hash::default(), ..roots::meta_of(&bank, Tally::default()) };
         sundog_ledger::put_meta(&mut batch, bank.slot(), &meta);
+        sundog_ledger::put_header(&mut batch, bank.slot(), &bank.header());
         self.store.commit(&batch, true)?;
         bank.squash();
         bank.written();

@@ -131,7 +131,6 @@ impl Node {
 
     /// Announces the newest snapshot that this node serves.
     pub(super) fn tell_of_snapshot(&mut self, slot: Slot, hash: Hash) {
-        self.disk.kept.snapshot(slot);
         let (from, incremental, wallclock) = (self.config.identity, Vec::new(), 0);
         let hashes = SnapshotHashes { from, full: (slot.get(), hash), incremental, wallclock };
         self.gossip(sundog_gossip::Input::Publish(Box::new(CrdsData::SnapshotHashes(hashes))));

@@ -288,6 +288,7 @@ impl Node {
             Input::Durable { id } => self.durable(id),
             Input::Sync(input) => self.sync(input),
             Input::Snapshot { slot, hash } => self.tell_of_snapshot(slot, hash),
+            Input::Serves { oldest } => self.disk.kept.serve_from(oldest),
             Input::Stored { shreds } => {
                 let slot = shreds.first().and_then(|shred| ShredView::read(shred).ok()).map(|shred| shred.slot());
                 self.startup.first_vote.was_stored(slot.unwrap_or_default());

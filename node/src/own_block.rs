@@ -98,6 +98,7 @@ impl Node {
             block.over = tick.height == end;
             (block.hold, block.gathers) = (false, false);
             let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
+            self.slots.record_mut(block.slot).entries.push((&entry).into());
             self.leading.broadcast.push(self.now, entry, block.ticks, block.over);
         }
         let finish = block.over && block.recording.is_none();
@@ -188,7 +189,9 @@ impl Node {
         block.transactions += transactions.len() as u64;
         let (num_hashes, hash) = *entries.first().expect("one entry for one mixin");
         let (slot, ticks) = (block.slot, block.ticks);
-        self.leading.broadcast.push(self.now, Entry { num_hashes, hash, transactions }, ticks, false);
+        let entry = Entry { num_hashes, hash, transactions };
+        self.slots.record_mut(slot).entries.push((&entry).into());
+        self.leading.broadcast.push(self.now, entry, ticks, false);
         self.keep_transactions(slot, committed);
         self.broadcast_pump();
         self.absorb_ticks();

@@ -53,6 +53,8 @@ pub enum Input {
     Sync(sundog_turbine::sync::Input),
     /// This node serves a snapshot with this hash in its name, and tells others in gossip.
     Snapshot { slot: Slot, hash: Hash },
+    /// The oldest root that this node serves. Whoever starts from it needs the blocks after it.
+    Serves { oldest: Slot },
     /// Payloads of shreds from the ledger directory, in order, after a restart.
     Stored { shreds: Vec<Bytes> },
 }
@@ -75,7 +77,7 @@ pub enum Effect {
     /// Change the ledger, all at once or not at all. If `durable` is set, make the changes durable, then answer
     /// [`Input::Durable`] with this id.
     Write { batch: Batch, durable: Option<u64> },
-    /// Write the transactions of a block into the ledger, in order with the other writes: [`transactions_batch`].
+    /// Write the transactions and details of a block into the ledger, in order with the other writes: [`transactions_batch`].
     WriteTransactions(Arc<FrozenBlock>),
     /// Replace the tower file durably, then answer [`Input::Durable`] with this id.
     SaveTower { id: u64, bytes: Vec<u8> },
@@ -91,7 +93,7 @@ pub enum Effect {
 #[must_use]
 pub fn transactions_batch(block: &FrozenBlock) -> Batch {
     let mut batch = Batch::default();
-    sundog_ledger::put_transactions(&mut batch, block.slot, &block.transactions);
+    sundog_ledger::put_block(&mut batch, block.slot, &block.transactions, &block.details);
     batch
 }
 
@@ -189,7 +191,7 @@ impl Event {
             Self::CaughtUp { slot } => tracing::info!(%slot, "caught up"),
             Self::Stranded { lowest, applied } => tracing::error!(
                 %applied,
-                "no peer has the next block any more, the oldest kept anywhere is of slot {lowest}; stop this node, move its ledger aside with `sundog ledger renew`, and start it with --fetch-snapshot true; or copy the ledger of a stopped node that has caught up, with --from"
+                "no peer has the next block any more, the oldest kept anywhere is of slot {lowest}; stop this node, move its ledger aside with `sundog ledger renew`, and start it again: it fetches a recent state; or copy the ledger of a stopped node that has caught up, with --from"
             ),
             Self::Unpropagated { slot, last } => tracing::warn!(
                 %slot,

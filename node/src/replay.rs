@@ -5,7 +5,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_poh::TickPosition;
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Slot, entry, executed::ExecutedTransaction, sign::Verifier};
+use sundog_types::{Hash, Slot, block::EntryOutline, entry, executed::ExecutedTransaction, sign::Verifier};
 
 /// How a block arrived, for the log line of its completion.
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,6 +66,7 @@ pub struct Replayed {
     pub outcome: Result<(Box<Bank>, ChainSoFar), String>,
     /// The transactions of the stretch, executed.
     pub committed: Vec<ExecutedTransaction>,
+    pub entries: Vec<EntryOutline>,
     /// Whether the bank is frozen now.
     pub frozen: bool,
 }
@@ -88,10 +89,12 @@ impl Replay {
         let run = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.execute(verifier)));
         let panicked = "executing it panicked; the log says where; please report it with the ledger directory";
         match run.unwrap_or_else(|_| Err(panicked.to_owned())) {
-            Ok(Stretch { bank, chain, committed, .. }) => {
-                Replayed { slot, attempt, outcome: Ok((bank, chain)), committed, frozen: last }
+            Ok(Stretch { bank, chain, committed, entries, .. }) => {
+                Replayed { slot, attempt, outcome: Ok((bank, chain)), committed, entries, frozen: last }
             }
-            Err(why) => Replayed { slot, attempt, outcome: Err(why), committed: Vec::new(), frozen: false },
+            Err(why) => {
+                Replayed { slot, attempt, outcome: Err(why), committed: Vec::new(), entries: Vec::new(), frozen: false }
+            }
         }
     }
 
@@ -100,7 +103,7 @@ impl Replay {
             Start::Child { parent, leader } => Start::child(&parent, self.slot, leader),
             Start::Bank { bank, chain } => (bank, chain),
         };
-        let mut stretch = Stretch { bank, chain, committed: Vec::new(), verifier };
+        let mut stretch = Stretch { bank, chain, committed: Vec::new(), entries: Vec::new(), verifier };
         for (place, batch) in (1..).zip(&self.batches) {
             stretch.replay_batch(batch, self.last && place == self.batches.len())?;
         }
@@ -116,6 +119,7 @@ struct Stretch<'a> {
     bank: Box<Bank>,
     chain: ChainSoFar,
     committed: Vec<ExecutedTransaction>,
+    entries: Vec<EntryOutline>,
     verifier: &'a Verifier,
 }
 
@@ -129,6 +133,7 @@ impl Stretch<'_> {
         let budget = sundog_poh::hash_budget(ticks + 1, hashes_per_tick);
         sundog_poh::verify_entries(self.chain.hash, &entries, budget).map_err(|e| poh(&e))?;
         self.chain.hash = entries.last().map_or(self.chain.hash, |entry| entry.hash);
+        self.entries.extend(entries.iter().map(EntryOutline::from));
         // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
         // executed together, which fills the lanes and the threads.
         let mut pending = Vec::new();

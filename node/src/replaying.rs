@@ -146,6 +146,7 @@ impl Node {
                 replaying.transactions += replayed.committed.len() as u64;
                 replaying.stage = if replayed.frozen { Stage::Done(bank) } else { Stage::Idle(bank, chain) };
                 self.keep_transactions(slot, replayed.committed);
+                self.slots.record_mut(slot).entries.extend(replayed.entries);
                 if replayed.frozen {
                     self.replay_finish(slot);
                 } else {

@@ -16,7 +16,6 @@ use super::{
     roots::{meta_of, schedule_of},
     sync::last_shred,
 };
-use bytes::{Bytes, BytesMut};
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_ledger::{Ledger, Restarts, SlotMeta};
@@ -174,6 +173,7 @@ pub fn way_back(ledger: &Ledger, root: Arc<Bank>, forks: &HardForks, slot: Slot)
     }
     if way.chain.is_empty() {
         Arc::get_mut(&mut way.bank).expect("nobody else has it yet").restart_here();
+        sundog_ledger::put_header(&mut way.batch, from, &way.bank.header());
         let hash = way.bank.hash();
         if let Some(meta) = ledger.slot_meta(from)? {
             sundog_ledger::put_meta(&mut way.batch, from, &SlotMeta { bank_hash: hash, ..meta });
@@ -191,11 +191,11 @@ impl WayBack {
 
     /// Executes the next block, and keeps its results.
     fn execute(&mut self, ledger: &Ledger, slot: Slot, leader: Pubkey) -> Result<(), BootError> {
-        let batches = batches(ledger, slot)?;
+        let batches = ledger.batches(slot)?;
         let start = Start::Child { parent: Arc::clone(&self.bank), leader };
         let replayed = Replay { slot, attempt: 0, start, batches, last: true }.run(&Verifier::of_keys());
         let (bank, _) = replayed.outcome.map_err(|why| invalid(slot, why))?;
-        sundog_ledger::put_transactions(&mut self.batch, slot, &replayed.committed);
+        sundog_ledger::put_block(&mut self.batch, slot, &replayed.committed, &bank.details(replayed.entries));
         let known = ledger.slot_meta(slot)?.unwrap_or_default();
         let meta = SlotMeta { last_index: known.last_index, ..meta_of(&bank, super::Tally::default()) };
         sundog_ledger::put_meta(&mut self.batch, slot, &meta);
@@ -254,19 +254,6 @@ fn leader_of(leaders: &mut Leaders, bank: &Bank, slot: Slot) -> Option<Pubkey> {
         leaders.insert(schedule_of(bank, epoch, &*bank.epoch_stakes(epoch)?));
     }
     leaders.leader(slot)
-}
-
-/// The entry batches of a block that is whole.
-fn batches(ledger: &Ledger, slot: Slot) -> Result<Vec<Bytes>, BootError> {
-    let (mut batches, mut open) = (Vec::new(), BytesMut::new());
-    for bytes in ledger.data_shreds(slot)? {
-        let shred = Shred::raw(bytes).parse().map_err(|error| invalid(slot, error.to_string()))?;
-        open.extend_from_slice(shred.data());
-        if shred.data_complete() {
-            batches.push(open.split().freeze());
-        }
-    }
-    Ok(batches)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Which blocks the ledger keeps: those of the newest slots and, if there is a limit for shreds, no more than fit it.
+//! Which blocks the ledger keeps: those of the newest slots and no more than fit the limits for shreds and bytes.
 
 use std::collections::VecDeque;
 use sundog_ledger::{Ledger, LedgerError};
@@ -14,8 +14,24 @@ pub struct Retention {
     /// The most slots below the root.
     pub slots: u64,
     /// The most data shreds in rooted blocks, unless the last [`LEDGER_SLOTS_MIN`] slots have more, or those since the
-    /// last two snapshots.
+    /// oldest root that is served.
     pub shreds: Option<u64>,
+    /// The same for their bytes.
+    pub bytes: Option<u64>,
+}
+
+impl Default for Retention {
+    fn default() -> Self {
+        Self { slots: 20_000, shreds: None, bytes: None }
+    }
+}
+
+/// A block, and what it counts towards the limits that are set.
+#[derive(Debug)]
+struct Counted {
+    slot: Slot,
+    shreds: u64,
+    bytes: u64,
 }
 
 /// The rooted blocks that are kept.
@@ -24,25 +40,24 @@ pub(super) struct Kept {
     bounds: Retention,
     /// The lowest slot whose block stays.
     from: Slot,
-    /// With a limit for shreds: the blocks from there on and how many data shreds each has, the oldest first. One for
-    /// each slot that is kept at most.
-    blocks: VecDeque<(Slot, u64)>,
-    /// The sum of these.
+    /// With a limit: the blocks from there on, the oldest first. One for each slot that is kept at most.
+    blocks: VecDeque<Counted>,
+    /// The sums of these.
     shreds: u64,
-    /// The last two snapshots that this node served. Whoever starts from one of them needs the blocks after it.
-    snapshots: [Option<Slot>; 2],
+    bytes: u64,
+    /// The oldest root that this node serves.
+    served: Option<Slot>,
 }
 
 impl Kept {
     /// What a ledger with this root keeps. It reads no more blocks than that.
     pub(super) fn new(bounds: Retention, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
-        let mut kept = Self { bounds, from: Slot::ZERO, blocks: VecDeque::new(), shreds: 0, snapshots: [None; 2] };
+        let mut kept = Self { bounds, from: Slot::ZERO, blocks: VecDeque::new(), shreds: 0, bytes: 0, served: None };
         let lowest = root.saturating_sub(bounds.slots).max(ledger.lowest_slot()?.unwrap_or_default());
-        let mut next = bounds.shreds.and(Some(root));
+        let mut next = bounds.shreds.or(bounds.bytes).and(Some(root));
         while let Some(slot) = next.filter(|_| !kept.is_too_much(root)) {
-            let count = ledger.shred_count(slot)?;
-            kept.blocks.push_front((slot, count));
-            kept.shreds += count;
+            let counted = kept.count(slot, ledger)?;
+            kept.blocks.push_front(counted);
             next = slot.previous().filter(|slot| *slot >= lowest);
         }
         kept.cut(root);
@@ -54,37 +69,47 @@ impl Kept {
         self.from
     }
 
-    /// Notes a new snapshot.
-    pub(super) const fn snapshot(&mut self, slot: Slot) {
-        self.snapshots = [self.snapshots[1], Some(slot)];
+    /// Keeps the blocks after this root whatever their size.
+    pub(super) const fn serve_from(&mut self, oldest: Slot) {
+        self.served = Some(oldest);
+    }
+
+    fn count(&mut self, slot: Slot, ledger: &Ledger) -> Result<Counted, LedgerError> {
+        let shreds = self.bounds.shreds.map_or(Ok(0), |_| ledger.shred_count(slot))?;
+        let bytes = self.bounds.bytes.map_or(Ok(0), |_| ledger.block_bytes(slot))?;
+        self.shreds += shreds;
+        self.bytes += bytes;
+        Ok(Counted { slot, shreds, bytes })
     }
 
     /// Counts the blocks up to a new root, and gives up the oldest ones that are too much. Shreds that were not written
     /// by now are not counted.
     pub(super) fn root(&mut self, chain: &[Slot], ledger: &Ledger) -> Result<(), LedgerError> {
         let Some(root) = chain.last() else { return Ok(()) };
-        for slot in chain.iter().filter(|_| self.bounds.shreds.is_some()) {
-            let count = ledger.shred_count(*slot)?;
-            self.blocks.push_back((*slot, count));
-            self.shreds += count;
+        let has_limit = self.bounds.shreds.or(self.bounds.bytes).is_some();
+        for slot in chain.iter().filter(|_| has_limit) {
+            let counted = self.count(*slot, ledger)?;
+            self.blocks.push_back(counted);
         }
         self.cut(*root);
         Ok(())
     }
 
-    /// Whether the oldest block must go for the shreds' sake.
+    /// Whether the oldest block must go for a limit.
     fn is_too_much(&self, root: Slot) -> bool {
         let recent = root.saturating_sub(LEDGER_SLOTS_MIN);
-        let needed = self.snapshots.iter().flatten().fold(recent, |needed, snapshot| needed.min(*snapshot));
-        let old = self.blocks.front().is_some_and(|(slot, _)| *slot < needed);
-        old && self.bounds.shreds.is_some_and(|most| self.shreds > most)
+        let needed = self.served.map_or(recent, |served| served.min(recent));
+        let old = self.blocks.front().is_some_and(|block| block.slot < needed);
+        let exceeds = |sum: u64, limit: Option<u64>| limit.is_some_and(|most| sum > most);
+        old && (exceeds(self.shreds, self.bounds.shreds) || exceeds(self.bytes, self.bounds.bytes))
     }
 
     fn cut(&mut self, root: Slot) {
         self.from = self.from.max(root.saturating_sub(self.bounds.slots));
-        while self.is_too_much(root) || self.blocks.front().is_some_and(|(slot, _)| *slot < self.from) {
-            let Some((slot, count)) = self.blocks.pop_front() else { return };
-            self.shreds -= count;
+        while self.is_too_much(root) || self.blocks.front().is_some_and(|block| block.slot < self.from) {
+            let Some(Counted { slot, shreds, bytes }) = self.blocks.pop_front() else { return };
+            self.shreds -= shreds;
+            self.bytes -= bytes;
             self.from = self.from.max(slot.next());
         }
     }
@@ -112,6 +137,7 @@ mod tests {
             let sets = shredder.shred(&[7; 9], 0, true, &leader).expect("room");
             let mut batch = Batch::default();
             sets.iter().for_each(|set| put_shreds(&mut batch, &set.data));
+            sundog_ledger::put_block(&mut batch, Slot::new(slot), &[], &Default::default());
             store.commit(&batch, false).expect("memory");
         }
         Ledger::new(store)
@@ -121,7 +147,7 @@ mod tests {
     fn the_oldest_blocks_go_for_the_limit_and_those_of_the_last_slots_stay() {
         let ledger = ledger();
         let from = |slots, shreds, root| {
-            let kept = Kept::new(Retention { slots, shreds }, &ledger, Slot::new(root)).expect("memory");
+            let kept = Kept::new(Retention { slots, shreds, bytes: None }, &ledger, Slot::new(root)).expect("memory");
             kept.from().get()
         };
         assert_eq!([from(600, None, 700), from(800, None, 700)], [100, 0]);
@@ -132,12 +158,12 @@ mod tests {
     }
 
     #[test]
-    fn the_blocks_after_the_last_two_snapshots_stay() {
+    fn the_blocks_after_a_root_that_is_served_stay() {
         let ledger = ledger();
-        let mut kept = Kept::new(Retention { slots: 800, shreds: Some(0) }, &ledger, Slot::new(520)).expect("memory");
-        for (snapshot, root, from) in [(None, 530, 18), (Some(20), 600, 20), (Some(90), 610, 20), (Some(300), 690, 90)]
-        {
-            snapshot.map(Slot::new).into_iter().for_each(|slot| kept.snapshot(slot));
+        let mut kept =
+            Kept::new(Retention { slots: 800, shreds: Some(0), bytes: None }, &ledger, Slot::new(520)).expect("memory");
+        for (snapshot, root, from) in [(None, 530, 18), (Some(20), 600, 20), (None, 610, 20), (Some(90), 690, 90)] {
+            snapshot.map(Slot::new).into_iter().for_each(|slot| kept.serve_from(slot));
             kept.root(&[Slot::new(root)], &ledger).expect("memory");
             assert_eq!(kept.from().get(), from, "root {root}");
         }
@@ -147,16 +173,26 @@ mod tests {
     fn a_node_that_runs_keeps_what_it_would_keep_after_a_start() {
         let ledger = ledger();
         for shreds in [None, Some(0), Some(17_000), Some(20_000), Some(u64::MAX)] {
-            let bounds = Retention { slots: 650, shreds };
+            let bounds = Retention { slots: 650, shreds, bytes: None };
             let mut kept = Kept::new(bounds, &ledger, Slot::new(250)).expect("memory");
             for root in [251, 270, 299, 302, 699, 700] {
-                let first = kept.blocks.back().map_or(251, |(slot, _)| slot.get() + 1);
+                let first = kept.blocks.back().map_or(251, |block| block.slot.get() + 1);
                 let chain: Vec<Slot> = (first..=root).filter(|slot| *slot != 300).map(Slot::new).collect();
                 kept.root(&chain, &ledger).expect("memory");
                 let started = Kept::new(bounds, &ledger, Slot::new(root)).expect("memory");
                 assert_eq!(kept.from(), started.from(), "{shreds:?}, root {root}");
-                assert_eq!(kept.shreds, kept.blocks.iter().map(|(_, count)| count).sum::<u64>());
+                assert_eq!(kept.shreds, kept.blocks.iter().map(|block| block.shreds).sum::<u64>());
             }
         }
+    }
+
+    #[test]
+    fn the_oldest_blocks_go_for_the_limit_in_bytes() {
+        let ledger = ledger();
+        let bytes = Some(625 * ledger.block_bytes(Slot::new(1)).expect("memory"));
+        let mut kept = Kept::new(Retention { bytes, ..Retention::default() }, &ledger, Slot::new(699)).expect("memory");
+        assert_eq!(kept.from().get(), 74);
+        kept.root(&[Slot::new(700)], &ledger).expect("memory");
+        assert_eq!(kept.from().get(), 75);
     }
 }

@@ -67,7 +67,7 @@ impl Rig {
             fanout: None,
             gossip: GossipSettings::default(),
             sync: SyncBounds::default(),
-            retention: Retention { slots: 20_000, shreds: None },
+            retention: Retention::default(),
             health_distance_slots: 32,
             seed: [7; 32],
         };

@@ -8,8 +8,7 @@ use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_runtime::Bank;
 use sundog_turbine::EpochInfo;
 use sundog_types::{
-    Effects, Epoch, Slot, executed::ExecutedTransaction, schedule::LeaderSchedule, shred::Gates, stages::Stage,
-    stakes::EpochStakes, store::Batch,
+    Effects, Epoch, Slot, schedule::LeaderSchedule, shred::Gates, stages::Stage, stakes::EpochStakes, store::Batch,
 };
 
 /// The most rows removed from the ledger at each root: several blocks' worth, so that purging keeps up.
@@ -67,7 +66,8 @@ impl Node {
             self.counters.propagated += 1;
             self.view.block_times.replay.note(Duration::from_millis(tally.ms), 1);
         }
-        let block = Arc::new(frozen_block(&bank, meta, executed));
+        let details = bank.details(std::mem::take(&mut self.slots.record_mut(slot).entries));
+        let block = Arc::new(FrozenBlock::new(sundog_ledger::Block { slot, meta, transactions: executed }, details));
         self.disk.frozen.push(Arc::clone(&block));
         self.out.push(Effect::Event(Event::BlockComplete {
             slot,
@@ -328,18 +328,6 @@ pub fn meta_of(bank: &Bank, tally: Tally) -> SlotMeta {
     }
 }
 
-/// What subscribers are told of a block. Entries are not counted: all transactions of a block pass for one entry.
-fn frozen_block(bank: &Bank, meta: SlotMeta, transactions: Vec<ExecutedTransaction>) -> FrozenBlock {
-    FrozenBlock {
-        slot: bank.slot(),
-        meta,
-        entries: u64::from(!transactions.is_empty()),
-        entry_transactions_max: transactions.len() as u64,
-        transactions,
-        changed: bank.changed_accounts().map(|(key, _)| *key).collect(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -389,7 +377,7 @@ mod tests {
     fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
         let (mut rig, root) = with_unwritten();
         let node = &mut rig.node;
-        let bounds = Retention { slots: 1, shreds: None };
+        let bounds = Retention { slots: 1, ..Retention::default() };
         node.disk.kept = Kept::new(bounds, &node.disk.ledger, root).expect("memory");
         node.forget_blocks(&[root]);
         let [Effect::Write { batch, .. }] = &node.out[..] else { panic!("older blocks go") };

@@ -64,6 +64,8 @@ pub(super) struct Record {
     pub(super) block: Block,
     /// Its transactions, executed so far, until the block is frozen.
     pub(super) executed: Vec<ExecutedTransaction>,
+    /// The same for its entries.
+    pub(super) entries: Vec<sundog_types::block::EntryOutline>,
     /// The signatures of its transactions, until the block is confirmed.
     pub(super) unsettled: Vec<Signature>,
     /// When its last shred arrived, or this node made its last tick.
@@ -175,7 +177,7 @@ impl Slots {
     /// stays.
     pub(super) fn renew(&mut self, slot: Slot) {
         let Some(record) = self.records.get_mut(&slot) else { return };
-        (record.executed, record.unsettled, record.awaits_votes) = Default::default();
+        (record.executed, record.entries, record.unsettled, record.awaits_votes) = Default::default();
         if record.frozen().is_none() {
             self.set(slot, Block::Unknown);
         }

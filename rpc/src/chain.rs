@@ -152,6 +152,10 @@ pub trait Chain: Send + Sync {
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView>;
     /// The stored blocks.
     fn history(&self) -> &dyn History;
+    /// What proofs are made from, if the node makes any.
+    fn evidence(&self) -> Option<&dyn sundog_light::prove::Evidence> {
+        None
+    }
     /// The slot of the newest snapshot that this node serves.
     fn newest_snapshot(&self) -> Option<Slot>;
     /// The outcome of a transaction. Searches the recent blocks of the processed fork, and the rooted history too if

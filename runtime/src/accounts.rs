@@ -139,10 +139,16 @@ impl RootedAccounts {
         (Arc::clone(&cache.unwritten.accounts), cache.unwritten.statuses.clone())
     }
 
-    /// Calls `each` for every account as of the root, by address, until it returns `false`.
-    pub(crate) fn scan(&self, each: &mut dyn FnMut(Pubkey, Stored) -> bool) -> Result<(), StoreError> {
-        let (unwritten, _) = self.unwritten();
-        let mut newer = unwritten.iter().map(|(key, stored)| (*key, stored.clone())).peekable();
+    /// Calls `each` for every account as of the root with the changes `above` it, by address, until it returns `false`.
+    pub(crate) fn scan(
+        &self,
+        mut above: BTreeMap<Pubkey, Stored>,
+        each: &mut dyn FnMut(Pubkey, Stored) -> bool,
+    ) -> Result<(), StoreError> {
+        for (key, stored) in self.unwritten().0.iter() {
+            above.entry(*key).or_insert_with(|| stored.clone());
+        }
+        let mut newer = above.into_iter().peekable();
         let mut tell = |key: Pubkey, stored: Stored| stored.0.lamports() == 0 || each(key, stored);
         let mut take = |key: &[u8], value: &[u8]| {
             let key = Pubkey::try_from(key).map_err(|_| no_account())?;

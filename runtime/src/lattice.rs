@@ -6,7 +6,7 @@ use rayon::prelude::*;
 use solana_account::AccountSharedData;
 use solana_lattice_hash::lt_hash::LtHash;
 use std::ops::Range;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, header::LatticeSum};
 
 /// Address, the account before a change (`None` where it did not exist), and after.
 pub(crate) type Change<'a> = (&'a Pubkey, Option<AccountSharedData>, &'a AccountSharedData);
@@ -67,6 +67,11 @@ impl Lattice {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         self.0.0.iter().flat_map(|element| element.to_le_bytes()).collect()
+    }
+
+    /// The hash as headers and proofs hold it.
+    pub(crate) fn to_sum(&self) -> LatticeSum {
+        LatticeSum::from_bytes(self.to_bytes().as_array().expect("1,024 numbers of two bytes"))
     }
 
     /// The BLAKE3 hash of the lattice hash's bytes, as a short form.

@@ -86,6 +86,11 @@ impl BlockStatuses {
         Ok(Self { slot, block_height, messages, signatures: signatures.into_iter().collect() })
     }
 
+    /// How many transactions it has.
+    pub(crate) fn count(&self) -> u32 {
+        self.messages.len() as u32
+    }
+
     /// Frees unused capacity.
     pub(crate) fn shrink(&mut self) {
         self.messages.shrink_to_fit();

@@ -140,7 +140,7 @@ impl World {
             fanout: self.config.fanout,
             gossip: GossipSettings::default(),
             sync: SyncBounds::default(),
-            retention: Retention { slots: 20_000, shreds: None },
+            retention: Retention::default(),
             health_distance_slots: 32,
             seed,
         };
@@ -212,7 +212,7 @@ impl World {
             Input::Transactions { packets, .. } => packets.first().map_or(&[], |packet| packet),
             Input::Submit { packet, .. } => packet,
             Input::Durable { .. } => b"durable",
-            Input::Snapshot { .. } => b"snapshot",
+            Input::Snapshot { .. } | Input::Serves { .. } => b"snapshot",
             Input::Poh(_) => b"poh",
             Input::Done(_) => b"done",
             Input::Stored { .. } => b"stored",

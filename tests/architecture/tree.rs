@@ -14,7 +14,10 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     ("runtime", &["types"]),
     ("tower", &["types"]),
     ("gulfstream", &["types"]),
-    ("rpc", &["types", "ledger"]),
+    ("light", &["types"]),
+    ("join", &["types", "runtime", "light"]),
+    ("rpc", &["types", "ledger", "light"]),
+    ("geyser", &["types", "ledger", "rpc"]),
     ("watch", &["types"]),
     ("faults", &["watch"]),
     ("scenario", &["types", "watch", "faults"]),
@@ -40,11 +43,15 @@ pub const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("os", &["faults", "watch", "types", "turbine", "ledger", "runtime", "gulfstream", "rpc"]),
+    ("export", &["types"]),
     ("terminal", &["watch", "os"]),
     ("cluster", &["faults", "scenario", "watch", "types", "poh", "ledger", "runtime", "rpc", "os", "terminal"]),
     (
         "shell",
         &[
+            "light",
+            "join",
+            "geyser",
             "faults",
             "watch",
             "types",
@@ -63,6 +70,9 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     (
         "validator",
         &[
+            "light",
+            "join",
+            "export",
             "faults",
             "scenario",
             "types",
@@ -86,6 +96,8 @@ pub const ARROWS: &[(&str, &[&str])] = &[
     (
         "tests",
         &[
+            "light",
+            "join",
             "faults",
             "scenario",
             "types",
@@ -108,7 +120,7 @@ pub const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// The crates that may use sockets, threads, clocks and files. Their tests may simulate nodes.
-pub const OUTER: &[&str] = &["os", "shell", "terminal", "cluster", "validator", "tests"];
+pub const OUTER: &[&str] = &["geyser", "export", "os", "shell", "terminal", "cluster", "validator", "tests"];
 
 /// The role of a source file in its crate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! Nodes that know nothing but an entrypoint.
 
-use super::program::{Localnet, Validator, until};
+use super::program::{Localnet, Validator, any_ports, run, until};
 use serde_json::json;
 use solana_keypair::Keypair;
 use std::path::Path;
 use sundog_os::{disk::files::write_keypair, net::client::Client};
 
 /// The command line of a node that has only a key, a place and an entrypoint.
-fn flags(directory: &Path, entrypoint: &str) -> Vec<String> {
+pub fn flags(directory: &Path, entrypoint: &str) -> Vec<String> {
     let file = |name: &str| directory.join(name).to_str().expect("UTF-8").to_owned();
     let [identity, ledger] = ["identity.json", "ledger"].map(file);
     ["--identity", &identity, "--ledger", &ledger, "--entrypoint", entrypoint].map(str::to_owned).to_vec()
@@ -20,9 +20,9 @@ fn first_block(client: &Client) -> u64 {
 #[test]
 fn a_node_fetches_genesis_and_snapshot_and_goes_on_from_there_also_after_a_kill() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = Localnet::start(&directory.path().join("net"), &["--fast", "--validators", "2"]);
+    let mut localnet = Localnet::start(&directory.path().join("net"), &["--slot-ms", "50", "--validators", "2"]);
     localnet.wait_until_ready();
-    until("there is a snapshot", || localnet.log(0).iter().any(|line| line.contains(" snapshot slot=")));
+    until("there is a snapshot", || localnet.log(0).iter().any(|line| line.contains("state offered")));
 
     let own = directory.path().join("joiner");
     std::fs::create_dir(&own).expect("a directory");
@@ -60,4 +60,15 @@ fn a_node_that_has_the_genesis_starts_from_it_if_nobody_serves_a_snapshot() {
     let node = Validator::new(directory.path(), flags);
     let client = Client::new(&format!("http://{}", node.bound().rpc));
     until("it answers", || client.slot("processed").is_ok_and(|slot| slot == 0));
+}
+
+#[test]
+fn a_node_runs_although_it_cannot_write_beside_its_ledger() {
+    let directory = tempfile::tempdir().expect("a directory");
+    write_keypair(&directory.path().join("identity.json"), &Keypair::new(), false).expect("a file");
+    std::fs::create_dir(directory.path().join("addresses.json")).expect("a directory");
+    let genesis = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/bank/genesis-rewards.bin");
+    let command = ["validator", "--stop-with-stdin", "--genesis", genesis].map(str::to_owned);
+    let ended = run(&[&command[..], &flags(directory.path(), "")[..4], &any_ports()].concat());
+    assert!(ended.status.success() && ended.stderr.contains("in this log only"), "{}", ended.stderr);
 }

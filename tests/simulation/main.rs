@@ -25,6 +25,7 @@ mod oracle;
 mod outages;
 mod partitions;
 mod promises;
+mod proofs;
 mod restart;
 mod scenarios;
 mod storms;

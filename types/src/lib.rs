@@ -21,10 +21,12 @@
 //! # What this crate does not know
 //! Any protocol's rules: who may vote, what is retransmitted, when to repair.
 
+pub mod block;
 pub mod bounded;
 pub mod entry;
 pub mod executed;
 pub mod hard_forks;
+pub mod header;
 pub mod kernel;
 pub mod machine;
 pub mod metrics;

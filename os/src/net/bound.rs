@@ -28,6 +28,8 @@ pub struct Bound {
     /// JSON-RPC over WebSocket.
     pub websocket: SocketAddr,
     pub metrics: SocketAddr,
+    /// Yellowstone gRPC, if it is served.
+    pub grpc: Option<SocketAddr>,
 }
 
 impl Bound {

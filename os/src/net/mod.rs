@@ -12,6 +12,7 @@ pub mod page;
 pub mod places;
 pub mod port_claim;
 pub mod quic;
+pub mod roots;
 pub mod scrape;
 pub mod sync;
 pub mod tls;

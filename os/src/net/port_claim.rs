@@ -19,7 +19,7 @@ use std::{
 };
 
 /// Ports in a claim: more than a validator has sockets.
-pub const PORTS: u16 = 11;
+pub const PORTS: u16 = 12;
 /// Each claim has a stretch of this many ports, of which the last stays bound.
 const STRETCH: u16 = PORTS + 1;
 /// Lower ports are left to programs that use theirs by convention, this one among them.

@@ -9,6 +9,7 @@ mod cluster;
 pub(crate) use cluster::get_version;
 mod epoch;
 mod inflation;
+mod proofs;
 mod send;
 mod tokens;
 mod transactions;
@@ -81,8 +82,13 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("requestAirdrop", Short(send::request_airdrop)),
     ("sendTransaction", Short(send::send_transaction)),
     ("simulateTransaction", Long(send::simulate_transaction)),
+    ("sundog_getCertificate", Long(proofs::get_certificate)),
+    ("sundog_getCheckpoint", Short(proofs::get_checkpoint)),
     ("sundog_getForks", Short(votes::get_forks)),
+    ("sundog_getInclusion", Long(proofs::get_inclusion)),
+    ("sundog_getStakes", Long(proofs::get_stakes)),
     ("sundog_getTower", Short(votes::get_tower)),
+    ("sundog_getWriteSet", Long(proofs::get_write_set)),
 ];
 
 /// The index of a method in [`METHODS`].

@@ -111,6 +111,7 @@ mod tests {
             entry_transactions_max: 0,
             transactions: Vec::new(),
             changed: Vec::new(),
+            details: Arc::default(),
         }
     }
 

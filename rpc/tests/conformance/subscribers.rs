@@ -131,6 +131,7 @@ fn frozen(slot: u64, parent: u64) -> FrozenBlock {
         entry_transactions_max: 1,
         transactions: vec![transaction(1, key(9)), transaction(2, vote_program)],
         changed: vec![key(2), key(20)],
+        details: Default::default(),
     }
 }
 

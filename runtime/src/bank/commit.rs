@@ -1,6 +1,6 @@
 //! Commits executed transactions to the bank.
 
-use super::{Bank, Before, Executed, execute::Item};
+use super::{Bank, Executed, execute::Item};
 use sundog_types::executed::ExecutedTransaction;
 
 impl Bank {
@@ -27,16 +27,18 @@ impl Bank {
         self.fees.base += meta.fee - outcome.priority_fee;
         self.fees.priority += outcome.priority_fee;
         let age = self.queue.age(transaction.message.recent_blockhash());
+        self.committing = Some(self.own_statuses.count());
         self.own_statuses.insert(message_hash, age, transaction.signatures[0], meta.status.clone());
         if outcome.plain {
             self.count_cost(&outcome.cost, outcome.writes.iter().map(|(key, _)| key));
             for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
-                self.put(key, account, Before::Known(before));
+                self.put(key, account, before.into());
             }
         } else {
             self.count_cost(&outcome.cost, outcome.locked.iter());
             outcome.writes.into_iter().for_each(|(key, account)| self.store(key, account));
         }
+        self.committing = None;
         self.svm.learn(&outcome.programs, &self.features);
         Some(ExecutedTransaction { transaction, meta })
     }

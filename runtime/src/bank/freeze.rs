@@ -1,13 +1,14 @@
 //! Ticks, and the end of a block: fees, history, hashes (protocol/banks.md#fees, protocol/banks.md#bank-hash).
 
-use super::{Bank, Before, Parameters};
-use sha2::{Digest, Sha256};
+use super::{Bank, Parameters};
 use solana_account::{ReadableAccount, WritableAccount};
 use solana_sdk_ids::{incinerator, system_program};
 use std::sync::Arc;
 use sundog_types::{
-    HardForks, Hash, Slot,
+    HardForks, Hash,
+    block::{AccountWrite, BlockDetails, EntryOutline},
     executed::{Reward, RewardKind},
+    header::Header,
 };
 
 /// The share of the base fees that is burnt, in percent.
@@ -40,7 +41,7 @@ impl Bank {
         self.update_slot_history();
         self.destroy(incinerator::ID);
         self.sum_accounts();
-        self.hash = Some(self.compute_hash());
+        self.hash = Some(self.header().hash());
         let mut own = std::mem::take(&mut self.own_statuses);
         own.shrink();
         self.statuses.push(Arc::new(own));
@@ -92,31 +93,36 @@ impl Bank {
 
     fn sum_accounts(&mut self) {
         let mut lattice = std::mem::take(&mut self.lattice);
-        let (accounts, befores) = (&self.changed.accounts, std::mem::take(&mut self.before));
+        let accounts = &self.changed.accounts;
         lattice.apply(accounts.len(), &|position| {
             let (key, after) = accounts.get_index(position).expect("a position below the length");
-            let before = match &befores[position] {
-                Before::Known(before) => before.clone(),
-                Before::Unknown => self.lookup_before(key).map(|(account, _)| account),
-            };
-            (key, before, after)
+            let look_up = || self.lookup_before(key).map(|(account, _)| account);
+            (key, self.origins[position].before.get_or_init(look_up).clone(), after)
         });
         self.lattice = lattice;
     }
 
-    pub(super) fn compute_hash(&self) -> Hash {
-        let blocks = Sha256::new()
-            .chain_update(self.position.parent_hash)
-            .chain_update(self.position.signature_count.to_le_bytes())
-            .chain_update(self.queue.last())
-            .finalize();
-        let mut hash = Sha256::new().chain_update(blocks).chain_update(self.lattice.to_bytes()).finalize();
-        let (parent, slot) = (Slot::new(self.position.parent_slot), Slot::new(self.position.slot));
-        let forks = self.parameters.hard_forks.between(parent, slot);
-        if let Some(count) = forks {
-            hash = Sha256::new().chain_update(hash).chain_update(count.to_le_bytes()).finalize();
+    /// What the hash of this bank is made of, once it is frozen.
+    #[must_use]
+    pub fn header(&self) -> Header {
+        Header {
+            parent_hash: self.position.parent_hash,
+            signature_count: self.position.signature_count,
+            blockhash: self.queue.last(),
+            lattice: self.lattice.to_sum(),
+            hard_forks: self.parameters.hard_forks.between(self.parent_slot(), self.slot()),
         }
-        Hash::new_from_array(hash.into())
+    }
+
+    /// The details of this frozen bank's block, which has these entries.
+    #[must_use]
+    pub fn details(&self, entries: Vec<EntryOutline>) -> BlockDetails {
+        let changes = self.changed_accounts().zip(&self.origins).map(|((address, account), origin)| {
+            let write = AccountWrite { address: *address, account: account.clone(), writer: origin.writer };
+            (write, origin.before.get().cloned().flatten())
+        });
+        let (writes, before) = changes.unzip();
+        BlockDetails { header: Some(self.header()), entries, writes, before }
     }
 
     /// Sets the slots at which the cluster was restarted, which changes the hash of the blocks that reach them. If this
@@ -125,7 +131,7 @@ impl Bank {
         let parameters = (*self.parameters).clone();
         self.parameters = Arc::new(Parameters { hard_forks: forks, ..parameters });
         if self.is_frozen() {
-            self.hash = Some(self.compute_hash());
+            self.hash = Some(self.header().hash());
         }
     }
 }

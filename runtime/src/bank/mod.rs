@@ -42,7 +42,7 @@ use solana_rent::Rent;
 use solana_transaction_error::TransactionError;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, RwLock, atomic::AtomicBool},
+    sync::{Arc, OnceLock, RwLock, atomic::AtomicBool},
 };
 use sundog_types::{HardForks, Hash, Pubkey, executed::Reward, stakes::EpochStakes};
 
@@ -114,12 +114,12 @@ pub struct Fees {
     pub burnt: u64,
 }
 
-/// The state of an account before a block.
-enum Before {
-    /// Not looked up yet.
-    Unknown,
-    /// Known from when the account was changed. `None` if it did not exist.
-    Known(Option<AccountSharedData>),
+/// Where the new state of an account comes from.
+struct Origin {
+    /// The account before the block, `None` if it did not exist. It is looked up at the freeze, unless it is known earlier.
+    before: OnceLock<Option<AccountSharedData>>,
+    /// The position of the transaction that wrote it last.
+    writer: Option<u32>,
 }
 
 /// The state of one fork at one slot.
@@ -136,8 +136,10 @@ pub struct Bank {
     rooted: AtomicBool,
     /// The changes of this block. Not shared before the bank is frozen.
     changed: Arc<Layer>,
-    /// The state of each changed account before this block. Emptied when the bank is frozen.
-    before: Vec<Before>,
+    /// One for each changed account.
+    origins: Vec<Origin>,
+    /// The position of the transaction that is being committed.
+    committing: Option<u32>,
     /// The changes of the blocks below, down to the root.
     below: Arc<Layers>,
     /// The same with this block on top, for child banks. Set when the bank is frozen.
@@ -187,15 +189,16 @@ impl Bank {
     /// Stores an account in this block.
     fn store(&mut self, key: Pubkey, account: AccountSharedData) {
         self.stakes.follow(&key, &account);
-        self.put(key, account, Before::Unknown);
+        self.put(key, account, OnceLock::new());
     }
 
     /// Like [`Self::store`], for an account that is not, and was not, a stake or vote account. `before` is its state
     /// before this block, and is used only if this is the block's first write to it.
-    fn put(&mut self, key: Pubkey, account: AccountSharedData, before: Before) {
+    fn put(&mut self, key: Pubkey, account: AccountSharedData, before: OnceLock<Option<AccountSharedData>>) {
         let own = Arc::get_mut(&mut self.changed).expect("a layer is shared only once its bank is frozen");
-        if own.accounts.insert(key, account).is_none() {
-            self.before.push(before);
+        match own.accounts.insert_full(key, account) {
+            (_, None) => self.origins.push(Origin { before, writer: self.committing }),
+            (index, Some(_)) => self.origins[index].writer = self.committing,
         }
     }
 }

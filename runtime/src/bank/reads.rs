@@ -2,13 +2,8 @@
 
 use super::{Bank, Fees};
 use crate::{
-    accounts::{RootedAccounts, Stored},
-    blockhash_queue::PROCESSING_AGE_MAX,
-    genesis::Inflation,
-    lattice::Lattice,
-    stakes::VoteAccount,
-    status_cache::Status,
-    svm::gates,
+    accounts::RootedAccounts, blockhash_queue::PROCESSING_AGE_MAX, genesis::Inflation, lattice::Lattice,
+    stakes::VoteAccount, status_cache::Status, svm::gates,
 };
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_epoch_schedule::EpochSchedule;
@@ -251,14 +246,11 @@ impl Bank {
         self.changed.accounts.iter()
     }
 
-    /// Calls `visit` for every account, in no particular order, until it returns `false`.
+    /// Calls `visit` for every account, by address, until it returns `false`.
     pub fn visit(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        let overlay = self.since_root();
-        let mut changed = overlay.iter().filter(|(_, (account, _))| account.lamports() > 0);
-        if changed.all(|(key, (account, _))| visit(key, account)) {
-            let mut rooted = |key, (account, _): Stored| overlay.contains_key(&key) || visit(&key, &account);
-            crate::accounts::expect_store(self.rooted_accounts.scan(&mut rooted));
-        }
+        crate::accounts::expect_store(
+            self.rooted_accounts.scan(self.since_root(), &mut |key, (account, _)| visit(&key, &account)),
+        );
     }
 
     /// Like [`Self::visit`], for the accounts that a program owns.

@@ -55,8 +55,9 @@ impl PendingRewards {
 
 /// The data of the EpochRewards sysvar.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct EpochRewards {
-    first_height: u64,
+pub(super) struct EpochRewards {
+    /// One more than the height of the epoch's first block.
+    pub(super) first_height: u64,
     partitions: u64,
     parent_blockhash: Hash,
     points: u128,

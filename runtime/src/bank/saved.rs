@@ -243,7 +243,7 @@ fn failed(error: StoreError) -> RestoreError {
 /// owners are noted on the way.
 fn staking(accounts: &RootedAccounts, whole: &Lattice) -> Result<Vec<(Pubkey, AccountSharedData)>, RestoreError> {
     let (mut sum, mut staking) = (Paged::default(), Vec::new());
-    let scanned = accounts.scan(&mut |key, (account, _)| {
+    let scanned = accounts.scan(BTreeMap::new(), &mut |key, (account, _)| {
         if vote::check_id(account.owner()) || stake::check_id(account.owner()) {
             staking.push((key, account.clone()));
         }

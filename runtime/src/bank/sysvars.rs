@@ -162,7 +162,7 @@ impl Bank {
         let before = self.account(&key);
         let after = self.sysvar_account(before.as_ref(), data);
         self.lattice.apply(1, &|_| (&key, before.clone(), &after));
-        self.hash = Some(self.compute_hash());
+        self.hash = Some(self.header().hash());
         let change = BTreeMap::from([(key, (after, self.position.slot))]);
         self.rooted_accounts.rooted(Seeded::new(&self.hash()), change);
         self.svm.read_sysvars(self);

@@ -9,10 +9,18 @@ use std::{
     path::PathBuf,
 };
 use sundog_gossip::PacketLimits;
+use sundog_light::Checkpoint;
 use sundog_node::SyncBounds;
 
 /// Connections of one server: a test suite that sends a thousand calls at once opens as many.
 const CONNECTIONS_MAX: usize = 2_048;
+
+/// An address, or the first one of a host name; IPv4 comes first.
+fn resolve(text: &str) -> Result<SocketAddr, String> {
+    let found = std::net::ToSocketAddrs::to_socket_addrs(text.trim());
+    let found = found.map_err(|error| format!("{error}; give HOST:PORT, such as 127.0.0.1:8000"))?;
+    found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| "the host has no address".to_owned())
+}
 
 /// Defines [`Settings`] from rows of a help text, a name, a type, the name of a value in the help and, if there is one,
 /// a default. From the name come the flag, the environment variable and the key in a file. A row with `limits` sets the
@@ -95,17 +103,23 @@ settings! {
     ledger: PathBuf as "DIR";
     /// The genesis, made by `sundog genesis`. Without it, it is fetched from a node of the cluster of an entrypoint.
     genesis: PathBuf as "FILE";
-    /// Whether a node without a ledger starts from the newest snapshot of its cluster, and not from genesis. Default: if
-    /// no genesis is given.
+    /// Whether a node without a ledger starts from a recent state of its cluster, and not from genesis. Default: if a
+    /// checkpoint is given, or no genesis, or if no peer has the first blocks any more.
     fetch_snapshot: bool as "BOOL";
-    /// A snapshot is taken after so many slots, for nodes of any client that join; 0 means never.
+    /// Stands for the stakes by which that state is checked, once the cluster is older than two epochs. `sundog light
+    /// checkpoint` prints it for a node that you trust.
+    #[arg(long = "checkpoint", visible_alias = "checkpoints", value_delimiter = ',')]
+    checkpoints: Vec<Checkpoint> as "EPOCH:HASH" = Vec::new();
+    /// A snapshot is taken after so many slots, for nodes of any client that join; less often if there are many
+    /// accounts. 0 means never.
     snapshot_interval_slots: u64 as "SLOTS" = 100;
     /// Keypair that pays `requestAirdrop`. Without it airdrops are refused.
     faucet: PathBuf as "FILE";
     /// The address that every socket binds and that is advertised.
     bind_address: IpAddr as "IP" = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    /// Gossip addresses of running nodes; the first node of a cluster has none. Repeat, or separate by commas.
-    #[arg(long = "entrypoint", visible_alias = "entrypoints", value_delimiter = ',')]
+    /// Gossip addresses of running nodes; the first node of a cluster has none. Repeat, or separate by commas. Flags
+    /// and the environment take host names, too.
+    #[arg(long = "entrypoint", visible_alias = "entrypoints", value_delimiter = ',', value_parser = resolve)]
     entrypoints: Vec<SocketAddr> as "IP:PORT" = Vec::new();
     /// Port of gossip (UDP); 0 lets the system choose, here and for every port below.
     gossip_port: u16 as "PORT" = 8_000;
@@ -129,6 +143,8 @@ settings! {
     websocket_port: u16 as "PORT" = 8_900;
     /// Port of Prometheus metrics over HTTP.
     metrics_port: u16 as "PORT" = 8_902;
+    /// Port of Yellowstone gRPC. Without it no streams are served.
+    grpc_port: u16 as "PORT";
     /// Whether private and loopback addresses of peers are used.
     allow_private_addresses: bool as "BOOL" = true;
     /// Children of a node in a Turbine tree, at least 1. All nodes of a cluster must agree on it, or the trees that they
@@ -137,8 +153,10 @@ settings! {
     /// Slots of blocks kept in the ledger below the root; older ones are removed.
     ledger_slots: u64 as "SLOTS" = 20_000;
     /// Data shreds kept in the ledger, an empty block having 64: the oldest blocks go before there are more, but never
-    /// those of the last 512 slots, or since the last two snapshots. Default: as many as `ledger-slots` allows.
+    /// those of the last 512 slots, or since the oldest root that is served. Default: as many as `ledger-slots` allows.
     limit_ledger_size: u64 as "SHREDS";
+    /// The same limit in mebibytes, for blocks and the history of accounts together, before compression.
+    ledger_mib: u32 as "MIB" = 32_768;
     /// Threads for signature checks, execution and erasure coding; 0 means one per core.
     workers: usize as "COUNT" = 0;
     /// JSON-RPC connections served at a time; further ones are closed.

@@ -23,7 +23,7 @@ pub fn readable<T>(read: Result<T, LedgerError>) -> Option<T> {
 
 impl LedgerHistory {
     /// The ledger, once it has all blocks that the node has told readers of.
-    fn written(&self) -> &Ledger {
+    pub(crate) fn written(&self) -> &Ledger {
         self.queued.wait();
         &self.ledger
     }
@@ -67,7 +67,9 @@ impl History for LedgerHistory {
     }
 
     fn first_available(&self) -> Slot {
-        readable(self.ledger.lowest_slot()).flatten().unwrap_or_default()
+        // A node that has just joined has a root, and no block yet.
+        let after_root = || readable(self.ledger.root()).flatten().map(Slot::next);
+        readable(self.ledger.lowest_slot()).flatten().or_else(after_root).unwrap_or_default()
     }
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {

@@ -191,7 +191,7 @@ mod tests {
         let (capped, address) = crate::net::tests::listen(8).await;
         let chain = chain::tests::idle(Pubkey::new_from_array([3; 32]));
         let budget = Budget::new(BUDGET_BYTES);
-        let files = Served::new(vec![7; 1_000], std::path::PathBuf::new());
+        let files = Served::new(vec![7; 1_000], std::path::PathBuf::new(), sundog_os::net::faults::Faults::off());
         let rpc = (Arc::new(Rpc::new()), Arc::new(chain) as Arc<dyn Chain>);
         tokio::spawn(serve(capped, rpc, Arc::new(files), Arc::clone(&budget)));
         (address, budget)

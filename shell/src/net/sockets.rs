@@ -36,6 +36,7 @@ pub struct Sockets {
     /// JSON-RPC over WebSocket.
     pub websocket: TcpListener,
     pub metrics: TcpListener,
+    pub grpc: Option<TcpListener>,
 }
 
 impl Sockets {
@@ -61,6 +62,7 @@ impl Sockets {
             rpc: tcp(at(settings.rpc_port), "rpc-port")?,
             websocket: tcp(at(settings.websocket_port), "websocket-port")?,
             metrics: tcp(at(settings.metrics_port), "metrics-port")?,
+            grpc: settings.grpc_port.map(|port| tcp(at(Some(port)), "grpc-port")).transpose()?,
         })
     }
 
@@ -81,6 +83,7 @@ impl Sockets {
             rpc: self.rpc.local_addr()?,
             websocket: self.websocket.local_addr()?,
             metrics: self.metrics.local_addr()?,
+            grpc: self.grpc.as_ref().map(TcpListener::local_addr).transpose()?,
         })
     }
 }

@@ -22,7 +22,7 @@ use sundog_types::{
     store::{Space, Store},
 };
 
-pub const MAGIC: &[u8; 16] = b"sundog inputs 1\n";
+pub const MAGIC: &[u8; 16] = b"sundog inputs 2\n";
 /// The most bytes of one record. A genesis with accounts is the largest.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
@@ -144,6 +144,7 @@ kept! {
     Submit { packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64> }
     Durable { id: u64 }
     Snapshot { slot: Slot, hash: Hash }
+    Serves { oldest: Slot }
     Stored { shreds: Vec<Bytes> };
     Opened { link: LinkId, peer: Pubkey, address: SocketAddr, dialed: bool }
     DialFailed { peer: Pubkey, address: SocketAddr }

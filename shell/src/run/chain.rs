@@ -21,7 +21,9 @@ use std::{
         atomic::{AtomicU32, AtomicU64, Ordering},
     },
 };
+use sundog_geyser::Journal;
 use sundog_ledger::Ledger;
+use sundog_light::prove::Evidence;
 use sundog_node::{Event, FEATURE_SET, Input, VERSION, View, payments::numbered_transfer};
 use sundog_os::{disk::snapshots, net::traffic::Refused};
 use sundog_rpc::{
@@ -43,7 +45,9 @@ const BLOCKHASH_BLOCKS: u64 = 150;
 /// The node as the RPC sees it: its published view, its ledger, and a way in for transactions.
 pub struct NodeChain {
     facts: NodeFacts,
-    history: LedgerHistory,
+    pub(super) history: LedgerHistory,
+    /// What streams follow, and the recent blocks.
+    pub(super) journal: tokio::sync::watch::Sender<Journal>,
     faucet: Option<Keypair>,
     /// Numbers airdrops, so that equal ones are different transactions.
     airdrops: AtomicU32,
@@ -51,7 +55,7 @@ pub struct NodeChain {
     handed_in: AtomicU64,
     prices: Prices,
     /// Where the node's snapshots are.
-    snapshots: PathBuf,
+    pub(super) snapshots: PathBuf,
     shell: Shell,
 }
 
@@ -66,6 +70,7 @@ impl NodeChain {
             genesis_hash: chain.genesis,
             shred_version: chain.shred_version,
         };
+        let journal = tokio::sync::watch::Sender::new(Journal::new(ledger.root().ok().flatten().unwrap_or_default()));
         let history = LedgerHistory {
             ledger,
             view: Arc::clone(&shell.view),
@@ -74,7 +79,7 @@ impl NodeChain {
         };
         let (airdrops, handed_in) = (AtomicU32::new(rand::random()), AtomicU64::new(0));
         let prices = Prices::default();
-        Self { facts, history, faucet, airdrops, handed_in, prices, snapshots: PathBuf::new(), shell }
+        Self { facts, history, journal, faucet, airdrops, handed_in, prices, snapshots: PathBuf::new(), shell }
     }
 
     /// The same with snapshots in a directory.
@@ -82,7 +87,7 @@ impl NodeChain {
         Self { snapshots, ..self }
     }
 
-    fn view(&self) -> Arc<View> {
+    pub(super) fn view(&self) -> Arc<View> {
         // The node publishes a view before its thread takes its first input. The servers start after that, so only a
         // request in the first millisecond waits here.
         loop {
@@ -123,6 +128,10 @@ impl Chain for NodeChain {
 
     fn history(&self) -> &dyn History {
         &self.history
+    }
+
+    fn evidence(&self) -> Option<&dyn Evidence> {
+        Some(self)
     }
 
     fn newest_snapshot(&self) -> Option<Slot> {

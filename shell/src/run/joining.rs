@@ -80,6 +80,19 @@ pub fn check_expected(settings: &Settings, genesis: Hash, ours: u16) -> Result<(
     }
 }
 
+/// Checks the ports and finds the public address. Meanwhile it answers others, who may be waiting for the same.
+///
+/// # Errors
+/// As [`check_ports`] and [`public_address`].
+pub async fn introduce(settings: &Settings, sockets: &Sockets, shred_version: u16) -> anyhow::Result<IpAddr> {
+    let (listener, bind) = (tokio::net::TcpListener::from_std(sockets.ip_echo.try_clone()?)?, settings.bind_address());
+    let echo = tokio::spawn(ip_echo::serve(listener, shred_version, Arc::default()));
+    let public = tokio::task::block_in_place(|| check_ports(settings, sockets, bind).and_then(|()| public_address(settings, bind)));
+    echo.abort();
+    let _ = echo.await;
+    Ok(public?)
+}
+
 /// The address that other nodes are told. Blocks for a while if entrypoints must be asked.
 ///
 /// # Errors

@@ -2,6 +2,7 @@
 
 pub mod chain;
 pub mod driver;
+pub mod evidence;
 pub mod feed;
 pub mod joining;
 pub mod lanes;
@@ -16,6 +17,7 @@ pub mod round;
 pub mod shell;
 pub mod shreds;
 pub mod spy;
+pub mod streams;
 pub mod supervision;
 pub mod trace;
 pub mod validator;

@@ -1,9 +1,9 @@
-//! Serves readers: JSON-RPC, subscriptions and metrics, on threads of their own that yield to the node's.
+//! Serves readers: JSON-RPC, subscriptions, streams and metrics, on threads of their own that yield to the node's.
 
 use crate::{
     config::Settings,
     net::{http, websocket},
-    run::{feed::Feed, metrics, pages, validator::guard},
+    run::{chain::NodeChain, feed::Feed, metrics, pages, streams, validator::guard},
 };
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
@@ -24,11 +24,12 @@ const OTHER_HANDLES: usize = 256;
 const NEWCOMERS_MAX: i32 = 4_096;
 /// Connections to the metrics and the page.
 const METRICS_CONNECTIONS_MAX: usize = 32;
+const GRPC_CONNECTIONS_MAX: usize = 64;
 /// How long an HTTP connection may be silent.
 const HTTP_SILENCE: Duration = Duration::from_secs(60);
 /// How long a WebSocket without subscriptions may be silent.
 const WEBSOCKET_SILENCE: Duration = Duration::from_secs(3_600);
-/// Threads that read the disk: one for each call that runs, as many for the metrics and downloads, and one for taking
+/// Threads that read the disk: one for each call that runs, as many for the metrics, streams and downloads, and one for taking
 /// snapshots.
 const BLOCKING_THREADS_MAX: usize = 2 * http::CALLS_MAX + 1;
 
@@ -46,9 +47,10 @@ pub fn runtime() -> io::Result<Runtime> {
 /// Everything that readers are served from.
 pub struct Readers {
     /// The node as the RPC sees it.
-    pub chain: Arc<dyn Chain>,
+    pub chain: Arc<NodeChain>,
     /// What other nodes fetch when they join.
     pub files: Arc<Served>,
+    pub grpc: Option<TcpListener>,
     pub feed: Feed,
     pub sources: metrics::Sources,
 }
@@ -67,7 +69,12 @@ impl Readers {
         let connections = handles::raise().saturating_sub(OTHER_HANDLES) / 2;
         let [websockets, calls] =
             [settings.websockets_max(), settings.rpc_connections_max()].map(|max| max.min(connections));
-        let Self { chain, files, feed, sources } = self;
+        let Self { chain, files, grpc, feed, sources } = self;
+        if let Some(grpc) = grpc {
+            let grpc = capped(grpc, GRPC_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;
+            guard(fail, "gRPC", streams::serve(grpc, Arc::clone(&chain)));
+        }
+        let chain: Arc<dyn Chain> = chain;
         let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;
         let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;

@@ -23,6 +23,7 @@ use crate::{
         readers::{self, Readers},
         recorder,
         shell::Shell,
+        streams,
         supervision::Ended,
         watch::Watch,
         workers::Workers,
@@ -113,18 +114,14 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
     let genesis = Arc::new(tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path))?);
     let faucet = settings.faucet.as_deref().map(files::read_keypair).transpose()?;
     let voter = voter_of(settings, &identity)?;
-    let ip = settings.bind_address();
     let (store, disk) = store_of(settings, ledger_path)?;
     let restart = restart_order(settings)?;
     let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), genesis.hash())?;
     let chain = Chain { genesis: genesis.hash(), shred_version, restarting: restart.wait_at.is_some() };
     joining::check_expected(settings, chain.genesis, chain.shred_version)?;
-    let sockets = Sockets::bind(settings, ip)?;
+    let sockets = Sockets::bind(settings, settings.bind_address())?;
     let bound = sockets.bound()?;
-    let public = tokio::task::block_in_place(|| {
-        joining::check_ports(settings, &sockets, ip)?;
-        joining::public_address(settings, ip)
-    })?;
+    let public = joining::introduce(settings, &sockets, chain.shred_version).await?;
     let (tower_file, tower) = tower_of(ledger_path, &identity.pubkey(), voter.is_some())?;
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
@@ -147,21 +144,22 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
             packet_limits: packet_limits(settings),
         },
         sync: sync_bounds(settings),
-        retention: Retention { slots: settings.ledger_slots(), shreds: settings.limit_ledger_size },
+        retention: retention(settings),
         health_distance_slots: settings.health_distance_slots(),
         seed: seed(),
     };
+    let role = if boot.voter.is_some() { "voting" } else { "following" };
     let (recorder, now) = (Recorder::new(boot.recorder()), clock.now());
     let recording = Writer::begin(ledger_path, settings.record_mib(), &mut boot, now)?;
     let (node, effects) = boot.start(now)?;
-    tracing::info!(identity = %identity.pubkey(), genesis = %genesis.hash(), root = %node.slots().root(), ?bound, "validator started");
+    tracing::info!(identity = %identity.pubkey(), genesis = %genesis.hash(), root = %node.slots().root(), role, ?bound, "validator started");
     let (lanes, ends) = Lanes::new();
     let shell = Shell::new(clock, lanes, faults);
     let node = Begun { node, effects, ends, recording };
     let parts = Parts { node, genesis, store, disk, identity, faucet, chain, known_peers, recorder, tower_file };
     let (mut running, failed) = parts.start(shell, settings, sockets, readers)?;
-    if let Some(directory) = ledger_path.parent() {
-        files::write_json(&directory.join("addresses.json"), &bound)?;
+    if let Some(Err(error)) = ledger_path.parent().map(|at| files::write_json(&at.join("addresses.json"), &bound)) {
+        tracing::warn!(%error, "the addresses are in this log only");
     }
     let ended = wait_for_end(supervisor, &mut running.stop, failed).await;
     running.end().await;
@@ -334,26 +332,23 @@ impl Parts {
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&self.store) as Arc<dyn Store>);
         feed_stored(&ledger, &shell.lanes)?;
         end_on_failure(&self.store, fail.clone());
+        let snapshots = settings.ledger.as_deref().map(snapshots::directory).unwrap_or_default();
+        let chain = NodeChain::new(shell.clone(), self.chain, self.identity.pubkey(), ledger.clone(), self.faucet);
+        let chain = Arc::new(chain.with_snapshots(snapshots.clone()));
+        readers.spawn(streams::follow(Arc::clone(&chain), feed.subscribe()));
         let node_thread = self.node.run(world, watch("node"))?;
         let entrypoints = settings.entrypoints.as_deref().unwrap_or_default();
         joining::compare_chains(entrypoints, self.chain, &fail, &shell.faults);
         let known_peers = Keeper::start(self.known_peers, self.identity.pubkey(), Arc::clone(&shell.view));
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
         guard(&fail, "IP echo", ip_echo::serve(echo, self.chain.shred_version, Arc::clone(&shell.traffic)));
-        let snapshots = settings.ledger.as_deref().map(snapshots::directory).unwrap_or_default();
-        let chain = NodeChain::new(shell.clone(), self.chain, self.identity.pubkey(), ledger.clone(), self.faucet)
-            .with_snapshots(snapshots.clone());
-        let files = Served::new(self.genesis.encode(), snapshots.clone());
-        readers.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone()).run());
+        let files = Arc::new(Served::new(self.genesis.encode(), snapshots.clone(), shell.faults.clone()));
+        readers.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone(), chain.clone()).run());
         let sources = metrics::Sources::new(shell, ledger, self.disk, settings.ledger.clone().unwrap_or_default());
         readers.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
         let lanes = sources.lanes.clone();
-        Readers { chain: Arc::new(chain), files: Arc::new(files), feed: feed.clone(), sources }.serve(
-            settings,
-            [sockets.rpc, sockets.websocket, sockets.metrics],
-            readers,
-            &fail,
-        )?;
+        let served = Readers { chain, files, grpc: sockets.grpc, feed: feed.clone(), sources };
+        served.serve(settings, [sockets.rpc, sockets.websocket, sockets.metrics], readers, &fail)?;
         let (stop, store, node, storage) = (stopped, self.store, node_thread, storage_thread);
         Ok((Running { stop, store, feed, lanes, quic, node, storage, known_peers }, failed))
     }
@@ -396,6 +391,11 @@ fn feed_stored(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
         lanes.offer(Lane::Consensus, Input::Stored { shreds });
     }
     Ok(())
+}
+
+fn retention(settings: &Settings) -> Retention {
+    let bytes = Some(u64::from(settings.ledger_mib()) << 20);
+    Retention { slots: settings.ledger_slots(), shreds: settings.limit_ledger_size, bytes }
 }
 
 /// What other nodes may do on the links of bulk sync.

@@ -1,9 +1,12 @@
 //! The command line: one binary with a subcommand for each task.
 
+mod asked;
 mod bench;
+mod export;
 mod gossip;
 mod keygen;
 mod ledger;
+mod light;
 mod replay;
 mod scenario;
 mod sim;
@@ -37,8 +40,12 @@ enum Command {
     Genesis(Box<genesis::GenesisArgs>),
     /// Make or show a keypair in Solana's JSON format.
     Keygen(keygen::KeygenArgs),
-    /// Inspect a node's ledger.
+    /// Inspect, verify or repair a node's ledger.
     Ledger(ledger::LedgerArgs),
+    /// Check blocks, payments and balances by the cluster's votes, without believing the node that is asked.
+    Light(light::LightArgs),
+    /// Write finalized blocks into PostgreSQL, NATS JetStream or Parquet files, exactly once.
+    Export(export::ExportArgs),
     /// Join gossip as a spy and list the nodes, or draw which node pushes to which.
     Gossip(gossip::GossipArgs),
     /// Show a node's tower: its votes, how deep they are, and until when each binds.
@@ -74,6 +81,8 @@ pub fn main() -> ExitCode {
         Command::Genesis(args) => genesis::run(&args),
         Command::Keygen(args) => keygen::run(&args),
         Command::Ledger(args) => ledger::run(&args),
+        Command::Light(args) => light::run(&args),
+        Command::Export(args) => export::run(args),
         Command::Gossip(args) => gossip::run(&args),
         Command::Tower(args) => votes::tower(&args),
         Command::Forks(args) => votes::forks(&args),

@@ -49,6 +49,8 @@ class Node:
     """URL of its JSON-RPC."""
     websocket: str
     """URL of its JSON-RPC over WebSocket."""
+    grpc: str = ""
+    """URL of its Yellowstone gRPC."""
 
 
 class Localnet:
@@ -121,7 +123,7 @@ class Localnet:
     def nodes(self) -> list[Node]:
         """Its nodes, also those that do not run at the moment."""
         nodes = self._cluster()["nodes"]
-        return [Node(node["name"], node["identity"], node["rpc"], node["websocket"]) for node in nodes]
+        return [Node(node["name"], node["identity"], node["rpc"], node["websocket"], node.get("grpc", "")) for node in nodes]
 
     def fund(self, address: object, lamports: int = LAMPORTS_PER_SOL) -> str:
         """Pays lamports to an address, and waits until that is confirmed. Gives the transaction's signature.

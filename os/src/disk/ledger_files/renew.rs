@@ -49,6 +49,12 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
     Ok(aside)
 }
 
+/// Whether a directory has any of a database's files, damaged or not.
+#[must_use]
+pub fn has_files(ledger: &Path) -> bool {
+    files(ledger).is_ok_and(|files| !files.is_empty())
+}
+
 /// Removes the database's files in a ledger directory.
 ///
 /// # Errors

@@ -1,57 +1,61 @@
 //! Packs a bank into an archive, and unpacks archives.
 
-use super::Name;
+use super::{
+    Name,
+    root::{self, Root},
+};
 use bzip2::{Compression, bufread::BzDecoder, write::BzEncoder};
 use std::{
     fs::{self, File},
-    io::{self, BufReader, BufWriter, Read, Seek as _, Write as _},
+    io::{self, Read, Write as _},
     path::Path,
 };
 use sundog_runtime::{
     Bank,
     genesis::MAX_GENESIS_BYTES,
-    snapshot::{Import, Parts, SnapshotError, VERSION, VERSION_FILE, files},
+    snapshot::{Import, PART_BYTES, Parts, SnapshotError, Subtotal, VERSION, VERSION_FILE, files},
 };
 
 /// The name of the genesis in its archive.
 const GENESIS: &str = "genesis.bin";
-/// The fastest of the usual levels: an archive lives for a minute.
-const ZSTD_LEVEL: i32 = 1;
+/// Files in an archive begin at multiples of this, and two empty blocks end it.
+const TAR_BLOCK: u64 = 512;
 
 /// An archive that has no name yet.
 const UNNAMED: &str = "archive.part";
 
-/// Packs a bank into a directory. Others see the archive once it is published.
-pub fn pack(bank: &Bank, directory: &Path) -> Result<Name, SnapshotError> {
-    fs::create_dir_all(directory)?;
-    let accounts = directory.join("accounts.part");
-    let packed = pack_into(bank, &accounts, &directory.join(UNNAMED));
-    let _ = fs::remove_file(&accounts);
-    packed
+/// Packs a bank's accounts into the parts of a root, and all of it into an archive in a directory. Others see the
+/// archive once it is published.
+pub fn pack(bank: &Bank, root: &Root, directory: &Path) -> Result<(Name, Vec<Subtotal>), SnapshotError> {
+    root.make()?;
+    let mut subtotals = Vec::new();
+    let accounts = bank.write_parts(PART_BYTES, &mut |subtotal, part| {
+        fs::write(root.part(subtotals.len()), root::compress(part)?)?;
+        subtotals.push(subtotal);
+        Ok(())
+    })?;
+    let Parts { bank: fields, statuses, hash } = bank.snapshot_parts(&accounts);
+    let slot = bank.slot().get();
+    let [bank_file, status_file, accounts_file] = files(slot);
+    let mut tar = tar::Builder::new(Vec::new());
+    append(&mut tar, VERSION_FILE, VERSION.as_bytes(), VERSION.len() as u64)?;
+    append(&mut tar, &bank_file, &fields[..], fields.len() as u64)?;
+    append(&mut tar, &status_file, &statuses[..], statuses.len() as u64)?;
+    append(&mut tar, &accounts_file, io::empty(), accounts.bytes)?;
+    // Frames of zstd in a row read as one, so the parts need not be compressed again.
+    let mut archive = File::create(directory.join(UNNAMED))?;
+    archive.write_all(&root::compress(tar.get_ref())?)?;
+    for index in 0..subtotals.len() {
+        io::copy(&mut File::open(root.part(index))?, &mut archive)?;
+    }
+    let zeros = accounts.bytes.next_multiple_of(TAR_BLOCK) - accounts.bytes + 2 * TAR_BLOCK;
+    archive.write_all(&root::compress(&vec![0; zeros as usize])?)?;
+    Ok((Name { slot, hash }, subtotals))
 }
 
 /// Gives the archive that was packed last its name.
 pub fn publish(name: &Name, directory: &Path) -> io::Result<()> {
     fs::rename(directory.join(UNNAMED), directory.join(name.to_string()))
-}
-
-fn pack_into(bank: &Bank, accounts: &Path, archive: &Path) -> Result<Name, SnapshotError> {
-    let mut file = File::options().create(true).truncate(true).read(true).write(true).open(accounts)?;
-    let mut buffered = BufWriter::new(&mut file);
-    let part = bank.write_accounts(&mut buffered)?;
-    buffered.flush()?;
-    drop(buffered);
-    file.rewind()?;
-    let Parts { bank: fields, statuses, hash } = bank.snapshot_parts(&part);
-    let slot = bank.slot().get();
-    let [bank_file, status_file, accounts_file] = files(slot);
-    let mut tar = tar::Builder::new(zstd::Encoder::new(File::create(archive)?, ZSTD_LEVEL)?);
-    append(&mut tar, VERSION_FILE, VERSION.as_bytes(), VERSION.len() as u64)?;
-    append(&mut tar, &bank_file, &fields[..], fields.len() as u64)?;
-    append(&mut tar, &status_file, &statuses[..], statuses.len() as u64)?;
-    append(&mut tar, &accounts_file, BufReader::new(file), part.bytes)?;
-    tar.into_inner()?.finish()?;
-    Ok(Name { slot, hash })
 }
 
 fn append(tar: &mut tar::Builder<impl io::Write>, name: &str, content: impl Read, length: u64) -> io::Result<()> {

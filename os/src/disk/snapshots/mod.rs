@@ -7,6 +7,7 @@
 //! ```
 
 pub mod archive;
+pub mod root;
 mod served;
 
 pub use archive::{pack_genesis, unpack_genesis};
@@ -21,7 +22,10 @@ use sundog_types::Hash;
 /// # Errors
 /// If the directory cannot be written.
 pub fn write(bank: &Bank, directory: &Path) -> Result<Name, SnapshotError> {
-    let name = archive::pack(bank, directory)?;
+    let root = root::Root::new(directory, bank.slot());
+    let packed = archive::pack(bank, &root, directory);
+    root.remove();
+    let (name, _) = packed?;
     archive::publish(&name, directory)?;
     Ok(name)
 }

@@ -213,7 +213,7 @@ fn rooted(bank: BankFile, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, 
 }
 
 /// The last blocks, of which only the slots are known.
-fn blocks(slots: &[u64], height: u64) -> Vec<BlockStatuses> {
+pub(super) fn blocks(slots: &[u64], height: u64) -> Vec<BlockStatuses> {
     let below = |place: usize| (slots.len() - 1 - place) as u64;
     let block = |(place, slot): (usize, &u64)| {
         BlockStatuses::new(*slot, height.saturating_sub(below(place)), Seeded::default())

@@ -5,15 +5,20 @@
 //!  Bank --write_accounts--> account file -+                +--> Import --> store --> Bank
 //!       --snapshot_parts--> bank file ----+--> archive ----+
 //!                           status file --+
+//!       --write_parts-----> the account file in parts, with subtotals --> Rebuild --> store --> Bank
 //! ```
 
 mod account_file;
 mod bank_file;
 mod import;
+mod part;
+mod rebuild;
 mod status_file;
 mod write;
 
 pub use import::{Import, Imported};
+pub use part::{PART_BYTES, PART_BYTES_MAX, Subtotal, read_part};
+pub use rebuild::{Proven, Rebuild, oldest_usable_block};
 pub use write::{AccountsPart, Parts};
 
 use super::RestoreError;
@@ -50,6 +55,12 @@ pub enum SnapshotError {
     /// It does not contain what its hash promises.
     #[error("the snapshot has the bank hash {stated}, and its content gives {found}; fetch it from another node")]
     Hash { stated: Hash, found: Hash },
+    /// What came with the accounts contradicts them.
+    #[error("{0} does not fit the accounts")]
+    Claim(&'static str),
+    /// The chain has a hard fork that the operator did not name.
+    #[error("the cluster was last restarted at slot {0}; give each of its restarts as --hard-fork")]
+    HardFork(u64),
     /// The store cannot take it, or its accounts do not add up.
     #[error(transparent)]
     Restore(#[from] RestoreError),

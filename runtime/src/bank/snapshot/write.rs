@@ -1,7 +1,7 @@
 //! Writes a bank as a snapshot.
 
 use super::{
-    SnapshotError, account_file,
+    PART_BYTES, SnapshotError,
     bank_file::{AccountFiles, BankFile, EpochStakesPart, QueuePart, RentPart, StakesPart},
     status_file,
 };
@@ -10,10 +10,9 @@ use crate::{
     blockhash_queue::{BLOCKHASHES_MAX, PROCESSING_AGE_MAX},
     genesis::FeeRateGovernor,
     inflation::slots_per_year,
-    lattice::Paged,
     stakes::StakeHistory,
 };
-use solana_account::{Account, ReadableAccount};
+use solana_account::Account;
 use solana_sdk_ids::vote;
 use solana_vote_interface::{
     authorized_voters::AuthorizedVoters,
@@ -44,23 +43,12 @@ pub struct Parts {
 }
 
 impl Bank {
-    /// Writes every account. That takes a while; the root may move meanwhile, but not beyond this bank.
+    /// Writes every account, as [`Self::write_parts`] does, into one file.
     ///
     /// # Errors
     /// If `out` fails, or the root has passed this bank.
     pub fn write_accounts(&self, out: &mut dyn Write) -> Result<AccountsPart, SnapshotError> {
-        let (mut part, mut sum) = (AccountsPart::default(), Paged::default());
-        let mut written = Ok(());
-        self.visit(&mut |key, account| {
-            sum.add(*key, account.clone());
-            written = account_file::write(out, key, account).map(|bytes| {
-                part.bytes += bytes;
-                part.data_bytes += account.data().len() as u64;
-            });
-            written.is_ok()
-        });
-        written?;
-        if sum.finish() == self.lattice { Ok(part) } else { Err(SnapshotError::Changed) }
+        self.write_parts(PART_BYTES, &mut |_, bytes| out.write_all(bytes))
     }
 
     /// The other files of a snapshot with these accounts.

@@ -2,9 +2,11 @@
 
 mod block;
 mod execute;
+mod fill;
 mod forkchoice;
 mod gossip;
 mod growth;
+mod join;
 mod parts;
 mod tps;
 mod turns;
@@ -73,6 +75,8 @@ enum What {
     Tps(tps::TpsArgs),
     /// Measure a node's start, memory, disk and answers on ever longer chains.
     Growth(growth::GrowthArgs),
+    /// Measure how a node joins an old cluster while one peer lies and one dies, and how another joins from it.
+    Join(join::JoinArgs),
 }
 
 /// Something to measure.
@@ -204,6 +208,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
             gossip::run(stretch, args.json);
             return Ok(());
         }
+        What::Join(join) => return join::run(&join, args.json),
         What::Growth(growth) => return growth::run(&growth, args.json),
         What::Tps(tps) => return tps::run(&tps, args.json),
     };

@@ -2,10 +2,13 @@
 //!
 //! A running node keeps its ledger directory locked and is asked over HTTP; that of a stopped node is read directly.
 
+mod contents;
 mod diff;
 mod picture;
 mod renew;
 pub(super) mod restart;
+mod stopped;
+mod verify;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
@@ -23,6 +26,8 @@ const WIDTH: usize = 100;
 /// Arguments of `sundog ledger`.
 #[derive(Args)]
 #[command(after_help = "Examples:
+  sundog ledger verify localnet/node-0/ledger               (of a stopped node; also list, accounts, repair)
+  sundog ledger block localnet/node-0/ledger 120
   sundog ledger shreds 120                                  (node 0 of the running localnet)
   sundog ledger shreds 120 --node node-2 --json
   sundog ledger shreds 120 --ledger localnet/node-0/ledger  (of a stopped node)
@@ -35,6 +40,16 @@ pub struct LedgerArgs {
 
 #[derive(Subcommand)]
 enum Verb {
+    /// Check the files, the accounts and every rooted block of a stopped node.
+    Verify(stopped::Stopped),
+    /// List its blocks.
+    List(contents::ListArgs),
+    /// Show one of its blocks.
+    Block(contents::BlockArgs),
+    /// List its accounts as of its root.
+    Accounts(contents::AccountsArgs),
+    /// Make its ledger sound again: drop damaged old blocks, or set all aside if the state is damaged.
+    Repair(stopped::Stopped),
     /// Show how the shreds of a slot arrived: by which way, when, and from whom.
     Shreds(ShredsArgs),
     /// Show which accounts two nodes have differently after a slot.
@@ -65,6 +80,11 @@ struct ShredsArgs {
 pub fn run(args: &LedgerArgs) -> anyhow::Result<()> {
     let args = match &args.verb {
         Verb::Shreds(args) => args,
+        Verb::Verify(args) => return verify::verify(args),
+        Verb::List(args) => return contents::list(args),
+        Verb::Block(args) => return contents::block(args),
+        Verb::Accounts(args) => return contents::accounts(args),
+        Verb::Repair(args) => return verify::repair(args),
         Verb::Diff(args) => return diff::run(args),
         Verb::Renew(args) => return renew::run(args),
     };

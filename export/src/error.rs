@@ -1,0 +1,31 @@
+//! Why an export stops.
+
+use std::error::Error;
+
+/// Why an export stops.
+#[derive(Debug, thiserror::Error)]
+pub enum ExportError {
+    /// The node or the destination does not answer. An export that has begun waits for it.
+    #[error("{what} is not available: {why}; check that it runs, and its address")]
+    Unavailable { what: &'static str, why: String },
+    /// Trying again would not help.
+    #[error("{what} refuses: {why}")]
+    Refused { what: &'static str, why: String },
+    /// The destination is of an unknown kind.
+    #[error("`{0}` is no kind of destination; give postgres://…, nats://… or a directory for Parquet files")]
+    Scheme(String),
+    /// The node has removed the next block.
+    #[error("the node no longer keeps slot {0}; export from a node that does, or into a new destination")]
+    Gone(u64),
+    /// The node's blocks do not continue those in the destination.
+    #[error("the destination ends at slot {0} of another chain than the node's; after a reset, export into a new one")]
+    OtherChain(u64),
+}
+
+/// An error with its causes.
+pub(crate) fn explained(error: &(dyn Error + 'static)) -> String {
+    let mut causes: Vec<String> =
+        std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string).collect();
+    causes.dedup_by(|cause, before| before.contains(cause.as_str()));
+    causes.join(": ")
+}

@@ -1,0 +1,29 @@
+//! Write finalized blocks into PostgreSQL, NATS JetStream or Parquet files, exactly once.
+//!
+//! # Design
+//!
+//! ```text
+//!  node --gRPC: finalized blocks after the cursor--> Rows --> Sink: rows and cursor, together or not at all
+//!                                 ^-----------------------------'
+//! ```
+//!
+//! The exporter keeps nothing itself. After any failure it asks the destination how far it has come, and subscribes from
+//! there.
+//!
+//! # Invariants
+//! - A block is written only if its parent is the cursor. A gap or another chain ends the export.
+//! - A block always gives the same rows, in the same order.
+//!
+//! # What this crate does not know
+//! Forks, and the node: it is a client like any other.
+
+mod error;
+mod files;
+mod follow;
+mod nats;
+mod postgres;
+mod rows;
+mod sink;
+
+pub use error::ExportError;
+pub use follow::{Export, Exported};

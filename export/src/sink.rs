@@ -1,0 +1,26 @@
+//! What every destination can do.
+
+use crate::{ExportError, rows::Rows};
+use serde::{Deserialize, Serialize};
+
+/// The last block that a destination has whole.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Cursor {
+    pub(crate) slot: u64,
+    pub(crate) blockhash: String,
+}
+
+/// An open destination. After an error it is opened anew.
+#[yellowstone_grpc_proto::tonic::async_trait]
+pub(crate) trait Sink: Send {
+    /// Takes the blocks that follow the cursor. There may be none.
+    async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError>;
+
+    /// Writes what it has held back.
+    fn flush(&mut self) -> Result<(), ExportError> {
+        Ok(())
+    }
+}
+
+/// A destination, and how far it has come.
+pub(crate) type Opened = (Box<dyn Sink>, Option<Cursor>);

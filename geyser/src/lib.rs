@@ -1,0 +1,33 @@
+//! Push what happens to indexers, in the messages of Yellowstone gRPC.
+//!
+//! # Design
+//!
+//! ```text
+//!  node --events--> Journal <--.
+//!                               Reader (one for each stream) --> Filters --> updates --> Server --> client
+//!  ledger (Source) <-----------'
+//! ```
+//!
+//! The node's events go into one journal, whoever listens. A stream is a position in it, and moves when its client takes
+//! a message. Blocks that have left memory come from the ledger.
+//!
+//! # Invariants
+//! - Nothing is queued for a client, and the node waits for none.
+//! - A stream has no silent gap: it ends with an error that names the slot to go on from.
+//! - For each block: its content, the block, its metadata, then its status. Parents come first at every level.
+//!
+//! # What this crate does not know
+//! The node, and how connections are accepted.
+
+mod filters;
+mod journal;
+mod messages;
+mod reader;
+mod server;
+#[cfg(test)]
+mod tests;
+mod updates;
+
+pub use journal::Journal;
+pub use reader::Source;
+pub use server::{Connection, Server};

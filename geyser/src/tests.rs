@@ -1,0 +1,325 @@
+//! Streams over a journal and a ledger that the tests fill.
+
+use crate::{
+    Journal, Source,
+    filters::{FILTERS_MAX, Filters},
+    journal::{BLOCKS_MAX, EVENTS_MAX},
+    reader::Reader,
+    server::{Calls, STREAMS_MAX},
+    updates,
+};
+use futures_util::{StreamExt as _, stream};
+use solana_account::Account;
+use solana_signer::Signer as _;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+use sundog_ledger::{Block, SlotMeta};
+use sundog_rpc::{BankView, ChainEvent, Commitment, subscriptions::FrozenBlock};
+use sundog_types::{
+    Hash, Pubkey, Slot,
+    block::{AccountWrite, BlockDetails},
+    executed::{ExecutedTransaction, StatusMeta, TokenBalance},
+};
+use tokio::sync::watch;
+use yellowstone_grpc_proto::{
+    geyser::{
+        self as proto, SubscribeRequest, subscribe_request_filter_accounts_filter::Filter,
+        subscribe_request_filter_accounts_filter_lamports::Cmp, subscribe_request_filter_accounts_filter_memcmp::Data,
+        subscribe_update::UpdateOneof as Kind,
+    },
+    tonic::{Code, Status},
+};
+
+struct Node {
+    journal: watch::Sender<Journal>,
+    ledger: Mutex<BTreeMap<Slot, (FrozenBlock, Commitment)>>,
+}
+
+impl Source for Node {
+    fn next_block(&self, from: Slot, at_least: Commitment) -> Option<(Slot, Commitment, Hash)> {
+        let ledger = self.ledger.lock().expect("no panic");
+        ledger
+            .range(from..)
+            .map(|(slot, (block, level))| (*slot, *level, block.meta.bank_hash))
+            .find(|found| found.1 >= at_least)
+    }
+
+    fn stored(&self, slot: Slot) -> Option<FrozenBlock> {
+        self.ledger.lock().expect("no panic").get(&slot).map(|(block, _)| block.clone())
+    }
+
+    fn first_kept(&self) -> Slot {
+        self.next_block(Slot::ZERO, Commitment::Processed).map_or(Slot::ZERO, |found| found.0)
+    }
+
+    fn newest_bank(&self, _: Commitment) -> Arc<dyn BankView> {
+        unreachable!("streams read no bank")
+    }
+}
+
+fn block(slot: u64, parent: u64) -> FrozenBlock {
+    let bank_hash =
+        Hash::new_from_array([slot, parent, 0, 0].map(u64::to_le_bytes).concat().try_into().expect("32 bytes"));
+    let meta = SlotMeta { parent: Slot::new(parent), bank_hash, ..SlotMeta::default() };
+    FrozenBlock::new(Block { slot: Slot::new(slot), meta, transactions: Vec::new() }, BlockDetails::default())
+}
+
+fn key(byte: u8) -> Pubkey {
+    Pubkey::new_from_array([byte; 32])
+}
+
+fn write(byte: u8, data: Vec<u8>, writer: Option<u32>) -> AccountWrite {
+    let account = Account { lamports: byte.into(), data, owner: key(10 + byte), ..Account::default() }.into();
+    AccountWrite { address: key(byte), account, writer }
+}
+
+impl Node {
+    fn new() -> Arc<Self> {
+        Arc::new(Self { journal: watch::Sender::new(Journal::new(Slot::ZERO)), ledger: Mutex::default() })
+    }
+
+    fn freeze(&self, block: FrozenBlock) {
+        self.ledger.lock().expect("no panic").insert(block.slot, (block.clone(), Commitment::Processed));
+        self.journal.send_if_modified(|journal| journal.note(&ChainEvent::Frozen(Arc::new(block))));
+    }
+
+    fn finalize(&self, slot: u64) {
+        if let Some((block, level)) = self.ledger.lock().expect("no panic").get_mut(&Slot::new(slot)) {
+            *level = Commitment::Finalized;
+            self.journal.send_if_modified(|journal| journal.finalize(block.slot, block.meta.bank_hash));
+        }
+    }
+
+    /// Adds blocks, each of which finalizes the one 32 below.
+    fn grow(&self, slots: std::ops::RangeInclusive<u64>) {
+        for slot in slots {
+            self.freeze(block(slot, slot - 1));
+            self.finalize(slot.saturating_sub(32));
+        }
+    }
+
+    fn subscribe(self: &Arc<Self>, level: Commitment, from: Option<u64>) -> Reader {
+        let (slots, blocks_meta) = ([Default::default()].into(), [Default::default()].into());
+        let request = SubscribeRequest { slots, blocks_meta, commitment: Some(level as i32), ..Default::default() };
+        let mut reader = Reader::new(self.journal.subscribe(), self.clone());
+        reader.ask(Filters::new(request).expect("it is valid"), from.map(Slot::new));
+        reader
+    }
+}
+
+/// What a stream has to send: `b` for a block or the first letter of a level, with the bank's id.
+fn read(reader: &mut Reader) -> Result<Vec<(char, u64)>, Status> {
+    let mut all = Vec::new();
+    while reader.is_behind() {
+        all.extend(reader.step()?.map(|update| match update.update_oneof {
+            Some(Kind::BlockMeta(meta)) => ('b', meta.bank_id),
+            Some(Kind::Slot(slot)) => (['p', 'c', 'f'][slot.status as usize], slot.bank_id()),
+            other => panic!("{other:?}"),
+        }));
+    }
+    Ok(all)
+}
+
+fn slots(all: &[(char, u64)], kind: char) -> Vec<u64> {
+    all.iter().filter(|update| update.0 == kind).map(|update| update.1 / 1_000).collect()
+}
+
+#[test]
+fn levels_are_filled_in_for_ancestors_and_neither_a_fork_nor_a_lost_version_reaches_them() {
+    let node = Node::new();
+    let [mut processed, mut confirmed] =
+        [Commitment::Processed, Commitment::Confirmed].map(|level| node.subscribe(level, None));
+    [block(1, 0), block(2, 1), block(3, 2), block(3, 1)].into_iter().for_each(|block| node.freeze(block));
+    node.finalize(3);
+    let later = [('b', 1_000), ('c', 1_000), ('b', 3_001), ('c', 3_001), ('f', 1_000), ('f', 3_001)];
+    assert_eq!(read(&mut confirmed).expect("no gap")[4..], later);
+    let each = [1_000, 2_000, 3_000, 3_001].map(|bank| [('b', bank), ('p', bank)]).concat();
+    assert_eq!(read(&mut processed).expect("no gap")[..8], each);
+}
+
+#[test]
+fn from_any_slot_each_block_and_each_status_comes_once_and_in_order() {
+    for (level, from) in
+        Commitment::ALL.into_iter().flat_map(|level| [1, 700, 1_468, 1_469, 1_490, 1_510].map(|from| (level, from)))
+    {
+        let node = Node::new();
+        node.grow(1..=1_500);
+        let mut reader = node.subscribe(level, Some(from));
+        let mut all = read(&mut reader).expect("it is kept");
+        node.grow(1_501..=1_700);
+        all.extend(read(&mut reader).expect("the ledger has what memory has not"));
+        let last = if level == Commitment::Processed { 1_700 } else { 1_668 };
+        for (kind, last) in [('b', last), ('p', 1_700), ('c', 1_668), ('f', 1_668)] {
+            assert_eq!(slots(&all, kind), Vec::from_iter(from..=last), "{kind} at {level:?} from {from}");
+        }
+    }
+}
+
+#[test]
+fn a_slow_reader_is_told_from_which_slot_to_go_on_and_that_works_while_the_ledger_has_it() {
+    let node = Node::new();
+    let mut reader = node.subscribe(Commitment::Finalized, None);
+    node.grow(1..=40);
+    assert_eq!(slots(&read(&mut reader).expect("no gap"), 'b').last(), Some(&8));
+    node.grow(41..=EVENTS_MAX as u64);
+    let lagged = read(&mut reader).expect_err("its events are gone");
+    assert!(lagged.code() == Code::Internal && lagged.message().ends_with("from_slot 9"), "{lagged}");
+    let again = || read(&mut node.subscribe(Commitment::Finalized, Some(9))).map_err(|status| status.code());
+    assert_eq!(again().map(|all| slots(&all, 'b')), Ok((9..=EVENTS_MAX as u64 - 32).collect()));
+    node.ledger.lock().expect("no panic").retain(|slot, _| slot.get() > 9);
+    assert_eq!(again(), Err(Code::OutOfRange));
+}
+
+#[test]
+fn events_that_the_journal_missed_end_streams_and_leave_no_gap() {
+    let node = Node::new();
+    node.grow(1..=50);
+    let (mut reader, mut blocks) = (node.subscribe(Commitment::Finalized, Some(1)), Vec::new());
+    node.journal.send_modify(Journal::interrupt);
+    for slot in 51..=120 {
+        node.grow(slot..=slot);
+        match read(&mut reader) {
+            Ok(all) => blocks.extend(slots(&all, 'b')),
+            Err(_) => reader = node.subscribe(Commitment::Finalized, Some(blocks.len() as u64 + 1)),
+        }
+    }
+    assert_eq!(blocks, Vec::from_iter(1..=88));
+}
+
+#[test]
+fn memory_holds_only_so_many_blocks_and_bytes() {
+    let node = Node::new();
+    let held = || {
+        (1..=200).filter(|slot| node.journal.borrow().block(&block(*slot, slot - 1).meta.bank_hash).is_some()).count()
+    };
+    node.grow(1..=100);
+    assert_eq!(held(), BLOCKS_MAX);
+    let details = Arc::new(BlockDetails { writes: vec![write(1, vec![0; 10 << 20], None)], ..BlockDetails::default() });
+    (101..=110).for_each(|slot| node.freeze(FrozenBlock { details: Arc::clone(&details), ..block(slot, slot - 1) }));
+    assert_eq!(held(), 6);
+}
+
+#[tokio::test]
+async fn a_stream_too_many_is_refused_until_one_ends() {
+    let node = Node::new();
+    let calls = Calls::new(node.journal.subscribe(), node.clone(), String::new());
+    let open = || calls.open(stream::empty().boxed()).map_err(|status| status.code());
+    let mut streams: Vec<_> = (0..STREAMS_MAX).flat_map(|_| open()).collect();
+    assert_eq!((streams.len(), open().err()), (STREAMS_MAX, Some(Code::ResourceExhausted)));
+    streams.pop();
+    assert!(open().is_ok());
+}
+
+/// For each update of a block, the names of its filters.
+fn passing(request: SubscribeRequest, block: FrozenBlock) -> Vec<String> {
+    let filters = Arc::new(Filters::new(request).expect("it is valid"));
+    updates::of_block(&filters, Arc::new(block), 0).map(|update| update.filters.join(" ")).collect()
+}
+
+fn with(conditions: Vec<Filter>) -> proto::SubscribeRequestFilterAccounts {
+    let filters =
+        conditions.into_iter().map(|filter| proto::SubscribeRequestFilterAccountsFilter { filter: Some(filter) });
+    proto::SubscribeRequestFilterAccounts { filters: filters.collect(), ..Default::default() }
+}
+
+fn holds(offset: u64, data: Data) -> Filter {
+    Filter::Memcmp(proto::SubscribeRequestFilterAccountsFilterMemcmp { offset, data: Some(data) })
+}
+
+#[test]
+fn an_account_passes_a_filter_if_all_its_parts_match() {
+    type Asked = proto::SubscribeRequestFilterAccounts;
+    let lamports = |cmp| Filter::Lamports(proto::SubscribeRequestFilterAccountsFilterLamports { cmp: Some(cmp) });
+    let accounts = [
+        ("address", Asked { account: vec![key(1).to_string()], ..Asked::default() }),
+        ("both", Asked { account: vec![key(1).to_string()], owner: vec![key(12).to_string()], ..Asked::default() }),
+        ("owner", Asked { owner: vec![key(12).to_string()], ..Asked::default() }),
+        ("unsigned", Asked { nonempty_txn_signature: Some(false), ..Asked::default() }),
+        (
+            "data",
+            with(vec![Filter::Datasize(3), holds(1, Data::Base64("AgM=".into())), holds(0, Data::Base58("2".into()))]),
+        ),
+        ("far", with(vec![holds(u64::MAX, Data::Bytes(vec![1]))])),
+        ("rich", with(vec![lamports(Cmp::Gt(1)), lamports(Cmp::Lt(3)), lamports(Cmp::Ne(0)), lamports(Cmp::Eq(2))])),
+        ("token", with(vec![Filter::TokenAccountState(true)])),
+    ];
+    let request = SubscribeRequest {
+        accounts: accounts.map(|(name, filter)| (name.to_owned(), filter)).into(),
+        ..Default::default()
+    };
+    let writes = vec![write(1, vec![1, 2, 3], Some(0)), write(2, vec![1; 165], None), write(3, Vec::new(), Some(0))];
+    let details = Arc::new(BlockDetails { writes, ..BlockDetails::default() });
+    assert_eq!(passing(request, FrozenBlock { details, ..block(1, 0) }), ["address data", "owner rich token unsigned"]);
+}
+
+#[test]
+fn a_transaction_passes_by_its_outcome_its_accounts_and_the_owners_of_its_tokens() {
+    type Asked = proto::SubscribeRequestFilterTransactions;
+    let payer = solana_keypair::Keypair::new_from_array([1; 32]);
+    let tokens = |amount| {
+        vec![TokenBalance { account_index: 1, mint: key(0), owner: key(7), program_id: key(0), amount, decimals: 0 }]
+    };
+    let paid = |to: u8, status| ExecutedTransaction {
+        transaction: sundog_types::payments::transfer(&payer, &key(to), 1, Hash::default()),
+        meta: StatusMeta {
+            status,
+            pre_token_balances: tokens(2),
+            post_token_balances: tokens(to.into()),
+            ..StatusMeta::default()
+        },
+    };
+    let transactions = vec![paid(1, Ok(())), paid(2, Err(solana_transaction_error::TransactionError::AccountInUse))];
+    let owner =
+        |token_accounts| Asked { account_include: vec![key(7).to_string()], token_accounts, ..Asked::default() };
+    let filters = [
+        ("excluded", Asked { account_exclude: vec![key(2).to_string()], ..Asked::default() }),
+        ("failed", Asked { failed: Some(true), ..Asked::default() }),
+        ("holder", owner(Some(0))),
+        ("moved", owner(Some(1))),
+        ("named", owner(None)),
+        (
+            "required",
+            Asked { account_required: vec![key(2).to_string(), payer.pubkey().to_string()], ..Asked::default() },
+        ),
+        ("signature", Asked { signature: Some(transactions[0].signature().to_string()), ..Asked::default() }),
+        ("vote", Asked { vote: Some(true), ..Asked::default() }),
+    ];
+    let request = SubscribeRequest {
+        transactions: filters.map(|(name, filter)| (name.to_owned(), filter)).into(),
+        ..Default::default()
+    };
+    assert_eq!(
+        passing(request, FrozenBlock { transactions, ..block(1, 0) }),
+        ["excluded holder moved signature", "failed holder required"]
+    );
+}
+
+#[test]
+fn a_wrong_request_is_refused_with_its_cause() {
+    let of = |filter| SubscribeRequest { accounts: [("mine".to_owned(), filter)].into(), ..Default::default() };
+    let slice = proto::SubscribeRequestAccountsDataSlice { offset: 1, length: u64::MAX };
+    for (request, cause) in [
+        (of(with(vec![Filter::Datasize(1); 5])), r#"filter "mine": give at most 4"#),
+        (of(with(vec![holds(0, Data::Bytes(vec![0; 129]))])), "128 bytes"),
+        (
+            of(proto::SubscribeRequestFilterAccounts {
+                cuckoo_accounts_filter: Some(Default::default()),
+                ..Default::default()
+            }),
+            "cuckoo",
+        ),
+        (SubscribeRequest { commitment: Some(-1), ..Default::default() }, "commitment"),
+        (SubscribeRequest { accounts_data_slice: vec![slice; 2], ..Default::default() }, "overlap"),
+        (
+            SubscribeRequest {
+                slots: (0..=FILTERS_MAX).map(|name| (name.to_string(), Default::default())).collect(),
+                ..Default::default()
+            },
+            "1024 filters",
+        ),
+    ] {
+        assert!(Filters::new(request).is_err_and(|why| why.contains(cause)), "{cause}");
+    }
+}

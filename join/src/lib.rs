@@ -1,0 +1,28 @@
+//! Fetch the state of a root from several peers at once, and believe none of them.
+//!
+//! # Design
+//!
+//! ```text
+//!  peer: Bank --> Draft --150 blocks later--> Offer      parts
+//!                                               |          |
+//!  newcomer:       genesis, checkpoint ---> Checked --> Download --> all parts of one offer --> Rebuild --> Bank
+//! ```
+//!
+//! Only all accounts together can be proven. So an offer lists a subtotal for each part, and these must add up to the
+//! lattice hash that was voted for. A part that does not fit its sender's own list shows a lie at once. A false list can
+//! never be completed, and shows when a true one is.
+//!
+//! # Invariants
+//! - No account reaches the ledger before all parts of one offer are there.
+//! - No peer waits for another, so a download takes no longer than its best peer alone would.
+//!
+//! # What this crate does not know
+//! How bytes travel, and where parts wait.
+
+mod download;
+mod offer;
+mod ports;
+
+pub use download::{Download, ROOTS_MAX};
+pub use offer::{Checked, Draft, OFFER_BYTES_MAX, Offer, part_id, stakes_of};
+pub use ports::{Effect, Input};

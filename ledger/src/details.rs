@@ -1,0 +1,184 @@
+//! The header, the entries and the writes of a block.
+
+use crate::{
+    Block, Ledger, LedgerError,
+    error::{decode, encode},
+    keys::Detail,
+    put_transactions,
+};
+use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
+use solana_account::{Account, ReadableAccount as _};
+use sundog_types::{
+    Slot,
+    block::{AccountWrite, BlockDetails, EntryOutline, ROLLING_SYSVARS},
+    entry::{Entry, decode_batch},
+    executed::ExecutedTransaction,
+    header::Header,
+    read::{ReadError, Reader},
+    shred::Shred,
+    store::{Batch, Space, Write},
+};
+
+/// No account has more data.
+const DATA_BYTES_MAX: usize = 10 << 20;
+/// What the shreds of a block take for each entry, and for a usual transaction.
+const ENTRY_BYTES: usize = 48;
+const TRANSACTION_BYTES: usize = 300;
+/// Stands for the position of a transaction where the bank itself wrote.
+const NO_WRITER: u32 = u32::MAX;
+
+/// How much a block has. By this, a reader knows one that is being removed.
+#[derive(Serialize, Deserialize)]
+struct Size {
+    entries: usize,
+    transactions: usize,
+    /// About what it takes in the ledger, before compression.
+    bytes: usize,
+}
+
+/// Stores the header of a block.
+pub fn put_header(batch: &mut Batch, slot: Slot, header: &Header) {
+    batch.put(Space::Transactions, Detail::Header.key(slot), encode(header));
+}
+
+/// Stores what came of executing a block.
+pub fn put_block(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction], details: &BlockDetails) {
+    let earlier = batch.writes.len();
+    put_transactions(batch, slot, transactions);
+    details.header.iter().for_each(|header| put_header(batch, slot, header));
+    let mut row = Vec::new();
+    for write in details.writes.iter().filter(|write| !ROLLING_SYSVARS.contains(&write.address)) {
+        encode_write(&mut row, write);
+    }
+    batch.put(Space::Transactions, Detail::Writes.key(slot), row);
+    let length = |write: &Write| if let Write::Put(_, key, value) = write { key.len() + value.len() } else { 0 };
+    let (entries, transactions) = (details.entries.len(), transactions.len());
+    let shreds = entries * ENTRY_BYTES + transactions * TRANSACTION_BYTES;
+    let bytes = shreds + batch.writes[earlier..].iter().map(length).sum::<usize>();
+    batch.put(Space::Transactions, Detail::Size.key(slot), encode(&Size { entries, transactions, bytes }));
+}
+
+fn encode_write(row: &mut Vec<u8>, AccountWrite { address, account, writer }: &AccountWrite) {
+    let data = account.data();
+    let used = data.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+    row.extend([address.to_bytes(), account.owner().to_bytes()].as_flattened());
+    row.extend([account.lamports(), account.rent_epoch()].map(u64::to_le_bytes).as_flattened());
+    row.push(account.executable().into());
+    row.extend([writer.unwrap_or(NO_WRITER), data.len() as u32, used as u32].map(u32::to_le_bytes).as_flattened());
+    row.extend(&data[..used]);
+}
+
+fn decode_writes(row: &[u8]) -> Result<Vec<AccountWrite>, ReadError> {
+    let (mut row, mut writes) = (Reader::new(row), Vec::new());
+    while !row.rest().is_empty() {
+        let (address, owner, lamports, rent_epoch) = (row.pubkey()?, row.pubkey()?, row.u64()?, row.u64()?);
+        let (executable, writer, length, used) = (row.flag()?, row.u32()?, row.u32()? as usize, row.u32()? as usize);
+        if !(used..=DATA_BYTES_MAX).contains(&length) {
+            return Err(ReadError::Truncated);
+        }
+        let mut data = row.bytes(used)?.to_vec();
+        data.resize(length, 0);
+        let account = Account { lamports, data, owner, executable, rent_epoch }.into();
+        writes.push(AccountWrite { address, account, writer: (writer != NO_WRITER).then_some(writer) });
+    }
+    Ok(writes)
+}
+
+impl Ledger {
+    /// The header of a block.
+    ///
+    /// # Errors
+    /// If the store fails or the value does not decode.
+    pub fn header(&self, slot: Slot) -> Result<Option<Header>, LedgerError> {
+        self.store.get(Space::Transactions, &Detail::Header.key(slot))?.map(|row| decode(&row, "a header")).transpose()
+    }
+
+    fn size(&self, slot: Slot) -> Result<Option<Size>, LedgerError> {
+        self.store.get(Space::Transactions, &Detail::Size.key(slot))?.map(|row| decode(&row, "a size")).transpose()
+    }
+
+    /// About how many bytes a block takes, before compression; 0 if that is not known.
+    ///
+    /// # Errors
+    /// If the store fails or the value does not decode.
+    pub fn block_bytes(&self, slot: Slot) -> Result<u64, LedgerError> {
+        Ok(self.size(slot)?.map_or(0, |size| size.bytes as u64))
+    }
+
+    /// The entry batches of a block, up to its first missing shred.
+    ///
+    /// # Errors
+    /// If the store fails or a shred does not decode.
+    pub fn batches(&self, slot: Slot) -> Result<Vec<Bytes>, LedgerError> {
+        let (mut batches, mut open) = (Vec::new(), BytesMut::new());
+        for (index, bytes) in (0..).zip(self.data_shreds(slot)?) {
+            let shred = Shred::raw(bytes).parse().map_err(|_| LedgerError::Corrupt { what: "a shred" })?;
+            if shred.index().get() != index {
+                break;
+            }
+            open.extend_from_slice(shred.data());
+            if shred.data_complete() {
+                batches.push(open.split().freeze());
+            }
+            if shred.last_in_slot() {
+                break;
+            }
+        }
+        Ok(batches)
+    }
+
+    /// The entries in those batches.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn entries(&self, slot: Slot) -> Result<Vec<Entry>, LedgerError> {
+        let mut entries = Vec::new();
+        for batch in self.batches(slot)? {
+            entries.extend(decode_batch(&batch).map_err(|_| LedgerError::Corrupt { what: "an entry" })?);
+        }
+        Ok(entries)
+    }
+
+    /// A block with its details. `None` if a part of it is not written yet, or removed already.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn whole_block(&self, slot: Slot) -> Result<Option<(Block, BlockDetails)>, LedgerError> {
+        let Some(block) = self.block(slot)? else { return Ok(None) };
+        let row = self.store.get(Space::Transactions, &Detail::Writes.key(slot))?.unwrap_or_default();
+        let writes = decode_writes(&row).map_err(|_| LedgerError::Corrupt { what: "an account" })?;
+        let (header, size) = (self.header(slot)?, self.size(slot)?);
+        // Read last, because shreds are removed first.
+        let entries: Vec<EntryOutline> = self.entries(slot)?.iter().map(EntryOutline::from).collect();
+        let is_whole = match size {
+            Some(size) => (size.entries, size.transactions) == (entries.len(), block.transactions.len()),
+            // The first block of a chain has no shreds.
+            None if block.meta.previous_blockhash == Default::default() => true,
+            None => {
+                entries.last().is_some_and(|last| last.hash == block.meta.blockhash)
+                    && entries.iter().map(|entry| entry.transactions).sum::<usize>() == block.transactions.len()
+            }
+        };
+        Ok(is_whole.then_some((block, BlockDetails { header, entries, writes, before: Vec::new() })))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use sundog_types::Pubkey;
+
+    proptest! {
+        #[test]
+        fn a_write_comes_back_with_the_zeros_at_its_end(data: Vec<u8>, zeros in 0..99_usize, writer: Option<u8>, cut: usize) {
+            let (address, data) = (Pubkey::new_from_array([1; 32]), [data, vec![0; zeros]].concat());
+            let account = Account { lamports: 5, data, rent_epoch: 7, ..Account::default() }.into();
+            let (write, mut row) = (AccountWrite { address, account, writer: writer.map(u32::from) }, Vec::new());
+            encode_write(&mut row, &write);
+            prop_assert_eq!(decode_writes(&row), Ok(vec![write]));
+            prop_assert!(decode_writes(&row[..1 + cut % (row.len() - 1)]).is_err());
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Check what a node says without being one: bank hashes by votes, a transaction in a block, what a block wrote.
+//!
+//! # Design
+//!
+//! ```text
+//!  genesis or Checkpoint --> Stakes --> Trust --+--> Certificate::verify --> Confirmed --+--> Inclusion: in this block
+//!                                               |    (headers, votes)                    +--> WriteSet: what it wrote
+//!  a node, through `prove` and `wire` ----------+                                        +--> AllAccounts: all there is
+//! ```
+//!
+//! Whatever comes from a node is a claim until its `verify` has returned. The caller does the asking.
+//!
+//! ```
+//! use sundog_light::{Certificate, Inclusion, Refusal, Trust, wire};
+//! use sundog_types::Signature;
+//!
+//! fn is_paid(trust: &Trust, signature: &Signature, answers: [&[u8]; 2]) -> Result<(), Refusal> {
+//!     let block = wire::decode::<Certificate>(answers[0])?.verify(trust)?;
+//!     let transaction = wire::decode::<Inclusion>(answers[1])?.verify(&block, signature)?;
+//!     assert_eq!(transaction.signatures[0], *signature);
+//!     Ok(())
+//! }
+//! ```
+//!
+//! # Invariants
+//! - A vote counts with the stake of its own epoch, and each vote account once.
+//! - Only a [`Certificate`] makes a [`Confirmed`], and every other proof needs one.
+//!
+//! # What this crate does not know
+//! Whether a transaction succeeded: no hash covers that. Whether a newer block exists. Sockets, files and threads.
+
+mod accounts;
+mod certificate;
+mod inclusion;
+pub mod prove;
+mod refusal;
+mod stakes;
+pub mod wire;
+
+pub use accounts::{AllAccounts, Change, State, WriteSet, Written};
+pub use certificate::{Certificate, Confirmed, HEADERS_MAX};
+pub use inclusion::Inclusion;
+pub use refusal::Refusal;
+pub use stakes::{Checkpoint, NoCheckpoint, Stakes, Trust};

@@ -1,0 +1,46 @@
+//! Fetches the roots that a node serves. Each answer has a limit in time and in bytes.
+
+use std::time::Duration;
+use sundog_runtime::snapshot::PART_BYTES_MAX;
+use sundog_types::Slot;
+
+/// How long connecting may take, and a whole answer.
+const PATIENCE: [Duration; 2] = [Duration::from_secs(15), Duration::from_secs(60)];
+const LIST_BYTES_MAX: u64 = 4_096;
+
+/// A client of one node.
+#[derive(Clone)]
+pub struct Roots {
+    agent: ureq::Agent,
+    url: String,
+}
+
+impl Roots {
+    /// That of the node that serves JSON-RPC at a URL.
+    #[must_use]
+    pub fn new(url: &str) -> Self {
+        let [begin, end] = PATIENCE.map(Some);
+        // A peer must not be able to send this node elsewhere.
+        let config = ureq::Agent::config_builder().max_redirects(0).timeout_connect(begin).timeout_global(end);
+        Self { agent: config.build().into(), url: format!("{}/roots", url.trim_end_matches('/')) }
+    }
+
+    /// Their slots.
+    pub fn slots(&self) -> Result<Vec<Slot>, ureq::Error> {
+        Ok(serde_json::from_slice(&self.get("", LIST_BYTES_MAX)?)?)
+    }
+
+    /// The offer for one, of at most so many bytes.
+    pub fn offer(&self, slot: Slot, limit: u64) -> Result<Vec<u8>, ureq::Error> {
+        self.get(&format!("/{slot}"), limit)
+    }
+
+    /// One of its parts, compressed.
+    pub fn part(&self, slot: Slot, index: usize) -> Result<Vec<u8>, ureq::Error> {
+        self.get(&format!("/{slot}/{index}"), PART_BYTES_MAX as u64)
+    }
+
+    fn get(&self, path: &str, limit: u64) -> Result<Vec<u8>, ureq::Error> {
+        self.agent.get(format!("{}{path}", self.url)).call()?.body_mut().with_config().limit(limit).read_to_vec()
+    }
+}

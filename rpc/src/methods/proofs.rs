@@ -1,0 +1,83 @@
+//! Methods for light wallets (protocol/proofs.md#requests). A result of `null` means "not yet".
+
+use crate::{
+    chain::Chain,
+    error::{BLOCK_CLEANED_UP, BLOCK_NOT_AVAILABLE, RpcError},
+    params::{Params, parse_signature},
+    text::Writer,
+};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde::Serialize;
+use serde_json::{Value, json};
+use sundog_light::{
+    Checkpoint, HEADERS_MAX, Inclusion, WriteSet,
+    prove::{self, Evidence, Wanted},
+    wire,
+};
+use sundog_types::{Epoch, Slot};
+
+fn evidence(chain: &dyn Chain) -> Result<&dyn Evidence, RpcError> {
+    chain.evidence().ok_or_else(RpcError::method_not_found)
+}
+
+fn encoded(proof: &impl Serialize) -> String {
+    BASE64_STANDARD.encode(wire::encode(proof))
+}
+
+fn no_block(slot: Slot) -> RpcError {
+    RpcError::new(BLOCK_NOT_AVAILABLE, format!("This node has no block of slot {slot} that it can prove"))
+}
+
+/// `sundog_getCheckpoint`
+pub(super) fn get_checkpoint(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    params.arity(0, 0)?;
+    Ok(Checkpoint::join(evidence(chain)?.checkpoints()).into())
+}
+
+/// `sundog_getStakes`
+pub(super) fn get_stakes(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
+    params.arity(1, 1)?;
+    let epoch: Epoch = params.take(0)?;
+    let unknown = || RpcError::invalid_params(format!("Epoch {epoch} has no finalized block yet, or is too long ago"));
+    text.json(&encoded(&evidence(chain)?.stakes(epoch).ok_or_else(unknown)?))
+}
+
+/// `sundog_getCertificate`
+pub(super) fn get_certificate(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
+    params.arity(1, 2)?;
+    let (slot, wanted): (Slot, Wanted) = (params.take(0)?, params.config(1)?);
+    if wanted.depth > HEADERS_MAX / 2 {
+        return Err(RpcError::invalid_params(format!("Invalid depth; max {}", HEADERS_MAX / 2)));
+    }
+    let evidence = evidence(chain)?;
+    evidence.header(slot).and(evidence.stakes_at(slot)).ok_or_else(|| no_block(slot))?;
+    text.json(&prove::certificate(evidence, slot, wanted).as_ref().map(encoded))
+}
+
+/// `sundog_getInclusion`
+pub(super) fn get_inclusion(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
+    params.arity(1, 1)?;
+    let signature = parse_signature(&params.take::<String>(0)?)?;
+    let (evidence, history) = (evidence(chain)?, chain.history());
+    let is_confirmed = |slot: &Slot| history.commitment(*slot) >= Some(crate::Commitment::Confirmed);
+    let Some(slot) = history.transaction(&signature).map(|found| found.slot).filter(is_confirmed) else {
+        return text.raw("null");
+    };
+    let (parent, own) = evidence.parent_header(slot).zip(evidence.header(slot)).ok_or_else(|| no_block(slot))?;
+    // The last shreds may not be written yet.
+    let entries = Some(evidence.entries(slot)).filter(|all| all.last().is_some_and(|last| last.hash == own.blockhash));
+    let proof = entries.and_then(|entries| Inclusion::new(parent, &entries, &signature));
+    text.json(&proof.map(|proof| json!({ "slot": slot, "proof": encoded(&proof) })))
+}
+
+/// `sundog_getWriteSet`
+pub(super) fn get_write_set(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
+    params.arity(1, 1)?;
+    let (slot, evidence) = (params.take(0)?, evidence(chain)?);
+    let parent = evidence.parent_header(slot).ok_or_else(|| no_block(slot))?;
+    let block = evidence.recent(slot);
+    if block.is_none() && chain.history().commitment(slot) == Some(crate::Commitment::Finalized) {
+        return Err(RpcError::new(BLOCK_CLEANED_UP, format!("The write set of slot {slot} is no longer kept")));
+    }
+    text.json(&block.map(|block| encoded(&WriteSet::new(parent, &block))))
+}

@@ -1,0 +1,143 @@
+//! A bank that is rebuilt from an offer is the bank, and a false offer is refused.
+
+use super::*;
+use sundog_join::{Checked, Draft, Offer};
+use sundog_light::{Checkpoint, Refusal, prove};
+use sundog_runtime::snapshot::{Rebuild, SnapshotError, Subtotal};
+use sundog_types::HardForks;
+use sundog_validator::node::way_back;
+
+/// A bank with what a peer serves of it.
+struct Served {
+    bank: Arc<Bank>,
+    draft: Draft,
+    parts: Vec<Vec<u8>>,
+}
+
+impl Chain {
+    fn serve(&mut self, height: u64) -> Served {
+        let bank = self.run_to(|bank| bank.block_height() >= height && !bank.rewards_pending());
+        let (mut subtotals, mut parts) = (Vec::new(), Vec::new());
+        let mut keep = |subtotal, part: &[u8]| {
+            subtotals.push(subtotal);
+            parts.push(part.to_vec());
+            Ok(())
+        };
+        bank.write_parts(20_000, &mut keep).expect("memory");
+        Served { draft: Draft::new(&bank, subtotals, self).expect("the ledger is whole"), bank, parts }
+    }
+
+    fn offer(&mut self, served: &Served) -> Offer {
+        self.run_to(|bank| bank.block_height() >= served.bank.block_height() + 154);
+        served.draft.certified(self, &self.view().finalized).expect("the votes have landed")
+    }
+
+    fn rebuild(&self, offer: &Checked, parts: &[Vec<u8>]) -> Result<Arc<Bank>, SnapshotError> {
+        let (genesis, forks) = (self.genesis(), HardForks::default());
+        let mut rebuild = Rebuild::new(&genesis, offer.proven(&forks), Arc::new(MemoryStore::new()));
+        for (index, part) in parts.iter().enumerate() {
+            assert!(offer.fits(index, part));
+            rebuild.add(part)?;
+        }
+        rebuild.finish()
+    }
+
+    /// Rebuilds a bank, and executes the next blocks on it.
+    fn assert_joins(&self, served: &Served, offer: Offer, given: &[Checkpoint]) {
+        let checked = offer.check(&self.genesis(), given).expect("it is true");
+        let bank = self.rebuild(&checked, &served.parts).expect("it is whole");
+        assert_eq!(checked.agrees_with(&bank), Ok(()));
+        let blocks = self.ledger().slots(Slot::ZERO, bank.slot(), usize::MAX).expect("memory");
+        let facts = |bank: &Bank| {
+            let hashes = blocks.iter().map(|(_, meta)| meta.blockhash).chain([bank.genesis_hash()]);
+            let usable: Vec<_> = hashes
+                .map(|hash| bank.last_valid_block_height(&hash).filter(|_| bank.is_blockhash_valid(&hash)))
+                .collect();
+            let counts =
+                [bank.block_height(), bank.capitalization(), bank.transaction_count(), bank.lamports_per_signature()];
+            (
+                bank.hash(),
+                bank.parent_slot(),
+                bank.parent_blockhash(),
+                bank.leader(),
+                bank.tick_height(),
+                bank.rent().clone(),
+                counts,
+                usable,
+            )
+        };
+        assert_eq!(facts(&bank), facts(&served.bank));
+        let later = self.slots_from(bank.slot(), 40)[39];
+        let executed = way_back(&self.ledger(), bank, &HardForks::default(), later).expect("the blocks are valid");
+        assert_eq!(executed.bank.hash(), self.0.hosts[0].blocks[&later]);
+    }
+}
+
+#[test]
+fn the_genesis_is_enough_for_two_epochs_and_every_usable_blockhash_is_known() {
+    for first_slot in [0, 3_000_000] {
+        let config = WorldConfig {
+            stakes: vec![1],
+            slots_per_epoch: 200,
+            leaders_ahead: Some(200),
+            first_slot,
+            ..WorldConfig::default()
+        };
+        let mut chain = Chain(World::new(config));
+        for served in [20, 149, 151, 210].map(|height| chain.serve(height)) {
+            let offer = chain.offer(&served);
+            chain.assert_joins(&served, offer, &[]);
+        }
+    }
+}
+
+#[test]
+fn a_later_root_needs_a_checkpoint_and_nothing_else_in_its_offer_can_be_false() {
+    let mut chain =
+        Chain(World::new(WorldConfig { stakes: vec![800, 200], slots_per_epoch: 32, ..WorldConfig::default() }));
+    // Its slots are skipped, so that heights differ from slots.
+    chain.run_to(|bank| bank.block_height() > 4);
+    chain.0.kill(1);
+    let served = chain.serve(165);
+    let (offer, genesis) = (chain.offer(&served), chain.genesis());
+    let given: Vec<Checkpoint> = offer.checkpoints().collect();
+    assert!(served.bank.slot().get() > 175 && served.parts.len() > 3);
+    chain.assert_joins(&served, offer.clone(), &given);
+
+    let (unknown, check) = (Some(Refusal::Epoch(served.bank.epoch().get())), |change: &dyn Fn(&mut Offer)| {
+        forged(&offer, change).check(&genesis, &given)
+    });
+    assert_eq!(offer.clone().check(&genesis, &[]).err(), unknown);
+    assert_eq!(
+        check(&|it| it.root.stakes[0].epochs.values_mut().for_each(|epoch| epoch.by_vote_account.clear())).err(),
+        unknown
+    );
+    assert_eq!(check(&|it| drop(it.root.parts.pop())).err(), Some(Refusal::Sum));
+    assert_eq!(check(&|it| it.root.parts.swap(0, 1)).err(), Some(Refusal::Listing));
+    assert_eq!(check(&|it| drop(it.certificate.headers.drain(..9))).err(), Some(Refusal::NotFinalized));
+    assert_eq!(prove::certificate(&chain, served.bank.slot(), prove::Wanted { depth: usize::MAX, rooted: true }), None);
+
+    let claim = |change: &dyn Fn(&mut Offer)| {
+        chain.rebuild(&check(change).expect("only the accounts can tell"), &served.parts).err()
+    };
+    assert!(matches!(
+        claim(&|it| it.root.slot = Slot::new(it.root.slot.get() ^ 1)),
+        Some(SnapshotError::Claim("the slot"))
+    ));
+    assert!(matches!(
+        claim(&|it| it.root.oldest = Some(Header::default())),
+        Some(SnapshotError::Claim("the oldest blockhash"))
+    ));
+
+    // A liar can make room for a false account in one subtotal, and then has no accounts for another.
+    let false_part = forged(&served.parts[0], |part| part[53] ^= 1);
+    let lie = check(&|it| {
+        let true_one = std::mem::replace(&mut it.root.parts[0], Subtotal::of(&false_part).expect("accounts"));
+        it.root.parts[1].sum += &true_one.sum;
+        it.root.parts[1].sum -= &Subtotal::of(&false_part).expect("accounts").sum;
+    });
+    let (lie, truth) = (lie.expect("the sum is the same"), check(&|_| ()).expect("it is true"));
+    assert!(lie.fits(0, &false_part) && !lie.fits(1, &served.parts[1]) && !truth.fits(0, &false_part));
+    assert!(Subtotal::of(&served.parts[1].repeat(2)).is_err(), "an account twice");
+    assert!(Subtotal::of(&forged(&served.parts[1], |part| part[48..56].fill(0))).is_err(), "one without lamports");
+}

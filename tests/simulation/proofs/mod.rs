@@ -1,0 +1,67 @@
+//! Proofs that are made from the ledgers of simulated nodes, true and forged.
+
+mod join;
+mod light;
+
+use super::*;
+use solana_transaction::versioned::VersionedTransaction;
+use std::sync::Arc;
+use sundog_ledger::{Ledger, MemoryStore};
+use sundog_light::prove::Blocks;
+use sundog_runtime::{Bank, RootedAccounts};
+use sundog_types::{Epoch, header::Header, stakes::EpochStakes};
+
+/// A cluster, seen from its first node.
+struct Chain(World);
+
+impl Chain {
+    fn ledger(&self) -> Ledger {
+        Ledger::new(Arc::<MemoryStore>::clone(&self.0.hosts[0].store))
+    }
+
+    fn view(&self) -> &sundog_validator::node::View {
+        self.0.hosts[0].view.as_ref().expect("it runs")
+    }
+
+    fn genesis(&self) -> Arc<Bank> {
+        Bank::genesis_block(&self.0.genesis, Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new()))))
+            .expect("a genesis")
+    }
+
+    /// Runs until the newest block is one for which this holds, and returns its bank.
+    fn run_to(&mut self, holds: impl Fn(&Bank) -> bool) -> Arc<Bank> {
+        assert!(
+            self.0.run_until(2 * PATIENCE, |world| world.hosts[0]
+                .view
+                .as_ref()
+                .is_some_and(|view| holds(&view.processed)))
+        );
+        Arc::clone(&self.view().processed)
+    }
+}
+
+impl Blocks for Chain {
+    fn slots_from(&self, first: Slot, limit: usize) -> Vec<Slot> {
+        let ancestors = self.view().processed.slot_hashes().into_iter().rev();
+        ancestors.map(|(slot, _)| Slot::new(slot)).filter(|slot| *slot >= first).take(limit).collect()
+    }
+
+    fn header(&self, slot: Slot) -> Option<Header> {
+        self.ledger().header(slot).expect("memory")
+    }
+
+    fn transactions(&self, slot: Slot) -> Vec<VersionedTransaction> {
+        self.ledger().transactions(slot).expect("memory").into_iter().map(|executed| executed.transaction).collect()
+    }
+
+    fn stakes_at(&self, slot: Slot) -> Option<Arc<EpochStakes>> {
+        self.view().processed.epoch_stakes(Epoch::new(self.0.genesis.epoch_schedule.get_epoch(slot.get())))
+    }
+}
+
+/// A copy of a proof with a change.
+fn forged<T: Clone>(proof: &T, change: impl FnOnce(&mut T)) -> T {
+    let mut copy = proof.clone();
+    change(&mut copy);
+    copy
+}

@@ -1,0 +1,41 @@
+//! The running node that a client command asks.
+
+use anyhow::ensure;
+use clap::Args;
+use std::path::PathBuf;
+use sundog_cluster::{
+    Cluster, ClusterNode, Layout,
+    member::{USUAL_DIR, awake},
+};
+
+/// A node of a localnet, or any by its URL.
+#[derive(Args)]
+pub struct Asked {
+    /// The localnet's directory.
+    #[arg(long, global = true, value_name = "DIR", default_value = USUAL_DIR)]
+    dir: PathBuf,
+    /// The node of the localnet, by name or number.
+    #[arg(long, global = true, value_name = "NODE", default_value = "node-0")]
+    node: String,
+    /// Ask the node at this URL instead: its JSON-RPC for `light`, its gRPC for `export`.
+    #[arg(long, global = true, value_name = "URL", conflicts_with = "node")]
+    url: Option<String>,
+}
+
+impl Asked {
+    /// The localnet, unless a URL is given.
+    pub fn localnet(&self) -> Option<Layout> {
+        self.url.is_none().then(|| Layout::new(&self.dir))
+    }
+
+    /// The URL at which the node serves something.
+    pub fn url(&self, service: fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
+        if let Some(url) = self.url.as_deref().map(str::trim) {
+            return Ok(if url.contains("://") { url.to_owned() } else { format!("http://{url}") });
+        }
+        let cluster = Cluster::read(&Layout::new(&self.dir).cluster())?;
+        let node = awake(&cluster, &self.dir, &self.node)?;
+        ensure!(node.client.is_none(), "{} does not run Sundog; name another --node", node.name);
+        Ok(service(node).clone())
+    }
+}

@@ -1,0 +1,53 @@
+//! `sundog export`.
+
+use super::asked::Asked;
+use anyhow::ensure;
+use clap::Args;
+use sundog_export::{Export, Exported};
+use sundog_os::signals::Signals;
+use sundog_terminal::{say, say_json};
+
+/// Arguments of `sundog export`.
+#[derive(Args)]
+#[command(after_help = "Started again, it goes on where the destination ends.
+
+Examples:
+  sundog export postgres://indexer@localhost/chain
+  sundog export nats://localhost:4222 --url http://127.0.0.1:8903
+  sundog export ./parquet --from-slot 100 --to-slot 500")]
+pub struct ExportArgs {
+    /// postgres://USER:PASSWORD@HOST/DATABASE, nats://HOST, or a directory for Parquet files.
+    #[arg(env = "SUNDOG_EXPORT_TO", hide_env_values = true)]
+    destination: String,
+    /// Where an empty destination begins. Default: at the first block that the node keeps.
+    #[arg(long, value_name = "SLOT")]
+    from_slot: Option<u64>,
+    /// End after this slot. Default: go on until Ctrl-C.
+    #[arg(long, value_name = "SLOT")]
+    to_slot: Option<u64>,
+    #[command(flatten)]
+    asked: Asked,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+pub fn run(ExportArgs { destination, from_slot, to_slot, asked, json }: ExportArgs) -> anyhow::Result<()> {
+    ensure!(to_slot.is_none() || from_slot <= to_slot, "--to-slot lies before --from-slot; swap them");
+    ensure!(!destination.trim().is_empty(), "the destination is empty; give a URL or a directory");
+    sundog_shell::log_to_stderr("off,sundog_export=info");
+    let export = Export { node: asked.url(|node| &node.grpc)?, destination, from_slot, to_slot };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let mut signals = runtime.block_on(async { Signals::listen() })?;
+    let done = runtime.block_on(export.run(Box::pin(signals.next())))?;
+    let Exported { blocks, transactions, account_writes, slot } = done;
+    if json {
+        say_json(&done);
+    } else {
+        let end = slot.map_or_else(|| "is empty".to_owned(), |slot| format!("ends at slot {slot}"));
+        say(format_args!(
+            "exported {blocks} blocks, {transactions} transactions, {account_writes} account writes; the destination {end}"
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,39 @@
+//! The ledger directory that a command reads.
+
+use anyhow::ensure;
+use clap::Args;
+use std::{path::PathBuf, sync::Arc};
+use sundog_ledger::Ledger;
+use sundog_os::disk::{ledger_files::renew::has_files, store::FjallStore};
+use sundog_runtime::{Bank, RestoreError, RootedAccounts};
+use sundog_types::store::Store;
+
+#[derive(Args)]
+pub struct Stopped {
+    /// The ledger directory of a stopped node.
+    pub ledger: PathBuf,
+    /// Print JSON.
+    #[arg(long)]
+    pub json: bool,
+}
+
+impl Stopped {
+    pub fn store(&self) -> anyhow::Result<Arc<dyn Store>> {
+        // Opening would create one.
+        ensure!(
+            has_files(&self.ledger),
+            "{} holds no ledger; name that of a node, such as localnet/node-0/ledger",
+            self.ledger.display()
+        );
+        Ok(Arc::new(FjallStore::open(&self.ledger)?))
+    }
+
+    pub fn open(&self) -> anyhow::Result<Ledger> {
+        self.store().map(Ledger::new)
+    }
+}
+
+/// The rooted bank, once its accounts are checked against its lattice hash.
+pub fn bank(store: &Arc<dyn Store>) -> Result<Arc<Bank>, RestoreError> {
+    Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(store))))
+}

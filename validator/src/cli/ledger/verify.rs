@@ -1,0 +1,156 @@
+//! `sundog ledger verify` and `repair`.
+
+use super::stopped::{self, Stopped};
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde::Serialize;
+use std::sync::Arc;
+use sundog_ledger::{Block, Ledger, LedgerError, SlotMeta};
+use sundog_os::disk::{ledger_files::renew::renew, store::OpenError};
+use sundog_terminal::{invocation::quoted, say, say_json};
+use sundog_types::{Hash, Slot, sign::Verifier, store::Store};
+
+/// Rows that are removed at once.
+const PURGED_AT_ONCE: usize = 4_096;
+
+/// What was found.
+#[derive(Default, Serialize)]
+struct Report {
+    root: Option<Slot>,
+    accounts: u64,
+    /// The sound blocks from the root down, and their transactions.
+    blocks: u64,
+    transactions: usize,
+    problem: Option<String>,
+    /// The newest damaged block, if only blocks are damaged.
+    damaged_slot: Option<Slot>,
+    /// What `repair` has done.
+    repair: Option<String>,
+}
+
+pub fn verify(args: &Stopped) -> anyhow::Result<()> {
+    let report = examine(args)?;
+    tell(&report, args.json);
+    let place = quoted(&args.ledger.to_string_lossy()).to_string();
+    ensure!(report.problem.is_none(), "the ledger is damaged; `sundog ledger repair {place}` makes it sound again");
+    Ok(())
+}
+
+pub fn repair(args: &Stopped) -> anyhow::Result<()> {
+    let mut report = examine(args)?;
+    report.repair = match (&report.problem, report.damaged_slot) {
+        (None, _) => None,
+        (Some(_), Some(slot)) => {
+            let store = args.store()?;
+            let ledger = Ledger::new(Arc::clone(&store));
+            while let Some(batch) = Some(ledger.purge(slot.next(), PURGED_AT_ONCE)?).filter(|batch| !batch.is_empty()) {
+                store.commit(&batch, true)?;
+            }
+            Some(format!("the blocks up to slot {slot} are removed; the accounts and the later blocks stay"))
+        }
+        (Some(_), None) => {
+            let aside = renew(&args.ledger, None)?;
+            Some(format!(
+                "the files are set aside in {}; started again, the node fetches everything from its peers, and keeps its tower",
+                aside.display()
+            ))
+        }
+    };
+    tell(&report, args.json);
+    Ok(())
+}
+
+fn tell(report: &Report, json: bool) {
+    let Report { root, accounts, blocks, transactions, problem, repair, .. } = report;
+    if json {
+        return say_json(report);
+    }
+    root.inspect(|root| {
+        say(format_args!(
+            "sound: {accounts} accounts at root {root}, and {blocks} blocks with {transactions} transactions"
+        ))
+    });
+    problem.iter().for_each(|problem| say(format_args!("damaged: {problem}")));
+    repair.iter().for_each(|repair| say(format_args!("repaired: {repair}")));
+}
+
+/// A ledger that is in use, or that this user may not read, is an error and no damage.
+fn examine(args: &Stopped) -> anyhow::Result<Report> {
+    let mut report = Report::default();
+    let problem = match args.store() {
+        Ok(store) => check(&store, &mut report).err(),
+        Err(error) => match error.downcast()? {
+            OpenError::Damaged { damage, .. } => Some(damage.into()),
+            other => bail!(other),
+        },
+    };
+    // What follows the semicolon is advice for a node that starts.
+    report.problem = problem.and_then(|problem| format!("{problem:#}").split(';').next().map(str::to_owned));
+    Ok(report)
+}
+
+fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
+    let (ledger, mut bank, mut lamports) = (Ledger::new(Arc::clone(store)), stopped::bank(store)?, 0);
+    let stated = bank.hash();
+    Arc::get_mut(&mut bank).expect("nobody else has it").set_hard_forks(ledger.restarts()?.forks);
+    ensure!(bank.hash() == stated && ledger.root()? == Some(bank.slot()), "the rooted bank is not that of the root");
+    bank.visit(&mut |_, account| {
+        report.accounts += 1;
+        lamports += u128::from(solana_account::ReadableAccount::lamports(account));
+        true
+    });
+    ensure!(lamports == bank.capitalization().into(), "the accounts hold other lamports than the bank has counted");
+    report.root = Some(bank.slot());
+    let lowest = ledger.lowest_slot()?.unwrap_or(Slot::new(u64::MAX));
+    let mut next = Some(Expected { slot: bank.slot(), blockhash: bank.last_blockhash(), bank_hash: Some(stated) });
+    // A node removes old shreds first, so blocks below the first shred were on their way out.
+    let first_shred = ledger.shred_slots(Slot::ZERO, 1)?.pop().unwrap_or(Slot::new(u64::MAX));
+    let is_cut = ledger.data_shred(first_shred, sundog_types::ShredIndex::ZERO).is_ok_and(|shred| shred.is_none());
+    let (lowest, verifier) = (lowest.max(first_shred.saturating_add(is_cut.into())), Verifier::of_keys());
+    while let Some(expected) = next.filter(|expected| expected.slot >= lowest) {
+        let (parent, transactions) = expected.check(&ledger, &verifier).map_err(|error| {
+            // Rows cannot be removed from a file that cannot be read.
+            report.damaged_slot =
+                Some(expected.slot).filter(|_| !matches!(error.downcast_ref(), Some(LedgerError::Store(_))));
+            error.context(format!("slot {}", expected.slot))
+        })?;
+        report.blocks += 1;
+        report.transactions += transactions;
+        next = Some(parent).filter(|parent| parent.slot < expected.slot);
+    }
+    Ok(())
+}
+
+/// What its child says of a block.
+#[derive(Clone, Copy)]
+struct Expected {
+    slot: Slot,
+    blockhash: Hash,
+    bank_hash: Option<Hash>,
+}
+
+impl Expected {
+    /// Returns what the block says of its parent, and how many transactions it has.
+    fn check(&self, ledger: &Ledger, verifier: &Verifier) -> anyhow::Result<(Self, usize)> {
+        let (Block { meta, transactions, .. }, details) =
+            ledger.whole_block(self.slot)?.context("a part of the block is missing")?;
+        let SlotMeta { parent, blockhash, previous_blockhash, bank_hash, rooted, .. } = meta;
+        let is_linked = rooted && blockhash == self.blockhash && self.bank_hash.is_none_or(|hash| hash == bank_hash);
+        ensure!(is_linked, "it is not the parent of the next block");
+        ensure!(
+            details.header.as_ref().is_none_or(|header| header.hash() == bank_hash),
+            "its header is another block's"
+        );
+        let entries = ledger.entries(self.slot)?;
+        sundog_poh::verify_entries(previous_blockhash, &entries, u64::MAX).context("its Proof of History is wrong")?;
+        ensure!(entries.last().is_some_and(|last| last.hash == blockhash), "its entries do not end in its blockhash");
+        let recorded: Vec<_> = entries.into_iter().flat_map(|entry| entry.transactions).collect();
+        ensure!(
+            recorded.iter().eq(transactions.iter().map(|each| &each.transaction)),
+            "its results are those of other transactions"
+        );
+        sundog_runtime::verify_signatures(&recorded, verifier)
+            .map_err(|index| anyhow!("transaction {index} is not signed"))?;
+        let bank_hash = details.header.map(|header| header.parent_hash);
+        Ok((Self { slot: parent, blockhash: previous_blockhash, bank_hash }, recorded.len()))
+    }
+}

@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn by_convention_node_one_is_ten_above_node_zero() {
         let mut ports = ports_of(RPC_PORT);
-        let first = [8_000, 8_001, 8_002, 8_003, 8_004, 8_005, 8_006, 8_007, 8_899, 8_900, 8_902];
+        let first = [8_000, 8_001, 8_002, 8_003, 8_004, 8_005, 8_006, 8_007, 8_899, 8_900, 8_902, 8_903];
         assert_eq!(numbers(&mut ports, 0), first);
         assert_eq!(numbers(&mut ports, 1), first.map(|port| port + 10));
     }
@@ -162,7 +162,7 @@ mod tests {
         let (mut ours, mut theirs) = (ports_of(0), ports_of(0));
         let first: Vec<u16> = (0..3).flat_map(|node| numbers(&mut ours, node)).collect();
         let other: Vec<u16> = (0..3).flat_map(|node| numbers(&mut theirs, node)).collect();
-        assert_eq!(first.iter().chain(&other).collect::<BTreeSet<_>>().len(), 66, "{first:?} {other:?}");
+        assert_eq!(first.iter().chain(&other).collect::<BTreeSet<_>>().len(), 72, "{first:?} {other:?}");
         assert_eq!((0..3).flat_map(|node| numbers(&mut ours, node)).collect::<Vec<_>>(), first);
         let [rpc, websocket] = [8, 9].map(|place: usize| first[place]);
         assert_eq!(websocket, rpc + 1, "where clients look for it");
@@ -190,7 +190,7 @@ mod tests {
     fn beside_json_rpc_ports_that_are_given_the_others_are_claimed() {
         let mut ports = ports_of(9_500);
         let (first, second) = (numbers(&mut ports, 0), numbers(&mut ports, 1));
-        assert_eq!([&first[8..], &second[8..]], [[9_500, 9_501, 9_503], [9_510, 9_511, 9_513]]);
+        assert_eq!([&first[8..], &second[8..]], [[9_500, 9_501, 9_503, 9_504], [9_510, 9_511, 9_513, 9_514]]);
         assert!(first[..8].iter().all(|port| !second.contains(port)), "{first:?} {second:?}");
         assert_eq!(numbers(&mut ports, 0), first);
     }
@@ -207,7 +207,7 @@ mod tests {
     #[test]
     fn json_rpc_ports_beyond_the_last_are_refused_with_what_to_do() {
         let mut ports = ports_of(65_530);
-        ports.of(0).expect("65530 to 65533");
+        ports.of(0).expect("65530 to 65534");
         let error = ports.of(1).expect_err("65540").to_string();
         assert!(error.contains("give a lower --rpc-port"), "{error}");
     }

@@ -35,7 +35,11 @@ const FLAGS: &[Flag] = &[
     flag("faucet-time-slice-secs", (1, 1), AIRDROPS),
     Flag {
         other: "accountsdb-plugin-config",
-        ..flag("geyser-plugin-config", (1, 99), "there are no Geyser plugins; use subscriptions over WebSocket")
+        ..flag(
+            "geyser-plugin-config",
+            (1, 99),
+            "there are no Geyser plugins; each node serves Yellowstone gRPC, node 0 on 8903",
+        )
     },
     flag("gossip-host", (1, 1), "the nodes of a localnet find each other by themselves"),
     flag("gossip-port", (1, 1), PORTS),

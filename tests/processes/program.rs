@@ -65,7 +65,7 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
 /// Flags that let the system choose all ports of a validator.
 pub fn any_ports() -> Vec<String> {
     let defaults = sundog_shell::config::documented_defaults();
-    let keys = defaults.lines().filter_map(|line| line.split_once(" = ")).map(|(key, _)| key);
+    let keys = defaults.lines().filter_map(|line| line.split_once(" = ")).map(|(key, _)| key.trim_start_matches("# "));
     keys.filter(|key| key.ends_with("-port")).flat_map(|key| [format!("--{key}"), "0".to_owned()]).collect()
 }
 

@@ -101,8 +101,11 @@ class Nats:
         until("NATS answers", lambda: self.ask(lambda stream: stream.account_info()))
 
     def ask(self, question):
+        async def keep_quiet(_error):
+            pass
+
         async def asked():
-            async with await nats.connect(self.url, allow_reconnect=False, error_cb=lambda _: asyncio.sleep(0)) as client:
+            async with await nats.connect(self.url, allow_reconnect=False, error_cb=keep_quiet) as client:
                 return await question(client.jetstream(timeout=PATIENCE_S))
 
         return asyncio.run(asked())

@@ -93,8 +93,12 @@ fn the_genesis_is_enough_for_two_epochs_and_every_usable_blockhash_is_known() {
 
 #[test]
 fn a_later_root_needs_a_checkpoint_and_nothing_else_in_its_offer_can_be_false() {
-    let mut chain =
-        Chain(World::new(WorldConfig { stakes: vec![800, 200], slots_per_epoch: 32, ..WorldConfig::default() }));
+    let mut chain = Chain(World::new(WorldConfig {
+        stakes: vec![800, 200],
+        slots_per_epoch: 32,
+        leaders_ahead: Some(128),
+        ..WorldConfig::default()
+    }));
     // Its slots are skipped, so that heights differ from slots.
     chain.run_to(|bank| bank.block_height() > 4);
     chain.0.kill(1);

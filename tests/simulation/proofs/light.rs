@@ -30,8 +30,13 @@ struct Paid {
 impl Paid {
     fn new(payments: u64) -> Self {
         let stakes = vec![600, 250, 150];
-        let mut chain =
-            Chain(World::new(WorldConfig { seed: 3, stakes, slots_per_epoch: 32, ..WorldConfig::default() }));
+        let mut chain = Chain(World::new(WorldConfig {
+            seed: 3,
+            stakes,
+            slots_per_epoch: 32,
+            leaders_ahead: Some(128),
+            ..WorldConfig::default()
+        }));
         let (blockhash, faucet) = (chain.run_to(|bank| bank.block_height() >= 6).parent_blockhash(), World::faucet(3));
         let pay = |number| encode_transaction(&payments::transfer(&faucet, &PAYEE, SOL + number, blockhash)).into();
         chain.0.submit(0, (0..payments).map(pay).collect());

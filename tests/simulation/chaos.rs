@@ -102,7 +102,8 @@ fn a_promise_that_was_made_deeper_just_after_the_heal_is_waited_out_in_seed_1656
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    for (seed, why) in [(15, Standstill::Versions), (492, Standstill::Bound)] {
+    let versions = [15, 4_122, 8_362, 9_668, 13_686, 14_781].map(|seed| (seed, Standstill::Versions));
+    for (seed, why) in [492, 6_076].map(|seed| (seed, Standstill::Bound)).into_iter().chain(versions) {
         let outcome = outcome(seed);
         assert_eq!((outcome.violation, outcome.late, outcome.standstill), (None, true, Some(why)), "seed {seed}");
     }
@@ -118,6 +119,14 @@ fn seeds_1922_and_682_of_five_nodes_end_although_two_versions_have_52_percent_ea
         assert!(outcome.lying * 4 > outcome.stakes.iter().sum(), "{outcome:?}");
         assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)), "seed {seed}");
     }
+}
+
+/// Node 2 votes for a version of slot 189 that loses. If that freed it to vote anywhere, it would leave the parent too,
+/// which its own vote had confirmed, and others would follow.
+#[test]
+fn a_lost_version_is_no_proof_for_leaving_its_confirmed_parent_in_seed_14150() {
+    let outcome = outcome(14_150);
+    assert_eq!((outcome.lying, outcome.violation, outcome.abandoned, outcome.late), (0, None, 0, false));
 }
 
 #[test]

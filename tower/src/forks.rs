@@ -70,7 +70,12 @@ impl<T> Forks<T> {
 
     /// The ancestors of `slot` within the tree from parent to root; none if it is unknown.
     pub(crate) fn ancestors(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
-        std::iter::successors(self.parent(slot), |&slot| self.parent(slot))
+        // One pass downwards is faster than a search for each parent.
+        let mut wanted = self.parent(slot);
+        self.nodes
+            .range(..=wanted.unwrap_or_default())
+            .rev()
+            .filter_map(move |(slot, node)| if Some(*slot) == wanted { wanted.replace(node.parent) } else { None })
     }
 
     /// Whether `old` is a strict ancestor of `new` within the tree.

@@ -61,6 +61,11 @@ impl VotesWorld {
     }
 
     pub(super) fn into_outcome(self, slot: u64) -> VotesOutcome {
+        for (host, this) in self.hosts.iter().enumerate() {
+            let Some(machine) = &this.machine else { continue };
+            let (tower, decision) = (machine.tower().lockouts().to_parts(), machine.decision());
+            tracing::debug!(host, ?tower, ?decision, two_versions = ?this.proven, dead = ?this.dead, executed = ?this.executed.keys().last(), "at the end");
+        }
         let history = self.engine.history().to_bytes();
         VotesOutcome {
             slots: slot,

@@ -233,6 +233,7 @@ impl VotesWorld {
     }
 
     fn obey(&mut self, host: usize, order: Option<Order>) {
+        order.as_ref().inspect(|order| tracing::trace!(host, slot = self.slot(), ?order, "throws a block away"));
         let (slot, proven) = match order {
             Some(Order::Replace(Replace { slot, block_id, proven })) => {
                 self.outcome.replaced += 1;

@@ -325,6 +325,7 @@ impl VotesWorld {
         let block = self.chain.make(draft, &self.hosts[draft.leader].received);
         let (slot, hash) = self.chain.key(block);
         self.judge.hear(|judge| judge.block(slot, hash, self.chain.key(draft.parent)));
+        tracing::trace!(%slot, %hash, parent = ?self.chain.key(draft.parent), draft.leader, draft.sound, "block");
         self.outcome.blocks += 1;
         self.film_block(block);
         block
@@ -379,6 +380,8 @@ impl Play for VotesWorld {
             self.film_effect(host, &effect);
             match effect {
                 Effect::Save { id, bytes } => {
+                    let decision = self.hosts[host].machine.as_ref().and_then(Consensus::decision);
+                    tracing::trace!(host, slot = self.slot(), ?decision, "votes");
                     self.hosts[host].writing = Some(bytes);
                     let after = Duration::from_millis(self.rng.gen_range(1..=self.plan.save_ms));
                     self.engine.push(after, host, Event::Saved(id));

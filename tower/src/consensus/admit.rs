@@ -152,9 +152,10 @@ impl Consensus {
             Some((voter.vote_account, self.key_of(slot)?))
         };
         // The ancestors are walked once, not once per voter: the votes of voters that are offline lie deep.
-        let line: BTreeSet<Slot> = self.forks.ancestors(block.slot).collect();
-        let votes: Vec<(Pubkey, BlockKey)> =
-            voters().filter_map(newest).filter(|(_, key)| line.contains(&key.0)).collect();
+        let mut votes: Vec<(Pubkey, BlockKey)> = voters().filter_map(newest).collect();
+        let oldest = votes.iter().map(|(_, key)| key.0).min().unwrap_or(block.slot);
+        let line: Vec<Slot> = self.forks.ancestors(block.slot).take_while(|slot| *slot >= oldest).collect();
+        votes.retain(|(_, key)| line.binary_search_by(|slot| key.0.cmp(slot)).is_ok());
         let Self { choice, commitment, .. } = &mut *self;
         choice.vote(votes.iter().copied(), |voter, slot| commitment.electorate(slot).of_vote_account(voter));
         for (voter, key) in votes {

@@ -1,6 +1,6 @@
 //! Where to build, and whether to vote: the heaviest block is checked against every promise.
 
-use super::{Consensus, MAX_LANDING_BLOCKS};
+use super::{Consensus, MAX_LANDING_BLOCKS, Purged};
 use crate::decision::{Decision, Reset, Verdict};
 use crate::fork_choice::BlockKey;
 use crate::metrics::DropReason;
@@ -88,6 +88,14 @@ impl Consensus {
         self.key_of(last).and_then(|key| self.choice.get(&key)).is_some_and(|status| status.duplicate_confirmed)
     }
 
+    /// Whether a block gives up no more than the version that lost: it builds on that one's parent, or on the version
+    /// that won. The parent may be confirmed, with this node's vote, so to leave it takes a proof like any switch.
+    fn leaves_only(&self, purged: &Purged, block: Slot) -> bool {
+        let builds_on = |slot: Slot| slot == block || self.forks.is_ancestor(slot, block);
+        builds_on(purged.duplicate)
+            || purged.under.last().is_none_or(|parent| *parent <= self.forks.root() || builds_on(*parent))
+    }
+
     /// Whether the last vote's fork may be left for the heaviest block.
     fn switch_to(&self, best: BlockKey) -> Switch {
         let (Some(last_vote), Some(kept)) = (self.last_vote(), self.forks.get(best.0)) else { return Switch::SameFork };
@@ -102,7 +110,8 @@ impl Consensus {
             }
             // The version voted for can never be confirmed, so leaving it is safe (protocol/votes.md#switching). If
             // only peers say so, the promise stands until enough stake is seen to be locked out of its fork.
-            if purged.is_none_or(|purged| purged.proven) || self.is_chosen_elsewhere(last_vote) {
+            let has_lost = purged.is_none_or(|purged| purged.proven) || self.is_chosen_elsewhere(last_vote);
+            if has_lost && purged.is_none_or(|purged| self.leaves_only(purged, best.0)) {
                 return Switch::Proven;
             }
         }
@@ -112,7 +121,7 @@ impl Consensus {
         let newest_votes = self.newest_votes.iter().filter(known).map(|(v, key)| (*v, key.0)).collect();
         let tips = self.forks.leaves().map(|(slot, kept)| (slot, kept.intervals.as_slice()));
         switch::check(&switch::Question {
-            parents: &|slot| self.forks.ancestors(slot).next(),
+            parents: &|slot| self.forks.parent(slot),
             root: self.forks.root(),
             last_vote,
             known: key.is_some(),

@@ -23,7 +23,7 @@ pub enum Standstill {
     Divided,
     /// The votes are divided among versions of a block, none of which has 52 %.
     Versions,
-    /// Voters off the heaviest fork are bound for more than 512 slots yet, by votes that liars helped to deepen.
+    /// Voters off the heaviest fork are bound by lockouts of more than 512 slots, which liars helped to deepen.
     Bound,
 }
 
@@ -95,7 +95,7 @@ impl Checker {
     /// Checks that a vote on another fork than the last one had its evidence: either more than 38 % of the stake was
     /// locked out on other forks, or the version of the block it was on had lost.
     fn leaves(&self, node: usize, from: BlockId, to: BlockId) -> Result<(), Violation> {
-        if self.tree.descends(to, from) || self.lost(from, to) {
+        if self.tree.descends(to, from) || self.lost(node, from, to) {
             return Ok(());
         }
         let (stake, total) = self.bound_elsewhere(from, to, |_| true);
@@ -176,11 +176,11 @@ impl Checker {
         Some(why)
     }
 
-    /// Whether a voter's own votes keep it off a block for more than [`LONG_SLOTS`] yet.
+    /// Whether a voter's own votes keep it off a block by a lockout of more than [`LONG_SLOTS`].
     fn is_bound_for_long(&self, promise: &Promise, best: BlockId) -> bool {
-        let long = self.slot(best).get().saturating_add(LONG_SLOTS);
+        let binds = |slot, until: u64| until - slot > LONG_SLOTS && until >= self.slot(best).get();
         let parted = self.slot(self.tree.fork_point(promise.block, best)).get();
-        promise.stack.iter().any(|&(slot, count)| slot > parted && last_bound(slot, count) > long)
+        promise.stack.iter().any(|&(slot, count)| slot > parted && binds(slot, last_bound(slot, count)))
     }
 
     /// The last slot at which the longest lockout that keeps voters apart still binds. Only votes above the newest
@@ -224,26 +224,32 @@ impl Checker {
 
     /// Whether a block is invalid or has other versions, and at most 52 % of the stake is for this one.
     fn is_contested(&self, block: BlockId, voters: impl Fn(Votes) -> Voters) -> bool {
-        !self.has_won(block, voters) && (self.tree[block].notes.is_invalid || self.others(block).next().is_some())
+        (self.tree[block].notes.is_invalid || self.others(block).next().is_some()) && !self.has_won(block, voters)
     }
 
     /// By block: whether it is on a version of a block that may still get more than 52 % of the votes but does not have
-    /// them yet.
+    /// them yet. One that has them only with liars is no better off: who missed their votes never hears them again.
+    /// Nor is one whose rival has them too.
     fn open(&self) -> Vec<bool> {
         let root = self.roots.iter().map(|root| self.slot(*root)).min().unwrap_or_default();
+        let honest = |votes: Votes| {
+            (0..self.voters.len()).filter(|voter| self.voters[*voter].honest && votes.behind.contains(*voter)).collect()
+        };
         let mut open = vec![false; self.tree.all().len()];
         for block in self.tree.all().skip(1) {
             let below = open[self.tree[block].parent];
-            open[block] = self.slot(block) > root && (below || self.is_contested(block, |votes| votes.exact));
+let has_rival = || self.others(block).any(|other| self.has_won(other, |votes| votes.exact));
+let is_open = || self.is_contested(block, |votes| votes.exact) || self.is_contested(block, honest) || has_rival();
+            open[block] = self.slot(block) > root && (below || is_open());
         }
         open
     }
 
     /// Whether more than 52 % of the stake is behind another version of `from`, or of one of its ancestors since the
-    /// forks parted.
-    fn lost(&self, from: BlockId, to: BlockId) -> bool {
-        let parted = self.tree.fork_point(from, to);
-        let mut left = self.tree.line(from).take_while(|block| *block != parted);
+    /// forks parted or since the node's root. Liars can bring two versions that far, and a node may hear of either first.
+    fn lost(&self, node: usize, from: BlockId, to: BlockId) -> bool {
+        let since = self.slot(self.tree.fork_point(from, to)).min(self.slot(self.roots[node]));
+        let mut left = self.tree.line(from).take_while(|block| self.slot(*block) > since);
         left.any(|block| self.others(block).any(|other| self.has_won(other, |votes| votes.behind)))
     }
 

@@ -50,6 +50,7 @@ pub(super) fn run(args: &SimArgs, mut seeds: Range<u64>, draw: impl Fn(u64) -> S
             let varied = if trial.scenario.sim.seed == seed { "" } else { "in a variation of it, " };
             let line = format!("seed {seed}: {varied}{}", rule.why);
             tracing::warn!("{line}");
+            tracing::debug!(scenario = %trial.scenario, "it was played");
             broken += 1;
             first.get_or_insert(Failure { seed, line, trial, rule, slot });
             if !args.chaos.keep_going {

@@ -6,10 +6,11 @@ use std::{
     fs,
     hash::{DefaultHasher, Hasher as _},
     io::Write as _,
-    path::Path,
+    path::{Path, PathBuf},
 };
 use sundog_faults::{Fault, File, notation::word};
 use sundog_os::disk::{
+    files,
     ledger_files::{journal_paths, renew::renew},
     tower_file::TowerFile,
 };
@@ -33,6 +34,18 @@ fn flip(path: &Path, mut bytes: Vec<u8>) -> anyhow::Result<u64> {
 impl Localnet<'_> {
     pub fn tower_file(&self, node: usize) -> anyhow::Result<TowerFile> {
         Ok(TowerFile::new(&self.layout.of_node(node, "ledger"), &self.cluster.nodes[node].identity.parse()?))
+    }
+
+    /// The genesis that a node starts with: under the fault `foreign`, one that was made a second earlier.
+    pub fn genesis_of(&self, node: usize) -> anyhow::Result<PathBuf> {
+        if !self.cluster.network.has(node, Fault::Foreign) {
+            return Ok(self.layout.genesis());
+        }
+        let (mut genesis, file) =
+            (files::read_genesis(&self.layout.genesis())?, self.layout.of_node(node, "foreign-genesis.bin"));
+        genesis.creation_time -= 1;
+        files::write_whole(&file, &genesis.encode())?;
+        Ok(file)
     }
 
     /// Makes a byte of a node's ledger wrong, or right again. A ledger that was replaced meanwhile is left alone.

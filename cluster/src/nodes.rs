@@ -216,7 +216,9 @@ impl<'a> Localnet<'a> {
         let mut command = Command::new(&self.program);
         command.args(["validator", "--stop-with-stdin", "--log"]).arg(file("validator.log"));
         command.arg("--identity").arg(file("identity.json"));
-        command.arg("--ledger").arg(file("ledger")).arg("--genesis").arg(self.layout.genesis());
+        command.arg("--ledger").arg(file("ledger")).arg("--genesis").arg(self.genesis_of(node)?);
+        // Else a node without a ledger would begin one of another chain.
+        command.arg("--expected-genesis-hash").arg(&self.cluster.genesis_hash);
         command.arg("--faucet").arg(self.layout.faucet());
         if self.cluster.nodes[node].stake > 0 {
             command.arg("--vote-account").arg(file("vote-account.json"));

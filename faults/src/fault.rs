@@ -67,6 +67,8 @@ pub enum Fault {
     FullDisk,
     /// Flip a byte in the ledger of a node that is down. It refuses to start until the byte is back or the ledger is lost.
     Corrupt,
+    /// Give a node that is down the genesis of another cluster. It refuses to start while that lasts.
+    Foreign,
     /// Keep a node behind the others, as one RPC node of a pool may be. It leads no slots meanwhile.
     Lag {
         /// By how many slots, up to 200.
@@ -128,6 +130,8 @@ pub enum Flood {
     Transactions,
     /// Transactions that each take 600,000 units of a block, and all write one account.
     Heavy,
+    /// Deployments of malformed programs.
+    Programs,
     /// One transfer, again and again.
     Duplicates,
     /// Votes in the names of others, signed by the wrong key.
@@ -189,6 +193,7 @@ impl NodeFault {
             Fault::SlowDisk { ms } => format!("has a slow disk: {ms} ms a write"),
             Fault::FullDisk => "has a full disk".to_owned(),
             Fault::Corrupt => "has a wrong byte in its ledger".to_owned(),
+            Fault::Foreign => "has the genesis of another cluster".to_owned(),
             Fault::Lag { slots } => format!("lags {slots} slots behind"),
             Fault::HangUp => "closes its WebSockets".to_owned(),
             Fault::Truncate { percent } => format!("cuts {percent} % of its packets short"),
@@ -218,6 +223,7 @@ impl fmt::Display for NodeFault {
             Fault::SlowDisk { ms } => write!(f, "slow-disk {node} {ms}"),
             Fault::FullDisk => write!(f, "full-disk {node}"),
             Fault::Corrupt => write!(f, "corrupt {node}"),
+            Fault::Foreign => write!(f, "foreign {node}"),
             Fault::Lag { slots } => write!(f, "lag {node} {slots}"),
             Fault::HangUp => write!(f, "hang-up {node}"),
             Fault::Truncate { percent } => write!(f, "truncate {node} {percent}"),

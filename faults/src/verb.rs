@@ -109,7 +109,8 @@ impl Verb {
     #[must_use]
     pub const fn needs_down(&self) -> Option<usize> {
         match self {
-            Self::Act(node, Act::Lose { .. }) | Self::Fault(NodeFault { node, fault: Fault::Corrupt }) => Some(*node),
+            Self::Act(node, Act::Lose { .. })
+            | Self::Fault(NodeFault { node, fault: Fault::Corrupt | Fault::Foreign }) => Some(*node),
             _ => None,
         }
     }

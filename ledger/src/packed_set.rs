@@ -60,8 +60,8 @@ fn try_unpack(packed: &[u8]) -> Option<Vec<Vec<u8>>> {
         match *mode {
             AS_IT_IS => {}
             DIFFERENCE => {
-                let before = shreds.last();
-                shred.iter_mut().zip(before.into_iter().flatten()).for_each(|(one, other)| *one ^= other);
+                let before = shreds.last().map_or(&[][..], Vec::as_slice);
+                shred.iter_mut().zip(before).for_each(|(one, other)| *one ^= other);
             }
             _ => return None,
         }
@@ -77,7 +77,8 @@ fn without_zeros(shred: &[u8]) -> Vec<u8> {
     let mut pieces = Vec::new();
     let mut rest = shred;
     while !rest.is_empty() {
-        let zeros = rest.iter().take_while(|byte| **byte == 0).count();
+        let words = 16 * rest.as_chunks::<16>().0.iter().take_while(|word| **word == [0; 16]).count();
+        let zeros = words + rest[words..].iter().take_while(|byte| **byte == 0).count();
         let after = &rest[zeros..];
         let run = after.windows(RUN_MIN).position(|some| some.iter().all(|byte| *byte == 0));
         let bytes = run.unwrap_or(after.len());

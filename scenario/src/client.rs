@@ -173,3 +173,63 @@ impl Client {
 fn blockhash(stage: &mut dyn Stage, node: usize) -> Result<(Hash, u64), Refusal> {
     stage.blockhash(node).ok_or_else(|| Refusal(format!("node-{node} gives no blockhash; name a node that runs")))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Broken, Life};
+    use std::time::Duration;
+    use sundog_faults::Verb;
+
+    /// Accepts every transaction, and lets each expire.
+    struct Stalled;
+
+    impl Stage for Stalled {
+        fn wait(&mut self, _: Duration) -> Result<sundog_watch::Batch, Broken> {
+            Ok(Default::default())
+        }
+        fn now(&self) -> Duration {
+            Duration::ZERO
+        }
+        fn act(&mut self, _: &Verb) -> Result<(), Refusal> {
+            Ok(())
+        }
+        fn undo(&mut self, _: &Verb) -> Result<(), Refusal> {
+            Ok(())
+        }
+        fn life(&self, _: usize) -> Life {
+            Life::Runs
+        }
+        fn count(&mut self, _: usize, _: &str, _: Option<&str>) -> Option<u64> {
+            None
+        }
+        fn faucet(&self) -> Keypair {
+            Keypair::new_from_array([1; 32])
+        }
+        fn blockhash(&mut self, _: usize) -> Option<(Hash, u64)> {
+            Some((Hash::default(), 0))
+        }
+        fn height(&mut self, _: usize) -> Option<u64> {
+            Some(1)
+        }
+        fn account(&mut self, _: usize, _: &Pubkey) -> Option<(u64, Vec<u8>)> {
+            None
+        }
+        fn statuses(&mut self, _: usize, all: &[Signature]) -> Option<Vec<Option<Level>>> {
+            Some(vec![None; all.len()])
+        }
+        fn send(&mut self, _: usize, _: &VersionedTransaction, _: Sending) -> Result<(), Refusal> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn the_load_pauses_while_too_many_transfers_wait() {
+        let mut client = Client { waiting: vec![Default::default(); WAITING_MAX - 2], ..Client::new(Stalled.faucet()) };
+        client.load(&mut Stalled, 0, 5);
+        assert_eq!((client.transfers.accepted, client.waiting.len()), (2, WAITING_MAX));
+        client.follow(&mut Stalled, 0);
+        client.load(&mut Stalled, 0, 5);
+        assert_eq!((client.transfers.accepted, client.waiting.len()), (7, 5));
+    }
+}

@@ -269,7 +269,8 @@ impl Run<'_> {
             let life = self.facts.stage.life(node);
             let was_noted = std::mem::replace(&mut self.failed[node], matches!(life, Life::Failed(_)));
             let (Life::Failed(why), false) = (life, was_noted) else { continue };
-            if !self.faults.has(node, Fault::FullDisk) && !self.faults.has(node, Fault::Corrupt) {
+            if ![Fault::FullDisk, Fault::Corrupt, Fault::Foreign].into_iter().any(|fault| self.faults.has(node, fault))
+            {
                 return Err(Broken::new(NO_NODE_FAILS, format!("node-{node} has ended: {why}")));
             }
             self.facts.picture.hear(node, &why);

@@ -122,8 +122,12 @@ impl World {
         let (seed, now) = (self.rng.r#gen(), self.engine.now());
         let host = &mut self.hosts[number];
         let voter = Voter { account: host.vote.pubkey(), keys: vec![Arc::clone(&host.vote)] };
+        let mut genesis = Arc::clone(&self.genesis);
+        if self.faults.has(number, sundog_faults::Fault::Foreign) {
+            Arc::make_mut(&mut genesis).creation_time -= 1;
+        }
         let boot = Boot {
-            genesis: Arc::clone(&self.genesis),
+            genesis,
             identity: Arc::clone(&host.identity),
             voter: host.is_voter.then_some(voter),
             store: Arc::<MemoryStore>::clone(&host.store),

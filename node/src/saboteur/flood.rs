@@ -75,7 +75,7 @@ impl Flooder {
             flood.bursts += 1;
             let count = peers.len() as u64;
             match flood.with {
-                Flood::Transactions | Flood::Heavy | Flood::Duplicates => {
+                Flood::Transactions | Flood::Heavy | Flood::Programs | Flood::Duplicates => {
                     out.extend(forger.transactions(peers, flood, from..to))
                 }
                 with => out
@@ -104,6 +104,10 @@ impl Forger<'_> {
         let address = leader.addresses.tpu_quic.filter(|_| self.bank.balance(&me) > RESERVE)?;
         let transfer = |lamports| {
             let mut instructions = payments::budget(UNITS, flood.price.into()).to_vec();
+            if flood.with == Flood::Programs {
+                instructions = payments::budget(5 * UNITS, flood.price.into()).to_vec();
+                instructions.extend(super::malformed::deployment(&me, lamports));
+            }
             instructions.push(solana_system_interface::instruction::transfer(&me, &me, lamports));
             if flood.with == Flood::Heavy {
                 // It claims 255 signatures, for which it pays and takes room, and then fails at once. So blocks fill up
@@ -127,7 +131,7 @@ impl Forger<'_> {
     fn packet(&self, with: Flood, peer: &Peer, number: u64) -> Option<Effect> {
         let (config, slot, wallclock) = (&self.node.config, self.bank.slot(), self.now.unix_ms);
         match with {
-            Flood::Transactions | Flood::Heavy | Flood::Duplicates => None,
+            Flood::Transactions | Flood::Heavy | Flood::Programs | Flood::Duplicates => None,
             Flood::Votes => self.vote(peer, number),
             Flood::Gossip => {
                 let mut secret = config.identity.to_bytes();

@@ -4,6 +4,7 @@
 mod flood;
 mod lag;
 mod lie;
+mod malformed;
 
 pub use lie::Lie;
 

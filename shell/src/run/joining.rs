@@ -87,7 +87,9 @@ pub fn check_expected(settings: &Settings, genesis: Hash, ours: u16) -> Result<(
 pub async fn introduce(settings: &Settings, sockets: &Sockets, shred_version: u16) -> anyhow::Result<IpAddr> {
     let (listener, bind) = (tokio::net::TcpListener::from_std(sockets.ip_echo.try_clone()?)?, settings.bind_address());
     let echo = tokio::spawn(ip_echo::serve(listener, shred_version, Arc::default()));
-    let public = tokio::task::block_in_place(|| check_ports(settings, sockets, bind).and_then(|()| public_address(settings, bind)));
+    let public = tokio::task::block_in_place(|| {
+        check_ports(settings, sockets, bind).and_then(|()| public_address(settings, bind))
+    });
     echo.abort();
     let _ = echo.await;
     Ok(public?)

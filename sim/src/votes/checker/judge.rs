@@ -238,8 +238,9 @@ impl Checker {
         let mut open = vec![false; self.tree.all().len()];
         for block in self.tree.all().skip(1) {
             let below = open[self.tree[block].parent];
-let has_rival = || self.others(block).any(|other| self.has_won(other, |votes| votes.exact));
-let is_open = || self.is_contested(block, |votes| votes.exact) || self.is_contested(block, honest) || has_rival();
+            let has_rival = || self.others(block).any(|other| self.has_won(other, |votes| votes.exact));
+            let is_open =
+                || self.is_contested(block, |votes| votes.exact) || self.is_contested(block, honest) || has_rival();
             open[block] = self.slot(block) > root && (below || is_open());
         }
         open

@@ -1,0 +1,88 @@
+//! Malformed programs, each small enough to be deployed by one transaction.
+
+use solana_instruction::{AccountMeta, Instruction};
+use solana_sdk_ids::{bpf_loader_upgradeable::ID as LOADER, system_program, sysvar};
+use solana_system_interface::instruction::{create_account_with_seed, transfer};
+use sundog_types::Pubkey;
+
+/// The bytes of the loader's own state in a buffer, and in a program's account.
+const BUFFER_STATE: u64 = 37;
+const PROGRAM_STATE: u64 = 36;
+/// More than the rent of either.
+const LAMPORTS: u64 = 10_000_000;
+
+/// An ELF file of 296 bytes, whose program returns 0.
+fn elf() -> Vec<u8> {
+    let words = |words: &[u64]| words.iter().flat_map(|word| word.to_le_bytes()).collect::<Vec<u8>>();
+    let halves = |halves: &[u16]| halves.iter().flat_map(|half| half.to_le_bytes()).collect::<Vec<u8>>();
+    [
+        b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0".to_vec(),
+        // A shared object for BPF; where its entry and its headers are; their sizes and counts.
+        halves(&[3, 247, 1, 0]),
+        words(&[64, 64, 104]),
+        halves(&[0, 0, 64, 56, 0, 64, 3, 2]),
+        // `mov r0, 0` and `exit`.
+        words(&[0xb7, 0x95]),
+        b"\0.text\0.shstrtab\0\0\0\0\0\0\0\0".to_vec(),
+        // The sections: none, the code, their names.
+        words(&[0; 8]),
+        words(&[1 | 1 << 32, 6, 64, 64, 16, 0, 8, 0]),
+        words(&[7 | 3 << 32, 0, 0, 80, 17, 0, 1, 0]),
+    ]
+    .concat()
+}
+
+/// Deploys that file with one byte changed, by its number. Number 0 changes none. The last instruction fails in any
+/// case, so that nothing stays.
+pub(super) fn deployment(payer: &Pubkey, number: u64) -> Vec<Instruction> {
+    let mut file = elf();
+    let length = file.len() as u64;
+    // Neighbouring numbers change distant bytes, and in each pass by another value.
+    file[(number.wrapping_mul(7) % length) as usize] ^= number.div_ceil(length) as u8;
+    let [buffer, program] = ["b", "p"].map(|seed| Pubkey::create_with_seed(payer, seed, &LOADER).expect("it is short"));
+    let (data, _) = Pubkey::find_program_address(&[program.as_ref()], &LOADER);
+    let of_loader = |data: &[&[u8]], written: &[Pubkey], read: &[Pubkey]| {
+        let written = written.iter().map(|key| AccountMeta::new(*key, key == payer));
+        let read = read.iter().map(|key| AccountMeta::new_readonly(*key, key == payer));
+        Instruction { program_id: LOADER, accounts: written.chain(read).collect(), data: data.concat() }
+    };
+    let [initialize, write, deploy] = [0_u32, 1, 2].map(u32::to_le_bytes);
+    vec![
+        create_account_with_seed(payer, &buffer, payer, "b", LAMPORTS, BUFFER_STATE + length, &LOADER),
+        create_account_with_seed(payer, &program, payer, "p", LAMPORTS, PROGRAM_STATE, &LOADER),
+        of_loader(&[&initialize], &[buffer], &[*payer]),
+        of_loader(&[&write, &[0; 4], &length.to_le_bytes(), &file], &[buffer], &[*payer]),
+        of_loader(
+            &[&deploy, &length.to_le_bytes()],
+            &[*payer, data, program, buffer],
+            &[sysvar::rent::ID, sysvar::clock::ID, system_program::ID, *payer],
+        ),
+        transfer(payer, payer, u64::MAX),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{payments, rig::Rig};
+    use solana_transaction_error::TransactionError::InstructionError;
+
+    #[test]
+    fn the_sound_file_is_deployed_and_the_loader_survives_thousands_of_others() {
+        let node = Rig::new(&[1]).node;
+        let bank = node.slots.root_bank();
+        let fails_at = |number| {
+            let transaction =
+                payments::signed(&node.config.key, &deployment(&node.identity(), number), bank.last_blockhash());
+            assert!(bincode::serialized_size(&transaction).is_ok_and(|size| size < 1_150));
+            let mut child = sundog_runtime::Bank::child(bank, bank.slot().next(), node.identity());
+            match child.commit(child.execute(vec![transaction])).remove(0).meta.status {
+                Err(InstructionError(index, _)) => index,
+                other => panic!("number {number}: {other:?}"),
+            }
+        };
+        assert_eq!(fails_at(0), 5);
+        let refused = (1..3_000).filter(|number| fails_at(number * 23) == 4).count();
+        assert!((1_000..2_900).contains(&refused), "{refused}");
+    }
+}

@@ -474,7 +474,9 @@ pub(crate) mod tests {
         });
         for path in pages.chain([repository.join("tests/released/66ceb08/answers.json")]) {
             let text = fs::read_to_string(&path).expect("a text");
-            for word in text.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c)) {
+            // What follows `RUST_LOG=` names crates, which begin as metrics do.
+            let words = text.split_whitespace().filter(|word| !word.contains("RUST_LOG="));
+            for word in words.flat_map(|word| word.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c))) {
                 if word.starts_with("sundog_") && !word.contains(|c: char| c.is_uppercase() || c == ':') {
                     let family = format!("\n# TYPE {} ", word.trim_end_matches("_total").trim_end_matches("_bucket"));
                     assert!(page.contains(&family), "{word} of {} is missing from\n{page}", path.display());

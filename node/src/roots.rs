@@ -248,9 +248,7 @@ impl Node {
     /// % of the stake stands behind, and those below it.
     pub(super) fn note_settled(&mut self) {
         let (choice, noted) = (self.consensus.fork_choice(), self.roots.noted);
-        let is_settled = |slot: Slot, frozen: &Frozen| {
-            choice.get(&(slot, frozen.bank.hash())).is_some_and(|status| status.duplicate_confirmed)
-        };
+        let is_settled = |slot: Slot, frozen: &Frozen| choice.is_confirmed(&(slot, frozen.bank.hash()));
         let fresh = || self.slots.iter().rev().take_while(|(slot, _)| *slot > noted);
         let Some((highest, _)) = fresh().find(|(slot, frozen)| is_settled(*slot, frozen)) else { return };
         let chain = self.slots.chain_to(highest).into_iter().filter(|slot| *slot > noted);

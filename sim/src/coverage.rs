@@ -34,8 +34,9 @@ impl Coverage {
         let last = self.last.get(&host).copied();
         let Some(new) = machine.decision().filter(|new| last.is_none_or(|(old, _)| old != **new)) else { return };
         let old = last.map_or(new.best, |(old, _)| old.best);
-        let line = std::iter::successors(Some(old.max(new.best)), |key| machine.fork_choice().get(key)?.parent);
-        let is_one_line = line.take_while(|key| *key >= old.min(new.best)).any(|key| key == old.min(new.best));
+        let (lower, higher) = (old.min(new.best), old.max(new.best));
+        let is_one_line =
+            lower == higher || machine.fork_choice().line(&higher).find(|key| *key <= lower) == Some(lower);
         let [same, descendant, ancestor, other_fork, other_version] = MOVES;
         let moved = match (is_one_line, old.0 == new.best.0) {
             (true, true) => same,

@@ -20,6 +20,7 @@ pub struct Block<T> {
     /// The first block is its own parent.
     pub parent: BlockId,
     pub notes: T,
+    children: Vec<BlockId>,
 }
 
 /// A tree of blocks.
@@ -39,9 +40,13 @@ impl<T> Tree<T> {
 
     /// Adds a block.
     pub fn add(&mut self, (slot, hash): BlockKey, parent: BlockId, notes: T) -> BlockId {
-        self.blocks.push(Block { slot, hash, parent, notes });
-        self.numbers.insert((slot, hash), self.blocks.len() - 1);
-        self.blocks.len() - 1
+        let block = self.blocks.len();
+        if let Some(parent) = self.blocks.get_mut(parent) {
+            parent.children.push(block);
+        }
+        self.blocks.push(Block { slot, hash, parent, notes, children: Vec::new() });
+        self.numbers.insert((slot, hash), block);
+        block
     }
 
     /// The numbers of all blocks.
@@ -67,7 +72,7 @@ impl<T> Tree<T> {
 
     /// The blocks that are built on a block.
     pub fn children(&self, parent: BlockId) -> impl Iterator<Item = BlockId> + '_ {
-        (parent + 1..self.blocks.len()).filter(move |block| self[*block].parent == parent)
+        self[parent].children.iter().copied()
     }
 
     /// A block and its ancestors, newest first.

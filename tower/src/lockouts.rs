@@ -52,7 +52,8 @@ impl Lockouts {
     /// root, no confirmation, beyond [`MAX_LOCKOUTS`]) are left out.
     #[must_use]
     pub fn from_parts(votes: &[(u64, u32)], root: Option<u64>) -> Self {
-        let mut this = Self::new(root.map(Slot::new));
+        // With room for one more vote, which most callers try at once.
+        let mut this = Self { votes: Vec::with_capacity(votes.len().min(MAX_LOCKOUTS) + 1), root: root.map(Slot::new) };
         for &(slot, confirmations) in votes.iter().take(MAX_LOCKOUTS) {
             let slot = Slot::new(slot);
             let above = this.last_voted().is_none_or(|last| slot > last);

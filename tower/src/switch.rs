@@ -60,8 +60,17 @@ pub struct Question<'a> {
 
 impl Question<'_> {
     /// Ancestors of a known slot; empty for an unknown one.
-    fn ancestors(&self, slot: Slot) -> BTreeSet<Slot> {
-        std::iter::successors((self.parents)(slot), |&slot| (self.parents)(slot)).collect()
+    fn ancestors(&self, slot: Slot) -> Line {
+        Line(std::iter::successors((self.parents)(slot), |&slot| (self.parents)(slot)).collect())
+    }
+}
+
+/// The slots of a fork, newest first.
+struct Line(Vec<Slot>);
+
+impl Line {
+    fn contains(&self, slot: &Slot) -> bool {
+        self.0.binary_search_by(|other| slot.cmp(other)).is_ok()
     }
 }
 
@@ -69,8 +78,8 @@ impl Question<'_> {
 #[must_use]
 pub fn check(question: &Question<'_>) -> Switch {
     let last = question.last_vote;
-    let under_last =
-        if question.known { question.ancestors(last) } else { question.purged.cloned().unwrap_or_default() };
+    let purged = || Line(question.purged.into_iter().flatten().rev().copied().collect());
+    let under_last = if question.known { question.ancestors(last) } else { purged() };
     let under_candidate = question.ancestors(question.candidate);
     if let Some(duplicate) = question.duplicate
         && under_last.contains(&question.candidate)
@@ -88,7 +97,7 @@ pub fn check(question: &Question<'_>) -> Switch {
         let mut line = std::iter::successors(Some(block), |&slot| (question.parents)(slot));
         match line.find(|slot| is_last(slot) || *slot != block && under_last.contains(slot)) {
             Some(shared) => !is_last(&shared) && under_candidate.contains(&shared),
-            None => under_last.is_empty(),
+            None => under_last.0.is_empty(),
         }
     };
     let mut counts_at = |block: Slot| *asked.entry(block).or_insert_with(|| counts_at(block));

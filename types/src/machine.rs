@@ -17,6 +17,7 @@ pub struct Now {
 
 impl Now {
     /// The moment `later` after this one, on both axes.
+    #[inline]
     #[must_use]
     pub fn after(self, later: Duration) -> Self {
         let us = u64::try_from(later.as_micros()).unwrap_or(u64::MAX);
@@ -24,12 +25,14 @@ impl Now {
     }
 
     /// How long ago `earlier` was; zero if it is still to come.
+    #[inline]
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.mono_us.saturating_sub(earlier.mono_us))
     }
 
     /// Whether a timer set for `deadline` is due.
+    #[inline]
     #[must_use]
     pub fn reached(self, deadline: Self) -> bool {
         self.mono_us >= deadline.mono_us
@@ -61,6 +64,7 @@ pub trait Machine {
 }
 
 /// The earlier of two optional deadlines.
+#[inline]
 #[must_use]
 pub fn earliest(a: Option<Now>, b: Option<Now>) -> Option<Now> {
     match (a, b) {

@@ -23,6 +23,7 @@ impl<T> Delta<T> {
     }
 }
 
+// An incremental build inlines nothing into other crates unless it is marked.
 macro_rules! position {
     ($($(#[$doc:meta])* $name:ident($int:ty);)+) => {$(
         $(#[$doc])*
@@ -37,12 +38,14 @@ macro_rules! position {
             pub const ZERO: Self = Self(0);
 
             /// The position with this number.
+            #[inline]
             #[must_use]
             pub const fn new(number: $int) -> Self {
                 Self(number)
             }
 
             /// Its number.
+            #[inline]
             #[must_use]
             pub const fn get(self) -> $int {
                 self.0
@@ -52,12 +55,14 @@ macro_rules! position {
             ///
             /// # Panics
             /// On overflow, which only a bug can cause: positions are bounded where bytes are parsed.
+            #[inline]
             #[must_use]
             pub const fn next(self) -> Self {
                 Self(self.0.checked_add(1).expect("position overflow"))
             }
 
             /// The one before it, if there is one.
+            #[inline]
             #[must_use]
             pub const fn previous(self) -> Option<Self> {
                 match self.0.checked_sub(1) {
@@ -67,18 +72,21 @@ macro_rules! position {
             }
 
             /// The position `by` further on, or the last one if that is out of range.
+            #[inline]
             #[must_use]
             pub const fn saturating_add(self, by: $int) -> Self {
                 Self(self.0.saturating_add(by))
             }
 
             /// The position `by` before it, or the first one if that is out of range.
+            #[inline]
             #[must_use]
             pub const fn saturating_sub(self, by: $int) -> Self {
                 Self(self.0.saturating_sub(by))
             }
 
             /// The distance from an earlier position; `None` if `earlier` comes after this one.
+            #[inline]
             #[must_use]
             pub fn since(self, earlier: Self) -> Option<Delta<Self>> {
                 self.0.checked_sub(earlier.0).map(|steps| Delta::new(u64::from(steps)))

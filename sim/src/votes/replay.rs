@@ -305,8 +305,8 @@ impl VotesWorld {
         let all: u64 = asked.iter().map(stake).sum();
         let is_settled = |peer: usize, block: BlockId| {
             let choice = self.hosts[peer].machine.as_ref().map(|machine| machine.fork_choice());
-            let status = choice.and_then(|choice| choice.get(&self.chain.key(block)));
-            status.is_some_and(|status| status.duplicate_confirmed) || self.chain.descends(self.hosts[peer].root, block)
+            choice.is_some_and(|choice| choice.is_confirmed(&self.chain.key(block)))
+                || self.chain.descends(self.hosts[peer].root, block)
         };
         let agreed = |block: &BlockId| {
             let agree: u64 = asked.iter().filter(|peer| is_settled(**peer, *block)).map(stake).sum();

@@ -266,8 +266,7 @@ impl Consensus {
             out.push(Effect::Confirmed { slot, hash });
         }
         // Once the block is confirmed, marking it again on every further vote would walk its whole subtree for nothing.
-        let confirmed = self.choice.get(&key).is_some_and(|status| status.duplicate_confirmed);
-        !confirmed && !self.choice.mark_valid(&key).is_empty()
+        !self.choice.is_confirmed(&key) && !self.choice.mark_valid(&key).is_empty()
     }
 
     /// Confirms the newest block under a tip that more than 52 % of the stake supports according to the tip's bank,
@@ -276,19 +275,24 @@ impl Consensus {
     /// stay out of the fork choice.
     fn confirm_under(&mut self, tip: Slot) {
         let Some(kept) = self.forks.get(tip) else { return };
-        let settled = |slot: &Slot| exceeds(kept.voted(*slot), kept.total, DUPLICATE);
-        let bound = self.forks.ancestors(tip).find(settled);
+        let settled = kept.weights.keys().rfind(|slot| exceeds(kept.voted(**slot), kept.total, DUPLICATE));
+        let bound = settled.and_then(|settled| self.forks.ancestors(tip).find(|slot| slot <= settled));
         // A bank drops expired votes. When blocks are rare, all votes may expire before the next block comes, and a
         // block that everybody built on would never be confirmed. So the newest landed vote of every voter counts here
         // too.
         let behind = |slot: &Slot| {
-            let status = self.key_of(*slot).and_then(|key| self.choice.get(&key));
-            status.is_some_and(|status| exceeds(status.stake_subtree, kept.total, DUPLICATE))
+            self.key_of(*slot).is_some_and(|key| exceeds(self.choice.stake_behind(&key), kept.total, DUPLICATE))
         };
         let open = self.duplicates.range(bound.unwrap_or_default()..tip).rev();
-        let latest = open.copied().filter(|slot| self.forks.is_ancestor(*slot, tip)).find(behind);
+        // Both go downwards, so the fork is walked once.
+        let mut line = self.forks.ancestors(tip).peekable();
+        let is_on_fork = |slot: &Slot| {
+            while line.next_if(|ancestor| ancestor > slot).is_some() {}
+            line.peek() == Some(slot)
+        };
+        let latest = open.copied().filter(is_on_fork).find(behind);
         let Some(key) = bound.max(latest).and_then(|slot| self.key_of(slot)) else { return };
-        if self.choice.get(&key).is_some_and(|status| !status.duplicate_confirmed) {
+        if !self.choice.is_confirmed(&key) {
             self.choice.mark_valid(&key);
         }
     }

@@ -85,7 +85,7 @@ impl Consensus {
 
     /// Whether the cluster chose the version of the slot that is in the tree, which is not the one voted for.
     fn is_chosen_elsewhere(&self, last: Slot) -> bool {
-        self.key_of(last).and_then(|key| self.choice.get(&key)).is_some_and(|status| status.duplicate_confirmed)
+        self.key_of(last).is_some_and(|key| self.choice.is_confirmed(&key))
     }
 
     /// Whether a block gives up no more than the version that lost: it builds on that one's parent, or on the version
@@ -121,7 +121,7 @@ impl Consensus {
         let newest_votes = self.newest_votes.iter().filter(known).map(|(v, key)| (*v, key.0)).collect();
         let tips = self.forks.leaves().map(|(slot, kept)| (slot, kept.intervals.as_slice()));
         switch::check(&switch::Question {
-            parents: &|slot| self.forks.parent(slot),
+            parents: &self.forks.parents(),
             root: self.forks.root(),
             last_vote,
             known: key.is_some(),

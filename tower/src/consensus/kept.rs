@@ -33,7 +33,7 @@ impl Kept {
     pub(super) fn new(block: &Block, parent: &Self, vote_account: Option<Pubkey>) -> Self {
         let voters = || block.votes.iter().filter(|voter| voter.stake > 0);
         let mut weights = BTreeMap::<Slot, u64>::new();
-        let mut intervals = Vec::new();
+        let mut intervals = Vec::with_capacity(voters().map(|voter| voter.lockouts.len()).sum());
         for voter in voters() {
             let mut stack = Lockouts::from_parts(&voter.lockouts, voter.root);
             intervals.extend(stack.votes().iter().map(|vote| Interval {
@@ -47,8 +47,9 @@ impl Kept {
                 *weight = weight.saturating_add(voter.stake);
             }
         }
-        let stakes: BTreeMap<Pubkey, u64> = voters().map(|v| (v.vote_account, v.stake)).collect();
-        let same = stakes == *parent.stakes;
+        let stakes = || voters().map(|voter| (voter.vote_account, voter.stake));
+        let same = stakes().count() == parent.stakes.len()
+            && stakes().all(|(voter, stake)| parent.stakes.get(&voter) == Some(&stake));
         Self {
             hash: block.hash,
             block_id: block.block_id,
@@ -58,7 +59,7 @@ impl Kept {
             height: parent.height + 1,
             weights,
             intervals,
-            stakes: if same { Arc::clone(&parent.stakes) } else { Arc::new(stakes) },
+            stakes: if same { Arc::clone(&parent.stakes) } else { Arc::new(stakes().collect()) },
             total: block.total_stake,
             own: block.votes.iter().find(|voter| Some(voter.vote_account) == vote_account).cloned(),
         }

@@ -116,6 +116,23 @@ impl ForkChoice {
         Some(self.status(id, best, deepest))
     }
 
+    /// Whether a block is known, and 52 % of the stake confirmed it or a descendant. Unlike [`Self::get`], this and the
+    /// next two walk to no tip.
+    #[must_use]
+    pub fn is_confirmed(&self, key: &BlockKey) -> bool {
+        self.tree.find(key).is_some_and(|id| self.tree.at(id).confirmed)
+    }
+
+    /// The stake of voters whose newest vote is this block or a descendant, in lamports.
+    pub(crate) fn stake_behind(&self, key: &BlockKey) -> u64 {
+        self.tree.find(key).map_or(0, |id| self.tree.at(id).stake_subtree)
+    }
+
+    /// A block and its ancestors, up to the root; nothing if it is unknown.
+    pub fn line(&self, key: &BlockKey) -> impl Iterator<Item = BlockKey> + '_ {
+        self.tree.find(key).into_iter().flat_map(|id| self.tree.line(id)).map(|id| self.tree.at(id).key)
+    }
+
     fn status(&self, id: Id, best: BlockKey, deepest: BlockKey) -> BlockStatus {
         let node = self.tree.at(id);
         BlockStatus {

@@ -86,6 +86,7 @@ pub struct VoteOnWire {
 
 impl VoteOnWire {
     /// The newest slot voted for.
+    #[inline]
     #[must_use]
     pub fn last_slot(&self) -> Option<u64> {
         self.slots.last().map(|&(slot, _)| slot)

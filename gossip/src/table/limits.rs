@@ -1,10 +1,10 @@
 //! How much the table holds, and how much memory that takes.
 
-use super::{Filed, Origin, Place};
+use super::{Filed, History, Origin, Place};
 use crate::wire::value::CrdsValue;
 use std::time::Duration;
 use sundog_types::{
-    Hash, Pubkey,
+    Hash, Now, Pubkey,
     bounded::{Recent, held_by},
 };
 
@@ -70,7 +70,7 @@ impl Limits {
         self.bytes
             + VALUES_PER_ORIGIN * OWN_VALUE_BYTES
             + maps_bytes(self.origins + 1, self.values + VALUES_PER_ORIGIN)
-            + Recent::<Hash, ()>::held_bytes_at(PURGED_MAX)
+            + PURGED_MAX * size_of::<(Now, Hash)>()
             + Recent::<Hash, ()>::held_bytes_at(REFUSED_MAX)
     }
 }
@@ -78,10 +78,12 @@ impl Limits {
 /// Bytes that the table's maps take at most for so many nodes and values. Each node has a map of its own, which costs
 /// as much as five more values.
 pub(super) const fn maps_bytes(origins: usize, values: usize) -> usize {
-    held_by::<Pubkey, Origin>(origins)
+    // A hash map has a hash and a place for each entry, and up to as much room again.
+    2 * origins * size_of::<(Pubkey, Origin, [usize; 3])>()
+        + held_by::<Pubkey, ()>(origins)
         + held_by::<(u64, Pubkey), ()>(origins)
         + held_by::<Place, Filed>(values + 5 * origins)
-        + held_by::<u64, CrdsValue>(values)
+        + History::held_bytes_at(values)
         + held_by::<(u64, u64), CrdsValue>(values)
 }
 

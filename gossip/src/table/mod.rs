@@ -8,6 +8,7 @@
 //!
 //! The three share one copy of each value.
 
+mod history;
 mod limits;
 mod outcome;
 #[cfg(test)]
@@ -18,13 +19,15 @@ use crate::wire::{
     hash_prefix,
     value::{CrdsData, CrdsValue, Kind, Label},
 };
+use history::History;
+use indexmap::IndexMap;
 pub use limits::{
     BYTES_MAX, HELD_BYTES_MAX, Limits, ORIGINS_MAX, PURGED_MAX, REFUSED_MAX, UNSTAKED_VALUES_MAX, VALUES_MAX,
     VALUES_PER_ORIGIN,
 };
 pub use outcome::{FRESH_FOR, Offered, is_fresh, is_from_the_future};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     ops::RangeInclusive,
     sync::Arc,
     time::Duration,
@@ -53,6 +56,8 @@ pub struct Filed {
     /// When it was taken in.
     pub received: Now,
     order: u64,
+    /// What the value holds in memory, which takes a while to add up.
+    bytes: usize,
     /// The first four bytes of the relayer that pushed it first, and how many copies were pushed.
     pushed: (u32, u8),
 }
@@ -80,13 +85,15 @@ pub struct Table {
     me: Pubkey,
     limits: Limits,
     stakes: Stakes,
-    origins: BTreeMap<Pubkey, Origin>,
+    origins: IndexMap<Pubkey, Origin>,
+    /// The same nodes, sorted.
+    ascending: BTreeSet<Pubkey>,
     /// All nodes but ourselves, in the order of eviction.
     by_stake: BTreeSet<(u64, Pubkey)>,
-    history: BTreeMap<u64, CrdsValue>,
+    history: History,
     prefixes: BTreeMap<(u64, u64), CrdsValue>,
-    next_order: u64,
-    purged: Recent<Hash, ()>,
+    /// Oldest first.
+    purged: VecDeque<(Now, Hash)>,
     refused: Recent<Hash, ()>,
     /// Memory of the values themselves.
     bytes: usize,
@@ -102,12 +109,12 @@ impl Table {
             me,
             limits,
             stakes: Stakes::default(),
-            origins: BTreeMap::new(),
+            origins: IndexMap::new(),
+            ascending: BTreeSet::new(),
             by_stake: BTreeSet::new(),
-            history: BTreeMap::new(),
+            history: History::default(),
             prefixes: BTreeMap::new(),
-            next_order: 0,
-            purged: Recent::new(PURGED_MAX),
+            purged: VecDeque::new(),
             refused: Recent::new(REFUSED_MAX),
             bytes: 0,
             evicted: 0,
@@ -135,24 +142,23 @@ impl Table {
         let need = Need {
             origins: usize::from(known.is_none()),
             values: usize::from(old.is_none()),
-            bytes: bytes.saturating_sub(old.map_or(0, |filed| filed.value.held_bytes())),
+            bytes: bytes.saturating_sub(old.map_or(0, |filed| filed.bytes)),
         };
         if (old.is_none() && self.has_enough_values(&node)) || !self.make_room(now, &node, need) {
             return Offered::Full;
         }
-        let order = self.next_order;
-        self.next_order += 1;
+        let order = self.history.push(value.clone());
         self.bytes += bytes;
-        self.history.insert(order, value.clone());
         self.prefixes.insert((hash_prefix(value.hash()), order), value.clone());
-        if need.origins > 0 && node != self.me {
-            self.by_stake.insert((self.stake(&node), node));
+        if need.origins > 0 {
+            self.ascending.insert(node);
+            self.by_stake.extend((node != self.me).then_some((self.stake(&node), node)));
         }
         let origin = self.origins.entry(node).or_insert_with(|| Origin { values: BTreeMap::new(), seen: now });
         if kind == Kind::ContactInfo {
             origin.seen = now;
         }
-        let filed = Filed { value, received: now, order, pushed: (0, 0) };
+        let filed = Filed { value, received: now, order, bytes, pushed: (0, 0) };
         if let Some(old) = origin.values.insert((kind, index), filed) {
             self.forget_value(now, &old);
         }
@@ -168,17 +174,21 @@ impl Table {
     /// Forgets a value that its node does not have any more, except for its hash.
     fn forget_value(&mut self, now: Now, filed: &Filed) {
         let hash = filed.value.hash();
-        self.history.remove(&filed.order);
+        self.history.remove(filed.order);
         self.prefixes.remove(&(hash_prefix(hash), filed.order));
-        self.bytes -= filed.value.held_bytes();
-        self.purged.note(now, *hash, ());
+        self.bytes -= filed.bytes;
+        if self.purged.len() == PURGED_MAX {
+            self.purged.pop_front();
+        }
+        self.purged.push_back((now, *hash));
     }
 
     fn remove(&mut self, now: Now, node: &Pubkey, place: &Place) {
         let Some(origin) = self.origins.get_mut(node) else { return };
         let removed = origin.values.remove(place);
         if origin.values.is_empty() {
-            self.origins.remove(node);
+            self.origins.swap_remove(node);
+            self.ascending.remove(node);
             self.by_stake.remove(&(self.stake(node), *node));
         }
         if let Some(filed) = removed {
@@ -255,7 +265,7 @@ impl Table {
             }
         }
         old.iter().for_each(|(node, place)| self.remove(now, node, place));
-        self.purged.forget_before(before(now, PURGED_LASTS));
+        while self.purged.pop_front_if(|(left, _)| !left.reached(before(now, PURGED_LASTS))).is_some() {}
         self.refused.forget_before(before(now, REFUSED_LASTS));
         old.len()
     }
@@ -332,18 +342,18 @@ impl Table {
 
     /// The nodes that have values in the table, ascending.
     pub fn origins(&self) -> impl Iterator<Item = &Pubkey> {
-        self.origins.keys()
+        self.ascending.iter()
     }
 
     /// Values taken in since position `order` of the history, oldest first.
     pub fn since(&self, order: u64) -> impl Iterator<Item = (u64, &CrdsValue)> {
-        self.history.range(order..).map(|(order, value)| (*order, value))
+        self.history.since(order)
     }
 
     /// The position in the history that the next value will have.
     #[must_use]
     pub const fn next_order(&self) -> u64 {
-        self.next_order
+        self.history.next()
     }
 
     /// Values whose hash has a prefix in the range, by prefix.
@@ -354,12 +364,12 @@ impl Table {
 
     /// Hashes of all values that are kept, that left recently, or that were refused recently.
     pub fn hashes(&self) -> impl Iterator<Item = &Hash> {
-        self.history.values().map(|value| value.hash()).chain(self.gone())
+        self.since(0).map(|(_, value)| value.hash()).chain(self.gone())
     }
 
     /// Hashes of values that left recently or were refused recently.
     pub(crate) fn gone(&self) -> impl Iterator<Item = &Hash> {
-        self.purged.keys().chain(self.refused.keys())
+        self.purged.iter().map(|(_, hash)| hash).chain(self.refused.keys())
     }
 
     /// How many hashes [`Self::hashes`] returns.
@@ -377,7 +387,7 @@ impl Table {
     /// Whether nothing is kept.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.history.is_empty()
+        self.len() == 0
     }
 
     /// Bytes of memory taken by the values and the maps; at most [`Limits::held_bytes_max`]. A value that is also held
@@ -385,6 +395,6 @@ impl Table {
     #[must_use]
     pub fn held_bytes(&self) -> usize {
         let maps = limits::maps_bytes(self.origins.len(), self.len());
-        self.bytes + maps + self.purged.held_bytes() + self.refused.held_bytes()
+        self.bytes + maps + self.purged.capacity() * size_of::<(Now, Hash)>() + self.refused.held_bytes()
     }
 }

@@ -2,19 +2,25 @@
 
 use crate::{Ledger, LedgerError, packed_set};
 use bytes::Bytes;
-use std::sync::{Mutex, PoisonError};
+use std::{
+    collections::VecDeque,
+    sync::{Mutex, PoisonError},
+};
 use sundog_types::{ShredIndex, Slot};
 
-/// Reads data shreds one by one, as other nodes ask for them: often many of one FEC set in a row. So the last set stays
-/// unpacked.
+/// Sets that stay unpacked, about 40 kB each. When full, the oldest goes.
+const UNPACKED_MAX: usize = 16;
+
+/// Reads data shreds one by one, as other nodes ask for them: often many of a few FEC sets, in any order. So the last
+/// sets stay unpacked.
 #[derive(Debug)]
 pub struct SingleShreds {
     ledger: Ledger,
-    last: Mutex<Unpacked>,
+    last: Mutex<VecDeque<Unpacked>>,
 }
 
 /// An FEC set as it is stored, and its shreds.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Unpacked {
     stored: Bytes,
     shreds: Vec<Bytes>,
@@ -41,10 +47,12 @@ impl SingleShreds {
         self.ledger.data_shred_from(slot, index, |set, place| {
             let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
             // The slot may have got another version of its block in the meantime, so the place alone proves nothing.
-            if last.stored != set {
-                *last = Unpacked { shreds: packed_set::unpack(&set)?, stored: set };
+            if let Some(known) = last.iter().find(|known| known.stored == set) {
+                return Ok(known.shreds[place].clone());
             }
-            Ok(last.shreds[place].clone())
+            last.truncate(UNPACKED_MAX - 1);
+            last.push_front(Unpacked { shreds: packed_set::unpack(&set)?, stored: set });
+            Ok(last[0].shreds[place].clone())
         })
     }
 

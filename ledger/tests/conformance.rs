@@ -132,19 +132,35 @@ fn a_set_that_came_in_pieces_before_it_was_whole_is_read_as_one() {
     }
 }
 
+/// Another signature makes another version of every shred; their proofs still fit.
+fn version(set: &[Shred<Signed>], signature: u8) -> Vec<Shred<Signed>> {
+    let signed = |shred: &Shred<Signed>| {
+        let mut bytes = shred.payload().to_vec();
+        bytes[..64].fill(signature);
+        Shred::raw(bytes.into()).parse().unwrap().trust_own_ledger().unwrap()
+    };
+    set.iter().map(signed).collect()
+}
+
+#[test]
+fn sixteen_sets_stay_unpacked_and_then_the_oldest_goes() {
+    let (set, (store, ledger)) = (whole_sets().swap_remove(0), fresh());
+    let single = SingleShreds::new(ledger);
+    let read = |signature| {
+        write(&store, |batch| put_shreds(batch, &version(&set, signature)));
+        single.get(set[0].slot(), set[0].index()).unwrap().unwrap()
+    };
+    let first: Vec<_> = (0..=16).map(read).collect();
+    assert_eq!(read(1).as_ptr(), first[1].as_ptr());
+    let again = read(0);
+    assert!(again == first[0] && again.as_ptr() != first[0].as_ptr());
+}
+
 #[test]
 fn of_two_versions_of_a_set_what_was_kept_later_is_read() {
     let set = whole_sets().swap_remove(0);
     let at = set[0].slot();
-    // Another signature makes another version of every shred; their proofs still fit.
-    let other: Vec<Shred<Signed>> = set
-        .iter()
-        .map(|shred| {
-            let mut bytes = shred.payload().to_vec();
-            bytes[..64].fill(9);
-            Shred::raw(bytes.into()).parse().unwrap().trust_own_ledger().unwrap()
-        })
-        .collect();
+    let other = version(&set, 9);
     let payloads = |shreds: &[Shred<Signed>]| shreds.iter().map(|s| s.payload().clone()).collect::<Vec<_>>();
     let (store, ledger) = fresh();
     let single = SingleShreds::new(ledger.clone());

@@ -33,7 +33,7 @@ use sundog_types::{
     HardForks, Hash, Now, Pubkey, ShredIndex, Slot,
     peer::{Addresses, Version},
     schedule::Leaders,
-    sign::{Identity, Sign as _},
+    sign::{Identity, Sign},
     store::{Store, StoreError},
 };
 
@@ -161,12 +161,21 @@ impl Boot {
     /// # Errors
     /// If the disk holds something that the node must not start from.
     pub fn start(self, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
+        let signer = Arc::new(Identity::new(self.identity.insecure_clone()));
+        self.start_with(signer, now)
+    }
+
+    /// Like [`Self::start`], with another signer for the same identity.
+    ///
+    /// # Errors
+    /// As for [`Self::start`].
+    pub fn start_with(self, signer: Arc<dyn Sign>, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
         let ledger = Ledger::new(Arc::clone(&self.store));
         let genesis_hash = self.genesis.hash();
         ledger.claim(&genesis_hash)?;
         let (root, restarts, restarted) = self.restarted_root(&ledger)?;
         let wait = self.wait(&ledger, &root)?;
-        let config = self.config(restarts.forks.shred_version(&genesis_hash));
+        let config = self.config(signer, restarts.forks.shred_version(&genesis_hash));
         let (me, version, signer) = (config.identity, config.shred_version, Arc::clone(&config.signer));
         let (tower, start) = self.promises(&me, &restarts, (root.slot(), restarted))?;
         // The record of led slots may be gone with an old ledger, so no slot up to the last vote is led again. And nobody
@@ -227,8 +236,7 @@ impl Boot {
         Ok((node, effects))
     }
 
-    fn config(&self, shred_version: u16) -> Config {
-        let signer = Arc::new(Identity::new(self.identity.insecure_clone()));
+    fn config(&self, signer: Arc<dyn Sign>, shred_version: u16) -> Config {
         Config {
             identity: signer.identity(),
             key: Arc::clone(&self.identity),

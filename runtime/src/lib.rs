@@ -50,6 +50,7 @@ mod layers;
 mod owners;
 mod precompiles;
 mod runs;
+mod slot_history;
 pub mod stakes;
 mod status_cache;
 mod svm;

@@ -1,4 +1,4 @@
-//! Cheap stand-ins for the signatures that thousands of nodes exchange only with each other.
+//! Cheap stand-ins for the signatures that simulated nodes exchange only with each other.
 //!
 //! A thousand nodes that all meet send a million pings, thousands of prunes a second, and a repair request for every
 //! shred that they miss. Real signatures for those would be most of a simulation's work.
@@ -45,6 +45,29 @@ impl Sign for StampingSigner {
 
     fn signed(&self, other: &Pubkey, message: &[u8], signature: &Signature) -> bool {
         *signature == stamp(other, message)
+    }
+}
+
+/// The signer of a whole node. It stamps only its repair requests, and takes really signed ones too.
+pub(crate) struct RepairStamper(Identity);
+
+impl RepairStamper {
+    pub(crate) fn new(keypair: &Keypair) -> Self {
+        Self(Identity::new(keypair.insecure_clone()))
+    }
+}
+
+impl Sign for RepairStamper {
+    fn identity(&self) -> Pubkey {
+        self.0.identity()
+    }
+
+    fn sign(&self, role: SignRole, message: &[u8]) -> Signature {
+        if role == SignRole::Repair { stamp(&self.identity(), message) } else { self.0.sign(role, message) }
+    }
+
+    fn signed(&self, other: &Pubkey, message: &[u8], signature: &Signature) -> bool {
+        *signature == stamp(other, message) || self.0.signed(other, message, signature)
     }
 }
 

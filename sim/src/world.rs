@@ -8,6 +8,7 @@ use super::{
     film::Film,
     links::Links,
     packets::Path,
+    stamps::RepairStamper,
     votes::Checker,
     work::Work,
 };
@@ -149,7 +150,7 @@ impl World {
             seed,
         };
         let recorder = Recorder::new(boot.recorder());
-        let (node, effects) = boot.start(host.clock.read(now))?;
+        let (node, effects) = boot.start_with(Arc::new(RepairStamper::new(&host.identity)), host.clock.read(now))?;
         (host.node, host.recorder) = (Some(node), Some(recorder));
         (host.pause, host.handed_in, host.saboteur) = (None, 0, Saboteur::default());
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));

@@ -5,6 +5,7 @@ use crate::{
     blockhash_queue::RECENT_BLOCKHASHES_BYTES,
     clock::{self, EpochStart, Sample},
     layers::Seeded,
+    slot_history,
     stakes::STAKE_HISTORY_BYTES,
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -121,9 +122,9 @@ impl Bank {
 
     /// Records this slot in SlotHistory.
     pub(super) fn update_slot_history(&mut self) {
-        let mut history: SlotHistory = self.sysvar(&sysvar::slot_history::ID);
-        history.add(self.position.slot);
-        self.write_sysvar(sysvar::slot_history::ID, &history, 0);
+        let before = self.account(&sysvar::slot_history::ID);
+        let data = slot_history::with(before.as_ref().map_or(&[], ReadableAccount::data), self.position.slot);
+        self.write_sysvar_data(sysvar::slot_history::ID, data);
     }
 
     /// Writes the sysvars that never change. Only bank 0 does so.

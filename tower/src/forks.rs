@@ -100,9 +100,11 @@ impl<T> Forks<T> {
     pub(crate) fn ancestors(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
         // One pass downwards is faster than a search for each parent.
         let place = self.place(slot).unwrap_or_default();
-        let mut wanted = self.nodes[place].parent;
-        let older = self.nodes[..place].iter().rev();
-        older.filter_map(move |node| (node.slot == wanted).then(|| std::mem::replace(&mut wanted, node.parent)))
+        let (mut wanted, mut older) = (self.nodes[place].parent, self.nodes[..place].iter());
+        std::iter::from_fn(move || {
+            let parent = older.rfind(|node| node.slot == wanted)?;
+            Some(std::mem::replace(&mut wanted, parent.parent))
+        })
     }
 
     /// Whether `old` is a strict ancestor of `new` within the tree.

@@ -275,13 +275,18 @@ async fn a_peer_gets_shreds_over_udp_until_it_shows_that_it_takes_quic() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     });
+    // The two transports have a reader each, so neither need be first.
+    let sent_by = |taken: &[Input], sender: Sender| -> Vec<Bytes> {
+        let of_sender = |input: &Input| match input {
+            Input::Shred { from, bytes } if *from == sender => Some(bytes.clone()),
+            _ => None,
+        };
+        taken.iter().filter_map(of_sender).collect()
+    };
     let proven = Sender::Peer(a.pubkey());
-    let by_quic = move |input: &Input| matches!(input, Input::Shred { from, .. } if *from == proven);
-    let taken = receive(ends, move |taken| taken.iter().any(by_quic)).await;
+    let taken = receive(ends, move |taken| sent_by(taken, udp).len() >= 3 && !sent_by(taken, proven).is_empty()).await;
     sending.abort();
-    for (input, number) in taken.iter().zip(1..=3) {
-        assert!(matches!(input, Input::Shred { from, bytes } if (*from, bytes) == (udp, &shred(number))), "{number}");
-    }
+    assert_eq!(sent_by(&taken, udp)[..3], [1, 2, 3].map(shred));
     assert!(receiver.traffic.counted(TrafficKind::TurbineUdpIn).0 >= 3);
 }
 

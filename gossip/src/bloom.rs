@@ -32,9 +32,13 @@ pub fn fnv(key: u64, hash: &Hash) -> u64 {
 }
 
 /// The same for several keys. Each step waits for the one before, so that a processor does several at once.
-fn fnv_of<const N: usize>(keys: [u64; N], hash: &Hash) -> [u64; N] {
-    let step = |states: [u64; N], byte: &u8| states.map(|state| (state ^ u64::from(*byte)).wrapping_mul(FNV_PRIME));
-    hash.as_ref().iter().fold(keys, step)
+fn fnv_of<const N: usize>(mut states: [u64; N], hash: &Hash) -> [u64; N] {
+    for byte in hash.as_bytes() {
+        for state in &mut states {
+            *state = (*state ^ u64::from(*byte)).wrapping_mul(FNV_PRIME);
+        }
+    }
+    states
 }
 
 /// Bits for each hash in the shortest filter that meets [`FALSE_POSITIVES`]: 4.8.

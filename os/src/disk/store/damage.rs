@@ -86,9 +86,11 @@ fn files(directory: &Path) -> Files {
                     let name = path.strip_prefix(directory).expect("inside").to_owned();
                     let mut bytes = fs::read(&path).expect("a file");
                     // Journals end with millions of zeros.
-                    let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
                     if name.extension().is_some_and(|end| end == "jnl") {
-                        bytes.truncate(end);
+                        while bytes.ends_with(&[0; 4_096]) {
+                            bytes.truncate(bytes.len() - 4_096);
+                        }
+                        while bytes.pop_if(|byte| *byte == 0).is_some() {}
                     }
                     found.insert(name, bytes);
                 }

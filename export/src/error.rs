@@ -11,9 +11,9 @@ pub enum ExportError {
     /// Trying again would not help.
     #[error("{what} refuses: {why}")]
     Refused { what: &'static str, why: String },
-    /// The destination is of an unknown kind.
-    #[error("`{0}` is no kind of destination; give postgres://…, nats://… or a directory for Parquet files")]
-    Scheme(String),
+    /// The destination cannot be read.
+    #[error("the destination is wrong: {0}; give postgres://…, nats://… or a directory for Parquet files")]
+    Destination(String),
     /// The node has removed the next block.
     #[error("the node no longer keeps slot {0}; export from a node that does, or into a new destination")]
     Gone(u64),

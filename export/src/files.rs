@@ -40,6 +40,9 @@ fn refused(directory: &Path, error: &io::Error) -> ExportError {
 
 pub(crate) fn open(directory: &Path) -> Result<Opened, ExportError> {
     let open = || {
+        if directory.is_file() {
+            return Err(io::Error::other("it is a file; name a directory"));
+        }
         fs::create_dir_all(directory)?;
         let lock = File::create(directory.join(".lock"))?;
         lock.try_lock()

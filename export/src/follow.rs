@@ -1,7 +1,7 @@
 //! Follows a node's finalized blocks into a destination, through the failures of both.
 
 use crate::{
-    ExportError,
+    Destination, ExportError,
     error::explained,
     files, nats, postgres,
     rows::Rows,
@@ -22,7 +22,7 @@ const TELL_EVERY: Duration = Duration::from_secs(10);
 /// Blocks that have arrived are written together, up to so many bytes.
 const BATCH_BYTES: usize = 16 << 20;
 const BLOCK_BYTES_MAX: usize = 1 << 30;
-const NODE: &str = "the node's gRPC";
+const NODE: &str = "the node's gRPC (port 8903 of a localnet, not that of JSON-RPC)";
 const DESTINATION: &str = "the destination";
 
 /// What to export, and where to.
@@ -30,8 +30,7 @@ const DESTINATION: &str = "the destination";
 pub struct Export {
     /// The URL of a node's gRPC.
     pub node: String,
-    /// A URL of PostgreSQL or NATS, or a directory.
-    pub destination: String,
+    pub destination: Destination,
     /// Where an empty destination begins. `None`: at the first block that the node keeps.
     pub from_slot: Option<u64>,
     /// The last slot. `None`: there is no end.
@@ -68,12 +67,10 @@ impl Export {
     }
 
     async fn open(&self) -> Result<Opened, ExportError> {
-        let to = self.destination.trim();
-        match to.split_once("://") {
-            Some(("postgres" | "postgresql", _)) => within(DESTINATION, postgres::open(to)).await?,
-            Some(("nats" | "tls", _)) => within(DESTINATION, nats::open(to)).await?,
-            Some((other, _)) => Err(ExportError::Scheme(other.to_owned())),
-            None => files::open(to.as_ref()),
+        match &self.destination {
+            Destination::Postgres(settings) => within(DESTINATION, postgres::open(settings)).await?,
+            Destination::Nats(url) => within(DESTINATION, nats::open(url)).await?,
+            Destination::Directory(directory) => files::open(directory),
         }
     }
 }

@@ -17,6 +17,7 @@
 //! # What this crate does not know
 //! Forks, and the node: it is a client like any other.
 
+mod destination;
 mod error;
 mod files;
 mod follow;
@@ -25,5 +26,6 @@ mod postgres;
 mod rows;
 mod sink;
 
+pub use destination::Destination;
 pub use error::ExportError;
 pub use follow::{Export, Exported};

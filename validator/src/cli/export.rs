@@ -3,9 +3,9 @@
 use super::asked::Asked;
 use anyhow::ensure;
 use clap::Args;
-use sundog_export::{Export, Exported};
+use sundog_export::{Destination, Export, Exported};
 use sundog_os::signals::Signals;
-use sundog_terminal::{say, say_json};
+use sundog_terminal::{invocation::meant, say, say_json};
 
 /// Arguments of `sundog export`.
 #[derive(Args)]
@@ -34,7 +34,11 @@ pub struct ExportArgs {
 
 pub fn run(ExportArgs { destination, from_slot, to_slot, asked, json }: ExportArgs) -> anyhow::Result<()> {
     ensure!(to_slot.is_none() || from_slot <= to_slot, "--to-slot lies before --from-slot; swap them");
-    ensure!(!destination.trim().is_empty(), "the destination is empty; give a URL or a directory");
+    // Not by clap, whose errors would repeat a password.
+    let destination = match destination.parse()? {
+        Destination::Directory(directory) => Destination::Directory(meant(&directory)),
+        server => server,
+    };
     sundog_shell::log_to_stderr("off,sundog_export=info");
     let export = Export { node: asked.url(|node| &node.grpc)?, destination, from_slot, to_slot };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

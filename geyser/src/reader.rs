@@ -44,8 +44,9 @@ impl Reader {
         Self { journal, source, filters: Arc::default(), position, from: [Slot::ZERO; 3], next: None }
     }
 
-    /// Replaces the filters, and goes back to a slot if one is given.
+    /// Replaces the filters. The first ones may go back to a slot: clients that change theirs send the whole request again.
     pub(crate) fn ask(&mut self, filters: Filters, from: Option<Slot>) {
+        let from = from.filter(|_| self.filters.slots.is_empty() && !self.filters.wants_content());
         self.filters = Arc::new(filters);
         if let Some(from) = from {
             (self.position, self.from, self.next) = (None, [from; 3], Some(from));

@@ -101,12 +101,16 @@ impl Node {
     }
 
     fn subscribe(self: &Arc<Self>, level: Commitment, from: Option<u64>) -> Reader {
-        let (slots, blocks_meta) = ([Default::default()].into(), [Default::default()].into());
-        let request = SubscribeRequest { slots, blocks_meta, commitment: Some(level as i32), ..Default::default() };
         let mut reader = Reader::new(self.journal.subscribe(), self.clone());
-        reader.ask(Filters::new(request).expect("it is valid"), from.map(Slot::new));
+        reader.ask(slots_and_blocks(level), from.map(Slot::new));
         reader
     }
+}
+
+fn slots_and_blocks(level: Commitment) -> Filters {
+    let (slots, blocks_meta) = ([Default::default()].into(), [Default::default()].into());
+    let request = SubscribeRequest { slots, blocks_meta, commitment: Some(level as i32), ..Default::default() };
+    Filters::new(request).expect("it is valid")
 }
 
 /// What a stream has to send: `b` for a block or the first letter of a level, with the bank's id.
@@ -155,6 +159,17 @@ fn from_any_slot_each_block_and_each_status_comes_once_and_in_order() {
             assert_eq!(slots(&all, kind), Vec::from_iter(from..=last), "{kind} at {level:?} from {from}");
         }
     }
+}
+
+#[test]
+fn a_request_that_is_sent_again_with_its_from_slot_repeats_nothing() {
+    let node = Node::new();
+    node.grow(1..=50);
+    let mut reader = node.subscribe(Commitment::Processed, Some(40));
+    assert_eq!(slots(&read(&mut reader).expect("it is kept"), 'b'), Vec::from_iter(40..=50));
+    reader.ask(slots_and_blocks(Commitment::Processed), Some(Slot::new(40)));
+    node.grow(51..=52);
+    assert_eq!(slots(&read(&mut reader).expect("no gap"), 'b'), [51, 52]);
 }
 
 #[test]

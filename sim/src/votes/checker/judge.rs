@@ -98,7 +98,7 @@ impl Checker {
         if self.tree.descends(to, from) || self.lost(node, from, to) {
             return Ok(());
         }
-        let (stake, total) = self.bound_elsewhere(from, to, |_| true);
+        let (stake, total) = self.bound_elsewhere(from, to, self.promises.iter().rev());
         if is_proof((stake, total)) {
             return Ok(());
         }
@@ -106,9 +106,8 @@ impl Checker {
     }
 
     /// Returns the stake that was locked out on forks other than that of `from` and counts for leaving `from` for `to`,
-    /// and the total stake. Both are for the epoch of `to`. Only votes for visible blocks count: a lockout deepened by a
-    /// vote for one version of a block is seen only by nodes that have this version.
-    fn bound_elsewhere(&self, from: BlockId, to: BlockId, is_visible: impl Fn(BlockId) -> bool) -> (u64, u64) {
+    /// and the total stake. Both are for the epoch of `to`. Only the votes that are `seen` count.
+    fn bound_elsewhere<'a>(&self, from: BlockId, to: BlockId, seen: impl Iterator<Item = &'a Promise>) -> (u64, u64) {
         let last = self.slot(from).get();
         let counts =
             |block| !self.tree.one_line(block, from) && self.tree.descends(to, self.tree.fork_point(block, from));
@@ -116,7 +115,7 @@ impl Checker {
         let mut on_line = vec![false; known.len()];
         self.tree.line(from).for_each(|block| on_line[block] = true);
         let mut bound = Voters::default();
-        for promise in self.promises.iter().rev().filter(|promise| is_visible(promise.block)) {
+        for promise in seen {
             if bound.contains(promise.voter) || on_line[promise.block] {
                 continue;
             }
@@ -157,10 +156,12 @@ impl Checker {
         [best, self.heaviest()].into_iter().find_map(|best| self.stands_still(&heads, best, &open))
     }
 
+    /// Only the newest votes of honest voters are sure to be seen. A liar's may have reached nobody, and older ones are
+    /// gone unless they landed. A vote for one version of a block is seen only by nodes that have this version.
     fn stands_still(&self, heads: &[&Promise], best: BlockId, open: &[bool]) -> Option<Standstill> {
         let mut why = Standstill::Divided;
         for head in heads.iter().filter(|head| !self.tree.descends(best, head.block)) {
-            if !is_proof(self.bound_elsewhere(head.block, best, |_| true)) {
+            if !is_proof(self.bound_elsewhere(head.block, best, heads.iter().copied())) {
                 continue;
             }
             if self.is_bound_for_long(head, best) {
@@ -169,7 +170,8 @@ impl Checker {
             }
             why = Standstill::Versions;
             let is_open = open[head.block] || open[best];
-            if !is_open && is_proof(self.bound_elsewhere(head.block, best, |block| !open[block])) {
+            let settled = heads.iter().copied().filter(|other| !open[other.block]);
+            if !is_open && is_proof(self.bound_elsewhere(head.block, best, settled)) {
                 return None;
             }
         }

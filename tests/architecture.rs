@@ -191,6 +191,18 @@ fn documentation_names_files_that_are_there() {
 }
 
 #[test]
+fn pages_link_to_pages_and_headings_that_are_there() {
+    holds(&rules::links(&tree::pages(), tree::read));
+}
+
+#[test]
+fn a_link_to_nowhere_is_found() {
+    let text = "# Own\n[a](#own), [b](b.md#whats-new), [c](b.md#old), [d](c.md), [e](https://example.org/c.md)";
+    let read = |path: &str| if path == "docs/b.md" { "## What's new\n".to_owned() } else { String::new() };
+    finds(&rules::links(&[("docs/a.md".to_owned(), text.to_owned())], read), &["to b.md#old", "to c.md"]);
+}
+
+#[test]
 fn a_file_that_moved_is_found_where_it_is_named() {
     let page = ("docs/a.md".to_owned(), "See `poh/src/a.rs`, `poh/src/b.rs` and b.rs.".to_owned());
     finds(&rules::named_files(&[page], &planted("poh/src/a.rs", "")), &["docs/a.md names poh/src/b.rs"]);

@@ -301,13 +301,37 @@ pub fn places(files: &[File], page: impl Fn(&str) -> String) -> Vec<String> {
                 file.text[at + PROTOCOL.len()..].split(|c: char| !c.is_ascii_alphanumeric() && !"-.#".contains(c));
             let Some((name, heading)) = words.next().and_then(|place| place.split_once(".md#")) else { continue };
             let heading = heading.trim_end_matches('.');
-            let anchor = |line: &str| line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-            if !page(name).lines().any(|line| line.starts_with('#') && anchor(line) == heading) {
+            if !has_heading(&page(name), heading) {
                 let line = source::line_of(&file.text, at);
                 wrong.push(format!(
                     "{}:{line}: docs/{PROTOCOL}{name}.md has no heading `{heading}`; name one that is there",
                     file.path
                 ));
+            }
+        }
+    }
+    wrong
+}
+
+/// Whether a page has a heading with this anchor.
+fn has_heading(page: &str, anchor: &str) -> bool {
+    let words = |line: &str| line.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "");
+    page.lines().any(|line| line.starts_with('#') && words(line).trim().to_lowercase().replace(' ', "-") == anchor)
+}
+
+/// Every link from one page to another, or to one of its headings, leads somewhere. `read` reads a page by its path.
+pub fn links(pages: &[(String, String)], read: impl Fn(&str) -> String) -> Vec<String> {
+    let mut wrong = Vec::new();
+    for (page, text) in pages {
+        let folder = &page[..page.rfind('/').map_or(0, |slash| slash + 1)];
+        for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            if link.contains("://") || !(file.is_empty() || file.ends_with(".md")) {
+                continue;
+            }
+            let target = if file.is_empty() { text.clone() } else { read(&format!("{folder}{file}")) };
+            if target.is_empty() || !(anchor.is_empty() || has_heading(&target, anchor)) {
+                wrong.push(format!("{page} links to {link}, which is not there; name a page and a heading that are"));
             }
         }
     }

@@ -136,7 +136,8 @@ pub fn accounts(args: &AccountsArgs) -> anyhow::Result<()> {
         true
     });
     if !json {
-        say(format_args!("{count} accounts with {lamports} lamports, as of slot {}", bank.slot()));
+        let accounts = if count == 1 { "account" } else { "accounts" };
+        say(format_args!("{count} {accounts} with {lamports} lamports, as of slot {}", bank.slot()));
     }
     Ok(())
 }

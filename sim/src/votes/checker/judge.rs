@@ -256,8 +256,11 @@ impl Checker {
         left.any(|block| self.others(block).any(|other| self.has_won(other, |votes| votes.behind)))
     }
 
+    /// A vote that lies no deeper than before promises nothing new, even if it now stands for another version of its block.
     fn buries(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
-        let Some(&(slot, _)) = vote.slots.iter().rev().nth(SHALLOW) else { return Ok(()) };
+        let is_deeper =
+            |deep: &&(u64, u32)| self.newest[node].as_ref().is_none_or(|before| !before.stack.contains(deep));
+        let Some(&(slot, _)) = vote.slots.iter().rev().nth(SHALLOW).filter(is_deeper) else { return Ok(()) };
         let (voted, buried) = (self.slot(block), Slot::new(slot));
         let (stake, total) = self.stake(self.tree[self.tree.not_above(block, buried)].notes.behind, voted);
         if stake * 3 > total * 2 {

@@ -430,6 +430,20 @@ mod tests {
     }
 
     #[test]
+    fn deep_votes_may_go_over_to_the_version_that_won_but_get_no_deeper_there() {
+        let twelve: Vec<(u64, u32)> = (2..=13).map(|slot| (slot, 14 - slot as u32)).collect();
+        let goes_over = |deeper: u32| {
+            let kept = twelve[..9].iter().map(|(slot, count)| (*slot, count + deeper));
+            let (tower, newest): (Vec<_>, &[_]) = (kept.chain([(20, 1)]).collect(), &[(13, 1)]);
+            let votes =
+                [(1, 0, newest), (4, 0, newest), (4, 1, newest), (2, 1, newest), (0, 0, &twelve), (0, 1, &tower)];
+            last(&mut judge_of([20, 20, 30, 0, 30]), &votes)
+        };
+        assert_eq!(goes_over(0), Ok(()));
+        found("Buried", goes_over(1));
+    }
+
+    #[test]
     fn nobody_speaks_of_blocks_that_nobody_executed() {
         found("UnknownBlock", last(&mut judge(), &[(0, 7, &[(2, 1)])]));
         found("UnknownBlock", judge().root(0, Slot::new(2), hash(2, 7)));

@@ -36,6 +36,16 @@ fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_o
     assert_eq!(json["seed"].to_string(), seed, "{json}");
     assert_eq!(chaos(&format!("--nodes 5 --seed {seed}")).status.code(), Some(0));
 
+    // No seed plays a variation again, so those that fail are kept as files.
+    let all = chaos(&format!(
+        "--seeds 0..32 --without lockout --keep-going --shrink 0 --out {}",
+        dir.path().join("first.toml").display()
+    ));
+    let kept =
+        all.stderr.lines().find_map(|line| line.strip_prefix("`sundog scenario run ")?.strip_suffix("` plays it"));
+    let played = run(&["scenario", "run", kept.expect(&all.stderr)].map(str::to_owned));
+    assert!(played.stderr.contains("breaks `no "), "{}", played.stderr);
+
     for wrong in ["--seeds 9..3", "--without luck", "--whole --without lockout"] {
         let refused = chaos(wrong);
         assert_eq!(refused.status.code(), Some(2), "{wrong}: {}", refused.stdout);

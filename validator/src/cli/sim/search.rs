@@ -47,10 +47,13 @@ pub(super) fn run(args: &SimArgs, mut seeds: Range<u64>, draw: impl Fn(u64) -> S
         for (seed, mut trial) in trials.collect::<Vec<_>>() {
             search.take(seed, &mut trial);
             let Some((rule, slot)) = trial.broken.clone() else { continue };
-            let varied = if trial.scenario.sim.seed == seed { "" } else { "in a variation of it, " };
+            let is_varied = trial.scenario.sim.seed != seed;
+            let varied = if is_varied { "in a variation of it, " } else { "" };
             let line = format!("seed {seed}: {varied}{}", rule.why);
             tracing::warn!("{line}");
-            tracing::debug!(scenario = %trial.scenario, "it was played");
+            if is_varied && first.is_some() {
+                keep_variation(args, seed, &trial.scenario);
+            }
             broken += 1;
             first.get_or_insert(Failure { seed, line, trial, rule, slot });
             if !args.chaos.keep_going {
@@ -70,6 +73,16 @@ pub(super) fn run(args: &SimArgs, mut seeds: Range<u64>, draw: impl Fn(u64) -> S
         found.say()
     }
     first.map_or(Ok(()), |first| first.keep(args))
+}
+
+/// No seed plays a variation again, so it gets a file beside the shrunk one.
+fn keep_variation(args: &SimArgs, seed: u64, scenario: &Scenario) {
+    let name = format!("seed-{seed}-{}.toml", scenario.sim.seed);
+    let path = args.chaos.out.as_ref().map_or_else(|| PathBuf::from(&name), |out| out.with_file_name(&name));
+    match write(&path, scenario) {
+        Ok(()) => tell(format_args!("`sundog scenario run {}` plays it", quoted(&path.to_string_lossy()))),
+        Err(error) => tell(format_args!("{error:#}; here is the scenario:\n{scenario}")),
+    }
 }
 
 impl Found<'_> {

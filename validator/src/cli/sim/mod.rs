@@ -49,6 +49,9 @@ pub struct SimArgs {
     json: bool,
 }
 
+/// What a machine is taken to have if it does not say.
+const USUAL_MEMORY_BYTES: u64 = 8_000_000_000;
+
 /// What to simulate instead of whole nodes.
 #[derive(Subcommand)]
 enum Sim {
@@ -56,6 +59,16 @@ enum Sim {
     Turbine(turbine::TurbineArgs),
     /// Run only gossip on up to ten thousand nodes, and measure it.
     Gossip(gossip::GossipArgs),
+}
+
+/// Refuses more whole nodes than a machine with so much memory holds. Each keeps every voter's account in every bank.
+fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
+    let needed_mb = nodes as u64 * (15 + nodes as u64 / 2);
+    anyhow::ensure!(
+        needed_mb * 1_000_000 <= memory_bytes.unwrap_or(USUAL_MEMORY_BYTES),
+        "{nodes} whole nodes need about {needed_mb} MB of memory; run fewer, or consensus alone with --scenario chaos"
+    );
+    Ok(())
 }
 
 pub fn run(args: &SimArgs) -> anyhow::Result<()> {
@@ -69,7 +82,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     }
     sundog_shell::log_to_stderr("warn");
     let (nodes, slots) = (args.nodes.unwrap_or(3).into(), args.slots.unwrap_or(40));
-    anyhow::ensure!(nodes <= 64, "at most 64 whole nodes run; --scenario chaos runs up to 200 with consensus alone");
+    fits(nodes, sundog_os::usage::machine_bytes())?;
     let stakes = [1_000, 600, 400].into_iter().chain(std::iter::repeat(100)).take(nodes).collect();
     let network = Network { loss_ppm: args.loss * 10_000, ..Network::default() };
     let config = WorldConfig {
@@ -109,4 +122,15 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         page::write(path, &mut world, broken.clone())?;
     }
     chaos::verdict(args.seed, broken.as_ref())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn more_nodes_than_fit_into_memory_are_refused() {
+        assert!(fits(100, None).is_ok() && fits(200, Some(24_000_000_000)).is_ok());
+        assert!(fits(200, Some(16_000_000_000)).is_err_and(|error| error.to_string().contains("23000 MB")));
+    }
 }

@@ -102,8 +102,9 @@ fn a_promise_that_was_made_deeper_just_after_the_heal_is_waited_out_in_seed_1656
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    let versions = [15, 4_122, 8_362, 9_668, 13_686, 14_781].map(|seed| (seed, Standstill::Versions));
-    for (seed, why) in [492, 6_076].map(|seed| (seed, Standstill::Bound)).into_iter().chain(versions) {
+    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737].map(|seed| (seed, Standstill::Versions));
+    let divided = [492, 9_668, 27_183].map(|seed| (seed, Standstill::Divided));
+    for (seed, why) in versions.into_iter().chain(divided).chain([(6_076, Standstill::Bound)]) {
         let outcome = outcome(seed);
         assert_eq!((outcome.violation, outcome.late, outcome.standstill), (None, true, Some(why)), "seed {seed}");
     }

@@ -435,9 +435,9 @@ mod tests {
         let goes_over = |deeper: u32| {
             let kept = twelve[..9].iter().map(|(slot, count)| (*slot, count + deeper));
             let (tower, newest): (Vec<_>, &[_]) = (kept.chain([(20, 1)]).collect(), &[(13, 1)]);
-            let votes =
-                [(1, 0, newest), (4, 0, newest), (4, 1, newest), (2, 1, newest), (0, 0, &twelve), (0, 1, &tower)];
-            last(&mut judge_of([20, 20, 30, 0, 30]), &votes)
+            let others = [(1, 0, newest), (4, 0, newest), (4, 1, newest), (2, 1, newest)];
+            let own: [Told<'_>; 3] = [(0, 0, &[(5, 1)]), (0, 0, &twelve), (0, 1, &tower)];
+            last(&mut judge_of([20, 20, 30, 0, 30]), &[&others[..], &own].concat())
         };
         assert_eq!(goes_over(0), Ok(()));
         found("Buried", goes_over(1));

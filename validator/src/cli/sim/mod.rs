@@ -51,6 +51,8 @@ pub struct SimArgs {
 
 /// What a machine is taken to have if it does not say.
 const USUAL_MEMORY_BYTES: u64 = 8_000_000_000;
+/// So many whole nodes run on any machine: scripts may count on it.
+const ALWAYS_NODES: usize = 64;
 
 /// What to simulate instead of whole nodes.
 #[derive(Subcommand)]
@@ -61,12 +63,14 @@ enum Sim {
     Gossip(gossip::GossipArgs),
 }
 
-/// Refuses more whole nodes than a machine with so much memory holds. Each keeps every voter's account in every bank.
+/// Refuses more whole nodes than fit into half of the memory. Each keeps every voter's account in every bank. The other
+/// half is for the rest of the machine, and for the error of this estimate.
 fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
     let needed_mb = nodes as u64 * (15 + nodes as u64 / 2);
     anyhow::ensure!(
-        needed_mb * 1_000_000 <= memory_bytes.unwrap_or(USUAL_MEMORY_BYTES),
-        "{nodes} whole nodes need about {needed_mb} MB of memory; run fewer, or consensus alone with --scenario chaos"
+        nodes <= ALWAYS_NODES || needed_mb * 1_000_000 <= memory_bytes.unwrap_or(USUAL_MEMORY_BYTES) / 2,
+        "{nodes} whole nodes need about {needed_mb} MB, more than half of this machine's memory; run fewer, or \
+         consensus alone with --scenario chaos"
     );
     Ok(())
 }
@@ -130,7 +134,7 @@ mod tests {
 
     #[test]
     fn more_nodes_than_fit_into_memory_are_refused() {
-        assert!(fits(100, None).is_ok() && fits(200, Some(24_000_000_000)).is_ok());
-        assert!(fits(200, Some(16_000_000_000)).is_err_and(|error| error.to_string().contains("23000 MB")));
+        assert!(fits(64, Some(0)).is_ok() && fits(100, Some(16_000_000_000)).is_ok() && fits(100, None).is_err());
+        assert!(fits(200, Some(24_000_000_000)).is_err_and(|error| error.to_string().contains("23000 MB")));
     }
 }

@@ -97,6 +97,16 @@ pub struct GossipSettings {
     pub packet_limits: PacketLimits,
 }
 
+impl GossipSettings {
+    /// The start time of an instance that follows one from `last_us`. Of two instances with one identity the older
+    /// stops, so it must be later even if the clock was set back in between.
+    #[must_use]
+    pub fn outset_after(last_us: u64, unix_ms: u64) -> u64 {
+        // The step leaves room for a running node, which adds one each time that its clock or its address changes.
+        unix_ms.saturating_mul(1_000).max(last_us.saturating_add(1_000))
+    }
+}
+
 /// The limits for other nodes on bulk-sync links; beyond them they are refused by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct SyncBounds {

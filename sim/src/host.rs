@@ -35,6 +35,8 @@ pub struct Host {
     pub store: Arc<MemoryStore>,
     /// Its tower file.
     pub tower: Option<Vec<u8>>,
+    /// When its node last started, in microseconds since the Unix epoch. A real node keeps that in a file.
+    pub(super) outset_us: u64,
     /// What it does if there is no tower file.
     pub tower_policy: TowerPolicy,
     /// Its orders for a coordinated restart.
@@ -128,6 +130,7 @@ pub(super) fn hosts(config: &WorldConfig, rng: &mut ChaCha8Rng) -> Vec<Host> {
         recorder: None,
         store: Arc::new(MemoryStore::new()),
         tower: None,
+        outset_us: 0,
         tower_policy: TowerPolicy::default(),
         restart: RestartOrder::default(),
         troubles: Vec::new(),

@@ -127,6 +127,7 @@ impl World {
         if self.faults.has(number, sundog_faults::Fault::Foreign) {
             Arc::make_mut(&mut genesis).creation_time -= 1;
         }
+        host.outset_us = GossipSettings::outset_after(host.outset_us, host.clock.read(now).unix_ms);
         let boot = Boot {
             genesis,
             identity: Arc::clone(&host.identity),
@@ -143,7 +144,7 @@ impl World {
             },
             allow_private: true,
             fanout: self.config.fanout,
-            gossip: GossipSettings::default(),
+            gossip: GossipSettings { outset_us: Some(host.outset_us), ..GossipSettings::default() },
             sync: SyncBounds::default(),
             retention: Retention::default(),
             health_distance_slots: 32,

@@ -31,6 +31,22 @@ fn a_node_whose_clock_was_ten_minutes_ahead_is_seen_again_soon_after_its_correct
 }
 
 #[test]
+fn a_node_that_starts_again_with_an_earlier_clock_does_not_give_way_to_its_last_run() {
+    let mut world = three(943);
+    run_to_root(&mut world, 8);
+    for skew_ms in [10_000, 0] {
+        world.kill(2);
+        world.skew(2, skew_ms);
+        world.start(2);
+        run_for(&mut world, Duration::from_secs(3));
+    }
+    let target = finalized(&world, 0) + 40;
+    run_to_root(&mut world, target);
+    assert!(world.hosts[2].node.is_some());
+    holds(&world);
+}
+
+#[test]
 fn a_node_that_was_halted_is_late_and_its_clock_is_not_blamed() {
     let mut world = three(942);
     run_to_root(&mut world, 8);

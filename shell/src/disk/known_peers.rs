@@ -1,7 +1,6 @@
 //! A file of known peers in the ledger directory, so that a node finds its cluster again when every entrypoint is down.
 //!
-//! The file also holds when this node last started. If two instances run with one identity, the one that started later
-//! keeps running, so each start must be later than the one before it, even if the clock was set back in between.
+//! The file also holds when this node last started, for [`GossipSettings::outset_after`].
 
 use anyhow::Context as _;
 use arc_swap::ArcSwapOption;
@@ -14,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_gossip::KnownPeer;
-use sundog_node::View;
+use sundog_node::{GossipSettings, View};
 use sundog_os::disk::files::{self, FileError};
 use sundog_types::{Pubkey, peer::Peer};
 use tokio::{sync::oneshot, task::JoinHandle};
@@ -70,9 +69,7 @@ impl KnownPeers {
             tracing::warn!("{error:#}; it is ignored, and written anew");
             Content::default()
         });
-        // If the clock was once far ahead, later starts must still be possible. The step leaves room for a running
-        // node, which adds one each time that its clock or its address changes.
-        let outset_us = unix_ms.saturating_mul(1_000).max(content.outset_us.saturating_add(1_000));
+        let outset_us = GossipSettings::outset_after(content.outset_us, unix_ms);
         let known = content.peers.iter().filter_map(|entry| {
             let identity = entry.identity.parse().ok()?;
             Some(KnownPeer { identity, gossip: entry.gossip })

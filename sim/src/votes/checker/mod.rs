@@ -10,10 +10,11 @@
 
 mod judge;
 pub(super) mod stack;
+mod standstill;
 mod violation;
 mod voters;
 
-pub use judge::Standstill;
+pub use standstill::Standstill;
 pub use violation::Violation;
 
 use crate::tree::{BlockId, BlockKey, Tree};
@@ -627,6 +628,32 @@ mod tests {
             judge.standstill()
         };
         assert_eq!((standstill(3), standstill(10)), (None, Some(Standstill::Bound)));
+    }
+
+    #[test]
+    fn a_fork_that_all_are_on_stands_still_if_liars_gave_a_rival_of_one_of_its_blocks_52_percent() {
+        let standstill = |lie: &[Told<'_>]| {
+            let mut judge = judge_of([25, 25, 15, 7, 28]);
+            let apart: [Told<'_>; 4] = [(0, 1, &[(2, 1)]), (1, 0, &[(2, 1)]), (2, 0, &[(2, 1)]), (4, 0, &[(2, 1)])];
+            let together = [0, 1, 2, 3].map(|voter| (voter, 0, &[(9, 1)][..]));
+            last(&mut judge, &[&apart[..], lie, &together].concat()).expect("fine");
+            judge.standstill()
+        };
+        assert_eq!((standstill(&[]), standstill(&[(4, 1, &[(2, 1)])])), (None, Some(Standstill::Versions)));
+    }
+
+    #[test]
+    fn a_fork_may_be_the_heaviest_by_a_vote_that_a_liar_has_since_replaced() {
+        let standstill = |lie: &[Told<'_>]| {
+            let mut judge = judge_of([39, 29, 0, 0, 32]);
+            for (slot, parent) in [(41, 1), (42, 1), (43, 41)] {
+                judge.block(Slot::new(slot), hash(slot, 0), key(parent, 0)).expect("a new block");
+            }
+            let newest: [Told<'_>; 3] = [(0, 0, &[(41, 1)]), (1, 0, &[(42, 1)]), (4, 0, &[(43, 1)])];
+            last(&mut judge, &[lie, &newest].concat()).expect("fine");
+            judge.standstill()
+        };
+        assert_eq!((standstill(&[]), standstill(&[(4, 0, &[(42, 1)])])), (None, Some(Standstill::Divided)));
     }
 
     #[test]

@@ -42,7 +42,7 @@ pub struct ChaosArgs {
     /// How many runs may be spent on shrinking. Default: 5000, or 300 with --whole.
     #[arg(long, requires = "seeds", value_name = "RUNS")]
     pub(super) shrink: Option<usize>,
-    /// Go on after a broken rule, list each seed that breaks one, and shrink the first. Later variations that break one
+    /// Go on after a broken rule, list each seed that breaks one, and shrink the first. Variations that break one
     /// are written as they are.
     #[arg(long, requires = "seeds")]
     pub(super) keep_going: bool,

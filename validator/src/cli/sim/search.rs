@@ -51,7 +51,7 @@ pub(super) fn run(args: &SimArgs, mut seeds: Range<u64>, draw: impl Fn(u64) -> S
             let varied = if is_varied { "in a variation of it, " } else { "" };
             let line = format!("seed {seed}: {varied}{}", rule.why);
             tracing::warn!("{line}");
-            if is_varied && first.is_some() {
+            if is_varied && args.chaos.keep_going {
                 keep_variation(args, seed, &trial.scenario);
             }
             broken += 1;

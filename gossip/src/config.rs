@@ -36,7 +36,7 @@ pub struct GossipConfig {
     pub shred_version: u16,
     /// Addresses of nodes to start from; their identities are learned.
     pub entrypoints: Vec<SocketAddr>,
-    /// Peers of an earlier run, the best first: asked when every entrypoint is silent. At most
+    /// Peers of an earlier run, the best first: asked while they are not in the table. At most
     /// [`crate::entrypoints::KNOWN_MAX`] are used.
     pub known: Vec<KnownPeer>,
     /// Whether to talk to loopback and private addresses.

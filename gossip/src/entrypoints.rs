@@ -1,4 +1,4 @@
-//! The ways into a cluster: entrypoints, and peers of an earlier run for when no entrypoint answers.
+//! The ways into a cluster: entrypoints, and peers of an earlier run that these do not lead to.
 //!
 //! An entrypoint is an address; we learn who listens there by asking it. It is asked at once, often at first, then less
 //! and less often. It is asked again when its node falls silent or moves, or when another node answers there.
@@ -61,13 +61,23 @@ fn back_off(doublings: u32) -> Duration {
     ASK_FIRST.saturating_mul(1 << doublings.min(10)).min(ASK_LAST)
 }
 
-/// The addresses to ask when no other node is known.
+fn next_in_turn(known: &[KnownPeer], turn: &mut usize) -> KnownPeer {
+    let peer = known[*turn % known.len()];
+    *turn = turn.wrapping_add(1);
+    peer
+}
+
+/// The addresses to ask for nodes that are not in the table.
 pub struct Entrypoints {
     entrypoints: Vec<Entrypoint>,
     known: Vec<KnownPeer>,
-    /// The next known peer to ask, counted over all passes of the list.
+    /// The next known peer to ask while no other node is known, counted over all passes of the list.
     turn: usize,
+    /// The next known peer to look for in the table otherwise.
+    missed_turn: usize,
     known_next: Now,
+    /// The known peer that was asked last because it is not in the table, until it pings.
+    missed: Option<SocketAddr>,
     /// Since when no entrypoint's node is known.
     silent_since: Option<Now>,
 }
@@ -85,32 +95,39 @@ impl Entrypoints {
         }
         let known = config.known.iter().filter(|peer| peer.identity != *me && Some(peer.gossip) != own);
         let known: Vec<KnownPeer> = known.copied().take(KNOWN_MAX).collect();
-        Self { entrypoints, known, turn: 0, known_next: now, silent_since: Some(now) }
+        Self { entrypoints, known, turn: 0, missed_turn: 0, known_next: now, missed: None, silent_since: Some(now) }
     }
 
     /// The addresses to ask now. Each counts as asked. `alone`: no other node is known.
-    pub fn due(&mut self, now: Now, alone: bool) -> Vec<SocketAddr> {
+    pub fn due(&mut self, now: Now, alone: bool, table: &Table) -> Vec<SocketAddr> {
         let mut due: Vec<SocketAddr> = Vec::new();
         due.extend(self.entrypoints.iter_mut().filter_map(|e| e.ask(now).then_some(e.address)));
-        let silent = self.silent_for(now);
-        let known_too = self.entrypoints.is_empty() || silent.is_some_and(|silent| silent >= KNOWN_AFTER);
-        if known_too && !self.known.is_empty() && now.reached(self.known_next) {
-            // A node that is alone goes through the whole list fast. Otherwise one is asked now and then, because two
-            // halves of a cluster may not know of each other.
-            let count = if alone { KNOWN_AT_ONCE.min(self.known.len()) } else { 1 };
+        if self.known.is_empty() || !now.reached(self.known_next) {
+            return due;
+        }
+        if !alone {
+            // Two halves of a cluster may not know of each other, although every entrypoint answers: each node may have
+            // been restarted during a partition, through a node on its own side.
+            self.known_next = now.after(ASK_LAST);
+            let mut peers = (0..self.known.len()).map(|_| next_in_turn(&self.known, &mut self.missed_turn));
+            self.missed = peers.find(|peer| table.contact(&peer.identity).is_none()).map(|peer| peer.gossip);
+            due.extend(self.missed);
+        } else if self.entrypoints.is_empty() || self.silent_for(now).is_some_and(|silent| silent >= KNOWN_AFTER) {
+            // A node that is alone goes through the whole list fast.
             let passes = u32::try_from(self.turn / self.known.len()).unwrap_or(u32::MAX);
-            self.known_next = now.after(if alone { back_off(passes) } else { ASK_LAST });
-            for _ in 0..count {
-                due.push(self.known[self.turn % self.known.len()].gossip);
-                self.turn = self.turn.wrapping_add(1);
-            }
+            self.known_next = now.after(back_off(passes));
+            let count = KNOWN_AT_ONCE.min(self.known.len());
+            due.extend((0..count).map(|_| next_in_turn(&self.known, &mut self.turn).gossip));
         }
         due
     }
 
-    /// Handles a ping from `from`, since an entrypoint first answers a request with a ping. Returns whether to ask it
-    /// again at once; nobody can make us do that more often than we would ask anyway.
+    /// Handles a ping from `from`, since a node first answers a request with a ping. Returns whether to ask it again at
+    /// once; nobody can make us do that more often than we would ask anyway.
     pub fn ask_after_ping(&mut self, now: Now, from: SocketAddr) -> bool {
+        if self.missed.take_if(|missed| *missed == from).is_some() {
+            return true;
+        }
         self.entrypoints.iter_mut().any(|entrypoint| {
             let soon = entrypoint.pinged.is_some_and(|at| now.since(at) < ASK_FIRST);
             if entrypoint.address != from || soon || entrypoint.identity.is_some() {
@@ -207,8 +224,9 @@ mod tests {
     /// The addresses asked in `seconds` seconds, with the tenths of seconds since the start.
     fn asked(entrypoints: &mut Entrypoints, seconds: u64, alone: bool) -> Vec<(u64, u16)> {
         let tick = |tenth: u64| START.after(Duration::from_millis(100 * tenth));
+        let table = Table::new(ME, Limits::default());
         (0..seconds * 10)
-            .flat_map(|tenth| entrypoints.due(tick(tenth), alone).into_iter().map(move |a| (tenth, a.port())))
+            .flat_map(|tenth| entrypoints.due(tick(tenth), alone, &table).into_iter().map(move |a| (tenth, a.port())))
             .collect()
     }
 
@@ -251,6 +269,19 @@ mod tests {
     }
 
     #[test]
+    fn although_an_entrypoint_answers_known_peers_that_are_not_in_the_table_are_asked_in_turn() {
+        let mut table = Table::new(ME, Limits::default());
+        let mut node = entrypoints(&[1], &[10, 11, 12]);
+        let (met, value) = contact(5, 1);
+        node.known[1].identity = met.from;
+        node.note_contact(&met);
+        table.offer(START, value);
+        let asked = [0, 1, 2].map(|turn| node.due(START.after(ASK_LAST * turn), false, &table));
+        assert_eq!(asked, [[at(10)], [at(12)], [at(10)]]);
+        assert_eq!([12, 10, 10].map(|port| node.ask_after_ping(START, at(port))), [false, true, false]);
+    }
+
+    #[test]
     fn more_known_peers_than_the_capacity_are_left_out() {
         let ports: Vec<u16> = (10..2_000).collect();
         assert_eq!(entrypoints(&[], &ports).known.len(), KNOWN_MAX);
@@ -264,15 +295,19 @@ mod tests {
         table.offer(START, value);
         assert!(one.note_contact(&info) && one.has_node(&info.from));
         one.forget_silent(START, &table);
-        assert!(one.due(START, false).is_empty(), "it answered");
+        assert!(one.due(START, false, &table).is_empty(), "it answered");
         let later = START.after(SILENT_AFTER);
         one.forget_silent(later, &table);
-        assert_eq!(one.due(later, false), [at(1)], "not heard of for long");
+        assert_eq!(one.due(later, false, &table), [at(1)], "not heard of for long");
 
         one.note_contact(&info);
         table.offer(later, contact(5, 2).1);
         one.forget_silent(later, &table);
-        assert_eq!(one.due(later.after(ASK_LAST), false), [at(1)], "it listens elsewhere, so who listens there?");
+        assert_eq!(
+            one.due(later.after(ASK_LAST), false, &table),
+            [at(1)],
+            "it listens elsewhere, so who listens there?"
+        );
         one.note_contact(&contact(6, 1).0);
         assert!(one.has_node(&contact(6, 1).0.from), "another node took the address over");
     }

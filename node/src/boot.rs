@@ -87,7 +87,7 @@ pub struct TowerPolicy {
 /// How a node takes part in gossip, apart from where it listens and which nodes it contacts first.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct GossipSettings {
-    /// Peers known from an earlier run, contacted when no entrypoint answers.
+    /// Peers known from an earlier run, contacted if no entrypoint leads to them.
     pub known: Vec<KnownPeer>,
     /// When this instance started, in microseconds since the Unix epoch; later than any instance before it. None: now.
     pub outset_us: Option<u64>,

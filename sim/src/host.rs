@@ -10,6 +10,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
+use sundog_gossip::KnownPeer;
 use sundog_ledger::MemoryStore;
 use sundog_node::{Effect, Event, Input, Lie, Node, RestartOrder, Saboteur, TowerPolicy, View};
 use sundog_poh::{Recorder, RecorderInput};
@@ -37,6 +38,8 @@ pub struct Host {
     pub tower: Option<Vec<u8>>,
     /// When its node last started, in microseconds since the Unix epoch. A real node keeps that in a file.
     pub(super) outset_us: u64,
+    /// The staked peers of its earlier runs, which a real node keeps in a file.
+    pub(super) known: BTreeSet<KnownPeer>,
     /// What it does if there is no tower file.
     pub tower_policy: TowerPolicy,
     /// Its orders for a coordinated restart.
@@ -131,6 +134,7 @@ pub(super) fn hosts(config: &WorldConfig, rng: &mut ChaCha8Rng) -> Vec<Host> {
         store: Arc::new(MemoryStore::new()),
         tower: None,
         outset_us: 0,
+        known: BTreeSet::new(),
         tower_policy: TowerPolicy::default(),
         restart: RestartOrder::default(),
         troubles: Vec::new(),

@@ -22,6 +22,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+use sundog_gossip::KnownPeer;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_node::{
     Boot, BootError, Done, Effect, GossipSettings, Input, Job, Observer, Retention, Saboteur, SyncBounds, Voter, stored,
@@ -128,6 +129,11 @@ impl World {
             Arc::make_mut(&mut genesis).creation_time -= 1;
         }
         host.outset_us = GossipSettings::outset_after(host.outset_us, host.clock.read(now).unix_ms);
+        let staked = host.view.iter().flat_map(|view| view.peers.iter()).filter(|peer| peer.stake > 0);
+        host.known.extend(
+            staked.filter_map(|peer| Some(KnownPeer { identity: peer.identity, gossip: peer.addresses.gossip? })),
+        );
+        let known = host.known.iter().copied().collect();
         let boot = Boot {
             genesis,
             identity: Arc::clone(&host.identity),
@@ -144,7 +150,7 @@ impl World {
             },
             allow_private: true,
             fanout: self.config.fanout,
-            gossip: GossipSettings { outset_us: Some(host.outset_us), ..GossipSettings::default() },
+            gossip: GossipSettings { known, outset_us: Some(host.outset_us), ..GossipSettings::default() },
             sync: SyncBounds::default(),
             retention: Retention::default(),
             health_distance_slots: 32,

@@ -9,7 +9,7 @@ const ON_PROCESSES: [&str; 2] = [
      2022-03-28-rpc-nodes-fork-off 2022-06-01-failed-nonce 2022-09-30-hot-spare 2024-02-06-block-that-cannot-run \
      2026-01-16-broken-proofs 2026-01-16-forged-votes 2026-09-09-restart",
     "corrupt-ledger full-disk slow-disk tower-deleted wrong-clocks gossip-flood forwarding no_voting oc_bad_signatures \
-     foreign-genesis restart_node future_tower_master_slave",
+     foreign-genesis restart_node future_tower_master_slave restarts-in-a-partition",
 ];
 
 fn scenario(line: &str, paths: &[&std::path::Path]) -> Ended {

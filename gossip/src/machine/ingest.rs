@@ -366,7 +366,7 @@ impl Gossip {
         self.metrics.pings_answered += 1;
         let pong = Pong::answer(&ping.token, &*self.signer);
         self.send(from, Protocol::PongMessage(pong).encode().into(), out);
-        // An entrypoint pings before it answers. After our pong it will answer, so ask again at once.
+        // A node pings before it answers. After our pong it will answer, so ask again at once.
         if self.entrypoints.ask_after_ping(now, from) {
             self.send_pull(now, from, out);
         }

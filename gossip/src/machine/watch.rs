@@ -21,7 +21,7 @@ impl Gossip {
     /// Asks the entrypoints and known peers that are due.
     pub(crate) fn ask_entrypoints(&mut self, now: Now, out: &mut Effects<Effect>) {
         let alone = self.is_alone();
-        for address in self.entrypoints.due(now, alone) {
+        for address in self.entrypoints.due(now, alone, &self.table) {
             if self.space.allows(&address) {
                 self.send_pull(now, address, out);
             }

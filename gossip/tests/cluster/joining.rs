@@ -37,6 +37,16 @@ fn a_node_whose_entrypoints_are_silent_joins_through_a_peer_that_it_knows() {
 }
 
 #[test]
+fn two_halves_that_each_have_their_own_entrypoints_meet_through_the_peers_they_know() {
+    let mut world = World::new(1, 0);
+    for number in 0..4 {
+        let known = (0..4).map(known).collect();
+        world.start(GossipConfig { entrypoints: vec![address(number ^ 1)], known, ..config(number) });
+    }
+    assert!(world.run_until(seconds(10), World::complete));
+}
+
+#[test]
 fn a_first_node_that_returns_finds_its_cluster_by_the_peers_it_knows() {
     let mut world = World::with_nodes(1, 3, 0);
     world.nodes[0].alive = false;

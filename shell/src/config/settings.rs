@@ -198,7 +198,7 @@ settings! {
     /// Whether an entrypoint is asked at the start to try this node's ports. If one cannot be reached, it does not start.
     /// Default: unless `bind-address` is loopback.
     port_check: bool as "BOOL";
-    /// Whether peers are remembered in the ledger directory, to be asked when no entrypoint answers.
+    /// Whether peers are remembered in the ledger directory, to be asked if no entrypoint leads to them.
     known_peers: bool as "BOOL" = true;
     /// Whether packets between nodes can be blocked, lost and delayed, and the node made to misbehave, by rules that
     /// come as JSON lines on standard input: to rehearse failures, never where it matters.

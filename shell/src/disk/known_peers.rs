@@ -1,4 +1,4 @@
-//! A file of known peers in the ledger directory, so that a node finds its cluster again when every entrypoint is down.
+//! A file of known peers in the ledger directory, so that a node finds its cluster again when no entrypoint leads to it.
 //!
 //! The file also holds when this node last started, for [`GossipSettings::outset_after`].
 

@@ -103,6 +103,8 @@ pub enum Synced {
 struct Attempts {
     /// What is being fetched, by its block id or any other than what was here, and since when.
     fetched: Option<(Option<Hash>, Now)>,
+    /// The block id of the version that a later chosen block stands on, if it was traced back to.
+    traced: Option<Hash>,
     /// Versions that no peer had.
     given_up: Vec<Hash>,
     /// When peers were last asked about it, and how often.
@@ -127,6 +129,12 @@ impl Versions {
         let chosen = facts.chosen(slot).filter(|(chosen, _)| *chosen == hash);
         let block_id = chosen.and_then(|(_, block_id)| block_id).filter(|id| !self.is_given_up(slot, *id));
         let here = facts.here(slot);
+        // Liars can bring two versions past 52 %, and this node may have heard only of the one that was left. The votes
+        // for a descendant are newer.
+        let traced = self.slots.get(&slot).and_then(|attempts| attempts.traced);
+        if here.executed.is_some() && traced.is_some() && traced == here.block_id {
+            return None;
+        }
         if block_id.is_none() || block_id != here.block_id {
             return self.replace(now, Replace { slot, block_id, proven: true }, facts);
         }
@@ -149,6 +157,9 @@ impl Versions {
             let here = facts.here(slot);
             let other = here.block_id.map_or(here.mixed || self.fetches_any(slot), |id| id != block_id);
             if other {
+                if let Some(attempts) = self.slots.get_or_insert_with(slot, Attempts::default) {
+                    attempts.traced = (slot < voted).then_some(block_id);
+                }
                 return self.replace(now, Replace { slot, block_id: Some(block_id), proven: true }, facts);
             }
             if here.executed.is_some() {
@@ -365,6 +376,20 @@ mod tests {
         rooted.here.get_mut(&slot(2)).expect("whole").block_id = Some(id(2, 1));
         assert_eq!(versions.trace(START, slot(8), &rooted), None);
         assert_eq!(versions.trace(START, slot(7), &rooted), None, "nobody chose it");
+    }
+
+    #[test]
+    fn a_version_that_a_later_chosen_block_stands_on_stays_although_its_rival_was_chosen_too() {
+        let (mut versions, mut world) = (Versions::default(), World::new(4, 6));
+        let own = world.clone();
+        world.choose(4, 1);
+        assert_eq!(versions.other_version(START, slot(4), bank(4, 1), &world), replace(4, Some(id(4, 1)), true));
+        let rival = Here { executed: Some(bank(4, 1)), block_id: Some(id(4, 1)), ..own.here(slot(4)) };
+        world.here.insert(slot(4), rival);
+        world.choose(6, 0);
+        assert_eq!(versions.trace(START, slot(6), &world), replace(4, Some(id(4, 0)), true));
+        world.here = own.here;
+        assert_eq!(versions.other_version(START, slot(4), bank(4, 1), &world), None);
     }
 
     #[test]

@@ -11,8 +11,7 @@ const SLOTS_MORE: u64 = 64;
 /// most 2^8 slots of lockout, since deeper lockouts have two thirds of the stake behind them.
 const PATIENCE_SLOTS: u32 = 640;
 
-/// A lockout created after the faults counts for at most this many slots after their end. No deeper one keeps nodes
-/// apart.
+/// Lockouts created after the faults prolong the wait by at most this many slots. No deeper one keeps nodes apart.
 pub(super) const LONGEST_SLOTS: u64 = 1 << 9;
 
 /// Slots between two checks of the lockouts.

@@ -99,10 +99,24 @@ fn a_promise_that_was_made_deeper_just_after_the_heal_is_waited_out_in_seed_1656
     assert_eq!((outcome.recovered_in, outcome.allowed, outcome.standstill), (Some(131), Some(65), None));
 }
 
+/// Two nodes are locked out until slot 674. Then one builds on a block of its own and is locked out until slot 804.
+#[test]
+fn a_promise_that_follows_a_long_one_is_waited_out_in_seed_93574() {
+    let outcome = outcome(93_574);
+    assert_eq!((outcome.violation, outcome.recovered_in, outcome.allowed), (None, Some(615), Some(537)));
+}
+
+/// A node lacks slot 146, and four newer blocks that everybody has thrown away.
+#[test]
+fn seed_57489_goes_on_because_blocks_that_are_gone_do_not_use_up_the_requests() {
+    let outcome = outcome(57_489);
+    assert_eq!((outcome.violation, outcome.late), (None, false));
+}
+
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737].map(|seed| (seed, Standstill::Versions));
+    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737, 74_317].map(|seed| (seed, Standstill::Versions));
     let divided = [492, 9_668, 27_183].map(|seed| (seed, Standstill::Divided));
     for (seed, why) in versions.into_iter().chain(divided).chain([(6_076, Standstill::Bound)]) {
         let outcome = outcome(seed);

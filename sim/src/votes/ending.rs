@@ -44,8 +44,8 @@ impl VotesWorld {
         let standstill = if asked && !self.plan.is_truthful() { self.judge.standstill() } else { None };
         if asked {
             // A host that does not know yet that the faults are over may vote on its own fork once more, which doubles
-            // its lockout.
-            let until = self.apart_until(slot).map(|until| (until - healed).min(LONGEST_SLOTS));
+            // its lockout. Hosts may also part again when they first vote after a long one.
+            let until = self.apart_until(slot).map(|until| (until - healed).min(recovery.promised + LONGEST_SLOTS));
             let until = until.max(standstill.map(|_| passed)).unwrap_or_default();
             recovery.promised_since = recovery.promised_since.max(until);
         }

@@ -145,6 +145,11 @@ impl VotesWorld {
         let root = self.chain[self.hosts[host].root].slot;
         let mut open = std::mem::take(&mut self.hosts[host].wanted);
         open.retain(|block| self.chain[*block].slot > root && self.hosts[host].takes(&self.chain, *block));
+        // A block that everybody threw away never comes. Such blocks must not use up all requests while others wait.
+        let is_gone = |block: &BlockId| self.hosts.iter().all(|other| !other.have.contains(block));
+        if open.len() > FETCHES_MAX && open.iter().rev().take(FETCHES_MAX).all(is_gone) {
+            open.retain(|block| !is_gone(block));
+        }
         for &block in open.iter().rev().take(FETCHES_MAX) {
             let peer = self.rng.gen_range(0..self.hosts.len());
             let (this, there) = (&self.hosts[host], &self.hosts[peer]);

@@ -643,6 +643,16 @@ mod tests {
     }
 
     #[test]
+    fn a_voter_that_stopped_below_an_open_block_may_hold_another_version_of_it() {
+        let standstill = |third: Told<'_>| {
+            let mut judge = judge_of([25, 15, 30, 0, 30]);
+            last(&mut judge, &[(0, 0, &[(9, 1)]), (1, 0, &[(9, 1)]), third]).expect("fine");
+            judge.standstill()
+        };
+        assert_eq!((standstill((2, 0, &[(9, 1)])), standstill((2, 0, &[(1, 1)]))), (None, Some(Standstill::Versions)));
+    }
+
+    #[test]
     fn a_fork_may_be_the_heaviest_by_a_vote_that_a_liar_has_since_replaced() {
         let standstill = |lie: &[Told<'_>]| {
             let mut judge = judge_of([39, 29, 0, 0, 32]);

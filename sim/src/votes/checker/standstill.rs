@@ -41,9 +41,16 @@ impl Checker {
         // Voters with another version of one of its blocks cannot follow the fork.
         let is_followed = !open[best] || heads.iter().all(|head| self.tree.descends(best, head.block));
         if stake * 3 > total * 2 && is_followed {
-            // Whoever heard only of a rival's 52 % throws this fork away, as often as it comes back.
-            let mut unrooted = self.tree.line(best).take_while(|block| open[*block]);
-            return unrooted.any(|block| self.has_rival(block)).then_some(Standstill::Versions);
+            // Whoever heard only of a rival's 52 % throws this fork away, and who stopped below a block that is still open
+            // may hold another version of it. Neither comes back until 52 % vote for a later block.
+            let lowest = heads.iter().map(|head| self.slot(head.block)).min().unwrap_or_default();
+            let keeps_out = |block| self.has_rival(block) || self.slot(block) > lowest && self.is_open(block);
+            return self
+                .tree
+                .line(best)
+                .take_while(|block| open[*block])
+                .any(keeps_out)
+                .then_some(Standstill::Versions);
         }
         let tips = heads.iter().map(|head| head.block);
         let with_liars = tips.filter(|tip| on(*tip).0 + self.liars_once_on(*tip, best) > stake);
@@ -131,21 +138,20 @@ impl Checker {
         (self.tree[block].notes.is_invalid || self.others(block).next().is_some()) && !self.has_won(block, voters)
     }
 
-    /// By block: whether it is on a version of a block that may still get more than 52 % of the votes but does not have
-    /// them yet. One that has them only with liars is no better off: who missed their votes never hears them again.
-    /// Nor is one whose rival has them too.
+    /// Whether a block is a version that may still get more than 52 % of the votes but does not have them yet. One that
+    /// has them only with liars is no better off: who missed their votes never hears them again. Nor is one whose rival
+    /// has them too.
+    fn is_open(&self, block: BlockId) -> bool {
+        let honest = |votes: Votes| self.among(votes.behind, true);
+        self.is_contested(block, |votes| votes.exact) || self.is_contested(block, honest) || self.has_rival(block)
+    }
+
+    /// By block: whether it or an ancestor above the roots is open.
     fn open(&self) -> Vec<bool> {
         let root = self.roots.iter().map(|root| self.slot(*root)).min().unwrap_or_default();
-        let honest = |votes: Votes| self.among(votes.behind, true);
         let mut open = vec![false; self.tree.all().len()];
         for block in self.tree.all().skip(1) {
-            let below = open[self.tree[block].parent];
-            let is_open = || {
-                self.is_contested(block, |votes| votes.exact)
-                    || self.is_contested(block, honest)
-                    || self.has_rival(block)
-            };
-            open[block] = self.slot(block) > root && (below || is_open());
+            open[block] = self.slot(block) > root && (open[self.tree[block].parent] || self.is_open(block));
         }
         open
     }

@@ -230,7 +230,7 @@ describe('the page', () => {
 
   test('marks the rule that a simulation broke, and steps backwards and forwards', async () => {
     const [file, search] = [join(scratch, 'broken.html'), ['sim', '--scenario', 'chaos', '--without', 'lockout']];
-    const [, seed, rule] = (await sundog(...search, '--seeds', '0..20').catch((failed) => failed)).stderr.match(/seed (\d+): (.*)/);
+    const [, seed, rule] = (await sundog(...search, '--seeds', '0..20', '--out', join(scratch, 'shrunk.toml')).catch((failed) => failed)).stderr.match(/seed (\d+): (.*)/);
     await assert.rejects(sundog(...search, '--seed', seed, '--page', file), { code: 1 });
     const replay = await open(pathToFileURL(file).href);
     for (const text of [rule, /^rule broken$/]) await shows(text, replay);

@@ -1,5 +1,6 @@
 //! Which branches of the tower and of fork choice a run has reached. It is read from outside, from their decisions.
 
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_tower::{Abstain, Consensus, Decision, Reset, Verdict, switch::Switch};
 
@@ -15,8 +16,9 @@ const PARTS: [&str; 4] = ["heaviest", "switch", "build_on", "vote"];
 /// A decision: the branch taken at each of the [`PARTS`].
 type Branches = [&'static str; 4];
 
-/// What runs have reached. It is bounded by the number of branches.
-#[derive(Clone, Debug, Default)]
+/// What runs have reached. It is bounded by the number of branches. It is stored by their names.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(into = "Vec<String>", try_from = "Vec<String>")]
 pub struct Coverage {
     /// Two decisions of a node in a row.
     paths: BTreeSet<[Branches; 2]>,
@@ -80,16 +82,48 @@ impl Coverage {
     /// Every branch, and whether it was reached.
     #[must_use]
     pub fn branches(&self) -> BTreeMap<String, bool> {
-        let names = [&MOVES[..], &SWITCHES, &Reset::ALL.map(Reset::name), &[&VERDICTS[..], &Abstain::NAMES].concat()];
         let all = PARTS
             .iter()
-            .zip(names)
-            .flat_map(|(part, names)| names.iter().map(move |name| (format!("{part}.{name}"), false)));
+            .zip(names())
+            .flat_map(|(part, names)| names.into_iter().map(move |name| (format!("{part}.{name}"), false)));
         let reached = self
             .paths
             .iter()
             .flat_map(|[_, last]| PARTS.iter().zip(last))
             .map(|(part, name)| (format!("{part}.{name}"), true));
         all.chain(reached).chain(RARE.map(str::to_owned).into_iter().zip(self.rare)).collect()
+    }
+}
+
+/// The branches of each of the [`PARTS`].
+fn names() -> [Vec<&'static str>; 4] {
+    [MOVES.into(), SWITCHES.into(), Reset::ALL.map(Reset::name).into(), [&VERDICTS[..], &Abstain::NAMES].concat()]
+}
+
+impl From<Coverage> for Vec<String> {
+    fn from(coverage: Coverage) -> Self {
+        let rare = RARE.into_iter().zip(coverage.rare).filter(|(_, is_seen)| *is_seen).map(|(name, _)| name.to_owned());
+        rare.chain(coverage.paths.iter().map(|path| path.as_flattened().join(" "))).collect()
+    }
+}
+
+impl TryFrom<Vec<String>> for Coverage {
+    type Error = String;
+
+    fn try_from(lines: Vec<String>) -> Result<Self, String> {
+        let (mut this, names) = (Self::default(), names());
+        for line in lines {
+            if let Some(rare) = RARE.iter().position(|name| *name == line) {
+                this.rare[rare] = true;
+                continue;
+            }
+            let (mut path, mut words) = ([[""; 4]; 2], line.split(' '));
+            for (branch, names) in path.as_flattened_mut().iter_mut().zip(names.iter().cycle()) {
+                let known = words.next().and_then(|word| names.iter().find(|name| **name == word));
+                *branch = known.ok_or_else(|| format!("no decisions are called {line:?}"))?;
+            }
+            this.paths.insert(path);
+        }
+        Ok(this)
     }
 }

@@ -7,7 +7,7 @@ use crate::{
 };
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{collections::VecDeque, panic};
 use sundog_faults::Span;
 use sundog_scenario::{At, Broken, NO_NODE_FAILS, Scenario};
@@ -63,7 +63,7 @@ impl Trial {
 }
 
 /// The sums over the seeds of a search.
-#[derive(Clone, Copy, Debug, Default, Serialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Sums {
     pub seeds: u64,
     pub slots: u64,
@@ -77,7 +77,7 @@ pub struct Sums {
 }
 
 /// What a search has reached.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Search {
     pub sums: Sums,
     pub coverage: Coverage,
@@ -104,6 +104,11 @@ impl Search {
         if self.coverage.add(std::mem::take(&mut trial.coverage)) {
             self.prefer(seed, trial.scenario.clone());
         }
+    }
+
+    /// The scenarios that wait to be varied.
+    pub fn promising(&self) -> impl Iterator<Item = &Scenario> {
+        self.promising.iter().map(|(_, scenario, _)| scenario)
     }
 
     fn prefer(&mut self, seed: u64, scenario: Scenario) {
@@ -145,6 +150,21 @@ mod tests {
         assert_eq!(varied, [VARIATIONS, 0]);
         let branches = search.coverage.branches();
         assert!(branches["vote.cast"] && branches["heaviest.descendant"] && !branches["tree_full"], "{branches:?}");
+    }
+
+    #[test]
+    fn variations_of_variations_are_valid_scenarios() {
+        for seed in 0..200 {
+            let alone = votes::scenario(&votes::VotesConfig { seed, ..Default::default() });
+            for mut scenario in [alone, chaos::scenario(&chaos::ChaosConfig { seed, ..Default::default() })] {
+                for _ in 0..10 {
+                    let mut search = Search::default();
+                    search.prefer(seed, scenario);
+                    scenario = search.variation().expect("one is promising").1;
+                    assert_eq!(scenario.check(), Ok(()), "{scenario}");
+                }
+            }
+        }
     }
 
     #[test]

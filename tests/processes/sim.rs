@@ -51,3 +51,28 @@ fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_o
         assert_eq!(refused.status.code(), Some(2), "{wrong}: {}", refused.stdout);
     }
 }
+
+#[test]
+fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [file, out] = ["progress.json", "first.toml"].map(|name| dir.path().join(name).display().to_string());
+    let flags = format!("--slots 60 --without lockout --keep-going --shrink 0 --json --out {out}");
+    let (one, part) = (chaos(&format!("{flags} --seeds 0..48")), format!("{flags} --progress {file} --seeds"));
+    let [begun, continued, again] = ["0..16", "0..48", "0..48"].map(|seeds| chaos(&format!("{part} {seeds}")));
+    let broken = |stdout: &str| serde_json::from_str::<serde_json::Value>(stdout).expect(stdout)["broken"].as_u64();
+    assert!(Some(0) < broken(&begun.stdout) && broken(&begun.stdout) < broken(&one.stdout), "{}", one.stdout);
+    for later in [continued, again] {
+        assert_eq!((later.status.code(), &later.stdout), (Some(1), &one.stdout), "{}", later.stderr);
+    }
+
+    let wrong = [
+        (format!("{part} 0..32"), "has reached seed 48 already"),
+        (format!("{part} 1..64"), "is the progress of `--slots 60 --without lockout --seeds 0..`"),
+        (format!("--progress {file} --seeds 0..64"), "not of `--seeds 0..`"),
+        (format!("--progress {out} --seeds 0..64"), "is not the progress of a search"),
+    ];
+    for (flags, why) in wrong {
+        let refused = chaos(&flags);
+        assert!(refused.stderr.contains(why) && refused.stdout.is_empty(), "{flags}: {}", refused.stderr);
+    }
+}

@@ -31,7 +31,7 @@ pub struct ChaosArgs {
     /// Run whole nodes, with banks, shreds and disks, which is far slower. Default for --nodes: 4 or 5, as the seed
     /// says.
     #[arg(long, requires = "scenario", conflicts_with = "without")]
-    whole: bool,
+    pub(super) whole: bool,
     /// Leave out a check, to see that the search finds what it prevents.
     #[arg(long, requires = "scenario", value_enum)]
     without: Option<Without>,
@@ -46,11 +46,27 @@ pub struct ChaosArgs {
     /// are written as they are.
     #[arg(long, requires = "seeds")]
     pub(super) keep_going: bool,
+    /// Keep the progress of the search in this file, and continue from there if it exists. The end of --seeds may be
+    /// raised.
+    #[arg(long, requires = "seeds", value_name = "FILE")]
+    pub(super) progress: Option<PathBuf>,
 }
 
 impl ChaosArgs {
     pub(super) const fn is_asked_for(&self) -> bool {
         self.scenario.is_some()
+    }
+
+    /// The flags that decide what a seed plays, each followed by a space.
+    pub(super) fn flags(&self, args: &SimArgs) -> String {
+        let without = self.without.and_then(|check| check.to_possible_value());
+        let flags = [
+            self.whole.then(|| "--whole ".to_owned()),
+            args.nodes.map(|nodes| format!("--nodes {nodes} ")),
+            args.slots.map(|slots| format!("--slots {slots} ")),
+            without.map(|check| format!("--without {} ", check.get_name())),
+        ];
+        flags.into_iter().flatten().collect()
     }
 }
 
@@ -91,7 +107,9 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     };
     let scenario = match args.chaos.seeds.clone() {
         // Of whole nodes, a range of one seed is told as that seed.
-        Some(seeds) if !args.chaos.whole || seeds.end - seeds.start > 1 => return search::run(args, seeds, draw),
+        Some(seeds) if !args.chaos.whole || seeds.end - seeds.start > 1 || args.chaos.progress.is_some() => {
+            return search::run(args, &seeds, draw);
+        }
         seeds => draw(seeds.map_or(args.seed, |seeds| seeds.start)),
     };
     args.chaos.out.iter().try_for_each(|path| search::write(path, &scenario))?;

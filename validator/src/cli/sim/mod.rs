@@ -3,6 +3,7 @@
 mod chaos;
 mod gossip;
 pub(super) mod page;
+mod progress;
 mod report;
 mod search;
 mod turbine;

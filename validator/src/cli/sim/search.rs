@@ -1,9 +1,9 @@
 //! `sundog sim --scenario chaos --seeds A..B`. Trials are taken in a fixed order, so the number of processors changes
 //! nothing but the time.
 
-use super::SimArgs;
+use super::{SimArgs, progress::Progress};
 use crate::sim::search::{Outcome, Search, Sums, Trial};
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use rayon::prelude::*;
 use std::{
     collections::BTreeMap,
@@ -20,6 +20,8 @@ use sundog_terminal::{
 
 /// Seeds in a round. The first rounds are short, so that a common failure is told soon.
 const ROUND_SEEDS: Range<u64> = 16..512;
+/// The most seeds in a round of whole nodes. A search that is stopped loses its last round.
+const ROUND_SEEDS_WHOLE: u64 = 128;
 /// At most one variation is played for so many seeds.
 const SEEDS_A_VARIATION: usize = 8;
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
@@ -37,42 +39,63 @@ struct Found<'a> {
 }
 
 /// Plays the seeds until a rule is broken.
-pub(super) fn run(args: &SimArgs, mut seeds: Range<u64>, draw: impl Fn(u64) -> Scenario) -> anyhow::Result<()> {
-    let (mut search, mut told, mut broken, mut first) = (Search::default(), Instant::now(), 0, None);
-    'rounds: while !seeds.is_empty() {
-        let size = (search.sums.seeds / 4).clamp(ROUND_SEEDS.start, ROUND_SEEDS.end) as usize;
-        let mut round: Vec<_> = seeds.by_ref().take(size).map(|seed| (seed, draw(seed))).collect();
-        round.extend(std::iter::from_fn(|| search.variation()).take(round.len() / SEEDS_A_VARIATION));
-        let trials = round.into_par_iter().with_max_len(1).map(|(seed, scenario)| (seed, Trial::of(scenario)));
-        for (seed, mut trial) in trials.collect::<Vec<_>>() {
-            search.take(seed, &mut trial);
-            let Some((rule, slot)) = trial.broken.clone() else { continue };
-            let is_varied = trial.scenario.sim.seed != seed;
-            let varied = if is_varied { "in a variation of it, " } else { "" };
-            let line = format!("seed {seed}: {varied}{}", rule.why);
-            tracing::warn!("{line}");
-            if is_varied && args.chaos.keep_going {
-                keep_variation(args, seed, &trial.scenario);
-            }
-            broken += 1;
-            first.get_or_insert(Failure { seed, line, trial, rule, slot });
-            if !args.chaos.keep_going {
+pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scenario) -> anyhow::Result<()> {
+    let (mut progress, mut told, mut first) = (Progress::open(args, seeds)?, Instant::now(), None);
+    // What failed before is played again, since it may have been mended.
+    for (seed, trial) in play(std::mem::take(&mut progress.failures)) {
+        note_failure(args, &mut progress, &mut first, seed, trial);
+    }
+    let is_stopped = |first: &Option<Failure>| first.is_some() && !args.chaos.keep_going;
+    let most = if args.chaos.whole { ROUND_SEEDS_WHOLE } else { ROUND_SEEDS.end };
+    'rounds: while progress.next < seeds.end && !is_stopped(&first) {
+        let size = (progress.search.sums.seeds / 4).clamp(ROUND_SEEDS.start, most) as usize;
+        let mut round: Vec<_> = (progress.next..seeds.end).take(size).map(|seed| (seed, draw(seed))).collect();
+        progress.next += round.len() as u64;
+        round.extend(std::iter::from_fn(|| progress.search.variation()).take(round.len() / SEEDS_A_VARIATION));
+        for (seed, mut trial) in play(round) {
+            progress.search.take(seed, &mut trial);
+            note_failure(args, &mut progress, &mut first, seed, trial);
+            if is_stopped(&first) {
                 break 'rounds;
             }
         }
+        args.chaos.progress.iter().try_for_each(|path| progress.save(path))?;
         if told.elapsed() >= PROGRESS_EVERY {
             told = Instant::now();
-            tracing::info!(seeds = search.sums.seeds, paths = search.coverage.paths(), broken, "searching");
+            let Search { sums, coverage, .. } = &progress.search;
+            tracing::info!(seeds = sums.seeds, paths = coverage.paths(), broken = progress.broken(), "searching");
         }
     }
-    let (sums, branches, paths) = (search.sums, search.coverage.branches(), search.coverage.paths());
+    let Search { sums, coverage, .. } = &progress.search;
+    let (sums, branches, paths, broken) = (*sums, coverage.branches(), coverage.paths(), progress.broken());
     let found = Found { sums, branches, paths, broken, first: first.as_ref().map(|first| &first.trial.outcome) };
     if args.json {
         say_json(&found)
     } else {
         found.say()
     }
-    first.map_or(Ok(()), |first| first.keep(args))
+    first.map_or(Ok(()), |first| first.keep(args))?;
+    ensure!(broken == 0, "{broken} runs broke a rule and were too many to keep; search again with a new file");
+    Ok(())
+}
+
+/// Plays scenarios on all processors. Each comes with the seed that it stems from.
+fn play(round: Vec<(u64, Scenario)>) -> Vec<(u64, Trial)> {
+    round.into_par_iter().with_max_len(1).map(|(seed, scenario)| (seed, Trial::of(scenario))).collect()
+}
+
+/// Reports and counts a trial if it broke a rule.
+fn note_failure(args: &SimArgs, progress: &mut Progress, first: &mut Option<Failure>, seed: u64, trial: Trial) {
+    let Some((rule, slot)) = trial.broken.clone() else { return };
+    let is_varied = trial.scenario.sim.seed != seed;
+    let varied = if is_varied { "in a variation of it, " } else { "" };
+    let line = format!("seed {seed}: {varied}{}", rule.why);
+    tracing::warn!("{line}");
+    if is_varied && args.chaos.keep_going {
+        keep_variation(args, seed, &trial.scenario);
+    }
+    progress.failed(seed, &trial.scenario);
+    first.get_or_insert(Failure { seed, line, trial, rule, slot });
 }
 
 /// No seed plays a variation again, so it gets a file beside the shrunk one.

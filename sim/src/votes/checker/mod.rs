@@ -41,6 +41,8 @@ pub(crate) struct Votes {
     exact: Voters,
     /// For this block or a descendant.
     behind: Voters,
+    /// Who has executed it.
+    executed: Voters,
     /// Whether only its leader can execute it.
     is_invalid: bool,
 }
@@ -144,6 +146,9 @@ impl Checker {
     /// # Errors
     /// If another node got a different hash.
     pub fn executed(&mut self, node: usize, slot: Slot, content: Hash, hash: Hash) -> Result<(), Violation> {
+        if let Some(block) = self.tree.find((slot, hash)).filter(|_| node < self.voters.len()) {
+            self.tree[block].notes.executed.insert(node);
+        }
         let first = *self.executed.entry(content).or_insert(hash);
         if first == hash || self.has_diverged {
             Ok(())
@@ -643,13 +648,15 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_that_stopped_below_an_open_block_may_hold_another_version_of_it() {
-        let standstill = |third: Told<'_>| {
-            let mut judge = judge_of([25, 15, 30, 0, 30]);
-            last(&mut judge, &[(0, 0, &[(9, 1)]), (1, 0, &[(9, 1)]), third]).expect("fine");
+    fn a_voter_that_has_only_another_version_of_an_open_block_cannot_follow() {
+        let mut judge = judge_of([25, 15, 30, 0, 30]);
+        last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (2, 0, &[(1, 1)])]).expect("fine");
+        assert_eq!(judge.standstill(), None, "it may get the same version");
+        let standstills = [1, 0].map(|version| {
+            judge.executed(2, Slot::new(2), hash(2, version), hash(2, version)).expect("fine");
             judge.standstill()
-        };
-        assert_eq!((standstill((2, 0, &[(9, 1)])), standstill((2, 0, &[(1, 1)]))), (None, Some(Standstill::Versions)));
+        });
+        assert_eq!(standstills, [Some(Standstill::Versions), None]);
     }
 
     #[test]

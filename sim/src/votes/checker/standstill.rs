@@ -41,10 +41,10 @@ impl Checker {
         // Voters with another version of one of its blocks cannot follow the fork.
         let is_followed = !open[best] || heads.iter().all(|head| self.tree.descends(best, head.block));
         if stake * 3 > total * 2 && is_followed {
-            // Whoever heard only of a rival's 52 % throws this fork away, and who stopped below a block that is still open
-            // may hold another version of it. Neither comes back until 52 % vote for a later block.
-            let lowest = heads.iter().map(|head| self.slot(head.block)).min().unwrap_or_default();
-            let keeps_out = |block| self.has_rival(block) || self.slot(block) > lowest && self.is_open(block);
+            // Whoever heard only of a rival's 52 % throws this fork away, and who has another version of an open block
+            // cannot execute it. Neither follows until 52 % vote for a later block.
+            let is_missed = |block| heads.iter().any(|head| self.has_only_another(head.voter, block));
+            let keeps_out = |block| self.has_rival(block) || is_missed(block) && self.is_open(block);
             return self
                 .tree
                 .line(best)
@@ -126,6 +126,12 @@ impl Checker {
                 None => return best,
             }
         }
+    }
+
+    /// Whether a voter has executed another version of a block, and never this one.
+    fn has_only_another(&self, voter: usize, block: BlockId) -> bool {
+        let has = |block: BlockId| self.tree[block].notes.executed.contains(voter);
+        !has(block) && self.others(block).any(has)
     }
 
     /// Whether more than 52 % of the stake voted for another version of a block.

@@ -99,6 +99,11 @@ impl Lockouts {
         }
     }
 
+    /// Removes all votes at or below the root.
+    pub(crate) fn drop_rooted(&mut self) {
+        self.votes.retain(|vote| Some(vote.slot) > self.root);
+    }
+
     /// The newest vote's slot.
     #[must_use]
     pub fn last_voted(&self) -> Option<Slot> {

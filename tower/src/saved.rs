@@ -158,13 +158,15 @@ fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
     let (slot, seconds) = head::<8>(timestamp)?;
     let (seconds, _) = head::<8>(seconds)?;
     let (_, tag) = KINDS.get(u32::from_le_bytes(tag) as usize).ok_or(SavedError::Malformed("unknown kind of vote"))?;
-    let last_vote = VoteInstruction::decode(&[&tag.to_le_bytes(), body].concat())
+    let mut last_vote = VoteInstruction::decode(&[&tag.to_le_bytes(), body].concat())
         .map_err(|_| SavedError::Malformed("not a vote"))?;
     let votes: Vec<(u64, u32)> = state.votes.iter().map(|v| (v.slot(), v.confirmation_count())).collect();
-    let lockouts = Lockouts::from_parts(&votes, state.root_slot);
-    if lockouts.votes().len() != votes.len() {
+    if Lockouts::from_parts(&votes, None).votes().len() != votes.len() {
         return Err(SavedError::Malformed("its votes are not a stack"));
     }
+    // A file may list a vote for its own root. The root promises more, so nothing is lost without it.
+    let lockouts = Lockouts::from_parts(&votes, state.root_slot);
+    last_vote.slots.retain(|(slot, _)| Some(*slot) > last_vote.root);
     let last_timestamp = (u64::from_le_bytes(slot), i64::from_le_bytes(seconds));
     Ok(SavedTower { lockouts, last_vote, last_timestamp })
 }
@@ -214,6 +216,16 @@ mod tests {
             assert_eq!(read, SavedTower::of(&tower));
             assert_eq!(read.tower(Pubkey::default()), tower);
         }
+    }
+
+    #[test]
+    fn a_file_that_lists_a_vote_for_its_root_opens_without_that_vote() {
+        let mut file = SavedTower::of(&tower(3));
+        file.lockouts.raise_root(Slot::new(1), |_| false);
+        file.last_vote.root = Some(1);
+        let read = SavedTower::decode(&file.encode(&identity()), &identity().identity()).expect("intact");
+        assert_eq!(read.lockouts, Lockouts::from_parts(&[(2, 2), (3, 1)], Some(1)));
+        assert_eq!(read.last_vote.slots, [(2, 2), (3, 1)]);
     }
 
     #[test]

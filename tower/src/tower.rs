@@ -165,6 +165,8 @@ impl Tower {
     /// If the ballot is not newer than the last vote: callers check [`Self::allows`] first.
     pub fn cast(&mut self, vote_account: Pubkey, ballot: Ballot, seconds: i64) -> VoteOnWire {
         assert!(self.lockouts.is_recent(ballot.slot), "a vote is newer than the last");
+        // Those that `raise_root` kept have expired or are on this fork. The vote program refuses a tower that lists them.
+        self.lockouts.drop_rooted();
         self.lockouts.vote(ballot.slot);
         let timestamp = (seconds >= self.last_timestamp).then_some(seconds);
         self.last_timestamp = timestamp.unwrap_or(self.last_timestamp);

@@ -381,6 +381,18 @@ fn a_start_above_the_towers_root_keeps_what_may_be_on_another_fork() {
 }
 
 #[test]
+fn a_start_at_a_block_that_the_tower_voted_for_leaves_that_vote_out_of_the_next() {
+    let mut machine = alone(ConsensusConfig::default());
+    frozen(&mut machine, block(1, 0, &[]));
+    saved(&mut machine, 1);
+    let (root, file) = ((Slot::new(1), hash_of(1)), sundog_tower::SavedTower::of(machine.tower()));
+    let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(0)), root, Some(file), signer(0));
+    frozen(&mut machine, block(2, 1, &[]));
+    let vote = machine.tower().last_vote().expect("nothing forbids it");
+    assert_eq!((vote.root, vote.slots.as_slice()), (Some(1), &[(2, 1)][..]));
+}
+
+#[test]
 fn what_binds_others_is_still_known_when_the_block_that_told_of_it_had_to_go() {
     let config = ConsensusConfig { max_blocks: 64, ..ConsensusConfig::default() };
     let mut machine = alone(config);

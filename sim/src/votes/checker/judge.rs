@@ -15,7 +15,7 @@ impl Checker {
     /// Judges an honest voter's vote against everything that was sent before it.
     pub(super) fn judge(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
         let voted = self.slot(block);
-        if !is_tower(&vote.slots) {
+        if !is_tower(&vote.slots) || vote.slots.iter().any(|(slot, _)| Some(*slot) <= vote.root) {
             return Err(Violation::NoTower { node, voted, slots: vote.slots.clone() });
         }
         let root = Slot::new(vote.root.unwrap_or(0));

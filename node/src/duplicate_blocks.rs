@@ -31,6 +31,10 @@ impl Facts for Known<'_> {
         self.consensus.chosen_version(slot)
     }
 
+    fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool {
+        self.consensus.fork_choice().is_confirmed(&(slot, hash))
+    }
+
     fn here(&self, slot: Slot) -> Here {
         let frozen = self.slots.get(slot);
         // What was executed counts: what was gathered since may be another version.

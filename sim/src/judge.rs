@@ -75,6 +75,9 @@ impl World {
     /// Tells the judge what a machine reported.
     pub(super) fn report(&mut self, host: usize, event: &Event) {
         self.judge.hear(|checker| judge(checker, host, &self.hosts[host], event));
+        if let Event::Dead { slot, .. } = event {
+            self.judge.dead(host, *slot);
+        }
         if let Event::Dead { slot, .. } | Event::Duplicate { slot, .. } | Event::BlockComplete { slot, .. } = event
             && let Some(hash) =
                 self.hosts.iter().find(|host| host.lies.contains(slot)).and_then(|liar| liar.blocks.get(slot))

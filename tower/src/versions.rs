@@ -62,8 +62,17 @@ pub trait Facts {
     /// The version that the votes chose: its bank hash, and its block id if enough of them name it
     /// ([`crate::Consensus::chosen_version`]).
     fn chosen(&self, slot: Slot) -> Option<(Hash, Option<Hash>)>;
+    /// Whether more than 52 % of the stake is behind an executed block, also through its descendants
+    /// ([`crate::fork_choice::ForkChoice::is_confirmed`]).
+    fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool;
     /// What is here of a slot.
     fn here(&self, slot: Slot) -> Here;
+}
+
+/// Whether votes back an executed block. They are signed, so they count for more than what some peers claim.
+fn is_backed(slot: Slot, executed: Hash, facts: &impl Facts) -> bool {
+    let is_chosen = facts.chosen(slot).is_some_and(|(chosen, _)| chosen == executed);
+    is_chosen || slot > facts.root() && facts.is_confirmed(slot, executed)
 }
 
 /// Another version takes the place of a block.
@@ -173,7 +182,7 @@ impl Versions {
     /// Bulk sync brings another version of a slot than the one here, on a chain that its peers call final.
     pub fn synced(&mut self, now: Now, slot: Slot, block_id: Option<Hash>, facts: &impl Facts) -> Synced {
         let Some(executed) = facts.here(slot).executed else { return Synced::MakeRoom };
-        if facts.chosen(slot).is_some_and(|(chosen, _)| chosen == executed) {
+        if is_backed(slot, executed, facts) {
             return Synced::PeerIsWrong;
         }
         self.replace(now, Replace { slot, block_id, proven: false }, facts).map_or(Synced::TooLate, Synced::Replace)
@@ -198,10 +207,8 @@ impl Versions {
             let here = facts.here(slot);
             match here.executed {
                 Some(executed) if executed != hash => {
-                    // The votes are signed; the answers are only what some peers claim.
-                    let voted_for = facts.chosen(slot).is_some_and(|(chosen, _)| chosen == executed);
                     let order = Replace { slot, block_id: None, proven: false };
-                    return if voted_for { None } else { self.replace(now, order, facts) };
+                    return if is_backed(slot, executed, facts) { None } else { self.replace(now, order, facts) };
                 }
                 None if here.dead || here.mixed => return Some(Order::FetchAgain(slot)),
                 _ => {}
@@ -322,6 +329,11 @@ mod tests {
             self.chosen.get(&slot).copied()
         }
 
+        fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool {
+            let is_here = |slot, hash| self.here(slot).executed == Some(hash);
+            is_here(slot, hash) && self.chosen.range(slot..).any(|(above, (hash, _))| is_here(*above, *hash))
+        }
+
         fn here(&self, slot: Slot) -> Here {
             self.here.get(&slot).copied().unwrap_or_default()
         }
@@ -398,7 +410,7 @@ mod tests {
         world.choose(4, 0);
         let mut synced = |number: u64| versions.synced(START, slot(number), Some(id(number, 1)), &world);
         assert_eq!(synced(2), Synced::TooLate);
-        assert_eq!(synced(4), Synced::PeerIsWrong);
+        assert_eq!((synced(3), synced(4)), (Synced::PeerIsWrong, Synced::PeerIsWrong));
         assert_eq!(Some(synced(5)), replace(5, Some(id(5, 1)), false).map(Synced::Replace));
         assert_eq!((synced(6), synced(7)), (Synced::MakeRoom, Synced::MakeRoom));
     }
@@ -416,6 +428,7 @@ mod tests {
         assert_eq!(agreed(&[(2, 1)], &world), None, "what is rooted is not judged");
         assert_eq!(agreed(&[(6, 1), (5, 1), (4, 0)], &world), replace(5, None, false));
         assert_eq!(agreed(&[(5, 1), (4, 1)], &world), None, "against signed votes");
+        assert_eq!(agreed(&[(3, 1)], &world), None, "against signed votes for a descendant");
         assert_eq!(agreed(&[(7, 0), (6, 0)], &world), None, "7 is not executed yet");
         world.here.get_mut(&slot(7)).expect("whole").dead = true;
         assert_eq!(agreed(&[(7, 0), (6, 0)], &world), Some(Order::FetchAgain(slot(7))));

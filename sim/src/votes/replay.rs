@@ -96,6 +96,7 @@ impl VotesWorld {
         // A block on the wrong parent cannot be executed, nor can one that breaks the rules.
         if *here != made.parent || !made.notes.sound {
             this.dead.insert(slot);
+            self.judge.dead(host, slot);
             self.input(host, Input::Dead(slot));
             return false;
         }
@@ -182,6 +183,10 @@ impl Facts for Known<'_> {
 
     fn chosen(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
         self.machine.chosen_version(slot)
+    }
+
+    fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool {
+        self.machine.fork_choice().is_confirmed(&(slot, hash))
     }
 
     fn here(&self, slot: Slot) -> Here {

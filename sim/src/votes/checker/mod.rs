@@ -19,7 +19,7 @@ pub use violation::Violation;
 
 use crate::tree::{BlockId, BlockKey, Tree};
 use stack::Stack;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
 use voters::{MAX_VOTERS, Voters};
 
@@ -70,6 +70,8 @@ pub struct Checker {
     confirmations_bind: bool,
     pub(crate) tree: Tree<Votes>,
     executed: BTreeMap<Hash, Hash>,
+    /// The nodes that could not execute a slot, each with that slot.
+    dead: BTreeSet<(usize, Slot)>,
     newest: Vec<Option<Promise>>,
     /// Every vote.
     promises: Vec<Promise>,
@@ -99,6 +101,7 @@ impl Checker {
             confirmations_bind: lying * 100 <= total * 4,
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),
+            dead: BTreeSet::new(),
             newest: vec![None; voters.len()],
             promises: Vec::new(),
             roots: vec![0; voters.len()],
@@ -207,6 +210,11 @@ impl Checker {
         if let Some(block) = self.tree.find(block) {
             self.tree[block].notes.is_invalid = true;
         }
+    }
+
+    /// A node cannot execute the version of a slot that it has.
+    pub(crate) fn dead(&mut self, node: usize, slot: Slot) {
+        self.dead.insert((node, slot));
     }
 
     /// A node died, and may restart from an older root. What it roots then must be on one fork with all other roots,
@@ -424,6 +432,8 @@ mod tests {
         found("NoTower", last(&mut judge(), &[(0, 0, &[(1, 3), (2, 2), (3, 1)]), (0, 0, &[(1, 3), (2, 2), (4, 1)])]));
         let many: Vec<(u64, u32)> = (1..=32).map(|slot| (slot, 33 - slot as u32)).collect();
         found("NoTower", judge().vote(0, &vote(0, 0, &many)));
+        let rooted = VoteOnWire { root: Some(1), ..vote(0, 0, &[(1, 2), (2, 1)]) };
+        found("NoTower", judge().vote(0, &rooted));
     }
 
     #[test]
@@ -645,6 +655,17 @@ mod tests {
             judge.standstill()
         };
         assert_eq!((standstill(&[]), standstill(&[(4, 1, &[(2, 1)])])), (None, Some(Standstill::Versions)));
+    }
+
+    #[test]
+    fn a_voter_that_has_a_dead_version_of_an_open_block_cannot_follow() {
+        let mut judge = judge_of([25, 15, 30, 0, 30]);
+        last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (2, 0, &[(1, 1)])]).expect("fine");
+        let standstills = [3, 2].map(|slot| {
+            judge.dead(2, Slot::new(slot));
+            judge.standstill()
+        });
+        assert_eq!(standstills, [None, Some(Standstill::Versions)]);
     }
 
     #[test]

@@ -128,10 +128,10 @@ impl Checker {
         }
     }
 
-    /// Whether a voter has executed another version of a block, and never this one.
+    /// Whether a voter has executed another version of a block or found one dead, and never executed this one.
     fn has_only_another(&self, voter: usize, block: BlockId) -> bool {
         let has = |block: BlockId| self.tree[block].notes.executed.contains(voter);
-        !has(block) && self.others(block).any(has)
+        !has(block) && (self.others(block).any(has) || self.dead.contains(&(voter, self.slot(block))))
     }
 
     /// Whether more than 52 % of the stake voted for another version of a block.

@@ -113,10 +113,25 @@ fn seed_57489_goes_on_because_blocks_that_are_gone_do_not_use_up_the_requests() 
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
 
+/// A node restarts from a root that its tower file lists as a vote. It votes, and restarts again.
+#[test]
+fn a_node_reads_the_tower_file_that_it_wrote_in_seed_149700() {
+    let outcome = outcome(149_700);
+    assert_eq!((outcome.violation, outcome.late), (None, false));
+}
+
+/// A liar brings both versions of slot 78 past 52 %, each through its descendants. If nodes gave up their version on the
+/// word of peers, they would all end locked to blocks that nobody has any more.
+#[test]
+fn no_node_throws_a_confirmed_fork_away_on_the_word_of_peers_in_seed_163236() {
+    let outcome = outcome(163_236);
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
+}
+
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737, 74_317].map(|seed| (seed, Standstill::Versions));
+    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737, 74_317, 155_939].map(|seed| (seed, Standstill::Versions));
     let divided = [492, 9_668, 27_183].map(|seed| (seed, Standstill::Divided));
     for (seed, why) in versions.into_iter().chain(divided).chain([(6_076, Standstill::Bound)]) {
         let outcome = outcome(seed);

@@ -23,7 +23,7 @@ use sundog_gulfstream::{Gulfstream, GulfstreamConfig};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
 use sundog_poh::RecorderConfig;
 use sundog_runtime::{Bank, FEATURE_SET, RootedAccounts, genesis::GenesisConfig};
-use sundog_tower::{Consensus, ConsensusConfig, SavedError, SavedTower};
+use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedError, SavedTower};
 use sundog_turbine::{
     ShredSource, Turbine, TurbineConfig, Versions,
     repair::wire::ANCESTORS_MAX,
@@ -204,6 +204,7 @@ impl Boot {
         let gulfstream = GulfstreamConfig { slot: config.slot, ..GulfstreamConfig::default() };
         let account = self.voter.as_ref().map(|voter| voter.account);
         let consensus = ConsensusConfig { start, ..ConsensusConfig::default() };
+        let root_fork = root_fork(&root, tower.as_ref(), &restarts.forks);
         // Genesis has no shreds, nor has a block that came without them.
         let block_id = super::sync::last_shred(&ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
         let mut node = Node {
@@ -213,7 +214,7 @@ impl Boot {
             gossip: Gossip::new(self.gossip(version, now), Arc::clone(&signer), self.seed_for(b"gossip"), now)?,
             turbine,
             sync: BulkSync::new(sync, root.slot(), &ledger),
-            consensus: Consensus::new(consensus, account, (root.slot(), root.hash()), tower, signer),
+            consensus: Consensus::new(consensus, account, root_fork, tower, signer),
             versions: sundog_tower::Versions::default(),
             gulfstream: Gulfstream::new(gulfstream, me, self.seed_for(b"gulfstream")),
             slots: Slots::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
@@ -393,6 +394,15 @@ impl Boot {
     }
 }
 
+/// The root and its ancestors, by which the tower tells its fulfilled votes from those that still bind.
+fn root_fork(root: &Bank, tower: Option<&SavedTower>, forks: &HardForks) -> RootFork {
+    let key = (root.slot(), root.hash());
+    // A node that missed a restart and joins by a snapshot may bring a void tower. Its deep votes above the hard fork
+    // are on no fork any more, and would bind for years.
+    let may_be_void = tower.is_some_and(|tower| forks.last().is_some_and(|fork| tower.lockouts.root() <= Some(fork)));
+    if may_be_void { key.into() } else { RootFork::new(key, root.slot_history()) }
+}
+
 /// The shred versions that a chain had before its hard forks, each with the last slot that has it.
 fn earlier_versions(forks: &HardForks, genesis: &Hash) -> Vec<(Slot, u16)> {
     let mut before = HardForks::default();
@@ -432,5 +442,28 @@ impl ShredSource for Served {
 
     fn ancestor_hashes(&self, slot: Slot) -> Option<Vec<(Slot, Hash)>> {
         self.0.ledger().ancestor_hashes(slot, ANCESTORS_MAX).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rig::Rig;
+    use sundog_tower::{Lockouts, Tower};
+
+    #[test]
+    fn the_tower_is_told_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
+        let mut root = Arc::clone(Rig::new(&[100]).node.slots.root_bank());
+        for slot in [1, 2, 5, 9] {
+            let mut bank = Bank::child(&root, Slot::new(slot), Pubkey::default());
+            bank.freeze();
+            root = Arc::new(bank);
+        }
+        let tower = SavedTower::of(&Tower::restore(Lockouts::from_parts(&[(3, 10)], Some(2)), None, 0));
+        let told = |forks: &[Slot]| root_fork(&root, Some(&tower), &HardForks::new(forks));
+        let key = (root.slot(), root.hash());
+        let whole = RootFork::new(key, [5, 2, 1, 0].map(Slot::new));
+        assert_eq!((told(&[]), told(&[Slot::new(1)])), (whole.clone(), whole));
+        assert_eq!((told(&[Slot::new(2)]), told(&[Slot::new(5)])), (key.into(), key.into()));
     }
 }

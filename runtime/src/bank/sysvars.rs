@@ -14,7 +14,7 @@ use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use sundog_types::{Hash, Pubkey};
+use sundog_types::{Hash, Pubkey, Slot};
 
 /// Entries of the SlotHashes sysvar.
 const SLOT_HASHES_MAX: usize = 512;
@@ -112,6 +112,13 @@ impl Bank {
     #[must_use]
     pub fn slot_hashes(&self) -> Vec<(u64, Hash)> {
         self.sysvar(&sysvar::slot_hashes::ID)
+    }
+
+    /// The slots of this fork that SlotHistory remembers, newest first. A frozen bank is among them.
+    pub fn slot_history(&self) -> impl Iterator<Item = Slot> + use<> {
+        let history: SlotHistory = self.sysvar(&sysvar::slot_history::ID);
+        let slots = (history.oldest()..history.next_slot).rev();
+        slots.filter(move |slot| history.check(*slot) == Check::Found).map(Slot::new)
     }
 
     /// Whether every block whose transactions are remembered is in SlotHistory.

@@ -23,7 +23,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_scenario::Scenario;
-use sundog_tower::{Checks, Consensus, ConsensusConfig, Effect, Input, Versions};
+use sundog_tower::{Checks, Consensus, ConsensusConfig, Effect, Input, RootFork, Versions};
 use sundog_types::{
     Now, Pubkey, Slot,
     stakes::{EpochStakes, VoteStake},
@@ -177,7 +177,8 @@ impl VotesWorld {
         let config = ConsensusConfig { checks, ..ConsensusConfig::default() };
         let voter = (lie != Some(Lie::Free)).then_some(account);
         let (saved, signer) = (this.saved(key), Arc::new(Unsigned(key.pubkey())));
-        this.machine = Some(Consensus::new(config, voter, (slot, hash), saved, signer));
+        let root_fork = RootFork::new((slot, hash), self.chain.line(this.root).map(|block| self.chain.key(block).0));
+        this.machine = Some(Consensus::new(config, voter, root_fork, saved, signer));
         this.executed.insert(slot, this.root);
         let children: Vec<BlockId> = self.chain.children(this.root).collect();
         for slot in this.proven.clone() {

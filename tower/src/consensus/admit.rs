@@ -8,7 +8,6 @@ use crate::lockouts::Lockouts;
 use crate::metrics::DropReason;
 use crate::ports::{Block, Effect, VoterState};
 use crate::switch::Switch;
-use crate::threshold;
 use crate::tower::Tower;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -187,7 +186,7 @@ impl Consensus {
         }
         self.promises.wait_for(self.tower.lockouts());
         let floor = self.tower.lockouts().root().max(Some(self.forks.root()));
-        stack.raise_root(floor.expect("the tree has a root"), |vote| vote.confirmations as usize > threshold::DEPTH);
+        stack.raise_root(floor.expect("the tree has a root"), |vote| self.root_fork.has(vote));
         self.durable_root = stack.root();
         let last_slot = stack.last_voted().unwrap_or_default();
         // Without its hash the vote cannot be resent, but it has landed, so it need not be.

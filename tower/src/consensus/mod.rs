@@ -17,8 +17,8 @@ use crate::metrics::{DropReason, Metrics};
 use crate::ports::{Effect, Input, VoterState};
 use crate::promises::{Promises, Start};
 use crate::propagation::Propagation;
+use crate::root_fork::RootFork;
 use crate::saved::SavedTower;
-use crate::threshold;
 use crate::tower::Tower;
 use kept::Kept;
 use std::collections::{BTreeMap, BTreeSet};
@@ -97,6 +97,7 @@ pub struct Consensus {
     vote_account: Option<Pubkey>,
     signer: Arc<dyn Sign>,
     forks: Forks<Kept>,
+    root_fork: RootFork,
     choice: ForkChoice,
     commitment: Commitment,
     tower: Tower,
@@ -146,27 +147,27 @@ impl Consensus {
     pub fn new(
         config: ConsensusConfig,
         vote_account: Option<Pubkey>,
-        start: BlockKey,
+        root_fork: impl Into<RootFork>,
         saved: Option<SavedTower>,
         signer: Arc<dyn Sign>,
     ) -> Self {
         assert!(config.max_blocks >= 64, "a tree that holds no full tower is of no use");
-        let (root, hash) = start;
+        let root_fork = root_fork.into();
+        let start @ (root, hash) = root_fork.root();
         let mut tower = match (saved, vote_account) {
             (Some(saved), Some(account)) => saved.tower(account),
             _ => Tower::new(root),
         };
         let durable_root = tower.lockouts().root();
         let promises = Promises::new(config.start, tower.lockouts().last_voted());
-        // If the start is above the tower's root, others have rooted past it. Which of the tower's votes were on their
-        // fork is not known. The deep ones had more than two thirds of the stake behind them, so they were; the others
-        // bind until they expire.
-        tower.raise_root(root, |vote| vote.confirmations as usize > threshold::DEPTH);
+        // If the start is above the tower's root, others have rooted past it, perhaps on another fork.
+        tower.raise_root(root, |vote| root_fork.has(vote));
         Self {
             config,
             vote_account,
             signer,
             forks: Forks::new(root, Kept { hash, ..Kept::default() }),
+            root_fork,
             choice: ForkChoice::new(start),
             commitment: Commitment::new(root),
             tower,

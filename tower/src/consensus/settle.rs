@@ -48,6 +48,7 @@ impl Consensus {
         let forks = &self.forks;
         let settled = |slot| slot == root || forks.is_ancestor(slot, root);
         self.tower.raise_root(root, |vote| settled(vote.slot));
+        self.root_fork.advance(key, forks.ancestors(root));
         self.forks.set_root(root);
         self.choice.set_root(&key);
         if self.commitment.set_root(root) {

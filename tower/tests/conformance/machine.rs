@@ -2,7 +2,9 @@
 
 use super::cluster::{Cluster, REFRESH, ROOT, account, at, electorate, hash_of, signer};
 use sundog_tower::switch::Switch;
-use sundog_tower::{Abstain, Block, Consensus, ConsensusConfig, DropReason, Effect, Input, VoterState};
+use sundog_tower::{
+    Abstain, Block, Consensus, ConsensusConfig, DropReason, Effect, Input, RootFork, Start, VoterState,
+};
 use sundog_types::{Hash, Machine, Slot};
 
 #[test]
@@ -378,6 +380,59 @@ fn a_start_above_the_towers_root_keeps_what_may_be_on_another_fork() {
     let out = frozen(&mut machine, block(258, 200, &[]));
     assert!(matches!(out[1], Effect::Save { .. }), "{out:?}");
     assert_eq!(machine.tower().lockouts().to_parts(), [(258, 1)]);
+}
+
+/// A machine that has voted for slots 1 to 12, the first of them twelve deep.
+fn deep() -> Consensus {
+    let mut machine = alone(ConsensusConfig::default());
+    for slot in 1..=12 {
+        let seen: &[(u64, u32)] = &[(slot - 1, 1)];
+        frozen(&mut machine, block(slot, slot - 1, &[seen, seen, seen]));
+        saved(&mut machine, slot);
+    }
+    assert_eq!(machine.tower().lockouts().to_parts()[..3], [(1, 12), (2, 11), (3, 10)]);
+    machine
+}
+
+/// That machine after a restart from the root at slot 600, which has these ancestors.
+fn deep_restarted(ancestors: impl Iterator<Item = u64>) -> Consensus {
+    let file = sundog_tower::SavedTower::of(deep().tower());
+    let root = RootFork::new((Slot::new(600), hash_of(600)), ancestors.map(Slot::new));
+    Consensus::new(ConsensusConfig::default(), Some(account(0)), root, Some(file), signer(0))
+}
+
+#[test]
+fn a_deep_vote_on_a_fork_that_was_left_still_binds_after_a_restart() {
+    let mut machine = deep_restarted([599, 1, 0].into_iter());
+    let out = frozen(&mut machine, block(1_028, 600, &[]));
+    let why = Abstain::LockedOut { by: Slot::new(2), until: Slot::new(2_050) };
+    assert_eq!(out[1], Effect::Abstained { slot: Slot::new(1_028), why });
+    frozen(&mut machine, block(2_051, 1_028, &[]));
+    assert_eq!(machine.tower().lockouts().to_parts(), [(2_051, 1)]);
+}
+
+#[test]
+fn votes_on_the_roots_fork_do_not_bind_after_a_restart() {
+    assert_eq!(deep_restarted((0..600).rev()).tower().lockouts().to_parts(), []);
+}
+
+#[test]
+fn a_tower_that_is_taken_over_keeps_deep_votes_on_a_fork_that_was_left() {
+    let config = ConsensusConfig { start: Start { permitted: true, ..Start::default() }, ..ConsensusConfig::default() };
+    let mut machine = alone(config);
+    // The others root slot 30, which stands on slot 0.
+    let mut rooting = block(31, 30, &[]);
+    rooting.votes.iter_mut().for_each(|voter| voter.root = Some(30));
+    for block in [block(30, 0, &[]), rooting] {
+        frozen(&mut machine, block);
+        saved(&mut machine, 1);
+    }
+    saved(&mut machine, 2);
+    assert_eq!(machine.root(), Slot::new(30));
+    let mut own = block(32, 31, &[]).votes.remove(0);
+    own.lockouts = vec![(20, 10), (30, 2), (40, 1)];
+    machine.handle(at(1), Input::OwnVote(own), &mut Vec::new());
+    assert_eq!(machine.tower().lockouts().to_parts(), [(20, 10), (40, 1)]);
 }
 
 #[test]

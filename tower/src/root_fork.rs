@@ -1,0 +1,119 @@
+//! Which slots below the root have a block on its fork (protocol/votes.md#below-the-root).
+//!
+//! The tree of forks ends at the root, but a tower that is read from a file or taken over may hold older votes. One on
+//! the root's fork is fulfilled. One on another fork binds until it expires.
+
+use crate::{fork_choice::BlockKey, lockouts::Lockout, threshold};
+use std::collections::BTreeMap;
+use sundog_types::Slot;
+
+/// The most runs of skipped slots that are remembered. When full, the oldest is evicted, and nothing is known of the
+/// slots up to its end.
+pub const MAX_GAPS: usize = 4_096;
+
+/// A root, and the slots of its ancestors as far back as they are known.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RootFork {
+    root: BlockKey,
+    /// The oldest block that is known.
+    oldest: Slot,
+    /// The blocks before and after each run of skipped slots.
+    gaps: BTreeMap<Slot, Slot>,
+}
+
+/// A root of whose ancestors nothing is known.
+impl From<BlockKey> for RootFork {
+    fn from(root: BlockKey) -> Self {
+        Self { root, oldest: root.0, gaps: BTreeMap::new() }
+    }
+}
+
+impl RootFork {
+    /// `ancestors` go from the root's parent downwards, and may end anywhere. They may begin with the root itself.
+    #[must_use]
+    pub fn new(root: BlockKey, ancestors: impl IntoIterator<Item = Slot>) -> Self {
+        let mut this = Self::from(root);
+        for parent in ancestors.into_iter().filter(|slot| *slot < root.0) {
+            if parent.next() < this.oldest {
+                if this.gaps.len() == MAX_GAPS {
+                    break;
+                }
+                this.gaps.insert(parent, this.oldest);
+            }
+            this.oldest = parent;
+        }
+        this
+    }
+
+    /// The newest block.
+    pub(crate) fn root(&self) -> BlockKey {
+        self.root
+    }
+
+    /// Moves the root to a descendant. `ancestors` go from that block's parent down to the old root.
+    pub(crate) fn advance(&mut self, root: BlockKey, ancestors: impl Iterator<Item = Slot>) {
+        let mut child = root.0;
+        for parent in ancestors {
+            if parent.next() < child {
+                self.gaps.insert(parent, child);
+            }
+            child = parent;
+        }
+        self.root = root;
+        while self.gaps.len() > MAX_GAPS {
+            self.oldest = self.gaps.pop_first().map_or(self.oldest, |(_, after)| after);
+        }
+    }
+
+    /// Whether a vote is on this fork. Where its slot is not known, a deep vote counts as on it, because more than two
+    /// thirds of the stake were behind it. A shallow one does not, and soon expires.
+    pub(crate) fn has(&self, vote: &Lockout) -> bool {
+        if !(self.oldest..=self.root.0).contains(&vote.slot) {
+            return vote.confirmations as usize > threshold::DEPTH;
+        }
+        self.gaps.range(..vote.slot).next_back().is_none_or(|(_, after)| *after <= vote.slot)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_types::Hash;
+
+    fn key(slot: u64) -> BlockKey {
+        (Slot::new(slot), Hash::default())
+    }
+
+    fn has(fork: &RootFork, slot: u64, confirmations: u32) -> bool {
+        fork.has(&Lockout { slot: Slot::new(slot), confirmations })
+    }
+
+    #[test]
+    fn a_known_slot_decides_however_deep_the_vote_is() {
+        let mut fork = RootFork::new(key(9), [9, 8, 4, 3].map(Slot::new));
+        fork.advance(key(14), [11, 10, 9].map(Slot::new).into_iter());
+        for confirmations in [1, 31] {
+            let on_it: Vec<u64> = (3..=14).filter(|slot| has(&fork, *slot, confirmations)).collect();
+            assert_eq!(on_it, [3, 4, 8, 9, 10, 11, 14]);
+        }
+    }
+
+    #[test]
+    fn depth_decides_where_the_slot_is_not_known() {
+        let fork = RootFork::new(key(9), [8].map(Slot::new));
+        for slot in [7, 10] {
+            assert_eq!((has(&fork, slot, 8), has(&fork, slot, 9)), (false, true));
+        }
+    }
+
+    #[test]
+    fn the_oldest_gaps_are_forgotten() {
+        let top = 2 * MAX_GAPS as u64 + 20;
+        let even = || (0..top / 2).rev().map(|half| Slot::new(2 * half));
+        let mut grown = RootFork::from(key(0));
+        grown.advance(key(top), even());
+        assert_eq!(grown, RootFork::new(key(top), even()));
+        assert_eq!((grown.gaps.len(), grown.oldest), (MAX_GAPS, Slot::new(20)));
+        assert_eq!((has(&grown, 19, 9), has(&grown, 21, 9)), (true, false));
+    }
+}

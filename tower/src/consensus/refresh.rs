@@ -15,11 +15,14 @@ impl Consensus {
     /// The vote is looked for in the heaviest block on its own fork. The heaviest block of all may be on a fork that
     /// everybody is locked out of, and then only votes that land on this fork end the deadlock. Unlike the reference, a
     /// node whose votes have never landed resends its last one too.
+    ///
+    /// After a restart the vote is resent even if nothing is built on its block. It may have reached nobody, and then
+    /// nothing else tells the others of that fork.
     fn expiring(&self) -> Option<(Slot, Slot)> {
         let last = self.last_vote()?;
         let status = self.choice.get(&self.last_vote_key()?)?;
         let tip = if status.is_candidate() { status.best.0 } else { status.deepest.0 };
-        self.tower.last_vote().filter(|_| tip > last && self.diverged.is_none())?;
+        self.tower.last_vote().filter(|_| self.diverged.is_none())?;
         let missing = self.landed_in(tip).is_none_or(|landed| landed < last);
         let blocks = |from: Slot| self.height(tip).saturating_sub(self.height(from));
         let fresh = self

@@ -281,6 +281,22 @@ fn a_vote_is_sent_again_on_its_own_fork_while_a_heavier_one_may_not_be_voted_for
 }
 
 #[test]
+fn after_a_restart_the_last_vote_is_sent_once_more_although_nothing_is_built_on_its_block() {
+    let mut machine = alone(ConsensusConfig::default());
+    frozen(&mut machine, block(1, 0, &[]));
+    saved(&mut machine, 1);
+    assert_eq!(machine.poll_timeout(), None, "gossip holds the vote of this run");
+    let file = sundog_tower::SavedTower::of(machine.tower());
+    let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(0)), ROOT, Some(file), signer(0));
+    frozen(&mut machine, block(1, 0, &[]));
+    let (due, mut out) = (machine.poll_timeout().expect("nobody may have the vote"), Vec::new());
+    machine.handle_timeout(due, &mut out);
+    assert!(matches!(out.as_slice(), [Effect::Vote { last_slot, .. }] if last_slot.get() == 1), "{out:?}");
+    frozen(&mut machine, block(2, 0, &[]));
+    assert_eq!(machine.poll_timeout(), None);
+}
+
+#[test]
 fn a_duplicate_is_not_voted_for_until_it_is_confirmed() {
     let mut machine = alone(ConsensusConfig::default());
     let mut out = Vec::new();

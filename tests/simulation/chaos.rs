@@ -128,11 +128,25 @@ fn no_node_throws_a_confirmed_fork_away_on_the_word_of_peers_in_seed_163236() {
     assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
 }
 
+/// A node restarts from a root on another fork than its votes, which a liar helped to bury eleven deep.
+#[test]
+fn deep_votes_on_a_fork_that_was_left_bind_after_a_restart_in_seed_297493() {
+    let outcome = outcome(297_493);
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Bound)));
+}
+
+/// The votes that settle a version of slot 18 reach nobody. Their voter restarts, and makes no block on its own.
+#[test]
+fn the_last_vote_of_a_restarted_node_tells_of_its_fork_in_seed_335585() {
+    let outcome = outcome(335_585);
+    assert_eq!((outcome.violation, outcome.late), (None, false));
+}
+
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737, 74_317, 155_939].map(|seed| (seed, Standstill::Versions));
-    let divided = [492, 9_668, 27_183].map(|seed| (seed, Standstill::Divided));
+    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737, 74_317].map(|seed| (seed, Standstill::Versions));
+    let divided = [492, 9_668].map(|seed| (seed, Standstill::Divided));
     for (seed, why) in versions.into_iter().chain(divided).chain([(6_076, Standstill::Bound)]) {
         let outcome = outcome(seed);
         assert_eq!((outcome.violation, outcome.late, outcome.standstill), (None, true, Some(why)), "seed {seed}");

@@ -681,6 +681,20 @@ mod tests {
     }
 
     #[test]
+    fn the_vote_of_a_liar_is_no_proof_that_others_can_count_on() {
+        let standstill = |stakes, third| {
+            let mut judge = judge_of(stakes);
+            for slot in [41, 42] {
+                judge.block(Slot::new(slot), hash(slot, 0), key(1, 0)).expect("a new block");
+            }
+            last(&mut judge, &[(0, 0, &[(42, 1)]), (1, 0, &[(41, 1)]), (third, 0, &[(42, 1)])]).expect("fine");
+            judge.standstill()
+        };
+        assert_eq!(standstill([36, 34, 30, 0, 0], 2), None, "66 % are bound elsewhere");
+        assert_eq!(standstill([36, 34, 0, 0, 30], 4), Some(Standstill::Divided));
+    }
+
+    #[test]
     fn a_fork_may_be_the_heaviest_by_a_vote_that_a_liar_has_since_replaced() {
         let standstill = |lie: &[Told<'_>]| {
             let mut judge = judge_of([39, 29, 0, 0, 32]);

@@ -453,14 +453,11 @@ mod tests {
 
     #[test]
     fn the_tower_is_told_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
-        let mut root = Arc::clone(Rig::new(&[100]).node.slots.root_bank());
-        for slot in [1, 2, 5, 9] {
-            let mut bank = Bank::child(&root, Slot::new(slot), Pubkey::default());
-            bank.freeze();
-            root = Arc::new(bank);
-        }
+        let mut rig = Rig::new(&[1_000_000, 1]);
+        rig.execute(0, [1, 2, 5, 9]);
+        let root = &rig.node.slots.get(Slot::new(9)).expect("it is executed").bank;
         let tower = SavedTower::of(&Tower::restore(Lockouts::from_parts(&[(3, 10)], Some(2)), None, 0));
-        let told = |forks: &[Slot]| root_fork(&root, Some(&tower), &HardForks::new(forks));
+        let told = |forks: &[Slot]| root_fork(root, Some(&tower), &HardForks::new(forks));
         let key = (root.slot(), root.hash());
         let whole = RootFork::new(key, [5, 2, 1, 0].map(Slot::new));
         assert_eq!((told(&[]), told(&[Slot::new(1)])), (whole.clone(), whole));

@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, REFRESH, ROOT, account, at, electorate, hash_of, signer};
 use sundog_tower::switch::Switch;
 use sundog_tower::{
-    Abstain, Block, Consensus, ConsensusConfig, DropReason, Effect, Input, RootFork, Start, VoterState,
+    Abstain, Block, Consensus, ConsensusConfig, DropReason, Effect, Input, Lockouts, RootFork, Start, Tower, VoterState,
 };
 use sundog_types::{Hash, Machine, Slot};
 
@@ -398,21 +398,10 @@ fn a_start_above_the_towers_root_keeps_what_may_be_on_another_fork() {
     assert_eq!(machine.tower().lockouts().to_parts(), [(258, 1)]);
 }
 
-/// A machine that has voted for slots 1 to 12, the first of them twelve deep.
-fn deep() -> Consensus {
-    let mut machine = alone(ConsensusConfig::default());
-    for slot in 1..=12 {
-        let seen: &[(u64, u32)] = &[(slot - 1, 1)];
-        frozen(&mut machine, block(slot, slot - 1, &[seen, seen, seen]));
-        saved(&mut machine, slot);
-    }
-    assert_eq!(machine.tower().lockouts().to_parts()[..3], [(1, 12), (2, 11), (3, 10)]);
-    machine
-}
-
-/// That machine after a restart from the root at slot 600, which has these ancestors.
+/// A machine that voted for slots 1 to 12, after a restart from the root at slot 600, which has these ancestors.
 fn deep_restarted(ancestors: impl Iterator<Item = u64>) -> Consensus {
-    let file = sundog_tower::SavedTower::of(deep().tower());
+    let votes: Vec<(u64, u32)> = (1..=12).zip((1..=12).rev()).collect();
+    let file = sundog_tower::SavedTower::of(&Tower::restore(Lockouts::from_parts(&votes, Some(0)), None, 0));
     let root = RootFork::new((Slot::new(600), hash_of(600)), ancestors.map(Slot::new));
     Consensus::new(ConsensusConfig::default(), Some(account(0)), root, Some(file), signer(0))
 }

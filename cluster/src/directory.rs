@@ -11,6 +11,7 @@ use solana_signer::Signer as _;
 use std::{
     fs::{self, File, TryLockError},
     io::ErrorKind,
+    path::PathBuf,
     time::{Duration, Instant},
 };
 use sundog_os::disk::files;
@@ -78,7 +79,7 @@ pub fn forget(layout: &Layout) {
 enum Found {
     /// No localnet.
     Nothing,
-    /// The remains of a start that failed: no block of it was ever confirmed.
+    /// The remains of a start that confirmed no block, or of a reset that was cut short.
     Untried,
     /// A localnet.
     Localnet(Plan),
@@ -167,20 +168,31 @@ pub fn prepare(args: &LocalnetArgs, layout: &Layout, brought: Option<Brought>) -
     Ok(plan)
 }
 
-/// Removes what a localnet has created, and nothing else.
+/// Removes what a localnet has created, and nothing else. If this is cut short, the next start finishes it.
 fn reset(layout: &Layout) -> anyhow::Result<()> {
-    for file in [layout.cluster(), layout.genesis()] {
-        let _ = fs::remove_file(file);
+    for path in abandon(layout) {
+        if path.is_dir() {
+            fs::remove_dir_all(&path).with_context(|| format!("{} cannot be removed", path.display()))?;
+        } else {
+            let _ = fs::remove_file(path);
+        }
     }
-    let mut node = 0;
-    while layout.node(node).is_dir() {
-        fs::remove_dir_all(layout.node(node))
-            .with_context(|| format!("{} cannot be removed", layout.node(node).display()))?;
-        node += 1;
-    }
-    // The plan goes last: until then it says what the other files belong to.
-    let _ = fs::remove_file(layout.plan());
     Ok(())
+}
+
+/// Marks a localnet so that no start continues it. Returns its files, in the order in which to remove them.
+fn abandon(layout: &Layout) -> Vec<PathBuf> {
+    let plan = fs::read(layout.plan()).ok().and_then(|text| serde_json::from_slice::<Plan>(&text).ok());
+    let founders = plan.as_ref().map_or(0, |plan| plan.stakes.len());
+    if let Some(plan) = plan.filter(|plan| !plan.untried) {
+        // A full disk must not prevent the reset that would free it.
+        let _ = files::write_json(&layout.plan(), &Plan { untried: true, ..plan });
+    }
+    // Added nodes are found by counting on from the founders, so the last one goes first and leaves no gap.
+    let added = (founders..).take_while(|node| layout.node(*node).is_dir()).count();
+    let nodes = (0..founders + added).rev().map(|node| layout.node(node)).filter(|path| path.is_dir());
+    // The plan goes last: until then it says what the other files belong to.
+    [layout.cluster(), layout.genesis()].into_iter().chain(nodes).chain([layout.plan()]).collect()
 }
 
 #[cfg(test)]
@@ -240,6 +252,46 @@ mod tests {
         assert!(start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")), "it is gone");
         assert_eq!(start(at, &["--reset", "--stakes", "7"]), Ok(vec![7]));
         assert_ne!(genesis(), first);
+    }
+
+    /// Makes a localnet of two founders and two added nodes, each with a ledger.
+    fn with_ledgers(directory: &Path) -> Layout {
+        start(directory, &["--stakes", "5,6"]).expect("a start");
+        let layout = Layout::new(directory);
+        (0..4).for_each(|node| fs::create_dir_all(layout.of_node(node, "ledger")).expect("a directory"));
+        layout
+    }
+
+    fn has_a_ledger(layout: &Layout) -> bool {
+        (0..4).any(|node| layout.of_node(node, "ledger").exists())
+    }
+
+    #[test]
+    fn a_reset_cut_short_at_any_file_is_finished_by_the_next_start() {
+        for (ran, removed) in [false, true].into_iter().flat_map(|ran| (0..=7).map(move |removed| (ran, removed))) {
+            let directory = tempfile::tempdir().expect("a directory");
+            let layout = with_ledgers(directory.path());
+            if ran {
+                tried(&layout.dir);
+            }
+            for path in &abandon(&layout)[..removed] {
+                let _ = fs::remove_dir_all(path).or_else(|_| fs::remove_file(path));
+            }
+            assert_eq!(start(&layout.dir, &[]), Ok(vec![1_000, 600, 400]), "ran: {ran}, removed: {removed}");
+            assert!(!has_a_ledger(&layout), "ran: {ran}, removed: {removed}");
+        }
+    }
+
+    #[test]
+    fn a_reset_goes_past_a_missing_founder_and_leaves_what_is_not_a_node() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = with_ledgers(directory.path());
+        tried(&layout.dir);
+        fs::remove_dir_all(layout.node(0)).expect("it was there");
+        let foreign = layout.dir.join("node-22");
+        fs::create_dir(&foreign).expect("a directory");
+        start(&layout.dir, &["--reset"]).expect("a start");
+        assert!(!has_a_ledger(&layout) && foreign.exists());
     }
 
     #[test]

@@ -46,8 +46,7 @@ pub struct Plan {
     /// The slots at which the cluster was restarted with a hard fork, which every node is told.
     #[serde(default)]
     pub hard_forks: Vec<u64>,
-    /// Whether no block was ever confirmed, because a start failed or ended in its first moments. The next start begins
-    /// anew.
+    /// Whether the next start begins anew: no block was ever confirmed, or a reset was cut short.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub untried: bool,
 }

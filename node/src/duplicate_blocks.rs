@@ -35,6 +35,10 @@ impl Facts for Known<'_> {
         self.consensus.fork_choice().is_confirmed(&(slot, hash))
     }
 
+    fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+        self.consensus.newest_chosen_on(slot)
+    }
+
     fn here(&self, slot: Slot) -> Here {
         let frozen = self.slots.get(slot);
         // What was executed counts: what was gathered since may be another version.
@@ -58,9 +62,11 @@ impl Node {
 
     /// More than 52 % of the stake voted for another version of a slot than the one that is here, or that is dead here.
     pub(super) fn other_version(&mut self, slot: Slot, hash: Hash) {
-        let why = format!("the cluster voted for another version, {hash}, than this node has; it is fetched afresh");
+        let order = self.decide(|versions, now, known| versions.other_version(now, slot, hash, known));
+        let remedy = if order.is_some() { "; it is fetched afresh" } else { "" };
+        let why = format!("the cluster voted for another version, {hash}, than this node has{remedy}");
         self.out.push(Effect::Event(Event::Duplicate { slot, why }));
-        if let Some(order) = self.decide(|versions, now, known| versions.other_version(now, slot, hash, known)) {
+        if let Some(order) = order {
             self.obey(order);
         }
     }

@@ -142,6 +142,15 @@ fn the_last_vote_of_a_restarted_node_tells_of_its_fork_in_seed_335585() {
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
 
+/// A liar brings a fork past 52 % at slot 76, and its block arrives only at slot 102. By then everybody has voted for
+/// another version of slot 75. If nodes threw that away, they would all be locked to blocks that nobody has any more.
+#[test]
+fn old_votes_do_not_throw_away_a_fork_with_newer_ones_in_seed_578304() {
+    let outcome = outcome(578_304);
+    assert_eq!(outcome.violation, None);
+    assert!(outcome.roots.iter().all(|root| *root > 76), "{outcome:?}");
+}
+
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {

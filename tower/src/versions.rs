@@ -65,6 +65,8 @@ pub trait Facts {
     /// Whether more than 52 % of the stake is behind an executed block, also through its descendants
     /// ([`crate::fork_choice::ForkChoice::is_confirmed`]).
     fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool;
+    /// The newest chosen block that is executed here on top of a slot's block ([`crate::Consensus::newest_chosen_on`]).
+    fn newest_chosen_on(&self, slot: Slot) -> Option<Slot>;
     /// What is here of a slot.
     fn here(&self, slot: Slot) -> Here;
 }
@@ -112,8 +114,8 @@ pub enum Synced {
 struct Attempts {
     /// What is being fetched, by its block id or any other than what was here, and since when.
     fetched: Option<(Option<Hash>, Now)>,
-    /// The block id of the version that a later chosen block stands on, if it was traced back to.
-    traced: Option<Hash>,
+    /// The block id that a trace ended at, and the slot of the chosen block that it began with.
+    traced: Option<(Hash, Slot)>,
     /// Versions that no peer had.
     given_up: Vec<Hash>,
     /// When peers were last asked about it, and how often.
@@ -138,10 +140,7 @@ impl Versions {
         let chosen = facts.chosen(slot).filter(|(chosen, _)| *chosen == hash);
         let block_id = chosen.and_then(|(_, block_id)| block_id).filter(|id| !self.is_given_up(slot, *id));
         let here = facts.here(slot);
-        // Liars can bring two versions past 52 %, and this node may have heard only of the one that was left. The votes
-        // for a descendant are newer.
-        let traced = self.slots.get(&slot).and_then(|attempts| attempts.traced);
-        if here.executed.is_some() && traced.is_some() && traced == here.block_id {
+        if self.stays(slot, slot, facts) {
             return None;
         }
         if block_id.is_none() || block_id != here.block_id {
@@ -152,24 +151,35 @@ impl Versions {
         if here.executed.is_some() {
             return None;
         }
-        self.trace(now, slot, facts).or(Some(Order::FetchAgain(slot)))
+        match self.first_difference(slot, facts) {
+            Some(_) => self.trace(now, slot, facts),
+            None => Some(Order::FetchAgain(slot)),
+        }
     }
 
     /// Traces a block that was voted for back to its first ancestor of which another version is here, or parts of
     /// several.
     pub fn trace(&mut self, now: Now, voted: Slot, facts: &impl Facts) -> Option<Order> {
+        let (slot, block_id) = self.first_difference(voted, facts)?;
+        if self.stays(slot, voted, facts) {
+            return None;
+        }
+        if let Some(attempts) = self.slots.get_or_insert_with(slot, Attempts::default) {
+            attempts.traced = Some((block_id, voted));
+        }
+        self.replace(now, Replace { slot, block_id: Some(block_id), proven: true }, facts)
+    }
+
+    /// Where the trace from a chosen block ends, and the block id that it names there.
+    fn first_difference(&self, voted: Slot, facts: &impl Facts) -> Option<(Slot, Hash)> {
         let (mut slot, mut block_id) = (voted, facts.chosen(voted)?.1?);
         for _ in 0..TRACE_MAX {
             if slot <= facts.root() || self.is_given_up(slot, block_id) {
                 return None;
             }
             let here = facts.here(slot);
-            let other = here.block_id.map_or(here.mixed || self.fetches_any(slot), |id| id != block_id);
-            if other {
-                if let Some(attempts) = self.slots.get_or_insert_with(slot, Attempts::default) {
-                    attempts.traced = (slot < voted).then_some(block_id);
-                }
-                return self.replace(now, Replace { slot, block_id: Some(block_id), proven: true }, facts);
+            if here.block_id.map_or(here.mixed || self.fetches_any(slot), |id| id != block_id) {
+                return Some((slot, block_id));
             }
             if here.executed.is_some() {
                 return None;
@@ -177,6 +187,19 @@ impl Versions {
             (slot, block_id) = here.parent?;
         }
         None
+    }
+
+    /// Whether an executed block stays although the votes of slot `voted` chose its rival, or a block on it. Liars can
+    /// bring two forks past 52 %, and this node may hear late of the one that was left. The newer votes count.
+    ///
+    /// A rival that is itself chosen gives way only to a trace. The others may never hear of the later votes here, so a
+    /// node that stayed for those would part from them.
+    fn stays(&self, slot: Slot, voted: Slot, facts: &impl Facts) -> bool {
+        let here = facts.here(slot);
+        let traced = self.slots.get(&slot).and_then(|attempts| attempts.traced);
+        let is_traced = traced.is_some_and(|(block_id, from)| Some(block_id) == here.block_id && from > voted);
+        let has_newer_votes = slot < voted && facts.newest_chosen_on(slot) > Some(voted);
+        here.executed.is_some() && (is_traced || has_newer_votes)
     }
 
     /// Bulk sync brings another version of a slot than the one here, on a chain that its peers call final.
@@ -334,6 +357,11 @@ mod tests {
             is_here(slot, hash) && self.chosen.range(slot..).any(|(above, (hash, _))| is_here(*above, *hash))
         }
 
+        fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+            let mut above = self.chosen.range(slot.next()..);
+            above.rfind(|(above, (hash, _))| self.here(**above).executed == Some(*hash)).map(|(above, _)| *above)
+        }
+
         fn here(&self, slot: Slot) -> Here {
             self.here.get(&slot).copied().unwrap_or_default()
         }
@@ -402,6 +430,48 @@ mod tests {
         assert_eq!(versions.trace(START, slot(6), &world), replace(4, Some(id(4, 0)), true));
         world.here = own.here;
         assert_eq!(versions.other_version(START, slot(4), bank(4, 1), &world), None);
+    }
+
+    /// Slots 3 to 9 are executed, except for slot 6. That one is chosen, and is dead because it stands on a rival of 4.
+    fn with_a_chosen_block_on_a_rival() -> World {
+        let mut world = World::new(9, 9);
+        let parent = Some((slot(4), id(4, 1)));
+        world.here.insert(slot(6), Here { block_id: Some(id(6, 0)), parent, dead: true, ..Here::default() });
+        world.choose(6, 0);
+        world
+    }
+
+    #[test]
+    fn of_two_chosen_forks_the_one_with_the_newer_votes_stays() {
+        for (own, order) in [(5, replace(4, Some(id(4, 1)), true)), (7, None)] {
+            let mut world = with_a_chosen_block_on_a_rival();
+            world.choose(own, 0);
+            assert_eq!(Versions::default().trace(START, slot(6), &world), order, "{own}");
+            assert_eq!(Versions::default().other_version(START, slot(6), bank(6, 0), &world), order, "{own}");
+        }
+    }
+
+    #[test]
+    fn a_rival_that_is_itself_chosen_is_fetched_whatever_stands_on_the_own_version() {
+        let mut world = World::new(9, 9);
+        world.choose(7, 0);
+        world.choose(4, 1);
+        let order = Versions::default().other_version(START, slot(4), bank(4, 1), &world);
+        assert_eq!(order, replace(4, Some(id(4, 1)), true));
+    }
+
+    #[test]
+    fn an_older_trace_does_not_undo_a_newer_one() {
+        let (mut versions, mut world) = (Versions::default(), with_a_chosen_block_on_a_rival());
+        let own = world.here(slot(4));
+        world.here.insert(slot(4), Here { executed: Some(bank(4, 1)), block_id: Some(id(4, 1)), ..own });
+        world
+            .here
+            .insert(slot(8), Here { block_id: Some(id(8, 0)), parent: Some((slot(4), id(4, 0))), ..Here::default() });
+        world.choose(8, 0);
+        assert_eq!(versions.trace(START, slot(8), &world), replace(4, Some(id(4, 0)), true));
+        world.here.insert(slot(4), own);
+        assert_eq!(versions.trace(START, slot(6), &world), None);
     }
 
     #[test]

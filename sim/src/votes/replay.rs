@@ -189,6 +189,10 @@ impl Facts for Known<'_> {
         self.machine.fork_choice().is_confirmed(&(slot, hash))
     }
 
+    fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+        self.machine.newest_chosen_on(slot)
+    }
+
     fn here(&self, slot: Slot) -> Here {
         let executed = self.host.executed.get(&slot).map(|block| self.chain[*block].hash);
         let Some(stored) = self.host.stored(self.chain, slot) else { return Here { executed, ..Here::default() } };

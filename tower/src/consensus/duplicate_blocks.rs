@@ -48,4 +48,13 @@ impl Consensus {
         let enough = |stake: u64| u128::from(stake) * 3 > u128::from(self.commitment.total(slot));
         Some((hash, most.filter(|(_, stake)| enough(*stake)).map(|(id, _)| id)))
     }
+
+    /// The newest descendant of a slot's block that is the chosen version of its own slot.
+    #[must_use]
+    pub fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+        let is_chosen =
+            |above: &Slot| self.key_of(*above).is_some_and(|key| self.commitment.settled(*above) == Some(key.1));
+        let above = self.forks.slots().rev().take_while(|above| *above > slot);
+        above.filter(is_chosen).find(|above| self.forks.is_ancestor(slot, *above))
+    }
 }

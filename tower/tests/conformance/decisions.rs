@@ -183,6 +183,23 @@ fn of_two_versions_with_52_percent_the_one_with_more_votes_is_the_clusters() {
 }
 
 #[test]
+fn the_newest_chosen_block_on_a_slot_is_a_descendant_in_the_version_that_is_here() {
+    let mut machine = Consensus::new(ConsensusConfig::default(), None, ROOT, None, signer(0));
+    for (slot, parent) in [(1, 0), (2, 1), (3, 2), (4, 3), (5, 0), (6, 4)] {
+        frozen(&mut machine, block(slot, parent, &[]));
+    }
+    let own = |slot| block(slot, 0, &[]);
+    for chosen in [own(2), own(3), own(5), other(own(6))] {
+        for voter in [0, 1] {
+            tell(&mut machine, heard(voter, chosen.slot.get(), chosen.hash, chosen.block_id));
+        }
+    }
+    tell(&mut machine, heard(0, 4, own(4).hash, own(4).block_id));
+    let newest = |slot| machine.newest_chosen_on(Slot::new(slot)).map(Slot::get);
+    assert_eq!([0, 1, 3].map(newest), [Some(5), Some(3), None], "slot 4 has only 50 %");
+}
+
+#[test]
 fn after_one_version_was_thrown_away_for_another_it_can_be_told_again() {
     let mut machine = Consensus::new(ConsensusConfig::default(), None, ROOT, None, signer(0));
     let theirs = other(block(1, 0, &[]));

@@ -82,6 +82,20 @@ function timeOf(words, since) {
   });
 }
 
+/**
+ * Keeps node-2 from leading while it is parted from the others. A leader makes no further turn until its last block has
+ * spread, so a partition during its turn may leave no fork to see.
+ */
+async function betweenTurns(part) {
+  const connection = new Connection(localnet.nodes[2].rpc);
+  await localnet.order('skip', 2);
+  const afterItsTurn = (await connection.getSlot('processed')) + 8;
+  await holds('a root above its blocks', async () => (await connection.getSlot('finalized')) > afterItsTurn);
+  await part();
+  // `heal` would end the partition too. A new fault replaces the old one.
+  await localnet.order('skip', 2, '--for', '1s');
+}
+
 async function sendMemo(from) {
   const connection = new Connection(localnet.nodes[1].rpc, 'confirmed');
   const transaction = new Transaction(await connection.getLatestBlockhash());
@@ -141,12 +155,15 @@ describe('the page', () => {
   });
 
   test('parts the network by a click, shows the fork, heals it by another, and shows the end of the fork', async () => {
-    await view('Network');
-    await click('Part node-2');
-    await button(page, 'node-2 to node-0: parted').waitFor();
-    assert.deepEqual(cluster().network.groups, [[2]]);
-    await view('Time');
-    const parted = await slot();
+    let parted;
+    await betweenTurns(async () => {
+      await view('Network');
+      await click('Part node-2');
+      await button(page, 'node-2 to node-0: parted').waitFor();
+      assert.deepEqual(cluster().network.groups, [[2]]);
+      await view('Time');
+      parted = await slot();
+    });
     const isForked = ([number, leader, , fork, , voters]) => number >= parted && leader === 'node-2' && fork > 'A' && voters === '2';
     await holds('a fork', async () => (await rows('Slots')).some(isForked));
     await view('Network');

@@ -74,7 +74,9 @@ impl Node {
     /// Looks whether blocks that were voted for are held up by another version of one of their ancestors, and asks peers
     /// about blocks that cannot be executed here.
     pub(super) fn check_versions(&mut self) {
-        for slot in self.wanted() {
+        // The newest votes may all be for blocks that are not chosen, and no trace begins at those.
+        let chosen = self.consensus.newest_chosen().filter(|slot| self.lacks(*slot));
+        for slot in self.wanted().into_iter().chain(chosen).collect::<BTreeSet<_>>() {
             if let Some(order) = self.decide(|versions, now, known| versions.trace(now, slot, known)) {
                 self.obey(order);
             }
@@ -245,6 +247,17 @@ mod tests {
         assert!(reported[0].contains("voted for another version"), "{reported:?}");
         assert!(rig.hash(4).is_some() && rig.hash(5).is_none() && rig.node.turbine.is_chosen(Slot::new(5)));
         assert_eq!(rig.node.disk.ledger.data_shreds(Slot::new(6)).expect("memory").len(), 0);
+    }
+
+    #[test]
+    fn a_block_that_waits_for_its_parent_gives_way_to_a_chosen_version_that_is_nobodys_newest_vote() {
+        let (mut rig, slot) = (rig(), Slot::new(9));
+        let shreds = rig.version(9, 8, &[1; 900]);
+        rig.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
+        rig.vote(9, OTHER, OTHER);
+        assert!(rig.node.wanted().is_empty() && rig.node.turbine.block_id(slot).is_some());
+        rig.node.check_versions();
+        assert!(rig.node.turbine.is_chosen(slot) && rig.node.turbine.block_id(slot).is_none());
     }
 
     /// The slots that a node would ask a peer for now.

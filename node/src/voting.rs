@@ -113,12 +113,11 @@ impl Node {
     /// The newest slots voted for that this node lacks, the lowest first, so that it gets the blocks on the way there
     /// first.
     ///
-    /// Older votes are ignored, and a chosen version is traced back from here only where more than 52 % voted for
-    /// exactly that slot. That is enough, since no node is left behind by it. Missing blocks are searched for from
-    /// whatever is built on them. For a block that is dead, or of which parts of several versions are here, peers are
-    /// asked for ancestor hashes, whatever the votes say. And a node that is far behind gets the version that its peers
-    /// call final, by bulk sync. The reference also asks for slots that nodes with 52 % of the stake announce
-    /// (EpochSlots). An announcement carries no hash, so it says no more than a block built on that slot does.
+    /// Older votes are ignored. Missing blocks are searched for from whatever is built on them. For a block that is
+    /// dead, or of which parts of several versions are here, peers are asked for ancestor hashes, whatever the votes
+    /// say. And a node that is far behind gets the version that its peers call final, by bulk sync. The reference also
+    /// asks for slots that nodes with 52 % of the stake announce (EpochSlots). An announcement carries no hash, so it
+    /// says no more than a block built on that slot does.
     pub(super) fn wanted(&self) -> Vec<Slot> {
         let stakes = self.slots.root_bank().current_epoch_stakes();
         let staked = |(account, _): &(&Pubkey, &Slot)| stakes.of_vote_account(account) > 0;
@@ -127,7 +126,7 @@ impl Node {
     }
 
     /// Whether a slot is above the root, and its block neither executed nor dead here.
-    fn lacks(&self, slot: Slot) -> bool {
+    pub(super) fn lacks(&self, slot: Slot) -> bool {
         slot > self.slots.root() && self.slots.get(slot).is_none() && !self.slots.is_dead(slot)
     }
 

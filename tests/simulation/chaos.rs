@@ -151,10 +151,18 @@ fn old_votes_do_not_throw_away_a_fork_with_newer_ones_in_seed_578304() {
     assert!(outcome.roots.iter().all(|root| *root > 76), "{outcome:?}");
 }
 
+/// Node 1 has rivals of slots 17 to 29 that wait on a dead block, and hears that the others chose slot 29. Their newest
+/// votes are for blocks that are not chosen. It follows them all the same, and only then do the rules stop the cluster.
+#[test]
+fn a_chosen_version_is_fetched_although_newer_votes_chose_nothing_in_seed_624390() {
+    let outcome = outcome(624_390);
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Divided)));
+}
+
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    let versions = [15, 4_122, 8_362, 13_686, 14_781, 22_737, 74_317].map(|seed| (seed, Standstill::Versions));
+    let versions = [15, 4_122, 8_362, 13_686, 22_737, 74_317].map(|seed| (seed, Standstill::Versions));
     let divided = [492, 9_668].map(|seed| (seed, Standstill::Divided));
     for (seed, why) in versions.into_iter().chain(divided).chain([(6_076, Standstill::Bound)]) {
         let outcome = outcome(seed);

@@ -193,6 +193,11 @@ impl Commitment {
         (self.level(slot, most) >= Level::Duplicate).then_some(most)
     }
 
+    /// The newest slot that has a settled version.
+    pub(crate) fn newest_settled(&self) -> Option<Slot> {
+        self.tallies.keys().rfind(|(slot, hash)| self.level(*slot, *hash) >= Level::Duplicate).map(|(slot, _)| *slot)
+    }
+
     /// Removes votes below `root`, and the electorates that applied only to them. Returns whether there were any of
     /// those.
     pub(crate) fn set_root(&mut self, root: Slot) -> bool {

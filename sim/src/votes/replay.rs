@@ -230,7 +230,8 @@ impl VotesWorld {
         let this = &self.hosts[host];
         let newest = this.received.iter().filter_map(|votes| votes.last()?.vote.last_slot()).map(Slot::new);
         let lacking = |slot: &Slot| !this.executed.contains_key(slot) && !this.dead.contains(slot);
-        let voted: BTreeSet<Slot> = newest.filter(lacking).collect();
+        let chosen = this.machine.as_ref().and_then(Consensus::newest_chosen);
+        let voted: BTreeSet<Slot> = newest.chain(chosen).filter(lacking).collect();
         for slot in voted {
             let order = self.decide(host, |versions, now, known| versions.trace(now, slot, known));
             self.obey(host, order);

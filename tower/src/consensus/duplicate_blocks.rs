@@ -49,6 +49,12 @@ impl Consensus {
         Some((hash, most.filter(|(_, stake)| enough(*stake)).map(|(id, _)| id)))
     }
 
+    /// The newest slot that has a chosen version, whether or not that block is here.
+    #[must_use]
+    pub fn newest_chosen(&self) -> Option<Slot> {
+        self.commitment.newest_settled()
+    }
+
     /// The newest descendant of a slot's block that is the chosen version of its own slot.
     #[must_use]
     pub fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {

@@ -197,6 +197,8 @@ fn the_newest_chosen_block_on_a_slot_is_a_descendant_in_the_version_that_is_here
     tell(&mut machine, heard(0, 4, own(4).hash, own(4).block_id));
     let newest = |slot| machine.newest_chosen_on(Slot::new(slot)).map(Slot::get);
     assert_eq!([0, 1, 3].map(newest), [Some(5), Some(3), None], "slot 4 has only 50 %");
+    tell(&mut machine, heard(0, 7, own(7).hash, own(7).block_id));
+    assert_eq!(machine.newest_chosen(), Some(Slot::new(6)), "of all slots, any version counts");
 }
 
 #[test]

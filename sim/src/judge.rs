@@ -31,7 +31,10 @@ fn judge(judge: &mut Checker, number: usize, host: &Host, event: &Event) -> Resu
         Event::Voted { vote, .. } => {
             let before = judge.voted(number);
             match judge.vote(number, vote) {
-                Err(Violation::NoSwitchProof { .. }) if stood_on_own_lie(judge, host, before) => Ok(()),
+                Err(Violation::NoSwitchProof { .. }) if stood_on_own_lie(judge, host, before) => {
+                    judge.left_without_proof(number);
+                    Ok(())
+                }
                 judged => judged,
             }
         }

@@ -44,3 +44,10 @@ fn a_liar_that_finds_its_own_block_dead_joins_the_others() {
     ]"#;
     assert_eq!(chaos::play(&scenario.parse().expect("a scenario")).1.broken, None);
 }
+
+/// Such a liar, with 32 % of the stake, leaves a block that it helped to confirm, and that gives the others their proof.
+/// The confirmation is lost, but the roots agree.
+#[test]
+fn a_large_liar_that_leaves_without_proof_can_undo_a_confirmation_in_seed_11548() {
+    rules_hold(11548..11549);
+}

@@ -66,8 +66,8 @@ pub struct Checker {
     voters: Vec<Voter>,
     /// The voters' stakes from each epoch on, by the epoch's first slot.
     stakes: BTreeMap<Slot, Vec<u64>>,
-    /// Whether optimistic confirmation must hold. It must only while at most 4 % of the stake lies.
-    confirmations_bind: bool,
+    /// Who lies in votes. Optimistic confirmation must hold only while they have at most 4 % of the stake.
+    liars: Voters,
     pub(crate) tree: Tree<Votes>,
     executed: BTreeMap<Hash, Hash>,
     /// The nodes that could not execute a slot, each with that slot.
@@ -92,13 +92,11 @@ impl Checker {
     #[must_use]
     pub fn new(voters: Vec<Voter>, start: BlockKey) -> Self {
         assert!(voters.len() <= MAX_VOTERS, "{} voters, but at most {MAX_VOTERS} can be counted", voters.len());
-        let total: u64 = voters.iter().map(|voter| voter.stake).sum();
-        let lying: u64 = voters.iter().filter(|voter| !voter.honest).map(|voter| voter.stake).sum();
         Self {
             broken: None,
             abandoned: 0,
             stakes: BTreeMap::from([(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())]),
-            confirmations_bind: lying * 100 <= total * 4,
+            liars: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),
             dead: BTreeSet::new(),
@@ -205,6 +203,12 @@ impl Checker {
         (self.has_diverged, self.voters[node].honest) = (true, false);
     }
 
+    /// A node was allowed to leave its fork without proof. Confirmations rest on such proofs, so its stake counts as
+    /// lying from now on. Its votes are still judged.
+    pub(crate) const fn left_without_proof(&mut self, node: usize) {
+        self.liars.insert(node);
+    }
+
     /// A leader has made its block invalid. Votes for it, and for what is built on it, are lost stake to all others.
     pub(crate) fn invalid(&mut self, block: BlockKey) {
         if let Some(block) = self.tree.find(block) {
@@ -267,7 +271,8 @@ impl Checker {
     /// A confirmed block is left behind.
     fn abandon(&mut self, violation: Violation) -> Result<(), Violation> {
         self.abandoned += 1;
-        if self.confirmations_bind { Err(violation) } else { Ok(()) }
+        let (lying, total) = self.stake(self.liars, self.slot(self.top_confirmed));
+        if lying * 100 <= total * 4 { Err(violation) } else { Ok(()) }
     }
 
     /// A node reports a block as optimistically confirmed.
@@ -509,6 +514,22 @@ mod tests {
         assert_eq!(judge.confirmed(0, Slot::new(2), hash(2, 0)), Ok(()));
         assert_eq!(judge.root(3, Slot::new(4), hash(4, 1)), Ok(()));
         assert_eq!(judge.abandoned, 1);
+    }
+
+    #[test]
+    fn who_left_without_proof_counts_towards_the_4_percent_and_is_still_judged() {
+        let left = |stakes| {
+            let mut judge = judge_of(stakes);
+            last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (3, 0, &[(2, 1)])]).expect("fine");
+            judge.confirmed(0, Slot::new(2), hash(2, 0)).expect("fine");
+            judge.left_without_proof(3);
+            judge
+        };
+        found("Abandoned", left([40, 30, 26, 1, 3]).root(2, Slot::new(4), hash(4, 1)));
+        let mut judge = left([40, 30, 25, 2, 3]);
+        assert_eq!(judge.root(2, Slot::new(4), hash(4, 1)), Ok(()));
+        found("RootConflict", judge.root(0, Slot::new(2), hash(2, 0)));
+        found("PromiseBroken", last(&mut judge, &[(3, 1, &[(3, 1)])]));
     }
 
     #[test]

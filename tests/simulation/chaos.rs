@@ -159,6 +159,13 @@ fn a_chosen_version_is_fetched_although_newer_votes_chose_nothing_in_seed_624390
     assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Divided)));
 }
 
+/// Node 0 lacks slot 13 when it crashes, and has a rival of slot 36 above that gap. It finds the gap again all the same.
+#[test]
+fn a_gap_below_a_rival_version_is_repaired_after_a_restart_in_seed_887789() {
+    let outcome = outcome(887_789);
+    assert_eq!((outcome.violation, outcome.late), (None, false));
+}
+
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {

@@ -115,6 +115,16 @@ impl Host {
         self.executed.get(&slot).copied().or_else(|| chain.versions(slot).find(|version| self.have.contains(version)))
     }
 
+    /// The newest block, from this one down, of whose slot it has nothing. Repair goes by slots, so the way leads
+    /// through whichever versions are stored. It ends at a slot that is executed.
+    pub(super) fn gap(&self, chain: &Chain, mut block: BlockId) -> Option<BlockId> {
+        while chain[block].slot > chain[self.root].slot && !self.executed.contains_key(&chain[block].slot) {
+            let Some(stored) = self.stored(chain, chain[block].slot) else { return Some(block) };
+            block = chain[stored].parent;
+        }
+        None
+    }
+
     /// Reads the tower file, if there is one. The file gets a real signature only here, since most files are never read
     /// again.
     pub(super) fn saved(&self, key: &Keypair) -> Option<SavedTower> {

@@ -90,7 +90,8 @@ impl VotesWorld {
         }
         let Some(here) = this.executed.get(&parent.0) else {
             let missing = self.chain.line(made.parent).find(|block| !this.have.contains(block));
-            this.wanted.extend(missing.filter(|missing| self.chain[*missing].slot > root));
+            let gap = missing.and_then(|missing| this.gap(&self.chain, missing));
+            this.wanted.extend(missing.into_iter().chain(gap).filter(|missing| self.chain[*missing].slot > root));
             return false;
         };
         // A block on the wrong parent cannot be executed, nor can one that breaks the rules.

@@ -166,6 +166,13 @@ fn a_gap_below_a_rival_version_is_repaired_after_a_restart_in_seed_887789() {
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
 
+/// Node 1 is cut off while it fetches the chosen version of slot 104. It takes a rival that it can never execute.
+#[test]
+fn a_version_that_was_given_up_in_a_partition_is_fetched_after_it_in_seed_925810() {
+    let outcome = outcome(925_810);
+    assert_eq!((outcome.violation, outcome.late), (None, false));
+}
+
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {

@@ -35,6 +35,8 @@ pub const SLOTS_MAX: usize = 512;
 const TRACE_MAX: usize = 512;
 /// A version that is fetched in place of another is given up after this long. A real one comes within a second or two.
 const FETCH_FOR: Duration = Duration::from_secs(10);
+/// A version that was given up is tried again after this long, if the one that came instead is still not executed.
+const TRY_AGAIN: Duration = Duration::from_secs(30);
 /// The most block ids of a slot that are remembered because no peer had them. Full: the oldest may be tried again.
 const GIVEN_UP_MAX: usize = 4;
 /// A slot is asked about again after this time, then after twice this time, three times, and so on.
@@ -118,6 +120,8 @@ struct Attempts {
     traced: Option<(Hash, Slot)>,
     /// Versions that no peer had.
     given_up: Vec<Hash>,
+    /// When a fetch last ran out of time.
+    gave_up: Option<Now>,
     /// When peers were last asked about it, and how often.
     asked: Option<(Now, u32)>,
 }
@@ -246,16 +250,26 @@ impl Versions {
     /// Either more than a third of the stake lied about the block id, or the leader of the block that names it did. If
     /// the bank hash of what comes is not the one voted for, it loses in turn. The reference never fetches by block id:
     /// it fetches any version, executes it, compares the bank hash, and if that is wrong throws it away and starts over.
+    ///
+    /// A partition looks the same from here. What comes instead may then stand on a fork that is gone, so that it is
+    /// neither executed nor dead and never loses. In that case the versions that were given up get another chance.
     pub fn give_up(&mut self, now: Now, facts: &impl Facts) -> Vec<Slot> {
         let mut late = Vec::new();
         self.slots.retain(|slot, attempts| {
-            let Some((block_id, since)) = attempts.fetched else { return true };
             let here = facts.here(*slot);
+            let Some((block_id, since)) = attempts.fetched else {
+                let waits = here.block_id.is_some() && here.executed.is_none() && !here.dead;
+                if waits && attempts.gave_up.is_some_and(|at| now.since(at) >= TRY_AGAIN) {
+                    attempts.given_up.clear();
+                }
+                return true;
+            };
             let came = here.block_id.is_some_and(|here| block_id.is_none_or(|id| id == here));
             if here.executed.is_some() || came {
                 attempts.fetched = None;
             } else if now.since(since) >= FETCH_FOR {
                 attempts.fetched = None;
+                attempts.gave_up = Some(now);
                 attempts.given_up.extend(block_id);
                 let surplus = attempts.given_up.len().saturating_sub(GIVEN_UP_MAX);
                 attempts.given_up.drain(..surplus);
@@ -530,6 +544,22 @@ mod tests {
         assert_eq!((versions.give_up(at(108), &world), versions.give_up(at(109), &world)), (vec![], vec![slot(4)]));
         versions.set_root(slot(4));
         assert!(versions.slots.is_empty());
+    }
+
+    #[test]
+    fn a_version_that_was_given_up_is_tried_again_only_while_its_rival_waits_for_a_parent() {
+        for (executed, again) in [(3, replace(4, Some(id(4, 1)), true)), (4, None)] {
+            let (mut versions, mut world) = (Versions::default(), World::new(3, 4));
+            world.choose(4, 1);
+            assert!(versions.trace(START, slot(4), &world).is_some());
+            assert_eq!(versions.give_up(at(10), &world), [slot(4)]);
+            world.here = World::new(executed, 4).here;
+            let mut trace = |seconds| {
+                assert_eq!(versions.give_up(at(seconds), &world), []);
+                versions.trace(at(seconds), slot(4), &world)
+            };
+            assert_eq!([39, 40].map(&mut trace), [None, again], "executed up to {executed}");
+        }
     }
 
     #[test]

@@ -176,7 +176,7 @@ fn a_version_that_was_given_up_in_a_partition_is_fetched_after_it_in_seed_925810
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    let versions = [15, 4_122, 8_362, 13_686, 22_737, 74_317].map(|seed| (seed, Standstill::Versions));
+    let versions = [15, 4_122, 8_362, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, Standstill::Versions));
     let divided = [492, 9_668].map(|seed| (seed, Standstill::Divided));
     for (seed, why) in versions.into_iter().chain(divided).chain([(6_076, Standstill::Bound)]) {
         let outcome = outcome(seed);

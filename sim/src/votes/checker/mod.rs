@@ -702,6 +702,20 @@ mod tests {
     }
 
     #[test]
+    fn a_vote_above_a_version_settles_it_only_while_its_voter_stays_on_that_fork() {
+        let mut judge = judge_of([49, 27, 0, 4, 20]);
+        for (slot, version, parent) in [(41, 0, 1), (41, 1, 1), (42, 0, 41), (43, 0, 1), (50, 0, 43)] {
+            judge.block(Slot::new(slot), hash(slot, version), key(parent, 0)).expect("a new block");
+        }
+        for (voter, slot) in [(0, 41), (4, 41), (3, 42), (1, 43), (4, 43)] {
+            last(&mut judge, &[(voter, 0, &[(slot, 1)])]).expect("fine");
+        }
+        assert_eq!(judge.standstill(), None, "53 % are behind it, without the liar");
+        last(&mut judge, &[(3, 0, &[(50, 1)])]).expect("47 % are a proof");
+        assert_eq!(judge.standstill(), Some(Standstill::Versions));
+    }
+
+    #[test]
     fn the_vote_of_a_liar_is_no_proof_that_others_can_count_on() {
         let standstill = |stakes, third| {
             let mut judge = judge_of(stakes);

@@ -146,9 +146,13 @@ impl Checker {
 
     /// Whether a block is a version that may still get more than 52 % of the votes but does not have them yet. One that
     /// has them only with liars is no better off: who missed their votes never hears them again. Nor is one whose rival
-    /// has them too.
+    /// has them too. A vote for a descendant counts only until its voter leaves the fork: it may never have landed.
     fn is_open(&self, block: BlockId) -> bool {
-        let honest = |votes: Votes| self.among(votes.behind, true);
+        let honest = |votes: Votes| {
+            let stays =
+                |promise: &&Promise| votes.exact.contains(promise.voter) || self.tree.descends(promise.block, block);
+            self.among(self.newest.iter().flatten().filter(stays).map(|promise| promise.voter).collect(), true)
+        };
         self.is_contested(block, |votes| votes.exact) || self.is_contested(block, honest) || self.has_rival(block)
     }
 

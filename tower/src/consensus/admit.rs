@@ -72,6 +72,9 @@ impl Consensus {
     /// here.
     fn spread(&mut self, now: Now, block: &Block, below: Option<Slot>) {
         let mut voters: Vec<Pubkey> = self.commitment.voters(block.slot, block.hash).map(|(voter, _)| *voter).collect();
+        if !self.replays_v2_recording {
+            voters.iter().for_each(|voter| self.record_gossip_vote(*voter, (block.slot, block.hash)));
+        }
         if block.mine {
             self.propagation.watch(now, block.slot, below);
             voters.extend(self.vote_account);
@@ -223,11 +226,19 @@ impl Consensus {
         }
     }
 
+    /// Keeps a vote as switch evidence. A vote for an unknown block proves nothing, so it must not replace an older one
+    /// until that block is replayed.
+    fn record_gossip_vote(&mut self, voter: Pubkey, key: BlockKey) {
+        let newest = self.newest_votes.entry(voter).or_insert(key);
+        *newest = key.max(*newest);
+    }
+
     /// Acts on a vote that was seen outside of blocks and is counted.
     pub(super) fn heard(&mut self, now: Now, voter: Pubkey, key: BlockKey, out: &mut Effects<Effect>) {
         self.metrics.votes_heard += 1;
-        let newest = self.newest_votes.entry(voter).or_insert(key);
-        *newest = key.max(*newest);
+        if self.key_of(key.0) == Some(key) || self.replays_v2_recording {
+            self.record_gossip_vote(voter, key);
+        }
         let spread = self.has_block(key.0, &voter);
         let again = self.decision.is_some_and(|(at, decision)| {
             matches!(decision.switch, Switch::Failed { .. }) && now.since(at) >= DECIDE_AGAIN

@@ -138,7 +138,8 @@ impl Consensus {
     /// Whether the last vote can no longer land, even if it is resent, while its fork may not be left. The tip of that
     /// fork is then voted for instead, which binds no longer than what was promised (protocol/votes.md#held-back).
     fn revives(&self, tip: BlockKey, reset: Reset) -> bool {
-        let Some(last) = self.last_vote().filter(|last| reset == Reset::OwnFork && *last < tip.0) else { return false };
+        let on_own_fork = reset == Reset::OwnFork || reset == Reset::Deepest && !self.replays_v2_recording;
+        let Some(last) = self.last_vote().filter(|last| on_own_fork && *last < tip.0) else { return false };
         let landed = self.landed_in(tip.0);
         let expired = self.height(tip.0).saturating_sub(self.height(last)) > MAX_LANDING_BLOCKS;
         expired && landed.is_some_and(|landed| landed < last)
@@ -166,7 +167,7 @@ impl Consensus {
         let ancestors = LazyCell::new(|| self.forks.ancestors(slot).map(Reverse).collect::<Vec<_>>());
         let is_ancestor = |old| !checks.lockout || ancestors.binary_search(&Reverse(old)).is_ok();
         self.tower.allows(slot, is_ancestor)?;
-        if let Some(slot) = self.diverged {
+        if let Some(slot) = self.diverged() {
             return Err(Abstain::Diverged { slot });
         }
         if let (Switch::Failed { stake, total }, true) = (switch, checks.switch) {

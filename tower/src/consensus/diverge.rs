@@ -1,8 +1,8 @@
 //! When this node and the others disagree: about what a block does, or about what was confirmed.
 //!
 //! Two bank hashes for one slot are either two versions of the block, which fetching the other one resolves, or two
-//! results of the same block, which nothing resolves. Votes name the version by its block id, so that the two can be
-//! told apart.
+//! results of the same block, which lasts until the faulty side replays it. Votes name the version by its block id, so
+//! that the two can be told apart.
 
 use super::Consensus;
 use crate::commitment::Level;
@@ -31,7 +31,8 @@ impl Consensus {
             let leads = |voter| electorate.by_vote_account.get(voter).is_some_and(|stake| stake.node == kept.leader);
             let voters =
                 self.commitment.voters(slot, theirs).filter(|(voter, id)| same(*id) || is_named && leads(*voter));
-            let voters: Vec<Pubkey> = voters.map(|(voter, _)| *voter).collect();
+            let voters: Vec<Pubkey> =
+                voters.map(|(voter, _)| *voter).filter(|voter| !self.has_retracted(voter, slot)).collect();
             let stake = voters.iter().map(|voter| electorate.of_vote_account(voter)).fold(0, u64::saturating_add);
             Divergence { slot, ours: kept.hash, theirs, stake, total, voters }
         });
@@ -49,8 +50,25 @@ impl Consensus {
         suspicious
     }
 
-    /// Stops voting for good if the others have another result for a block than this node.
+    /// Whether a vote for another bank hash in `slot` is outdated. That is so if the voter has since voted for one of our
+    /// bank hashes, or if it is our own vote from before a restart.
+    fn has_retracted(&self, voter: &Pubkey, slot: Slot) -> bool {
+        let agrees_since = self.newest_votes.get(voter).is_some_and(|(agreed, _)| *agreed > slot);
+        (agrees_since || Some(*voter) == self.vote_account) && !self.replays_v2_recording
+    }
+
+    /// Whether more than a third of the stake still has another bank hash.
+    fn still_disputed(&self, found: &Divergence) -> bool {
+        let electorate = self.commitment.electorate(found.slot.max(self.forks.root()));
+        let retracted = found.voters.iter().filter(|voter| self.has_retracted(voter, found.slot));
+        let left = retracted.map(|voter| electorate.of_vote_account(voter)).fold(found.stake, u64::saturating_sub);
+        u128::from(left) * 3 > u128::from(found.total)
+    }
+
+    /// Stops voting while the others have another result for a block than this node. The fault may be theirs, so voting
+    /// resumes once they agree with us.
     pub(super) fn judge(&mut self, out: &mut Effects<Effect>) {
+        self.diverged = self.diverged.take().filter(|found| self.still_disputed(found));
         for slot in std::mem::take(&mut self.suspects) {
             let Some(dissent) = self.dissent(slot, false).filter(|_| self.diverged.is_none()) else {
                 continue;
@@ -72,7 +90,7 @@ impl Consensus {
         let below = self.forks.ancestors(slot).filter(|slot| *slot > self.forks.root());
         let first = below.filter_map(|slot| self.dissent(slot, true)).last();
         if let Some(found) = first.or_else(|| self.dissent(slot, false)) {
-            self.diverged = Some(found.slot);
+            self.diverged = Some(found.clone());
             out.push(Effect::Diverged(found));
         }
     }

@@ -14,7 +14,7 @@ use crate::fork_choice::{BlockKey, ForkChoice};
 use crate::forks::{Forks, MAX_BLOCKS};
 use crate::lockouts::Lockouts;
 use crate::metrics::{DropReason, Metrics};
-use crate::ports::{Effect, Input, VoterState};
+use crate::ports::{Divergence, Effect, Input, VoterState};
 use crate::promises::{Promises, Start};
 use crate::propagation::Propagation;
 use crate::root_fork::RootFork;
@@ -121,10 +121,11 @@ pub struct Consensus {
     purged: Option<Purged>,
     /// Blocks for which more than a third of the stake has another result, not judged yet. All are in the tree.
     suspects: BTreeSet<Slot>,
-    diverged: Option<Slot>,
+    /// The bank hash mismatch that keeps this node from voting.
+    diverged: Option<Divergence>,
     /// Blocks above the root that more than two thirds voted for, the newest [`MAX_MARKED_SLOTS`].
     optimistic: BTreeSet<BlockKey>,
-    /// The newest vote seen outside of blocks, one per voter with stake.
+    /// Each staked voter's newest gossip vote for a block that was replayed here: Agave's `max_gossip_frozen_votes`.
     newest_votes: BTreeMap<Pubkey, BlockKey>,
     dead: BTreeSet<Slot>,
     duplicates: BTreeSet<Slot>,
@@ -136,6 +137,7 @@ pub struct Consensus {
     finalized: Slot,
     /// The block and the kind of reason that were reported last.
     abstained: Option<(Slot, &'static str)>,
+    replays_v2_recording: bool,
     metrics: Metrics,
 }
 
@@ -194,8 +196,21 @@ impl Consensus {
             settled: root,
             finalized: root,
             abstained: None,
+            replays_v2_recording: false,
             metrics: Metrics::default(),
         }
+    }
+
+    /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
+    /// A live node must never call this.
+    pub fn replay_v2_recording(&mut self) {
+        self.replays_v2_recording = true;
+    }
+
+    /// Whether [`Self::replay_v2_recording`] was called.
+    #[must_use]
+    pub fn replays_v2_recording(&self) -> bool {
+        self.replays_v2_recording
     }
 
     /// What was counted since the machine was made.
@@ -268,7 +283,7 @@ impl Consensus {
     /// voting.
     #[must_use]
     pub fn diverged(&self) -> Option<Slot> {
-        self.diverged
+        self.diverged.as_ref().map(|found| found.slot)
     }
 
     /// The newest block above the root that this node produced, among the block of `slot` and its ancestors.

@@ -454,3 +454,54 @@ fn every_change_of_the_block_to_build_on_is_counted_by_its_reason() {
     let metrics = voted().metrics().clone();
     assert_eq!((metrics.resets[Reset::Heaviest], metrics.resets.total()), (2, 2));
 }
+
+#[test]
+fn a_newer_gossip_vote_for_an_unknown_block_does_not_erase_switch_evidence() {
+    for votes_come_first in [false, true] {
+        let mut machine = voted();
+        let votes = [seen(1, 3), seen(1, 50)];
+        let (early, late) = votes.split_at(if votes_come_first { 2 } else { 0 });
+        for input in [early, &[Input::Frozen(block(3, 0, &[]))], late].concat() {
+            tell(&mut machine, input);
+        }
+        // Only 20 % has landed on the other fork, so the proof needs the gossip vote for slot 3.
+        frozen(&mut machine, block(9, 3, &[&[], &[], &[(3, 2)]]));
+        assert_eq!(decided(&machine), (Verdict::Vote(Slot::new(9)), Reset::Switched, 9));
+    }
+}
+
+#[test]
+fn an_expired_vote_on_a_duplicate_fork_is_replaced_by_one_for_the_deepest_block() {
+    let mut machine = voted();
+    frozen(&mut machine, block(3, 1, &[&[(1, 1)]]));
+    tell(&mut machine, Input::Duplicate(Slot::new(2)));
+    for slot in 10..=521 {
+        frozen(&mut machine, block(slot, if slot == 10 { 2 } else { slot - 1 }, &[&[(1, 1)]]));
+        assert!(matches!(decided(&machine), (Verdict::Abstain(_), Reset::Deepest, _)));
+    }
+    frozen(&mut machine, block(522, 521, &[&[(1, 1)]]));
+    assert_eq!(decided(&machine), (Verdict::Vote(Slot::new(522)), Reset::Deepest, 522));
+}
+
+#[test]
+fn voting_resumes_once_the_stake_with_another_bank_hash_agrees_with_us() {
+    let mut machine = voted();
+    for voter in [1, 2] {
+        tell(&mut machine, heard(voter, 2, hash_of(777), hash_of(1_002)));
+    }
+    frozen(&mut machine, block(3, 2, &[]));
+    tell(&mut machine, seen(1, 1));
+    tell(&mut machine, heard(1, 3, hash_of(778), hash_of(1_003)));
+    frozen(&mut machine, block(4, 3, &[]));
+    assert_eq!(machine.diverged(), Some(Slot::new(2)), "neither vote shows agreement after slot 2");
+    tell(&mut machine, seen(1, 4));
+    frozen(&mut machine, block(5, 4, &[]));
+    assert_eq!(decided(&machine).0, Verdict::Vote(Slot::new(5)));
+}
+
+#[test]
+fn our_own_vote_from_before_a_restart_is_no_bank_hash_mismatch() {
+    let mut machine = voted();
+    tell(&mut machine, heard(0, 2, hash_of(777), hash_of(1_002)));
+    assert_eq!(machine.diverged(), None);
+}

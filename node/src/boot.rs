@@ -226,6 +226,7 @@ impl Boot {
                 newest_votes: BTreeMap::new(),
                 highest_seen: Slot::ZERO,
                 saw_supermajority: false,
+                catch_up: Default::default(),
             },
             disk: Disk::new(Kept::new(self.retention, &ledger, root.slot())?, ledger),
             startup: Startup {

@@ -45,9 +45,6 @@ const HELD_SLOTS_MAX: usize = 64;
 /// How many slots ahead Gulf Stream knows the leaders: it holds transactions for 20
 /// (protocol/transport.md#leaders-ahead).
 pub(super) const UPCOMING_SLOTS: u64 = 32;
-/// A node does not lead while more than a third of the stake votes this much beyond the newest block that it has
-/// executed: it is catching up.
-pub(super) const BEHIND_SLOTS: u64 = 32;
 
 /// The block that the next own slot builds on, and its timeline.
 #[derive(Clone, Copy, Debug)]

@@ -22,6 +22,7 @@
 
 mod boot;
 mod broadcast;
+mod catch_up;
 mod checks;
 mod duplicate_blocks;
 mod from_gossip;
@@ -150,6 +151,7 @@ struct Cluster {
     highest_seen: Slot,
     /// Whether nodes with two thirds of the stake were online at once since the start.
     saw_supermajority: bool,
+    catch_up: catch_up::CatchUp,
 }
 
 /// What a node waits for after its start, before it votes or leads as usual.
@@ -233,6 +235,11 @@ impl Node {
         &self.disk.ledger
     }
 
+    /// See [`Consensus::replay_v2_recording`].
+    pub fn replay_v2_recording(&mut self) {
+        self.consensus.replay_v2_recording();
+    }
+
     /// The account that this node votes with.
     fn account(&self) -> Option<Pubkey> {
         self.config.voter.as_ref().map(|voter| voter.account)
@@ -257,10 +264,7 @@ impl Node {
     /// what it had executed before a restart.
     fn ready_to_lead(&self) -> bool {
         let heard = self.cluster.saw_supermajority || self.now.since(self.startup.started) >= LEAD_AFTER;
-        let voted = self.voted_beyond(1).unwrap_or_default();
-        // Measured by what it has executed, not by what it builds on: more than a third of the stake may vote on, far
-        // ahead on a fork that the others are locked out of, and the others' fork must grow all the same.
-        let behind = voted > self.slots.highest().saturating_add(leading::BEHIND_SLOTS);
+        let behind = self.slots_behind().is_some();
         heard && !behind && self.startup.wait.is_none() && self.startup.reexecuting.is_none()
     }
 
@@ -320,6 +324,7 @@ impl Node {
         self.check_versions();
         self.check_leaders();
         self.note_others();
+        self.track_catch_up();
         self.note_settled();
         self.reexecution_timeout();
     }

@@ -203,7 +203,7 @@ impl Event {
                 tracing::error!(
                     slot = %found.slot, ours = %found.ours, theirs = %found.theirs, stake = found.stake, total = found.total,
                     voters = voters.join(" "),
-                    "this node executes the block differently from the others and votes no more; compare its version and its genesis with theirs, then move its ledger aside with `sundog ledger renew`, and start it with --fetch-snapshot true"
+                    "this node executes the block differently from the others and votes no more until they agree with it; compare its version and its genesis with theirs, and restart the faulty side; if this node still differs, move its ledger aside with `sundog ledger renew`, and start it with --fetch-snapshot true"
                 );
             }
             Self::Abandoned { slot, hash, root } => tracing::error!(

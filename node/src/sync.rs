@@ -188,6 +188,19 @@ impl Node {
         }
     }
 
+    /// Bulk sync reports `CaughtUp` only if it closed the gap itself. Repair may close the rest: after the peers hung up,
+    /// or when their roots are far below their votes.
+    fn clear_finished_sync(&mut self) {
+        self.sync.stranded.take_if(|lowest| self.slots.root() >= *lowest);
+        let has_ended = self.sync.progress.is_some() && !self.sync.machine.is_syncing();
+        if has_ended && self.sync.stranded.is_none() && self.slots_behind().is_none() {
+            self.sync.progress = None;
+            if !self.gave_up_catching_up() {
+                self.out.push(Effect::Event(Event::CaughtUp { slot: self.slots.highest() }));
+            }
+        }
+    }
+
     /// Tells bulk sync where the chain stands, if that changed.
     ///
     /// A node that keeps up reports its tip. One that does not reports its root, or how far bulk sync has brought it
@@ -202,6 +215,7 @@ impl Node {
         let keeps_up =
             voted > Slot::ZERO && voted <= tip.saturating_add(KEEPS_UP_SLOTS) && !self.sync.machine.is_syncing();
         self.sync.applied = self.sync.applied.max(root);
+        self.clear_finished_sync();
         let id = |slot: Slot| self.slots.get(slot).and_then(|frozen| frozen.block_id);
         let applied = if keeps_up { tip } else { self.sync.applied };
         let state = ChainState {

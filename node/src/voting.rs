@@ -26,7 +26,8 @@ impl Node {
     /// Signs and sends a vote that is durably saved in the tower, unless it is stale.
     pub(super) fn cast(&mut self, vote: &VoteOnWire, (blockhash_of, last_slot): (Slot, Slot)) {
         // An old vote that is sent again with a new blockhash is not stale: its fork may win only once it has landed.
-        if self.voted_beyond(1).is_some_and(|voted| voted > blockhash_of.saturating_add(STALE_VOTE_SLOTS)) {
+        let is_stale = self.voted_beyond(1).is_some_and(|voted| voted > blockhash_of.saturating_add(STALE_VOTE_SLOTS));
+        if is_stale && !self.gave_up_catching_up() {
             self.counters.stale_votes += 1;
             return;
         }

@@ -72,8 +72,12 @@ impl FirstVote {
     /// Whether an own slot is skipped: the others voted beyond all that was on disk here, they still vote on, and no
     /// vote of this run has landed.
     pub(super) fn waits(&self, now: Now, slot: Duration) -> bool {
-        let goes_on = |(voted, at): (Slot, Now)| voted > self.stored && now.since(at) < slot * STILL_SLOTS;
-        !self.landed && self.others.is_some_and(goes_on)
+        !self.landed && self.others_advance(now, slot)
+    }
+
+    /// Whether a supermajority is making progress without this node.
+    pub(super) fn others_advance(&self, now: Now, slot: Duration) -> bool {
+        self.others.is_some_and(|(voted, at)| voted > self.stored && now.since(at) < slot * STILL_SLOTS)
     }
 }
 

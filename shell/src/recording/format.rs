@@ -1,4 +1,4 @@
-//! What a recording holds. Only the build that wrote one is sure to replay it.
+//! What a recording holds. Its version covers the node's decisions as well as the layout.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,9 @@ use sundog_types::{
     store::{Space, Store},
 };
 
-pub const MAGIC: &[u8; 16] = b"sundog inputs 2\n";
+pub const MAGIC: &[u8; 16] = b"sundog inputs 3\n";
+/// Version 2 has the same layout, but its node voted and led differently after some faults.
+pub const MAGIC_V2: &[u8; 16] = b"sundog inputs 2\n";
 /// The most bytes of one record. A genesis with accounts is the largest.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 

@@ -1,7 +1,7 @@
 //! Steps a node through a recording: on one thread, without network, clock or disk.
 
 use super::{
-    format::{MAGIC, Record, codec, digest},
+    format::{MAGIC, MAGIC_V2, Record, codec, digest},
     reads::{self, Remembering},
 };
 use crate::run::round::{Driven, Round};
@@ -72,7 +72,10 @@ fn replay_breakpoint(slot: Slot) {
 /// If the file is not a recording, or is damaged.
 pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
     let (mut file, mut magic) = (File::open(path)?, [0; MAGIC.len()]);
-    ensure!(file.read_exact(&mut magic).is_ok() && magic == *MAGIC, "it is not a recording of this version");
+    ensure!(
+        file.read_exact(&mut magic).is_ok() && [MAGIC, MAGIC_V2].contains(&&magic),
+        "it is not a recording of this version"
+    );
     let (mut file, mut player) = (BufReader::new(zstd::Decoder::new(file)?), Player::default());
     let start = loop {
         match next(&mut file)? {
@@ -85,7 +88,10 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
         }
     };
     let (now, store) = (start.now, Remembering(Arc::<MemoryStore>::clone(&player.store)));
-    let (node, mut effects) = start.boot(Arc::new(store))?.start(now)?;
+    let (mut node, mut effects) = start.boot(Arc::new(store))?.start(now)?;
+    if magic == *MAGIC_V2 {
+        node.replay_v2_recording();
+    }
     player.played.root = node.slots().root();
     let mut driven = Driven::new(node);
     let ending = loop {

@@ -1,9 +1,13 @@
 //! `sundog localnet restart --hard-fork`: does for a localnet what the operators of a stopped cluster do together.
 
-use super::{Cluster, Layout, control, nodes::Localnet};
+use super::{
+    Cluster, Layout, control,
+    nodes::Localnet,
+    restart_block::{HELD_PERCENT, NodeLedger, newest, possible},
+};
 use anyhow::{Context as _, bail};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::Path,
     time::{Duration, Instant},
 };
@@ -15,8 +19,6 @@ use sundog_runtime::genesis::GenesisConfig;
 use sundog_terminal::{invocation::Invocation, say};
 use sundog_types::{HardForks, Hash, Pubkey, Slot};
 
-/// Percentage of the stake whose ledgers must hold the restart slot: the restarted nodes wait for this much stake.
-const HELD_PERCENT: u64 = 80;
 /// How long the restarted cluster may take to root its first new block.
 const ROOT_WAIT: Duration = Duration::from_secs(180);
 /// How often the nodes are asked for their roots.
@@ -57,56 +59,26 @@ pub trait Ledgers {
 
     /// The bank hash that the block of `slot` has after the restart, computed from a ledger that holds it.
     fn bank_hash(&self, ledger: &Path, forks: &HardForks, slot: Slot) -> anyhow::Result<Hash>;
+
+    /// The block ids of the surveyed blocks, which tell duplicate blocks apart. A block without one matches any other.
+    fn block_ids(&self, _ledger: &Path, _survey: &Survey) -> anyhow::Result<BTreeMap<Slot, Hash>> {
+        Ok(BTreeMap::new())
+    }
+
+    /// Removes the blocks above the root, so that the node fetches the cluster's versions of them.
+    fn discard_unrooted(&self, _ledger: &Path) -> anyhow::Result<()> {
+        Ok(())
+    }
 }
 
 /// What a stopped node's ledger holds.
 pub struct Survey {
     pub stake: u64,
     pub root: Slot,
-    /// The complete blocks above the root, with their parents.
+    /// The valid, complete blocks above the root, with their parents.
     pub blocks: BTreeMap<Slot, Slot>,
     /// The last slot that its tower voted for.
     pub voted: Option<Slot>,
-}
-
-impl Survey {
-    fn holds(&self, slot: Slot) -> bool {
-        slot == self.root || self.blocks.contains_key(&slot)
-    }
-
-    /// Whether its last vote is for this block or one built on it.
-    fn supports(&self, slot: Slot) -> bool {
-        let mut at = self.voted.unwrap_or_default();
-        while at > slot {
-            let Some(parent) = self.blocks.get(&at) else { return false };
-            at = *parent;
-        }
-        at == slot && self.holds(slot)
-    }
-}
-
-/// The slots at which enough of the stake could restart, ascending.
-fn possible(surveys: &[Survey]) -> Vec<Slot> {
-    let total: u64 = surveys.iter().map(|survey| survey.stake).sum();
-    let all: BTreeSet<Slot> = surveys.iter().flat_map(|s| s.blocks.keys().copied().chain([s.root])).collect();
-    let held = |slot: &Slot| stake_of(surveys, |survey| survey.holds(*slot)) * 100 >= total * HELD_PERCENT;
-    all.into_iter().filter(held).collect()
-}
-
-fn stake_of(surveys: &[Survey], holds: impl Fn(&Survey) -> bool) -> u64 {
-    surveys.iter().filter(|survey| holds(survey)).map(|survey| survey.stake).sum()
-}
-
-/// The newest slot that the last votes of more than two thirds of the stake support: no confirmed block is above it or
-/// on another fork. If the votes are divided, the newest of the slots with the most stake behind them.
-fn newest(surveys: &[Survey]) -> Option<Slot> {
-    let total: u64 = surveys.iter().map(|survey| survey.stake).sum();
-    let support = |slot: Slot| stake_of(surveys, |survey| survey.supports(slot));
-    possible(surveys).into_iter().max_by_key(|slot| {
-        let stake = support(*slot);
-        let enough = stake * 3 > total * 2;
-        (enough, if enough { 0 } else { stake }, *slot)
-    })
 }
 
 impl Localnet<'_> {
@@ -140,39 +112,46 @@ impl Localnet<'_> {
         Ok(message)
     }
 
-    fn survey(&self, ledgers: &dyn Ledgers) -> anyhow::Result<Vec<(usize, Survey)>> {
+    fn survey(&self, ledgers: &dyn Ledgers) -> anyhow::Result<Vec<(usize, NodeLedger)>> {
         let mut surveys = Vec::new();
         for (node, known) in self.cluster.nodes.iter().enumerate() {
             let ledger = self.layout.of_node(node, "ledger");
             if FjallStore::is_at(&ledger) {
                 let identity = known.identity.parse().context("an identity of cluster.json")?;
-                surveys.push((node, ledgers.survey(&ledger, &identity, known.stake)?));
+                let survey = ledgers.survey(&ledger, &identity, known.stake)?;
+                let ids = ledgers.block_ids(&ledger, &survey)?;
+                surveys.push((node, NodeLedger { survey, ids }));
             }
         }
         Ok(surveys)
     }
 
     fn prepare(&self, ledgers: &dyn Ledgers, requested: Option<Slot>) -> anyhow::Result<Restart> {
-        let (nodes, surveys): (Vec<usize>, Vec<Survey>) = self.survey(ledgers)?.into_iter().unzip();
+        let (nodes, surveys): (Vec<usize>, Vec<NodeLedger>) = self.survey(ledgers)?.into_iter().unzip();
         let possible = possible(&surveys);
         let named = || {
-            let slots: Vec<String> = possible.iter().rev().take(NAMED_MAX).map(ToString::to_string).collect();
+            let slots: Vec<String> =
+                possible.iter().rev().take(NAMED_MAX).map(|block| block.slot.to_string()).collect();
             slots.join(", ")
         };
-        let slot = match requested {
-            Some(slot) if !possible.contains(&slot) => {
-                bail!("nodes with {HELD_PERCENT}% of the stake cannot go back to slot {slot}; the newest possible slots are {}", named())
-            }
-            Some(slot) => slot,
+        let block = match requested {
+            Some(slot) => *possible.iter().find(|block| block.slot == slot).with_context(|| {
+                format!("nodes with {HELD_PERCENT}% of the stake cannot go back to slot {slot}; the newest possible slots are {}", named())
+            })?,
             None => newest(&surveys).context("no slot is in the ledgers of nodes with 80% of the stake; give the nodes that lag behind time to catch up")?,
         };
+        let slot = block.slot;
         let held: Vec<usize> =
-            nodes.iter().zip(&surveys).filter(|(_, s)| s.holds(slot)).map(|(node, _)| *node).collect();
+            nodes.iter().zip(&surveys).filter(|(_, s)| s.holds(block)).map(|(node, _)| *node).collect();
         let first = held.first().context("no node holds it")?;
         let mut forks = HardForks::new(&self.plan.hard_forks.iter().map(|slot| Slot::new(*slot)).collect::<Vec<_>>());
         forks.add(slot);
         let hash = ledgers.bank_hash(&self.layout.of_node(*first, "ledger"), &forks, slot)?;
         let genesis: GenesisConfig = files::read_genesis(&self.layout.genesis())?;
+        // Such a node would otherwise root whichever block it has in that slot.
+        for node in nodes.iter().filter(|node| !held.contains(node)) {
+            ledgers.discard_unrooted(&self.layout.of_node(*node, "ledger"))?;
+        }
         Ok(Restart { slot, hash, version: forks.shred_version(&genesis.hash()), held })
     }
 }
@@ -184,46 +163,4 @@ struct Restart {
     version: u16,
     /// The nodes whose ledgers hold the block.
     held: Vec<usize>,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A ledger with root 10 that holds these blocks, as (slot, parent), and whose tower last voted for `voted`.
-    fn survey(stake: u64, blocks: &[(u64, u64)], voted: u64) -> Survey {
-        let blocks = blocks.iter().map(|(slot, parent)| (Slot::new(*slot), Slot::new(*parent))).collect();
-        Survey { stake, root: Slot::new(10), blocks, voted: Some(Slot::new(voted)) }
-    }
-
-    const CHAIN: [(u64, u64); 4] = [(11, 10), (12, 11), (13, 12), (14, 13)];
-
-    #[test]
-    fn the_newest_block_that_two_thirds_stand_behind_is_chosen() {
-        let surveys = [survey(1_000, &CHAIN, 14), survey(600, &CHAIN, 13), survey(400, &CHAIN, 12)];
-        assert_eq!(newest(&surveys), Some(Slot::new(13)), "80 % voted for 13 or above, half for 14");
-    }
-
-    #[test]
-    fn a_block_beside_the_confirmed_ones_is_not_chosen_however_new() {
-        let fork = [&CHAIN[..], &[(20, 11)]].concat();
-        let surveys = [survey(1_000, &fork, 14), survey(600, &fork, 14), survey(400, &fork, 20)];
-        assert_eq!(newest(&surveys), Some(Slot::new(14)));
-    }
-
-    #[test]
-    fn divided_votes_go_back_to_where_they_parted() {
-        let fork = [&CHAIN[..], &[(20, 11)]].concat();
-        let surveys = [survey(1_000, &fork, 14), survey(600, &fork, 20), survey(400, &fork, 20)];
-        assert_eq!(newest(&surveys), Some(Slot::new(11)));
-    }
-
-    #[test]
-    fn a_fifth_of_the_stake_may_lack_the_block_and_more_may_not() {
-        let surveys = [survey(1_000, &CHAIN, 14), survey(600, &CHAIN, 14), survey(400, &CHAIN[..1], 11)];
-        assert_eq!(newest(&surveys), Some(Slot::new(14)));
-        let surveys = [survey(1_000, &CHAIN, 14), survey(600, &CHAIN[..2], 12), survey(400, &CHAIN[..1], 11)];
-        assert_eq!(newest(&surveys), Some(Slot::new(12)));
-        assert!(!possible(&surveys).contains(&Slot::new(13)));
-    }
 }

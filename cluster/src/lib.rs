@@ -20,6 +20,7 @@ mod agave_node;
 mod cluster;
 mod control;
 mod damage;
+mod diagnosis;
 mod directory;
 mod faults;
 pub mod genesis;
@@ -39,6 +40,7 @@ pub mod page;
 mod parted;
 mod plan;
 mod ports;
+mod restart_block;
 mod stage;
 mod status;
 mod terminal;
@@ -181,7 +183,7 @@ pub struct LocalnetArgs {
 /// What to do with a running cluster.
 #[derive(Subcommand)]
 enum Verb {
-    /// Show every node: slots, peers, memory, processor, disk.
+    /// Show whether the cluster is healthy, degraded or halted, and each node's slots, peers, memory, CPU and disk.
     Status(status::StatusArgs),
     /// Print the link to the page that shows the cluster, with the token for its buttons. On a terminal, open it too.
     Page,
@@ -224,7 +226,12 @@ impl Verb {
             Self::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. }) => {
                 return hard_fork::ask(layout, called, *slot);
             }
-            Self::Order(order) => Request::Order { line: order.to_string() },
+            Self::Order(order) => {
+                if let Some(warning) = diagnosis::warning(layout, &order.verb) {
+                    sundog_terminal::tell(called.reworded(&warning));
+                }
+                Request::Order { line: order.to_string() }
+            }
             Self::Down => Request::Down,
         };
         ask(layout, called, &request)

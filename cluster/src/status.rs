@@ -1,7 +1,7 @@
 //! `sundog localnet status`: the figures of every node.
 
 use super::{
-    Cluster, ClusterNode, Layout, agave,
+    Cluster, ClusterNode, Layout, agave, diagnosis,
     parted::{self, Hashes},
 };
 use clap::Args;
@@ -23,6 +23,7 @@ use sundog_terminal::{
     screen::Screen,
     table::{Column, Table},
 };
+use sundog_watch::{Condition, Diagnosis};
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -42,7 +43,10 @@ struct NodeStatus {
     /// Why it is not running, if it ended.
     ended: Option<String>,
     rpc: String,
+    /// The response to `getHealth`, which compares the node with its cluster and so cannot tell a halt.
     health: String,
+    /// The diagnosis of the whole cluster. Each node repeats it, because the output is a list of nodes.
+    cluster: Option<Diagnosis>,
     /// Whether its process is halted.
     paused: bool,
     /// Its group, counted from 0, while the network is partitioned.
@@ -102,6 +106,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let cluster = Cluster::read(&layout.cluster())?;
     let before: Vec<Usage> = cluster.nodes.iter().map(|node| Usage::of(layout, node)).collect();
     std::thread::sleep(Duration::from_secs(args.measure.clamp(1, 600)));
+    let diagnosis = diagnosis::fetch(layout);
     // Faults may have ended meanwhile.
     let cluster =
         Cluster::read(&layout.cluster()).ok().filter(|new| new.nodes.len() == before.len()).unwrap_or(cluster);
@@ -118,12 +123,17 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let hashes: Vec<_> = nodes.iter().map(|node| (node.stake, &node.hashes)).collect();
     let parted = parted::parted(&hashes);
     nodes.iter_mut().zip(parted).for_each(|(node, slot)| node.parted_at = slot);
+    nodes.iter_mut().for_each(|node| node.cluster.clone_from(&diagnosis));
     if args.json {
         say_json(&nodes);
     } else {
         say(called.reworded(&Screen::now().once(|room| page(&nodes, &cluster.network, room.columns))));
         for (verb, end) in &cluster.timers {
             say(format_args!("`{verb}` ends in {} s", end.saturating_sub(sundog_os::clock::unix_ms()).div_ceil(1_000)));
+        }
+        match diagnosis {
+            Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),
+            None => say("the cluster's state is unknown: the localnet process gave no diagnosis"),
         }
     }
     Ok(())
@@ -153,6 +163,7 @@ impl NodeStatus {
             finalized: slot("finalized"),
             peers: client.and_then(|client| client.call("getClusterNodes", &json!([])).ok()).map(|nodes| peers(&nodes)),
             health,
+            cluster: None,
             paused,
             group: cluster.network.group_of(at),
             faults: cluster.network.faults.iter().filter(|fault| fault.node == at).map(NodeFault::to_string).collect(),
@@ -171,11 +182,18 @@ impl NodeStatus {
         }
     }
 
+    /// Whether it runs in a halted cluster, where "ok" and "behind" would both mislead.
+    fn is_halted(&self) -> bool {
+        let has_halted = self.cluster.as_ref().is_some_and(|cluster| cluster.state == Condition::Halted);
+        has_halted && (self.health == "ok" || self.health.contains("behind"))
+    }
+
     /// Its health in one word; details go below the table.
     fn condition(&self) -> &str {
         match (&self.catching_up, self.health.as_str()) {
             (Some(CatchingUp::Fetches { .. }), _) => "catching up",
             (Some(CatchingUp::Stranded { .. }), _) => "stranded",
+            (None, _) if self.is_halted() => "halted",
             (None, word) if !word.contains(' ') => word,
             (None, sentence) if sentence.contains("behind") => "behind",
             (None, _) => "unhealthy",
@@ -188,6 +206,7 @@ impl NodeStatus {
         let condition = match &self.catching_up {
             Some(progress @ CatchingUp::Fetches { .. }) => Some(format!("{name} catches up: {progress}")),
             Some(stranded @ CatchingUp::Stranded { .. }) => Some(format!("{name} cannot catch up: {stranded}")),
+            None if self.is_halted() => None,
             None => self.health.contains(' ').then(|| format!("{name}: {}", self.health)),
         };
         let parted = self.parted_at.map(|slot| {
@@ -282,6 +301,7 @@ mod tests {
             ended: None,
             rpc: String::new(),
             health: health.into(),
+            cluster: None,
             paused: health == "paused",
             group: None,
             faults: Vec::new(),

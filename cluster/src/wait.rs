@@ -1,8 +1,8 @@
 //! `--wait`: a localnet in the background, for scripts that go on once it is ready.
 
 use super::{
-    Cluster, Layout, LocalnetArgs, control, directory, interrupt::Interrupt, node_process::signal, terminal::Terminal,
-    watch::Watch,
+    Cluster, Layout, LocalnetArgs, control, diagnosis, directory, interrupt::Interrupt, node_process::signal,
+    terminal::Terminal, watch::Watch,
 };
 use anyhow::{Context as _, bail};
 use std::{
@@ -14,6 +14,7 @@ use std::{
 };
 use sundog_os::disk::files;
 use sundog_terminal::invocation::Invocation;
+use sundog_watch::{Condition, Diagnosis};
 
 /// How often to look whether it is ready.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -29,10 +30,14 @@ pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocati
     if runs && args.reset {
         bail!("{}", directory::taken(layout));
     }
-    let mut background = if runs { None } else { Some(Background::start(layout)?) };
+    let mut background =
+        if runs { None } else { Some(Background::start(layout, !args.reset && directory::continues(layout))?) };
     let ready = until_ready(background.as_mut(), layout, &terminal, || interrupt.is_asked(), seconds);
     match (ready, background) {
         (Ok(()), None) => {
+            if let Some(degraded) = diagnosis::fetch(layout).filter(|found| found.state != Condition::Healthy) {
+                terminal.warn(&degraded.to_string());
+            }
             terminal.say("it ran already, and keeps its own settings and accounts; `sundog localnet down` ends it");
         }
         (Ok(()), Some(background)) => {
@@ -58,6 +63,8 @@ fn until_ready(
 ) -> anyhow::Result<()> {
     let started = Instant::now();
     let mut watch: Option<Watch> = None;
+    // A new chain is ready with its first confirmed block. An older one may have halted since.
+    let may_have_halted = background.as_ref().is_none_or(|background| background.continues);
     while started.elapsed() < Duration::from_secs(seconds) {
         if is_interrupted() {
             bail!("interrupted before the localnet was ready");
@@ -75,24 +82,39 @@ fn until_ready(
             if watch.is_none() {
                 watch = Some(Watch::of(layout, started)?);
             }
-            if watch.as_mut().is_some_and(|watch| watch.sees_ready(&cluster, terminal)) {
+            if !(may_have_halted && halt(layout).is_some())
+                && watch.as_mut().is_some_and(|watch| watch.sees_ready(&cluster, terminal))
+            {
                 return Ok(());
             }
         }
         std::thread::sleep(LOOK_EVERY);
     }
-    bail!("the localnet was not ready after {seconds} s; `sundog localnet logs 0` may tell why")
+    let why = match halt(layout) {
+        Some(halt) if background.is_some() => {
+            format!("{halt:#}\nit was stopped again; start it without --wait to fix it")
+        }
+        Some(halt) => format!("{halt:#}"),
+        None => "`sundog localnet logs 0` may tell why".to_owned(),
+    };
+    bail!("the localnet was not ready after {seconds} s; {why}")
+}
+
+fn halt(layout: &Layout) -> Option<Diagnosis> {
+    diagnosis::fetch(layout).filter(|diagnosis| diagnosis.state == Condition::Halted)
 }
 
 /// A localnet that this process has started, and that outlives it.
 struct Background<'a> {
     child: Child,
     layout: &'a Layout,
+    /// Whether it continues the chain of an earlier run.
+    continues: bool,
 }
 
 impl<'a> Background<'a> {
     /// Starts this program again with the same arguments.
-    fn start(layout: &'a Layout) -> anyhow::Result<Self> {
+    fn start(layout: &'a Layout, continues: bool) -> anyhow::Result<Self> {
         files::make_directory(&layout.dir)?;
         // A localnet that was killed has left its own.
         directory::forget(layout);
@@ -103,7 +125,7 @@ impl<'a> Background<'a> {
         // Ctrl-C in this terminal is not meant for it.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        Ok(Self { child: command.spawn().context("the program cannot be started")?, layout })
+        Ok(Self { child: command.spawn().context("the program cannot be started")?, layout, continues })
     }
 
     /// What it has said to be wrong.

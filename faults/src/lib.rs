@@ -21,6 +21,7 @@ mod link;
 mod network;
 pub mod notation;
 mod order;
+mod risk;
 mod rules;
 mod timers;
 mod verb;

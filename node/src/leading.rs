@@ -90,7 +90,7 @@ pub(super) struct Leading {
     pub(super) planned: Option<Planned>,
     pub(super) block: Option<OwnBlock>,
     /// The last own slot begun in this run.
-    begun: Option<Slot>,
+    pub(super) begun: Option<Slot>,
     /// The own block that the recorder's chain runs through, so that the next block may use the ticks that follow.
     carried: Option<Slot>,
     /// No slot up to here may be led: it may have been led already, before a restart.
@@ -326,22 +326,23 @@ impl Node {
     }
 
     fn may_begin(&self, planned: Planned) -> bool {
-        let Some(reset) = self.leading.reset else { return false };
-        if self.config.omits.slots
-            || self.slots.is_nearly_full()
-            || self.leading.broadcast.is_behind()
-            || !self.ready_to_lead()
-            || self.leading.begun.is_some_and(|begun| planned.slot <= begun)
-            || self.turbine.slot_status(planned.slot).is_some()
-            || !self.consensus.may_build(reset.slot, planned.slot)
-        {
+        let slot = planned.slot;
+        if self.leading.reset.is_none() || self.leading.begun.is_some_and(|begun| slot <= begun) {
             return false;
         }
-        let waits = self.leading.begun.is_none() && self.startup.first_vote.waits(self.now, self.config.slot);
-        if waits {
-            tracing::info!(slot = %planned.slot, "own slot left out: no vote of this run is in a block yet");
-        }
-        !waits
+        let why = if self.config.omits.slots {
+            "has an injected fault".to_owned()
+        } else if self.leading.broadcast.is_behind() {
+            "is still broadcasting two earlier blocks".to_owned()
+        } else if self.turbine.slot_status(slot).is_some() {
+            "already has shreds for the slot".to_owned()
+        } else if let Some(hold) = self.leader_hold(slot) {
+            hold.to_string()
+        } else {
+            return true;
+        };
+        tracing::info!(%slot, "own slot left out: this node {why}");
+        false
     }
 
     fn begin(&mut self, planned: Planned) {

@@ -26,6 +26,7 @@ mod catch_up;
 mod checks;
 mod duplicate_blocks;
 mod from_gossip;
+mod holds;
 mod intake;
 mod job;
 mod leading;
@@ -91,9 +92,6 @@ use sundog_types::{
 const VIEW_EVERY: Duration = Duration::from_millis(500);
 /// How often the node checks for work that no input triggers.
 const TEND_EVERY: Duration = Duration::from_millis(500);
-
-/// A node leads no slot before it sees peers with two thirds of the stake, or this much time has passed.
-const LEAD_AFTER: Duration = Duration::from_secs(10);
 
 /// What a node is set up with.
 struct Config {
@@ -260,14 +258,6 @@ impl Node {
         made && self.slots.record(slot).is_none_or(|record| !record.own_was_replaced)
     }
 
-    /// Whether this node may begin its slots: it knows enough of the cluster, is not behind it, and has executed again
-    /// what it had executed before a restart.
-    fn ready_to_lead(&self) -> bool {
-        let heard = self.cluster.saw_supermajority || self.now.since(self.startup.started) >= LEAD_AFTER;
-        let behind = self.slots_behind().is_some();
-        heard && !behind && self.startup.wait.is_none() && self.startup.reexecuting.is_none()
-    }
-
     fn set_time(&mut self, now: Now) {
         self.now = now;
         self.gulfstream.trail.unix_ms = now.unix_ms;
@@ -327,6 +317,7 @@ impl Node {
         self.track_catch_up();
         self.note_settled();
         self.reexecution_timeout();
+        self.log_holds();
     }
 }
 

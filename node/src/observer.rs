@@ -8,7 +8,7 @@ use sundog_types::{
     bounded::{BoundedMap, Evict},
     vote::is_simple_vote,
 };
-use sundog_watch::{LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
+use sundog_watch::{Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
 
 /// Blocks whose bank hashes are kept, the newest. An older parent is named by its slot alone.
 const HASHES_MAX: usize = 256;
@@ -50,7 +50,8 @@ impl Observer {
         // The slot of a whole block is over, even if this node's clock is a moment behind its leader's.
         let clock = clock.max(tip + 1);
         self.note_leaders(view, clock);
-        let state = State { clock, tip, confirmed, finalized, why: None, trouble: trouble(view).map(str::to_owned) };
+        let why = Hold::lines(&view.vote_view.holds);
+        let state = State { clock, tip, confirmed, finalized, why, trouble: trouble(view).map(str::to_owned) };
         let totals = Totals { blocks: view.confirmed.block_height(), transactions: view.confirmed.transaction_count() };
         self.witness.reached(state, totals, view.vote_view.decision.as_ref());
         if self.witness.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {

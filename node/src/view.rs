@@ -248,6 +248,8 @@ pub(super) struct Publisher {
     pub(super) block_times: BlockTimes,
     /// The last block not voted for, and why not.
     pub(super) abstained: Option<(Slot, Abstain)>,
+    /// The causes of the holds that are in the log and still last.
+    pub(super) logged_holds: Vec<sundog_watch::Cause>,
 }
 
 impl Publisher {

@@ -21,6 +21,7 @@ pub struct VoteView {
     /// The bank of the heaviest block, which tells which own votes have landed.
     heaviest: Option<Arc<Bank>>,
     confirmed: Slot,
+    pub(super) holds: Vec<sundog_watch::Hold>,
 }
 
 impl Node {
@@ -36,6 +37,7 @@ impl Node {
             abstained: self.view.abstained,
             heaviest: self.slots.get(choice.best_overall().0).map(|frozen| Arc::clone(&frozen.bank)),
             confirmed: self.roots.confirmed,
+            holds: self.holds(),
         }
     }
 }

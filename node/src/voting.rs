@@ -42,6 +42,7 @@ impl Node {
                 return;
             }
         };
+        self.startup.missing_voter = None;
         let bare = self.config.omits.block_ids.then(|| VoteOnWire { block_id: Default::default(), ..vote.clone() });
         let vote = bare.as_ref().unwrap_or(vote);
         let transaction = vote::tower_sync_transaction(vote, blockhash, &self.config.key, key);

@@ -1,7 +1,7 @@
 //! Notes what a voter does, and says in words when it leaves a fork or holds its vote back.
 
-use super::vote_view::reason;
-use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
+use super::holds::abstention;
+use sundog_tower::{Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
 use sundog_watch::{Meter, Note, State, Totals, Vote, What, Who};
 
@@ -71,14 +71,13 @@ impl Witness {
 
     /// The node has reached these slots, and last decided this.
     pub fn reached(&mut self, mut state: State, totals: Totals, decision: Option<&Decision>) {
-        if let Some(Decision { vote: Verdict::Abstain(why), best: (best, _), .. }) = decision
-            && !matches!(why, Abstain::NotNewer { last } if last == best)
+        if let Some(decision @ Decision { vote: Verdict::Abstain(why), .. }) = decision
+            && let Some(hold) = abstention(decision, Slot::new(state.clock))
         {
-            let words = format!("does not vote for {best}: {}", reason(why));
+            state.why.get_or_insert_with(|| hold.to_string());
             if self.abstains.replace(why.name()) != Some(why.name()) {
-                self.note(What::Event(words.clone()));
+                self.note(What::Event(hold.text));
             }
-            state.why = Some(words);
         }
         if let Some(pace) = self.meter.note(self.at, &state, totals) {
             self.note(What::Pace(pace));

@@ -7,6 +7,7 @@ mod catching_up;
 mod epochs;
 mod foreign_genesis;
 mod gossip;
+mod halts;
 mod hands;
 mod joining;
 mod kept;

@@ -8,6 +8,7 @@ mod catching_up;
 mod chaos;
 mod clocks;
 mod crashes;
+mod diagnosis;
 mod epochs;
 mod films;
 mod first_slot;

@@ -19,10 +19,21 @@ function timeWords({ about }, at) {
 }
 
 function summary({ past, moment }) {
-  const facts = { slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: moment.confirmed, finalized: moment.finalized };
+  const cluster = past.diagnoses.last(moment.at)?.state;
+  const facts = { cluster, slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: moment.confirmed, finalized: moment.finalized };
   return h('header', {},
     h('div', {}, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title)),
     h('dl', {}, Object.entries(facts).map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', { id: name }, value ?? '–')))));
+}
+
+/** The server's diagnosis (src/diagnosis). It stands below the controls, so that they do not move when it changes. */
+function diagnosisCard({ past, moment }) {
+  const { state = 'healthy', since_slot: since, causes, fix } = past.diagnoses.last(moment.at) ?? {};
+  return state !== 'healthy' && h('section', { id: 'diagnosis', class: state === 'halted' ? 'card alarm' : 'card' },
+    h('h2', {}, `The cluster is ${state} since slot ${since}`),
+    causes.slice(0, NODES_SHOWN).map(({ cause, text }) => h('p', {}, h('b', {}, `${cause.replaceAll('_', ' ')}: `), text)),
+    fix.length > 0 && h('p', {}, 'Fix: ', h('code', {}, fix.join(' && '))),
+    !fix.length && state === 'halted' && guide('It may still recover by itself.'));
 }
 
 function timeControls({ past, moment, source, ui, set, go }) {
@@ -85,5 +96,5 @@ function frame(context) {
     h('nav', { 'aria-label': 'Views' }, [...VIEWS].map(tab)),
     h('section', { class: 'card' }, h('h2', { class: 'unseen' }, title), main),
     h('div', {}, pager(context)),
-    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), eventList(context)))];
+    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), h('div', {}, h('div', {}, diagnosisCard(context)), eventList(context))))];
 }

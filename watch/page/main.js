@@ -63,6 +63,7 @@ async function follow(next) {
     batch = await source.notes(next);
     if (batch.about.began !== past.about.began) past = new Past();
     past.take(batch);
+    if (!batch.more) past.diagnoses.add({ at: past.last, ...(await source.diagnosis()) });
     past.forget(past.last - KEPT_MS);
     ui.trouble = undefined;
   } catch {
@@ -74,6 +75,7 @@ async function follow(next) {
 
 if (source.isLive) follow(0);
 else past.take(source.batch);
+for (const [at, diagnosis] of source.diagnoses ?? []) past.diagnoses.add({ at, ...diagnosis });
 readAddress();
 addEventListener('hashchange', readAddress);
 new ResizeObserver(redraw).observe(root);

@@ -28,7 +28,10 @@ class Moment {
 
   condition(node) {
     const state = node.state.last(this.at);
-    return this.halted(node) ?? state?.trouble ?? (state?.why ? 'not voting' : state && 'ok');
+    const isHalted = this.past.diagnoses.last(this.at)?.state === 'halted';
+    const trouble = isHalted && state?.trouble === 'behind' ? undefined : state?.trouble;
+    const held = state?.why && (state.why.includes('does not vote') ? 'not voting' : 'waiting');
+    return this.halted(node) ?? trouble ?? held ?? (state && (isHalted ? 'halted' : 'ok'));
   }
 
   /** The fault on the way from one node to another, if there is one. */

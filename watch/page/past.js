@@ -52,6 +52,7 @@ class Past {
   blocks = new Series();
   networks = new Series();
   events = new Series();
+  diagnoses = new Series();
   broken;
   first = Infinity;
   last = 0;
@@ -99,7 +100,7 @@ class Past {
     if (at <= this.first) return;
     this.first = at;
     const ofNodes = this.nodes.flatMap((node) => KINDS.map((kind) => node[kind]));
-    for (const series of [this.blocks, this.networks, this.events, ...ofNodes]) series.forget(at);
+    for (const series of [this.blocks, this.networks, this.events, this.diagnoses, ...ofNodes]) series.forget(at);
     for (const slot of this.leaders.keys()) if (slot < this.blocks.items[0]?.key[0]) this.leaders.delete(slot);
   }
 }

@@ -22,6 +22,10 @@ class Server {
     return this.#fetch(`notes/${next}`);
   }
 
+  diagnosis() {
+    return this.#fetch('diagnosis');
+  }
+
   /** The answers to a question (src/question.rs), or nothing until they are here. */
   ask(path) {
     if (this.#asked.path !== path) this.#asked = { path, due: 0 };

@@ -22,7 +22,7 @@ function votingWords(moment, node) {
   const [state, vote] = [node.state, votesOf(node)].map((series) => series.last(moment.at));
   if (moment.halted(node)) return `It does not vote: it is ${moment.halted(node)}.`;
   if (!node.stake && !vote) return 'It does not vote: it has no stake.';
-  if (state?.why) return `It ${state.why}.`;
+  if (state?.why) return `It ${state.why.replaceAll('\n', '. It ')}.`;
   if (!vote) return 'It has not voted yet.';
   return state ? `It voted for ${vote.block[0]} and waits for a newer block.` : `Its last known vote is for ${vote.block[0]}.`;
 }

@@ -1,6 +1,6 @@
 //! The cluster as it is now, from its notes.
 
-use crate::{About, Batch, Network, Note, Pace, State, Usage, Vote, What, Who};
+use crate::{About, Batch, Network, Note, Pace, State, Usage, Vote, What, Who, diagnosis::Progress};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Events that are kept: more than a tall terminal shows.
@@ -27,6 +27,9 @@ pub struct Glance {
     pub leaders: BTreeMap<u64, Who>,
     /// Times and sentences, oldest first.
     pub events: VecDeque<(u64, String)>,
+    /// For members that have reported their state.
+    pub(crate) progress: BTreeMap<Who, Progress>,
+    pub(crate) unhealthy_since: Option<u64>,
 }
 
 impl Glance {
@@ -38,6 +41,7 @@ impl Glance {
         self.about = batch.about;
         let ids = self.about.members.iter().map(|member| member.id);
         self.rows = ids.map(|id| (id, self.rows.remove(&id).unwrap_or_default())).collect();
+        self.progress.retain(|id, _| self.rows.contains_key(id));
         batch.notes.into_iter().for_each(|note| self.note(note));
         self.events.make_contiguous().sort_by_key(|(at, _)| *at);
         self.events.drain(..self.events.len().saturating_sub(EVENTS_MAX));
@@ -50,10 +54,21 @@ impl Glance {
         let of = if let What::Vote(vote) = &what { vote.voter } else { node };
         match (what, self.rows.get_mut(&of)) {
             (What::Leaders { from, leaders }, _) => self.leaders.extend((from..=u64::MAX).zip(leaders)),
-            (What::Network(network), _) => self.network = *network,
+            (What::Network(network), _) => {
+                self.network = *network;
+                self.progress.values_mut().for_each(|progress| progress.idle_slots = 0);
+                self.track_health();
+            }
             (What::Event(words), Some(_)) => self.events.push_back((at, format!("{} {words}", self.name(node)))),
             (What::Event(words) | What::Broken(words), _) => self.events.push_back((at, words)),
-            (What::State(state), Some(row)) => row.state = Some(state),
+            (What::State(state), Some(row)) => {
+                let is_new_slot = self.progress.values().all(|progress| progress.clock != state.clock);
+                self.progress.entry(node).or_insert_with(|| Progress::starting_at(at, &state)).update(at, &state);
+                row.state = Some(state);
+                if is_new_slot {
+                    self.track_health();
+                }
+            }
             (What::Pace(pace), Some(row)) => row.pace = Some(pace),
             (What::Usage(usage), Some(row)) => row.usage = Some(usage),
             // An older vote may arrive late.

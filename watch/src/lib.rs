@@ -5,7 +5,7 @@
 //! ```text
 //!   a node's effects ----.                      ,--> the page, live (page/)
 //!   a stock node's RPC ---+--> Note --> Journal --+--> Recording --> the page, in one file
-//!   a simulated world ---'                      `--> Glance --> the terminal
+//!   a simulated world ---'                      `--> Glance --> the terminal, and the Diagnosis
 //! ```
 //!
 //! What is too much to note, the way of each shred and transaction, is asked for when somebody looks: [`Question`].
@@ -17,7 +17,9 @@
 //! # What this crate does not know
 //! Nodes, sockets and clocks.
 
+mod diagnosis;
 mod glance;
+mod hold;
 mod journal;
 mod meter;
 mod network;
@@ -25,7 +27,9 @@ mod note;
 pub mod page;
 mod question;
 
+pub use diagnosis::{Condition, Diagnosis, Finding};
 pub use glance::{Glance, Row};
+pub use hold::{Cause, Hold};
 pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Pace, Totals};
 pub use network::{Link, Network};

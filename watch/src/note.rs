@@ -126,7 +126,7 @@ pub struct State {
     pub tip: u64,
     pub confirmed: u64,
     pub finalized: u64,
-    /// Why it does not vote for the heaviest block.
+    /// Why it does not vote or lead: see [`Self::holds`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// What is wrong with it, in a word or two.

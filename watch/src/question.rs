@@ -1,6 +1,6 @@
 //! What nodes are asked when somebody looks, and a recording that has the answers ready.
 
-use crate::{Batch, What, Who};
+use crate::{Batch, Diagnosis, Glance, What, Who};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{collections::BTreeMap, fmt, str::FromStr};
@@ -36,7 +36,7 @@ impl FromStr for Question {
             Some(("transaction", text)) => {
                 text.parse().map(Self::Transaction).or(Err("a signature is 64 bytes in base58"))
             }
-            _ => Err("ask for notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
+            _ => Err("ask for diagnosis, notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
         }
     }
 }
@@ -54,6 +54,8 @@ pub struct Recording {
     pub batch: Batch,
     /// By question, as JSON. The page decodes only what it shows.
     answers: BTreeMap<String, String>,
+    /// Each change of the cluster's diagnosis, with its time.
+    diagnoses: Vec<(u64, Diagnosis)>,
 }
 
 impl Recording {
@@ -74,8 +76,24 @@ impl Recording {
                 break;
             }
         }
-        Self { batch, answers }
+        Self { diagnoses: diagnoses(&batch), batch, answers }
     }
+}
+
+fn diagnoses(batch: &Batch) -> Vec<(u64, Diagnosis)> {
+    let mut notes: Vec<_> = batch.notes.iter().collect();
+    notes.sort_by_key(|note| note.at);
+    let mut glance = Glance::default();
+    let mut changes: Vec<(u64, Diagnosis)> = Vec::new();
+    for second in notes.chunk_by(|a, b| a.at / 1_000 == b.at / 1_000) {
+        let notes = second.iter().copied().cloned().collect();
+        glance.take(Batch { about: batch.about.clone(), notes, ..Batch::default() });
+        let diagnosis = glance.diagnosis();
+        if changes.last().is_none_or(|(_, last)| *last != diagnosis) {
+            changes.push((second[second.len() - 1].at, diagnosis));
+        }
+    }
+    changes
 }
 
 #[cfg(test)]

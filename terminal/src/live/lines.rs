@@ -6,7 +6,7 @@ use ratatui::{
     style::{Color, Style, Stylize as _},
     text::Line,
 };
-use sundog_watch::{Glance, State};
+use sundog_watch::{Condition, Glance, State};
 
 /// A node of which only votes are known counts as silent if the last is this many slots old.
 const SILENT_SLOTS: u64 = 32;
@@ -64,7 +64,11 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     let foremost = glance.foremost().cloned().unwrap_or_default();
     let (state, pace) = (foremost.state.unwrap_or_default(), foremost.pace.unwrap_or_default());
     let slots = [("slot", state.clock), ("confirmed", state.confirmed), ("finalized", state.finalized)];
-    lines.push(fitted(slots.map(|(name, slot)| format!("{name} {slot}")), columns));
+    let diagnosis = glance.diagnosis();
+    lines.push(fitted(
+        slots.map(|(name, slot)| format!("{name} {slot}")).into_iter().chain([diagnosis.headline()]),
+        columns,
+    ));
     let latency =
         pace.latency_ms.map_or_else(|| "nothing is being confirmed".to_owned(), |ms| format!("latency {ms} ms"));
     lines.push(fitted([format!("{} tx/s", pace.tps), latency, format!("skipped {} %", pace.skipped_percent)], columns));
@@ -76,7 +80,14 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
         fitted(glance.network.partition().map(|groups| format!("parted: {groups}")).into_iter().chain(links), columns)
             .red(),
     );
-    lines.extend(nodes(view, &state, columns, rows.saturating_sub(12).max(3)));
+    let is_halted = diagnosis.state == Condition::Halted;
+    let verdict = match diagnosis.state {
+        Condition::Healthy => Vec::new(),
+        Condition::Degraded => wrapped(&diagnosis.to_string(), columns, Color::Yellow.into()),
+        Condition::Halted => wrapped(&diagnosis.to_string(), columns, Color::Red.into()),
+    };
+    lines.extend(nodes(view, &state, is_halted, columns, rows.saturating_sub(12 + verdict.len()).max(3)));
+    lines.extend(verdict);
     lines.push(Line::default());
     let mut events = Vec::new();
     for (at, words) in glance.events.iter().rev() {
@@ -92,12 +103,12 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
 }
 
 /// The table, with so many nodes around the chosen one.
-fn nodes(view: &View, cluster: &State, columns: usize, most: usize) -> Vec<Line<'static>> {
+fn nodes(view: &View, cluster: &State, is_halted: bool, columns: usize, most: usize) -> Vec<Line<'static>> {
     let all = view.glance.about.members.len();
     let first = view.chosen.unwrap_or_default().saturating_sub(most / 2).min(all.saturating_sub(most));
-    let rows: Vec<_> = (first..all.min(first + most)).map(|place| cells(view, cluster, place)).collect();
+    let rows: Vec<_> = (first..all.min(first + most)).map(|place| cells(view, cluster, is_halted, place)).collect();
     let style = |[_, role, .., state, _]: &[String; 11]| match (role.as_str(), state.as_str()) {
-        (_, "down") => Color::Red.into(),
+        (_, "down" | "halted") => Color::Red.into(),
         ("leader", "ok") => Color::Green.into(),
         (_, "ok") => Style::new(),
         _ => Color::Yellow.into(),
@@ -113,7 +124,7 @@ fn nodes(view: &View, cluster: &State, columns: usize, most: usize) -> Vec<Line<
         .collect()
 }
 
-fn cells(view: &View, cluster: &State, place: usize) -> [String; 11] {
+fn cells(view: &View, cluster: &State, is_halted: bool, place: usize) -> [String; 11] {
     let glance = &view.glance;
     let (member, row) = (&glance.about.members[place], glance.row(place));
     let shown = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
@@ -140,7 +151,11 @@ fn cells(view: &View, cluster: &State, place: usize) -> [String; 11] {
         format!("{:.1}%", 100.0 * member.stake as f64 / total.max(1.0)),
         shown(usage.map(|usage| format!("{:.0}%", usage.cpu_percent))),
         shown(usage.map(|usage| format!("{} MiB", usage.memory_bytes >> 20))),
-        condition(glance, place, lag).to_owned(),
+        match condition(glance, place, lag) {
+            "ok" | "behind" if is_halted => "halted",
+            word => word,
+        }
+        .to_owned(),
         member.identity.clone(),
     ]
 }
@@ -150,7 +165,8 @@ fn condition(glance: &Glance, place: usize, lag: Option<u64>) -> &str {
         _ if glance.network.down.contains(&place) => "down",
         _ if glance.network.paused.contains(&place) => "paused",
         (Some(State { trouble: Some(trouble), .. }), _) => trouble,
-        (Some(State { why: Some(_), .. }), _) => "not voting",
+        (Some(State { why: Some(why), .. }), _) if why.contains("does not vote") => "not voting",
+        (Some(State { why: Some(_), .. }), _) => "waiting",
         (None, Some(SILENT_SLOTS..)) => "silent",
         (None, None) => "unknown",
         _ => "ok",
@@ -236,5 +252,14 @@ mod tests {
         let text = shown(&view(200), 60, 20);
         assert!(text.contains("> node-199") && text.contains("the end") && !text.contains('\x1b'), "{text}");
         assert_eq!(screen(&view(200), 0, 0).len(), 1, "and no screen is too small");
+    }
+
+    #[test]
+    fn a_halted_cluster_shows_the_cause_and_the_fix_and_no_node_is_ok() {
+        let mut view = view(3);
+        view.glance.network.down = vec![1];
+        let text = shown(&view, 200, 24);
+        assert!(text.contains("halted since slot 0; stake offline: node-1 is down (33 % of the stake)"), "{text}");
+        assert!(text.contains("fix: `sundog localnet restart 1`") && !text.contains(" ok "), "{text}");
     }
 }

@@ -19,10 +19,10 @@ use sha2::{Digest as _, Sha256};
 use std::{
     io,
     net::{SocketAddr, TcpListener},
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_watch::{Answer, Batch, Question};
+use sundog_watch::{Answer, Batch, Diagnosis, Glance, Question};
 
 /// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
 const TOKEN_HEADER: &str = "x-sundog-token";
@@ -72,9 +72,30 @@ pub struct Outcome {
     pub message: String,
 }
 
+/// Reads a site's notes on request, to diagnose its cluster.
+#[derive(Default)]
+struct Follower {
+    glance: Glance,
+    next: u64,
+}
+
+impl Follower {
+    fn diagnose(&mut self, site: &dyn Site) -> Diagnosis {
+        let mut more = true;
+        while more {
+            let batch = site.notes(self.next);
+            self.next = batch.next;
+            more = batch.more;
+            self.glance.take(batch);
+        }
+        self.glance.diagnosis()
+    }
+}
+
 /// The page at `/` and what it asks for below `/watch/`, for a server that listens on this address.
 pub fn router(site: Arc<dyn Site>, address: SocketAddr) -> Router {
-    let route = any(move |request| async move { (HEADERS, answer(site, address, request).await) });
+    let follower = Arc::<Mutex<Follower>>::default();
+    let route = any(move |request| async move { (HEADERS, answer(site, follower, address, request).await) });
     Router::new().route("/", route.clone()).route("/watch/{*rest}", route)
 }
 
@@ -104,7 +125,12 @@ fn is_own(headers: &HeaderMap, address: SocketAddr) -> bool {
 
 type Refusal = (StatusCode, &'static str);
 
-async fn answer(site: Arc<dyn Site>, address: SocketAddr, request: Request) -> Result<Response, Refusal> {
+async fn answer(
+    site: Arc<dyn Site>,
+    follower: Arc<Mutex<Follower>>,
+    address: SocketAddr,
+    request: Request,
+) -> Result<Response, Refusal> {
     let (head, body) = request.into_parts();
     if !is_own(&head.headers, address) {
         return Err((
@@ -117,6 +143,7 @@ async fn answer(site: Arc<dyn Site>, address: SocketAddr, request: Request) -> R
     let work = move || match (&head.method, head.uri.path().strip_prefix("/watch/")) {
         (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
+        (&Method::GET, Some("diagnosis")) => Ok(json(&crate::lock(&follower).diagnose(&*site))),
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
             Some(next) => Ok(json(&site.notes(next))),
             None => Ok(json(&site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),

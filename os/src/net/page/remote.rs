@@ -4,7 +4,7 @@ use super::{Outcome, Stock, TOKEN_HEADER};
 use crate::net::client::{CallError, Client};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use sundog_watch::{Answer, Batch, Question};
+use sundog_watch::{Answer, Batch, Diagnosis, Question};
 
 /// How long notes and answers may take.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -48,6 +48,14 @@ impl Remote {
     /// If the server does not answer, or has no page.
     pub fn notes(&mut self) -> Result<Batch, CallError> {
         self.get(&format!("notes/{}", self.next)).inspect(|batch: &Batch| self.next = batch.next)
+    }
+
+    /// The server's diagnosis of its cluster.
+    ///
+    /// # Errors
+    /// As [`Self::notes`].
+    pub fn diagnosis(&self) -> Result<Diagnosis, CallError> {
+        self.get("diagnosis")
     }
 
     /// What the nodes answer; nothing if the server does not.

@@ -1,13 +1,16 @@
 //! What a restart of a whole localnet reads of the ledgers of its stopped nodes.
 
-use std::{path::Path, sync::Arc};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 use sundog_cluster::{Ledgers, Survey};
 use sundog_ledger::Ledger;
 use sundog_node::{blocks_above, way_back};
 use sundog_os::disk::{store::FjallStore, tower_file::TowerFile};
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_tower::SavedTower;
-use sundog_types::{HardForks, Hash, Pubkey, Slot, store::Store};
+use sundog_types::{HardForks, Hash, Pubkey, Slot, shred::Shred, store::Store};
+
+/// Rows removed in one batch.
+const PURGE_ROWS: usize = 4_096;
 
 /// Reads ledgers with the node's own code.
 pub struct NodeLedgers;
@@ -17,7 +20,13 @@ impl Ledgers for NodeLedgers {
         let store: Arc<dyn Store> = Arc::new(FjallStore::open(ledger)?);
         let read = Ledger::new(store);
         let root = read.root()?.unwrap_or_default();
-        let blocks = blocks_above(&read, root)?;
+        let mut blocks = BTreeMap::new();
+        for (slot, parent) in blocks_above(&read, root)? {
+            let is_valid = read.slot_meta(slot)?.is_some_and(|meta| meta.executed() && !meta.dead);
+            if is_valid && (parent == root || blocks.contains_key(&parent)) {
+                blocks.insert(slot, parent);
+            }
+        }
         let tower = TowerFile::new(ledger, identity).load()?;
         let tower = tower.and_then(|bytes| SavedTower::decode(&bytes, identity).ok());
         Ok(Survey { stake, root, blocks, voted: tower.and_then(|tower| tower.lockouts.last_voted()) })
@@ -27,5 +36,28 @@ impl Ledgers for NodeLedgers {
         let store: Arc<dyn Store> = Arc::new(FjallStore::open(ledger)?);
         let bank = Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(&store))))?;
         Ok(way_back(&Ledger::new(store), bank, forks, slot)?.bank.hash())
+    }
+
+    fn block_ids(&self, ledger: &Path, survey: &Survey) -> anyhow::Result<BTreeMap<Slot, Hash>> {
+        let ledger = Ledger::new(Arc::new(FjallStore::open(ledger)?));
+        let mut ids = BTreeMap::new();
+        for slot in survey.blocks.keys().chain([&survey.root]) {
+            let last = ledger.highest_data_shred(*slot)?.and_then(|bytes| Shred::raw(bytes).parse().ok());
+            ids.extend(last.and_then(|shred| shred.merkle_root().ok()).map(|id| (*slot, id)));
+        }
+        Ok(ids)
+    }
+
+    fn discard_unrooted(&self, ledger: &Path) -> anyhow::Result<()> {
+        let store: Arc<dyn Store> = Arc::new(FjallStore::open(ledger)?);
+        let ledger = Ledger::new(Arc::clone(&store));
+        let root = ledger.root()?.unwrap_or_default();
+        loop {
+            let purge = ledger.purge_above(root, PURGE_ROWS)?;
+            if purge.is_empty() {
+                return Ok(());
+            }
+            store.commit(&purge, true)?;
+        }
     }
 }

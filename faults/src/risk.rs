@@ -1,0 +1,71 @@
+//! Tells which faults can halt a cluster beyond what `heal` repairs.
+
+use crate::{Act, Fault, File, Flaw, Network, NodeFault, Verb};
+
+impl Network {
+    /// A warning if `verb`, on top of these faults, can halt a cluster with these stakes for good. `stakes` pairs each
+    /// node's stake with whether the node is running.
+    #[must_use]
+    pub fn halt_risk(&self, verb: &Verb, stakes: &[(u64, bool)]) -> Option<String> {
+        let mut after = self.clone();
+        after.apply(verb, stakes.len()).ok()?;
+        let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
+        let stake_of = |counts: &dyn Fn(usize) -> bool| -> u128 {
+            (0..stakes.len()).filter(|node| counts(*node)).map(|node| u128::from(stakes[node].0)).sum()
+        };
+        let strays = |fault: &Fault| match fault {
+            Fault::Spoil { how } => *how != Flaw::Erasure,
+            fault => *fault == Fault::Diverge,
+        };
+        let why = match verb {
+            Verb::Fault(NodeFault { node: leader, fault: Fault::Equivocate { to } }) => {
+                let every_other = (0..stakes.len()).filter(|node| node != leader).step_by(2).collect();
+                let second = if to.is_empty() { &every_other } else { to };
+                let side = |gets_second| stake_of(&|node| stakes[node].1 && second.contains(&node) == gets_second);
+                if side(true).max(side(false)) * 100 <= total * 52 && stakes[*leader].0 > 0 {
+                    "neither block can get the 52 % of the stake that resolves a duplicate"
+                } else if u128::from(stakes[*leader].0) * 3 >= total {
+                    "a third of the stake or more may stay locked on a duplicate block"
+                } else {
+                    return None;
+                }
+            }
+            Verb::Fault(new) if strays(&new.fault) => {
+                let astray = stake_of(&|node| after.faults.iter().any(|one| one.node == node && strays(&one.fault)));
+                (astray * 3 >= total)
+                    .then_some("a third of the stake or more will vote for banks that the rest rejects")?
+            }
+            Verb::Act(node, Act::Lose { what: File::Tower | File::Votes })
+                if u128::from(stakes[*node].0) * 3 >= total =>
+            {
+                "a third of the stake or more will refuse to vote without its tower"
+            }
+            _ => return None,
+        };
+        Some(format!("`{verb}` can halt the cluster for good: {why}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Network, Order};
+
+    /// Whether the last of these commands is warned about on the default localnet.
+    fn warns(commands: &str) -> bool {
+        let mut verbs: Vec<_> = commands.split("; ").map(|line| line.parse::<Order>().unwrap().verb).collect();
+        let last = verbs.pop().unwrap();
+        let mut network = Network::default();
+        verbs.iter().for_each(|verb| network.apply(verb, 3).unwrap());
+        network.halt_risk(&last, &[(1_000, true), (600, true), (400, true)]).is_some()
+    }
+
+    #[test]
+    fn only_faults_that_outlast_heal_get_a_warning() {
+        for risky in ["equivocate 0 --to 1,2", "equivocate 1", "spoil 0", "diverge 1; spoil 2", "lose 0 tower"] {
+            assert!(warns(risky), "{risky}");
+        }
+        for safe in ["equivocate 2 --to 1", "spoil 0 erasure", "diverge 1", "lose 0 ledger", "kill 0", "diverge 9"] {
+            assert!(!warns(safe), "{safe}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! After any fault and `heal`, the default cluster recovers, or its diagnosis names commands that bring it back.
+
+use sundog_faults::{Network, Order, Verb};
+use sundog_scenario::{Scenario, Stage as _};
+use sundog_validator::sim::SimStage;
+use sundog_watch::{Cause, Condition, Diagnosis, Glance};
+
+/// Every fault command. N is the node, and P are its peers.
+const FAULTS: &str = "partition N|link N all --block|link N all --one-way --block|link N all --loss 60|kill N|stop N|\
+    pause N|equivocate N|equivocate N --to P|spoil N|spoil N hash|spoil N ticks|spoil N erasure|skip N|withhold N|\
+    withhold N votes|flood --from N --rate 20|skew N +60000|slow-disk N 2000|full-disk N|lag N 40|hang-up N|\
+    truncate N 90|diverge N|forge N|downgrade N|stop N; corrupt N|stop N; foreign N|stop N; lose N tower|\
+    stop N; lose N votes|stop N; lose N ledger";
+
+struct Operator {
+    stage: SimStage,
+    glance: Glance,
+}
+
+fn verb(command: &str) -> Verb {
+    command.trim_start_matches("sundog localnet ").parse::<Order>().expect(command).verb
+}
+
+impl Operator {
+    fn new(cluster: &str) -> Self {
+        let scenario: Scenario = format!("title = 'a'\nslots = 1\n[cluster]\n{cluster}").parse().expect("a scenario");
+        let mut operator = Self { stage: SimStage::new(&scenario), glance: Glance::default() };
+        assert_eq!(operator.wait(12).to_string(), "the cluster is healthy");
+        operator
+    }
+
+    fn wait(&mut self, slots: u32) -> Diagnosis {
+        for _ in 0..slots {
+            self.glance.take(self.stage.wait(self.stage.world.config.slot).expect("no invariant breaks"));
+        }
+        self.glance.diagnosis()
+    }
+
+    fn run(&mut self, commands: &str) {
+        commands.split("; ").for_each(|command| self.stage.act(&verb(command)).expect(command));
+    }
+
+    /// Follows the advice until the cluster is healthy and every node has a new root. Returns the advice.
+    fn recover(&mut self, case: &str) -> Vec<Diagnosis> {
+        let root = self.stage.world.rooted_everywhere();
+        let mut followed: Vec<Diagnosis> = Vec::new();
+        for _ in 0..120 {
+            let diagnosis = self.wait(8);
+            if diagnosis.state == Condition::Healthy && self.stage.world.rooted_everywhere() > root {
+                return followed;
+            }
+            if !diagnosis.fix.is_empty() {
+                assert!(followed.iter().all(|old| old.fix != diagnosis.fix), "{case}: no cure: {diagnosis:#}");
+                self.run(&diagnosis.fix.join("; "));
+                followed.push(diagnosis);
+            }
+        }
+        panic!("{case}: after {followed:?}, {:#}", self.glance.diagnosis());
+    }
+}
+
+fn every_fault_ends(node: &str, peers: &str) {
+    for fault in FAULTS.replace('N', node).replace('P', peers).split('|') {
+        let mut operator = Operator::new("");
+        operator.run(fault);
+        assert_ne!(operator.wait(48).state, Condition::Healthy, "{fault}");
+        operator.run("heal");
+        if let Some(halt) = operator.recover(fault).iter().find(|step| step.fix.concat().contains("--hard-fork")) {
+            let last = verb(fault.rsplit("; ").next().expect("a command"));
+            let warning = Network::default().halt_risk(&last, &[(1_000, true), (600, true), (400, true)]);
+            assert!(warning.is_some(), "{fault} had no warning, and {halt:#}");
+        }
+    }
+}
+
+#[test]
+fn every_fault_of_node_0_ends() {
+    every_fault_ends("0", "1,2");
+}
+
+#[test]
+fn every_fault_of_node_1_ends() {
+    every_fault_ends("1", "0,2");
+}
+
+#[test]
+fn every_fault_of_node_2_ends() {
+    every_fault_ends("2", "0,1");
+}
+
+#[test]
+fn a_halt_is_diagnosed_with_its_root_cause() {
+    for (fault, cause) in [
+        ("kill 0", Cause::StakeOffline),
+        ("partition 0", Cause::Partition),
+        ("equivocate 0 --to 1,2", Cause::DuplicateBlock),
+        ("spoil 0", Cause::InvalidBlock),
+        ("diverge 0", Cause::BankHashMismatch),
+        ("stop 0; lose 0 tower; restart 0", Cause::LostTower),
+    ] {
+        let mut operator = Operator::new("");
+        operator.run(fault);
+        let halt = operator.wait(80);
+        assert_eq!((halt.state, halt.causes[0].cause), (Condition::Halted, cause), "{fault}: {halt:#}");
+    }
+}
+
+#[test]
+fn a_healed_partition_waits_for_a_lockout_and_needs_no_command() {
+    let mut operator = Operator::new("");
+    operator.run("partition 0");
+    operator.wait(60);
+    operator.run("heal");
+    assert!((0..40).any(|_| operator.wait(1).has(Cause::Lockout)));
+    assert_eq!(operator.recover("partition"), []);
+}
+
+#[test]
+fn a_cluster_that_ran_out_of_leaders_needs_a_hard_fork() {
+    let mut operator = Operator::new("slots-per-epoch = 32");
+    operator.run("kill 0");
+    let halt = operator.wait(260);
+    assert_eq!(halt.causes[0].cause, Cause::NoLeaderSchedule, "{halt:#}");
+    assert_eq!(halt.fix, ["sundog localnet restart 0", "sundog localnet restart --hard-fork"]);
+    assert_eq!(operator.recover("no leaders").len(), 1);
+}
+
+#[test]
+fn leaders_and_voters_resume_when_the_protocol_allows_it() {
+    let files = [
+        include_str!("../scenarios/leaders-wait-behind-invalid-fork.toml"),
+        include_str!("../scenarios/diverge-0-restart.toml"),
+    ];
+    for file in files {
+        let mut scenario: Scenario = file.parse().expect("a scenario");
+        for seed in 0..3 {
+            scenario.sim.seed = seed;
+            assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "seed {seed}: {file}");
+        }
+    }
+}

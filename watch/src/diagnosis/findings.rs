@@ -1,0 +1,120 @@
+//! Collects what is wrong with a cluster.
+
+use super::{Finding, Progress};
+use crate::{Cause, Glance, Hold};
+use std::collections::BTreeMap;
+
+/// The most findings of a diagnosis: two for each node of the largest localnet. Symptoms are dropped first.
+pub(super) const FINDINGS_MAX: usize = 64;
+/// The most nodes that one finding names.
+const NAMED_MAX: usize = 4;
+/// A validator known only by its votes is delinquent at this distance, as in Agave's `getVoteAccounts`.
+const DELINQUENT_SLOTS: u64 = 128;
+
+impl Glance {
+    pub(super) fn nodes(&self) -> std::ops::Range<usize> {
+        0..self.about.members.len()
+    }
+
+    fn stake(&self, nodes: impl IntoIterator<Item = usize>) -> u128 {
+        nodes.into_iter().map(|node| u128::from(self.about.members[node].stake)).sum()
+    }
+
+    fn percent(&self, stake: u128) -> u128 {
+        stake * 100 / self.stake(self.nodes()).max(1)
+    }
+
+    fn trouble(&self, node: usize) -> Option<&str> {
+        self.row(node).state.as_ref()?.trouble.as_deref()
+    }
+
+    pub(super) fn responds(&self, node: usize) -> bool {
+        self.runs(node) && self.trouble(node) != Some("silent")
+    }
+
+    /// The most running stake on one side of the partition.
+    fn connected_stake(&self) -> u128 {
+        let mut groups = BTreeMap::<_, u128>::new();
+        for node in self.nodes().filter(|node| self.runs(*node)) {
+            *groups.entry(self.network.groups.get(node)).or_default() += self.stake([node]);
+        }
+        groups.into_values().max().unwrap_or_default()
+    }
+
+    /// Whether a halt is certain, so that there is no need to wait for it to show.
+    pub(super) fn cannot_confirm(&self) -> bool {
+        let total = self.stake(self.nodes());
+        total > 0 && self.connected_stake() * 3 <= total * 2
+    }
+
+    pub(super) fn findings(&self, progress: &Progress, is_halted: bool) -> Vec<Finding> {
+        let general = |cause, text| Finding { cause, node: None, text };
+        let mut found = Vec::from_iter(self.offline(progress));
+        if let Some(groups) = self.network.partition() {
+            let percent = self.percent(self.connected_stake());
+            found.push(general(
+                Cause::Partition,
+                format!("{groups}, with at most {percent} % of the stake on one side"),
+            ));
+        }
+        for link in &self.network.links {
+            let cause = if link.blocked { Cause::Partition } else { Cause::InjectedFault };
+            found.push(general(cause, format!("link from node-{} to node-{}: {}", link.from, link.to, link.fault)));
+        }
+        found.extend(self.network.faults.iter().map(|fault| general(Cause::InjectedFault, fault.clone())));
+        for node in self.nodes().filter(|node| self.responds(*node)) {
+            let name = &self.about.members[node].name;
+            let finding = |Hold { cause, text }| Finding { cause, node: Some(node), text: format!("{name} {text}") };
+            found.extend(self.problems(node, is_halted).into_iter().map(finding));
+        }
+        if self.progress.is_empty() {
+            found.push(general(Cause::Starting, "no node has reported yet".to_owned()));
+        } else if is_halted && found.is_empty() {
+            found.push(general(Cause::NoProgress, "no block gets votes from two thirds of the stake".to_owned()));
+        } else if !is_halted && !progress.finalizes() {
+            found.push(general(Cause::NoProgress, format!("nothing was finalized after slot {}", progress.finalized)));
+        }
+        found.sort_by_key(|finding| finding.cause);
+        found.truncate(FINDINGS_MAX);
+        found
+    }
+
+    fn offline(&self, progress: &Progress) -> Option<Finding> {
+        let absence = |node: usize| {
+            let row = self.row(node);
+            let last_vote = row.vote.as_ref().map_or(0, |vote| vote.block.0);
+            let is_delinquent = self.stake([node]) > 0 && progress.clock.saturating_sub(last_vote) > DELINQUENT_SLOTS;
+            match row.state {
+                _ if self.network.down.contains(&node) => Some((node, "is down")),
+                _ if self.network.paused.contains(&node) => Some((node, "is paused")),
+                Some(_) if !self.responds(node) => Some((node, "does not respond")),
+                None if is_delinquent => Some((node, "is delinquent")),
+                _ => None,
+            }
+        };
+        let absent: Vec<(usize, &str)> = self.nodes().filter_map(absence).collect();
+        let named =
+            absent.iter().take(NAMED_MAX).map(|(node, how)| format!("{} {how}", self.about.members[*node].name));
+        let more = (absent.len() > NAMED_MAX).then(|| format!("and {} more", absent.len() - NAMED_MAX));
+        let list = named.chain(more).reduce(|list, next| format!("{list}, {next}"))?;
+        let stake = self.stake(absent.iter().map(|(node, _)| *node));
+        let cause = if stake > 0 { Cause::StakeOffline } else { Cause::NodeOffline };
+        Some(Finding { cause, node: None, text: format!("{list} ({} % of the stake)", self.percent(stake)) })
+    }
+
+    fn problems(&self, node: usize, is_halted: bool) -> Vec<Hold> {
+        let mut holds: Vec<Hold> = self.row(node).state.iter().flat_map(|state| state.holds()).collect();
+        let (cause, text) = match self.trouble(node) {
+            Some("stranded") => (Cause::Stranded, "needs blocks that no peer has any more"),
+            Some("catching up") => (Cause::Behind, "is catching up"),
+            // In a halt, votes run ahead of confirmations, so every node looks behind.
+            Some("behind" | "unhealthy") if !is_halted => (Cause::Behind, "trails the cluster's votes"),
+            Some("starting") if !is_halted => (Cause::Starting, "has seen no confirmed block yet"),
+            _ => return holds,
+        };
+        if holds.iter().all(|hold| hold.cause != cause) {
+            holds.push(Hold { cause, text: text.to_owned() });
+        }
+        holds
+    }
+}

@@ -10,6 +10,8 @@ use sundog_watch::{Cause, Hold};
 const LEAD_AFTER: Duration = Duration::from_secs(10);
 /// The longest lockout that is worth waiting for. Those made without a supermajority last at most half as long.
 const LOCKOUT_SLOTS_MAX: u64 = 1_024;
+/// After this many slots without a confirmation, the node looks for the cause even while it can still vote.
+const STALLED_SLOTS: u64 = 16;
 
 /// Why the tower refused to vote for the heaviest block, as of the slot `clock`.
 pub(super) fn abstention(decision: &Decision, clock: Slot) -> Option<Hold> {
@@ -61,9 +63,10 @@ impl Node {
     pub(super) fn holds(&self) -> Vec<Hold> {
         let clock = self.clock_slot(self.now);
         let mut holds = Vec::from_iter(self.consensus.decision().and_then(|decision| abstention(decision, clock)));
-        if !holds.is_empty() {
-            holds
-                .extend([self.duplicate_hold(), self.dead_fork_hold(), self.absent_stake_hold()].into_iter().flatten());
+        if !holds.is_empty() || clock > self.roots.confirmed.saturating_add(STALLED_SLOTS) {
+            // Blocks built on the other version of a duplicate are dead here, which is only a symptom.
+            holds.extend(self.duplicate_hold().or_else(|| self.dead_fork_hold()));
+            holds.extend(self.absent_stake_hold());
         }
         if let Some(slot) = self.consensus.diverged() {
             let text = format!("has another bank hash for slot {slot} than over a third of the stake");
@@ -108,11 +111,23 @@ impl Node {
         Some(Hold { cause: Cause::VoteAccount, text: format!("does not vote: {why}") })
     }
 
-    /// The first duplicate block after the last confirmation.
+    /// Classifies the first unconfirmed slot with votes for another bank hash. A leader that sends each node only one of
+    /// its two blocks leaves no duplicate proof, so these votes may be the only sign of it.
+    pub(super) fn note_dispute(&mut self) {
+        let is_disputed = |slot: Slot| slot > self.roots.confirmed && self.consensus.rival_votes(slot).next().is_some();
+        let Some((slot, ours)) = self.slots.iter().find(|(slot, _)| is_disputed(*slot)) else { return };
+        let is_same_block = self.consensus.rival_votes(slot).any(|block_id| Some(block_id) == ours.block_id);
+        let dispute = &mut self.slots.record_mut(slot).dispute;
+        *dispute = if is_same_block { Some(Cause::BankHashMismatch) } else { dispute.or(Some(Cause::DuplicateBlock)) };
+    }
+
+    /// The first disputed slot after the last confirmation, if it has a duplicate block.
     fn duplicate_hold(&self) -> Option<Hold> {
-        let (slot, _) = self.slots.from(self.roots.confirmed.next()).find(|(_, record)| record.has_two_versions)?;
-        let text = format!("has proof that the leader of slot {slot} signed two blocks, and neither is confirmed");
-        Some(Hold { cause: Cause::DuplicateBlock, text })
+        let mut unconfirmed = self.slots.from(self.roots.confirmed.next());
+        let (slot, record) = unconfirmed.find(|(_, record)| record.has_two_versions || record.dispute.is_some())?;
+        let is_duplicate = record.has_two_versions || record.dispute == Some(Cause::DuplicateBlock);
+        let text = format!("knows of two blocks for slot {slot}, and neither is confirmed");
+        is_duplicate.then_some(Hold { cause: Cause::DuplicateBlock, text })
     }
 
     /// The first dead block after the last confirmation.

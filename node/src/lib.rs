@@ -317,6 +317,7 @@ impl Node {
         self.track_catch_up();
         self.note_settled();
         self.reexecution_timeout();
+        self.note_dispute();
         self.log_holds();
     }
 }

@@ -78,6 +78,8 @@ pub(super) struct Record {
     pub(super) has_two_versions: bool,
     /// Proofs of that from gossip that are being checked.
     pub(super) proofs_checked: usize,
+    /// Why others voted for another bank hash in this slot, if any did. The votes themselves are soon evicted.
+    pub(super) dispute: Option<sundog_watch::Cause>,
     /// Who served the block in bulk sync, until it is executed.
     pub(super) synced_from: Option<Pubkey>,
     /// The parent of a block that an earlier run executed, until it is executed again.

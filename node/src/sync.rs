@@ -364,4 +364,20 @@ mod tests {
         }
         assert_eq!(rig.hash(1), Some(hash));
     }
+
+    #[test]
+    fn catching_up_ends_when_repair_closes_the_gap_that_bulk_sync_left() {
+        use solana_signer::Signer as _;
+        let mut rig = Rig::new(&[1_000, 600, 400]);
+        rig.node.cluster.newest_votes.insert(rig.keys[0].1.pubkey(), Slot::new(34));
+        let progress = Progress { at: Slot::ZERO, target: Slot::new(1), milli_slots_per_second: 0, left: None };
+        rig.node.sync_effect(sync::Effect::Progress(progress));
+        rig.node.tell_chain();
+        assert_eq!(rig.node.sync.progress, Some(progress), "it is still 34 slots behind");
+        rig.execute(0, [1, 2]);
+        rig.node.tell_chain();
+        rig.settle();
+        assert_eq!(rig.node.sync.progress, None);
+        assert!(rig.out.iter().any(|effect| matches!(effect, Effect::Event(Event::CaughtUp { .. }))));
+    }
 }

@@ -127,22 +127,3 @@ fn with_one_server_boasting_and_one_forging_it_still_arrives() {
 fn with_one_server_boasting_and_one_silent_it_still_arrives() {
     arrives_among(66, [SyncFault::Boasts, SyncFault::Silent]);
 }
-
-#[test]
-fn a_node_that_returns_to_a_halted_cluster_stops_catching_up() {
-    let mut world = World::new(WorldConfig { seed: 5, slot: Duration::from_millis(100), ..WorldConfig::default() });
-    run_cluster_to(&mut world, 8);
-    world.kill(2);
-    run_cluster_to(&mut world, 300);
-    world.kill(1);
-    // Node 0 votes on, far beyond its root, where bulk sync ends.
-    run_for(&mut world, Duration::from_secs(45));
-    let slow: sundog_faults::Order = "link 0 2 --delay 200".parse().expect("a command");
-    world.act(&slow.verb).expect("both exist");
-    world.start(2);
-    let catches_up = |world: &World| world.hosts[2].view.as_ref().is_some_and(|view| view.catching_up.is_some());
-    assert!(world.run_until(PATIENCE, catches_up));
-    world.undo(&slow.verb);
-    run_to_arrival(&mut world, 2);
-    assert!(!catches_up(&world));
-}

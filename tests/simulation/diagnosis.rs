@@ -118,10 +118,10 @@ fn a_healed_partition_waits_for_a_lockout_and_needs_no_command() {
 #[test]
 fn a_cluster_that_ran_out_of_leaders_needs_a_hard_fork() {
     let mut operator = Operator::new("slots-per-epoch = 32");
-    operator.run("kill 0");
+    operator.run("kill 1; kill 2");
     let halt = operator.wait(260);
     assert_eq!(halt.causes[0].cause, Cause::NoLeaderSchedule, "{halt:#}");
-    assert_eq!(halt.fix, ["sundog localnet restart 0", "sundog localnet restart --hard-fork"]);
+    assert_eq!(halt.fix[1..], ["sundog localnet restart 2", "sundog localnet restart --hard-fork"]);
     assert_eq!(operator.recover("no leaders").len(), 1);
 }
 

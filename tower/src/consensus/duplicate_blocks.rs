@@ -49,6 +49,13 @@ impl Consensus {
         Some((hash, most.filter(|(_, stake)| enough(*stake)).map(|(id, _)| id)))
     }
 
+    /// The block ids in the votes for another bank hash than ours in `slot`. A leader's own vote has the default id.
+    pub fn rival_votes(&self, slot: Slot) -> impl Iterator<Item = Hash> {
+        let is_rival = move |hash: &Hash| self.key_of(slot).is_some_and(|(_, ours)| ours != *hash);
+        let rivals = self.commitment.versions(slot).filter(is_rival);
+        rivals.flat_map(move |hash| self.commitment.voters(slot, hash).map(|(_, block_id)| block_id))
+    }
+
     /// The newest slot that has a chosen version, whether or not that block is here.
     #[must_use]
     pub fn newest_chosen(&self) -> Option<Slot> {

@@ -1,6 +1,6 @@
 //! What a scenario file holds. docs/scenarios.md describes each key.
 
-use crate::{Consensus, Deed, Rule};
+use crate::{Consensus, Deed, Rule, halt::RulesTable};
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr, time::Duration};
 use sundog_faults::{Order, Refusal, Span, Verb, in_words};
@@ -84,7 +84,7 @@ pub struct Step {
 
 /// What must hold.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(from = "RulesTable", into = "RulesTable")]
 pub struct Rules {
     pub always: Vec<Rule>,
     pub end: Vec<Rule>,

@@ -175,8 +175,7 @@ impl Run<'_> {
             Fact::RpcBelow(_) if self.facts.stage.rpc_p99().is_none() => return Ok(()),
             Fact::Recovers => {
                 if !self.recover(rule)? {
-                    self.log("the cluster stands still: after that lie, the protocol lets no node go on".to_owned());
-                    return Ok(());
+                    return self.halted(self.scenario.rules.allows_halt());
                 }
             }
             _ => self.wait_for(rule)?,
@@ -213,6 +212,18 @@ impl Run<'_> {
             Some(judged) => self.look().and(judged),
             None => self.wait_for(rule).map(|()| true),
         }
+    }
+
+    fn halted(&mut self, is_allowed: bool) -> Result<(), Broken> {
+        let state = &self.facts.picture.nodes[self.facts.best()].state;
+        let reason = self.facts.stage.halt_reason().map(|reason| format!(" ({reason})")).unwrap_or_default();
+        let why = format!("the last confirmed slot is {}{reason}", state.confirmed);
+        if !is_allowed {
+            return Err(Broken::halted(&why));
+        }
+        self.report.note_allowed_halt();
+        self.log(format!("the cluster halted, which the file allows: {why}"));
+        Ok(())
     }
 
     fn undo(&mut self, verb: &Verb) -> Result<(), Broken> {

@@ -135,6 +135,13 @@ fn level(word: &str) -> Option<Level> {
     clap::ValueEnum::from_str(&word.replace("ised", "ized"), true).ok()
 }
 
+impl Rule {
+    /// A rule that needs no check of its own.
+    pub(crate) fn invariant(text: &str) -> Self {
+        Self { text: text.to_owned(), fact: Fact::Invariant, node: None, is_denied: false, when: When::Unsaid }
+    }
+}
+
 impl FromStr for Rule {
     type Err = Refusal;
 
@@ -159,7 +166,7 @@ impl FromStr for Rule {
             _ => When::Unsaid,
         };
         if [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS].contains(&&*words.join(" ")) {
-            return Ok(Self { text: words.join(" "), fact: Fact::Invariant, node: None, is_denied: false, when });
+            return Ok(Self { when, ..Self::invariant(&words.join(" ")) });
         }
         let is_denied = words.iter().filter(|word| ["not", "no", "nothing"].contains(word)).count() % 2 == 1;
         words.retain(|word| !["does", "not"].contains(word));

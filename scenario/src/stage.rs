@@ -59,9 +59,14 @@ pub trait Stage {
     /// As [`Self::act`].
     fn undo(&mut self, verb: &Verb) -> Result<(), Refusal>;
 
-    /// Waits for a new root everywhere and judges how long that took, if the stage can. `Ok(false)`: none came, and
-    /// after a lie the protocol promises none.
+    /// Waits for a new root everywhere and judges how long that took, if the stage can. `Ok(false)`: the cluster has
+    /// halted in a way that the protocol permits. That fails the run unless the file has `allow-halt = true`.
     fn recover(&mut self) -> Option<Result<bool, Broken>> {
+        None
+    }
+
+    /// Why the cluster has halted, if the stage knows.
+    fn halt_reason(&self) -> Option<String> {
         None
     }
 

@@ -43,5 +43,6 @@ pub fn ending_at(end: u64, mut steps: Vec<Step>) -> Scenario {
     steps.sort_by_key(|step| step.at);
     let mut scenario = Scenario { slots: Some(end as u32), steps, ..Scenario::default() };
     scenario.rules.end.extend(RECOVERS.parse());
+    scenario.rules.set_allow_halt(true);
     scenario
 }

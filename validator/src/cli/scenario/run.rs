@@ -115,6 +115,9 @@ fn line(report: &Report) -> String {
         report.rules.iter().find(|check| check.verdict == Verdict::Unchecked),
     ) {
         (Some(broken), ..) => format!("{name} {on}: slot {slot} breaks {broken}"),
+        (None, held, _) if report.has_allowed_halt() => {
+            format!("{name} {on}: {held} rules held in {slot} slots; the cluster halted, which the file allows")
+        }
         (None, held, None) => format!("{name} {on}: {held} rules held in {slot} slots"),
         (None, held, Some(other)) => {
             format!("{name} {on}: {held} rules held in {slot} slots; `{}` has no verdict", other.rule)
@@ -182,6 +185,7 @@ impl Player<'_> {
         }
         report.name.clone_from(name);
         match report.broken {
+            None if !self.args.json && report.has_allowed_halt() => say(format_args!("halted  {}", line(&report))),
             None if !self.args.json => say(format_args!("ok      {}", line(&report))),
             Some(_) if !self.args.json && !self.tells => say(format_args!("FAILED  {}", line(&report))),
             _ => {}

@@ -1,0 +1,89 @@
+//! Whether a scenario may end with a halted cluster.
+
+use crate::{Broken, RECOVERS, Report, Rule, Rules, Verdict};
+use serde::{Deserialize, Serialize};
+
+/// The cluster still confirms blocks when the run ends.
+pub const NO_HALT: &str = "no halt";
+/// Stands for `allow-halt = true` in [`Rules::always`]. A new field would break callers that build [`Rules`] literally.
+const ALLOWED: &str = "a halt is allowed";
+
+/// The `[rules]` table as a file spells it.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [rules]")]
+pub(crate) struct RulesTable {
+    always: Vec<Rule>,
+    end: Vec<Rule>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    allow_halt: bool,
+}
+
+impl From<RulesTable> for Rules {
+    fn from(table: RulesTable) -> Self {
+        let mut rules = Self { always: table.always, end: table.end };
+        rules.set_allow_halt(table.allow_halt);
+        rules
+    }
+}
+
+impl From<Rules> for RulesTable {
+    fn from(mut rules: Rules) -> Self {
+        let allow_halt = rules.allows_halt();
+        rules.set_allow_halt(false);
+        Self { always: rules.always, end: rules.end, allow_halt }
+    }
+}
+
+impl Rules {
+    /// Whether the file has `allow-halt = true`.
+    #[must_use]
+    pub fn allows_halt(&self) -> bool {
+        self.always.contains(&Rule::invariant(ALLOWED))
+    }
+
+    /// Sets `allow-halt`.
+    pub fn set_allow_halt(&mut self, allow: bool) {
+        let marker = Rule::invariant(ALLOWED);
+        self.always.retain(|rule| *rule != marker);
+        self.always.extend(allow.then_some(marker));
+    }
+}
+
+impl Broken {
+    /// The cluster halted instead of recovering, and the file does not allow that.
+    #[must_use]
+    pub fn halted(why: &str) -> Self {
+        Self::new(
+            RECOVERS,
+            format!("the cluster halted: {why}; if you expect that, set `allow-halt = true` in [rules]"),
+        )
+    }
+}
+
+impl Report {
+    /// Records a halt that the file allows: [`NO_HALT`] neither held nor fails the run.
+    pub fn note_allowed_halt(&mut self) {
+        self.note(NO_HALT, Verdict::Unchecked);
+    }
+
+    /// Whether the cluster halted and the file allows that.
+    #[must_use]
+    pub fn has_allowed_halt(&self) -> bool {
+        self.rules.iter().any(|check| check.rule == NO_HALT && check.verdict == Verdict::Unchecked)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Scenario;
+
+    #[test]
+    fn allow_halt_is_off_by_default_and_survives_a_round_trip() {
+        for (line, allowed) in [("", false), ("allow-halt = false", false), ("allow-halt = true", true)] {
+            let scenario: Scenario = format!("slots = 9\n[rules]\n{line}").parse().unwrap();
+            assert_eq!(scenario.rules.allows_halt(), allowed);
+            assert_eq!(scenario.to_string().contains("halt"), allowed);
+            assert_eq!(scenario.to_string().parse(), Ok(scenario));
+        }
+    }
+}

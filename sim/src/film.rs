@@ -1,6 +1,6 @@
 //! Keeps notes of a world for the page. They change nothing of its history.
 
-use super::{World, config::UNIX_START_MS, cuts::Cuts};
+use super::{Marks, World, config::UNIX_START_MS, cuts::Cuts};
 use solana_signer::Signer as _;
 use sundog_node::{Effect, Observer};
 use sundog_watch::{About, Batch, Journal, Link, Member, Network, Note, What, Who};
@@ -12,12 +12,13 @@ const NOTES_MAX: usize = 1 << 20;
 pub(super) struct Film<T> {
     pub(super) journal: Journal,
     pub(super) takers: Vec<T>,
+    marks: Marks,
 }
 
 impl<T> Film<T> {
     pub(super) fn new(seed: u64, began: u64, members: Vec<Member>, takers: Vec<T>) -> Self {
         let about = About { title: format!("simulation of seed {seed}"), began, members, acts: false };
-        Self { journal: Journal::new(about, NOTES_MAX), takers }
+        Self { journal: Journal::new(about, NOTES_MAX), takers, marks: Marks::default() }
     }
 
     /// All notes, ending with the rule that was broken if one was.
@@ -52,16 +53,22 @@ impl World {
             Some(Film::new(self.config.seed, UNIX_START_MS, identities().enumerate().map(member).collect(), observers));
     }
 
+    /// Takes the transaction steps recorded since [`Self::start_film`].
+    pub fn take_marks(&mut self) -> Marks {
+        self.film.as_mut().map(|film| std::mem::take(&mut film.marks)).unwrap_or_default()
+    }
+
     /// The notes since [`Self::start_film`], ending with the rule that was broken if one was.
     pub fn end_film(&mut self, broken: Option<String>) -> Batch {
         self.film.take().map(|film| film.end(self.engine.now().unix_ms, broken)).unwrap_or_default()
     }
 
     pub(super) fn film(&mut self, host: usize, effect: &Effect) {
-        let Some(Film { journal, takers }) = &mut self.film else { return };
+        let Some(Film { journal, takers, marks }) = &mut self.film else { return };
         let (at, hosts) = (self.engine.now().unix_ms, &self.hosts);
         takers[host].see(at, effect).for_each(|note| journal.merge(note));
-        if matches!(effect, Effect::Publish(_)) {
+        if let Effect::Publish(view) = effect {
+            marks.record(host, &view.marks);
             let down = (0..hosts.len()).filter(|host| hosts[*host].node.is_none()).collect();
             let paused = (0..hosts.len()).filter(|host| hosts[*host].pause.is_some()).collect();
             let faults = if self.faults.is_whole() {

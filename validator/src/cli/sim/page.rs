@@ -5,17 +5,24 @@ use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
 use sundog_cluster::page::write_replay;
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_shell::run::shreds::SlotShreds;
+use sundog_shell::run::{shreds::SlotShreds, trace::Trace};
 use sundog_watch::{Answer, Question, Recording, Who};
 
-/// Writes the notes of a world, with the shreds that its ledgers tell of.
+/// Writes the notes of a world, with what its nodes know about shreds and transactions.
 pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::Result<()> {
+    let marks = world.take_marks();
     let batch = world.end_film(broken);
     let ask = |question| {
-        let Question::Shreds(slot) = question else { return Vec::new() };
-        let answers = world.hosts.iter().filter_map(|host| {
-            let shreds = SlotShreds::read(&Ledger::new(Arc::<MemoryStore>::clone(&host.store)), slot).ok()?;
-            Some(Answer { node: Who::of(&host.identity.pubkey()), facts: serde_json::to_value(shreds).ok()? })
+        let answers = world.hosts.iter().enumerate().filter_map(|(number, host)| {
+            let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
+            let facts = match question {
+                Question::Shreds(slot) => serde_json::to_value(SlotShreds::read(&ledger, slot).ok()?),
+                Question::Transaction(signature) => {
+                    let trace = Trace::read(&signature, &marks.of(number, &signature), &ledger, host.view.as_ref()?);
+                    serde_json::to_value(trace.ok()?)
+                }
+            };
+            Some(Answer { node: Who::of(&host.identity.pubkey()), facts: facts.ok()? })
         });
         answers.collect()
     };

@@ -1,0 +1,47 @@
+//! The steps of transactions on each node, kept so that a replay can explain them.
+
+use std::collections::VecDeque;
+use sundog_gulfstream::Mark;
+use sundog_types::Signature;
+
+/// The most steps kept for all nodes together, about 16 MB. The oldest are evicted first.
+const MARKS_MAX: usize = 1 << 18;
+
+/// The newest transaction steps of a simulated cluster.
+#[derive(Default)]
+pub struct Marks(VecDeque<(usize, Mark)>);
+
+impl Marks {
+    pub(super) fn record(&mut self, host: usize, marks: &[Mark]) {
+        for mark in marks {
+            if self.0.len() == MARKS_MAX {
+                self.0.pop_front();
+            }
+            self.0.push_back((host, mark.clone()));
+        }
+    }
+
+    /// The steps of a transaction on one node, oldest first.
+    #[must_use]
+    pub fn of(&self, host: usize, signature: &Signature) -> Vec<Mark> {
+        self.0.iter().filter(|(at, mark)| *at == host && mark.is_of(signature)).map(|(_, mark)| mark.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_gulfstream::{Step, Trail};
+
+    #[test]
+    fn the_oldest_steps_are_evicted_when_it_is_full() {
+        let signature = Signature::from([7; 64]);
+        let mut trail = Trail::default();
+        trail.mark(signature, Step::Submitted);
+        let step = trail.take();
+        let mut marks = Marks::default();
+        marks.record(0, &step);
+        (0..MARKS_MAX).for_each(|_| marks.record(1, &step));
+        assert_eq!([0, 1].map(|host| marks.of(host, &signature).len()), [0, MARKS_MAX]);
+    }
+}

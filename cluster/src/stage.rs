@@ -155,6 +155,12 @@ impl Stage for LocalStage {
         account["lamports"].as_u64().zip(BASE64_STANDARD.decode(account["data"][0].as_str()?).ok())
     }
 
+    fn scan(&mut self, node: usize, owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
+        let params = json!([owner.to_string(), {"commitment": "finalized", "encoding": "base64"}]);
+        let balance = |row: &Value| row["pubkey"].as_str()?.parse().ok().zip(row["account"]["lamports"].as_u64());
+        self.call(node, "getProgramAccounts", &params).ok()?.as_array()?.iter().map(balance).collect()
+    }
+
     fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>> {
         let mut levels = Vec::new();
         for some in signatures.chunks(STATUSES_MAX) {

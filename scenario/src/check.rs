@@ -172,7 +172,7 @@ impl<'a> SoFar<'a> {
             (Fact::Transfer(name, _), _) if !self.transfers.contains(&**name) => {
                 refuse!("no transfer is called `{name}` yet; put a step with `send {name}` before it")
             }
-            (Fact::LoadLands { .. }, _) if !self.has_load => {
+            (Fact::LoadLands { .. } | Fact::ScansConsistent, _) if !self.has_load => {
                 refuse!("there are no transfers; add [load] with a `rate`")
             }
             (_, When::For(_)) if is_always => refuse!("a rule under `always` has no end; leave out `for`"),

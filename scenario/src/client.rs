@@ -33,6 +33,8 @@ struct Named {
 pub struct Client {
     payer: Keypair,
     pub transfers: Transfers,
+    /// Whether the load pays both [payees](Self::payees), so that scans can be checked.
+    pub pays_both: bool,
     /// Signatures of the load, with the last block heights at which they can land.
     waiting: Vec<(Signature, u64)>,
     named: BTreeMap<String, Named>,
@@ -48,6 +50,7 @@ impl Client {
         Self {
             payer,
             transfers: Transfers::default(),
+            pays_both: false,
             waiting: Vec::new(),
             named: BTreeMap::new(),
             nonce: None,
@@ -59,12 +62,19 @@ impl Client {
         Pubkey::create_with_seed(&self.payer.pubkey(), seed, &program::ID).expect("the seed is short")
     }
 
+    /// The accounts that the load pays.
+    pub fn payees(&self) -> [Pubkey; 2] {
+        ["load", "load-twin"].map(|seed| self.address(seed))
+    }
+
     /// Sends so many transfers of the load to a node.
     pub fn load(&mut self, stage: &mut dyn Stage, node: usize, count: usize) {
         let Some((blockhash, last_valid)) = stage.blockhash(node) else { return };
+        let payees = &self.payees()[..=usize::from(self.pays_both)];
         for _ in 0..count.min(WAITING_MAX - self.waiting.len()) {
             let number = self.transfers.accepted + self.transfers.refused;
-            let transfer = payments::transfer(&self.payer, &self.address("load"), LAMPORTS + number, blockhash);
+            let pay = |payee| instruction::transfer(&self.payer.pubkey(), payee, LAMPORTS + number);
+            let transfer = payments::signed(&self.payer, &payees.iter().map(pay).collect::<Vec<_>>(), blockhash);
             if stage.send(node, &transfer, Sending::default()).is_ok() {
                 self.transfers.accepted += 1;
                 self.waiting.push((transfer.signatures[0], last_valid));

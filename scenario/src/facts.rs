@@ -4,7 +4,8 @@ use crate::{
     Broken, Level, Life, Rule, Stage, Transfers,
     client::Client,
     picture::{Picture, Seen},
-    rule::Fact,
+    rule::{Fact, Fate},
+    scan,
 };
 use sundog_faults::notation::word;
 
@@ -31,6 +32,13 @@ fn furthest(nodes: &[Seen], level: Level) -> u64 {
     nodes.iter().map(|node| node.at(level)).max().unwrap_or_default()
 }
 
+fn duplicate_finding(verb: &str, slot: Option<u64>) -> Finding {
+    match slot {
+        Some(slot) => (true, format!("{verb} duplicate slot {slot}")),
+        None => (false, format!("{verb} no duplicate")),
+    }
+}
+
 impl Facts<'_> {
     /// The nodes that run.
     pub fn running(&self) -> Vec<usize> {
@@ -51,9 +59,31 @@ impl Facts<'_> {
         self.running().into_iter().map(|node| self.picture.nodes[node].state.clock).max().unwrap_or_default()
     }
 
+    fn asked(&self, rule: &Rule) -> Vec<usize> {
+        rule.node.map_or_else(|| self.running(), |node| vec![node])
+    }
+
+    /// Why a rule cannot be checked now, if it would hold only for lack of data.
+    pub fn missing_evidence(&mut self, rule: &Rule) -> Option<&'static str> {
+        let asked = self.asked(rule);
+        match rule.fact {
+            Fact::Transfer(_, Fate::Refused) => None,
+            Fact::Transfer(..) | Fact::Counts(..) if rule.is_denied => {
+                let can_answer = asked.iter().any(|node| self.stage.life(*node) == Life::Runs);
+                (!can_answer).then_some("the node to ask is not running")
+            }
+            Fact::ScansConsistent => {
+                let payees = self.client.payees();
+                let has_data = asked.iter().any(|node| scan::balances(self.stage, *node, &payees).is_some());
+                (!has_data).then_some("no scan shows a finalized transfer")
+            }
+            _ => None,
+        }
+    }
+
     /// Whether a rule holds now. It is an error if it never can.
     pub fn holds(&mut self, rule: &Rule, since: &Since) -> Result<Finding, Broken> {
-        let asked = rule.node.map_or_else(|| self.running(), |node| vec![node]);
+        let asked = self.asked(rule);
         let beyond = |level, slot: u64| {
             let slots = asked.iter().map(|node| (self.picture.nodes[*node].at(level), node));
             let found = if matches!(rule.fact, Fact::Stirs(_)) { slots.max() } else { slots.min() };
@@ -74,7 +104,10 @@ impl Facts<'_> {
                 let counts: Vec<_> =
                     asked.iter().filter_map(|node| self.stage.count(*node, metric, label.as_deref())).collect();
                 if counts.is_empty() && asked.iter().any(|node| self.stage.life(*node) == Life::Runs) {
-                    return Err(Broken::new(rule, "there is no such counter here; docs/metrics.md lists them"));
+                    return Err(Broken::new(
+                        rule,
+                        "there is no such counter or label here; docs/metrics.md lists them",
+                    ));
                 }
                 (counts.iter().any(|count| count >= least), format!("the counts are {counts:?}"))
             }
@@ -82,6 +115,11 @@ impl Facts<'_> {
                 let node = rule.node.unwrap_or_else(|| self.best());
                 self.client.has_met(self.stage, name, node, *fate)
             }
+            Fact::Forks(least) => {
+                let tips = self.picture.voted_forks(&asked);
+                (tips.len() >= *least, format!("the voted forks end in slots {tips:?}"))
+            }
+            Fact::ScansConsistent => scan::check(self.stage, &asked, &self.client.payees()),
             Fact::NonceAdvancedOnce => {
                 let times = self.client.nonce.map_or(0, |(_, times)| times);
                 (times == 1, format!("it advanced {times} times"))
@@ -134,6 +172,16 @@ impl Facts<'_> {
             Fact::MakesBlock => {
                 (seen.made > since.nodes[node].made, format!("made its last block in slot {}", seen.made))
             }
+            Fact::VotedForDuplicate => {
+                (self.picture.is_duplicate(seen.vote.block.0), format!("last voted for slot {}", seen.vote.block.0))
+            }
+            Fact::BuildsOnDuplicate => {
+                let own = |slot: &u64| self.picture.leaders.get(slot) == Some(&node);
+                let made = (since.nodes[node].made + 1..=seen.made).filter(own);
+                let mut parents = made.filter_map(|slot| self.picture.parent_slot(slot));
+                duplicate_finding("built on", parents.find(|parent| self.picture.is_duplicate(*parent)))
+            }
+            Fact::DuplicateFinalized => duplicate_finding("finalized", self.picture.finalized_duplicate(node)),
             Fact::Says(words) => {
                 let events = self
                     .picture

@@ -1,6 +1,6 @@
 //! Whether a scenario may end with a halted cluster.
 
-use crate::{Broken, RECOVERS, Report, Rule, Rules, Verdict};
+use crate::{Broken, RECOVERS, Report, Rule, Rules, Scenario, Verdict, rule::Fact};
 use serde::{Deserialize, Serialize};
 
 /// The cluster still confirms blocks when the run ends.
@@ -46,6 +46,18 @@ impl Rules {
         let marker = Rule::invariant(ALLOWED);
         self.always.retain(|rule| *rule != marker);
         self.always.extend(allow.then_some(marker));
+    }
+}
+
+impl Scenario {
+    /// Whether the file allows a halt, or asserts after its last action that voting or confirmation has stopped.
+    pub(crate) fn expects_halt(&self) -> bool {
+        let last_action = self.steps.iter().rposition(|step| step.verb().is_some()).unwrap_or_default();
+        let expected = self.steps[last_action..].iter().flat_map(|step| &step.expect);
+        let is_stall = |rule: &Rule| {
+            rule.is_denied && matches!(rule.fact, Fact::Stirs(_) | Fact::Advances(_) | Fact::NewBlock(_) | Fact::Votes)
+        };
+        self.rules.allows_halt() || expected.chain(&self.rules.end).any(is_stall)
     }
 }
 

@@ -11,22 +11,26 @@
 //! # Invariants
 //! - Steps and rules are the same code on every stage.
 //! - A rule that was not checked is never reported as held.
+//! - A run that ends with a halted cluster fails, unless its file allows that.
 //!
 //! # What this crate does not know
 //! Nodes, processes and clocks.
 
+mod always;
 mod check;
 mod client;
 mod consensus;
 mod deed;
 mod facts;
 mod file;
+mod forks;
 mod halt;
 mod picture;
 mod play;
 mod read;
 mod report;
 mod rule;
+mod scan;
 mod shrink;
 mod stage;
 

@@ -99,8 +99,23 @@ impl Picture {
 
     /// The newest block up to a slot among a block and its ancestors, as far as they are known.
     fn below(&self, block: BlockKey, slot: u64) -> Option<BlockKey> {
+        self.ancestry(block).find(|block| block.0 <= slot)
+    }
+
+    /// A block and its known ancestors, newest first.
+    pub fn ancestry(&self, block: BlockKey) -> impl Iterator<Item = BlockKey> {
         let parent = |block: &BlockKey| self.parents.get(block).copied().filter(|parent| parent.0 < block.0);
-        std::iter::successors(Some(block), parent).find(|block| block.0 <= slot)
+        std::iter::successors(Some(block), parent)
+    }
+
+    /// The blocks that nodes have replayed in a slot.
+    pub fn versions(&self, slot: u64) -> impl Iterator<Item = BlockKey> {
+        self.parents.range(BlockKey(slot, 0)..=BlockKey(slot, u32::MAX)).map(|(block, _)| *block)
+    }
+
+    /// Whether `new` is known not to descend from `old`.
+    pub fn conflicts(&self, old: BlockKey, new: BlockKey) -> bool {
+        self.below(new, old.0).is_some_and(|block| block != old && block != BlockKey(old.0, 0))
     }
 
     fn vote(&mut self, node: usize, vote: Vote) -> Result<(), Broken> {
@@ -122,7 +137,7 @@ impl Picture {
         if let Some(root) = self.below(vote.block, vote.root).filter(|root| root.1 != 0).map(|root| (root, node)) {
             let other = self.root.unwrap_or(root);
             let ((old, first), (new, second)) = (root.min(other), root.max(other));
-            if self.below(new, old.0).is_some_and(|block| block != old && block != BlockKey(old.0, 0)) {
+            if self.conflicts(old, new) {
                 let why = format!(
                     "node-{first} rooted slot {} and node-{second} slot {}, which is on another fork",
                     old.0, new.0

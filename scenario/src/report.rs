@@ -15,6 +15,11 @@ impl Broken {
     pub fn new(rule: impl ToString, why: impl ToString) -> Self {
         Self { rule: rule.to_string(), why: why.to_string() }
     }
+
+    /// This rule could not be checked at any moment, so it did not hold.
+    pub(crate) fn unchecked(rule: impl ToString, why: &str) -> Self {
+        Self::new(rule, format!("it was never checked: {why}"))
+    }
 }
 
 impl fmt::Display for Broken {

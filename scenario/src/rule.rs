@@ -16,8 +16,9 @@ pub const RECOVERS: &str = "the cluster recovers";
 /// One of each kind, for those who wrote something else.
 const EXAMPLES: &str = "finalized within 20 slots; a new block is confirmed on node-2; nothing is finalized for 40 slots; \
     node-2 is leader, leads next, is down, is 10 slots behind, votes, makes a block, says 'words', counts METRIC; \
+    node-2 last voted for a duplicate, builds on a duplicate; a duplicate is finalized; there are 2 forks; \
     NAME is processed, confirmed, finalized, refused, expired, paid once; all accepted transfers land or are refused; \
-    rpc p99 < 200 ms; no two roots; the cluster recovers";
+    account scans are consistent; rpc p99 < 200 ms; no two roots; the cluster recovers";
 
 /// Something that must hold, or that a step waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +55,13 @@ pub(crate) enum Fact {
     Behind(u64),
     Votes,
     MakesBlock,
+    /// The last votes of the running nodes are on at least so many forks.
+    Forks(usize),
+    VotedForDuplicate,
+    /// The node makes a block whose parent is a duplicate.
+    BuildsOnDuplicate,
+    DuplicateFinalized,
+    ScansConsistent,
     Says(String),
     /// At least so many of a metric, perhaps with this value of a label.
     Counts(u64, String, Option<String>),
@@ -77,7 +85,15 @@ pub(crate) enum Fate {
 impl Fact {
     /// Whether it is about a change since the rule began to be checked.
     pub(crate) const fn is_change(&self) -> bool {
-        matches!(self, Self::Advances(_) | Self::Stirs(_) | Self::NewBlock(_) | Self::Votes | Self::MakesBlock)
+        matches!(
+            self,
+            Self::Advances(_)
+                | Self::Stirs(_)
+                | Self::NewBlock(_)
+                | Self::Votes
+                | Self::MakesBlock
+                | Self::BuildsOnDuplicate
+        )
     }
 
     fn of_cluster(words: &[&str]) -> Option<Self> {
@@ -86,6 +102,9 @@ impl Fact {
             [word] => Self::Advances(level(word)?),
             ["nothing", "is", word] | ["nothing", word] => Self::Stirs(level(word)?),
             ["a", "new", "block", "is", word] => Self::NewBlock(level(word)?),
+            ["there", "are", count, "forks"] => Self::Forks(count.parse().ok().filter(|count| *count >= 2)?),
+            ["a" | "no", "duplicate", "is", "finalized" | "finalised"] => Self::DuplicateFinalized,
+            ["account", "scans", "are", "consistent"] => Self::ScansConsistent,
             ["the", "nonce", "advanced", "once"] => Self::NonceAdvancedOnce,
             ["all", "accepted", "transfers", "land", rest @ ..] => match rest {
                 [] | ["or", "are", "refused"] => Self::LoadLands { may_expire: false },
@@ -117,6 +136,8 @@ impl Fact {
             ["is", slots, "slots" | "slot", "behind"] => Self::Behind(slots.parse().ok()?),
             ["votes" | "vote"] => Self::Votes,
             ["makes" | "make", "a", "block"] => Self::MakesBlock,
+            ["last", "voted", "for", "a", "duplicate"] => Self::VotedForDuplicate,
+            ["builds" | "build", "on", "a", "duplicate"] => Self::BuildsOnDuplicate,
             ["says" | "say"] if !quoted.is_empty() => Self::Says(quoted.to_owned()),
             ["counts" | "count", rest @ ..] => {
                 let least = rest.first()?.parse().ok();
@@ -156,10 +177,14 @@ impl FromStr for Rule {
         let mut words: Vec<&str> = plain.split_whitespace().collect();
         let on = words
             .windows(2)
-            .position(|pair| pair[0] == "on")
+            .position(|pair| pair[0] == "on" && pair[1] != "a")
             .map(|at| words.drain(at..at + 2).skip(1).collect::<String>());
         let on = on.map(|node| notation::node(&node).map_err(Refusal)).transpose()?;
-        let time = words.iter().position(|word| ["within", "for"].contains(word)).map(|at| words.split_off(at));
+        let starts_time = |at: &usize| match words[*at..] {
+            ["for", "a", "duplicate", ..] => false,
+            _ => ["within", "for"].contains(&words[*at]),
+        };
+        let time = (0..words.len()).find(starts_time).map(|at| words.split_off(at));
         let when = match time.as_deref() {
             Some(["within", span @ ..]) => When::Within(span.join(" ").parse()?),
             Some([_, span @ ..]) => When::For(span.join(" ").parse()?),

@@ -93,6 +93,11 @@ pub trait Stage {
     /// The lamports and the data of an account, if it exists.
     fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)>;
 
+    /// The addresses and balances of the finalized accounts that a program owns. `None` if the stage cannot scan.
+    fn scan(&mut self, _node: usize, _owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
+        None
+    }
+
     /// How far each transaction has come.
     fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>>;
 

@@ -114,12 +114,9 @@ impl Stage for SimStage {
 
     fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64> {
         let values = self.view(node)?.families().into_iter().find(|family| family.name == metric)?.values.into_iter();
-        Some(
-            values
-                .filter(|value| label.is_none_or(|label| value.labels.iter().any(|pair| pair.1 == label)))
-                .map(|value| value.count)
-                .sum(),
-        )
+        let labelled = values.filter(|value| label.is_none_or(|label| value.labels.iter().any(|pair| pair.1 == label)));
+        // Every other counter lists all its labels from the start, so a missing one is a typo.
+        labelled.map(|value| value.count).reduce(|sum, count| sum + count).or((metric == "abstained").then_some(0))
     }
 
     fn faucet(&self) -> Keypair {
@@ -138,6 +135,15 @@ impl Stage for SimStage {
     fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)> {
         let account = solana_account::Account::from(self.view(node)?.confirmed.account(address)?);
         Some((account.lamports, account.data))
+    }
+
+    fn scan(&mut self, node: usize, owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
+        let mut accounts = Vec::new();
+        self.view(node)?.finalized.visit_owned(owner, &mut |address, account| {
+            accounts.push((*address, solana_account::ReadableAccount::lamports(account)));
+            true
+        });
+        Some(accounts)
     }
 
     fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>> {

@@ -39,7 +39,7 @@ pub enum Command {
         #[arg(required = true)]
         scenarios: Vec<String>,
     },
-    /// Play scenarios. The exit code is 1 if a rule is broken.
+    /// Play scenarios. The exit code is 1 if a rule is broken, or if the cluster halts and the file does not allow it.
     #[command(after_help = EXAMPLES)]
     Run(run::RunArgs),
 }

@@ -1,8 +1,11 @@
 //! Takes the steps of a scenario, and checks its rules four times a slot.
 
+mod ending;
+
 use crate::{
     Broken, Check, Deed, Life, NO_BROKEN_LOCKOUT, NO_NODE_FAILS, NO_TWO_ROOTS, Report, Rule, Scenario, Sending, Stage,
     Step, Verdict,
+    always::Always,
     check::SLOTS_MAX,
     client::Client,
     facts::{Facts, Since},
@@ -14,8 +17,6 @@ use sundog_faults::{Act, Fault, Network, Order, Refusal, Timers, Verb};
 
 /// How many slots a rule is waited for that names no time. Forks part nodes for at most 512.
 const PATIENCE_SLOTS: u64 = 1_000;
-/// The times of the rules under `always` count from this slot: the first root takes 32 votes.
-const FIRST_ROOT_SLOT: u64 = 40;
 /// If no node's clock gets further for so many slots, slots are counted by time.
 const STILL_SLOTS: u32 = 4;
 
@@ -46,8 +47,7 @@ struct Run<'a> {
     clock: Clock,
     faults: Network,
     timers: Timers,
-    /// The rules under `always`, each with when it last held.
-    always: Vec<(&'a Rule, Since)>,
+    always: Vec<Always<'a>>,
     /// While there is load: when transfers were last sent.
     loaded: Option<Duration>,
     /// The first event that `says` looks at.
@@ -65,6 +65,7 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
     let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
     let rules =
         of_steps.chain(&scenario.rules.end).chain(&scenario.rules.always).filter(|rule| rule.fact != Fact::Invariant);
+    run.facts.client.pays_both = rules.clone().any(|rule| rule.fact == Fact::ScansConsistent);
     let invariants = [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS];
     let rules = rules.map(Rule::to_string).chain(invariants.map(str::to_owned));
     run.report.rules = rules.map(|rule| Check { rule, verdict: Verdict::Unchecked }).collect();
@@ -90,17 +91,16 @@ impl Run<'_> {
         // Transfers are always under way, and a percentile is one of the whole run.
         let (sums, always): (Vec<_>, Vec<_>) =
             rules.always.iter().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
-        self.always = always.iter().map(|rule| (*rule, self.since())).collect();
+        let always = always.into_iter().filter(|rule| rule.fact != Fact::Invariant);
+        self.always = always.map(|rule| Always::new(rule, self.since(), self.scenario.slot())).collect();
         self.loaded = Some(self.facts.stage.now());
         steps.iter().try_for_each(|step| self.step(step))?;
         let last_timer = self.timers.waiting().iter().map(|(end, _)| *end).max();
         self.pass_to(slots.map(u64::from).or(last_timer).unwrap_or_default())?;
         (self.loaded, self.event) = (None, 0);
         rules.end.iter().chain(sums).try_for_each(|rule| self.expect(rule))?;
-        for rule in always.iter().filter(|rule| rule.fact != Fact::Invariant) {
-            self.report.note(&rule.to_string(), Verdict::Held);
-        }
-        Ok(())
+        self.settle_always()?;
+        if rules.end.iter().any(|rule| rule.fact == Fact::Recovers) { Ok(()) } else { self.check_progress() }
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Broken> {
@@ -188,42 +188,30 @@ impl Run<'_> {
     fn wait_for(&mut self, rule: &Rule) -> Result<(), Broken> {
         let (since, lasts) = (self.since(), matches!(rule.when, When::For(_)));
         let slots = match rule.when {
-            When::Within(span) | When::For(span) => span.slots(self.scenario.slot()),
+            When::Within(span) => span.slots(self.scenario.slot()),
+            When::For(span) => span.slots(self.scenario.slot()).max(1),
             // Waiting would only add quick calls.
             When::Unsaid if matches!(rule.fact, Fact::RpcBelow(_)) => 0,
             When::Unsaid => PATIENCE_SLOTS,
         };
+        let mut was_checked = false;
         loop {
-            let (holds, found) = self.facts.holds(rule, &since)?;
-            if holds != lasts || self.clock.slot >= since.slot + slots {
-                return if holds { Ok(()) } else { Err(Broken::new(rule, found)) };
+            let is_over = self.clock.slot >= since.slot + slots;
+            match self.facts.missing_evidence(rule) {
+                None => {
+                    let (holds, found) = self.facts.holds(rule, &since)?;
+                    if holds != lasts || is_over {
+                        return if holds { Ok(()) } else { Err(Broken::new(rule, found)) };
+                    }
+                    was_checked = true;
+                }
+                Some(_) if !is_over => {}
+                Some(why) if !was_checked => return Err(Broken::unchecked(rule, why)),
+                Some(_) if lasts => return Ok(()),
+                Some(why) => return Err(Broken::new(rule, why)),
             }
             self.look()?;
         }
-    }
-
-    fn recover(&mut self, rule: &Rule) -> Result<bool, Broken> {
-        self.timers = Timers::default();
-        self.act(&Verb::Heal, None)?;
-        for verb in (0..self.failed.len()).flat_map(|node| [Act::Pause, Act::Kill].map(|act| Verb::Act(node, act))) {
-            self.undo(&verb)?;
-        }
-        match self.facts.stage.recover() {
-            Some(judged) => self.look().and(judged),
-            None => self.wait_for(rule).map(|()| true),
-        }
-    }
-
-    fn halted(&mut self, is_allowed: bool) -> Result<(), Broken> {
-        let state = &self.facts.picture.nodes[self.facts.best()].state;
-        let reason = self.facts.stage.halt_reason().map(|reason| format!(" ({reason})")).unwrap_or_default();
-        let why = format!("the last confirmed slot is {}{reason}", state.confirmed);
-        if !is_allowed {
-            return Err(Broken::halted(&why));
-        }
-        self.report.note_allowed_halt();
-        self.log(format!("the cluster halted, which the file allows: {why}"));
-        Ok(())
     }
 
     fn undo(&mut self, verb: &Verb) -> Result<(), Broken> {
@@ -257,22 +245,11 @@ impl Run<'_> {
         if self.clock.slot > before {
             self.use_cluster();
         }
-        for (rule, since) in &mut self.always {
-            let (holds, found) = self.facts.holds(rule, since)?;
-            match rule.when {
-                When::Within(_) if holds => {
-                    *since = Since {
-                        slot: self.clock.slot,
-                        nodes: self.facts.picture.nodes.clone(),
-                        event: self.facts.picture.events,
-                    }
-                }
-                When::Within(span) if self.clock.slot <= since.slot.max(FIRST_ROOT_SLOT) + span.slots(slot) => {}
-                _ if holds => {}
-                _ => return Err(Broken::new(rule, found)),
-            }
-        }
-        Ok(())
+        self.check_always()
+    }
+
+    fn check_always(&mut self) -> Result<(), Broken> {
+        self.always.iter_mut().try_for_each(|always| always.check(&mut self.facts, self.clock.slot))
     }
 
     fn note_failures(&mut self) -> Result<(), Broken> {

@@ -11,27 +11,33 @@
 //! # Invariants
 //! - Steps and rules are the same code on every stage.
 //! - A rule that was not checked is never reported as held.
+//! - A run that ends with a halted cluster fails, unless its file allows that.
 //!
 //! # What this crate does not know
 //! Nodes, processes and clocks.
 
+mod always;
 mod check;
 mod client;
 mod consensus;
 mod deed;
 mod facts;
 mod file;
+mod forks;
+mod halt;
 mod picture;
 mod play;
 mod read;
 mod report;
 mod rule;
+mod scan;
 mod shrink;
 mod stage;
 
 pub use consensus::{Consensus, Without};
 pub use deed::Deed;
 pub use file::{At, Cluster, Load, Rules, Scenario, Sim, Step};
+pub use halt::NO_HALT;
 pub use play::play;
 pub use read::FileError;
 pub use report::{Broken, Check, Report, Transfers, Verdict, junit};

@@ -59,9 +59,14 @@ pub trait Stage {
     /// As [`Self::act`].
     fn undo(&mut self, verb: &Verb) -> Result<(), Refusal>;
 
-    /// Waits for a new root everywhere and judges how long that took, if the stage can. `Ok(false)`: none came, and
-    /// after a lie the protocol promises none.
+    /// Waits for a new root everywhere and judges how long that took, if the stage can. `Ok(false)`: the cluster has
+    /// halted in a way that the protocol permits. That fails the run unless the file has `allow-halt = true`.
     fn recover(&mut self) -> Option<Result<bool, Broken>> {
+        None
+    }
+
+    /// Why the cluster has halted, if the stage knows.
+    fn halt_reason(&self) -> Option<String> {
         None
     }
 
@@ -87,6 +92,11 @@ pub trait Stage {
 
     /// The lamports and the data of an account, if it exists.
     fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)>;
+
+    /// The addresses and balances of the finalized accounts that a program owns. `None` if the stage cannot scan.
+    fn scan(&mut self, _node: usize, _owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
+        None
+    }
 
     /// How far each transaction has come.
     fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>>;

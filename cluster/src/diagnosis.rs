@@ -1,8 +1,13 @@
 //! Asks a running localnet how it is, and warns before a command that can halt it.
 
-use super::{Cluster, Layout, control, page::ASK_EVERY};
+use super::{Cluster, Layout, control, page::ASK_EVERY, plan::Plan};
+use std::time::Duration;
 use sundog_faults::Verb;
+use sundog_runtime::genesis::leaders_ahead;
 use sundog_watch::Diagnosis;
+
+/// A leader schedule shorter than this can run out during an ordinary rehearsal.
+const SHORT_SCHEDULE: Duration = Duration::from_secs(600);
 
 /// The diagnosis of the localnet in a directory. `None` if it is suspended, or was started by an older version.
 pub fn fetch(layout: &Layout) -> Option<Diagnosis> {
@@ -18,6 +23,14 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
     let cluster = Cluster::read(&layout.cluster()).ok()?;
     let nodes = cluster.nodes.iter().enumerate();
     let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
-    let risk = cluster.network.halt_risk(verb, &stakes)?;
+    let runs_out_of_leaders = || {
+        let plan: Plan = serde_json::from_slice(&std::fs::read(layout.plan()).ok()?).ok()?;
+        let slots = leaders_ahead(plan.slots_per_epoch, Duration::from_millis(plan.slot_ms));
+        let is_short = Duration::from_millis(plan.slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
+        let why = format!("it stops rooting, and the leader schedule ends about {slots} slots after the root");
+        (is_short && cluster.network.stops_rooting(verb, &stakes))
+            .then(|| format!("`{verb}` can halt the cluster for good: {why}"))
+    };
+    let risk = cluster.network.halt_risk(verb, &stakes).or_else(runs_out_of_leaders)?;
     Some(format!("warning: {risk}. If it does, `sundog localnet status` names the fix."))
 }

@@ -1,8 +1,27 @@
 //! Tells which faults can halt a cluster beyond what `heal` repairs.
 
-use crate::{Act, Fault, File, Flaw, Network, NodeFault, Verb};
+use crate::{Act, Fault, File, Flaw, Network, NodeFault, Verb, Withheld};
 
 impl Network {
+    /// Whether `verb` leaves no connected supermajority of voters. `stakes` is as for [`Self::halt_risk`].
+    #[must_use]
+    pub fn stops_rooting(&self, verb: &Verb, stakes: &[(u64, bool)]) -> bool {
+        let mut after = self.clone();
+        if !verb.lasts() || after.apply(verb, stakes.len()).is_err() {
+            return false;
+        }
+        let mut groups = std::collections::BTreeMap::<_, u128>::new();
+        for (node, (stake, runs)) in stakes.iter().enumerate() {
+            let is_stopped =
+                matches!(verb, Verb::Act(target, _) if *target == node) || after.has(node, Fault::FullDisk);
+            if *runs && !is_stopped && !after.has(node, Fault::Withhold { what: Withheld::Votes }) {
+                *groups.entry(after.group_of(node)).or_default() += u128::from(*stake);
+            }
+        }
+        let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
+        groups.values().all(|stake| stake * 3 <= total * 2)
+    }
+
     /// A warning if `verb`, on top of these faults, can halt a cluster with these stakes for good. `stakes` pairs each
     /// node's stake with whether the node is running.
     #[must_use]
@@ -67,5 +86,13 @@ mod tests {
         for safe in ["equivocate 2 --to 1", "spoil 0 erasure", "diverge 1", "lose 0 ledger", "kill 0", "diverge 9"] {
             assert!(!warns(safe), "{safe}");
         }
+    }
+
+    #[test]
+    fn rooting_stops_when_a_third_of_the_stake_is_cut_off() {
+        let stakes = [(1_000, true), (600, true), (400, false)];
+        let stops = |line: &str| Network::default().stops_rooting(&line.parse::<Order>().unwrap().verb, &stakes);
+        assert!(["kill 1", "pause 0", "partition 1", "withhold 1 votes"].into_iter().all(stops));
+        assert!(!["partition 2", "restart 0", "skip 0", "heal", "kill 9"].into_iter().any(stops));
     }
 }

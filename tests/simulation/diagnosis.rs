@@ -139,3 +139,11 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
         }
     }
 }
+
+#[test]
+fn a_scenario_that_halts_reports_the_cause_and_the_fix() {
+    let scenario: Scenario = include_str!("../scenarios/two-versions-half-and-half.toml").parse().expect("a scenario");
+    let why = SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken.expect("it halts").why;
+    let words = ["the cluster is halted since slot", "duplicate block", "restart --hard-fork"];
+    assert!(words.iter().all(|words| why.contains(words)), "{why}");
+}

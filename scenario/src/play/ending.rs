@@ -39,7 +39,7 @@ impl Run<'_> {
             for notes in batch.notes.chunk_by(|a, b| a.at / step_ms == b.at / step_ms) {
                 let passed = Duration::from_millis(notes[0].at.saturating_sub(*first_ms.get_or_insert(notes[0].at)));
                 let now = (began + passed).clamp(self.clock.mark.1, self.facts.stage.now());
-                self.facts.picture.take(Batch { about: batch.about.clone(), notes: notes.to_vec(), ..batch })?;
+                self.take(Batch { about: batch.about.clone(), notes: notes.to_vec(), ..batch })?;
                 self.clock.advance(self.facts.clock(), now, self.scenario.slot());
                 self.check_always()?;
             }

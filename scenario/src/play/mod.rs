@@ -1,5 +1,6 @@
 //! Takes the steps of a scenario, and checks its rules four times a slot.
 
+mod diagnosis;
 mod ending;
 
 use crate::{
@@ -14,6 +15,7 @@ use crate::{
 };
 use std::time::Duration;
 use sundog_faults::{Act, Fault, Network, Order, Refusal, Timers, Verb};
+use sundog_watch::Glance;
 
 /// How many slots a rule is waited for that names no time. Forks part nodes for at most 512.
 const PATIENCE_SLOTS: u64 = 1_000;
@@ -54,6 +56,7 @@ struct Run<'a> {
     event: u64,
     /// By node: whether its failure has been noted.
     failed: Vec<bool>,
+    glance: Glance,
 }
 
 /// Plays a scenario until its end or its first broken rule. `tell` gets each line of the report's log at once.
@@ -61,7 +64,8 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
     let facts = Facts { picture: Picture::new(scenario.nodes()), client: Client::new(stage.faucet()), stage };
     let (report, clock, faults, timers, always, loaded, event) = Default::default();
     let failed = vec![false; scenario.nodes()];
-    let mut run = Run { scenario, facts, tell, report, clock, faults, timers, always, loaded, event, failed };
+    let glance = Glance::default();
+    let mut run = Run { scenario, facts, tell, report, clock, faults, timers, always, loaded, event, failed, glance };
     let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
     let rules =
         of_steps.chain(&scenario.rules.end).chain(&scenario.rules.always).filter(|rule| rule.fact != Fact::Invariant);
@@ -73,6 +77,7 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
         Ok(()) => invariants.iter().for_each(|rule| run.report.note(rule, Verdict::Held)),
         Err(broken) => run.report.fail(broken),
     }
+    run.diagnose();
     Report {
         slot: run.clock.slot,
         seconds: run.facts.stage.now().as_secs_f64(),
@@ -229,7 +234,8 @@ impl Run<'_> {
     /// Lets a moment pass, and does all that goes on beside the steps.
     fn look(&mut self) -> Result<(), Broken> {
         let (slot, before) = (self.scenario.slot(), self.clock.slot);
-        self.facts.picture.take(self.facts.stage.wait(slot / 4)?)?;
+        let batch = self.facts.stage.wait(slot / 4)?;
+        self.take(batch)?;
         self.clock.advance(self.facts.clock(), self.facts.stage.now(), slot);
         if self.clock.slot > SLOTS_MAX + 2 * PATIENCE_SLOTS {
             return Err(Broken::new(

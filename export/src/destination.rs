@@ -1,6 +1,6 @@
 //! Where an export goes, as people write it.
 
-use crate::ExportError;
+use crate::{ExportError, postgres::conninfo};
 use std::{path::PathBuf, str::FromStr};
 
 /// Where an export goes. It has no `Debug`, since it may hold a password.
@@ -20,24 +20,25 @@ impl FromStr for Destination {
     fn from_str(text: &str) -> Result<Self, ExportError> {
         let text = text.trim();
         let wrong = |why: String| Err(ExportError::Destination(why));
-        let Some((scheme, rest)) = text.split_once("://") else {
-            let has_settings = text.parse::<tokio_postgres::Config>().is_ok();
-            let host = text.split('/').next().unwrap_or_default();
-            let has_port = host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+        let postgres = |text: String| conninfo::parse(&text).map(|_| Self::Postgres(text)).or_else(wrong);
+        let is_scheme = |scheme: &str| scheme.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '+');
+        let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
             return match text {
                 "" => wrong("it is empty".to_owned()),
-                _ if has_settings => Ok(Self::Postgres(text.to_owned())),
-                _ if has_port || host.contains('@') => wrong("it looks like a server, but names no kind".to_owned()),
+                _ if ["/", "./", "../"].iter().any(|start| text.starts_with(start)) => Ok(Self::Directory(text.into())),
+                _ if looks_like_settings(text) => postgres(text.to_owned()),
+                _ if looks_like_server(text) => wrong("it looks like a server, but names no kind".to_owned()),
                 _ => Ok(Self::Directory(text.into())),
             };
         };
         let scheme = scheme.to_lowercase();
         let url = format!("{scheme}://{rest}");
         match scheme.as_str() {
-            "postgres" | "postgresql" => match url.parse::<tokio_postgres::Config>() {
-                Ok(_) => Ok(Self::Postgres(url)),
-                Err(error) => wrong(crate::error::explained(&error)),
-            },
+            "postgres" | "postgresql" => postgres(url),
+            // Part of the password would be taken for the host.
+            "nats" | "tls" if rest.rsplit_once('@').is_some_and(|(login, _)| login.contains(['/', '?', '#'])) => {
+                wrong("write /, ? and # in its credentials as %2F, %3F and %23".to_owned())
+            }
             "nats" | "tls" => match url.parse::<async_nats::ServerAddr>() {
                 Ok(_) => Ok(Self::Nats(url)),
                 Err(error) => wrong(error.to_string()),
@@ -46,6 +47,22 @@ impl FromStr for Destination {
             _ => wrong(format!("`{scheme}` is of no known kind")),
         }
     }
+}
+
+/// Mistyped settings count too, or their password would become a directory name. `day=1` is still a directory.
+fn looks_like_settings(text: &str) -> bool {
+    text.to_lowercase().rsplit('=').skip(1).any(|before| {
+        let is_separator = |letter: char| letter.is_whitespace() || ";,&?'\"".contains(letter);
+        let name = before.trim_end().rsplit(is_separator).next().unwrap_or_default();
+        conninfo::keyword(name).is_some() || name.ends_with("password") || name == "pwd"
+    })
+}
+
+fn looks_like_server(text: &str) -> bool {
+    let host = text.split('/').next().unwrap_or_default();
+    let has_port = host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let has_password = text.split_once(':').is_some_and(|(_, rest)| rest.contains('@'));
+    has_port || has_password || host.contains('@') || text.contains("://")
 }
 
 #[cfg(test)]
@@ -59,6 +76,8 @@ mod tests {
         for (text, meant) in [
             (" POSTGRES://Ann@db/chain\n", postgres("postgres://Ann@db/chain")),
             ("host=db user=ann password='a b'", postgres("host=db user=ann password='a b'")),
+            ("password=a://b sslmode=verify-full", postgres("password=a://b sslmode=verify-full")),
+            ("day=1/user=ann", directory("day=1/user=ann")),
             ("nats://localhost", Destination::Nats("nats://localhost".into())),
             ("file:///data/chain", directory("/data/chain")),
             ("my exports/day=1", directory("my exports/day=1")),
@@ -73,10 +92,18 @@ mod tests {
         for text in [
             " ",
             "localhost:4222",
+            "host=db pasword=secret",
+            "host=db password=my secret=1",
+            "host=db password='secret",
+            "Server=db;Password=secret",
+            "PGPASSWORD=secret",
+            "postgres:/ann:secret@db",
+            "jdbc:postgresql://db?password=secret",
             "ann:secret@db/chain",
             "mysql://ann:secret@db",
             "postgres://ann:secret@db:x",
             "nats://ann:secret@db:x",
+            "nats://secret/token@db",
         ] {
             let error = text.parse::<Destination>().err().expect(text).to_string();
             assert!(error.contains("give postgres://") && !error.contains("secret"), "{error}");

@@ -12,7 +12,7 @@ pub enum ExportError {
     #[error("{what} refuses: {why}")]
     Refused { what: &'static str, why: String },
     /// The destination cannot be read.
-    #[error("the destination is wrong: {0}; give postgres://…, nats://… or a directory for Parquet files")]
+    #[error("the destination is wrong: {0}; give postgres://…, nats://… or ./DIRECTORY for Parquet files")]
     Destination(String),
     /// The node has removed the next block.
     #[error("the node no longer keeps slot {0}; export from a node that does, or into a new destination")]

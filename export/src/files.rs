@@ -97,7 +97,7 @@ fn write_table(file: File, table: &Table, rows: &[&Row]) -> parquet::errors::Res
         Kind::Number => format!("OPTIONAL INT64 {name};"),
         Kind::Amount => format!("OPTIONAL INT64 {name} (UINT_64);"),
         Kind::Flag => format!("OPTIONAL BOOLEAN {name};"),
-        Kind::Text | Kind::Json => format!("OPTIONAL BYTE_ARRAY {name} (UTF8);"),
+        Kind::Text | Kind::Json | Kind::Amounts => format!("OPTIONAL BYTE_ARRAY {name} (UTF8);"),
         Kind::Binary => format!("OPTIONAL BYTE_ARRAY {name};"),
     };
     let schema = format!("message {} {{ {} }}", table.name, table.columns.iter().map(column).collect::<String>());

@@ -18,6 +18,8 @@ use yellowstone_grpc_proto::{
 /// How long anything may take. A node pings every ten seconds.
 const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(500);
+/// How long opening the destination may continue after a request to stop.
+const OPEN_GRACE: Duration = Duration::from_secs(5);
 const TELL_EVERY: Duration = Duration::from_secs(10);
 /// Blocks that have arrived are written together, up to so many bytes.
 const BATCH_BYTES: usize = 16 << 20;
@@ -55,9 +57,25 @@ impl Export {
     #[must_use]
     pub fn run<'a>(&'a self, stop: LocalBoxFuture<'a, ()>) -> LocalBoxFuture<'a, Result<Exported, ExportError>> {
         Box::pin(async {
-            let (sink, cursor) = self.open().await?;
-            let mut run =
-                Run { export: self, sink: Some(sink), cursor, from: None, done: Exported::default(), told: None };
+            let stop = stop.shared();
+            let interrupted = stop.clone().then(|()| tokio::time::sleep(OPEN_GRACE));
+            // Opening can take long, because it may migrate the destination.
+            let (sink, cursor) = tokio::select! {
+                opened = self.open() => opened?,
+                () = interrupted => {
+                    let why = "interrupted while opening it".to_owned();
+                    return Err(ExportError::Unavailable { what: DESTINATION, why });
+                }
+            };
+            let mut run = Run {
+                export: self,
+                sink: Some(sink),
+                cursor,
+                genesis_hash: None,
+                from: None,
+                done: Exported::default(),
+                told: None,
+            };
             let ended = tokio::select! {
                 ended = run.persist() => ended,
                 () = stop => Ok(()),
@@ -68,22 +86,29 @@ impl Export {
 
     async fn open(&self) -> Result<Opened, ExportError> {
         match &self.destination {
-            Destination::Postgres(settings) => within(DESTINATION, postgres::open(settings)).await?,
+            Destination::Postgres(settings) => postgres::open(settings).await,
             Destination::Nats(url) => within(DESTINATION, nats::open(url)).await?,
             Destination::Directory(directory) => files::open(directory),
         }
     }
 }
 
-async fn within<T>(what: &'static str, work: impl Future<Output = T>) -> Result<T, ExportError> {
+pub(crate) async fn within<T>(what: &'static str, work: impl Future<Output = T>) -> Result<T, ExportError> {
     let late = |_| ExportError::Unavailable { what, why: format!("no answer within {} s", PATIENCE.as_secs()) };
     tokio::time::timeout(PATIENCE, work).await.map_err(late)
+}
+
+fn genesis_hash_in(version: &str) -> Option<String> {
+    let version: serde_json::Value = serde_json::from_str(version).ok()?;
+    Some(version["extra"]["genesis_hash"].as_str()?.parse::<sundog_types::Hash>().ok()?.to_string())
 }
 
 struct Run<'a> {
     export: &'a Export,
     sink: Option<Box<dyn Sink>>,
     cursor: Option<Cursor>,
+    /// The chain that is being exported, if the node or the destination knows it.
+    genesis_hash: Option<String>,
     /// Where the last subscription began, once there has been one.
     from: Option<u64>,
     done: Exported,
@@ -135,6 +160,12 @@ impl Run<'_> {
         let client = GeyserClient::connect(self.export.node.clone()).await;
         let client = client.map_err(|error| ExportError::Unavailable { what: NODE, why: explained(&error) })?;
         let mut client = client.max_decoding_message_size(BLOCK_BYTES_MAX);
+        let genesis_hash = match client.get_version(proto::GetVersionRequest {}).await {
+            Ok(response) => genesis_hash_in(&response.get_ref().version),
+            Err(status) if status.code() == Code::Unimplemented => None,
+            Err(status) => return Err(self.failed(&status)),
+        };
+        self.check_chain(genesis_hash)?;
         let commitment = Some(proto::CommitmentLevel::Finalized.into());
         let kept = client
             .subscribe_replay_info(proto::SubscribeReplayInfoRequest {})
@@ -165,6 +196,19 @@ impl Run<'_> {
         Ok(client.subscribe(stream::iter([request])).await.map_err(|status| self.failed(&status))?.into_inner())
     }
 
+    /// Compares genesis hashes. A destination without one gets it with the first block that continues its cursor.
+    fn check_chain(&mut self, of_node: Option<String>) -> Result<(), ExportError> {
+        self.genesis_hash = of_node;
+        if let Some(Cursor { slot, genesis_hash: Some(destination), .. }) = &self.cursor {
+            let node = self.genesis_hash.get_or_insert_with(|| destination.clone());
+            if node != destination {
+                tracing::error!(%destination, %node, "the genesis hashes differ");
+                return Err(ExportError::OtherChain(*slot));
+            }
+        }
+        Ok(())
+    }
+
     fn next(&self) -> Option<u64> {
         self.cursor.as_ref().map(|cursor| cursor.slot.saturating_add(1))
     }
@@ -186,7 +230,9 @@ impl Run<'_> {
         while let Some(update) = next {
             let update = update.and_then(|update| update.ok_or_else(|| Status::unavailable("it has ended the stream")));
             if let Some(UpdateOneof::Block(block)) = update.map_err(|status| self.failed(&status))?.update_oneof {
-                let rows = Rows::new(block);
+                let mut rows = Rows::new(block);
+                rows.block.genesis_hash.clone_from(&self.genesis_hash);
+                rows.parent.genesis_hash.clone_from(&self.genesis_hash);
                 bytes += rows.bytes;
                 blocks.push(rows);
             }
@@ -198,7 +244,9 @@ impl Run<'_> {
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
         let (mut cursor, mut done) = (self.cursor.clone(), self.done);
         for Rows { block, parent, tables: [transactions, writes, _], .. } in &blocks {
-            if let Some(last) = cursor.replace(block.clone()).filter(|last| last != parent) {
+            if let Some(last) = cursor.replace(block.clone())
+                && (last.slot != parent.slot || last.blockhash != parent.blockhash)
+            {
                 return Err(ExportError::OtherChain(last.slot));
             }
             done.blocks += 1;

@@ -17,6 +17,8 @@ pub(crate) enum Kind {
     Number,
     /// Up to 2^64.
     Amount,
+    /// A JSON array of amounts.
+    Amounts,
     Flag,
     Text,
     Json,
@@ -56,8 +58,8 @@ pub(crate) const TABLES: [Table; 3] = [
             ("fee", Kind::Amount),
             ("compute_units", Kind::Number),
             ("accounts", Kind::Json),
-            ("pre_balances", Kind::Json),
-            ("post_balances", Kind::Json),
+            ("pre_balances", Kind::Amounts),
+            ("post_balances", Kind::Amounts),
             ("logs", Kind::Json),
             ("protobuf", Kind::Binary),
         ],
@@ -120,9 +122,9 @@ impl Rows {
         let (slot, bytes) = (block.slot, 3 * block.encoded_len());
         let transactions = block.transactions.into_iter().map(|info| transaction(slot, info)).collect();
         let accounts = block.accounts.iter().map(|info| account(slot, info)).collect();
-        let parent = Cursor { slot: block.parent_slot, blockhash: block.parent_blockhash };
+        let parent = Cursor { slot: block.parent_slot, blockhash: block.parent_blockhash, genesis_hash: None };
         Self {
-            block: Cursor { slot, blockhash: block.blockhash },
+            block: Cursor { slot, blockhash: block.blockhash, genesis_hash: None },
             parent,
             tables: [transactions, accounts, vec![own]],
             bytes,

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Cursor {
     pub(crate) slot: u64,
     pub(crate) blockhash: String,
+    /// `None` if the exporter or the node was too old to know it.
+    pub(crate) genesis_hash: Option<String>,
 }
 
 /// An open destination. After an error it is opened anew.

@@ -13,12 +13,16 @@ use sundog_terminal::{invocation::meant, say, say_json};
 
 Examples:
   sundog export postgres://indexer@localhost/chain
+  sundog export 'host=db dbname=chain sslmode=verify-full'
   sundog export nats://localhost:4222 --url http://127.0.0.1:8903
   sundog export ./parquet --from-slot 100 --to-slot 500")]
 pub struct ExportArgs {
-    /// postgres://USER:PASSWORD@HOST/DATABASE, nats://HOST, or a directory for Parquet files.
+    /// postgres://USER:PASSWORD@HOST/DATABASE or libpq settings, nats://HOST, or a directory for Parquet files.
     #[arg(env = "SUNDOG_EXPORT_TO", hide_env_values = true)]
     destination: String,
+    /// Catches unquoted settings, which clap's own error would print.
+    #[arg(hide = true)]
+    unquoted: Vec<String>,
     /// Where an empty destination begins. Default: at the first block that the node keeps.
     #[arg(long, value_name = "SLOT")]
     from_slot: Option<u64>,
@@ -32,7 +36,8 @@ pub struct ExportArgs {
     json: bool,
 }
 
-pub fn run(ExportArgs { destination, from_slot, to_slot, asked, json }: ExportArgs) -> anyhow::Result<()> {
+pub fn run(ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }: ExportArgs) -> anyhow::Result<()> {
+    ensure!(unquoted.is_empty(), "the destination must be one argument; put it in quotes");
     ensure!(to_slot.is_none() || from_slot <= to_slot, "--to-slot lies before --from-slot; swap them");
     // Not by clap, whose errors would repeat a password.
     let destination = match destination.parse()? {

@@ -1,24 +1,24 @@
 //! PostgreSQL: rows by `COPY`, and the cursor in the same transaction.
 
+mod connect;
+pub(crate) mod conninfo;
+mod schema;
+mod settings;
+mod tls;
+mod verifier;
+
 use crate::{
     ExportError,
     error::explained,
-    rows::{Cell, Kind, Row, Rows, TABLES},
+    follow::within,
+    rows::{Cell, Row, Rows, TABLES},
     sink::{Cursor, Opened, Sink},
 };
 use bytes::Bytes;
 use futures_util::SinkExt as _;
 use std::{fmt::Write as _, pin::pin};
-use tokio_postgres::{Client, NoTls};
+use tokio_postgres::Client;
 
-/// What there is beside the tables.
-const EXTRAS: &str = "
-    CREATE INDEX ON sundog.transactions USING hash (signature);
-    CREATE VIEW sundog.accounts AS SELECT * FROM (
-        SELECT DISTINCT ON (address) * FROM sundog.account_writes ORDER BY address DESC, slot DESC
-    ) newest WHERE lamports > 0;
-    CREATE TABLE sundog.cursor (slot bigint, blockhash text);
-    INSERT INTO sundog.cursor VALUES (NULL, NULL);";
 /// The classes of errors that waiting does not mend: data, constraints, authorisation, database, schema, permission.
 const LASTING: [&str; 6] = ["22", "23", "28", "3D", "3F", "42"];
 const WHAT: &str = "PostgreSQL";
@@ -26,6 +26,19 @@ const WHAT: &str = "PostgreSQL";
 impl From<tokio_postgres::Error> for ExportError {
     fn from(error: tokio_postgres::Error) -> Self {
         let (what, why) = (WHAT, explained(&error));
+        // tokio-postgres does not expose the kind of an error.
+        if why.contains("invalid peer certificate") {
+            return Self::Refused {
+                what,
+                why: why + "; check sslrootcert, and that the server's certificate names this host",
+            };
+        }
+        if why.contains("password missing") {
+            return Self::Refused {
+                what,
+                why: "a password is required; set PGPASSWORD, or add it to ~/.pgpass".to_owned(),
+            };
+        }
         let lasts = error.code().is_some_and(|code| LASTING.iter().any(|class| code.code().starts_with(class)));
         if lasts { Self::Refused { what, why } } else { Self::Unavailable { what, why } }
     }
@@ -34,45 +47,24 @@ impl From<tokio_postgres::Error> for ExportError {
 struct Postgres {
     client: Client,
     slot: Option<i64>,
+    /// The next write has to store the genesis hash.
+    lacks_genesis: bool,
 }
 
 pub(crate) async fn open(url: &str) -> Result<Opened, ExportError> {
-    let (client, connection) = tokio_postgres::connect(url, NoTls).await?;
-    tokio::spawn(connection);
-    // Of two exporters that start together, one makes the tables.
-    client.batch_execute("BEGIN; SELECT pg_advisory_xact_lock(hashtext('sundog'))").await?;
-    if client
-        .query_one("SELECT count(*) = 0 FROM pg_tables WHERE (schemaname, tablename) = ('sundog', 'cursor')", &[])
-        .await?
-        .try_get(0)?
-    {
-        client.batch_execute(&schema()).await?;
-    }
-    client.batch_execute("COMMIT").await?;
-    let row = client.query_one("SELECT slot, blockhash FROM sundog.cursor", &[]).await?;
-    let slot: Option<i64> = row.try_get(0)?;
-    let cursor = slot.zip(row.try_get(1)?).map(|(slot, blockhash)| Cursor { slot: slot as u64, blockhash });
-    Ok((Box::new(Postgres { client, slot }), cursor))
-}
-
-fn schema() -> String {
-    let column = |(name, kind): &(&str, Kind)| {
-        let kind = match kind {
-            Kind::Number => "bigint",
-            Kind::Amount => "numeric(20)",
-            Kind::Flag => "boolean",
-            Kind::Text => r#"text COLLATE "C""#,
-            // Programs may log a zero byte, which `jsonb` refuses.
-            Kind::Json => "json",
-            Kind::Binary => "bytea",
-        };
-        format!("{name} {kind}, ")
-    };
-    let tables = TABLES.map(|table| {
-        let columns: String = table.columns.iter().map(column).collect();
-        format!("CREATE TABLE sundog.{} ({columns}PRIMARY KEY ({}));", table.name, table.key)
+    let client = within(WHAT, connect::connect(url)).await??;
+    // This has no time limit, or a large export could never be migrated.
+    let stores_genesis = schema::prepare(&client).await?;
+    let row = within(WHAT, client.query_one("SELECT * FROM sundog.cursor", &[])).await??;
+    let slot: Option<i64> = row.try_get("slot")?;
+    let genesis_hash = if stores_genesis { row.try_get("genesis_hash")? } else { None };
+    let lacks_genesis = stores_genesis && (genesis_hash.is_none() || slot.is_none());
+    let cursor = slot.zip(row.try_get("blockhash")?).map(|(slot, blockhash)| Cursor {
+        slot: slot as u64,
+        blockhash,
+        genesis_hash,
     });
-    format!("CREATE SCHEMA IF NOT EXISTS sundog; {} {EXTRAS}", tables.concat())
+    Ok((Box::new(Postgres { client, slot, lacks_genesis }), cursor))
 }
 
 #[yellowstone_grpc_proto::tonic::async_trait]
@@ -88,6 +80,9 @@ impl Sink for Postgres {
                 why: "another exporter has moved the cursor".to_owned(),
             });
         }
+        if self.lacks_genesis {
+            transaction.execute("UPDATE sundog.cursor SET genesis_hash = $1", &[&last.genesis_hash]).await?;
+        }
         for (number, table) in TABLES.iter().enumerate() {
             let columns: Vec<&str> = table.columns.iter().map(|(name, _)| *name).collect();
             let statement = format!("COPY sundog.{} ({}) FROM STDIN CSV", table.name, columns.join(", "));
@@ -99,6 +94,7 @@ impl Sink for Postgres {
         }
         transaction.commit().await?;
         self.slot = Some(slot);
+        self.lacks_genesis = false;
         Ok(())
     }
 }
@@ -111,13 +107,20 @@ fn csv(rows: &[Row]) -> String {
                 Cell::Null => Ok(()),
                 Cell::Number(number) => write!(text, "{number}"),
                 Cell::Flag(flag) => write!(text, "{flag}"),
-                Cell::Text(words) | Cell::Json(words) => write!(text, "\"{}\"", words.replace('"', "\"\"")),
+                Cell::Json(json) => write!(text, "\"{}\"", without_nul(json).replace('"', "\"\"")),
+                Cell::Text(words) => write!(text, "\"{}\"", words.replace('"', "\"\"")),
                 Cell::Binary(bytes) => write!(text, "\\x{}", hex(bytes)),
             };
             text.push(if place < row.len() { ',' } else { '\n' });
         }
     }
     text
+}
+
+/// Spells NUL as the four characters `\x00`, which every database encoding has. A `json` column accepts `\u0000`, but
+/// then every query that looks inside the value fails.
+fn without_nul(json: &str) -> String {
+    json.split(r"\\").map(|part| part.replace(r"\u0000", r"\\x00")).collect::<Vec<_>>().join(r"\\")
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -129,6 +132,13 @@ fn hex(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_nul_in_a_log_is_spelled_out_and_text_that_looks_like_one_is_kept() {
+        let row = |logs: [&str; 3]| csv(&[vec![Cell::Json(serde_json::json!(logs).to_string())]]);
+        let written = row(["a\0\0", "\\\0", r"\u0000"]);
+        assert_eq!(written.trim_end(), r#""[""a\\x00\\x00"",""\\\\x00"",""\\u0000""]""#);
+    }
 
     #[test]
     fn text_stays_text_and_empty_is_not_null() {

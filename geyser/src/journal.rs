@@ -20,6 +20,12 @@ const WRITE_BYTES: usize = 200;
 /// A bank's id is its slot times this, plus how many versions of the slot came before it.
 const VERSIONS: u64 = 1_000;
 
+/// Roughly how much memory a block takes.
+pub(crate) fn estimated_bytes(block: &FrozenBlock) -> usize {
+    let writes = block.details.writes.iter().map(|write| WRITE_BYTES + write.account.data().len());
+    writes.sum::<usize>() + block.transactions.len() * TRANSACTION_BYTES
+}
+
 /// A change of a slot's status.
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
@@ -136,9 +142,7 @@ impl Journal {
         if self.versions.get(&slot).is_none_or(|version| version.reached.is_some()) {
             self.create(slot, parent);
         }
-        let writes = block.details.writes.iter().map(|write| WRITE_BYTES + write.account.data().len());
-        self.blocks
-            .push_back((Arc::clone(block), writes.sum::<usize>() + block.transactions.len() * TRANSACTION_BYTES));
+        self.blocks.push_back((Arc::clone(block), estimated_bytes(block)));
         let bytes = |journal: &Self| journal.blocks.iter().map(|(_, bytes)| bytes).sum::<usize>();
         while self.blocks.len() > BLOCKS_MAX || self.blocks.len() > 1 && bytes(self) > BYTES_MAX {
             self.blocks.pop_front();

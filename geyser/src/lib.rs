@@ -12,22 +12,27 @@
 //! a message. Blocks that have left memory come from the ledger.
 //!
 //! # Invariants
-//! - Nothing is queued for a client, and the node waits for none.
+//! - A stream holds at most one block, charged to the memory budget. The node never waits for a client.
 //! - A stream has no silent gap: it ends with an error that names the slot to go on from.
 //! - For each block: its content, the block, its metadata, then its status. Parents come first at every level.
 //!
 //! # What this crate does not know
 //! The node, and how connections are accepted.
 
+mod batch;
+mod connection;
 mod filters;
 mod journal;
 mod messages;
+mod peer;
 mod reader;
 mod server;
+mod subscription;
 #[cfg(test)]
 mod tests;
 mod updates;
 
 pub use journal::Journal;
+pub use peer::{Guard, Peer};
 pub use reader::Source;
 pub use server::{Connection, Server};

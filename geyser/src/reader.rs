@@ -6,7 +6,7 @@ use crate::{
     journal::Event,
     updates::{self, Updates},
 };
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use sundog_rpc::{BankView, Commitment, subscriptions::FrozenBlock};
 use sundog_types::{Hash, Slot};
 use tokio::sync::watch;
@@ -22,6 +22,10 @@ pub trait Source: Send + Sync {
     fn first_kept(&self) -> Slot;
     /// The newest bank at a level.
     fn newest_bank(&self, level: Commitment) -> Arc<dyn BankView>;
+    /// The chain's genesis hash, which `GetVersion` reports.
+    fn genesis_hash(&self) -> Option<Hash> {
+        None
+    }
 }
 
 /// One stream.
@@ -36,12 +40,22 @@ pub(crate) struct Reader {
     from: [Slot; 3],
     /// The slot after the last block that was sent.
     next: Option<Slot>,
+    /// The block behind the updates of the last step.
+    pub(crate) last_block: Weak<FrozenBlock>,
 }
 
 impl Reader {
     pub(crate) fn new(journal: watch::Receiver<Journal>, source: Arc<dyn Source>) -> Self {
         let position = Some(journal.borrow().end());
-        Self { journal, source, filters: Arc::default(), position, from: [Slot::ZERO; 3], next: None }
+        Self {
+            journal,
+            source,
+            filters: Arc::default(),
+            position,
+            from: [Slot::ZERO; 3],
+            next: None,
+            last_block: Weak::new(),
+        }
     }
 
     /// Replaces the filters. The first ones may go back to a slot: clients that change theirs send the whole request again.
@@ -59,6 +73,7 @@ impl Reader {
 
     /// Moves on by one event or block.
     pub(crate) fn step(&mut self) -> Result<Updates, Status> {
+        self.last_block = Weak::new();
         let Some(position) = self.position else { return self.replay() };
         let event = self.journal.borrow().event(position).cloned();
         let event = event.ok_or_else(|| self.lagged())?;
@@ -117,13 +132,16 @@ impl Reader {
         updates::none()
     }
 
-    fn block(&self, slot: Slot, hash: &Hash) -> Option<Arc<FrozenBlock>> {
+    fn block(&mut self, slot: Slot, hash: &Hash) -> Option<Arc<FrozenBlock>> {
         let recent = self.journal.borrow().block(hash);
-        recent.or_else(|| self.source.stored(slot).filter(|block| block.meta.bank_hash == *hash).map(Arc::new))
+        let block =
+            recent.or_else(|| self.source.stored(slot).filter(|block| block.meta.bank_hash == *hash).map(Arc::new))?;
+        self.last_block = Arc::downgrade(&block);
+        Some(block)
     }
 
     /// Stock clients reconnect on this code.
-    fn lagged(&self) -> Status {
+    pub(crate) fn lagged(&self) -> Status {
         Status::internal(match self.next {
             Some(next) => {
                 format!("lagged: this stream missed the slots from {next} on; subscribe again with from_slot {next}")

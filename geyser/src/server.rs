@@ -1,35 +1,31 @@
 //! The gRPC services on a connection.
 
 use crate::{
-    Journal, Source,
-    filters::{self, Filters},
+    Journal, Peer, Source,
+    connection::{self, Call},
+    filters,
+    peer::Unscheduled,
     reader::Reader,
-    updates::{self, Updates},
+    subscription::Subscription,
 };
 use futures_util::{
-    StreamExt as _, TryStreamExt as _,
+    StreamExt as _,
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo, TokioTimer},
-    service::TowerToHyperService,
-};
 use serde_json::json;
-use std::{sync::Arc, time::Duration};
-use sundog_rpc::BankView;
-use sundog_types::Slot;
+use std::sync::Arc;
+use sundog_rpc::{BankView, Budget, Purse, budget::BUDGET_BYTES};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
-    time::{Interval, MissedTickBehavior},
+    sync::{Semaphore, watch},
 };
 use yellowstone_grpc_proto::{
     geyser::{
         self as proto,
         geyser_server::{Geyser, GeyserServer},
-        subscribe_update::UpdateOneof as Kind,
     },
+    prost::Message as _,
     tonic::{
         self, Request, Response, Status, Streaming,
         codec::CompressionEncoding::{Gzip, Zstd},
@@ -39,14 +35,11 @@ use yellowstone_grpc_proto::{
 
 /// Streams at a time. Each holds at most one block; further ones are refused.
 pub(crate) const STREAMS_MAX: usize = 64;
-/// Calls at a time on one connection. Further ones wait.
-const CALLS_MAX: u32 = 16;
-const PING_EVERY: Duration = Duration::from_secs(10);
 /// The version of `geyser.proto`.
 const PROTO: &str = "14.0.1";
 
 type Answer<T> = Result<Response<T>, Status>;
-type Messages<T> = BoxStream<'static, Result<T, Status>>;
+pub(crate) type Messages<T> = BoxStream<'static, Result<T, Status>>;
 
 /// The bytes to and from a client.
 pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -54,7 +47,10 @@ pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// Serves `geyser.Geyser` and its health.
-pub struct Server(Routes);
+pub struct Server {
+    routes: Routes,
+    budget: Arc<Budget>,
+}
 
 impl Server {
     /// The server of a node that behaves like this version of Solana.
@@ -71,17 +67,20 @@ impl Server {
             let geyser = GeyserServer::new(Calls::new(journal, source, solana));
             let geyser =
                 geyser.accept_compressed(Gzip).accept_compressed(Zstd).send_compressed(Gzip).send_compressed(Zstd);
-            Self(Routes::new(geyser).add_service(health).prepare())
+            Self { routes: Routes::new(geyser).add_service(health).prepare(), budget: Budget::new(BUDGET_BYTES) }
         })
     }
 
-    /// Serves a connection until it ends.
+    /// Serves a connection until it ends, within a memory budget of this server's own.
     #[must_use]
     pub fn serve(&self, connection: Box<dyn Connection>) -> BoxFuture<'static, ()> {
-        let mut http = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
-        http.timer(TokioTimer::new()).max_concurrent_streams(CALLS_MAX);
-        let served = http.serve_connection(TokioIo::new(connection), TowerToHyperService::new(self.0.clone()));
-        Box::pin(async { drop(served.await) })
+        self.serve_peer(connection, Arc::new(Unscheduled(Purse::new(&self.budget))))
+    }
+
+    /// Serves a connection within the limits of `peer`, until it ends or is evicted.
+    #[must_use]
+    pub fn serve_peer(&self, connection: Box<dyn Connection>, peer: Arc<dyn Peer>) -> BoxFuture<'static, ()> {
+        Box::pin(connection::serve(self.routes.clone(), connection, peer))
     }
 }
 
@@ -90,70 +89,29 @@ pub(crate) struct Calls {
     source: Arc<dyn Source>,
     solana: String,
     places: Arc<Semaphore>,
+    overflow: Arc<Semaphore>,
 }
 
 impl Calls {
     pub(crate) fn new(journal: watch::Receiver<Journal>, source: Arc<dyn Source>, solana: String) -> Self {
-        Self { journal, source, solana, places: Arc::new(Semaphore::new(STREAMS_MAX)) }
+        Self {
+            journal,
+            source,
+            solana,
+            places: Arc::new(Semaphore::new(STREAMS_MAX)),
+            overflow: Arc::new(Semaphore::new(1)),
+        }
     }
 
-    pub(crate) fn open(
-        &self,
-        requests: Messages<proto::SubscribeRequest>,
-    ) -> Result<Messages<proto::SubscribeUpdate>, Status> {
+    pub(crate) fn open(&self, requests: Messages<proto::SubscribeRequest>) -> Result<Subscription, Status> {
         let full = |_| Status::resource_exhausted(format!("this node serves {STREAMS_MAX} streams already; close one"));
-        let place = Arc::clone(&self.places).try_acquire_owned().map_err(full)?;
-        let mut pings = tokio::time::interval(PING_EVERY);
-        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let permit = Arc::clone(&self.places).try_acquire_owned().map_err(full)?;
         let reader = Reader::new(self.journal.clone(), Arc::clone(&self.source));
-        // A client that has closed its side keeps its stream.
-        let requests = requests.chain(stream::pending()).boxed();
-        let batches =
-            stream::try_unfold(Subscription { reader, requests, pings, _place: place }, |mut subscription| async {
-                let updates = subscription.next().await?;
-                Ok::<_, Status>(Some((updates, subscription)))
-            });
-        Ok(batches.map_ok(|updates| stream::iter(updates).map(Ok)).try_flatten().boxed())
+        Ok(Subscription { reader, requests, overflow: Arc::clone(&self.overflow), permit })
     }
 
     fn bank(&self, commitment: Option<i32>) -> Result<Arc<dyn BankView>, Status> {
         Ok(self.source.newest_bank(filters::level(commitment).map_err(Status::invalid_argument)?))
-    }
-}
-
-struct Subscription {
-    reader: Reader,
-    requests: Messages<proto::SubscribeRequest>,
-    pings: Interval,
-    _place: OwnedSemaphorePermit,
-}
-
-impl Subscription {
-    async fn next(&mut self) -> Result<Updates, Status> {
-        let one = |kind| Ok(Box::new([updates::update(Vec::new(), kind)].into_iter()) as Updates);
-        tokio::select! {
-            biased;
-            _ = self.pings.tick() => return one(Kind::Ping(proto::SubscribeUpdatePing {})),
-            Some(request) = self.requests.next() => {
-                let request = request?;
-                if let Some(ping) = request.ping {
-                    return one(Kind::Pong(proto::SubscribeUpdatePong { id: ping.id }));
-                }
-                let from = request.from_slot.map(Slot::new);
-                self.reader.ask(Filters::new(request).map_err(Status::invalid_argument)?, from);
-            }
-            () = std::future::ready(()), if self.reader.is_behind() => return self.step().await,
-            changed = self.reader.journal.changed() => changed.map_err(|_| Status::unavailable("the node ends"))?,
-        }
-        Ok(updates::none())
-    }
-
-    async fn step(&mut self) -> Result<Updates, Status> {
-        let mut reader = self.reader.clone();
-        let stepped = tokio::task::spawn_blocking(move || (reader.step(), reader)).await;
-        let (updates, reader) = stepped.map_err(|_| Status::unavailable("the node ends"))?;
-        self.reader = reader;
-        updates
     }
 }
 
@@ -164,7 +122,14 @@ impl Geyser for Calls {
     type SubscribeGossipStream = Messages<proto::SubscribeUpdateGossip>;
 
     async fn subscribe(&self, request: Request<Streaming<proto::SubscribeRequest>>) -> Answer<Self::SubscribeStream> {
-        self.open(request.into_inner().boxed()).map(Response::new)
+        let call = request.extensions().get::<Call>().expect("the connection adds it").clone();
+        let meter = call.clone();
+        let requests = request.into_inner().map(move |request| {
+            let request = request?;
+            meter.decoded(request.encoded_len()).map(|()| request)
+        });
+        call.respond_with(self.open(requests.boxed())?);
+        Ok(Response::new(stream::empty().boxed()))
     }
 
     async fn subscribe_deshred(
@@ -223,6 +188,7 @@ impl Geyser for Calls {
     async fn get_version(&self, _: Request<proto::GetVersionRequest>) -> Answer<proto::GetVersionResponse> {
         let version =
             json!({ "package": "sundog", "version": env!("CARGO_PKG_VERSION"), "proto": PROTO, "solana": self.solana });
-        Ok(proto::GetVersionResponse { version: json!({ "version": version, "extra": {} }).to_string() }.into())
+        let extra = json!({ "genesis_hash": self.source.genesis_hash().map(|hash| hash.to_string()) });
+        Ok(proto::GetVersionResponse { version: json!({ "version": version, "extra": extra }).to_string() }.into())
     }
 }

@@ -1,5 +1,6 @@
 //! A node's sockets, its datagrams, and its servers of JSON-RPC.
 
+pub(crate) mod grpc;
 pub mod http;
 pub mod sockets;
 pub mod udp;

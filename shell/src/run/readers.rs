@@ -24,10 +24,11 @@ const OTHER_HANDLES: usize = 256;
 const NEWCOMERS_MAX: i32 = 4_096;
 /// Connections to the metrics and the page.
 const METRICS_CONNECTIONS_MAX: usize = 32;
-const GRPC_CONNECTIONS_MAX: usize = 64;
+/// gRPC connections when file handles are scarce: one for each stream, and some for other calls.
+const GRPC_CONNECTIONS_MIN: usize = 80;
 /// How long an HTTP connection may be silent.
 const HTTP_SILENCE: Duration = Duration::from_secs(60);
-/// How long a WebSocket without subscriptions may be silent.
+/// How long a WebSocket or a gRPC connection without subscriptions may be silent.
 const WEBSOCKET_SILENCE: Duration = Duration::from_secs(3_600);
 /// Threads that read the disk: one for each call that runs, as many for the metrics, streams and downloads, and one for taking
 /// snapshots.
@@ -71,8 +72,9 @@ impl Readers {
             [settings.websockets_max(), settings.rpc_connections_max()].map(|max| max.min(connections));
         let Self { chain, files, grpc, feed, sources } = self;
         if let Some(grpc) = grpc {
-            let grpc = capped(grpc, GRPC_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;
-            guard(fail, "gRPC", streams::serve(grpc, Arc::clone(&chain)));
+            let spare = 2 * connections - websockets - calls;
+            let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_SILENCE, &sources.traffic)?;
+            guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
         }
         let chain: Arc<dyn Chain> = chain;
         let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;

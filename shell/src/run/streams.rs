@@ -2,6 +2,7 @@
 
 use crate::{
     disk::history::readable,
+    net::grpc,
     run::{
         chain::{self, NodeChain},
         feed::News,
@@ -10,7 +11,9 @@ use crate::{
 use std::sync::Arc;
 use sundog_geyser::{Journal, Server, Source};
 use sundog_os::net::capped::Capped;
-use sundog_rpc::{BankView, Chain as _, Commitment, History as _, subscriptions::FrozenBlock};
+use sundog_rpc::{
+    BankView, Budget, Chain as _, Commitment, History as _, budget::BUDGET_BYTES, subscriptions::FrozenBlock,
+};
 use sundog_types::{Hash, Slot};
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 
@@ -34,19 +37,16 @@ pub async fn follow(chain: Arc<NodeChain>, mut news: Receiver<News>) {
     }
 }
 
-/// Serves gRPC until the runtime ends.
-pub async fn serve(mut listener: Capped, chain: Arc<NodeChain>) -> std::io::Result<()> {
-    let (journal, version) = (chain.journal.subscribe(), chain.node().version.clone());
-    let server = Server::start(journal, chain, version).await;
-    loop {
-        let (connection, _) = listener.accept().await;
-        // Clients keep a connection for as long as they run.
-        let (held, served) = (connection.seat().hold(), server.serve(Box::new(connection)));
-        tokio::spawn(async move {
-            served.await;
-            drop(held);
-        });
-    }
+/// Serves gRPC until the runtime ends, within a memory budget of its own.
+pub async fn serve(listener: Capped, chain: Arc<NodeChain>) -> std::io::Result<()> {
+    serve_within(listener, chain, Budget::new(BUDGET_BYTES)).await
+}
+
+/// Serves gRPC until the runtime ends, within a memory budget that other servers share.
+pub async fn serve_within(listener: Capped, chain: Arc<NodeChain>, budget: Arc<Budget>) -> std::io::Result<()> {
+    let version = chain.node().version.clone();
+    let server = Server::start(chain.journal.subscribe(), chain, version).await;
+    grpc::serve(listener, server, budget).await
 }
 
 impl Source for NodeChain {
@@ -67,5 +67,9 @@ impl Source for NodeChain {
 
     fn newest_bank(&self, level: Commitment) -> Arc<dyn BankView> {
         self.bank(level)
+    }
+
+    fn genesis_hash(&self) -> Option<Hash> {
+        Some(self.node().genesis_hash)
     }
 }

@@ -1,5 +1,7 @@
 //! Streams over a journal and a ledger that the tests fill.
 
+mod limits;
+
 use crate::{
     Journal, Source,
     filters::{FILTERS_MAX, Filters},

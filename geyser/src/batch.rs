@@ -1,0 +1,64 @@
+//! Encodes updates as length-prefixed gRPC messages.
+//!
+//! tonic's encoder is not used for subscriptions: it runs on the I/O thread, and it keeps buffers as large as a stream's
+//! largest message until the stream ends.
+
+use crate::updates::Updates;
+use flate2::{Compression, write::GzEncoder};
+use std::{
+    io::{self, Write as _},
+    time::{Duration, Instant},
+};
+use yellowstone_grpc_proto::{geyser::SubscribeUpdate, prost::Message as _, tonic::Status};
+
+/// A batch ends with the message that takes it past this size or this time.
+pub(crate) const BATCH_BYTES: usize = 128 << 10;
+const BATCH_TIME: Duration = Duration::from_millis(5);
+
+/// The compression of a response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Encoding {
+    Identity,
+    Gzip,
+    Zstd,
+}
+
+/// Whole messages, ready to send.
+pub(crate) struct Batch {
+    pub(crate) bytes: Vec<u8>,
+    /// The updates that did not fit. They keep their block in memory.
+    pub(crate) rest: Option<Updates>,
+}
+
+impl Encoding {
+    pub(crate) fn batch(self, mut updates: Updates) -> Result<Batch, Status> {
+        let started = Instant::now();
+        let mut bytes = Vec::new();
+        let rest = loop {
+            let Some(update) = updates.next() else { break None };
+            self.append(&update, &mut bytes)?;
+            if bytes.len() >= BATCH_BYTES || started.elapsed() >= BATCH_TIME {
+                break Some(updates);
+            }
+        };
+        bytes.shrink_to_fit();
+        Ok(Batch { bytes, rest })
+    }
+
+    pub(crate) fn append(self, update: &SubscribeUpdate, bytes: &mut Vec<u8>) -> io::Result<()> {
+        bytes.extend([u8::from(self != Self::Identity), 0, 0, 0, 0]);
+        let start = bytes.len();
+        match self {
+            Self::Identity => update.encode(bytes)?,
+            Self::Gzip => {
+                let mut gzip = GzEncoder::new(&mut *bytes, Compression::default());
+                gzip.write_all(&update.encode_to_vec())?;
+                gzip.finish()?;
+            }
+            Self::Zstd => bytes.extend(zstd::bulk::compress(&update.encode_to_vec(), zstd::DEFAULT_COMPRESSION_LEVEL)?),
+        }
+        let length = u32::try_from(bytes.len() - start).map_err(io::Error::other)?;
+        bytes[start - size_of::<u32>()..start].copy_from_slice(&length.to_be_bytes());
+        Ok(())
+    }
+}

@@ -2,6 +2,7 @@
 
 mod asked;
 mod bench;
+mod entrypoints;
 mod export;
 mod gossip;
 mod keygen;

@@ -1,5 +1,6 @@
 //! `sundog validator`.
 
+use super::entrypoints::UnresolvedSettings;
 use anyhow::Context as _;
 use clap::Args;
 use std::path::PathBuf;
@@ -33,7 +34,7 @@ pub struct ValidatorArgs {
     #[arg(long, hide = true, value_name = "JSON")]
     fault_rules: Option<String>,
     #[command(flatten)]
-    settings: Settings,
+    settings: UnresolvedSettings,
 }
 
 /// Runs the validator until it is told to stop.
@@ -42,7 +43,7 @@ pub struct ValidatorArgs {
 /// If the settings, the ledger, the genesis or a port cannot be used.
 pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
-    let settings = args.settings.over(file).over(Settings::defaults());
+    let settings = args.settings.resolve()?.over(file).over(Settings::defaults());
     if args.print_config {
         let printed =
             config::documented(&settings).context("a setting does not fit into TOML; give a smaller number")?;

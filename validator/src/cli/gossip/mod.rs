@@ -10,7 +10,7 @@ use clap::Args;
 use stakes::Stakes;
 use std::{
     io::{self, Write as _},
-    net::{SocketAddr, ToSocketAddrs as _},
+    net::SocketAddr,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -140,13 +140,10 @@ fn entrypoints(args: &GossipArgs) -> anyhow::Result<Vec<SocketAddr>> {
     };
     let named = if args.entrypoint.is_empty() { usual()? } else { args.entrypoint.clone() };
     let mut found = Vec::new();
-    for name in &named {
-        let addresses = name.to_socket_addrs();
-        let addresses = addresses.with_context(|| {
-            format!("{name} is no address; --entrypoint takes the gossip address of a node as HOST:PORT")
-        })?;
+    for addresses in super::entrypoints::resolve(&named)? {
         // Only one address family, so that one socket reaches all.
-        let mut fitting = addresses.filter(|a| found.first().is_none_or(|f: &SocketAddr| f.is_ipv4() == a.is_ipv4()));
+        let mut fitting =
+            addresses.into_iter().filter(|a| found.first().is_none_or(|f: &SocketAddr| f.is_ipv4() == a.is_ipv4()));
         found.extend(fitting.next());
     }
     if found.is_empty() {

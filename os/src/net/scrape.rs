@@ -22,7 +22,8 @@ pub fn count(page: &str, name: &str, label: Option<&str>) -> Option<u64> {
     let (start, label) =
         (format!("{PREFIX}_{name}_total"), label.map(|label| format!("=\"{label}\"")).unwrap_or_default());
     let values = page.lines().filter_map(|line| line.strip_prefix(&start)).filter(|rest| rest.contains(&label));
-    page.contains(&format!("# TYPE {PREFIX}_{name} "))
+    // OpenMetrics declares a counter without its suffix, and the Prometheus text format with it.
+    (page.contains(&format!("# TYPE {PREFIX}_{name} ")) || page.contains(&format!("# TYPE {start} ")))
         .then(|| values.filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<u64>().ok()).sum())
 }
 

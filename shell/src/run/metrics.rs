@@ -420,7 +420,7 @@ pub(crate) mod tests {
     }
 
     /// The page of a node that has every metric.
-    fn whole_page() -> String {
+    pub fn whole_page() -> String {
         let view = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a node has a view from its start");
         let progress =
             Progress { at: Slot::ZERO, target: Slot::ZERO, milli_slots_per_second: 1, left: Some(Duration::ZERO) };

@@ -3,6 +3,7 @@
 pub mod chain;
 pub mod driver;
 pub mod evidence;
+mod exposition;
 pub mod feed;
 pub mod joining;
 pub mod lanes;

@@ -48,12 +48,15 @@ pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
     host::serve(listener, |_, _| router.clone()).await
 }
 
-/// Prometheus is told the format, and a browser shows text.
+/// OpenMetrics if the client accepts it, otherwise the Prometheus text format.
 async fn metrics(State(sources): State<Sources>, headers: HeaderMap) -> Response {
     let asked =
         headers.get(header::ACCEPT).and_then(|kinds| kinds.to_str().ok()).filter(|kinds| kinds.contains("openmetrics"));
-    let kind = asked.map(|_| [(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")]);
-    (kind, sources.page()).into_response()
+    let (kind, page) = match asked {
+        Some(_) => ("application/openmetrics-text; version=1.0.0; charset=utf-8", sources.page()),
+        None => ("text/plain; version=0.0.4; charset=utf-8", super::exposition::prometheus_text(&sources.page())),
+    };
+    ([(header::CONTENT_TYPE, kind)], page).into_response()
 }
 
 /// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.

@@ -11,7 +11,7 @@ use std::{
 };
 use yellowstone_grpc_proto::{geyser::SubscribeUpdate, prost::Message as _, tonic::Status};
 
-/// A batch ends with the message that takes it past this size or this time.
+/// A batch ends with the message that takes it past this size, or that starts after this time.
 pub(crate) const BATCH_BYTES: usize = 128 << 10;
 const BATCH_TIME: Duration = Duration::from_millis(5);
 
@@ -35,9 +35,11 @@ impl Encoding {
         let started = Instant::now();
         let mut bytes = Vec::new();
         let rest = loop {
+            // The time is read first, so one slow message alone completes its block and needs no second turn.
+            let is_late = started.elapsed() >= BATCH_TIME;
             let Some(update) = updates.next() else { break None };
             self.append(&update, &mut bytes)?;
-            if bytes.len() >= BATCH_BYTES || started.elapsed() >= BATCH_TIME {
+            if bytes.len() >= BATCH_BYTES || is_late {
                 break Some(updates);
             }
         };

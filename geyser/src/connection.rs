@@ -1,12 +1,12 @@
 //! HTTP/2 around the gRPC services: limits on calls and requests, and eviction of idle connections.
 
 use crate::{
-    Connection, Peer,
+    Connection, Guard, Peer,
     batch::Encoding,
     server::STREAMS_MAX,
     subscription::{PIECE_BYTES, Subscription},
 };
-use futures_util::StreamExt as _;
+use futures_util::{FutureExt as _, StreamExt as _};
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::{
     HeaderMap, Request, Response,
@@ -37,8 +37,6 @@ const CALL_BYTES: usize = 2 << 10;
 const WINDOW_BYTES: u32 = 256 << 10;
 /// How long a request may take to arrive, as for JSON-RPC.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long an evicted connection gets to receive GOAWAY. The new client waits meanwhile.
-const GOAWAY_TIMEOUT: Duration = Duration::from_millis(20);
 /// How often an evicted connection is checked if a call arrived just before GOAWAY.
 const DRAIN_POLL: Duration = Duration::from_secs(5);
 
@@ -99,7 +97,7 @@ impl Call {
 pub(crate) async fn serve(routes: Routes, connection: Box<dyn Connection>, peer: Arc<dyn Peer>) {
     let caller = Arc::clone(&peer);
     let service = service_fn(move |request| {
-        let response = respond(routes.clone(), request, Arc::clone(&caller));
+        let response = respond(routes.clone(), request, Arc::clone(&caller), caller.begin_call());
         async { Ok::<_, Infallible>(response.await.unwrap_or_else(Status::into_http)) }
     });
     let mut http = http2::Builder::new(TokioExecutor::new());
@@ -114,14 +112,18 @@ pub(crate) async fn serve(routes: Routes, connection: Box<dyn Connection>, peer:
         () = peer.evicted() => {}
     }
     serving.as_mut().graceful_shutdown();
-    let mut wait = GOAWAY_TIMEOUT;
-    while timeout(wait, serving.as_mut()).await.is_err() && peer.is_busy() {
-        wait = DRAIN_POLL;
+    // One poll sends GOAWAY and accepts calls that have already arrived. The new client cannot wait for a reply.
+    if serving.as_mut().now_or_never().is_none() {
+        while peer.is_busy() && timeout(DRAIN_POLL, serving.as_mut()).await.is_err() {}
     }
 }
 
-async fn respond(routes: Routes, request: Request<Incoming>, peer: Arc<dyn Peer>) -> Result<Response<Body>, Status> {
-    let busy = peer.begin_call();
+async fn respond(
+    routes: Routes,
+    request: Request<Incoming>,
+    peer: Arc<dyn Peer>,
+    busy: Guard,
+) -> Result<Response<Body>, Status> {
     let charge = peer.purse().take(CALL_BYTES).ok_or_else(over_budget)?;
     let call = Call(Arc::new(Mutex::new(CallState { charge, received: 0, largest_request: 0, subscription: None })));
     let mut request = request.map(|body| metered(body, call.clone()));

@@ -27,6 +27,10 @@ impl From<tokio_postgres::Error> for ExportError {
     fn from(error: tokio_postgres::Error) -> Self {
         let (what, why) = (WHAT, explained(&error));
         // tokio-postgres does not expose the kind of an error.
+        if why.contains("UnsupportedCertVersion") {
+            let why = "its certificate is X.509 v1; issue it again with a subjectAltName".to_owned();
+            return Self::Refused { what, why };
+        }
         if why.contains("invalid peer certificate") {
             return Self::Refused {
                 what,

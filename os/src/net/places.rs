@@ -147,7 +147,8 @@ impl Seat {
             state.idle.remove(&since);
         }
         drop(state);
-        self.places.freed.notify_one();
+        // A stored permit would end the next wait in `make_room` before the evicted connection has closed.
+        self.places.freed.notify_waiters();
     }
 }
 

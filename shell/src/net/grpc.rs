@@ -84,7 +84,7 @@ mod tests {
 
     #[tokio::test]
     async fn idle_grpc_connections_are_evicted_for_a_new_client_and_a_subscriber_is_not() {
-        let (listener, address) = listen(3).await;
+        let (listener, address) = listen(2).await;
         let journal = watch::Sender::new(Journal::new(Slot::ZERO));
         let server = Server::start(journal.subscribe(), Arc::new(EmptyLedger), String::new()).await;
         tokio::spawn(serve(listener, server, Budget::new(1 << 20)));

@@ -7,15 +7,22 @@ use std::{
     collections::BTreeSet,
     fs::{self, File},
     path::{Path, PathBuf},
+    sync::Arc,
 };
+use sundog_ledger::MemoryStore;
+use sundog_os::{disk::snapshots::archive, net::client::Client};
+use sundog_runtime::snapshot::Import;
 use sundog_shell::config::Settings;
+use sundog_types::Pubkey;
 
-fn released(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("released/66ceb08").join(file)
+const RELEASES: [&str; 2] = ["66ceb08", "d02fcc5"];
+
+fn released(release: &str, file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(file)
 }
 
-fn facts(file: &str) -> Value {
-    serde_json::from_slice(&fs::read(released(file)).expect("a file")).expect("JSON")
+fn facts(release: &str, file: &str) -> Value {
+    serde_json::from_slice(&fs::read(released(release, file)).expect("a file")).expect("JSON")
 }
 
 /// Every key of a JSON value with its path; for the members of a list, only the keys that all of them have.
@@ -45,22 +52,111 @@ fn missing<'a>(promised: &'a Value, there: &BTreeSet<String>) -> Vec<&'a str> {
 }
 
 #[test]
-fn the_localnet_that_a_release_wrote_opens_whole_and_answers_as_it_did() {
+fn the_localnet_that_66ceb08_wrote_opens_whole_and_answers_as_it_did() {
     let directory = tempfile::tempdir().expect("a directory");
-    let archive = File::open(released("localnet.tar.zst")).expect("a file");
+    let mut localnet = reopen("66ceb08", directory.path());
+    localnet.down();
+    let ledger = localnet.ledger(0).display().to_string();
+    let ended = run(&["ledger", "verify", &ledger].map(str::to_owned));
+    assert!(ended.status.success(), "{}{}", ended.stdout, ended.stderr);
+}
+
+#[test]
+fn the_localnet_that_d02fcc5_wrote_opens_whole_and_answers_as_it_did() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = reopen("d02fcc5", directory.path());
+    let promised = facts("d02fcc5", "answers.json");
+    let address = Pubkey::new_from_array([9; 32]).to_string();
+    let signature = localnet.call(0, "requestAirdrop", &json!([address, 1_000_000_000])).expect("the faucet pays");
+    let variables = [
+        ("$DIR", directory.path().display().to_string()),
+        ("$RELEASE", released("d02fcc5", "").display().to_string()),
+        ("$ADDRESS", address),
+        ("$SIGNATURE", signature.as_str().expect("base58").to_owned()),
+    ];
+    prints_every_key(&promised["while running"], &variables);
+    serves_every_route(&localnet, &promised["routes"]);
+    let data = facts("d02fcc5", "data.json");
+    let checkpoint = data["checkpoint"].as_str().expect("text");
+    let ended = run(&localnet.beside(&["light", "follow", "--count", "1", "--checkpoint", checkpoint]));
+    assert!(ended.status.success(), "{}", ended.stderr);
+    localnet.down();
+    prints_every_key(&promised["when stopped"], &variables);
+}
+
+fn substitute(text: &str, variables: &[(&str, String)]) -> String {
+    variables.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
+}
+
+/// Asserts that each command succeeds with `--json` and prints the keys that it used to.
+fn prints_every_key(commands: &Value, variables: &[(&str, String)]) {
+    for promised in commands.as_array().expect("a list") {
+        let command = promised["command"].as_str().expect("text");
+        let words = command.split(' ').chain(["--json"]).map(|word| substitute(word, variables));
+        let ended = run(&words.collect::<Vec<_>>());
+        assert!(ended.status.success(), "{command}: {}{}", ended.stdout, ended.stderr);
+        let printed = keys(&serde_json::from_str(&ended.stdout).expect("JSON"), "");
+        assert_eq!(missing(&promised["keys"], &printed), [""; 0], "{command} no longer prints these");
+    }
+}
+
+fn serves_every_route(localnet: &Localnet, routes: &Value) {
+    let variables = [
+        ("$RPC", format!("http://{}", localnet.bound(0).rpc)),
+        ("$METRICS", format!("http://{}", localnet.bound(0).metrics)),
+        ("$SLOT", localnet.slot(0, "confirmed").to_string()),
+    ];
+    for (route, promised) in routes.as_object().expect("by URL") {
+        let url = substitute(route, &variables);
+        // A slot's pages appear shortly after its block.
+        until(route, || matches!(Client::new(&url).page(&url), Ok((200, _))));
+        let served = keys(&serde_json::from_str(&metric_page(&url)).unwrap_or_default(), "");
+        assert_eq!(missing(promised, &served), [""; 0], "{route} no longer has these");
+    }
+}
+
+#[test]
+fn the_snapshot_that_d02fcc5_took_loads_with_the_same_bank_hash() {
+    let wrote = facts("d02fcc5", "localnet.json");
+    let genesis = wrote["genesis"].as_str().expect("text").parse().expect("a hash");
+    let mut import = Import::new(Arc::new(MemoryStore::new()), genesis);
+    let file = File::open(released("d02fcc5", "snapshot.tar.zst")).expect("a file");
+    archive::unpack(file, &mut import).expect("it unpacks");
+    let bank = import.finish().expect("it is complete").bank;
+    let loaded = json!({"slot": bank.slot(), "bank_hash": bank.hash().to_string()});
+    assert_eq!(loaded, facts("d02fcc5", "data.json")["snapshot"]);
+    for (address, lamports) in wrote["balances"].as_object().expect("by address") {
+        assert_eq!(*lamports, bank.balance(&address.parse().expect("an address")), "{address}");
+    }
+}
+
+#[test]
+fn the_recording_that_d02fcc5_made_replays_to_its_end() {
+    let file = released("d02fcc5", "recording.bin").display().to_string();
+    let ended = run(&["replay", &file, "--json"].map(str::to_owned));
+    assert!(ended.status.success(), "{}", ended.stderr);
+    let replayed: Value = serde_json::from_str(&ended.stdout).expect("JSON");
+    for (key, value) in facts("d02fcc5", "data.json")["recording"].as_object().expect("by name") {
+        assert_eq!(replayed[0][key], *value, "{key}");
+    }
+}
+
+/// Starts the localnet that a release wrote, and checks its data and its responses.
+fn reopen(release: &str, directory: &Path) -> Localnet {
+    let archive = File::open(released(release, "localnet.tar.zst")).expect("a file");
     let archive = zstd::Decoder::new(archive).expect("compressed by zstd");
-    tar::Archive::new(archive).unpack(directory.path()).expect("room for it");
-    let mut localnet = Localnet::start(directory.path(), &["--no-tui"]);
+    tar::Archive::new(archive).unpack(directory).expect("room for it");
+    let mut localnet = Localnet::start(directory, &["--no-tui"]);
     localnet.wait_until_ready();
-    let wrote = facts("localnet.json");
+    let wrote = facts(release, "localnet.json");
     for node in 0..3 {
         holds_everything(&localnet, node, &wrote);
     }
     let finalized = localnet.slot(0, "finalized");
     assert!(Some(finalized) >= wrote["finalized"].as_u64(), "{finalized}");
     until("every node finalizes on", || (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 4));
-    answers_every_key(&localnet);
-    localnet.down();
+    answers_every_key(release, &localnet);
+    localnet
 }
 
 /// Asserts that genesis, balances, token accounts, blocks and transactions are as the release left them.
@@ -91,8 +187,8 @@ fn holds_everything(localnet: &Localnet, node: usize, wrote: &Value) {
 }
 
 /// Asserts that files, `--json` output, metrics and RPC methods still have all the names that they had.
-fn answers_every_key(localnet: &Localnet) {
-    let promised = facts("answers.json");
+fn answers_every_key(release: &str, localnet: &Localnet) {
+    let promised = facts(release, "answers.json");
     let holds = |what: &str, there: &BTreeSet<String>| {
         assert_eq!(missing(&promised[what], there), [""; 0], "{what} no longer has these");
     };
@@ -121,8 +217,9 @@ fn answers_every_key(localnet: &Localnet) {
 
 #[test]
 fn every_command_and_flag_of_a_release_is_still_taken() {
-    let commands = fs::read_to_string(released("commands.txt")).expect("a file");
-    assert!(commands.lines().count() > 30);
+    let commands =
+        RELEASES.map(|release| fs::read_to_string(released(release, "commands.txt")).expect("a file")).concat();
+    assert!(commands.lines().count() > 200);
     for command in commands.lines() {
         // `--help` ends the command after all arguments before it were parsed.
         let ended = run(&command.split(' ').chain(["--help"]).map(str::to_owned).collect::<Vec<_>>());
@@ -132,7 +229,11 @@ fn every_command_and_flag_of_a_release_is_still_taken() {
 
 #[test]
 fn every_setting_of_a_release_is_still_read_from_a_file_and_from_the_environment() {
-    let file = released("validator.toml");
+    RELEASES.into_iter().for_each(reads_every_setting);
+}
+
+fn reads_every_setting(release: &str) {
+    let file = released(release, "validator.toml");
     let text = fs::read_to_string(&file).expect("a file");
     let written: toml::Table = text.parse().expect("TOML");
     let read = toml::Table::try_from(Settings::read(&file).expect("every key is known")).expect("a table");

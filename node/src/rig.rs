@@ -37,6 +37,11 @@ pub(super) struct Rig {
 impl Rig {
     /// The last of the validators with these stakes, in SOL, at genesis.
     pub(super) fn new(stakes: &[u64]) -> Self {
+        Self::with_genesis(stakes, |_| ())
+    }
+
+    /// Like [`Self::new`], with changes to the genesis.
+    pub(super) fn with_genesis(stakes: &[u64], change: impl FnOnce(&mut LocalnetGenesis)) -> Self {
         let key = |number: usize| Keypair::new_from_array([number as u8 + 1; 32]);
         let keys: Vec<_> = (0..stakes.len()).map(|number| (key(2 * number), key(2 * number + 1))).collect();
         let validator = |((identity, vote), stake): (&(Keypair, Keypair), &u64)| GenesisValidator {
@@ -51,6 +56,7 @@ impl Rig {
         let validators = keys.iter().zip(stakes).map(validator).collect();
         let mut genesis = LocalnetGenesis::new((UNIX_START_MS / 1_000) as i64, key(200).pubkey(), validators);
         genesis.hashes_per_tick = Some(HASHES_PER_TICK);
+        change(&mut genesis);
         let (identity, vote) = keys.last().expect("there is one");
         let store = Arc::new(MemoryStore::new());
         let boot = Boot {

@@ -8,7 +8,12 @@ use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_runtime::Bank;
 use sundog_turbine::EpochInfo;
 use sundog_types::{
-    Effects, Epoch, Slot, schedule::LeaderSchedule, shred::Gates, stages::Stage, stakes::EpochStakes, store::Batch,
+    Effects, Epoch, Slot,
+    schedule::LeaderSchedule,
+    shred::{Gate, Gates},
+    stages::Stage,
+    stakes::EpochStakes,
+    store::Batch,
 };
 
 /// The most rows removed from the ledger at each root: several blocks' worth, so that purging keeps up.
@@ -34,6 +39,8 @@ pub(super) struct Roots {
     pub(super) unwritten: Arc<Vec<Slot>>,
     /// The last epoch whose schedule Turbine has.
     entered: Option<Epoch>,
+    /// The feature gates that Turbine has for that epoch.
+    shred_gates: Gates,
     /// The ledger says up to this slot which blocks the cluster settled on.
     noted: Slot,
 }
@@ -271,6 +278,7 @@ impl Node {
     pub(super) fn enter_epochs(&mut self, bank: &Arc<Bank>) {
         let schedule = bank.epoch_schedule().clone();
         let last = last_scheduled(bank);
+        self.update_shred_gates(bank);
         let first = self.roots.entered.map_or_else(|| self.restore_epochs(bank), Epoch::next);
         for epoch in (first.get()..=last.get()).map(Epoch::new) {
             let Some(stakes) = bank.epoch_stakes(epoch) else { break };
@@ -278,14 +286,35 @@ impl Node {
             self.cluster.leaders.insert(Arc::clone(&leaders));
             let first_slot = Slot::new(schedule.get_first_slot_in_epoch(epoch.get()));
             self.consensus(sundog_tower::Input::Epoch { first: first_slot, stakes: Arc::clone(&stakes) });
-            let (slots, gates) = (schedule.get_slots_in_epoch(epoch.get()), Gates::since_genesis(epoch));
-            let info = EpochInfo { epoch, first_slot, slots, leaders, stakes, gates };
-            self.sync(sundog_turbine::sync::Input::Epoch(info.clone()));
-            self.turbine(sundog_turbine::Input::Epoch(info));
+            self.send_epoch_info(bank, epoch, leaders, stakes);
             self.roots.entered = Some(epoch);
         }
         let stakes = Arc::new(bank.current_epoch_stakes().by_node());
         self.gossip(sundog_gossip::Input::Stakes(stakes));
+    }
+
+    /// Short epochs are scheduled several ahead, so a feature can activate after Turbine was told about an epoch that
+    /// it affects.
+    fn update_shred_gates(&mut self, bank: &Bank) {
+        let Some(entered) = self.roots.entered else { return };
+        let gates = bank.shred_gates(entered);
+        // The finalized root trails the tower's root, and must not take a gate back.
+        if !Gate::ALL.into_iter().any(|gate| gates.has(gate) && !self.roots.shred_gates.has(gate)) {
+            return;
+        }
+        for epoch in (bank.epoch().get()..=entered.get()).map(Epoch::new) {
+            let Some(stakes) = bank.epoch_stakes(epoch) else { continue };
+            self.send_epoch_info(bank, epoch, schedule_of(bank, epoch, &stakes), stakes);
+        }
+    }
+
+    fn send_epoch_info(&mut self, bank: &Bank, epoch: Epoch, leaders: Arc<LeaderSchedule>, stakes: Arc<EpochStakes>) {
+        let first_slot = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
+        let slots = bank.epoch_schedule().get_slots_in_epoch(epoch.get());
+        let info = EpochInfo { epoch, first_slot, slots, leaders, stakes, gates: bank.shred_gates(epoch) };
+        self.roots.shred_gates = info.gates;
+        self.sync(sundog_turbine::sync::Input::Epoch(info.clone()));
+        self.turbine(sundog_turbine::Input::Epoch(info));
     }
 
     /// After a start, works out again who led in past epochs, as far as the bank knows their stakes. Only readers ask
@@ -344,6 +373,48 @@ mod tests {
         });
         let root = rig.node.slots.root();
         (rig, root)
+    }
+
+    fn feature(name: &str) -> sundog_types::Pubkey {
+        sundog_runtime::genesis::FEATURE_GATES.iter().find(|gate| gate.name == name).expect("a known feature").id
+    }
+
+    #[test]
+    fn turbine_gets_no_gate_that_the_genesis_leaves_out() {
+        let names = [
+            "switch_to_chacha8_turbine",
+            "enforce_fixed_fec_set",
+            "discard_unexpected_data_complete_shreds",
+            "verify_retransmitter_signature",
+            "chained_merkle_conflict_duplicate_proofs",
+            "disable_turbine_fanout_experiments",
+            "enable_turbine_extended_fanout_experiments",
+        ];
+        for (off, name) in Gate::ALL.into_iter().zip(names) {
+            let rig = Rig::with_genesis(&[1_000], |genesis| genesis.deactivated.extend([feature(name)]));
+            let others = Gate::ALL.into_iter().filter(|gate| *gate != off).fold(Gates::NONE, Gates::with);
+            assert_eq!(rig.node.roots.shred_gates, others, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_later_activation_reaches_epochs_that_are_already_scheduled() {
+        let id = feature("switch_to_chacha8_turbine");
+        let mut rig = Rig::with_genesis(&[1_000], |genesis| {
+            let mut pending = genesis.build().expect("a genesis").accounts[&id].clone();
+            pending.data.fill(0);
+            genesis.brought.insert(id, pending);
+            genesis.slots_per_epoch = 32;
+            genesis.leaders_ahead = Some(128);
+        });
+        let before = Arc::clone(rig.node.slots.root_bank());
+        let after = Bank::child(&before, Slot::new(32), before.leader());
+        assert_eq!([1, 2].map(|epoch| after.shred_gates(Epoch::new(epoch)).has(Gate::ChaCha8)), [false, true]);
+        for (bank, is_active) in [(&*before, false), (&after, true), (&*before, true)] {
+            rig.node.update_shred_gates(bank);
+            assert_eq!(rig.node.roots.entered, Some(Epoch::new(4)));
+            assert_eq!(rig.node.roots.shred_gates.has(Gate::ChaCha8), is_active);
+        }
     }
 
     #[test]

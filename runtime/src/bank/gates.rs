@@ -5,12 +5,37 @@ use crate::svm::{Features, Svm, gates, native_accounts};
 use solana_account::{AccountSharedData, ReadableAccount, WritableAccount};
 use solana_sdk_ids::{feature, native_loader, sysvar};
 use std::sync::Arc;
-use sundog_types::Pubkey;
+use sundog_types::{
+    Epoch, Pubkey,
+    shred::{Gate, Gates},
+};
 
 /// The length of an activation slot in a gate's account: a tag and the slot.
 const ACTIVATION_BYTES: usize = 9;
 
+const fn feature_of(gate: Gate) -> Pubkey {
+    match gate {
+        Gate::ChaCha8 => gates::switch_to_chacha8_turbine::ID,
+        Gate::FixedFecSet => gates::enforce_fixed_fec_set::ID,
+        Gate::DataCompleteAtEnd => gates::discard_unexpected_data_complete_shreds::ID,
+        Gate::RetransmitterSignature => gates::verify_retransmitter_signature::ID,
+        Gate::ChainedConflicts => gates::chained_merkle_conflict_duplicate_proofs::ID,
+        Gate::NoFanoutExperiments => gates::disable_turbine_fanout_experiments::ID,
+        Gate::ExtendedFanoutExperiments => gates::enable_turbine_extended_fanout_experiments::ID,
+    }
+}
+
 impl Bank {
+    /// The feature gates that apply to an epoch's shreds. The result is final up to the epoch after this bank's; a
+    /// descendant may activate more for later ones.
+    #[must_use]
+    pub fn shred_gates(&self, epoch: Epoch) -> Gates {
+        Gates::at(epoch, |gate| {
+            let slot = self.features.activated(&feature_of(gate))?;
+            Some(Epoch::new(self.parameters.epoch_schedule.get_epoch(slot)))
+        })
+    }
+
     /// Activates the gates that somebody has asked for, and changes what they change.
     pub(super) fn activate_gates(&mut self) {
         let mut new: Vec<Pubkey> = gates::FEATURE_NAMES.keys().filter(|id| self.is_pending(id)).copied().collect();

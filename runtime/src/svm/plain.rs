@@ -34,7 +34,7 @@ const ACCOUNTS_MAX: usize = 16;
 const INSTRUCTIONS_MAX: usize = 16;
 /// Compute units that the system program and the compute budget program use for any instruction.
 const UNITS: u64 = 150;
-/// Bytes that each account adds to the loaded accounts in addition to its data.
+/// Bytes that each account adds to the loaded accounts in addition to its data, under SIMD-0186.
 const ACCOUNT_BYTES: u32 = 64;
 /// The most bytes of accounts that any transaction may load.
 const LOADED_BYTES_MAX: u32 = 64 << 20;
@@ -50,6 +50,8 @@ pub(crate) struct Plain {
     pub(crate) written: usize,
     priority_fee: u64,
     bytes_max: u32,
+    /// Bytes charged per loaded account on top of its data, which depends on the feature set.
+    account_bytes: u32,
 }
 
 /// The accounts and lamports of a transfer.
@@ -94,7 +96,8 @@ impl Plain {
                 instruction.accounts.is_empty().then_some(())?;
             }
         }
-        let plain = Self { written, priority_fee: 0, bytes_max: u32::MAX };
+        let account_bytes = if features.svm.formalize_loaded_transaction_data_size { ACCOUNT_BYTES } else { 0 };
+        let plain = Self { written, priority_fee: 0, bytes_max: u32::MAX, account_bytes };
         if budgeted { plain.budgeted(message, features) } else { Some(plain) }
     }
 
@@ -161,8 +164,8 @@ impl Transfers {
     ) -> Option<Outcome> {
         let keys = transaction.message.static_account_keys();
         let (written, programs) = keys.split_at(plain.written);
-        let (mut accounts, replaced, loaded_bytes) = self.load(written, read)?;
-        let sizes = programs.iter().map(|key| ACCOUNT_BYTES + self.program(key).data().len() as u32);
+        let (mut accounts, replaced, loaded_bytes) = self.load(written, plain, read)?;
+        let sizes = programs.iter().map(|key| plain.account_bytes + self.program(key).data().len() as u32);
         let loaded_bytes = loaded_bytes + sizes.sum::<u32>();
         let (base_fee, priority_fee) = match price {
             0 => (0, 0),
@@ -210,7 +213,12 @@ impl Transfers {
     }
 
     /// Loads the accounts to change, their previous state, and their size. Returns `None` if any of them is special.
-    fn load(&self, keys: &[Pubkey], read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>) -> Option<Loaded> {
+    fn load(
+        &self,
+        keys: &[Pubkey],
+        plain: Plain,
+        read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>,
+    ) -> Option<Loaded> {
         let (mut accounts, mut replaced) = (Vec::with_capacity(keys.len()), Vec::with_capacity(keys.len()));
         let mut bytes = 0;
         for (index, key) in keys.iter().enumerate() {
@@ -223,7 +231,7 @@ impl Transfers {
                         && !account.executable()
                         && account.lamports() >= self.minimum;
                     usual.then_some(())?;
-                    bytes += ACCOUNT_BYTES;
+                    bytes += plain.account_bytes;
                     account
                 }
                 None if index == 0 => return None,

@@ -263,6 +263,41 @@ fn random_transactions_come_to_the_same_outcomes_and_bank_hashes_with_the_svm_an
 }
 
 #[test]
+fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all() {
+    let mut genesis = localnet(64);
+    genesis.more_accounts = users();
+    let parent = start(&genesis);
+    let mut dice = Dice(5);
+    let batch: Vec<_> = (0..150).map(|_| transaction(&mut dice, &[parent.last_blockhash()])).collect();
+    let all = &crate::genesis::FEATURE_GATES[..];
+    for off in all.chunks(1).chain([all]) {
+        let mut bank = next(&parent);
+        let activated = |id: &Pubkey| parent.features.activated(id).filter(|_| off.iter().all(|gate| gate.id != *id));
+        bank.features = Arc::new(crate::svm::Features::read(&activated));
+        let fast = bank.execute_with(batch.clone(), PLAIN);
+        let slow = bank.execute_with(batch.clone(), SVM);
+        for (fast, slow) in fast.items.iter().zip(&slow.items) {
+            assert_eq!(told(fast), told(slow), "without {off:?}");
+        }
+        let mut tally = Tally::default();
+        tally.count(&fast);
+        assert!(tally.0[0] > 10, "the fast path is not taken without {off:?}");
+    }
+}
+
+#[test]
+fn a_transfer_loads_142_bytes_under_simd_0186_and_14_without() {
+    let feature = crate::svm::gates::formalize_loaded_transaction_data_size::ID;
+    for (off, bytes) in [(None, 142), (Some(feature), 14)] {
+        let mut genesis = localnet(64);
+        genesis.deactivated.extend(off);
+        let bank = start(&genesis);
+        let pay = solana_system_interface::instruction::transfer(&FAUCET, &user(0), MINIMUM);
+        assert_eq!(bank.simulate(unsigned(&[pay], &FAUCET, bank.last_blockhash()), None).loaded_bytes, bytes);
+    }
+}
+
+#[test]
 fn a_transfer_is_taken_for_plain_and_one_that_fails_is_not() {
     let mut genesis = localnet(64);
     genesis.more_accounts = users();

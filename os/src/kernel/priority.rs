@@ -6,12 +6,16 @@
 const NICER: libc::c_int = 10;
 
 /// Makes the calling thread give way to others. Does nothing on systems that can do this only for whole processes.
+///
+/// The new niceness is relative to the main thread's. Threads inherit their creator's, so an increment would add up
+/// whenever one RPC thread spawns another.
 pub fn give_way() {
     #[cfg(target_os = "linux")]
     {
-        // SAFETY: it takes a number. On Linux it is about the calling thread alone.
+        // SAFETY: both calls take only numbers. On Linux the process id names the main thread, and 0 the calling one.
         unsafe {
-            libc::nice(NICER);
+            let main = libc::getpriority(libc::PRIO_PROCESS, std::process::id());
+            libc::setpriority(libc::PRIO_PROCESS, 0, main + NICER);
         }
     }
 }
@@ -25,6 +29,19 @@ mod tests {
         let stat = std::fs::read_to_string("/proc/thread-self/stat").expect("Linux has it");
         let (_, fields) = stat.rsplit_once(") ").expect("a name in brackets");
         fields.split(' ').nth(16).and_then(|field| field.parse().ok()).expect("a number")
+    }
+
+    #[test]
+    fn a_thread_spawned_by_a_low_priority_thread_is_not_lowered_again() {
+        let child = || {
+            give_way();
+            niceness()
+        };
+        let parent = std::thread::spawn(move || {
+            give_way();
+            std::thread::spawn(child).join().expect("it ends")
+        });
+        assert_eq!(parent.join().expect("it ends"), (niceness() + i64::from(NICER)).min(19));
     }
 
     #[test]

@@ -2,7 +2,12 @@
 
 use crate::{
     disk::{history::LedgerHistory, rooted::Rooted},
-    run::{joining, lanes::Lane, shell::Shell},
+    run::{
+        airdrops::{self, Airdrops},
+        joining,
+        lanes::Lane,
+        shell::Shell,
+    },
 };
 use bytes::Bytes;
 use solana_account::{AccountSharedData, ReadableAccount as _};
@@ -17,15 +22,15 @@ use solana_transaction_error::AddressLoaderError;
 use std::{
     path::PathBuf,
     sync::{
-        Arc,
-        atomic::{AtomicU32, AtomicU64, Ordering},
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
     },
 };
 use sundog_geyser::Journal;
 use sundog_ledger::Ledger;
 use sundog_light::prove::Evidence;
-use sundog_node::{Event, FEATURE_SET, Input, VERSION, View, payments::numbered_transfer};
-use sundog_os::{disk::snapshots, net::traffic::Refused};
+use sundog_node::{Event, FEATURE_SET, Input, VERSION, View};
+use sundog_os::{disk::snapshots, lock, net::traffic::Refused};
 use sundog_rpc::{
     BankView, Chain, ChainEvent, Commitment, History, Prices,
     chain::{
@@ -49,8 +54,7 @@ pub struct NodeChain {
     /// What streams follow, and the recent blocks.
     pub(super) journal: tokio::sync::watch::Sender<Journal>,
     faucet: Option<Keypair>,
-    /// Numbers airdrops, so that equal ones are different transactions.
-    airdrops: AtomicU32,
+    airdrops: Mutex<Airdrops>,
     /// Transactions handed to the node so far.
     handed_in: AtomicU64,
     prices: Prices,
@@ -77,7 +81,8 @@ impl NodeChain {
             rooted: Rooted::default(),
             queued: Arc::clone(&shell.queued),
         };
-        let (airdrops, handed_in) = (AtomicU32::new(rand::random()), AtomicU64::new(0));
+        let airdrops = Mutex::new(Airdrops::new());
+        let handed_in = AtomicU64::new(0);
         let prices = Prices::default();
         Self { facts, history, journal, faucet, airdrops, handed_in, prices, snapshots: PathBuf::new(), shell }
     }
@@ -225,12 +230,18 @@ impl Chain for NodeChain {
         if held <= lamports {
             return Err(AirdropRefusal::Refused(format!("The faucet holds only {held} lamports; reset the localnet")));
         }
-        let blockhash = blockhash.filter(|hash| bank.is_blockhash_valid(hash)).unwrap_or_else(|| bank.last_blockhash());
-        let number = self.airdrops.fetch_add(1, Ordering::Relaxed);
-        let transaction = numbered_transfer(faucet, to, lamports, (blockhash, number));
+        let blockhashes = match blockhash.filter(|hash| bank.is_blockhash_valid(hash)) {
+            Some(requested) => vec![requested],
+            None => {
+                let peers = self.peers();
+                let rank = peers.iter().filter(|peer| peer.identity < self.facts.identity).count();
+                airdrops::blockhashes(&bank, rank, peers.len())
+            }
+        };
+        let transaction = lock(&self.airdrops).sign(faucet, (to, lamports), &bank, &blockhashes);
         let signature = transaction.signatures[0];
         let bytes = bincode::serialize(&transaction).expect("a transaction serialises");
-        let last_valid_block_height = bank.last_valid_block_height(&blockhash);
+        let last_valid_block_height = bank.last_valid_block_height(transaction.message.recent_blockhash());
         let submission = Submission { bytes, signature, last_valid_block_height, retries_max: None };
         self.submit(submission)?;
         Ok(signature)

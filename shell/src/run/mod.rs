@@ -1,5 +1,6 @@
 //! A running node: its threads, what it shares with them, and how it starts and ends.
 
+mod airdrops;
 pub mod chain;
 pub mod driver;
 pub mod evidence;

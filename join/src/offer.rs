@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_light::{
-    Certificate, Checkpoint, Refusal, Stakes, Trust,
+    Anchor, Certificate, Checkpoint, Refusal, Stakes, Trust,
     prove::{self, Blocks, Wanted},
     wire,
 };
@@ -98,7 +98,15 @@ impl Offer {
         self.root.stakes.iter().map(Stakes::checkpoint)
     }
 
-    /// Checks all that can be checked without the accounts. `genesis` is the first block of the chain.
+    /// [`Self::checkpoints`], and the root as an anchor.
+    pub fn anchored_checkpoints(&self) -> impl Iterator<Item = Checkpoint> {
+        let root = self.certificate.headers.first().map(|header| Anchor::new(self.root.slot, header.hash()));
+        let anchor = root.zip(self.checkpoints().next()).map(|(root, stakes)| root.checkpoint(stakes.epoch));
+        self.checkpoints().chain(anchor)
+    }
+
+    /// Checks the votes and the subtotals. `genesis` is the first block of the chain. To rule out another chain with the
+    /// same validator keys, pass [`Checked::block`] to [`sundog_light::verify_ancestry`].
     ///
     /// # Errors
     /// [`Refusal::Epoch`] if it needs another checkpoint than the `given` ones. Any other error shows a lie.
@@ -144,6 +152,12 @@ impl Checked {
     #[must_use]
     pub const fn slot(&self) -> Slot {
         self.offer.root.slot
+    }
+
+    /// The slot and bank hash of the root.
+    #[must_use]
+    pub fn block(&self) -> (Slot, Hash) {
+        (self.slot(), self.offer.certificate.headers[0].hash())
     }
 
     /// Whether these bytes are the part with this number.

@@ -43,7 +43,7 @@ pub struct Confirmed {
 }
 
 impl Certificate {
-    /// Checks the chain and the votes.
+    /// Checks the headers and the votes. Only [`verify_ancestry`](crate::verify_ancestry) shows which chain they are on.
     ///
     /// # Errors
     /// If anything in it is false, or the votes are too few.

@@ -9,13 +9,21 @@
 //! ```
 //!
 //! Whatever comes from a node is a claim until its `verify` has returned. The caller does the asking.
+//! Votes do not say which chain they belong to, so pass each confirmed block to [`verify_ancestry`] as well.
 //!
 //! ```
-//! use sundog_light::{Certificate, Inclusion, Refusal, Trust, wire};
-//! use sundog_types::Signature;
+//! use sundog_light::{Anchor, Certificate, HeaderPage, Inclusion, Trust, verify_ancestry, wire};
+//! use sundog_types::{Signature, Slot};
 //!
-//! fn is_paid(trust: &Trust, signature: &Signature, answers: [&[u8]; 2]) -> Result<(), Refusal> {
+//! fn is_paid(
+//!     trust: &Trust,
+//!     anchor: Anchor,
+//!     signature: &Signature,
+//!     answers: [&[u8]; 2],
+//!     get_headers: &mut dyn FnMut(Slot, Slot) -> Option<HeaderPage>,
+//! ) -> Result<(), Box<dyn std::error::Error>> {
 //!     let block = wire::decode::<Certificate>(answers[0])?.verify(trust)?;
+//!     verify_ancestry(&[anchor], block.voted, get_headers)?;
 //!     let transaction = wire::decode::<Inclusion>(answers[1])?.verify(&block, signature)?;
 //!     assert_eq!(transaction.signatures[0], *signature);
 //!     Ok(())
@@ -30,6 +38,7 @@
 //! Whether a transaction succeeded: no hash covers that. Whether a newer block exists. Sockets, files and threads.
 
 mod accounts;
+mod anchor;
 mod certificate;
 mod inclusion;
 pub mod prove;
@@ -38,6 +47,7 @@ mod stakes;
 pub mod wire;
 
 pub use accounts::{AllAccounts, Change, State, WriteSet, Written};
+pub use anchor::{AncestryError, Anchor, HeaderPage, verify_ancestry};
 pub use certificate::{Certificate, Confirmed, HEADERS_MAX};
 pub use inclusion::Inclusion;
 pub use refusal::Refusal;

@@ -1,6 +1,6 @@
 //! The node's side: what proofs are made from, and the search for votes.
 
-use crate::{Certificate, Checkpoint, HEADERS_MAX, Stakes, certificate::Tally};
+use crate::{Certificate, Checkpoint, HEADERS_MAX, HeaderPage, Stakes, certificate::Tally};
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeMap, sync::Arc};
@@ -37,6 +37,10 @@ pub trait Evidence: Blocks {
     fn stakes(&self, epoch: Epoch) -> Option<Stakes>;
     /// What a wallet or a new node has to be given now.
     fn checkpoints(&self) -> Vec<Checkpoint>;
+    /// A recent finalized block, as a checkpoint.
+    fn anchor(&self) -> Option<Checkpoint> {
+        None
+    }
     /// The header of a block's parent.
     fn parent_header(&self, slot: Slot) -> Option<Header>;
     /// The entries of a block.
@@ -86,4 +90,19 @@ pub fn certificate(blocks: &dyn Blocks, slot: Slot, wanted: Wanted) -> Option<Ce
         }
     }
     None
+}
+
+/// How many blocks above `slot` the first one lies whose stakes the node still knows. With short epochs it forgets a
+/// block's own stakes within seconds, but votes for a descendant confirm the block too.
+#[must_use]
+pub fn depth_of_known_stakes(blocks: &dyn Blocks, slot: Slot) -> Option<usize> {
+    let later = blocks.slots_from(slot.saturating_add(1), HEADERS_MAX - SEARCHED_MAX);
+    [slot].into_iter().chain(later).position(|slot| blocks.stakes_at(slot).is_some())
+}
+
+/// The first page of headers in the slots above `after`, up to `last`. `None` if one is missing.
+#[must_use]
+pub fn headers(blocks: &dyn Blocks, after: Slot, last: Slot) -> Option<HeaderPage> {
+    let slots = blocks.slots_from(after.saturating_add(1), HEADERS_MAX).into_iter().take_while(|slot| *slot <= last);
+    slots.map(|slot| Some((slot, blocks.header(slot)?))).collect()
 }

@@ -1,4 +1,4 @@
-//! Whose votes count: the one thing that has to be trusted (protocol/proofs.md#checkpoints).
+//! The trusted stakes by which votes count (protocol/proofs.md#checkpoints).
 
 use crate::{Refusal, wire};
 use serde::{Deserialize, Serialize};
@@ -38,7 +38,7 @@ impl Stakes {
     }
 }
 
-/// Stands for [`Stakes`]. As text it is `EPOCH:HASH`.
+/// Stands for [`Stakes`], or holds an [`Anchor`](crate::Anchor). As text it is `EPOCH:HASH`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Checkpoint {

@@ -46,6 +46,8 @@ pub const SCAN_ERROR: i64 = -32_012;
 pub const UNSUPPORTED_TRANSACTION_VERSION: i64 = -32_015;
 /// The bank is older than the caller asked for.
 pub const MIN_CONTEXT_SLOT_NOT_REACHED: i64 = -32_016;
+/// The epoch's stake rewards are still being paid.
+pub const EPOCH_REWARDS_PERIOD_ACTIVE: i64 = -32_017;
 
 impl RpcError {
     /// An error with nothing beyond its code and sentence.

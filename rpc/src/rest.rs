@@ -3,6 +3,7 @@
 use crate::{
     chain::{Chain, Health},
     commitment::Commitment,
+    methods::circulating_supply,
 };
 use serde_json::{Value, json};
 use sundog_types::{peer::Peer, vote::is_simple_vote};
@@ -38,9 +39,8 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         path if path.starts_with("/api") => {
             return refusal(404, "there is no such path; /api/v1/openapi.json lists them");
         }
-        "/v0/circulating-supply" | "/v0/total-supply" => {
-            lamports_as_sol(chain.bank(Commitment::Finalized).capitalization())
-        }
+        "/v0/circulating-supply" => lamports_as_sol(circulating_supply(&*chain.bank(Commitment::Finalized))),
+        "/v0/total-supply" => lamports_as_sol(chain.bank(Commitment::Finalized).capitalization()),
         _ => {
             return Page { status: 404, body: "Not Found".to_owned() };
         }

@@ -13,6 +13,7 @@ mod kept;
 mod kills;
 mod leaders;
 mod ledgers;
+mod light;
 mod partitions;
 mod program;
 mod readers;

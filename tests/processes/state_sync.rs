@@ -20,17 +20,17 @@ use sundog_types::Pubkey;
 /// An account that is large enough to end the first part.
 const LARGE: Pubkey = Pubkey::new_from_array([200; 32]);
 
-fn roots(localnet: &Localnet, node: usize) -> Vec<Root> {
+pub fn roots(localnet: &Localnet, node: usize) -> Vec<Root> {
     Root::served_in(&localnet.ledger(node).join("snapshots"))
 }
 
-fn light(localnet: &Localnet, words: &[&str]) -> Value {
+pub fn light(localnet: &Localnet, words: &[&str]) -> Value {
     let ended = run(&localnet.beside(&[&["light", "--json", "--wait", "120"], words].concat()));
     serde_json::from_str(&ended.stdout).unwrap_or_else(|_| panic!("{words:?}: {}", ended.stderr))
 }
 
 /// The flags of a new node that knows an entrypoint by name, and perhaps a checkpoint.
-fn newcomer(localnet: &Localnet, directory: &Path, checkpoint: Option<&str>) -> Vec<String> {
+pub fn newcomer(localnet: &Localnet, directory: &Path, checkpoint: Option<&str>) -> Vec<String> {
     fs::create_dir_all(directory).expect("a directory");
     write_keypair(&directory.join("identity.json"), &solana_keypair::Keypair::new(), true).expect("a file");
     let flags = flags(directory, &format!("localhost:{}", localnet.bound(0).gossip.port()));

@@ -1,6 +1,6 @@
 //! Methods about accounts.
 
-use super::{with_context, write_with_context};
+use super::{clock, supply::is_locked, with_context, write_with_context};
 use crate::{
     budget::Charge,
     chain::{BankView, Chain},
@@ -66,18 +66,20 @@ pub(super) fn get_multiple_accounts(chain: &dyn Chain, mut params: Params, text:
     })
 }
 
-/// `getLargestAccounts`. No accounts are known to be non-circulating.
+/// `getLargestAccounts`
 pub(super) fn get_largest_accounts(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 1)?;
     let config: RpcLargestAccountsConfig = params.config(0)?;
     let bank = chain.bank(Commitment::of(config.commitment));
     let mut largest = Vec::new();
-    if !matches!(config.filter, Some(RpcLargestAccountsFilter::NonCirculating)) {
-        bank.accounts(&mut |key, account| {
+    let clock = clock(&*bank).unwrap_or_default();
+    let wants_locked = config.filter.map(|filter| filter == RpcLargestAccountsFilter::NonCirculating);
+    bank.accounts(&mut |key, account| {
+        if wants_locked.is_none_or(|locked| locked == is_locked(account, &clock)) {
             keep_largest(&mut largest, LARGEST_ACCOUNTS, (account.lamports(), *key));
-            true
-        });
-    }
+        }
+        true
+    });
     let shown = |(lamports, key): (u64, Pubkey)| RpcAccountBalance { address: key.to_string(), lamports };
     with_context(chain, bank.slot().get(), largest.into_iter().map(shown).collect::<Vec<_>>())
 }

@@ -10,8 +10,8 @@ use crate::{
 };
 use serde_json::{Value, json};
 use solana_rpc_client_types::{
-    config::{CommitmentConfig, RpcContextConfig, RpcSupplyConfig},
-    response::{RpcBlockCommitment, RpcBlockhash, RpcSupply},
+    config::{CommitmentConfig, RpcContextConfig},
+    response::{RpcBlockCommitment, RpcBlockhash},
 };
 use sundog_types::Slot;
 
@@ -87,16 +87,6 @@ pub(super) fn get_stake_minimum_delegation(chain: &dyn Chain, mut params: Params
     let config: RpcContextConfig = params.config(0)?;
     let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
     with_context(chain, bank.slot().get(), bank.stake_minimum_delegation())
-}
-
-/// `getSupply`. No accounts are known to be non-circulating, so everything circulates.
-pub(super) fn get_supply(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    params.arity(0, 1)?;
-    let config: RpcSupplyConfig = params.config(0)?;
-    let bank = chain.bank(Commitment::of(config.commitment));
-    let total = bank.capitalization();
-    let value = RpcSupply { total, circulating: total, non_circulating: 0, non_circulating_accounts: Vec::new() };
-    with_context(chain, bank.slot().get(), value)
 }
 
 /// `getBlockCommitment`

@@ -89,7 +89,7 @@ fn block_at(chain: &dyn Chain, slot: Slot, commitment: Commitment) -> Result<Blo
 }
 
 /// Why there is no block in a slot.
-fn missing(chain: &dyn Chain, slot: Slot) -> RpcError {
+pub(super) fn missing(chain: &dyn Chain, slot: Slot) -> RpcError {
     let first = chain.history().first_available();
     if slot < first {
         let message = format!("Block {slot} cleaned up, does not exist on node. First available block: {first}");
@@ -112,9 +112,16 @@ pub(super) fn get_block_time(chain: &dyn Chain, mut params: Params) -> Result<Va
     params.arity(1, 1)?;
     let slot = Slot::new(params.take(0)?);
     let history = chain.history();
-    let confirmed =
-        slot == Slot::ZERO || history.commitment(slot).is_some_and(|reached| reached >= Commitment::Confirmed);
-    match history.block_time(slot).filter(|_| confirmed) {
+    // Above the root, Agave answers from any bank that it has, whatever its fork or commitment.
+    let is_live =
+        slot == Slot::ZERO || slot > chain.bank(Commitment::Finalized).slot() || history.commitment(slot).is_some();
+    // A node that started from a snapshot has a bank for its root, but no block.
+    let from_bank = || {
+        let banks = [Commitment::Processed, Commitment::Confirmed, Commitment::Finalized].map(|each| chain.bank(each));
+        let bank = banks.into_iter().find(|bank| bank.slot() == slot)?;
+        Some(super::clock(&*bank)?.unix_timestamp)
+    };
+    match history.block_time(slot).filter(|_| is_live).or_else(from_bank) {
         Some(time) => Ok(json!(time)),
         None => Err(missing(chain, slot)),
     }

@@ -1,20 +1,25 @@
 //! Methods about inflation and what it pays.
 
-use super::{blocks::not_available, to_json};
+use super::{
+    blocks::{missing, not_available},
+    to_json,
+};
 use crate::{
-    chain::Chain,
+    chain::{BankView, Chain},
     commitment::Commitment,
-    error::RpcError,
-    params::{Params, parse_addresses},
+    error::{EPOCH_REWARDS_PERIOD_ACTIVE, RpcError},
+    params::{Params, at_least_confirmed, bank_of, parse_addresses},
     text::Writer,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
+use solana_account::ReadableAccount as _;
 use solana_rpc_client_types::{
     config::{CommitmentConfig, RpcEpochConfig},
     response::{RpcInflationGovernor, RpcInflationRate, RpcInflationReward},
 };
+use solana_sdk_ids::sysvar::epoch_rewards;
 use std::collections::BTreeMap;
-use sundog_types::{Pubkey, executed::RewardKind};
+use sundog_types::{Pubkey, Slot, executed::RewardKind};
 
 /// The most addresses in one request for rewards.
 const REWARD_ADDRESSES_MAX: usize = 1_024;
@@ -48,16 +53,40 @@ pub(super) fn get_inflation_reward(chain: &dyn Chain, mut params: Params, text: 
     let texts: Vec<String> = params.take(0)?;
     let addresses = parse_addresses(&texts, REWARD_ADDRESSES_MAX)?;
     let config: RpcEpochConfig = params.config(1)?;
-    let commitment = Commitment::of(config.commitment);
-    let now = chain.leaders().epoch(chain.bank(commitment).slot()).get();
-    let mut paid = paid_for(chain, config.epoch.unwrap_or_else(|| now.saturating_sub(1)), commitment)?;
-    text.list(addresses, |text, address| text.json(&paid.remove(&address)))
+    let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
+    let commitment = at_least_confirmed(config.commitment)?;
+    let previous = chain.leaders().epoch(bank.slot()).get().saturating_sub(1);
+    let epoch = config.epoch.unwrap_or(previous);
+    let paid = paid_for(chain, epoch, commitment)?;
+    if epoch == previous
+        && addresses.iter().any(|address| !paid.contains_key(address))
+        && let Some(error) = still_paying(&*bank)
+    {
+        return Err(error);
+    }
+    text.list(addresses, |text, address| text.json(&paid.get(&address)))
+}
+
+/// The error for a bank that has not paid all stake rewards yet, where `null` would wrongly mean "earned nothing".
+fn still_paying(bank: &dyn BankView) -> Option<RpcError> {
+    let sysvar = bank.account(&epoch_rewards::ID)?;
+    // The sysvar starts with these two numbers and ends with its `active` flag.
+    let (first_height, partitions): (u64, u64) = bincode::deserialize(sysvar.data()).ok()?;
+    sysvar.data().last().filter(|active| **active == 1)?;
+    let slot = bank.slot();
+    let data = json!({
+        "currentBlockHeight": bank.block_height(),
+        "rewardsCompleteBlockHeight": first_height.saturating_add(partitions),
+        "slot": slot,
+    });
+    let message = format!("Epoch rewards period still active at slot {slot}");
+    Some(RpcError::new(EPOCH_REWARDS_PERIOD_ACTIVE, message).with_data(data))
 }
 
 /// What the first blocks of the epoch after this one paid.
 ///
 /// # Errors
-/// If there is none yet.
+/// If there is none yet, or they were purged.
 fn paid_for(
     chain: &dyn Chain,
     epoch: u64,
@@ -67,6 +96,9 @@ fn paid_for(
     let schedule = leaders.epoch_schedule();
     let next = epoch.saturating_add(1);
     let (first, last) = (schedule.get_first_slot_in_epoch(next), schedule.get_last_slot_in_epoch(next));
+    if first < chain.history().first_available().get() {
+        return Err(missing(chain, Slot::new(first)));
+    }
     // Stake accounts are paid in a tenth of an epoch's blocks at most, after the vote accounts.
     let blocks = usize::try_from(schedule.get_slots_in_epoch(next) / 10).unwrap_or(usize::MAX).saturating_add(2);
     let slots = chain.history().slots(first..=last, commitment, blocks);

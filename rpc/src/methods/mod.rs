@@ -11,12 +11,21 @@ mod epoch;
 mod inflation;
 mod proofs;
 mod send;
+mod supply;
+pub(crate) use supply::circulating_supply;
 mod tokens;
 mod transactions;
 mod votes;
 
-use crate::{chain::Chain, error::RpcError, params::Params, text::Writer};
+use crate::{
+    chain::{BankView, Chain},
+    error::RpcError,
+    params::Params,
+    text::Writer,
+};
 use serde_json::{Value, json};
+use solana_account::ReadableAccount as _;
+use solana_clock::Clock;
 
 use Method::{Long, Short};
 
@@ -67,7 +76,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("getSlotLeader", Short(epoch::get_slot_leader)),
     ("getSlotLeaders", Short(epoch::get_slot_leaders)),
     ("getStakeMinimumDelegation", Short(bank::get_stake_minimum_delegation)),
-    ("getSupply", Short(bank::get_supply)),
+    ("getSupply", Long(supply::get_supply)),
     ("getTokenAccountBalance", Short(tokens::get_token_account_balance)),
     ("getTokenAccountsByDelegate", Long(tokens::get_token_accounts_by_delegate)),
     ("getTokenAccountsByOwner", Long(tokens::get_token_accounts_by_owner)),
@@ -82,9 +91,11 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("requestAirdrop", Short(send::request_airdrop)),
     ("sendTransaction", Short(send::send_transaction)),
     ("simulateTransaction", Long(send::simulate_transaction)),
+    ("sundog_getAnchor", Short(proofs::get_anchor)),
     ("sundog_getCertificate", Long(proofs::get_certificate)),
     ("sundog_getCheckpoint", Short(proofs::get_checkpoint)),
     ("sundog_getForks", Short(votes::get_forks)),
+    ("sundog_getHeaders", Long(proofs::get_headers)),
     ("sundog_getInclusion", Long(proofs::get_inclusion)),
     ("sundog_getStakes", Long(proofs::get_stakes)),
     ("sundog_getTower", Short(votes::get_tower)),
@@ -114,6 +125,11 @@ fn write_with_context(
     text.raw(r#","value":"#)?;
     value(text)?;
     text.raw("}")
+}
+
+/// A bank's Clock sysvar.
+fn clock(bank: &dyn BankView) -> Option<Clock> {
+    bincode::deserialize(bank.account(&solana_sdk_ids::sysvar::clock::ID)?.data()).ok()
 }
 
 /// A value as JSON.

@@ -34,6 +34,28 @@ pub(super) fn get_checkpoint(chain: &dyn Chain, mut params: Params) -> Result<Va
     Ok(Checkpoint::join(evidence(chain)?.checkpoints()).into())
 }
 
+/// `sundog_getAnchor`
+pub(super) fn get_anchor(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    params.arity(0, 0)?;
+    Ok(json!(evidence(chain)?.anchor()))
+}
+
+/// `sundog_getHeaders`
+pub(super) fn get_headers(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
+    params.arity(2, 2)?;
+    let after: Slot = params.take(0)?;
+    let last: Slot = params.take(1)?;
+    let evidence = evidence(chain)?;
+    if last > chain.bank(crate::Commitment::Processed).slot() {
+        return text.raw("null");
+    }
+    // A page with a gap at its start would look like another chain.
+    let is_kept = evidence.header(after).is_some() || chain.history().first_available() <= after.saturating_add(1);
+    let page = is_kept.then(|| prove::headers(evidence, after, last)).flatten();
+    let gone = || RpcError::new(BLOCK_CLEANED_UP, format!("This node does not have all headers after slot {after}"));
+    text.json(&encoded(&page.ok_or_else(gone)?))
+}
+
 /// `sundog_getStakes`
 pub(super) fn get_stakes(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 1)?;
@@ -50,7 +72,9 @@ pub(super) fn get_certificate(chain: &dyn Chain, mut params: Params, text: &mut 
         return Err(RpcError::invalid_params(format!("Invalid depth; max {}", HEADERS_MAX / 2)));
     }
     let evidence = evidence(chain)?;
-    evidence.header(slot).and(evidence.stakes_at(slot)).ok_or_else(|| no_block(slot))?;
+    evidence.header(slot).ok_or_else(|| no_block(slot))?;
+    let depth = prove::depth_of_known_stakes(evidence, slot).ok_or_else(|| no_block(slot))?;
+    let wanted = Wanted { depth: wanted.depth.max(depth), ..wanted };
     text.json(&prove::certificate(evidence, slot, wanted).as_ref().map(encoded))
 }
 

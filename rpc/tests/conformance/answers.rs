@@ -345,7 +345,9 @@ fn block_times_and_the_reasons_why_there_is_none() {
         -32007,
         "Slot 159 was skipped, or missing due to ledger jump to recent snapshot",
     );
-    refused("getBlockTime", json!([163]), -32004, "Block not available for slot 163");
+    check("getBlockTime", json!([163]), json!(1_700_000_000));
+    refused("getBlockTime", json!([162]), -32004, "Block not available for slot 162");
+    refused("getBlockTime", json!([164]), -32004, "Block not available for slot 164");
     refused("getBlock", json!([5]), -32001, "Block 5 cleaned up, does not exist on node. First available block: 156");
     refused("getBlock", json!([161]), -32004, "Block not available for slot 161");
 }

@@ -6,5 +6,6 @@ mod hostile;
 mod limits;
 mod parsed;
 mod shapes;
+mod staking;
 mod subscribers;
 mod votes;

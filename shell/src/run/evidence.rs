@@ -2,15 +2,51 @@
 
 use crate::{disk::history::readable, run::chain::NodeChain};
 use solana_transaction::versioned::VersionedTransaction;
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 use sundog_join::stakes_of;
 use sundog_light::{
-    Checkpoint, Stakes,
+    Anchor, Checkpoint, Stakes,
     prove::{Blocks, Evidence},
 };
-use sundog_os::disk::snapshots::root::Root;
+use sundog_os::disk::{files, snapshots::root::Root};
 use sundog_rpc::{Commitment, History as _};
 use sundog_types::{Epoch, Slot, block::BlockDetails, entry::Entry, header::Header, stakes::EpochStakes};
+
+/// Nodes pick the same anchor for this many slots, so operators can compare checkpoints. Every ledger keeps twice as many.
+const ANCHOR_STRIDE: u64 = sundog_node::LEDGER_SLOTS_MIN / 2;
+/// Slots between two refreshes of the checkpoint file: a quarter of the shortest epoch.
+const PUBLISH_EVERY_SLOTS: u32 = 8;
+
+/// Keeps the node's current checkpoints in a file until the runtime ends, for light clients that trust its directory.
+pub(super) async fn publish_checkpoints(chain: Arc<NodeChain>, file: PathBuf) {
+    let slot = Duration::from_nanos(chain.view().finalized.nanoseconds_per_slot());
+    let mut published = None;
+    loop {
+        let period = {
+            let root = &chain.view().finalized;
+            Some((root.epoch(), root.slot().get() / ANCHOR_STRIDE))
+        };
+        if published != period {
+            published = period;
+            let chain = Arc::clone(&chain);
+            let file = file.clone();
+            let write = move || files::write_whole(&file, chain.all_checkpoints().as_bytes());
+            if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
+                tracing::warn!(%error, "cannot save the checkpoint; `sundog light` may need --checkpoint");
+            }
+        }
+        tokio::time::sleep(slot * PUBLISH_EVERY_SLOTS).await;
+    }
+}
+
+impl NodeChain {
+    /// The checkpoints of all epochs whose stakes the node still serves, and its anchor.
+    fn all_checkpoints(&self) -> String {
+        let epochs = (0..=self.view().finalized.epoch().get()).rev();
+        let stakes = epochs.map_while(|epoch| self.stakes(Epoch::new(epoch)));
+        Checkpoint::join(stakes.map(|stakes| stakes.checkpoint()).chain(self.anchor()))
+    }
+}
 
 impl Blocks for NodeChain {
     fn slots_from(&self, first: Slot, limit: usize) -> Vec<Slot> {
@@ -41,7 +77,17 @@ impl Evidence for NodeChain {
     fn checkpoints(&self) -> Vec<Checkpoint> {
         let served = Root::served_in(&self.snapshots).last().map(Root::checkpoints).unwrap_or_default();
         let now = self.stakes(self.view().finalized.epoch()).map(|stakes| stakes.checkpoint());
-        served.iter().filter_map(|text| text.parse().ok()).chain(now).collect::<BTreeSet<_>>().into_iter().collect()
+        let served = served.iter().filter_map(|text| text.parse().ok());
+        let stakes = served.filter(|checkpoint| Anchor::from_checkpoint(checkpoint).is_none());
+        stakes.chain(now).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    fn anchor(&self) -> Option<Checkpoint> {
+        let root = Arc::clone(&self.view().finalized);
+        let last = root.slot().get();
+        let first = self.history.slots(last - last % ANCHOR_STRIDE..=last, Commitment::Finalized, 1).pop();
+        let shared = first.and_then(|slot| Some(Anchor::new(slot, self.header(slot)?.hash())));
+        Some(shared.unwrap_or_else(|| Anchor::new(root.slot(), root.hash())).checkpoint(root.epoch().get()))
     }
 
     fn parent_header(&self, slot: Slot) -> Option<Header> {

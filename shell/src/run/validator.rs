@@ -343,6 +343,12 @@ impl Parts {
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
         guard(&fail, "IP echo", ip_echo::serve(echo, self.chain.shred_version, Arc::clone(&shell.traffic)));
         let files = Arc::new(Served::new(self.genesis.encode(), snapshots.clone(), shell.faults.clone()));
+        if let Some(ledger) = &settings.ledger {
+            readers.spawn(super::evidence::publish_checkpoints(
+                Arc::clone(&chain),
+                ledger.join(snapshots::CHECKPOINT_FILE),
+            ));
+        }
         readers.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone(), chain.clone()).run());
         let sources = metrics::Sources::new(shell, ledger, self.disk, settings.ledger.clone().unwrap_or_default());
         readers.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));

@@ -2,7 +2,7 @@
 
 use super::*;
 use sundog_join::{Checked, Draft, Offer};
-use sundog_light::{Checkpoint, Refusal, prove};
+use sundog_light::{AncestryError, Anchor, Checkpoint, Refusal, prove, verify_ancestry};
 use sundog_runtime::snapshot::{Rebuild, SnapshotError, Subtotal};
 use sundog_types::HardForks;
 use sundog_validator::node::way_back;
@@ -144,4 +144,22 @@ fn a_later_root_needs_a_checkpoint_and_nothing_else_in_its_offer_can_be_false() 
     assert!(lie.fits(0, &false_part) && !lie.fits(1, &served.parts[1]) && !truth.fits(0, &false_part));
     assert!(Subtotal::of(&served.parts[1].repeat(2)).is_err(), "an account twice");
     assert!(Subtotal::of(&forged(&served.parts[1], |part| part[48..56].fill(0))).is_err(), "one without lamports");
+}
+
+#[test]
+fn the_state_of_another_chain_with_the_same_validators_is_refused() {
+    let mut chain = Chain(World::new(WorldConfig { stakes: vec![1], ..WorldConfig::default() }));
+    let served = chain.serve(20);
+    let offer = chain.offer(&served);
+    let own = chain.genesis();
+    Arc::make_mut(&mut chain.0.genesis).creation_time += 1;
+    let trusted = chain.genesis();
+    let checked = offer.check(&trusted, &[]).expect("votes do not name their genesis");
+    let ancestry = |genesis: &Bank| {
+        let anchor = Anchor::new(genesis.slot(), genesis.hash());
+        verify_ancestry(&[anchor], checked.block(), &mut |after, last| prove::headers(&chain, after, last))
+    };
+    assert_eq!(ancestry(&own), Ok(()));
+    assert_eq!(ancestry(&trusted), Err(AncestryError::OtherChain(Slot::ZERO)));
+    assert!(matches!(chain.rebuild(&checked, &served.parts), Err(SnapshotError::Claim("the genesis"))));
 }

@@ -17,6 +17,9 @@ use std::path::{Path, PathBuf};
 use sundog_runtime::{Bank, snapshot::SnapshotError};
 use sundog_types::Hash;
 
+/// The file in a ledger directory that holds the node's current checkpoints.
+pub const CHECKPOINT_FILE: &str = "checkpoint";
+
 /// Writes a snapshot of a bank into a directory.
 ///
 /// # Errors

@@ -100,6 +100,12 @@ impl<'a> Rebuild<'a> {
             return Err(SnapshotError::HardFork(restarted));
         }
         let ancestors: Vec<(u64, Hash)> = self.sysvar(&sysvar::slot_hashes::ID)?;
+        // A hard fork at the first block changes that block's hash.
+        let is_rehashed = forks.iter().any(|(fork, _)| fork <= self.genesis.slot());
+        let first = ancestors.iter().find(|(slot, _)| *slot == self.genesis.position.slot);
+        if !is_rehashed && first.is_some_and(|(_, hash)| *hash != self.genesis.hash()) {
+            return Err(SnapshotError::Claim("the genesis"));
+        }
         let history: SlotHistory = self.sysvar(&sysvar::slot_history::ID)?;
         let blockhashes = self.blockhashes(&ancestors)?;
         let position = self.position(&ancestors, &blockhashes, &history)?;

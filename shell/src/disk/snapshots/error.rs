@@ -20,7 +20,7 @@ pub enum FetchError {
     NoGenesis(String),
     /// The state cannot be checked.
     #[error(
-        "the peers offer a state of epoch {0}, whose stakes this node does not know; give the --checkpoint that `sundog light checkpoint --url URL` prints now for a node that you trust"
+        "the peers offer a state of epoch {0}, which this node cannot verify; give the --checkpoint that `sundog light checkpoint --url URL` prints now for a node that you trust"
     )]
     Checkpoint(u64),
     /// Neither the state nor the blocks can be had.

@@ -79,6 +79,7 @@ fn sync_state(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, mut n
     if theirs != ours && theirs != 0 {
         return Err(JoinError::Entrypoint { entrypoint: settings.entrypoints()[0], theirs, ours, genesis: hash }.into());
     }
+    sync.default_anchor(|| nodes.lack_first_blocks(genesis));
     let mut deadline = Instant::now() + PATIENCE;
     loop {
         let error = match sync.round(&nodes.own)? {

@@ -1,5 +1,6 @@
 //! When a node takes a snapshot, and how it fetches one.
 
+mod ancestry;
 mod error;
 pub mod fetch;
 mod new_ledger;

@@ -1,8 +1,8 @@
 //! Carries out a download of state: a thread for each request, and a file for each part that has come.
 
-use super::{error::FetchError, new_ledger};
+use super::{ancestry, error::FetchError, new_ledger};
 use crate::config::Settings;
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use std::{
     collections::BTreeSet,
     fs,
@@ -13,7 +13,7 @@ use std::{
 };
 use sundog_join::{Checked, Download, Effect, Input, OFFER_BYTES_MAX, Offer};
 use sundog_ledger::MemoryStore;
-use sundog_light::{Checkpoint, Refusal, wire};
+use sundog_light::{Anchor, Checkpoint, Refusal, wire};
 use sundog_os::{
     clock::Clock,
     disk::{
@@ -40,14 +40,16 @@ pub(super) enum Round {
     Done,
     /// New parts came before all peers failed.
     Progress,
-    /// Offers need the stakes of this epoch.
+    /// Offers need a checkpoint of this epoch.
     Unprovable(u64),
     Nothing,
 }
 
 enum Answer {
     Roots(Vec<Slot>),
-    Offer(Box<Offer>),
+    Offer(Arc<Checked>),
+    /// An offer that needs a checkpoint of this epoch.
+    Unprovable(u64),
     /// A part that fits its subtotal, with its bytes unless it was on disk already.
     Part(Hash, Option<Vec<u8>>),
 }
@@ -74,6 +76,8 @@ pub(super) struct StateSync<'a> {
     staged: PathBuf,
     genesis: Arc<Bank>,
     checkpoints: Vec<Checkpoint>,
+    /// An offered root must be on the same chain as one of these, if there are any.
+    anchors: Vec<Anchor>,
     pub(super) hard_forks: HardForks,
     /// The parts that were fetched since the start, and their bytes.
     fetched: BTreeSet<Hash>,
@@ -90,12 +94,28 @@ impl<'a> StateSync<'a> {
             staged: ledger.join("joining"),
             genesis: Bank::genesis_block(genesis, Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new()))))?,
             checkpoints: settings.checkpoints(),
+            anchors: settings.checkpoints().iter().filter_map(Anchor::from_checkpoint).collect(),
             hard_forks: settings.hard_forks.iter().flatten().map(|slot| (Slot::new(*slot), 1)).collect(),
             fetched: BTreeSet::new(),
             bytes: 0,
             lacking: None,
             told: None,
         })
+    }
+
+    /// Anchors at the genesis if no checkpoint names a block. That takes a peer with every header since.
+    pub(super) fn default_anchor(&mut self, is_history_gone: impl FnOnce() -> bool) {
+        if !self.anchors.is_empty() {
+            return;
+        }
+        if is_history_gone() {
+            tracing::warn!(
+                "no peer keeps the first blocks, so a state from another chain with the same validator keys could be \
+                 accepted; to rule that out, give the --checkpoint that `sundog light checkpoint` prints"
+            );
+        } else {
+            self.anchors.push(Anchor::new(self.genesis.slot(), self.genesis.hash()));
+        }
     }
 
     /// Whether a peer has made an offer that holds.
@@ -135,9 +155,7 @@ impl<'a> StateSync<'a> {
                         let stuck = self.lacking.take().map_or(Round::Nothing, Round::Unprovable);
                         return Ok(if self.fetched.len() > before { Round::Progress } else { stuck });
                     }
-                    Effect::AskOffer { peer, slot } => peers.ask(peer, move |client| {
-                        Ok(Answer::Offer(wire::decode(&client.offer(slot, OFFER_BYTES_MAX)?)?))
-                    }),
+                    Effect::AskOffer { peer, slot } => self.ask_offer(&peers, peer, slot),
                     Effect::AskPart { peer, offer, index } => self.ask_part(&peers, peer, offer, index),
                     Effect::Lied { peer, index } => {
                         tracing::warn!(peer = %peers.addresses[peer], part = index, "a peer lied: its subtotal is false")
@@ -149,6 +167,28 @@ impl<'a> StateSync<'a> {
 
     fn file(&self, id: &Hash) -> PathBuf {
         self.staged.join(id.to_string())
+    }
+
+    fn ask_offer(&self, peers: &Peers<'_>, peer: usize, slot: Slot) {
+        let genesis = Arc::clone(&self.genesis);
+        let checkpoints = self.checkpoints.clone();
+        let anchors = self.anchors.clone();
+        let addresses = peers.addresses.to_vec();
+        peers.ask(peer, move |client| {
+            let offer: Offer = wire::decode(&client.offer(slot, OFFER_BYTES_MAX)?)?;
+            let offer = match offer.check(&genesis, &checkpoints) {
+                Ok(checked) => checked,
+                Err(Refusal::Epoch(epoch)) => return Ok(Answer::Unprovable(epoch)),
+                Err(refusal) => bail!("it lied: {refusal}"),
+            };
+            if !anchors.is_empty()
+                && let Err(why) = ancestry::verify(&offer, &anchors, &addresses, peer)
+            {
+                tracing::warn!(peer = %addresses[peer], %slot, %why, "an offered state is refused");
+                return Ok(Answer::Unprovable(genesis.epoch_schedule().get_epoch(offer.slot().get())));
+            }
+            Ok(Answer::Offer(Arc::new(offer)))
+        });
     }
 
     fn ask_part(&mut self, peers: &Peers<'_>, peer: usize, offer: Arc<Checked>, index: usize) {
@@ -179,14 +219,11 @@ impl<'a> StateSync<'a> {
                 }
                 return Ok(Input::Part);
             }
-            Ok(Answer::Offer(offer)) => match offer.check(&self.genesis, &self.checkpoints) {
-                Ok(checked) => return Ok(Input::Offer(Arc::new(checked))),
-                Err(Refusal::Epoch(epoch)) => {
-                    self.lacking = self.lacking.max(Some(epoch));
-                    return Ok(Input::Unprovable);
-                }
-                Err(refusal) => format!("it lied: {refusal}"),
-            },
+            Ok(Answer::Offer(offer)) => return Ok(Input::Offer(offer)),
+            Ok(Answer::Unprovable(epoch)) => {
+                self.lacking = self.lacking.max(Some(epoch));
+                return Ok(Input::Unprovable);
+            }
             Err(error) => error.to_string(),
         };
         tracing::warn!(%peer, why, "a peer is left out");
@@ -225,6 +262,6 @@ impl<'a> StateSync<'a> {
         root.make()?;
         offer.ids.iter().enumerate().try_for_each(|(index, id)| fs::rename(self.file(id), root.part(index)))?;
         self.clear();
-        Ok(root.publish(&wire::encode(&offer.offer), &Checkpoint::join(offer.offer.checkpoints()))?)
+        Ok(root.publish(&wire::encode(&offer.offer), &Checkpoint::join(offer.offer.anchored_checkpoints()))?)
     }
 }

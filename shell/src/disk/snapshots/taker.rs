@@ -161,7 +161,7 @@ impl Taker {
             let draft = fs::read(root.draft()).ok().and_then(|bytes| wire::decode::<Draft>(&bytes).ok());
             match draft.map(|draft| draft.certified(&*self.blocks, finalized)) {
                 Some(Some(offer)) => {
-                    let checkpoint = Checkpoint::join(offer.checkpoints());
+                    let checkpoint = Checkpoint::join(offer.anchored_checkpoints());
                     root.publish(&wire::encode(&offer), &checkpoint).inspect_err(|_| root.remove())?;
                     tracing::info!(slot = %root.slot, parts = offer.root.parts.len(), %checkpoint, "state offered");
                     Root::prune(&self.directory, SystemTime::now());

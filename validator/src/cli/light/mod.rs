@@ -10,7 +10,8 @@ use solana_system_interface::instruction::SystemInstruction;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{path::PathBuf, str::FromStr, time::Duration};
 use sundog_light::{Checkpoint, Inclusion, Refusal, Stakes, WriteSet, wire};
-use sundog_terminal::{say, say_json};
+use sundog_os::net::client::CallError;
+use sundog_terminal::{say, say_json, tell};
 use sundog_types::{Pubkey, Signature, Slot};
 use wallet::{Wallet, refused};
 
@@ -30,10 +31,10 @@ pub struct LightArgs {
     verb: Verb,
     #[command(flatten)]
     asked: Asked,
-    /// Trust this genesis. It gives the stakes of the first two epochs.
+    /// Trust this genesis. It identifies the chain and gives the stakes of the first two epochs.
     #[arg(long, global = true, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// Trust these stakes, of an epoch and the next. Repeat, or separate by commas.
+    /// Trust these stakes and this block, as `sundog light checkpoint` prints them. Repeat, or separate by commas.
     #[arg(long, global = true, value_name = "EPOCH:HASH", value_delimiter = ',')]
     checkpoint: Vec<Checkpoint>,
     /// How long to wait for a block or its votes.
@@ -106,7 +107,14 @@ pub fn run(args: &LightArgs) -> anyhow::Result<()> {
             "votes mean nothing without stakes; give the --genesis or a --checkpoint"
         ),
     }
-    let (facts, words) = match args.verb {
+    let is_proof = !matches!(args.verb, Verb::Checkpoint { .. });
+    if is_proof && !wallet.is_anchored() {
+        tell(
+            "warning: this checkpoint names no block, so another chain with the same validator keys would pass; \
+             add the --genesis, or give all that `sundog light checkpoint` prints",
+        );
+    }
+    let (mut facts, words) = match args.verb {
         Verb::Checkpoint { epoch } => checkpoint(&mut wallet, epoch)?,
         Verb::Follow { count } => return follow(&mut wallet, count.unwrap_or(u64::MAX), args.json),
         Verb::Prove { signature, finalized } => prove(&mut wallet, &signature, finalized)?,
@@ -114,6 +122,10 @@ pub fn run(args: &LightArgs) -> anyhow::Result<()> {
         Verb::Balance { address, by: By::AllAccounts, slot: None } => by_all_accounts(&mut wallet, &address)?,
         Verb::Balance { .. } => bail!("all accounts come from the newest root that the node serves; leave out --slot"),
     };
+    if is_proof {
+        facts["anchored"] = wallet.is_anchored().into();
+        facts["ancestry_bytes"] = wallet.ancestry_bytes.into();
+    }
     if args.json {
         say_json(&facts)
     } else {
@@ -134,7 +146,13 @@ fn checkpoint(wallet: &mut Wallet, epoch: Option<u64>) -> anyhow::Result<Report>
             .map(str::parse)
             .collect::<Result<_, _>>()?,
     };
-    let value = Checkpoint::join(all);
+    let anchor = match wallet.client.call_as::<Option<Checkpoint>>("sundog_getAnchor", &json!([])) {
+        Err(CallError::Refused { message, .. }) if message.contains("Method not found") => None,
+        result => result?,
+    };
+    // Older wallets fetch the stakes of every epoch in the list, so the anchor must not add an epoch.
+    let anchor = anchor.zip(all.last()).map(|(anchor, stakes)| Checkpoint { epoch: stakes.epoch, ..anchor });
+    let value = Checkpoint::join(all.into_iter().chain(anchor));
     Ok((json!({ "checkpoint": value }), value))
 }
 

@@ -5,6 +5,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::{
+    collections::BTreeSet,
     path::Path,
     sync::Arc,
     time::{Duration, Instant},
@@ -12,15 +13,24 @@ use std::{
 use sundog_cluster::Layout;
 use sundog_join::{OFFER_BYTES_MAX, Offer, stakes_of};
 use sundog_ledger::MemoryStore;
-use sundog_light::{AllAccounts, Certificate, Checkpoint, Confirmed, Refusal, State, Trust, wire};
+use sundog_light::{
+    AllAccounts, AncestryError, Anchor, Certificate, Checkpoint, Confirmed, Refusal, State, Trust, verify_ancestry,
+    wire,
+};
 use sundog_os::{
-    disk::{files, snapshots::root::decompress},
+    disk::{
+        files,
+        snapshots::{CHECKPOINT_FILE, root::decompress},
+    },
     net::{client::Client, roots::Roots},
 };
 use sundog_runtime::{Bank, RootedAccounts, snapshot::read_part};
-use sundog_types::{Pubkey, Slot};
+use sundog_types::{Hash, Pubkey, Slot};
 
 const ASK_EVERY: Duration = Duration::from_millis(100);
+/// One request may take as long as `--wait`, within these bounds: a page of headers is over a megabyte.
+const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 pub struct Wallet {
     pub client: Client,
@@ -33,6 +43,19 @@ pub struct Wallet {
     patience: Duration,
     /// The bytes of all proofs so far.
     pub bytes: usize,
+    /// The bytes of the headers that tied them to the trusted chain.
+    pub ancestry_bytes: usize,
+    genesis: Option<Anchor>,
+    /// A certificate that starts at this bank hash continues a chain that is already verified.
+    last_verified: Option<Hash>,
+}
+
+/// The checkpoints in a localnet's directory: each node's current ones, and those of the roots that it serves.
+fn published_checkpoints(layout: &Layout) -> Vec<Checkpoint> {
+    let nodes = (0..).take_while(|node| layout.node(*node).is_dir());
+    let files = nodes.map(|node| layout.of_node(node, "ledger").join(CHECKPOINT_FILE));
+    let lists: Vec<String> = files.flat_map(std::fs::read_to_string).chain(layout.checkpoints()).collect();
+    lists.iter().flat_map(|list| list.split(',')).flat_map(str::parse).collect()
 }
 
 /// A refusal with its remedy.
@@ -47,14 +70,25 @@ pub fn refused(refusal: Refusal) -> anyhow::Error {
 impl Wallet {
     /// One that trusts nothing yet.
     pub fn new(url: &str, patience: Duration) -> Self {
-        let (trust, checkpoints, localnet, bytes) = Default::default();
-        Self { client: Client::new(url), roots: Roots::new(url), trust, checkpoints, localnet, patience, bytes }
+        Self {
+            client: Client::patient(url, patience.clamp(REQUEST_TIMEOUT_MIN, REQUEST_TIMEOUT_MAX)),
+            roots: Roots::new(url),
+            trust: Trust::default(),
+            checkpoints: Vec::new(),
+            localnet: None,
+            patience,
+            bytes: 0,
+            ancestry_bytes: 0,
+            genesis: None,
+            last_verified: None,
+        }
     }
 
     pub fn trust_genesis(&mut self, file: &Path) -> anyhow::Result<()> {
         let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
         let first = Bank::genesis_block(&files::read_genesis(file)?, accounts)?;
         self.trust = Trust::new(stakes_of(&first, first.epoch()).context("the genesis has no stakes")?);
+        self.genesis = Some(Anchor::new(first.slot(), first.hash()));
         Ok(())
     }
 
@@ -81,28 +115,81 @@ impl Wallet {
 
     /// The block that the node has in a slot, if the cluster has confirmed it.
     pub fn block(&mut self, slot: Slot, wanted: &Value) -> anyhow::Result<Confirmed> {
-        let result = self.wait_for("supermajority of votes", "sundog_getCertificate", &json!([slot, wanted]))?;
-        let certificate = self.decode(&result)?;
-        self.verify(&certificate)
+        let began = Instant::now();
+        loop {
+            let result = self.wait_for("supermajority of votes", "sundog_getCertificate", &json!([slot, wanted]))?;
+            let certificate: Certificate = self.decode(&result)?;
+            // With short epochs, the node may drop the certificate's stakes before they are fetched, and the directory
+            // may be a few slots behind.
+            if self.load_stakes(certificate.voted)? || self.localnet.is_none() || began.elapsed() >= self.patience {
+                return self.verify(&certificate);
+            }
+            std::thread::sleep(ASK_EVERY);
+        }
     }
 
-    /// Fetches the stakes behind checkpoints as they are needed.
-    fn verify(&mut self, certificate: &Certificate) -> anyhow::Result<Confirmed> {
-        if self.trust.at(certificate.voted).is_err() {
-            let given = self.given();
-            for checkpoint in &given {
-                // A node forgets old epochs, and another checkpoint may do.
-                let Ok(result) = self.client.call("sundog_getStakes", &json!([checkpoint.epoch])) else { continue };
-                let stakes = self.decode(&result)?;
-                self.trust.add(&stakes, &given).map_err(refused)?;
+    /// Fetches the stakes behind checkpoints, newest first, until they cover a slot. Returns whether they do.
+    fn load_stakes(&mut self, slot: Slot) -> anyhow::Result<bool> {
+        if self.trust.at(slot).is_ok() {
+            return Ok(true);
+        }
+        let given = self.given();
+        let of_stakes = given.iter().filter(|checkpoint| Anchor::from_checkpoint(checkpoint).is_none());
+        let epochs: BTreeSet<u64> = of_stakes.map(|checkpoint| checkpoint.epoch).collect();
+        for epoch in epochs.into_iter().rev() {
+            // A node forgets old epochs, and another checkpoint may do.
+            let Ok(result) = self.client.call("sundog_getStakes", &json!([epoch])) else { continue };
+            let stakes = self.decode(&result)?;
+            self.trust.add(&stakes, &given).map_err(refused)?;
+            if self.trust.at(slot).is_ok() {
+                return Ok(true);
             }
         }
-        certificate.verify(&self.trust).map_err(refused)
+        Ok(false)
+    }
+
+    /// Checks a certificate's votes, and that its block is on the trusted chain.
+    fn verify(&mut self, certificate: &Certificate) -> anyhow::Result<Confirmed> {
+        let block = certificate.verify(&self.trust).map_err(refused)?;
+        if self.last_verified == Some(block.header.hash()) {
+            self.last_verified = Some(block.voted.1);
+        } else if self.is_anchored() {
+            self.verify_chain(&block)?;
+        }
+        Ok(block)
+    }
+
+    /// Whether a trusted block is known. A checkpoint of stakes alone names none.
+    pub fn is_anchored(&self) -> bool {
+        self.genesis.is_some() || self.checkpoints.iter().any(|each| Anchor::from_checkpoint(each).is_some())
+    }
+
+    fn verify_chain(&mut self, block: &Confirmed) -> anyhow::Result<()> {
+        let mut anchors: Vec<Anchor> = self.given().iter().filter_map(Anchor::from_checkpoint).collect();
+        // The user's anchor is stricter than the genesis: it also rules out a copy of the ledger that forked earlier.
+        if anchors.is_empty() || self.localnet.is_some() {
+            anchors.extend(self.genesis);
+        }
+        let mut cause = String::new();
+        let verified = verify_ancestry(&anchors, block.voted, &mut |after, last| {
+            let result = self.wait_for(&format!("block of slot {last}"), "sundog_getHeaders", &json!([after, last]));
+            let result = result.inspect_err(|error| cause = format!(" ({error})")).ok()?;
+            let bytes = BASE64_STANDARD.decode(result.as_str()?).ok()?;
+            self.ancestry_bytes += bytes.len();
+            wire::decode(&bytes).ok()
+        });
+        // Below an anchor, a verified block can still have descendants that bypass it.
+        if verified.is_ok() && anchors.iter().all(|anchor| anchor.slot() <= block.voted.0) {
+            self.last_verified = Some(block.voted.1);
+        }
+        verified.map_err(|error| match error {
+            AncestryError::OtherChain(_) => anyhow!("refused: {error}; check the --genesis or --checkpoint, or ask another node"),
+            _ => anyhow!("refused: {error}{cause}; ask another node, or give the --checkpoint that `sundog light checkpoint` prints now for a node that you trust"),
+        })
     }
 
     fn given(&self) -> Vec<Checkpoint> {
-        let handed = self.localnet.iter().flat_map(Layout::checkpoints).filter_map(|text| text.parse().ok());
-        handed.chain(self.checkpoints.iter().copied()).collect()
+        self.localnet.iter().flat_map(published_checkpoints).chain(self.checkpoints.iter().copied()).collect()
     }
 
     /// An account as of the newest root that the node serves, by the sum of all.
@@ -115,6 +202,7 @@ impl Wallet {
             // Stakes that nobody vouches for are left out.
             let _ = self.trust.add(stakes, &self.given());
         }
+        self.load_stakes(offer.certificate.voted)?;
         let (block, mut all, mut found) = (self.verify(&offer.certificate)?, AllAccounts::default(), None);
         self.bytes += bytes.len();
         for index in 0..offer.root.parts.len() {

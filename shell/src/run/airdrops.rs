@@ -19,6 +19,12 @@ const BLOCKHASHES_MAX: usize = 32;
 /// knows them once they have landed.
 const ISSUED_MAX: usize = 16_384;
 
+/// What a client asks the faucet for.
+pub(super) struct Request {
+    pub(super) to: Pubkey,
+    pub(super) lamports: u64,
+}
+
 /// The airdrops that this node has signed.
 pub(super) struct Airdrops {
     /// By the blockhash's last valid block height, recipient and lamports.
@@ -35,12 +41,12 @@ impl Airdrops {
     pub(super) fn sign(
         &mut self,
         faucet: &Keypair,
-        (to, lamports): (&Pubkey, u64),
+        request: &Request,
         bank: &Bank,
         blockhashes: &[Hash],
     ) -> VersionedTransaction {
         for blockhash in blockhashes {
-            let key = (bank.last_valid_block_height(blockhash), *to, lamports);
+            let key = (bank.last_valid_block_height(blockhash), request.to, request.lamports);
             if self.issued.contains_key(&key) {
                 continue;
             }
@@ -49,14 +55,14 @@ impl Airdrops {
                 self.issued.pop_first();
             }
             self.issued.insert(key, ());
-            let transaction = transfer(faucet, to, lamports, *blockhash);
+            let transaction = transfer(faucet, &request.to, request.lamports, *blockhash);
             if bank.signature_status(&transaction.signatures[0]).is_none() {
                 return transaction;
             }
         }
         self.number = self.number.wrapping_add(1);
         let blockhash = blockhashes.first().copied().unwrap_or_else(|| bank.last_blockhash());
-        numbered_transfer(faucet, to, lamports, (blockhash, self.number))
+        numbered_transfer(faucet, &request.to, request.lamports, (blockhash, self.number))
     }
 }
 
@@ -115,7 +121,7 @@ mod tests {
     }
 
     fn request(airdrops: &mut Airdrops, bank: &Bank, rank: usize) -> VersionedTransaction {
-        airdrops.sign(&faucet(), (&PAYEE, SOL), bank, &blockhashes(bank, rank, 3))
+        airdrops.sign(&faucet(), &Request { to: PAYEE, lamports: SOL }, bank, &blockhashes(bank, rank, 3))
     }
 
     #[test]

@@ -238,7 +238,8 @@ impl Chain for NodeChain {
                 airdrops::blockhashes(&bank, rank, peers.len())
             }
         };
-        let transaction = lock(&self.airdrops).sign(faucet, (to, lamports), &bank, &blockhashes);
+        let request = airdrops::Request { to: *to, lamports };
+        let transaction = lock(&self.airdrops).sign(faucet, &request, &bank, &blockhashes);
         let signature = transaction.signatures[0];
         let bytes = bincode::serialize(&transaction).expect("a transaction serialises");
         let last_valid_block_height = bank.last_valid_block_height(transaction.message.recent_blockhash());

@@ -384,7 +384,8 @@ mod tests {
         let names = [
             "switch_to_chacha8_turbine",
             "enforce_fixed_fec_set",
-            "discard_unexpected_data_complete_shreds",
+            // Agave calls it discard_unexpected_data_complete_shreds.
+            "fast_leader_handover_markers",
             "verify_retransmitter_signature",
             "chained_merkle_conflict_duplicate_proofs",
             "disable_turbine_fanout_experiments",

@@ -36,7 +36,7 @@ fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused() {
         [&["prove", &signature][..], &["follow", "--count", "1"], &["balance", &address, "--by", "all-accounts"]]
     {
         for trust in [["--genesis", &other], ["--checkpoint", &foreign]] {
-            let ended = run(&localnet.beside(&[&["light"], command, &trust].concat()));
+            let ended = run(&localnet.beside(&[&["light", "--wait", "120"], command, &trust].concat()));
             assert!(!ended.status.success() && ended.stdout.is_empty(), "{command:?} {trust:?}");
             assert!(ended.stderr.contains("on another chain"), "{}", ended.stderr);
         }
@@ -54,8 +54,7 @@ fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused() {
 #[test]
 fn with_short_epochs_the_light_client_follows_without_a_break_and_proves_old_and_new_payments() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet =
-        Localnet::start(directory.path(), &["--validators", "1", "--slot-ms", "50", "--slots-per-epoch", "32"]);
+    let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--fast", "--slots-per-epoch", "32"]);
     localnet.wait_until_ready();
     let old = airdrop(&localnet);
     // The genesis covers five epochs.

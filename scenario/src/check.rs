@@ -113,10 +113,11 @@ impl Scenario {
                         order.treatment == Treatment { delay_ms: order.treatment.delay_ms, ..Treatment::default() };
                     order.treatment.block || only_delays && order.one_way && order.ends.1.0.is_none()
                 }
+                Some(Verb::Fault(order)) => order.fault == sundog_faults::Fault::Equivocate { to: Vec::new() },
                 verb => matches!(verb, Some(Verb::Partition(_) | Verb::Act(_, Act::Kill))),
             };
             let is_timed = step.at.is_some() && step.after.is_none() && step.when.is_none() && step.expect.is_none();
-            let why = "with [consensus], a step has `at`, `do` and `for`, and does partition, kill, link --block or link N all --one-way --delay";
+            let why = "with [consensus], a step has `at`, `do` and `for`, and does partition, kill, equivocate N, link --block or link N all --one-way --delay";
             demand(&format!("step.{number}"), is_known && is_timed, why)?;
         }
         Ok(())

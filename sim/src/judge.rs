@@ -7,6 +7,7 @@ use super::{
 };
 use solana_signer::Signer as _;
 use std::sync::Arc;
+use sundog_faults::{Fault, Flaw};
 use sundog_ledger::MemoryStore;
 use sundog_node::{Event, RestartOrder};
 use sundog_runtime::{Bank, RootedAccounts, genesis::GenesisConfig};
@@ -78,15 +79,23 @@ impl World {
     /// Tells the judge what a machine reported.
     pub(super) fn report(&mut self, host: usize, event: &Event) {
         self.judge.hear(|checker| judge(checker, host, &self.hosts[host], event));
-        if let Event::Dead { slot, .. } = event {
-            self.judge.dead(host, *slot);
-        }
         if let Event::Dead { slot, .. } | Event::Duplicate { slot, .. } | Event::BlockComplete { slot, .. } = event
             && let Some(hash) =
                 self.hosts.iter().find(|host| host.lies.contains(slot)).and_then(|liar| liar.blocks.get(slot))
             && self.hosts.iter().any(|host| host.dead.contains_key(slot) || host.duplicates.contains_key(slot))
         {
-            self.judge.invalid((*slot, *hash));
+            self.judge.disputed((*slot, *hash));
+        }
+    }
+
+    /// Records the slot in which a leader has just begun to misbehave, if there is one.
+    pub(super) fn report_lie(&mut self, host: usize) {
+        let Host { saboteur, lies, .. } = &mut self.hosts[host];
+        let Some(slot) = saboteur.lied_in().filter(|slot| lies.insert(*slot)) else { return };
+        // Bad coding shreds leave the block itself valid.
+        let lie = saboteur.conduct().faults.iter().find(|fault| fault.is_lie());
+        if matches!(lie, Some(Fault::Spoil { how }) if *how != Flaw::Erasure) {
+            self.judge.invalid_slots.insert(slot);
         }
     }
 

@@ -29,6 +29,7 @@ mod faults;
 mod film;
 mod fork;
 pub mod gossip;
+mod halt;
 mod host;
 mod judge;
 mod links;

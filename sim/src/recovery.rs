@@ -1,18 +1,21 @@
 //! What must recover once all faults are over, and by when.
 
-use super::{Host, World, votes::Violation};
+use super::{Host, World, halt::HaltWatch, votes::Violation};
 use std::time::Duration;
 use sundog_types::Slot;
 
 /// All nodes must have a new root within this many slots after the longest lockout that keeps them apart.
-const SLOTS_MORE: u64 = 64;
+pub(super) const SLOTS_MORE: u64 = 64;
 
-/// The wait for a new root ends after this many slots. Two sides that have both rooted nothing are kept apart by at
-/// most 2^8 slots of lockout, since deeper lockouts have two thirds of the stake behind them.
-const PATIENCE_SLOTS: u32 = 640;
+/// The wait for a new root lasts at least this many slots. Two sides that have both rooted nothing are kept apart by
+/// at most 2^8 slots of lockout, since deeper lockouts have two thirds of the stake behind them.
+const PATIENCE_SLOTS: u64 = 640;
 
 /// Lockouts created after the faults prolong the wait by at most this many slots. No deeper one keeps nodes apart.
 pub(super) const LONGEST_SLOTS: u64 = 1 << 9;
+
+/// Stalls that come and go prolong the wait up to this many slots after the faults.
+pub(super) const STALLS_MAX_SLOTS: u64 = 4 * LONGEST_SLOTS;
 
 /// Slots between two checks of the lockouts.
 pub(super) const LOOKED_SLOTS: u32 = 4;
@@ -81,23 +84,41 @@ impl World {
     pub fn recover(&mut self) -> Recovery {
         let root = self.hosts.iter().map(Host::root).max().unwrap_or_default();
         let (began, slot) = (self.engine.now(), self.config.slot);
-        let promised = self.still_bound();
-        let mut promised_since = promised;
-        for looked in 1..=PATIENCE_SLOTS / LOOKED_SLOTS {
+        let promised = self.slots_until(self.judge.bound_until());
+        let mut recovery = Recovery { root, slots: None, promised, promised_since: promised };
+        let mut watch = HaltWatch::default();
+        self.halt = None;
+        for looked in 1.. {
             let left = (slot * LOOKED_SLOTS * looked).saturating_sub(self.engine.now().since(began));
             let done = self.run_until(left, |world| world.rooted_everywhere() > root);
             let passed = slots_in(self.engine.now().since(began), slot);
-            if done {
-                return Recovery { root, slots: Some(passed), promised, promised_since };
+            if done || self.violation().is_some() {
+                recovery.slots = done.then_some(passed);
+                break;
             }
-            promised_since = promised_since.max((passed + self.still_bound()).min(LONGEST_SLOTS));
+            // Without a Byzantine leader, no halt is permitted.
+            if self.hosts.iter().any(|host| !host.lies.is_empty()) {
+                watch.update(passed, || self.judge.halt(|voter| Some(self.hosts[voter].node.as_ref()?.tower_bft())));
+            }
+            let locked = self.slots_until(self.judge.conflicting_until());
+            if locked > 0 {
+                recovery.promised_since = recovery.promised_since.max((passed + locked).min(LONGEST_SLOTS));
+            }
+            if watch.is_stalled() {
+                recovery.promised_since = recovery.promised_since.max(passed.min(STALLS_MAX_SLOTS));
+            }
+            if passed >= PATIENCE_SLOTS && (watch.halt().is_some() || passed > recovery.explained()) {
+                self.halt = watch.halt();
+                break;
+            }
         }
-        Recovery { root, slots: None, promised, promised_since }
+        recovery
     }
 
-    /// How many more slots the longest lockout that keeps nodes apart still binds.
-    fn still_bound(&self) -> u64 {
-        self.judge.bound_until().saturating_sub(self.slowest().get())
+    /// Slots until the slowest node has passed the end of a lockout. A lockout beyond [`LONGEST_SLOTS`] is on the
+    /// supermajority's fork, and nobody waits for it to expire.
+    fn slots_until(&self, end: u64) -> u64 {
+        end.min(self.clock_slot().get() + LONGEST_SLOTS).saturating_sub(self.slowest().get())
     }
 }
 

@@ -32,33 +32,35 @@ pub struct Trial {
     pub outcome: Outcome,
     /// The first broken rule, and its slot.
     pub broken: Option<(Broken, u64)>,
+    /// Why the cluster halted, if the protocol permits that.
+    pub halt: Option<Standstill>,
     coverage: Coverage,
 }
 
 impl Trial {
-    /// Plays a scenario. A node that panics has broken a rule like any other.
+    /// Plays a scenario. A node that panics has broken a rule like any other. A halt that the protocol permits has not.
     #[must_use]
-    pub fn of(scenario: Scenario) -> Self {
-        let played = panic::catch_unwind(|| {
-            if scenario.consensus.is_some() {
-                let (outcome, coverage) = votes::play(&scenario);
-                (
-                    outcome.violation.as_ref().map(|violation| (violation.into(), outcome.slots)),
-                    Outcome::Alone(outcome),
-                    coverage,
-                )
-            } else {
-                let (outcome, report, world) = chaos::play(&scenario);
-                (report.broken.map(|broken| (broken, report.slot)), Outcome::Whole(outcome), world.coverage)
-            }
-        });
-        let (broken, outcome, coverage) = played.unwrap_or_else(|panic| {
+    pub fn of(mut scenario: Scenario) -> Self {
+        scenario.rules.set_allow_halt(true);
+        panic::catch_unwind(|| Self::play(scenario.clone())).unwrap_or_else(|panic| {
             let said = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
             let violation = format!("a panic: {}", said.unwrap_or_default());
             let broken = (Broken::new(NO_NODE_FAILS, &violation), scenario.slots.unwrap_or_default().into());
-            (Some(broken), Outcome::Panicked { seed: scenario.sim.seed, violation }, Coverage::default())
-        });
-        Self { scenario, outcome, broken, coverage }
+            let outcome = Outcome::Panicked { seed: scenario.sim.seed, violation };
+            Self { scenario, outcome, broken: Some(broken), halt: None, coverage: Coverage::default() }
+        })
+    }
+
+    fn play(scenario: Scenario) -> Self {
+        if scenario.consensus.is_some() {
+            let (outcome, coverage) = votes::play(&scenario);
+            let broken = outcome.violation.as_ref().map(|violation| (violation.into(), outcome.slots));
+            Self { scenario, halt: outcome.standstill, outcome: Outcome::Alone(outcome), broken, coverage }
+        } else {
+            let (outcome, report, world) = chaos::play(&scenario);
+            let broken = report.broken.map(|broken| (broken, report.slot));
+            Self { scenario, halt: world.halt, outcome: Outcome::Whole(outcome), broken, coverage: world.coverage }
+        }
     }
 }
 
@@ -68,9 +70,9 @@ pub struct Sums {
     pub seeds: u64,
     pub slots: u64,
     pub votes: u64,
-    /// Seeds in which no new root came in time, for a reason that is in the rules.
+    /// Seeds in which no new root came in time, for a reason that is in the rules: halts and slow recoveries.
     pub late: u64,
-    /// How many of these had votes divided among versions of a block. Only consensus alone tells.
+    /// How many of these had votes divided among versions of a block.
     pub versions: u64,
     /// The further runs that promising seeds got. They are in none of the sums above.
     pub variations: u64,
@@ -80,6 +82,12 @@ pub struct Sums {
 #[derive(Default, Serialize, Deserialize)]
 pub struct Search {
     pub sums: Sums,
+    /// Seeds that ended in a halt that the protocol permits.
+    #[serde(default)]
+    pub halted: u64,
+    /// Seeds that recovered later than the lockouts at the heal allowed.
+    #[serde(default)]
+    pub slow: u64,
     pub coverage: Coverage,
     /// Scenarios that reached something new, each with the seed that it stems from and the variations left to it.
     promising: VecDeque<(u64, Scenario, u64)>,
@@ -89,15 +97,18 @@ impl Search {
     /// Takes the trial of a seed, or of a variation that stems from it.
     pub fn take(&mut self, seed: u64, trial: &mut Trial) {
         let sums = &mut self.sums;
-        let (slots, votes, late, standstill) = match &trial.outcome {
-            Outcome::Alone(run) => (run.slots, run.votes, run.late, run.standstill),
-            Outcome::Whole(run) => (run.slots, run.votes as u64, run.late, None),
+        let (slots, votes, late) = match &trial.outcome {
+            Outcome::Alone(run) => (run.slots, run.votes, run.late),
+            Outcome::Whole(run) => (run.slots, run.votes as u64, run.late),
             Outcome::Panicked { .. } => Default::default(),
         };
         if trial.scenario.sim.seed == seed {
             (sums.seeds, sums.slots, sums.votes) = (sums.seeds + 1, sums.slots + slots, sums.votes + votes);
+            let late = late && trial.broken.is_none();
+            self.halted += u64::from(trial.halt.is_some());
+            self.slow += u64::from(late && trial.halt.is_none());
             sums.late += u64::from(late);
-            sums.versions += u64::from(late && standstill == Some(Standstill::Versions));
+            sums.versions += u64::from(trial.halt == Some(Standstill::Versions));
         } else {
             sums.variations += 1;
         }

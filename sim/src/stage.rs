@@ -7,7 +7,7 @@ use std::time::Duration;
 use sundog_faults::{Act, Refusal, Verb, refuse};
 use sundog_node::View;
 use sundog_scenario::{Broken, Level, Life, NO_TWO_ROOTS, Report, Scenario, Sending, Stage};
-use sundog_types::{Hash, Pubkey, Signature};
+use sundog_types::{Hash, Pubkey, Signature, Slot};
 use sundog_watch::Batch;
 
 /// A world that plays a scenario.
@@ -50,6 +50,17 @@ impl SimStage {
         Report { on: "sim", seed: Some(scenario.sim.seed), history: Some(self.world.history().to_string()), ..report }
     }
 
+    /// The failure of a recovery, with the nodes that need an operator.
+    fn stuck(&self, recovery: &Recovery, healed: Slot) -> Broken {
+        let mut broken = Broken::from(&recovery.stuck(healed, self.world.hosts.iter().map(Host::root).collect()));
+        for (number, host) in self.world.hosts.iter().enumerate() {
+            if let Some(slot) = host.node.as_ref().and_then(|node| node.tower_bft().diverged()) {
+                broken.why += &format!("; node-{number} has a bank hash mismatch at slot {slot} and needs a restart");
+            }
+        }
+        broken
+    }
+
     fn view(&self, node: usize) -> Option<&View> {
         self.world.hosts[node].view.as_deref().filter(|_| self.life(node) == Life::Runs)
     }
@@ -90,18 +101,17 @@ impl Stage for SimStage {
     }
 
     fn recover(&mut self) -> Option<Result<bool, Broken>> {
-        let (healed, world) = (self.world.clock_slot(), &mut self.world);
-        let recovery = self.recovery.insert(world.recover());
-        let lied = world.hosts.iter().any(|host| !host.lies.is_empty());
-        let stuck = is_stuck(recovery, lied, lied && world.judge.standstill().is_some())
-            .then(|| (&recovery.stuck(healed, world.hosts.iter().map(Host::root).collect())).into());
-        Some(
-            world
-                .conflict()
-                .map(|why| Broken::new(NO_TWO_ROOTS, why))
-                .or(stuck)
-                .map_or(Ok(recovery.slots.is_some()), Err),
-        )
+        let healed = self.world.clock_slot();
+        let recovery = *self.recovery.insert(self.world.recover());
+        Some(match self.world.conflict() {
+            Some(why) => Err(Broken::new(NO_TWO_ROOTS, why)),
+            None if is_stuck(&recovery, self.world.halt.is_some()) => Err(self.stuck(&recovery, healed)),
+            None => Ok(recovery.slots.is_some()),
+        })
+    }
+
+    fn halt_reason(&self) -> Option<String> {
+        self.world.halt.map(|why| why.to_string())
     }
 
     fn life(&self, node: usize) -> Life {
@@ -166,29 +176,24 @@ impl Stage for SimStage {
     }
 }
 
-/// Whether nothing explains that no new root came in time. If a leader lied in a block, the votes may be
-/// so divided that it takes longer. If no new root came at all, the judge must also find that the rules let no node
-/// continue.
-const fn is_stuck(recovery: &Recovery, lied: bool, standstill: bool) -> bool {
+/// Whether the new root missed its deadline, or never came although the protocol permits no halt.
+const fn is_stuck(recovery: &Recovery, may_halt: bool) -> bool {
     match recovery.slots {
-        Some(slots) => slots > recovery.explained() && !lied,
-        None => !(lied && standstill),
+        Some(slots) => slots > recovery.explained(),
+        None => !may_halt,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_types::Slot;
 
     #[test]
-    fn late_is_stuck_unless_a_leader_forked_and_never_is_unless_the_rules_let_nobody_go_on() {
+    fn a_root_after_the_deadline_always_fails_and_no_root_fails_unless_the_halt_is_permitted() {
         let recovery = |slots| Recovery { root: Slot::new(3), slots, promised: 2, promised_since: 6 };
-        let stuck = |slots, forks, standstill| is_stuck(&recovery(slots), forks, standstill);
-        assert!(!stuck(Some(70), false, false), "6 that were promised, before or since, and 64 more");
-        assert!(stuck(Some(71), false, false) && stuck(Some(71), false, true));
-        assert!(!stuck(Some(71), true, false));
-        assert!(stuck(None, false, true) && stuck(None, true, false));
-        assert!(!stuck(None, true, true));
+        let stuck = |slots, may_halt| is_stuck(&recovery(slots), may_halt);
+        assert!(!stuck(Some(70), false), "6 slots of lockout, and 64 more");
+        assert!(stuck(Some(71), false) && stuck(Some(71), true));
+        assert!(stuck(None, false) && !stuck(None, true));
     }
 }

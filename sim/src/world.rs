@@ -9,7 +9,7 @@ use super::{
     links::Links,
     packets::Path,
     stamps::RepairStamper,
-    votes::Checker,
+    votes::{Checker, checker::Standstill},
     work::Work,
 };
 use rand::{Rng as _, SeedableRng as _};
@@ -44,6 +44,8 @@ pub struct World {
     pub(super) rng: ChaCha8Rng,
     pub(super) links: Links,
     pub(super) judge: Checker,
+    /// Why the last recovery ended in a halt that the protocol permits, if it did.
+    pub(super) halt: Option<Standstill>,
     /// What the nodes sent into the Turbine tree.
     pub wire: Wire,
     /// Shared by all nodes: what one has verified is valid for all.
@@ -75,6 +77,7 @@ impl World {
             links: Links::default(),
             wire: Wire::default(),
             work: Work::default(),
+            halt: None,
             film: None,
             faults: sundog_faults::Network::default(),
             lines: BTreeMap::new(),
@@ -277,9 +280,8 @@ impl Play for World {
     }
 
     fn carry_out(&mut self, host: usize, effects: Effects<Effect>) {
-        let Host { node, saboteur, lies, .. } = &mut self.hosts[host];
-        lies.extend(saboteur.lied_in());
-        if let Some(node) = node.as_ref().filter(|_| !effects.is_empty()) {
+        self.report_lie(host);
+        if let Some(node) = self.hosts[host].node.as_ref().filter(|_| !effects.is_empty()) {
             self.coverage.see(host, node.tower_bft());
         }
         for effect in effects {

@@ -62,10 +62,8 @@ pub struct ChaosOutcome {
     pub recovered_in: Option<u64>,
     /// Slots that recovery was allowed to take.
     pub allowed: Option<u64>,
-    /// Whether recovery took longer than allowed. That is a violation, with two exceptions: lockouts created since
-    /// explain it, or a leader made two versions of a block, which can divide the votes so that no voter may leave its
-    /// version (docs/chaos.md). If there was no new root at all, it is a violation unless the votes really are divided
-    /// like that.
+    /// Whether recovery took longer than allowed or never came. That is a violation unless later lockouts or a stall
+    /// that the protocol permits explain it (docs/chaos.md).
     pub late: bool,
     /// The first rule that was broken.
     pub violation: Option<String>,

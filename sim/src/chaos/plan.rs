@@ -15,13 +15,15 @@ use sundog_scenario::{Cluster, Scenario, Sim, Step};
 const SLOT_MS: u64 = 200;
 /// Slots without faults at the start: until the first root.
 const CALM_START: u64 = 34;
+/// One seed in this many has a [`dominant_leader`].
+const DOMINANT_EVERY: u64 = 8;
 
 /// The scenario of a seed.
 #[must_use]
 pub fn scenario(config: &ChaosConfig) -> Scenario {
     let (rng, slots) = (&mut ChaCha8Rng::seed_from_u64(config.seed), CALM_START..CALM_START + config.slots);
     let nodes = config.nodes.unwrap_or_else(|| rng.gen_range(4..=5));
-    let stakes: Vec<u64> = (0..nodes).map(|_| rng.gen_range(1..=10) * 100).collect();
+    let mut stakes: Vec<u64> = (0..nodes).map(|_| rng.gen_range(1..=10) * 100).collect();
     let mut steps = draw::outages(rng, nodes, slots.clone(), 40);
     let mut verbs = Vec::from_iter(rng.gen_bool(0.5).then(|| weather(rng)));
     for host in 0..nodes {
@@ -29,8 +31,12 @@ pub fn scenario(config: &ChaosConfig) -> Scenario {
         steps.extend(rng.gen_bool(0.1).then(|| Step::timed(0, Fault::Downgrade.of(host), None)));
         verbs.extend((0..rng.gen_range(0..3)).map(|_| trouble(rng).of(host)));
     }
-    let liar = (0..nodes).filter(|host| stakes[*host] * 3 < stakes.iter().sum()).choose(rng);
-    verbs.extend(liar.filter(|_| rng.gen_bool(0.5)).map(|liar| lie(rng, liar, nodes).of(liar)));
+    if config.seed % DOMINANT_EVERY == 1 && nodes > 1 {
+        steps.extend(dominant_leader(rng, &mut stakes, slots.clone()));
+    } else {
+        let liar = (0..nodes).filter(|host| stakes[*host] * 3 < stakes.iter().sum()).choose(rng);
+        verbs.extend(liar.filter(|_| rng.gen_bool(0.5)).map(|liar| lie(rng, liar, nodes).of(liar)));
+    }
     steps.extend(
         verbs.into_iter().map(|verb| Step::timed(rng.gen_range(slots.clone()), verb, Some(rng.gen_range(5..40)))),
     );
@@ -39,6 +45,24 @@ pub fn scenario(config: &ChaosConfig) -> Scenario {
         sim: Sim { seed: config.seed, delay_ms: [2, rng.gen_range(5..40)], loss: 0 },
         ..draw::ending_at(slots.end, steps)
     }
+}
+
+/// Gives a misbehaving leader between a third and half of the stake, while one outage hits all other nodes together.
+/// Independent faults almost never let such a fork get far ahead. The leader's votes stay honest, so safety must hold.
+fn dominant_leader(rng: &mut ChaCha8Rng, stakes: &mut [u64], slots: Range<u64>) -> Vec<Step> {
+    let leader = rng.gen_range(0..stakes.len());
+    let percent = rng.gen_range(34..50);
+    stakes[leader] = (stakes.iter().sum::<u64>() - stakes[leader]) * percent / (100 - percent);
+    let start = rng.gen_range(slots.start..=slots.start.midpoint(slots.end));
+    let mut steps = vec![Step::timed(start, lie(rng, leader, stakes.len()).of(leader), Some(rng.gen_range(5..40)))];
+    let outages: [fn(usize) -> Verb; 3] =
+        [|node| Fault::Skip.of(node), |node| Verb::Act(node, Act::Pause), |node| Verb::Act(node, Act::Kill)];
+    let outage = outages.choose(rng).expect("some");
+    let from = start + rng.gen_range(0..8);
+    let length = rng.gen_range(20..80);
+    let others = (0..stakes.len()).filter(|node| *node != leader);
+    steps.extend(others.map(|node| Step::timed(from, outage(node), Some(length))));
+    steps
 }
 
 /// A node writes a few times a slot, so a cut after up to 24 writes meets each kind of write.

@@ -7,7 +7,7 @@ use super::{
 use crate::draw;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
-use sundog_faults::{Act, LinkOrder, Treatment, Verb};
+use sundog_faults::{Act, Fault, LinkOrder, Treatment, Verb};
 use sundog_scenario::{Cluster, Consensus, Scenario, Sim, Step};
 
 /// The total stake, in lamports.
@@ -16,10 +16,26 @@ const TOTAL_STAKE: u64 = 1_000_000;
 const FEW: u64 = TOTAL_STAKE / 25;
 /// Slots without faults at the start.
 const CALM_START: u64 = 8;
+/// The last of every this many seeds forces the split.
+const SPLIT_EVERY: u64 = 16;
 
-/// The scenario of a seed.
+/// The scenario of a seed. Duplicate blocks spread as shreds, except in seeds 15, 31, 47 and so on, which play their
+/// [`split_scenario`].
 #[must_use]
 pub fn scenario(config: &VotesConfig) -> Scenario {
+    let mut scenario = split_scenario(config);
+    if config.seed % SPLIT_EVERY != SPLIT_EVERY - 1 {
+        let leaders = scenario.consensus.iter_mut().flat_map(|consensus| consensus.equivocate.drain(..));
+        let steps = leaders.map(|leader| Step::timed(1, Fault::Equivocate { to: Vec::new() }.of(leader), None));
+        scenario.steps.splice(..0, steps);
+    }
+    scenario
+}
+
+/// The worst case of a seed: each node receives one whole version of a duplicate block, and may vote on it before the
+/// conflict shows.
+#[must_use]
+pub fn split_scenario(config: &VotesConfig) -> Scenario {
     let rng = &mut ChaCha8Rng::seed_from_u64(config.seed);
     let nodes = config.nodes.unwrap_or_else(|| rng.gen_range(4..=6));
     let liars = config.liars.unwrap_or_else(|| *[Liars::None, Liars::Few, Liars::Many].choose(rng).expect("some"));

@@ -1,7 +1,7 @@
 //! Whether the cluster recovers in time once all faults have healed.
 
 use super::{outcome::VotesOutcome, world::VotesWorld};
-use crate::recovery::{LONGEST_SLOTS, LOOKED_SLOTS, Recovery};
+use crate::recovery::{LONGEST_SLOTS, LOOKED_SLOTS, Recovery, STALLS_MAX_SLOTS};
 use sundog_types::Slot;
 
 impl VotesWorld {
@@ -31,22 +31,26 @@ impl VotesWorld {
         self.recovery = Some((slot, Recovery { root, slots: None, promised, promised_since: promised }));
     }
 
-    /// Whether the run is over: every honest host has a new root, or it took too long. If somebody lied, the time
-    /// counts from when the rules let any voter continue.
+    /// Whether the run is over: every honest host has a new root, the cluster has halted, or the deadline has passed.
+    /// After a stall, the time counts from its end.
     pub(super) fn is_over(&mut self, slot: u64) -> bool {
         let Some((healed, mut recovery)) = self.recovery else { return false };
         let roots: Vec<Slot> = self.honest().map(|host| self.root_of(host)).collect();
         if roots.iter().min() > Some(&recovery.root) {
+            self.outcome.recovered_in = Some(slot - healed);
+            self.outcome.late = slot - healed > recovery.allowed();
             return true;
         }
         let passed = slot - healed;
         let asked = passed > recovery.explained() || slot.is_multiple_of(LOOKED_SLOTS.into());
-        let standstill = if asked && !self.plan.is_truthful() { self.judge.standstill() } else { None };
+        if !self.plan.is_truthful() {
+            self.watch.update(passed, || self.judge.halt(|voter| self.hosts[voter].machine.as_ref()));
+        }
         if asked {
             // A host that does not know yet that the faults are over may vote on its own fork once more, which doubles
             // its lockout. Hosts may also part again when they first vote after a long one.
             let until = self.apart_until(slot).map(|until| (until - healed).min(recovery.promised + LONGEST_SLOTS));
-            let until = until.max(standstill.map(|_| passed)).unwrap_or_default();
+            let until = until.max(self.watch.is_stalled().then_some(passed.min(STALLS_MAX_SLOTS))).unwrap_or_default();
             recovery.promised_since = recovery.promised_since.max(until);
         }
         let (late, stuck) = (passed > recovery.allowed(), passed > recovery.explained());
@@ -56,8 +60,8 @@ impl VotesWorld {
         }
         self.recovery = Some((healed, recovery));
         self.outcome.late = late;
-        self.outcome.standstill = standstill.or(self.outcome.standstill);
-        stuck || (standstill.is_some() && late)
+        self.outcome.standstill = self.watch.halt().filter(|_| late);
+        stuck || self.outcome.halted()
     }
 
     pub(super) fn into_outcome(self, slot: u64) -> VotesOutcome {
@@ -70,7 +74,6 @@ impl VotesWorld {
         VotesOutcome {
             slots: slot,
             roots: (0..self.hosts.len()).map(|host| self.root_of(host).get()).collect(),
-            recovered_in: self.recovery.map(|(healed, _)| slot - healed),
             allowed: self.recovery.map(|(_, recovery)| recovery.allowed()),
             abandoned: self.judge.abandoned,
             history: u64::from_le_bytes(*history.first_chunk().expect("32 bytes")),

@@ -24,6 +24,7 @@ impl VotesWorld {
         let Some(&block) = this.executed.get(&slot) else { return };
         this.root = block;
         this.executed = this.executed.split_off(&slot);
+        this.partial = this.partial.split_off(&block);
         this.versions.set_root(slot);
         this.fetches = this.fetches.split_off(&slot.next());
         this.dead = this.dead.split_off(&slot.next());

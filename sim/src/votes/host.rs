@@ -40,6 +40,8 @@ pub(super) struct Host {
     pub(super) writing: Option<Vec<u8>>,
     /// The blocks that are stored.
     pub(super) have: BTreeSet<BlockId>,
+    /// Blocks of which it has received the first shreds.
+    pub(super) partial: BTreeSet<BlockId>,
     /// The executed version of each slot, from the root up.
     pub(super) executed: BTreeMap<Slot, BlockId>,
     /// What it decides about slots of which the cluster chose another version.
@@ -73,6 +75,7 @@ impl Host {
             disk: None,
             writing: None,
             have: BTreeSet::from([0]),
+            partial: BTreeSet::new(),
             executed: BTreeMap::new(),
             versions: Versions::default(),
             fetches: BTreeMap::new(),
@@ -86,6 +89,10 @@ impl Host {
             made: None,
             slow: Duration::ZERO,
         }
+    }
+
+    pub(super) fn has_shreds_of(&self, block: BlockId) -> bool {
+        self.have.contains(&block) || self.partial.contains(&block)
     }
 
     /// Remembers a vote. Returns whether it is new.

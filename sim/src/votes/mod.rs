@@ -9,7 +9,7 @@
 //!                +---------- Reset -------------+                                                   Violation
 //! ```
 //!
-//! There are no banks, shreds or signatures: a block is its parent and the votes that landed in it, and its bank hash
+//! There are no banks or signatures: a block is its parent and the votes that landed in it, and its bank hash
 //! is the hash of that. So one core runs hundreds of slots of five nodes in some hundredths of a second, and thousands
 //! of seeds in a minute. [`crate::World`] tests whole nodes under the same faults.
 
@@ -24,11 +24,12 @@ mod host;
 mod outcome;
 mod plan;
 mod replay;
+mod shreds;
 mod world;
 
 pub use checker::{Checker, Violation, Voter};
 pub use config::{Liars, VotesConfig};
-pub use draw::scenario;
+pub use draw::{scenario, split_scenario};
 pub use film::film;
 pub use outcome::VotesOutcome;
 pub use world::{play, run};

@@ -34,20 +34,27 @@ pub struct VotesOutcome {
     pub abandoned: u64,
     /// The hosts' roots at the end.
     pub roots: Vec<u64>,
-    /// Slots after the faults until every honest host had a new root.
+    /// Slots after the faults until every honest host had a new root. `None` if that never happened.
     pub recovered_in: Option<u64>,
     /// Slots that recovery was allowed to take.
     pub allowed: Option<u64>,
-    /// Whether recovery took longer than allowed. That is a violation unless somebody lied and the rules let no voter
-    /// continue.
+    /// Whether recovery took longer than allowed or never came.
     pub late: bool,
-    /// The last reason why the rules let no voter continue, if there was one.
+    /// Why the cluster halted, if it did.
     pub standstill: Option<Standstill>,
     /// The first rule that was broken.
     #[serde(serialize_with = "sentence")]
     pub violation: Option<Violation>,
     /// A hash of the run's history, to show that a seed always gives the same one.
     pub history: u64,
+}
+
+impl VotesOutcome {
+    /// Whether the run ended in a halt that the protocol permits.
+    #[must_use]
+    pub const fn halted(&self) -> bool {
+        self.standstill.is_some()
+    }
 }
 
 fn sentence<S: Serializer>(violation: &Option<Violation>, serializer: S) -> Result<S::Ok, S::Error> {

@@ -35,6 +35,8 @@ pub(super) enum Step {
     Part(BTreeMap<usize, usize>),
     /// Whether the way from the first host to the second is cut.
     Cut(usize, usize, bool),
+    /// Whether a host signs duplicate blocks that spread as shreds.
+    Equivocate(usize, bool),
     /// A host dies.
     Crash(usize),
     /// A host starts again.
@@ -59,6 +61,7 @@ pub(super) struct Plan {
     pub(super) save_ms: u64,
     /// The seat that leads each window.
     leaders: Vec<usize>,
+    has_equivocate_step: bool,
 }
 
 impl Plan {
@@ -89,7 +92,7 @@ impl Plan {
         let order = |step: &Step| match *step {
             Step::Part(_) | Step::Cut(..) => None,
             Step::Crash(host) | Step::Start(host) => Some((host, 0)),
-            Step::Slow(host, _) => Some((host, 1)),
+            Step::Slow(host, _) | Step::Equivocate(host, _) => Some((host, 1)),
         };
         steps.values_mut().for_each(|steps| steps.sort_by_key(order));
         let [switch, lockout, threshold] =
@@ -104,12 +107,13 @@ impl Plan {
             network: Network::of(&scenario.sim),
             save_ms: alone.disk_ms.into(),
             leaders: alone.leaders,
+            has_equivocate_step: scenario.verbs().any(|verb| matches!(verb, Verb::Fault(_))),
         }
     }
 
     /// Whether nobody lies, in votes or in blocks.
     pub(super) fn is_truthful(&self) -> bool {
-        self.seats.iter().all(|seat| seat.lie.is_none() && !seat.forks)
+        !self.has_equivocate_step && self.seats.iter().all(|seat| seat.lie.is_none() && !seat.forks)
     }
 
     /// Who leads a slot.
@@ -134,6 +138,7 @@ fn steps_of(verb: &Verb, hosts: usize, begins: bool) -> Vec<Step> {
             .map(|link| Step::Slow(link.from, u64::from(begins) * u64::from(link.treatment.delay_ms)))
             .collect(),
         Verb::Act(host, _) => vec![if begins { Step::Crash(*host) } else { Step::Start(*host) }],
+        Verb::Fault(fault) => vec![Step::Equivocate(fault.node, begins)],
         _ => Vec::new(),
     }
 }

@@ -29,7 +29,7 @@ impl VotesWorld {
             return;
         }
         this.wanted.remove(&block);
-        if self.chain.versions(slot).any(|other| this.have.contains(&other)) {
+        if self.chain.versions(slot).any(|other| other != block && this.has_shreds_of(other)) {
             self.prove(host, slot);
         }
         self.vote_freely(host, block);
@@ -97,7 +97,6 @@ impl VotesWorld {
         // A block on the wrong parent cannot be executed, nor can one that breaks the rules.
         if *here != made.parent || !made.notes.sound {
             this.dead.insert(slot);
-            self.judge.dead(host, slot);
             self.input(host, Input::Dead(slot));
             return false;
         }

@@ -14,6 +14,7 @@ use crate::{
     cast::keypairs,
     engine::{Engine, Play},
     film::Film,
+    halt::HaltWatch,
     recovery::Recovery,
     tree::BlockId,
 };
@@ -21,7 +22,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_scenario::Scenario;
 use sundog_tower::{Checks, Consensus, ConsensusConfig, Effect, Input, RootFork, Versions};
 use sundog_types::{
@@ -30,7 +31,7 @@ use sundog_types::{
 };
 
 /// Length of a slot.
-const SLOT: Duration = Duration::from_millis(400);
+pub(super) const SLOT: Duration = Duration::from_millis(400);
 /// When virtual time starts.
 const START: Now = Now { mono_us: 0, unix_ms: 1_700_000_000_000 };
 /// All events happen at multiples of this time.
@@ -54,6 +55,8 @@ pub(super) enum Event {
 pub(super) enum Message {
     /// Blocks, oldest first.
     Blocks(Vec<BlockId>),
+    /// The first shreds of a block.
+    Shred(BlockId),
     Vote(Arc<Cast>),
     /// Everything that the sender has heard.
     Heard,
@@ -73,6 +76,9 @@ pub(super) struct VotesWorld {
     pub(super) outcome: VotesOutcome,
     /// Set once the faults are over, with the slot in which they were. Liars stop voting then.
     pub(super) recovery: Option<(u64, Recovery)>,
+    pub(super) watch: HaltWatch,
+    /// The seats that an `equivocate` step applies to. Their duplicate blocks spread as shreds.
+    equivocating: BTreeSet<usize>,
     pub(super) stakes: Arc<EpochStakes>,
     pub(super) keys: Vec<Keypair>,
     pub(super) engine: Engine<Event>,
@@ -132,6 +138,8 @@ impl VotesWorld {
             hosts: plan.hosts.iter().map(|seat| Host::new(*seat, plan.seats.len())).collect(),
             stakes: Arc::new(stakes),
             recovery: None,
+            watch: HaltWatch::default(),
+            equivocating: BTreeSet::new(),
             film: None,
             coverage: Coverage::default(),
             plan,
@@ -273,6 +281,8 @@ impl VotesWorld {
             Step::Part(groups) => self.engine.cuts.groups = groups,
             Step::Cut(from, to, true) => self.engine.cuts.one_way.extend([(from, to)]),
             Step::Cut(from, to, false) => self.engine.cuts.one_way.retain(|cut| *cut != (from, to)),
+            Step::Equivocate(host, true) => self.equivocating.extend([self.hosts[host].seat]),
+            Step::Equivocate(host, false) => self.equivocating.retain(|seat| *seat != self.hosts[host].seat),
             Step::Crash(host) => self.crash(host),
             Step::Start(host) => self.start(host),
             Step::Slow(host, ms) => self.hosts[host].slow = Duration::from_millis(ms),
@@ -304,7 +314,8 @@ impl VotesWorld {
         // The two machines of a twin make different versions.
         let version = 2 * u8::from(host >= self.plan.seats.len());
         let draft = Draft { slot: Slot::new(slot), parent, leader: host, version, sound: true };
-        let liar = self.recovery.is_none() && self.seat(host).forks;
+        let as_shreds = self.equivocating.contains(&self.hosts[host].seat);
+        let liar = self.recovery.is_none() && (as_shreds || self.seat(host).forks);
         let second = liar && self.rng.gen_range(0..100) < FORKS_PERCENT;
         let first = self.build(draft);
         let other = second.then(|| {
@@ -313,6 +324,9 @@ impl VotesWorld {
             let sound = self.rng.gen_bool(0.8);
             self.build(Draft { parent, version: version + 1, sound, ..draft })
         });
+        if as_shreds && (second || self.seat(host).lie == Some(Lie::Twin)) {
+            std::iter::once(first).chain(other).for_each(|block| self.broadcast_shreds(block));
+        }
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
             let block = other.filter(|_| self.rng.gen_bool(0.5)).unwrap_or(first);
             if !self.loses() {
@@ -357,6 +371,7 @@ impl Play for VotesWorld {
             Event::Message(_, Message::Blocks(blocks)) => {
                 blocks.into_iter().for_each(|block| self.receive(host, block));
             }
+            Event::Message(_, Message::Shred(block)) => self.receive_shred(host, block),
             Event::Message(_, Message::Vote(cast)) => {
                 if host != cast.voter && host == self.plan.leader(self.slot()) {
                     self.film_vote(host, &cast);

@@ -39,7 +39,7 @@ impl Checker {
     }
 
     /// Whether a slot has a block on the way to this one.
-    fn is_on_line(&self, block: BlockId, slot: Slot) -> bool {
+    pub(super) fn is_on_line(&self, block: BlockId, slot: Slot) -> bool {
         self.slot(self.tree.not_above(block, slot)) == slot
     }
 

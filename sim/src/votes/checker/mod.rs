@@ -8,9 +8,11 @@
 //! It sees every vote the moment it is sent, so what it counts as visible is at least what any node could have seen. If
 //! it finds that a proof is missing, no node had one.
 
+mod forecast;
 mod judge;
 pub(super) mod stack;
 mod standstill;
+mod view;
 mod violation;
 mod voters;
 
@@ -43,8 +45,8 @@ pub(crate) struct Votes {
     behind: Voters,
     /// Who has executed it.
     executed: Voters,
-    /// Whether only its leader can execute it.
-    is_invalid: bool,
+    /// Whether its leader misbehaved in this slot, and a node noticed.
+    is_disputed: bool,
 }
 
 /// A vote as sent.
@@ -70,8 +72,8 @@ pub struct Checker {
     liars: Voters,
     pub(crate) tree: Tree<Votes>,
     executed: BTreeMap<Hash, Hash>,
-    /// The nodes that could not execute a slot, each with that slot.
-    dead: BTreeSet<(usize, Slot)>,
+    /// Slots in which the leader signed a block that fails replay.
+    pub(crate) invalid_slots: BTreeSet<Slot>,
     newest: Vec<Option<Promise>>,
     /// Every vote.
     promises: Vec<Promise>,
@@ -99,7 +101,7 @@ impl Checker {
             liars: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),
-            dead: BTreeSet::new(),
+            invalid_slots: BTreeSet::new(),
             newest: vec![None; voters.len()],
             promises: Vec::new(),
             roots: vec![0; voters.len()],
@@ -209,16 +211,11 @@ impl Checker {
         self.liars.insert(node);
     }
 
-    /// A leader has made its block invalid. Votes for it, and for what is built on it, are lost stake to all others.
-    pub(crate) fn invalid(&mut self, block: BlockKey) {
+    /// A node found the block of a misbehaving leader dead or duplicate. Nobody need have replayed a second version.
+    pub(crate) fn disputed(&mut self, block: BlockKey) {
         if let Some(block) = self.tree.find(block) {
-            self.tree[block].notes.is_invalid = true;
+            self.tree[block].notes.is_disputed = true;
         }
-    }
-
-    /// A node cannot execute the version of a slot that it has.
-    pub(crate) fn dead(&mut self, node: usize, slot: Slot) {
-        self.dead.insert((node, slot));
     }
 
     /// A node died, and may restart from an older root. What it roots then must be on one fork with all other roots,

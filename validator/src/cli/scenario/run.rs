@@ -175,7 +175,7 @@ impl Player<'_> {
             // A localnet that has ended has no page, and the report says why.
             html.and_then(|html| Some(write_replay(&html, &stage.recording(why(&report)).ok()?))).transpose()?;
         } else if scenario.consensus.is_some() {
-            report = of_consensus(&votes::play(scenario).0);
+            report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
             report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
             html.map(|html| page::write_alone(&html, scenario)).transpose()?;
         } else {
@@ -194,15 +194,22 @@ impl Player<'_> {
     }
 }
 
-fn of_consensus(outcome: &votes::VotesOutcome) -> Report {
+fn of_consensus(outcome: &votes::VotesOutcome, allows_halt: bool) -> Report {
     let history = Some(format!("{:016x}", outcome.history));
     let mut report = Report { on: "sim", seed: Some(outcome.seed), history, slot: outcome.slots, ..Report::default() };
     match &outcome.violation {
         Some(violation) => report.fail(violation.into()),
         None => {
             [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT].iter().for_each(|rule| report.note(rule, Verdict::Held));
-            let stands_still = outcome.late && outcome.standstill.is_some();
-            report.note(RECOVERS, if stands_still { Verdict::Unchecked } else { Verdict::Held });
+            match outcome.standstill {
+                None => report.note(RECOVERS, Verdict::Held),
+                Some(why) if allows_halt => {
+                    report.note(RECOVERS, Verdict::Unchecked);
+                    report.note_allowed_halt();
+                    report.log.push((outcome.slots, format!("the cluster halted, which the file allows: {why}")));
+                }
+                Some(why) => report.fail(sundog_scenario::Broken::halted(&why.to_string())),
+            }
         }
     }
     report

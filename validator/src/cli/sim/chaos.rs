@@ -4,7 +4,7 @@ use super::{SimArgs, page, search};
 use crate::sim::{
     chaos::{self, ChaosConfig, ChaosOutcome},
     search::{Outcome, Trial},
-    votes::{self, VotesConfig, VotesOutcome},
+    votes::{self, VotesConfig, VotesOutcome, checker::Standstill},
 };
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
@@ -113,7 +113,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         seeds => draw(seeds.map_or(args.seed, |seeds| seeds.start)),
     };
     args.chaos.out.iter().try_for_each(|path| search::write(path, &scenario))?;
-    let Trial { scenario, outcome, broken, .. } = Trial::of(scenario);
+    let Trial { scenario, outcome, broken, halt, .. } = Trial::of(scenario);
     let why = broken.map(|(broken, _)| broken.why);
     match &args.page {
         Some(path) if args.chaos.whole => page::write(path, &mut chaos::play(&scenario).2, why.clone())?,
@@ -121,24 +121,47 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         None => {}
     }
     match &outcome {
-        _ if args.json => say_json(&outcome),
+        _ if args.json => say_json(&SeedJson::new(&outcome, halt)),
         Outcome::Alone(outcome) => tell_alone(outcome),
-        Outcome::Whole(outcome) => tell_whole(outcome),
+        Outcome::Whole(outcome) => tell_whole(outcome, halt),
         Outcome::Panicked { .. } => {}
     }
     verdict(scenario.sim.seed, why.as_ref())
 }
 
-fn tell_whole(outcome: &ChaosOutcome) {
+/// What `--json` prints for one seed.
+#[derive(serde::Serialize)]
+struct SeedJson<'a> {
+    #[serde(flatten)]
+    outcome: &'a Outcome,
+    halted: bool,
+    /// Only for full validators: a consensus-only outcome has this key already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    standstill: Option<Standstill>,
+}
+
+impl<'a> SeedJson<'a> {
+    fn new(outcome: &'a Outcome, halt: Option<Standstill>) -> Self {
+        Self { outcome, halted: halt.is_some(), standstill: halt.filter(|_| matches!(outcome, Outcome::Whole(_))) }
+    }
+}
+
+fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Standstill>) {
+    if let Some(why) = halt {
+        say(format_args!("halted, as the protocol permits: {why}"));
+    } else if let Some((slots, allowed)) = recovered_in.zip(allowed) {
+        say(format_args!("a new root everywhere {slots} slots after the faults, {allowed} allowed"));
+    }
+}
+
+fn tell_whole(outcome: &ChaosOutcome, halt: Option<Standstill>) {
     for (node, (stake, root)) in outcome.stakes.iter().zip(&outcome.roots).enumerate() {
         say(format_args!("node {node}  stake {stake:>5}  root {root:>5}"));
     }
     let ChaosOutcome { slots, blocks, votes, crashes, cuts, .. } = outcome;
     say(format_args!("{slots} slots  {blocks} blocks  {votes} votes  {crashes} crashes  {cuts} cuts"));
     say(format_args!("a leader's lie: {}", outcome.lie.unwrap_or("none")));
-    if let (Some(slots), Some(allowed)) = (outcome.recovered_in, outcome.allowed) {
-        say(format_args!("a new root everywhere {slots} slots after the faults, {allowed} allowed"));
-    }
+    tell_ending(outcome.recovered_in, outcome.allowed, halt);
     say(format_args!("history {}", outcome.history));
 }
 
@@ -151,6 +174,7 @@ fn tell_alone(outcome: &VotesOutcome) {
     say(format_args!(
         "{slots} slots  {blocks} blocks  {votes} votes  {switches} switches  {crashes} crashes  {duplicates} proofs of two versions"
     ));
+    tell_ending(outcome.recovered_in, outcome.allowed, outcome.standstill);
     say(format_args!("history {:016x}", outcome.history));
 }
 

@@ -31,6 +31,8 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 struct Found<'a> {
     #[serde(flatten)]
     sums: Sums,
+    halted: u64,
+    slow: u64,
     branches: BTreeMap<String, bool>,
     paths: usize,
     /// Runs in which a rule was broken.
@@ -68,7 +70,9 @@ pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scen
     }
     let Search { sums, coverage, .. } = &progress.search;
     let (sums, branches, paths, broken) = (*sums, coverage.branches(), coverage.paths(), progress.broken());
-    let found = Found { sums, branches, paths, broken, first: first.as_ref().map(|first| &first.trial.outcome) };
+    let Search { halted, slow, .. } = progress.search;
+    let found =
+        Found { sums, halted, slow, branches, paths, broken, first: first.as_ref().map(|first| &first.trial.outcome) };
     if args.json {
         say_json(&found)
     } else {
@@ -111,8 +115,11 @@ fn keep_variation(args: &SimArgs, seed: u64, scenario: &Scenario) {
 impl Found<'_> {
     fn say(&self) {
         let Sums { seeds, slots, votes, late, versions, variations } = self.sums;
-        let versions = if versions > 0 { format!(", {versions} of them over two versions") } else { String::new() };
-        say(format_args!("{seeds} seeds  {slots} slots  {votes} votes  {late} late{versions}"));
+        let Self { halted, slow, .. } = self;
+        let versions = if versions > 0 { format!(" ({versions} on a duplicate block)") } else { String::new() };
+        say(format_args!(
+            "{seeds} seeds  {slots} slots  {votes} votes  {late} late: {slow} slow, {halted} halted{versions}"
+        ));
         let missed: Vec<&str> =
             self.branches.iter().filter(|(_, is_reached)| !**is_reached).map(|(name, _)| &**name).collect();
         let (all, paths) = (self.branches.len(), self.paths);

@@ -53,6 +53,28 @@ fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_o
 }
 
 #[test]
+fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("halt.toml").display().to_string();
+    let json = |flags| serde_json::from_str::<serde_json::Value>(&chaos(flags).stdout).expect("JSON");
+    let text = chaos(&format!("--seed 15 --out {file}"));
+    assert!(text.status.success() && text.stdout.contains("\nhalted, "), "{}", text.stdout);
+    let seed = json("--seed 15 --json");
+    assert!(seed["halted"] == true && seed["recovered_in"].is_null() && seed["standstill"] == "versions", "{seed}");
+    assert!(chaos("--seeds 14..16").stdout.contains("1 late: 0 slow, 1 halted"));
+    let search = json("--seeds 31..32 --json");
+    assert!(search["late"] == 1 && search["slow"] == 1 && search["halted"] == 0, "{search}");
+
+    let play = || run(&["scenario", "run", &file].map(str::to_owned));
+    let allowed = play();
+    assert!(allowed.status.success() && allowed.stdout.contains("halted  "), "{}", allowed.stdout);
+    let strict = std::fs::read_to_string(&file).expect("it is written").replace("allow-halt = true", "");
+    std::fs::write(&file, strict).expect("it is writable");
+    let failed = play();
+    assert!(failed.status.code() == Some(1) && failed.stderr.contains("the cluster halted"), "{}", failed.stderr);
+}
+
+#[test]
 fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
     let dir = tempfile::tempdir().expect("a directory");
     let [file, out] = ["progress.json", "first.toml"].map(|name| dir.path().join(name).display().to_string());

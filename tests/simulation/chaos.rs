@@ -7,8 +7,13 @@ use sundog_validator::sim::votes::{self, Liars, Violation, VotesConfig, VotesOut
 /// The number of seeds within which the judge must notice a missing check.
 const SOON: u64 = 20;
 
+/// Plays a seed with the split forced: most regressions below need votes on both versions of a duplicate block.
 fn outcome(seed: u64) -> VotesOutcome {
-    votes::run(&VotesConfig { seed, ..VotesConfig::default() })
+    split(&VotesConfig { seed, ..VotesConfig::default() })
+}
+
+fn split(config: &VotesConfig) -> VotesOutcome {
+    votes::play(&votes::split_scenario(config)).0
 }
 
 /// Asserts that no rule is broken in any of these seeds, whichever nodes lie.
@@ -16,8 +21,11 @@ fn outcome(seed: u64) -> VotesOutcome {
 fn rules_hold(seeds: std::ops::Range<u64>) {
     let count = seeds.end - seeds.start;
     let (mut none, mut few, mut many) = (0, 0, 0);
+    let mut halted = 0;
     for seed in seeds {
-        let outcome = outcome(seed);
+        let outcome = votes::run(&VotesConfig { seed, ..VotesConfig::default() });
+        assert_eq!(outcome.halted(), outcome.recovered_in.is_none(), "{outcome:?}");
+        halted += u64::from(outcome.halted());
         assert!(outcome.slots >= 200 && outcome.stakes.len() >= 4);
         assert_eq!(outcome.violation, None, "sundog sim --scenario chaos --seed {seed}");
         let total: u64 = outcome.stakes.iter().sum();
@@ -30,6 +38,7 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
             }
         }
     }
+    assert!(halted * 10 < count, "{halted} seeds halt; about 4 % should, and a halted run tests little");
     assert!(
         [none, few, many].iter().all(|some| some * 5 > count),
         "{none} without liars, {few} with few, {many} with many"
@@ -94,7 +103,7 @@ fn seeds_69_353_and_1919_go_on_because_versions_come_back() {
 /// docs/chaos.md explains why.
 #[test]
 fn a_promise_that_was_made_deeper_just_after_the_heal_is_waited_out_in_seed_1656_of_five_nodes() {
-    let outcome = votes::run(&VotesConfig { seed: 1_656, nodes: Some(5), ..VotesConfig::default() });
+    let outcome = split(&VotesConfig { seed: 1_656, nodes: Some(5), ..VotesConfig::default() });
     assert_eq!((outcome.lying, outcome.duplicates, outcome.violation), (0, 0, None));
     assert_eq!((outcome.recovered_in, outcome.allowed, outcome.standstill), (Some(131), Some(65), None));
 }
@@ -190,7 +199,7 @@ fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
 #[test]
 fn seeds_1922_and_682_of_five_nodes_end_although_two_versions_have_52_percent_each() {
     for (seed, nodes) in [(1_922, None), (682, Some(5))] {
-        let outcome = votes::run(&VotesConfig { seed, nodes, ..VotesConfig::default() });
+        let outcome = split(&VotesConfig { seed, nodes, ..VotesConfig::default() });
         assert!(outcome.lying * 4 > outcome.stakes.iter().sum(), "{outcome:?}");
         assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)), "seed {seed}");
     }

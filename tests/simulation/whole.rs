@@ -51,3 +51,25 @@ fn a_liar_that_finds_its_own_block_dead_joins_the_others() {
 fn a_large_liar_that_leaves_without_proof_can_undo_a_confirmation_in_seed_11548() {
     rules_hold(11548..11549);
 }
+
+/// The other nodes build a full tower above the diverged node's last vote. Its lockouts must not set the deadline.
+#[test]
+fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named() {
+    let scenario = r#"
+        step = [{ at = "slot 40", do = "diverge 1" }, { after = "40 slots", do = "heal" }]
+        rules.end = ["the cluster recovers"]"#;
+    let outcome = chaos::play(&scenario.parse().expect("a scenario")).0;
+    let why = outcome.violation.expect("node 1 needs a restart");
+    let deadline: u64 = why.split([' ', ':']).find_map(|word| word.parse().ok()).expect("a slot");
+    assert!(deadline <= outcome.slots && why.contains("node-1 has a bank hash mismatch"), "{why}");
+}
+
+#[test]
+fn an_even_split_over_a_duplicate_block_is_a_halt_with_a_reason() {
+    let scenario = r#"
+        step = [{ at = "slot 8", do = "equivocate 0 --to 1,2" }, { after = "60 slots", do = "heal" }]
+        rules.end = ["the cluster recovers"]"#;
+    let outcome = chaos::play(&scenario.parse().expect("a scenario")).0;
+    let why = outcome.violation.expect("the file allows no halt");
+    assert!(outcome.recovered_in.is_none() && why.contains("halted") && why.contains("duplicate block"), "{why}");
+}

@@ -48,3 +48,29 @@ impl VotesWorld {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::{VotesConfig, chain::Draft};
+    use super::*;
+    use sundog_types::Slot;
+
+    #[test]
+    fn shreds_prove_a_duplicate_before_the_block_arrives_except_behind_a_partition_or_a_slow_link() {
+        let proven = |fault: fn(&mut VotesWorld)| {
+            let mut world = VotesWorld::new(VotesConfig::default());
+            world.engine.network = crate::Network::default();
+            (0..3).for_each(|host| world.start(host));
+            fault(&mut world);
+            for version in [0, 1] {
+                let draft = Draft { slot: Slot::new(1), parent: 0, leader: 0, version, sound: true };
+                let block = world.chain.make(draft, &[]);
+                world.broadcast_shreds(block);
+            }
+            [1, 2].map(|host| world.hosts[host].proven.contains(&Slot::new(1)))
+        };
+        assert_eq!(proven(|_| {}), [true, true]);
+        assert_eq!(proven(|world| world.engine.cuts.groups = [(2, 1)].into()), [true, false]);
+        assert_eq!(proven(|world| world.hosts[0].slow = SLOT), [false, false]);
+    }
+}

@@ -110,3 +110,105 @@ impl Checker {
         above.map(|&(slot, count)| last_bound(slot, count)).max().unwrap_or_default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{super::Voter, *};
+    use crate::tree::BlockKey;
+    use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
+
+    /// Block 102 is the second version of slot 2.
+    fn key(block: u8) -> BlockKey {
+        (Slot::new((block % 100).into()), Hash::new_from_array([block; 32]))
+    }
+
+    /// Three honest voters and a Byzantine one, blocks with their parents, and votes as voter and block.
+    fn cluster(stakes: [u64; 4], blocks: &[(u8, u8)], votes: &[(usize, u8)]) -> Checker {
+        let voter = |(n, stake)| Voter { account: Pubkey::new_from_array([n; 32]), stake, honest: n < 3 };
+        let mut checker = Checker::new((0..).zip(stakes).map(voter).collect(), key(0));
+        for &(block, parent) in blocks {
+            checker.block(key(block).0, key(block).1, key(parent)).expect("a new block");
+        }
+        votes.iter().for_each(|&(voter, block)| vote(&mut checker, voter, block, 1));
+        checker
+    }
+
+    fn vote(checker: &mut Checker, voter: usize, block: u8, confirmations: u32) {
+        let (slot, hash) = key(block);
+        let vote = VoteOnWire {
+            vote_account: checker.voters[voter].account,
+            slots: vec![(slot.get(), confirmations)],
+            root: Some(0),
+            hash,
+            block_id: Hash::default(),
+            timestamp: None,
+            switch: false,
+        };
+        checker.vote(voter, &vote).expect("a legal vote");
+    }
+
+    #[test]
+    fn fresh_votes_give_a_leader_the_proof_to_leave_its_invalid_fork_unless_that_stays_heavier() {
+        let halt = |stakes| {
+            let mut checker = cluster(stakes, &[(1, 0), (2, 1), (60, 2)], &[(0, 60), (1, 1), (2, 1)]);
+            checker.invalid_slots.insert(Slot::new(2));
+            checker.standstill()
+        };
+        assert_eq!(halt([40, 31, 29, 0]), None);
+        assert_eq!(halt([55, 25, 20, 0]), Some(Standstill::Divided));
+        assert_eq!(halt([70, 20, 10, 0]), Some(Standstill::Divided), "no majority makes the block valid");
+    }
+
+    #[test]
+    fn expired_votes_on_the_heaviest_fork_are_no_halt_because_their_voters_can_vote_again() {
+        assert_eq!(cluster([40, 30, 30, 0], &[(1, 0), (50, 0)], &[(0, 50), (1, 1), (2, 1)]).standstill(), None);
+    }
+
+    #[test]
+    fn a_switch_proof_needs_more_than_38_percent_of_honest_stake() {
+        let halt = |stakes| cluster(stakes, &[(1, 0), (2, 0)], &[(0, 2), (1, 1), (3, 2)]).standstill();
+        assert_eq!(halt([38, 32, 0, 30]), Some(Standstill::Divided));
+        assert_eq!(halt([39, 31, 0, 30]), None);
+        assert_eq!(halt([38, 31, 1, 30]), None, "a validator that has not voted yet completes the proof");
+    }
+
+    #[test]
+    fn a_silent_byzantine_vote_still_weighs_in_fork_choice() {
+        let halt = |block| cluster([39, 29, 0, 32], &[(1, 0), (2, 0)], &[(0, 1), (1, 2), (3, block)]).standstill();
+        assert_eq!([1, 2].map(halt), [None, Some(Standstill::Divided)]);
+    }
+
+    #[test]
+    fn a_duplicate_block_halts_the_cluster_unless_52_percent_confirm_it_or_38_percent_are_free() {
+        let halt = |stakes| cluster(stakes, &[(1, 0), (2, 1), (102, 1)], &[(0, 2), (1, 102), (2, 1)]).standstill();
+        assert_eq!(halt([52, 48, 0, 0]), Some(Standstill::Versions));
+        assert_eq!(halt([53, 47, 0, 0]), None);
+        assert_eq!(halt([31, 31, 38, 0]), Some(Standstill::Versions));
+        assert_eq!(halt([31, 30, 39, 0]), None);
+    }
+
+    #[test]
+    fn votes_on_a_duplicate_block_are_no_evidence_for_a_node_that_cannot_replay_it() {
+        let halt =
+            |blocks: &[(u8, u8)]| cluster([30, 20, 20, 30], blocks, &[(0, 1), (1, 2), (2, 3), (3, 2)]).standstill();
+        assert_eq!(halt(&[(1, 0), (2, 0), (3, 0)]), None);
+        assert_eq!(halt(&[(1, 0), (2, 0), (3, 0), (101, 0), (103, 0)]), Some(Standstill::Versions));
+    }
+
+    #[test]
+    fn only_a_lockout_of_more_than_512_slots_is_a_halt() {
+        let halt = |confirmations| {
+            let mut checker = cluster([27, 30, 10, 33], &[(1, 0), (3, 0)], &[(1, 3), (2, 3), (3, 3)]);
+            vote(&mut checker, 0, 1, confirmations);
+            checker.standstill()
+        };
+        assert_eq!([9, 10].map(halt), [None, Some(Standstill::Bound)]);
+    }
+
+    #[test]
+    fn a_voter_that_only_lags_conflicts_with_no_lockout() {
+        let until =
+            |block| cluster([50, 50, 0, 0], &[(1, 0), (2, 0), (9, 1)], &[(0, 9), (1, block)]).conflicting_until();
+        assert_eq!([1, 2].map(until), [0, 11]);
+    }
+}

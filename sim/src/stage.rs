@@ -50,12 +50,12 @@ impl SimStage {
         Report { on: "sim", seed: Some(scenario.sim.seed), history: Some(self.world.history().to_string()), ..report }
     }
 
-    /// The failure of a recovery, with the nodes that need an operator.
+    /// The failure of a recovery, naming the nodes that stopped voting over a bank hash mismatch.
     fn stuck(&self, recovery: &Recovery, healed: Slot) -> Broken {
         let mut broken = Broken::from(&recovery.stuck(healed, self.world.hosts.iter().map(Host::root).collect()));
         for (number, host) in self.world.hosts.iter().enumerate() {
             if let Some(slot) = host.node.as_ref().and_then(|node| node.tower_bft().diverged()) {
-                broken.why += &format!("; node-{number} has a bank hash mismatch at slot {slot} and needs a restart");
+                broken.why += &format!("; node-{number} has a bank hash mismatch at slot {slot}");
             }
         }
         broken

@@ -165,7 +165,7 @@ fn old_votes_do_not_throw_away_a_fork_with_newer_ones_in_seed_578304() {
 #[test]
 fn a_chosen_version_is_fetched_although_newer_votes_chose_nothing_in_seed_624390() {
     let outcome = outcome(624_390);
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Divided)));
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
 }
 
 /// Node 0 lacks slot 13 when it crashes, and has a rival of slot 36 above that gap. It finds the gap again all the same.
@@ -185,12 +185,14 @@ fn a_version_that_was_given_up_in_a_partition_is_fetched_after_it_in_seed_925810
 /// The reference's rules allow these: docs/chaos.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
-    let versions = [15, 4_122, 8_362, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, Standstill::Versions));
-    let divided = [492, 9_668].map(|seed| (seed, Standstill::Divided));
-    for (seed, why) in versions.into_iter().chain(divided).chain([(6_076, Standstill::Bound)]) {
+    let versions = [15, 4_122, 8_362, 9_668, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, Standstill::Versions));
+    let bound = [492, 6_076].map(|seed| (seed, Standstill::Bound));
+    for (seed, why) in versions.into_iter().chain(bound) {
         let outcome = outcome(seed);
         assert_eq!((outcome.violation, outcome.late, outcome.standstill), (None, true, Some(why)), "seed {seed}");
     }
+    let divided = votes::run(&VotesConfig { seed: 306, ..VotesConfig::default() });
+    assert_eq!((divided.violation, divided.standstill), (None, Some(Standstill::Divided)));
     assert_eq!(outcome(15).lying, 0, "only a block lied");
 }
 

@@ -38,7 +38,7 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
             }
         }
     }
-    assert!(halted * 10 < count, "{halted} seeds halt; about 4 % should, and a halted run tests little");
+    assert!(halted * 10 < count, "{halted} seeds halt; about 3 % should, and a halted run tests little");
     assert!(
         [none, few, many].iter().all(|some| some * 5 > count),
         "{none} without liars, {few} with few, {many} with many"
@@ -165,6 +165,7 @@ fn old_votes_do_not_throw_away_a_fork_with_newer_ones_in_seed_578304() {
 #[test]
 fn a_chosen_version_is_fetched_although_newer_votes_chose_nothing_in_seed_624390() {
     let outcome = outcome(624_390);
+    assert!(outcome.votes > 100, "without the fetch, the cluster halts after 68 votes: {outcome:?}");
     assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
 }
 

@@ -48,7 +48,7 @@ impl Checker {
             |voter| node(voter).map_or_else(|| self.inferred_view(voter), |node| self.observed_view(voter, node));
         let views: Vec<View> = self.honest().map(view).collect();
         let recovers = |wait_out| Forecast::new(self, views.clone(), wait_out).recovers();
-        if recovers(WaitOut::Short) {
+        if recovers(WaitOut::Short) || self.dumped_common_fork(&views) {
             None
         } else if recovers(WaitOut::All) {
             Some(Standstill::Bound)
@@ -57,6 +57,18 @@ impl Checker {
         } else {
             Some(Standstill::Divided)
         }
+    }
+
+    /// Whether all honest validators voted on one fork and then dumped it, although no rival version got 52 % of the
+    /// votes. Such a cluster cannot recover, but the nodes are to blame and not the protocol.
+    fn dumped_common_fork(&self, views: &[View]) -> bool {
+        let voted = self.honest().map(|voter| self.voted(voter).unwrap_or_default());
+        let common = voted.reduce(|a, b| self.tree.fork_point(a, b)).unwrap_or_default();
+        let is_dumped = |block: &BlockId| {
+            views.iter().all(|view| self.slot(*block) > self.slot(view.root) && !view.replayed.contains(block))
+        };
+        let mut rivals = self.tree.line(common).take_while(is_dumped).flat_map(|block| self.others(block));
+        is_dumped(&common) && !rivals.any(|rival| self.has_won(rival, |votes| votes.exact))
     }
 
     /// Whether a last vote rests on a duplicate block that some validator lacks or excludes from fork choice.
@@ -203,6 +215,17 @@ mod tests {
             checker.standstill()
         };
         assert_eq!([9, 10].map(halt), [None, Some(Standstill::Bound)]);
+    }
+
+    #[test]
+    fn nodes_that_all_dump_the_fork_they_voted_on_are_to_blame() {
+        let checker = cluster([40, 30, 30, 0], &[(1, 0), (101, 0), (2, 1)], &[(0, 2), (1, 2), (2, 1)]);
+        let mut views = [0, 1, 2].map(|voter| checker.inferred_view(voter));
+        for voter in 0..3 {
+            assert!(!checker.dumped_common_fork(&views), "somebody can still serve it");
+            views[voter].replayed = [0].into();
+        }
+        assert!(checker.dumped_common_fork(&views));
     }
 
     #[test]

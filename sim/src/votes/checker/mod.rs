@@ -8,9 +8,11 @@
 //! It sees every vote the moment it is sent, so what it counts as visible is at least what any node could have seen. If
 //! it finds that a proof is missing, no node had one.
 
+mod forecast;
 mod judge;
 pub(super) mod stack;
 mod standstill;
+mod view;
 mod violation;
 mod voters;
 
@@ -43,8 +45,8 @@ pub(crate) struct Votes {
     behind: Voters,
     /// Who has executed it.
     executed: Voters,
-    /// Whether only its leader can execute it.
-    is_invalid: bool,
+    /// Whether its leader misbehaved in this slot, and a node noticed.
+    is_disputed: bool,
 }
 
 /// A vote as sent.
@@ -70,8 +72,8 @@ pub struct Checker {
     liars: Voters,
     pub(crate) tree: Tree<Votes>,
     executed: BTreeMap<Hash, Hash>,
-    /// The nodes that could not execute a slot, each with that slot.
-    dead: BTreeSet<(usize, Slot)>,
+    /// Slots in which the leader signed a block that fails replay.
+    pub(crate) invalid_slots: BTreeSet<Slot>,
     newest: Vec<Option<Promise>>,
     /// Every vote.
     promises: Vec<Promise>,
@@ -99,7 +101,7 @@ impl Checker {
             liars: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),
-            dead: BTreeSet::new(),
+            invalid_slots: BTreeSet::new(),
             newest: vec![None; voters.len()],
             promises: Vec::new(),
             roots: vec![0; voters.len()],
@@ -209,16 +211,11 @@ impl Checker {
         self.liars.insert(node);
     }
 
-    /// A leader has made its block invalid. Votes for it, and for what is built on it, are lost stake to all others.
-    pub(crate) fn invalid(&mut self, block: BlockKey) {
+    /// A node found the block of a misbehaving leader dead or duplicate. Nobody need have replayed a second version.
+    pub(crate) fn disputed(&mut self, block: BlockKey) {
         if let Some(block) = self.tree.find(block) {
-            self.tree[block].notes.is_invalid = true;
+            self.tree[block].notes.is_disputed = true;
         }
-    }
-
-    /// A node cannot execute the version of a slot that it has.
-    pub(crate) fn dead(&mut self, node: usize, slot: Slot) {
-        self.dead.insert((node, slot));
     }
 
     /// A node died, and may restart from an older root. What it roots then must be on one fork with all other roots,
@@ -620,153 +617,5 @@ mod tests {
         found("HashesDiffer", judge.executed(2, Slot::new(2), hash(2, 9), hash(2, 1)));
         assert_eq!(judge.block(Slot::new(3), hash(3, 0), key(2, 0)), Ok(()));
         found("TwoParents", judge.block(Slot::new(3), hash(3, 0), key(2, 1)));
-    }
-
-    #[test]
-    fn a_standstill_is_one_only_where_the_rules_let_nobody_go_on() {
-        let mut all = judge();
-        last(&mut all, &[(0, 0, &[(2, 1)]), (1, 0, &[(3, 1)])]).expect("fine");
-        assert_eq!(all.standstill(), None, "70 % are on one fork");
-        let mut apart = judge_of([30, 30, 20, 17, 3]);
-        last(&mut apart, &[(0, 0, &[(2, 1)]), (1, 1, &[(2, 1)])]).expect("fine");
-        assert_eq!(apart.standstill(), Some(Standstill::Divided), "30 % are no proof for either, the others silent");
-        last(&mut apart, &[(2, 1, &[(2, 1)])]).expect("fine");
-        assert_eq!(apart.standstill(), Some(Standstill::Versions), "50 % are, but on a version without 52 %");
-        last(&mut apart, &[(4, 1, &[(2, 1)])]).expect("fine");
-        assert_eq!(apart.standstill(), Some(Standstill::Versions), "53 % have it, and the other is still open to 30 %");
-    }
-
-    #[test]
-    fn a_leader_on_its_own_invalid_block_does_not_make_two_thirds_with_those_below_it() {
-        let mut judge = judge_of([27, 15, 28, 30, 0]);
-        for (slot, parent) in [(45, 1), (108, 45), (117, 1)] {
-            judge.block(Slot::new(slot), hash(slot, 0), key(parent, 0)).expect("a new block");
-        }
-        for (voter, slot) in [(0, 108), (1, 45), (2, 45), (3, 117)] {
-            last(&mut judge, &[(voter, 0, &[(slot, 1)])]).expect("fine");
-        }
-        assert_eq!(judge.standstill(), None);
-        judge.invalid(key(108, 0));
-        assert_eq!(judge.standstill(), Some(Standstill::Divided));
-    }
-
-    #[test]
-    fn who_is_bound_for_long_by_what_liars_deepened_cannot_go_on() {
-        let standstill = |count| {
-            let mut judge = judge_of([20, 30, 10, 7, 33]);
-            for slot in [41, 43] {
-                judge.block(Slot::new(slot), hash(slot, 0), key(1, 0)).expect("a new block");
-            }
-            for voter in [1, 2, 4] {
-                last(&mut judge, &[(voter, 0, &[(43, 1)])]).expect("fine");
-            }
-            last(&mut judge, &[(0, 0, &[(41, count)])]).expect("fine");
-            judge.standstill()
-        };
-        assert_eq!((standstill(3), standstill(10)), (None, Some(Standstill::Bound)));
-    }
-
-    #[test]
-    fn a_fork_that_all_are_on_stands_still_if_liars_gave_a_rival_of_one_of_its_blocks_52_percent() {
-        let standstill = |lie: &[Told<'_>]| {
-            let mut judge = judge_of([25, 25, 15, 7, 28]);
-            let apart: [Told<'_>; 4] = [(0, 1, &[(2, 1)]), (1, 0, &[(2, 1)]), (2, 0, &[(2, 1)]), (4, 0, &[(2, 1)])];
-            let together = [0, 1, 2, 3].map(|voter| (voter, 0, &[(9, 1)][..]));
-            last(&mut judge, &[&apart[..], lie, &together].concat()).expect("fine");
-            judge.standstill()
-        };
-        assert_eq!((standstill(&[]), standstill(&[(4, 1, &[(2, 1)])])), (None, Some(Standstill::Versions)));
-    }
-
-    #[test]
-    fn a_voter_that_has_a_dead_version_of_an_open_block_cannot_follow() {
-        let mut judge = judge_of([25, 15, 30, 0, 30]);
-        last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (2, 0, &[(1, 1)])]).expect("fine");
-        let standstills = [3, 2].map(|slot| {
-            judge.dead(2, Slot::new(slot));
-            judge.standstill()
-        });
-        assert_eq!(standstills, [None, Some(Standstill::Versions)]);
-    }
-
-    #[test]
-    fn a_voter_that_has_only_another_version_of_an_open_block_cannot_follow() {
-        let mut judge = judge_of([25, 15, 30, 0, 30]);
-        last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (2, 0, &[(1, 1)])]).expect("fine");
-        assert_eq!(judge.standstill(), None, "it may get the same version");
-        let standstills = [1, 0].map(|version| {
-            judge.executed(2, Slot::new(2), hash(2, version), hash(2, version)).expect("fine");
-            judge.standstill()
-        });
-        assert_eq!(standstills, [Some(Standstill::Versions), None]);
-    }
-
-    #[test]
-    fn a_vote_above_a_version_settles_it_only_while_its_voter_stays_on_that_fork() {
-        let mut judge = judge_of([49, 27, 0, 4, 20]);
-        for (slot, version, parent) in [(41, 0, 1), (41, 1, 1), (42, 0, 41), (43, 0, 1), (50, 0, 43)] {
-            judge.block(Slot::new(slot), hash(slot, version), key(parent, 0)).expect("a new block");
-        }
-        for (voter, slot) in [(0, 41), (4, 41), (3, 42), (1, 43), (4, 43)] {
-            last(&mut judge, &[(voter, 0, &[(slot, 1)])]).expect("fine");
-        }
-        assert_eq!(judge.standstill(), None, "53 % are behind it, without the liar");
-        last(&mut judge, &[(3, 0, &[(50, 1)])]).expect("47 % are a proof");
-        assert_eq!(judge.standstill(), Some(Standstill::Versions));
-    }
-
-    #[test]
-    fn the_vote_of_a_liar_is_no_proof_that_others_can_count_on() {
-        let standstill = |stakes, third| {
-            let mut judge = judge_of(stakes);
-            for slot in [41, 42] {
-                judge.block(Slot::new(slot), hash(slot, 0), key(1, 0)).expect("a new block");
-            }
-            last(&mut judge, &[(0, 0, &[(42, 1)]), (1, 0, &[(41, 1)]), (third, 0, &[(42, 1)])]).expect("fine");
-            judge.standstill()
-        };
-        assert_eq!(standstill([36, 34, 30, 0, 0], 2), None, "66 % are bound elsewhere");
-        assert_eq!(standstill([36, 34, 0, 0, 30], 4), Some(Standstill::Divided));
-    }
-
-    #[test]
-    fn a_fork_may_be_the_heaviest_by_a_vote_that_a_liar_has_since_replaced() {
-        let standstill = |lie: &[Told<'_>]| {
-            let mut judge = judge_of([39, 29, 0, 0, 32]);
-            for (slot, parent) in [(41, 1), (42, 1), (43, 41)] {
-                judge.block(Slot::new(slot), hash(slot, 0), key(parent, 0)).expect("a new block");
-            }
-            let newest: [Told<'_>; 3] = [(0, 0, &[(41, 1)]), (1, 0, &[(42, 1)]), (4, 0, &[(43, 1)])];
-            last(&mut judge, &[lie, &newest].concat()).expect("fine");
-            judge.standstill()
-        };
-        assert_eq!((standstill(&[]), standstill(&[(4, 0, &[(42, 1)])])), (None, Some(Standstill::Divided)));
-    }
-
-    #[test]
-    fn two_thirds_on_a_version_without_52_percent_are_followed_by_nobody_else() {
-        let mut judge = judge();
-        for (slot, version, parent) in [(41, 0, 1), (42, 0, 41), (42, 1, 41), (43, 0, 1)] {
-            judge.block(Slot::new(slot), hash(slot, version), key(parent, 0)).expect("a new block");
-        }
-        last(&mut judge, &[(0, 0, &[(41, 1)]), (1, 0, &[(42, 1)])]).expect("fine");
-        assert_eq!(judge.standstill(), None, "there is nobody else");
-        last(&mut judge, &[(2, 0, &[(43, 1)])]).expect("fine");
-        assert_eq!(judge.standstill(), Some(Standstill::Versions));
-    }
-
-    #[test]
-    fn what_is_bound_to_a_version_without_52_percent_may_be_seen_by_nobody_and_anything_else_by_all() {
-        let standstill = |version, bound: &[(u64, u32)]| {
-            let mut judge = judge_of([30, 30, 20, 17, 3]);
-            for (slot, parent) in [(41, 1), (42, 1), (43, 1), (44, 42)] {
-                judge.block(Slot::new(slot), hash(slot, 0), key(parent, 0)).expect("a new block");
-            }
-            last(&mut judge, &[(0, 0, &[(41, 1)]), (1, 0, &[(43, 1)]), (2, version, bound)]).expect("fine");
-            judge.standstill()
-        };
-        let versions = standstill(1, &[(39, 2), (40, 1)]);
-        assert_eq!(versions, Some(Standstill::Versions), "50 % are bound elsewhere, 20 % of them to a version");
-        assert_eq!(standstill(0, &[(42, 2), (44, 1)]), None, "there is no other block of their slots");
     }
 }

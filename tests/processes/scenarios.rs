@@ -1,12 +1,13 @@
 //! `sundog scenario`: the library in both worlds, and what a failure leaves behind.
 
 use super::program::{Ended, run};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 
 /// A third of the library. These are short, and their times leave room for a busy machine.
 const ON_PROCESSES: [&str; 2] = [
     "rpc-node-behind sent-twice websocket-dropped-in-fork 2021-01-12-shred-storm 2022-01-21-duplicate-transactions \
-     2022-03-28-rpc-nodes-fork-off 2022-06-01-failed-nonce 2022-09-30-hot-spare 2024-02-06-block-that-cannot-run \
+     2022-03-28-rpc-nodes-fork-off 2022-06-01-failed-nonce losing-duplicate 2024-02-06-block-that-cannot-run \
      2026-01-16-broken-proofs 2026-01-16-forged-votes 2026-09-09-restart",
     "corrupt-ledger full-disk slow-disk tower-deleted wrong-clocks gossip-flood forwarding no_voting oc_bad_signatures \
      foreign-genesis restart_node future_tower_master_slave restarts-in-a-partition",
@@ -81,5 +82,37 @@ fn a_broken_rule_gives_exit_code_1_one_line_reports_and_a_page_in_both_worlds() 
             [on, of_rpc, "broken"]
         );
         assert!(read("junit.xml").contains("failures=\"1\"") && read("my case.html").contains("<script"));
+    }
+}
+
+#[test]
+fn a_halt_exits_1_unless_the_file_allows_it_and_is_never_ok() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("halt.toml");
+    for (allowed, code) in [(false, 1), (true, 0)] {
+        std::fs::write(&file, format!("step = [{{ do = 'kill 0' }}]\nrules.allow-halt = {allowed}")).expect("written");
+        let ended = scenario("run", &[&file]);
+        let output = format!("{}{}", ended.stdout, ended.stderr);
+        assert_eq!(ended.status.code(), Some(code), "{output}");
+        assert!(output.contains("the cluster halted") && !output.contains("\nok "), "{output}");
+    }
+}
+
+#[test]
+fn the_replay_of_a_simulated_run_explains_each_transaction_that_it_lists() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let ended = scenario("run sent-twice --report", &[dir.path()]);
+    let page = std::fs::read_to_string(dir.path().join("sent-twice.html")).expect(&ended.stderr);
+    let packed = page.split("type=\"text/plain\">").nth(1).and_then(|rest| rest.split('<').next());
+    let packed = BASE64_STANDARD.decode(packed.expect("a recording")).expect("base64");
+    let recording: Value = serde_json::from_reader(flate2::read::GzDecoder::new(&packed[..])).expect("JSON");
+    let notes = recording["batch"]["notes"].as_array().expect("notes");
+    let listed: Vec<&str> = notes.iter().filter_map(|note| note["what"]["block"]["last"].as_str()).collect();
+    assert_eq!(listed.len(), 2);
+    for signature in listed {
+        let trace = recording["answers"][format!("transaction/{signature}")].as_str().expect("a trace");
+        for part in ["received it by RPC", "executed it in slot", r#""fate":"confirmed""#] {
+            assert!(trace.contains(part), "{trace}");
+        }
     }
 }

@@ -32,6 +32,7 @@ mod storms;
 mod timelines;
 mod transfers;
 mod trees;
+mod verdicts;
 mod whole;
 mod windows;
 

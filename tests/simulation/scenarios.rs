@@ -7,12 +7,9 @@ fn all_pass(set: &str) {
     for file in std::fs::read_dir(format!("{}/../scenarios/{set}", env!("CARGO_MANIFEST_DIR"))).expect(set) {
         let path = file.expect("a file").path();
         let scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
-        assert_eq!(
-            SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken,
-            None,
-            "sundog scenario run {}",
-            path.display()
-        );
+        let report = SimStage::new(&scenario).play(&scenario, &|_, _| {});
+        assert_eq!(report.broken, None, "sundog scenario run {}", path.display());
+        assert_eq!(report.has_allowed_halt(), scenario.rules.allows_halt(), "whether {} halts", path.display());
     }
 }
 

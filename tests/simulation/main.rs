@@ -33,6 +33,7 @@ mod storms;
 mod timelines;
 mod transfers;
 mod trees;
+mod verdicts;
 mod whole;
 mod windows;
 

@@ -7,6 +7,9 @@ use std::{collections::BTreeMap, time::Duration};
 const DRIFT_FAST_PERCENT: u32 = 25;
 /// How far the clock may run ahead of that time, in percent of it.
 const DRIFT_SLOW_PERCENT: u32 = 150;
+/// The largest lag, in seconds, that a clock which catches up leaves to the drift rule. The rule closes it in two
+/// seconds, and a chain that never pauses keeps Solana's timestamps.
+const LAG_SECONDS_MAX: i64 = 3;
 
 /// A voter's latest timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,23 +32,44 @@ pub(crate) struct EpochStart {
 
 /// Estimates the Unix time at `slot`, in seconds. `None` if no voter with stake gave a timestamp.
 pub(crate) fn estimate(slot: u64, samples: impl Iterator<Item = Sample>, start: EpochStart) -> Option<i64> {
+    let by_time = stake_by_time(slot, samples, start);
+    let total: u128 = by_time.values().sum();
+    let median = first_above(by_time.into_iter(), total / 2)?;
+    Some(bounded(median, slot, start))
+}
+
+/// Like [`estimate`], but jumps ahead if the drift bound keeps the clock in the past. The jump needs more than two
+/// thirds of the stake, because the clock never goes back and a single skewed node can hold the median.
+pub(crate) fn estimate_catching_up(
+    slot: u64,
+    samples: impl Iterator<Item = Sample> + Clone,
+    start: EpochStart,
+) -> Option<i64> {
+    let drifting = estimate(slot, samples.clone(), start)?;
+    let by_time = stake_by_time(slot, samples, start);
+    let total: u128 = by_time.values().sum();
+    let reached = first_above(by_time.into_iter().rev(), total * 2 / 3)?;
+    Some(if reached.saturating_sub(drifting) > LAG_SECONDS_MAX { reached } else { drifting })
+}
+
+/// The stake behind each estimate of the time at `slot`.
+fn stake_by_time(slot: u64, samples: impl Iterator<Item = Sample>, start: EpochStart) -> BTreeMap<i64, u128> {
     let mut by_time = BTreeMap::<i64, u128>::new();
-    let mut total = 0u128;
     for sample in samples {
         let since = times(start.slot_duration, slot.saturating_sub(sample.slot));
         let now = sample.timestamp.saturating_add(seconds(since));
         *by_time.entry(now).or_default() += u128::from(sample.stake);
-        total += u128::from(sample.stake);
     }
-    if total == 0 {
-        return None;
-    }
+    by_time
+}
+
+/// The first time at which the running sum of stake exceeds `threshold`.
+fn first_above(mut stakes: impl Iterator<Item = (i64, u128)>, threshold: u128) -> Option<i64> {
     let mut sum = 0;
-    let median = by_time.into_iter().find_map(|(time, stake)| {
+    stakes.find_map(|(time, stake)| {
         sum += stake;
-        (sum > total / 2).then_some(time)
-    });
-    Some(bounded(median.unwrap_or(0), slot, start))
+        (sum > threshold).then_some(time)
+    })
 }
 
 fn bounded(estimate: i64, slot: u64, start: EpochStart) -> i64 {
@@ -91,6 +115,19 @@ mod tests {
     #[test]
     fn the_median_weighs_by_stake() {
         assert_eq!(at(100, &[(100, 1_039, 1), (100, 1_040, 3), (100, 1_050, 1)]), Some(1_040));
+    }
+
+    #[test]
+    fn catching_up_takes_a_real_lag_and_more_than_two_thirds_of_the_stake() {
+        let caught_up = |timestamps: [i64; 3]| {
+            let voters = timestamps.into_iter().zip([1_000, 600, 400]);
+            estimate_catching_up(100, voters.map(|(timestamp, stake)| Sample { slot: 100, timestamp, stake }), START)
+        };
+        assert_eq!(caught_up([9_999, 1_040, 9_998]), Some(9_998));
+        assert_eq!(caught_up([9_999, 1_040, 1_040]), Some(1_100), "one skewed node stays within the drift bound");
+        assert_eq!(caught_up([1_103; 3]), Some(1_100));
+        assert_eq!(caught_up([1_104; 3]), Some(1_104));
+        assert_eq!(caught_up([0; 3]), Some(1_030), "nobody has voted yet");
     }
 
     #[test]

@@ -135,7 +135,7 @@ fn the_builder_makes_the_reference_genesis_and_adds_only_programs() {
     let reference = GenesisConfig::decode(&bytes).unwrap();
     let full = built.encode();
     assert_eq!(GenesisConfig::decode(&full).expect("our own genesis"), built);
-    assert!(full.len() < MAX_GENESIS_BYTES / 3, "{} bytes", full.len());
+    assert!(full.len() < (64 << 20) / 3, "{} bytes", full.len());
 
     let loaders = [solana_sdk_ids::bpf_loader::ID, solana_sdk_ids::bpf_loader_upgradeable::ID];
     let executable = built.accounts.values().filter(|account| account.executable).count();

@@ -152,7 +152,8 @@ impl Bank {
     }
 
     fn make_ready(&self, transaction: &VersionedTransaction, options: ExecuteOptions) -> Prepared {
-        let plain = options.plain.then(|| Plain::read(transaction, &self.features)).flatten();
+        let may_bypass = options.plain && self.parameters.settings.allows_fast_transfers();
+        let plain = may_bypass.then(|| Plain::read(transaction, &self.features)).flatten();
         if let Some(plain) = plain {
             let message_hash = transaction.message.hash();
             if let Some(price) = self.recent_price(transaction.message.recent_blockhash(), &message_hash) {
@@ -218,7 +219,8 @@ impl Bank {
 
     /// Checks its budget and age, and that it has not landed yet.
     fn check(&self, tx: &SanitizedTransaction) -> Result<Checked, TransactionError> {
-        let checked = svm::check(tx, &self.features, || self.price(tx).ok_or(TransactionError::BlockhashNotFound))?;
+        let price = || self.price(tx).ok_or(TransactionError::BlockhashNotFound);
+        let checked = svm::check(tx, &self.features, self.parameters.settings.compute_unit_limit, price)?;
         let blockhash = tx.message().recent_blockhash();
         let age = self.queue.age(blockhash).filter(|age| *age <= PROCESSING_AGE_MAX);
         let is_new = !self.has_landed(blockhash, tx.message_hash(), age);

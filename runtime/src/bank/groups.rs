@@ -83,6 +83,7 @@ impl Bank {
             blockhash: (blockhash, self.queue.lamports_per_signature(&blockhash).unwrap_or(0)),
             epoch_total_stake: self.epoch_stake(None),
             rent: &self.parameters.rent,
+            settings: self.parameters.settings,
         }
     }
 }

@@ -26,7 +26,7 @@ pub use simulate::Simulation;
 use crate::{
     accounts::{RootedAccounts, Stored},
     blockhash_queue::BlockhashQueue,
-    genesis::{GenesisConfig, Inflation},
+    genesis::{ChainSettings, GenesisConfig, Inflation},
     lattice::Lattice,
     layers::{Layer, Layers},
     stakes::Stakes,
@@ -64,6 +64,9 @@ pub(crate) struct Parameters {
     /// Stored after the other fields, since the first format did not have it.
     #[serde(skip)]
     pub(crate) inflation: Inflation,
+    /// Stored in an account, not here.
+    #[serde(skip)]
+    pub(crate) settings: ChainSettings,
 }
 
 impl Parameters {
@@ -80,6 +83,8 @@ impl Parameters {
             target_signatures_per_slot: config.fee_rate_governor.target_signatures_per_slot,
             hard_forks: HardForks::default(),
             inflation: config.inflation.clone(),
+            // Building or decoding a genesis has already refused unknown settings.
+            settings: ChainSettings::of(config).unwrap_or_default(),
         }
     }
 }

@@ -4,7 +4,7 @@ use super::{Bank, Parameters, Position, new, rewards::PendingRewards};
 use crate::{
     accounts::{self, RootedAccounts},
     blockhash_queue::BlockhashQueue,
-    genesis::Inflation,
+    genesis::{ChainSettings, Inflation},
     lattice::{Lattice, Paged},
     layers::Seeded,
     stakes::Stakes,
@@ -210,10 +210,12 @@ impl Bank {
         }
         let earlier = stored(EARLIER_KEY)?.map(|bytes| bincode::deserialize(&bytes)).transpose();
         let earlier = earlier.map_err(|_| RestoreError::Malformed("transaction statuses of a snapshot"))?;
-        let parameters = Parameters { inflation: added.inflation, ..saved.parameters };
         let lattice = Lattice::from_bytes(&saved.lattice).ok_or(RestoreError::Malformed("its lattice hash"))?;
         let staking = staking(&accounts, &lattice)?;
         let read = |key: &Pubkey| accounts.get(key).map(|(account, _)| account);
+        let settings = ChainSettings::decode(read(&ChainSettings::ADDRESS).as_ref());
+        let settings = settings.ok_or(RestoreError::Malformed("its chain settings"))?;
+        let parameters = Parameters { inflation: added.inflation, settings, ..saved.parameters };
         let features = Arc::new(Features::read(&|id| new::activation(&read(id)?)));
         let history = read(&sysvar::stake_history::ID);
         let history = history.and_then(|history| bincode::deserialize(history.data()).ok()).unwrap_or_default();

@@ -97,7 +97,11 @@ impl Bank {
             timestamp: before.epoch_start_timestamp,
             slot_duration: Duration::from_nanos(self.parameters.nanoseconds_per_slot),
         };
-        clock::estimate(slot, samples, start)
+        if self.parameters.settings.clock_catches_up {
+            clock::estimate_catching_up(slot, samples, start)
+        } else {
+            clock::estimate(slot, samples, start)
+        }
     }
 
     /// Adds the parent at the front of SlotHashes.

@@ -1,6 +1,7 @@
 //! The genesis configuration. It is encoded with bincode, and the hash of those bytes identifies the chain
 //! (protocol/banks.md#genesis).
 
+use super::ChainSettings;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use solana_account::Account;
@@ -9,9 +10,9 @@ use solana_rent::Rent;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_types::{HardForks, Hash, Pubkey};
 
-/// The maximum size of a genesis in bytes: room for a dozen large programs that people bring along, and small enough to
-/// hold in memory twice.
-pub const MAX_GENESIS_BYTES: usize = 64 << 20;
+/// The maximum size of a genesis in bytes: room for more than 512 MiB of cloned accounts and programs. Every node holds
+/// its genesis in memory, and a recording stores it in one record of at most 1 GiB.
+pub const MAX_GENESIS_BYTES: usize = 768 << 20;
 
 /// Which public cluster a chain is, or none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,9 +163,15 @@ impl GenesisConfig {
     }
 
     /// The hash that identifies the chain: the SHA-256 of the encoded genesis.
+    ///
+    /// # Panics
+    /// Never: writing to a hasher cannot fail.
     #[must_use]
     pub fn hash(&self) -> Hash {
-        Hash::new_from_array(Sha256::digest(self.encode()).into())
+        // Streaming avoids a copy of what may be hundreds of megabytes.
+        let mut hasher = Sha256::new();
+        bincode::serialize_into(&mut hasher, self).expect("a genesis in memory always encodes");
+        Hash::new_from_array(hasher.finalize().into())
     }
 
     /// The shred version of the chain before any hard fork (protocol/shreds.md#version).
@@ -265,7 +272,7 @@ impl GenesisConfig {
         if lamports.try_fold(0u64, u64::checked_add).is_none() {
             return unusable("lamports (of all accounts together)", u64::MAX);
         }
-        Ok(())
+        ChainSettings::of(self).map(drop)
     }
 }
 

@@ -4,6 +4,7 @@ mod builder;
 mod config;
 mod features;
 mod programs;
+mod settings;
 
 pub use builder::{BuildError, DEFAULT_FAUCET_LAMPORTS, DEFAULT_SLOTS_PER_EPOCH, GenesisValidator, LocalnetGenesis};
 pub use config::{
@@ -12,3 +13,4 @@ pub use config::{
 };
 pub use features::{FEATURE_GATES, FeatureGate};
 pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, minimum_lamports, program_accounts};
+pub use settings::ChainSettings;

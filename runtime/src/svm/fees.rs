@@ -62,17 +62,23 @@ pub(crate) fn quote(tx: &SanitizedTransaction, features: &Features) -> Result<Qu
 }
 
 /// Checks the compute budget instructions and computes the fee. `age` returns the nonce account, if the transaction
-/// uses one, and the lamports per signature of its blockhash.
+/// uses one, and the lamports per signature of its blockhash. `compute_unit_limit` replaces the requested limit
+/// for execution, but not for the fee, as in Agave.
 pub(crate) fn check(
     tx: &SanitizedTransaction,
     features: &Features,
+    compute_unit_limit: Option<u32>,
     age: impl FnOnce() -> Result<(Option<Pubkey>, u64), TransactionError>,
 ) -> Result<Checked, TransactionError> {
     let limits = limits(tx, features)?;
     let (nonce, lamports_per_signature) = age()?;
     let fees = if lamports_per_signature == 0 { FeeDetails::default() } else { fees(tx, &limits, features) };
     let bytes = limits.loaded_accounts_bytes;
-    let limits = limits.get_compute_budget_and_limits(bytes, fees, features.deep_calls);
+    let mut limits = limits.get_compute_budget_and_limits(bytes, fees, features.deep_calls);
+    // Votes are exempt, or a low limit would halt the cluster.
+    if let Some(units) = compute_unit_limit.filter(|_| !tx.is_simple_vote_transaction()) {
+        limits.budget.compute_unit_limit = units.into();
+    }
     Ok(Checked::new(nonce, limits))
 }
 

@@ -19,7 +19,7 @@ pub(crate) use natives::native_accounts;
 pub(crate) use outcome::{Outcome, Program, written};
 pub(crate) use plain::{Plain, Transfers};
 
-use crate::precompiles;
+use crate::{genesis::ChainSettings, precompiles};
 use adapter::Lent;
 pub(crate) use agave_feature_set as gates;
 use forks::Forks;
@@ -107,6 +107,7 @@ pub(crate) struct Environment<'a> {
     pub(crate) blockhash: (Hash, u64),
     pub(crate) epoch_total_stake: u64,
     pub(crate) rent: &'a Rent,
+    pub(crate) settings: ChainSettings,
 }
 
 impl Svm {
@@ -193,6 +194,7 @@ impl Svm {
         };
         let config = TransactionProcessingConfig {
             recording_config: ExecutionRecordingConfig::new_single_setting(true),
+            log_messages_bytes_limit: environment.settings.log_messages_bytes_limit.map(|bytes| bytes as usize),
             ..TransactionProcessingConfig::default()
         };
         let checks = checks.into_iter().map(Ok).collect();
@@ -202,7 +204,7 @@ impl Svm {
         let mut balances = outcome::balances(output.balance_collector.map(|collector| collector.into_vecs()));
         let results = output.processing_results.into_iter().zip(transactions);
         results
-            .map(|(result, tx)| outcome::outcome(result, tx, balances.next().unwrap_or_default(), features))
+            .map(|(result, tx)| outcome::outcome(result, tx, balances.next().unwrap_or_default(), environment))
             .collect()
     }
 }

@@ -1,6 +1,6 @@
 //! The outcome of a transaction, extracted from the SVM's result.
 
-use super::{Cost, Features, adapter::take_back};
+use super::{Cost, Environment, adapter::take_back};
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_program_runtime::loaded_programs::ProgramCacheEntry;
 use solana_svm::{
@@ -76,11 +76,17 @@ pub(super) fn outcome(
     result: TransactionProcessingResult,
     tx: &SanitizedTransaction,
     balances: StatusMeta,
-    features: &Features,
+    environment: &Environment<'_>,
 ) -> Result<Outcome, TransactionError> {
     let processed = result?;
     let fees = processed.fee_details();
-    let cost = Cost::after(tx, features, processed.executed_units(), processed.loaded_accounts_data_size());
+    let features = environment.features;
+    let mut charged_units = processed.executed_units();
+    if environment.settings.compute_unit_limit.is_some() {
+        // The leader reserved only the requested units. Charging more could overfill its block and make it invalid.
+        charged_units = charged_units.min(Cost::before(tx, features).programs);
+    }
+    let cost = Cost::after(tx, features, charged_units, processed.loaded_accounts_data_size());
     let meta = StatusMeta {
         status: processed.status(),
         fee: fees.total_fee(),

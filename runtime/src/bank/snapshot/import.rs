@@ -189,6 +189,8 @@ fn rooted(bank: BankFile, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, 
         target_signatures_per_slot: bank.governor.target_signatures_per_slot,
         hard_forks: HardForks::default(),
         inflation: bank.inflation,
+        // Restoring the bank reads them from the imported accounts.
+        settings: crate::genesis::ChainSettings::default(),
     };
     let is_usable = |hash: &Hash| queue.age(hash).is_some_and(|age| age <= PROCESSING_AGE_MAX);
     let (mut slots, landed) = status_file::decode(statuses, &is_usable)?;

@@ -4,6 +4,7 @@ mod behaviour;
 mod first;
 mod misc;
 mod plain;
+mod settings;
 mod vote_program;
 
 use super::*;

@@ -1,0 +1,69 @@
+//! Test conveniences that change execution, and that every node must therefore take from the genesis
+//! (protocol/banks.md#genesis).
+//!
+//! They are stored in an account. The genesis keeps Agave's format that way, and snapshots and state sync carry them
+//! under the bank hash. A chain without the account follows Solana's rules.
+
+use super::{GenesisConfig, GenesisError, minimum_lamports};
+use serde::{Deserialize, Serialize};
+use solana_account::{Account, ReadableAccount};
+use solana_sdk_ids::sysvar;
+use sundog_types::Pubkey;
+
+/// The ways in which a chain departs from Solana's rules. The default changes nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ChainSettings {
+    /// Whether the Clock sysvar jumps to the voters' time after a pause, regardless of Solana's drift bound.
+    pub clock_catches_up: bool,
+    /// The compute units that every transaction except a simple vote may use, whatever it requests.
+    pub compute_unit_limit: Option<u32>,
+    /// The size at which a transaction's logs are truncated, instead of 10,000 bytes.
+    pub log_messages_bytes_limit: Option<u32>,
+}
+
+impl ChainSettings {
+    /// The address of the settings account. It has no private key and a sysvar's owner, so no transaction can create
+    /// the account or change its data.
+    pub const ADDRESS: Pubkey = Pubkey::from_str_const("SundogSettings11111111111111111111111111111");
+
+    /// The settings of a genesis.
+    ///
+    /// # Errors
+    /// If the genesis has settings that this version does not know. Ignoring them would give wrong bank hashes.
+    pub fn of(genesis: &GenesisConfig) -> Result<Self, GenesisError> {
+        Self::decode(genesis.accounts.get(&Self::ADDRESS))
+            .ok_or_else(|| GenesisError::Malformed("its chain settings need a newer version of Sundog".to_owned()))
+    }
+
+    /// The account to put into a genesis at [`Self::ADDRESS`]. The default settings need none.
+    #[must_use]
+    pub fn to_account(self) -> Option<Account> {
+        let data = self.encode();
+        let lamports = minimum_lamports(data.len());
+        let account = Account { lamports, data, owner: sysvar::ID, executable: false, rent_epoch: u64::MAX };
+        (self != Self::default()).then_some(account)
+    }
+
+    /// Reads the account at [`Self::ADDRESS`]. Returns `None` if its format is unknown.
+    pub(crate) fn decode(account: Option<&impl ReadableAccount>) -> Option<Self> {
+        // Anybody can send lamports to the address, which creates a system account there.
+        let Some(account) = account.filter(|account| sysvar::check_id(account.owner())) else {
+            return Some(Self::default());
+        };
+        let settings: Self = bincode::deserialize(account.data()).ok()?;
+        (settings.encode() == account.data()).then_some(settings)
+    }
+
+    /// Whether plain transfers may bypass the SVM. The fast path neither meters compute nor truncates logs, so it needs
+    /// limits that its longest transaction cannot reach.
+    pub(crate) fn allows_fast_transfers(self) -> bool {
+        const UNREACHABLE: u32 = 10_000;
+        let limits = [self.compute_unit_limit, self.log_messages_bytes_limit];
+        limits.into_iter().flatten().all(|limit| limit >= UNREACHABLE)
+    }
+
+    fn encode(self) -> Vec<u8> {
+        bincode::serialize(&self).expect("plain values always encode")
+    }
+}

@@ -9,7 +9,7 @@ use crate::{
     layers::{Layer, Seeded},
     stakes::{StakeHistory, Stakes},
     status_cache::{BlockStatuses, StatusCache},
-    svm::{Features, Svm, gates, native_accounts},
+    svm::{Features, LAMPORTS_PER_SIGNATURE, Svm, gates, native_accounts},
 };
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_rent::Rent;
@@ -55,7 +55,7 @@ impl Bank {
             collector: Pubkey::default(),
             tick_height: 0,
             max_tick_height: parameters.ticks_per_slot,
-            lamports_per_signature: 0,
+            lamports_per_signature: if parameters.settings.fees_from_genesis { LAMPORTS_PER_SIGNATURE } else { 0 },
             capitalization: config.capitalization(),
             transaction_count: 0,
             signature_count: 0,

@@ -20,6 +20,9 @@ pub struct ChainSettings {
     pub compute_unit_limit: Option<u32>,
     /// The size at which a transaction's logs are truncated, instead of 10,000 bytes.
     pub log_messages_bytes_limit: Option<u32>,
+    /// Whether transactions on slot 0's blockhash pay fees. In Agave they are free, and clients that ask for a finalized
+    /// blockhash get that one until the first root.
+    pub fees_from_genesis: bool,
 }
 
 impl ChainSettings {

@@ -64,6 +64,17 @@ fn the_clock_returns_to_the_present_only_if_the_genesis_says_so() {
 }
 
 #[test]
+fn the_first_blockhash_is_free_unless_the_genesis_says_otherwise() {
+    for (fees_from_genesis, fee) in [(false, 0), (true, 5_000)] {
+        let genesis = genesis_with(ChainSettings { fees_from_genesis, ..ChainSettings::default() });
+        for first_slot in [0, 1_000] {
+            let first = start(&LocalnetGenesis { first_slot, ..genesis.clone() });
+            assert_eq!(execute(&first, &[transfer()]).fee, fee);
+        }
+    }
+}
+
+#[test]
 fn the_log_limit_can_be_raised_and_lowered() {
     let is_truncated = |log_messages_bytes_limit, instructions: &[Instruction]| {
         let bank = chain(ChainSettings { log_messages_bytes_limit, ..ChainSettings::default() });
@@ -112,11 +123,10 @@ fn a_transfer_to_the_settings_address_changes_no_setting() {
 
 #[test]
 fn the_settings_format_is_frozen_and_an_unknown_one_is_refused() {
-    let settings =
-        ChainSettings { clock_catches_up: true, compute_unit_limit: Some(7), log_messages_bytes_limit: None };
+    let settings = ChainSettings { clock_catches_up: true, compute_unit_limit: Some(7), ..ChainSettings::default() };
     let mut genesis = genesis_with(settings).build().expect("a genesis");
     let data = &mut genesis.accounts.get_mut(&ChainSettings::ADDRESS).expect("the account").data;
-    assert_eq!(*data, [1, 1, 7, 0, 0, 0, 0]);
+    assert_eq!(*data, [1, 1, 7, 0, 0, 0, 0, 0]);
     data.push(1);
     assert!(GenesisConfig::decode(&genesis.encode()).is_err_and(|why| why.to_string().contains("newer version")));
 }

@@ -48,6 +48,7 @@ impl Localnet<'_> {
         command.args(["--full-snapshot-interval-slots", "5000", "--snapshot-interval-slots", "500"]);
         // All nodes share one address.
         command.args(["--tpu-max-connections-per-ipaddr-per-minute", "10000"]);
+        command.args(self.settings.log_messages_bytes_limit.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));
         if std::env::var_os("RUST_LOG").is_none() {
             command.env("RUST_LOG", LOGGED);
         }

@@ -5,7 +5,10 @@ use super::{
     interrupt::Interrupt,
     plan::{Plan, make_genesis},
 };
-use crate::accounts::{Brought, wallet};
+use crate::{
+    accounts::{Brought, Progress, wallet},
+    chain_settings, test_validator,
+};
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{
@@ -15,7 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_os::disk::files;
-use sundog_terminal::tell;
+use sundog_runtime::genesis::ChainSettings;
 
 /// How long the nodes of a killed localnet may take to notice that and end.
 const LEAVE_WAIT: Duration = Duration::from_secs(35);
@@ -112,25 +115,38 @@ pub fn continues(layout: &Layout) -> bool {
 
 /// The plan that the arguments ask for in a directory, and what its genesis gets beside that if a new one is to be made,
 /// before anything in it is changed.
-pub fn asked(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<(Plan, Option<Brought>)> {
+pub fn asked(args: &LocalnetArgs, layout: &Layout, progress: &dyn Progress) -> anyhow::Result<(Plan, Option<Brought>)> {
+    if !args.reset && test_validator::has_agave_ledger(layout) {
+        let place = layout.dir.display();
+        bail!(
+            "{place} holds an Agave ledger, which Sundog cannot continue; give --reset to replace it, or another --dir"
+        );
+    }
+    let wallet = wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref())?;
     let found = if args.reset { Found::Untried } else { Found::look(layout) };
     let plan = Plan::of(args, found.plan())?;
     if found.plan().is_some() {
         return Ok((plan, None));
     }
-    let mut brought = args.accounts.read_and_clone()?;
+    let mut brought = args.accounts.read_and_clone(progress)?;
     if !args.accounts.has_mint() {
-        brought.fund(wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref()));
+        brought.fund(wallet);
     }
     Ok((plan, Some(brought)))
 }
 
-/// Says which of the arguments ask for accounts that the localnet's genesis does not have.
-fn tell_unmet(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<()> {
+/// Checks the arguments against the genesis of an existing localnet, and names the ones that have no effect on it.
+fn check_genesis(args: &LocalnetArgs, layout: &Layout, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
     let faucet = files::read_keypair(&layout.faucet())?.pubkey();
-    let unmet = args.accounts.unmet(&files::read_genesis(&layout.genesis())?, &faucet)?;
+    let genesis = files::read_genesis(&layout.genesis())?;
+    let settings = ChainSettings::of(&genesis)?;
+    if args.agave.is_some() {
+        chain_settings::check_agave_can_join(settings)?;
+    }
+    let mut unmet = args.accounts.unmet(&genesis, &faucet)?;
+    unmet.extend(args.settings.unmet(settings));
     if !unmet.is_empty() {
-        tell(format_args!(
+        notify(&format!(
             "{} continues as it was made; without effect: {}; give --reset to start over",
             layout.dir.display(),
             unmet.join(", ")
@@ -141,16 +157,21 @@ fn tell_unmet(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<()> {
 
 /// Prepares a claimed directory for the localnet that the arguments ask for: the one that it holds, or a new one with
 /// the accounts that are `brought`.
-pub fn prepare(args: &LocalnetArgs, layout: &Layout, brought: Option<Brought>) -> anyhow::Result<Plan> {
+pub fn prepare(
+    args: &LocalnetArgs,
+    layout: &Layout,
+    brought: Option<Brought>,
+    notify: &dyn Fn(&str),
+) -> anyhow::Result<Plan> {
     let found = if args.reset { Found::Untried } else { Found::look(layout) };
-    let plan = Plan::of(args, found.plan())?;
+    let mut plan = Plan::of(args, found.plan())?;
     let place = layout.dir.display();
     match found {
         Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(
             "{place} has a different genesis ({kept}; the arguments ask for {plan}); leave out these settings to continue it, or give --reset to start over, or another --dir"
         ),
         Found::Localnet(_) => {
-            tell_unmet(args, layout)?;
+            check_genesis(args, layout, notify)?;
             files::write_json(&layout.plan(), &plan)?;
         }
         Found::Unreadable => bail!(
@@ -160,12 +181,31 @@ pub fn prepare(args: &LocalnetArgs, layout: &Layout, brought: Option<Brought>) -
             reset(layout)?;
             if args.reset {
                 let _ = fs::remove_file(layout.faucet());
+                test_validator::remove_agave_files(layout);
             }
-            make_genesis(layout, &plan, brought.unwrap_or_default())?;
+            create(args, layout, &mut plan, brought.unwrap_or_default(), notify)?;
         }
-        Found::Nothing => make_genesis(layout, &plan, brought.unwrap_or_default())?,
+        Found::Nothing => create(args, layout, &mut plan, brought.unwrap_or_default(), notify)?,
     }
+    test_validator::link_files(layout, notify);
     Ok(plan)
+}
+
+/// Decides the settings and stakes of a new localnet, and writes its genesis.
+fn create(
+    args: &LocalnetArgs,
+    layout: &Layout,
+    plan: &mut Plan,
+    mut brought: Brought,
+    notify: &dyn Fn(&str),
+) -> anyhow::Result<()> {
+    let settings = match plan.agave {
+        Some(_) => args.settings.shared_with_agave(notify),
+        None => args.settings.for_localnet(),
+    };
+    chain_settings::store(settings, &mut brought);
+    plan.fit_stakes(args, &brought, notify);
+    make_genesis(layout, plan, brought)
 }
 
 /// Removes what a localnet has created, and nothing else. If this is cut short, the next start finishes it.
@@ -205,9 +245,9 @@ mod tests {
     fn start(directory: &Path, line: &[&str]) -> Result<Vec<u64>, String> {
         let layout = Layout::new(directory);
         let args = parsed(line)?;
-        let prepared = asked(&args, &layout).and_then(|(_, brought)| {
+        let prepared = asked(&args, &layout, &crate::accounts::Console::default()).and_then(|(_, brought)| {
             let _claim = Claim::take(&layout, &Interrupt::default())?;
-            prepare(&args, &layout, brought)
+            prepare(&args, &layout, brought, &|_| ())
         });
         prepared.map(|plan| plan.stakes).map_err(|error| format!("{error:#}"))
     }

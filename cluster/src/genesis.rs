@@ -1,7 +1,10 @@
 //! `sundog genesis`.
 
-use super::accounts::{AccountArgs, Brought};
-use crate::pace;
+use super::accounts::{AccountArgs, Brought, Console};
+use crate::{
+    chain_settings::{self, ClockRule, SettingsArgs},
+    outside_stake, pace,
+};
 use anyhow::{Context as _, anyhow, bail};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
@@ -66,6 +69,8 @@ pub struct GenesisArgs {
     json: bool,
     #[command(flatten)]
     accounts: AccountArgs,
+    #[command(flatten)]
+    settings: SettingsArgs,
 }
 
 /// How much new SOL a chain pays to those who stake.
@@ -160,9 +165,15 @@ pub struct GenesisPlan {
 impl GenesisPlan {
     /// Makes the genesis, created at the current time.
     pub fn build(&self) -> anyhow::Result<GenesisConfig> {
+        self.build_with(|_| Keypair::new().pubkey())
+    }
+
+    /// The same, given the stake account of each vote account.
+    pub(crate) fn build_with(&self, stake: impl Fn(&Address) -> Address) -> anyhow::Result<GenesisConfig> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the clock is before 1970")?;
-        let genesis = self.at(i64::try_from(now.as_secs())?, |_| Keypair::new().pubkey()).build()?;
-        let (bytes, max) = (genesis.encode().len(), MAX_GENESIS_BYTES);
+        let genesis = self.at(i64::try_from(now.as_secs())?, stake).build()?;
+        let bytes = bincode::serialized_size(&genesis)?;
+        let max = MAX_GENESIS_BYTES as u64;
         if bytes > max {
             bail!("the genesis would have {bytes} bytes with these accounts, and {max} are allowed; leave out some");
         }
@@ -228,7 +239,7 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         Some(hashes) => Some(hashes),
         None => Some(pace::hashes_per_tick(slot / 64)),
     };
-    let plan = GenesisPlan {
+    let mut plan = GenesisPlan {
         founders: args.validators.iter().map(|text| founder(text)).collect::<anyhow::Result<_>>()?,
         faucet: files::read_keypair(&args.faucet)?.pubkey(),
         slot,
@@ -236,8 +247,14 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         inflation: args.inflation,
         deactivated: args.deactivated.clone(),
         hashes_per_tick,
-        brought: args.accounts.read_and_clone()?,
+        brought: args.accounts.read_and_clone(&Console::default())?,
     };
+    // Any client may join a cluster that is assembled by hand.
+    chain_settings::store(args.settings.settings(ClockRule::Solana), &mut plan.brought);
+    let own_sol = plan.founders.iter().map(|founder| founder.stake / LAMPORTS_PER_SOL).sum();
+    if let Some(warning) = outside_stake::warning(own_sol, outside_stake::sol(&plan.brought, plan.slots_per_epoch)) {
+        tell(warning);
+    }
     let genesis = match kept(args, &plan)? {
         Some(genesis) => genesis,
         None => {

@@ -15,8 +15,10 @@
 //! The node's code.
 
 mod accounts;
+mod advisories;
 mod agave;
 mod agave_node;
+mod chain_settings;
 mod cluster;
 mod control;
 mod damage;
@@ -33,6 +35,7 @@ mod node_process;
 mod nodes;
 mod notation;
 mod orders;
+mod outside_stake;
 mod own;
 mod pace;
 pub mod page;
@@ -42,6 +45,9 @@ mod ports;
 mod stage;
 mod status;
 mod terminal;
+mod test_validator;
+#[cfg(test)]
+mod tests;
 mod up;
 mod wait;
 mod watch;
@@ -54,6 +60,7 @@ pub use interrupt::Interrupt;
 pub use layout::Layout;
 pub use own::OwnLocalnet;
 pub use stage::LocalStage;
+pub use test_validator::is_called_as_test_validator;
 
 use crate::{accounts::AccountArgs, member::USUAL_DIR};
 use anyhow::Context as _;
@@ -92,13 +99,14 @@ Examples:
   sundog localnet --validators 4 --agave ~/agave/bin=2        (two validators of each client)"
 )]
 pub struct LocalnetArgs {
-    /// Where the cluster lives. Default: localnet.
+    /// Where the cluster lives. Default: localnet, or test-ledger if this program is called solana-test-validator.
     #[arg(long, short = 'l', visible_alias = "ledger", value_name = "DIR", global = true)]
     dir: Option<PathBuf>,
     /// How many validators, up to 32. Default: 3.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=32))]
     validators: Option<u16>,
-    /// Their stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, and 100 for each further one.
+    /// Their stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, and 100 for each further one, scaled up
+    /// if the genesis has other stake.
     #[arg(long, value_name = "SOL", num_args = 1..)]
     stakes: Option<Vec<String>>,
     /// Remove what DIR holds of an earlier cluster.
@@ -173,6 +181,10 @@ pub struct LocalnetArgs {
     #[command(flatten)]
     accounts: AccountArgs,
     #[command(flatten)]
+    settings: chain_settings::SettingsArgs,
+    #[arg(skip = is_called_as_test_validator())]
+    as_test_validator: bool,
+    #[command(flatten)]
     without_effect: without_effect::WithoutEffect,
     #[command(subcommand)]
     verb: Option<Verb>,
@@ -205,7 +217,8 @@ enum Verb {
 /// Runs `sundog localnet`.
 pub fn run(args: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let called = Invocation::of_this_process().in_directory(args.dir.as_deref());
-    let layout = Layout::new(&args.dir.as_deref().map_or_else(|| PathBuf::from(USUAL_DIR), invocation::meant));
+    let default_dir = if args.as_test_validator { test_validator::DIR } else { USUAL_DIR };
+    let layout = Layout::new(&args.dir.as_deref().map_or_else(|| PathBuf::from(default_dir), invocation::meant));
     let done = match (&args.verb, args.wait) {
         (None, Some(seconds)) if !args.awaited => wait::run(args, seconds, &layout, &called),
         (None, _) => up::run(args, &layout, &called, ledgers),

@@ -20,6 +20,7 @@ use sundog_os::{
     disk::{files, store::FjallStore},
     net::bound::Bound,
 };
+use sundog_runtime::genesis::ChainSettings;
 use sundog_types::Hash;
 
 /// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.
@@ -63,6 +64,8 @@ pub struct Localnet<'a> {
     program: PathBuf,
     pub ports: Ports,
     pub plan: Plan,
+    /// The execution settings in the genesis.
+    pub settings: ChainSettings,
     /// The slot and bank hash of the restart that newly started nodes wait for, if there is one.
     pub wait: Option<(u64, Hash)>,
     /// Whether the nodes have fault injection.
@@ -87,7 +90,8 @@ impl<'a> Localnet<'a> {
     /// The nodes of a plan and those that were added later; none is running yet.
     pub fn new(claim: &'a Claim<'a>, ports: Ports, plan: Plan, interrupt: &Interrupt) -> anyhow::Result<Self> {
         let layout = claim.layout;
-        let genesis_hash = files::read_genesis(&layout.genesis())?.hash().to_string();
+        let genesis = files::read_genesis(&layout.genesis())?;
+        let genesis_hash = genesis.hash().to_string();
         let cluster = Cluster { genesis_hash, faucet: "faucet.json".into(), ..Cluster::default() };
         let program = std::env::current_exe().context("the program's own file")?;
         let ((running, news, timers, record_mib), interrupt) = (Default::default(), interrupt.clone());
@@ -98,6 +102,7 @@ impl<'a> Localnet<'a> {
             program,
             ports,
             plan,
+            settings: ChainSettings::of(&genesis)?,
             wait,
             faults,
             timers,

@@ -4,13 +4,13 @@ use super::{Layout, LocalnetArgs, agave::Agave, notation};
 use crate::{
     accounts::Brought,
     genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL},
-    pace,
+    outside_stake, pace, test_validator,
 };
 use anyhow::{Context as _, anyhow, bail};
 use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 use sundog_os::disk::files;
 
 /// Stakes of the first validators in SOL; further ones get the last value.
@@ -26,6 +26,9 @@ const SLOT_MS_MIN: u64 = 20;
 pub struct Plan {
     /// The validators' stakes in SOL.
     pub stakes: Vec<u64>,
+    /// The factor by which the default stakes were scaled up, so that the same flags continue the localnet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stake_scale: Option<u64>,
     pub slot_ms: u64,
     pub slots_per_epoch: u64,
     #[serde(default)]
@@ -73,6 +76,8 @@ impl Plan {
     pub fn of(args: &LocalnetArgs, kept: Option<&Self>) -> anyhow::Result<Self> {
         let given = args.stakes.as_deref().map(notation::stakes).transpose();
         let given = given.map_err(|why| anyhow!("--stakes: {why}"))?;
+        let stake_scale = kept.and_then(|kept| kept.stake_scale);
+        let default_stake = |node: usize| STAKES[node.min(STAKES.len() - 1)].saturating_mul(stake_scale.unwrap_or(1));
         let stakes = match (given, args.validators) {
             (Some(stakes), Some(count)) if stakes.len() != usize::from(count) => {
                 bail!(
@@ -82,7 +87,7 @@ impl Plan {
             }
             (Some(stakes), _) if stakes.is_empty() => bail!("--stakes is empty; give some, such as 1000,600,400"),
             (Some(stakes), _) => stakes,
-            (None, Some(count)) => (0..usize::from(count)).map(|i| STAKES[i.min(STAKES.len() - 1)]).collect(),
+            (None, Some(count)) => (0..usize::from(count)).map(default_stake).collect(),
             (None, None) => kept.map_or_else(|| STAKES[..3].to_vec(), |kept| kept.stakes.clone()),
         };
         let agave = args.agave.clone().or_else(|| kept.and_then(|kept| kept.agave.clone()));
@@ -99,6 +104,7 @@ impl Plan {
         }
         Ok(Self {
             stakes,
+            stake_scale,
             slot_ms: slot_ms.unwrap_or_else(|| kept.map_or(400, |kept| kept.slot_ms)),
             slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
             inflation: args.inflation.or_else(|| kept.map(|kept| kept.inflation)).unwrap_or_default(),
@@ -109,6 +115,34 @@ impl Plan {
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
             untried: kept.is_none_or(|kept| kept.untried),
         })
+    }
+
+    /// Scales up the default stakes of a new localnet so that outside stake cannot halt it. Stakes that the user chose
+    /// are kept, with a warning if they are too small.
+    pub fn fit_stakes(&mut self, args: &LocalnetArgs, brought: &Brought, notify: &dyn Fn(&str)) {
+        let outside = outside_stake::sol(brought, self.slots_per_epoch);
+        if args.stakes.is_none() {
+            let default = self.total_stake();
+            let for_name = if args.as_test_validator { test_validator::STAKE_SOL.div_ceil(default) } else { 1 };
+            let for_outside = outside_stake::scale(default * for_name, outside);
+            let scale = for_name * for_outside;
+            self.stakes.iter_mut().for_each(|stake| *stake *= scale);
+            self.stake_scale = (scale > 1).then_some(scale);
+            if for_outside > 1 {
+                notify(&format!(
+                    "the genesis delegates {outside} SOL to validators that do not vote here, so the localnet's own \
+                     stake is scaled up to {} SOL; --stakes overrides this",
+                    self.total_stake()
+                ));
+            }
+        }
+        if let Some(warning) = outside_stake::warning(self.total_stake(), outside) {
+            notify(&warning);
+        }
+    }
+
+    fn total_stake(&self) -> u64 {
+        self.stakes.iter().copied().fold(0, u64::saturating_add)
     }
 
     /// Whether both plans give the same genesis.
@@ -130,12 +164,16 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         }
     };
     let mut founders = Vec::new();
+    let mut stake_accounts = BTreeMap::new();
     for (node, stake) in plan.stakes.iter().enumerate() {
         files::make_directory(&layout.node(node))?;
         let stake = stake.checked_mul(LAMPORTS_PER_SOL).context("a stake is too large")?;
         let founder = Founder { identity: Keypair::new(), vote: Keypair::new(), stake };
         files::write_keypair(&layout.of_node(node, "identity.json"), &founder.identity, true)?;
         files::write_keypair(&layout.of_node(node, "vote-account.json"), &founder.vote, true)?;
+        let stake_account = Keypair::new();
+        files::write_keypair(&layout.of_node(node, "stake-account.json"), &stake_account, true)?;
+        stake_accounts.insert(founder.vote.pubkey(), stake_account.pubkey());
         founders.push(founder);
     }
     let slot = Duration::from_millis(plan.slot_ms);
@@ -149,7 +187,7 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         hashes_per_tick: Some(pace::hashes_per_tick(slot / 64)),
         brought,
     }
-    .build()?;
+    .build_with(|vote| stake_accounts[vote])?;
     Ok(files::write_whole(&layout.genesis(), &genesis.encode())?)
 }
 

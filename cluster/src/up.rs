@@ -2,6 +2,8 @@
 
 use super::{
     Layout, Ledgers, LocalnetArgs,
+    accounts::Console,
+    advisories::Advisories,
     control::{self, PendingRequest, Request},
     directory::{self, Claim},
     hub::Hub,
@@ -42,7 +44,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         tell(format_args!("--deactivate-feature {gate} has no effect: this version has no such gate"));
     }
     // Wrong arguments are reported before anything is changed.
-    let (asked, brought) = directory::asked(args, layout)?;
+    let (asked, brought) = directory::asked(args, layout, &Console { quiet, interrupt: interrupt.clone() })?;
     for node in 0..asked.stakes.len() {
         ports.of(node)?;
     }
@@ -56,7 +58,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         (_, true) => Terminal::live(called.clone(), Arc::clone(&hub)),
         _ => Terminal::open(called.clone(), std::io::stdout()),
     }?;
-    let ran = directory::prepare(args, layout, brought).and_then(|plan| {
+    let ran = directory::prepare(args, layout, brought, &|line| terminal.warn(line)).and_then(|plan| {
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
         (localnet.faults, localnet.bind, localnet.cluster.page) = (args.faults || is_live, args.bind_address, page);
         localnet.record_mib = args.record;
@@ -68,6 +70,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
             terminal: &terminal,
             watch: Watch::of(layout, started)?,
             unwritten: false,
+            advisories: Advisories::new(localnet.settings.clock_catches_up),
             limit,
             interrupt: &interrupt,
         };
@@ -89,6 +92,7 @@ struct Session<'a> {
     hub: Arc<Hub>,
     /// Whether `cluster.json` is out of date.
     unwritten: bool,
+    advisories: Advisories,
     /// When it ends by itself, if a limit was given.
     limit: Option<Instant>,
     interrupt: &'a Interrupt,
@@ -154,6 +158,7 @@ impl Session<'_> {
             self.watch.look(&localnet.cluster, &localnet.awaited(), self.terminal);
             if self.watch.confirmed {
                 localnet.tried();
+                self.advisories.check(&localnet.cluster).iter().for_each(|line| self.terminal.warn(line));
             }
         }
     }

@@ -100,6 +100,9 @@ impl<'a> Background<'a> {
         let mut command = Command::new(env::current_exe().context("the program's own file")?);
         command.args(env::args_os().skip(1)).arg("--awaited");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        // The name that the program was called by selects its defaults.
+        #[cfg(unix)]
+        std::os::unix::process::CommandExt::arg0(&mut command, env::args_os().next().unwrap_or_default());
         // Ctrl-C in this terminal is not meant for it.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);

@@ -25,7 +25,6 @@ const RULES: &str = "all nodes keep to the rules of the protocol, or they would 
 const FLAGS: &[Flag] = &[
     flag("account-index", (1, 99), "accounts are found by program, owner and mint without an index"),
     flag("advertised-ip", (1, 1), PORTS),
-    Flag { other: "max-compute-units", ..flag("compute-unit-limit", (1, 1), RULES) },
     flag("dynamic-port-range", (1, 1), PORTS),
     flag("enable-bigtable-ledger-upload", (0, 0), BIGTABLE),
     flag("enable-rpc-bigtable-ledger-storage", (0, 0), BIGTABLE),
@@ -45,7 +44,6 @@ const FLAGS: &[Flag] = &[
     flag("gossip-port", (1, 1), PORTS),
     flag("inflation-fixed", (1, 1), "--inflation sets what stakers earn: none, pico or full"),
     flag("log", (0, 0), "every node has a log of its own; `sundog localnet logs 0` prints it"),
-    flag("log-messages-bytes-limit", (1, 1), RULES),
     flag("rpc-bigtable-app-profile-id", (1, 1), BIGTABLE),
     flag("rpc-bigtable-instance", (1, 1), BIGTABLE),
     flag("rpc-pubsub-enable-block-subscription", (0, 0), "blockSubscribe is always on"),
@@ -110,9 +108,7 @@ mod tests {
         let lines: Vec<_> = parsed(&line).expect("they are taken").without_effect.lines().collect();
         assert_eq!(lines.len(), 4, "{lines:?}");
         assert!(lines[0].starts_with("--faucet-port has no effect here: airdrops come"), "{lines:?}");
-        for same in [["--max-compute-units", "5"], ["--accountsdb-plugin-config", "a"]] {
-            assert_eq!(parsed(&same).expect("it is taken").without_effect.lines().count(), 1);
-        }
+        assert_eq!(parsed(&["--accountsdb-plugin-config", "a"]).expect("an alias").without_effect.lines().count(), 1);
         assert_eq!(parsed(&["--fast"]).expect("it has an effect").without_effect.lines().count(), 0);
     }
 }

@@ -24,6 +24,7 @@ mod spy;
 mod state_sync;
 mod stranger;
 mod sync_refusals;
+mod test_validator;
 mod towers;
 mod verbs;
 mod waited;

@@ -1,24 +1,29 @@
 //! Addresses as people give them: in base58, or as the keypair file that has them.
 
-use anyhow::bail;
+use anyhow::{Context as _, anyhow, bail};
 use solana_address::Address;
 use solana_signer::Signer as _;
 use std::path::{Path, PathBuf};
 use sundog_os::disk::files::{read_keypair, read_text};
-use sundog_terminal::invocation::meant;
+use sundog_terminal::{invocation::meant, tell};
+use yaml_rust2::YamlLoader;
 
 /// Where Solana's tools keep their settings, in the home directory.
 const SETTINGS: &str = ".config/solana/cli/config.yml";
 /// Where they keep the wallet, unless the settings name another file.
 const WALLET: &str = ".config/solana/id.json";
 /// The setting that names the wallet.
-const WALLET_KEY: &str = "keypair_path:";
+const WALLET_KEY: &str = "keypair_path";
 
 /// An address in base58, or that of a keypair file.
 pub fn address(text: &str) -> anyhow::Result<Address> {
     let text = text.trim();
     if let Ok(address) = text.parse() {
         return Ok(address);
+    }
+    if text.contains("://") {
+        // The URL may contain an API key, so it is not quoted.
+        bail!("a URL is neither an address nor a keypair file; give the cluster's URL with --url");
     }
     let path = meant(Path::new(text));
     if !path.exists() {
@@ -30,19 +35,29 @@ pub fn address(text: &str) -> anyhow::Result<Address> {
 }
 
 /// The address of the wallet that Solana's tools use by default, if there is one. `settings` names another file for
-/// their settings.
-pub fn wallet(home: Option<&Path>, settings: Option<&Path>) -> Option<Address> {
-    let settings = settings.map(meant).or_else(|| Some(home?.join(SETTINGS)));
-    let named = settings.and_then(|settings| read_text(&settings).ok()).and_then(|text| wallet_in(&text.text));
-    let path = named.or_else(|| Some(home?.join(WALLET)))?;
-    Some(read_keypair(&path).ok()?.pubkey())
+/// their settings, which must then be readable.
+pub fn wallet(home: Option<&Path>, settings: Option<&Path>) -> anyhow::Result<Option<Address>> {
+    let named = match settings {
+        Some(settings) => wallet_in(&meant(settings)).context("--config")?,
+        None => home.and_then(|home| wallet_in(&home.join(SETTINGS)).ok()?),
+    };
+    let Some(path) = named.or_else(|| Some(home?.join(WALLET))) else { return Ok(None) };
+    let keypair = read_keypair(&path);
+    if let Err(error) = &keypair
+        && settings.is_some()
+    {
+        tell(format_args!("the wallet of --config is ignored: {error}"));
+    }
+    Ok(keypair.ok().map(|keypair| keypair.pubkey()))
 }
 
-/// The wallet's file in the text of the settings, which hold one key in a line.
-fn wallet_in(settings: &str) -> Option<PathBuf> {
-    let path = settings.lines().find_map(|line| line.strip_prefix(WALLET_KEY))?.trim();
-    let path = path.trim_matches(['"', '\'']);
-    (!path.is_empty()).then(|| meant(Path::new(path)))
+/// The wallet that a settings file names.
+fn wallet_in(settings: &Path) -> anyhow::Result<Option<PathBuf>> {
+    // The parser's own message may quote the file, whose URLs can contain API keys.
+    let documents = YamlLoader::load_from_str(&read_text(settings)?.text)
+        .map_err(|error| anyhow!("{} is not valid YAML; check line {}", settings.display(), error.marker().line()))?;
+    let path = documents.first().and_then(|document| document[WALLET_KEY].as_str());
+    Ok(path.filter(|path| !path.is_empty()).map(|path| meant(Path::new(path))))
 }
 
 #[cfg(test)]
@@ -67,9 +82,32 @@ mod tests {
     }
 
     #[test]
+    fn the_settings_are_yaml_and_must_exist_if_they_are_named() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let file = directory.path().join("config.yml");
+        let refusal = || format!("{:#}", wallet(None, Some(&file)).expect_err("it is unusable"));
+        assert!(refusal().contains("does not exist"), "{}", refusal());
+        for (text, expected) in [
+            ("# keypair_path: /old\nkeypair_path: /a.json # mine\n", Some("/a.json")),
+            ("\u{FEFF}---\r\nkeypair_path: '/a #1.json' # mine\r\n", Some("/a #1.json")),
+            ("keypair_path:\n  /a#1.json\n", Some("/a#1.json")),
+            ("keypair_path: # none\n", None),
+            ("", None),
+        ] {
+            std::fs::write(&file, text).expect("written");
+            assert_eq!(wallet_in(&file).expect("YAML"), expected.map(PathBuf::from), "{text}");
+        }
+        for broken in ["json_rpc_url: 'SECRET", "SECRET: 1\nSECRET: 2"] {
+            std::fs::write(&file, broken).expect("written");
+            assert!(refusal().contains("not valid YAML") && !refusal().contains("SECRET"), "{}", refusal());
+        }
+    }
+
+    #[test]
     fn the_wallet_is_the_one_in_the_settings_of_solanas_tools_or_the_usual_one() {
         let directory = tempfile::tempdir().expect("a directory");
         let home = directory.path();
+        let wallet = |home, settings: Option<&Path>| wallet(home, settings).expect("the settings can be read");
         assert_eq!(wallet(Some(home), None), None);
         assert_eq!(wallet(None, None), None);
         let (usual, other) = (Keypair::new(), Keypair::new());

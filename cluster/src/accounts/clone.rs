@@ -1,22 +1,21 @@
 //! Accounts that are copied from a running cluster.
 
-use super::{address, dump};
+use super::{
+    address,
+    download::Download,
+    lookup_table,
+    remote::{Progress, Remote},
+};
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use solana_account::Account;
 use solana_address::Address;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
+use std::collections::{BTreeMap, BTreeSet};
+use sundog_runtime::genesis::{
+    FEATURE_GATES, GenesisConfig, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, code_address, is_active_gate,
 };
-use sundog_os::net::client::Client;
-use sundog_runtime::genesis::{FEATURE_GATES, GenesisConfig, MAX_FIRST_SLOT, code_address, is_active_gate};
 
-/// The most accounts that public clusters give in one answer.
-const ACCOUNTS_MAX: usize = 100;
-/// How long an answer may take: programs have megabytes.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The names of public clusters, and their first letters, as in Solana's tools.
 const CLUSTERS: [(&str, &str, &str); 4] = [
     ("mainnet-beta", "m", "https://api.mainnet-beta.solana.com"),
@@ -24,11 +23,6 @@ const CLUSTERS: [(&str, &str, &str); 4] = [
     ("devnet", "d", "https://api.devnet.solana.com"),
     ("localhost", "l", "http://127.0.0.1:8899"),
 ];
-
-/// The program that owns address lookup tables.
-const TABLES: Address = Address::from_str_const("AddressLookupTab1e1111111111111111111111111");
-/// Bytes of a lookup table before its addresses.
-const TABLE_HEADER: usize = 56;
 
 /// What to copy from which cluster.
 #[derive(Args, Clone, Debug, Default)]
@@ -64,41 +58,53 @@ fn slot(text: &str) -> Result<u64, String> {
 
 impl CloneArgs {
     /// The copies, and the gates that are not active there.
-    pub fn fetch(&self) -> anyhow::Result<(BTreeMap<Address, Account>, BTreeSet<Address>)> {
-        let (mut copies, mut inactive) = (BTreeMap::new(), BTreeSet::new());
-        let Some(url) = &self.url else { return Ok((copies, inactive)) };
-        let cluster = Cluster(Client::patient(&located(url), PATIENCE));
-        copies.extend(cluster.existing("--clone", &addresses(&self.accounts)?)?);
-        copies.extend(cluster.accounts(&addresses(&self.maybe_clone)?)?.into_iter().filter_map(found));
-        let programs = cluster.existing("--clone-upgradeable-program", &addresses(&self.clone_upgradeable_program)?)?;
-        for (address, program) in &programs {
-            let code = code_address(program);
-            let code = code.ok_or_else(|| {
+    pub fn fetch(&self, progress: &dyn Progress) -> anyhow::Result<(BTreeMap<Address, Account>, BTreeSet<Address>)> {
+        let Some(url) = &self.url else { return Ok(Default::default()) };
+        let accounts = addresses(&self.accounts)?;
+        let programs = addresses(&self.clone_upgradeable_program)?;
+        let tables = addresses(&self.tables)?;
+        let named = [&accounts[..], &programs, &tables, &addresses(&self.maybe_clone)?].concat();
+        let gates: Vec<Address> = FEATURE_GATES.iter().filter(|_| self.clone_feature_set).map(|gate| gate.id).collect();
+        if named.is_empty() && gates.is_empty() {
+            return Ok(Default::default());
+        }
+
+        // Rate limits count calls, so all flags share two rounds: the named accounts, then the ones they refer to.
+        let mut download = Download::new(Remote::new(&located(url), progress)?, MAX_GENESIS_BYTES);
+        download.fetch(&[&named[..], &gates].concat())?;
+        for address in &accounts {
+            download.required("--clone", address)?;
+        }
+        let mut referenced = Vec::new();
+        for address in &programs {
+            let code = code_address(download.required("--clone-upgradeable-program", address)?);
+            referenced.push(code.ok_or_else(|| {
                 anyhow!("--clone-upgradeable-program {address}: it is not an upgradeable program; copy it with --clone")
-            })?;
-            copies.extend(cluster.existing("--clone-upgradeable-program", &[code])?);
+            })?);
         }
-        copies.extend(programs);
-        for (address, table) in cluster.existing("--deep-clone-address-lookup-table", &addresses(&self.tables)?)? {
-            let listed = listed(&table);
-            let listed = listed.ok_or_else(|| anyhow!("{address} is no address lookup table; copy it with --clone"))?;
-            copies.extend(cluster.accounts(&listed)?.into_iter().filter_map(found));
-            copies.insert(address, table);
+        for address in &tables {
+            let entries = lookup_table::entries(download.required("--deep-clone-address-lookup-table", address)?);
+            referenced
+                .extend(entries.ok_or_else(|| anyhow!("{address} is no address lookup table; copy it with --clone"))?);
         }
-        if self.clone_feature_set {
-            let gates: Vec<Address> = FEATURE_GATES.iter().map(|gate| gate.id).collect();
-            let gates = cluster.accounts(&gates)?.into_iter();
-            inactive.extend(gates.filter(|(_, gate)| !gate.as_ref().is_some_and(is_active_gate)).map(|(id, _)| id));
+        download.fetch(&referenced)?;
+        for code in &referenced[..programs.len()] {
+            download.required("--clone-upgradeable-program", code)?;
         }
+
+        let mut found = download.accounts;
+        let inactive = gates.into_iter().filter(|id| !found.get(id).is_some_and(is_active_gate)).collect();
+        let copies = named.iter().chain(&referenced).filter_map(|address| found.remove_entry(address)).collect();
         Ok((copies, inactive))
     }
 
     /// The slot at which the chain is to begin, if it was given. Without a number the cluster is asked.
-    pub fn first_slot(&self) -> anyhow::Result<Option<u64>> {
+    pub fn first_slot(&self, progress: &dyn Progress) -> anyhow::Result<Option<u64>> {
         match (self.warp_slot, &self.url) {
             (Some(None), Some(url)) => {
-                let reached = Client::patient(&located(url), PATIENCE).slot("finalized").context("--url")?;
-                Ok(Some(reached))
+                let reached =
+                    Remote::new(&located(url), progress)?.call("getSlot", &json!([{"commitment": "finalized"}]))?;
+                reached.as_u64().map(Some).context("the cluster at --url returned no slot; give --warp-slot a number")
             }
             (Some(None), None) => {
                 bail!("--warp-slot without a slot takes that of another cluster; give its --url, or a slot")
@@ -131,16 +137,6 @@ fn addresses(given: &[String]) -> anyhow::Result<Vec<Address>> {
     given.iter().map(|text| address(text)).collect()
 }
 
-/// The addresses in a lookup table, if the account is one.
-fn listed(table: &Account) -> Option<Vec<Address>> {
-    let addresses = table.data.get(TABLE_HEADER..).filter(|_| table.owner == TABLES)?;
-    Some(addresses.as_chunks().0.iter().map(|bytes| Address::new_from_array(*bytes)).collect())
-}
-
-fn found((address, account): (Address, Option<Account>)) -> Option<(Address, Account)> {
-    Some((address, account?))
-}
-
 /// The URL that a name or an address without `http://` stands for.
 fn located(url: &str) -> String {
     let url = url.trim();
@@ -152,54 +148,9 @@ fn located(url: &str) -> String {
     }
 }
 
-/// A cluster that is asked for accounts.
-struct Cluster(Client);
-
-impl Cluster {
-    /// Accounts, with `None` for those that do not exist.
-    fn accounts(&self, addresses: &[Address]) -> anyhow::Result<Vec<(Address, Option<Account>)>> {
-        let mut accounts = Vec::with_capacity(addresses.len());
-        for some in addresses.chunks(ACCOUNTS_MAX) {
-            let names: Vec<String> = some.iter().map(ToString::to_string).collect();
-            let how = json!({"encoding": "base64+zstd", "commitment": "confirmed"});
-            let mut answer = self.0.call("getMultipleAccounts", &json!([names, how])).context("--url")?;
-            let Value::Array(values) = answer["value"].take() else { bail!("--url: its answer has no accounts") };
-            if values.len() != some.len() {
-                bail!("--url: it answers with {} accounts, and was asked for {}", values.len(), some.len());
-            }
-            for (address, value) in some.iter().zip(values) {
-                let account = if value.is_null() { None } else { Some(dump::decode(value)) };
-                let account =
-                    account.transpose().map_err(|why| anyhow!("account {address} cannot be copied: {why}"))?;
-                accounts.push((*address, account));
-            }
-        }
-        Ok(accounts)
-    }
-
-    /// Accounts that have to exist.
-    fn existing(&self, flag: &str, addresses: &[Address]) -> anyhow::Result<Vec<(Address, Account)>> {
-        let all = self.accounts(addresses)?.into_iter();
-        let exists = |(address, account): (Address, Option<Account>)| {
-            let absent = || anyhow!("{flag} {address}: that cluster has no such account; check address and --url");
-            Ok((address, account.ok_or_else(absent)?))
-        };
-        all.map(exists).collect()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_lookup_table_names_its_addresses_after_its_header() {
-        let address = Address::new_from_array([9; 32]);
-        let data = [&[1; TABLE_HEADER][..], address.as_ref(), address.as_ref()].concat();
-        let table = Account { data, owner: TABLES, ..Account::default() };
-        assert_eq!(listed(&table), Some(vec![address, address]));
-        assert_eq!(listed(&Account { owner: address, ..table }), None);
-    }
 
     #[test]
     fn a_cluster_is_named_as_in_solanas_tools() {

@@ -19,7 +19,11 @@ pub fn read(path: &Path) -> anyhow::Result<(Option<Address>, Account)> {
     parse(&bytes).map_err(|why| anyhow!("{} does not hold an account: {why}", path.display()))
 }
 
-fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
+fn parse_json(bytes: &[u8]) -> Result<Value, String> {
+    // Most files are plain UTF-8, and converting megabytes of text takes longer than parsing them.
+    if let Ok(value) = serde_json::from_slice(bytes) {
+        return Ok(value);
+    }
     let Text { text, unread } = Text::decode(bytes);
     if !unread.is_empty() {
         return Err(format!("it is not text; {WRITE}"));
@@ -27,7 +31,11 @@ fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
     if text.trim().is_empty() {
         return Err(format!("it is empty; {WRITE}"));
     }
-    let mut value: Value = serde_json::from_str(&text).map_err(|why| format!("it is not JSON ({why}); {WRITE}"))?;
+    serde_json::from_str(&text).map_err(|why| format!("it is not JSON ({why}); {WRITE}"))
+}
+
+fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
+    let mut value = parse_json(bytes)?;
     let address = match value.get("pubkey").and_then(Value::as_str) {
         Some(text) => Some(text.trim().parse().map_err(|_| format!("its `pubkey`, `{text}`, is not an address"))?),
         None => None,
@@ -39,6 +47,9 @@ fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
 
 /// An account in the JSON of JSON-RPC.
 pub fn decode(mut value: Value) -> Result<Account, String> {
+    if !value.is_object() {
+        return Err("it is not a JSON object".to_owned());
+    }
     // Programs that keep numbers as floating point, such as those in JavaScript, round the usual value up, beyond what
     // the field can hold.
     if value["rentEpoch"].as_u64().is_none() {

@@ -2,10 +2,18 @@
 
 mod address;
 mod clone;
+mod download;
 mod dump;
+mod endpoint;
+mod lookup_table;
 mod program;
+mod remote;
 
 pub use address::{address, wallet};
+pub use dump::decode;
+pub use remote::{Console, Progress};
+#[cfg(test)]
+pub use {download::Download, lookup_table::tests::table, remote::Remote};
 
 use super::genesis::lamports;
 use anyhow::{Context as _, anyhow, bail};
@@ -16,7 +24,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
 };
-use sundog_runtime::genesis::{GenesisConfig, deployed_in_slot_zero, minimum_lamports};
+use sundog_runtime::genesis::{GenesisConfig, deployed_in_slot_zero};
 use sundog_terminal::{invocation::meant, tell};
 
 /// What the mint has at the start: 500,000,000 SOL, as with `solana-test-validator`.
@@ -96,15 +104,16 @@ impl AccountArgs {
     }
 
     /// The same with what is copied from another cluster.
-    pub fn read_and_clone(&self) -> anyhow::Result<Brought> {
+    pub fn read_and_clone(&self, progress: &dyn Progress) -> anyhow::Result<Brought> {
         let mut brought = self.read()?;
-        let (accounts, deactivated) = self.cloned.fetch()?;
+        let (accounts, deactivated) = self.cloned.fetch(progress)?;
         // Accounts from files were made for this chain, and go before copies.
         for (address, account) in accounts {
             brought.accounts.entry(address).or_insert(account);
         }
         brought.deactivated = deactivated;
-        brought.first_slot = self.cloned.first_slot()?.unwrap_or_default();
+        brought.first_slot = self.cloned.first_slot(progress)?.unwrap_or_default();
+        brought.backdate_tables();
         brought.settle()?;
         Ok(brought)
     }
@@ -118,7 +127,8 @@ impl AccountArgs {
     pub fn unmet(&self, genesis: &GenesisConfig, faucet: &Address) -> anyhow::Result<Vec<String>> {
         let has = |(address, account): (&Address, &Account)| genesis.accounts.get(address) == Some(account);
         let part = |flag: &str, args: Self| {
-            let brought = args.read()?;
+            let mut brought = Brought { first_slot: genesis.first_slot, ..args.read()? };
+            brought.backdate_tables();
             anyhow::Ok((!brought.accounts.iter().all(has)).then(|| flag.to_owned()))
         };
         let parts = [
@@ -144,7 +154,14 @@ impl Brought {
         }
     }
 
-    /// Makes the accounts fit for a new chain: programs are deployed in slot 0, and each account can pay for itself.
+    fn backdate_tables(&mut self) {
+        for account in self.accounts.values_mut() {
+            lookup_table::backdate(account, self.first_slot);
+        }
+    }
+
+    /// Makes the accounts fit for a new chain: programs are deployed in slot 0. Balances never change, because tests use
+    /// underfunded accounts on purpose.
     fn settle(&mut self) -> anyhow::Result<()> {
         let own = |account: &Account| CHAINS_OWN.contains(&account.owner);
         for (address, _) in self.accounts.extract_if(.., |_, account| own(account)) {
@@ -155,13 +172,14 @@ impl Brought {
                 bail!("account {address} has more than {ACCOUNT_BYTES_MAX} bytes, the most that a chain takes");
             }
             deployed_in_slot_zero(account);
-            let minimum = minimum_lamports(account.data.len());
-            if account.lamports < minimum {
-                tell(format_args!(
-                    "account {address} has {} lamports, too few for its size; it starts with {minimum}",
-                    account.lamports
-                ));
-                account.lamports = minimum;
+            if account.lamports == 0 {
+                if !account.data.is_empty() {
+                    tell(format_args!(
+                        "account {address} has no lamports, so it will not exist; fund it to load its data"
+                    ));
+                }
+                // The empty entry still takes precedence over a clone and over the wallet's funding.
+                *account = Account::default();
             }
         }
         Ok(())
@@ -260,12 +278,16 @@ mod tests {
     }
 
     #[test]
-    fn an_account_starts_with_what_its_size_takes_and_a_chains_own_ones_are_left_out() {
+    fn an_account_keeps_its_lamports_and_a_chains_own_ones_are_left_out() {
         let mut brought = Brought::default();
         let address = Address::new_from_array([3; 32]);
         brought.accounts.insert(address, Account { lamports: 1, data: vec![0; 10], ..Account::default() });
         brought.settle().expect("it is small");
-        assert_eq!(brought.accounts[&address].lamports, minimum_lamports(10));
+        assert_eq!(brought.accounts[&address].lamports, 1);
+        brought.accounts.insert(address, Account { data: vec![0; 10], ..Account::default() });
+        brought.settle().expect("it is small");
+        brought.fund(Some(address));
+        assert_eq!(brought.accounts[&address], Account::default());
         brought.accounts.insert(address, Account { data: vec![0; ACCOUNT_BYTES_MAX + 1], ..Account::default() });
         assert!(brought.settle().is_err_and(|why| why.to_string().contains("the most that a chain takes")));
         brought.accounts.insert(address, Account { owner: CHAINS_OWN[0], ..Account::default() });

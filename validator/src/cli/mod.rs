@@ -15,7 +15,7 @@ mod votes;
 
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
-use std::process::ExitCode;
+use std::{ffi::OsString, process::ExitCode};
 use sundog_cluster::{LocalnetArgs, genesis, monitor};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
@@ -71,9 +71,20 @@ fn limit_cpu() -> anyhow::Result<()> {
     }
 }
 
+/// The command line. Under the name `solana-test-validator` the `localnet` subcommand is implied. Explicit subcommands
+/// still work, because a localnet may start its nodes under that name.
+fn arguments() -> Vec<OsString> {
+    let mut arguments: Vec<OsString> = std::env::args_os().collect();
+    let has_subcommand = arguments.get(1).and_then(|word| word.to_str()).is_some_and(Command::has_subcommand);
+    if sundog_cluster::is_called_as_test_validator() && !has_subcommand {
+        arguments.insert(1, "localnet".into());
+    }
+    arguments
+}
+
 /// Runs the command that the arguments name.
 pub fn main() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = Cli::parse_from(arguments());
     let done = limit_cpu().and_then(|()| match cli.command {
         Command::Localnet(args) => sundog_cluster::run(&args, &ledger::restart::NodeLedgers),
         Command::Monitor(args) => monitor::run(&args),

@@ -1,0 +1,225 @@
+//! JSON-RPC calls to the cluster that accounts are cloned from, with retries for rate limits and outages.
+
+use super::endpoint::Endpoint;
+use crate::Interrupt;
+use anyhow::{bail, ensure};
+use serde_json::{Value, json};
+use std::{
+    env, fmt,
+    io::ErrorKind,
+    time::{Duration, Instant, SystemTime},
+};
+use sundog_terminal::tell;
+use ureq::{
+    http::StatusCode,
+    tls::{Certificate, RootCerts, TlsConfig},
+};
+
+/// How long one response may take: programs have megabytes.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The largest response. The caller splits a batch that exceeds it.
+const RESPONSE_BYTES_MAX: u64 = 256 << 20;
+/// How much of a server's error message is printed.
+const MESSAGE_CHARS_MAX: usize = 300;
+/// Retries of one call, as in Agave's client.
+const RETRIES_MAX: u32 = 5;
+/// The first delay if the server names none. It doubles with each retry.
+const BACKOFF: Duration = Duration::from_millis(500);
+/// A longer `Retry-After` means an exhausted quota, which is not worth waiting for.
+const DELAY_MAX: Duration = Duration::from_secs(120);
+/// JSON-RPC errors that pass by themselves: a rate limit reported with HTTP 200, and a node that is behind.
+const TRANSIENT_CODES: [i64; 2] = [429, -32_005];
+
+/// How cloning reports to the user and waits.
+pub trait Progress {
+    /// Reports a routine step.
+    fn step(&self, line: &str);
+    /// Reports a failed call, and waits before its retry.
+    fn back_off(&self, line: &str, delay: Duration);
+    fn is_interrupted(&self) -> bool;
+}
+
+/// Progress on standard error.
+#[derive(Default)]
+pub struct Console {
+    pub quiet: bool,
+    pub interrupt: Interrupt,
+}
+
+impl Progress for Console {
+    fn step(&self, line: &str) {
+        if !self.quiet {
+            tell(line);
+        }
+    }
+
+    fn back_off(&self, line: &str, delay: Duration) {
+        tell(line);
+        let started = Instant::now();
+        while started.elapsed() < delay && !self.is_interrupted() {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.interrupt.is_asked()
+    }
+}
+
+/// A failed call. Its message contains no secret.
+#[derive(Debug)]
+pub struct Failure {
+    message: String,
+    pub recovery: Recovery,
+}
+
+/// What may make a failed call succeed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    /// Repeating it, after the server's delay if it named one.
+    Retry(Option<Duration>),
+    SmallerBatch,
+    Nothing,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// A cluster to clone from.
+pub struct Remote<'a> {
+    pub endpoint: Endpoint,
+    pub progress: &'a dyn Progress,
+    agent: ureq::Agent,
+}
+
+impl<'a> Remote<'a> {
+    pub fn new(url: &str, progress: &'a dyn Progress) -> anyhow::Result<Self> {
+        let endpoint = Endpoint::parse(url)?;
+        let roots = if endpoint.is_https() { trusted_roots()? } else { RootCerts::WebPki };
+        let config = ureq::Agent::config_builder()
+            .timeout_global(Some(TIMEOUT))
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .tls_config(TlsConfig::builder().root_certs(roots).build());
+        Ok(Self { endpoint, progress, agent: config.build().into() })
+    }
+
+    /// Calls a method. An error that was not retried is a [`Failure`].
+    pub fn call(&self, method: &str, params: &Value) -> anyhow::Result<Value> {
+        let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).to_string();
+        let mut retries = 0;
+        loop {
+            ensure!(!self.progress.is_interrupted(), "cloning was interrupted");
+            let failure = match self.attempt(&request) {
+                Ok(result) => return Ok(result),
+                Err(failure) => failure,
+            };
+            let Recovery::Retry(delay) = failure.recovery else { return Err(failure.into()) };
+            let delay = delay.unwrap_or(BACKOFF * 2_u32.pow(retries));
+            let seconds = delay.as_secs_f64();
+            if delay > DELAY_MAX {
+                bail!("{failure} and asks to wait {seconds:.0} s; try again later, or use another --url");
+            }
+            if retries == RETRIES_MAX {
+                bail!("{failure}, even after {RETRIES_MAX} retries; try again later, or use another --url");
+            }
+            retries += 1;
+            self.progress.back_off(&format!("{failure}; retry {retries} of {RETRIES_MAX} in {seconds:.1} s"), delay);
+        }
+    }
+
+    fn attempt(&self, body: &str) -> Result<Value, Failure> {
+        let mut request = self.agent.post(self.endpoint.target()).content_type("application/json");
+        if let Some(credentials) = self.endpoint.credentials() {
+            request = request.header("authorization", format!("Basic {credentials}"));
+        }
+        let mut response = request.send(body).map_err(|error| self.transport_failure(&error))?;
+        let bytes = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec();
+        let bytes = bytes.map_err(|error| self.transport_failure(&error))?;
+        let mut reply: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+        if response.status().is_success() && !reply["result"].is_null() {
+            return Ok(reply["result"].take());
+        }
+        let header = response.headers().get("retry-after").and_then(|value| value.to_str().ok());
+        let delay = header.and_then(|value| retry_after(value, SystemTime::now()));
+        Err(self.refusal(response.status(), &reply["error"], delay))
+    }
+
+    fn refusal(&self, status: StatusCode, error: &Value, delay: Option<Duration>) -> Failure {
+        let is_transient = error["code"].as_i64().is_some_and(|code| TRANSIENT_CODES.contains(&code));
+        let (recovery, remedy) = match status.as_u16() {
+            429 | 500..=599 => (Recovery::Retry(delay), ""),
+            200 if is_transient => (Recovery::Retry(delay), ""),
+            413 => (Recovery::SmallerBatch, "; use another --url"),
+            401 | 403 => (Recovery::Nothing, "; check the API key or password in --url"),
+            300..=399 => (Recovery::Nothing, "; give the URL that it redirects to"),
+            _ => (Recovery::Nothing, "; check that --url is a Solana JSON-RPC endpoint"),
+        };
+        let detail = match error["message"].as_str() {
+            Some(message) => format!(" ({})", self.quote(message)),
+            None if status.is_success() => " without a JSON-RPC result".to_owned(),
+            None => String::new(),
+        };
+        Failure { message: format!("{} returned HTTP {status}{detail}{remedy}", self.endpoint), recovery }
+    }
+
+    fn transport_failure(&self, error: &ureq::Error) -> Failure {
+        let cause = self.quote(&error.to_string());
+        let dropped = [ErrorKind::ConnectionReset, ErrorKind::UnexpectedEof, ErrorKind::BrokenPipe];
+        let (recovery, remedy) = match error {
+            ureq::Error::BodyExceedsLimit(_) => (Recovery::SmallerBatch, "; use another --url"),
+            ureq::Error::Io(error) if dropped.contains(&error.kind()) => (Recovery::Retry(None), ""),
+            _ if cause.contains("certificate") => (Recovery::Nothing, "; set SSL_CERT_FILE to trust a private CA"),
+            _ => (Recovery::Nothing, "; check --url and the network"),
+        };
+        Failure { message: format!("the request to {} failed ({cause}){remedy}", self.endpoint), recovery }
+    }
+
+    /// Makes foreign text safe to print.
+    pub fn quote(&self, text: &str) -> String {
+        self.endpoint.redact(text).chars().filter(|c| !c.is_control()).take(MESSAGE_CHARS_MAX).collect()
+    }
+}
+
+/// Parses a `Retry-After` header: seconds, or an HTTP date.
+fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
+    if let Ok(seconds) = value.parse() {
+        return Some(Duration::from_secs(seconds));
+    }
+    httpdate::parse_http_date(value).ok()?.duration_since(now).ok()
+}
+
+/// The certificates that OpenSSL's variables name, or else the built-in Mozilla roots.
+fn trusted_roots() -> anyhow::Result<RootCerts> {
+    let is_set = |name: &&str| env::var_os(name).is_some_and(|value| !value.is_empty());
+    let Some(variable) = ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().find(is_set) else {
+        return Ok(RootCerts::WebPki);
+    };
+    let loaded = rustls_native_certs::load_native_certs();
+    if loaded.certs.is_empty() {
+        let cause = loaded.errors.first().map(|error| format!(" ({error})")).unwrap_or_default();
+        bail!("{variable} provides no certificate{cause}; point it at PEM text without a byte order mark, or unset it");
+    }
+    let certificates: Vec<_> = loaded.certs.iter().map(|der| Certificate::from_der(der).to_owned()).collect();
+    Ok(RootCerts::new_with_certs(&certificates))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_future_date() {
+        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(10);
+        assert_eq!(retry_after("7", now), Some(Duration::from_secs(7)));
+        assert_eq!(retry_after("Thu, 01 Jan 1970 00:00:30 GMT", now), Some(Duration::from_secs(20)));
+        for useless in ["Thu, 01 Jan 1970 00:00:01 GMT", "-1", "soon"] {
+            assert_eq!(retry_after(useless, now), None);
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! The flags that change how every node executes. They are stored in the genesis.
+
+use crate::accounts::Brought;
+use anyhow::ensure;
+use clap::{Args, ValueEnum};
+use sundog_runtime::genesis::ChainSettings;
+
+/// How the Clock sysvar behaves after a pause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ClockRule {
+    /// Return to the present within a few slots.
+    Wall,
+    /// Keep Solana's drift bound, which Agave nodes need.
+    Solana,
+}
+
+/// Execution settings of a new chain.
+#[derive(Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Execution, on every node")]
+pub struct SettingsArgs {
+    /// How the Clock sysvar behaves after a stop or a sleep. Default: wall for a localnet without --agave, else solana.
+    #[arg(long, value_enum, value_name = "RULE")]
+    clock: Option<ClockRule>,
+    /// Give every transaction this many compute units, whatever it requests.
+    #[arg(long, alias = "max-compute-units", value_name = "UNITS", value_parser = limit)]
+    #[arg(overrides_with = "compute_unit_limit")]
+    compute_unit_limit: Option<u32>,
+    /// Truncate a transaction's logs at this size. Default: 10,000.
+    #[arg(long, value_name = "BYTES", value_parser = limit, overrides_with = "log_messages_bytes_limit")]
+    log_messages_bytes_limit: Option<u32>,
+}
+
+/// Parses a limit. Scripts pass huge numbers to mean "unlimited", so those saturate.
+fn limit(text: &str) -> Result<u32, &'static str> {
+    let number: u64 = text.trim().replace('_', "").parse().map_err(|_| "give a whole number, such as 1400000")?;
+    Ok(u32::try_from(number).unwrap_or(u32::MAX))
+}
+
+impl SettingsArgs {
+    /// The settings that the flags ask for.
+    pub fn settings(&self, default_clock: ClockRule) -> ChainSettings {
+        let mut settings = ChainSettings::default();
+        settings.clock_catches_up = self.clock.unwrap_or(default_clock) == ClockRule::Wall;
+        settings.compute_unit_limit = self.compute_unit_limit;
+        settings.log_messages_bytes_limit = self.log_messages_bytes_limit;
+        settings
+    }
+
+    /// The settings of a localnet without Agave nodes.
+    pub fn for_localnet(&self) -> ChainSettings {
+        let mut settings = self.settings(ClockRule::Wall);
+        // Tests begin before the first root, and expect an underfunded payer to fail.
+        settings.fees_from_genesis = true;
+        settings
+    }
+
+    /// The settings of a chain shared with Agave, which would compute other bank hashes under some of them.
+    pub fn shared_with_agave(&self, notify: &dyn Fn(&str)) -> ChainSettings {
+        let mut settings = self.settings(ClockRule::Solana);
+        settings.clock_catches_up = false;
+        notify("with --agave the Clock sysvar keeps Solana's drift rule, so it lags after a stop or a sleep");
+        if settings.compute_unit_limit.take().is_some() {
+            notify("--compute-unit-limit has no effect with --agave: agave-validator has no such setting");
+        }
+        settings
+    }
+
+    /// The flags that differ from the settings of an existing chain.
+    pub fn unmet(&self, kept: ChainSettings) -> impl Iterator<Item = String> {
+        let differs = |asked: Option<u32>, kept| asked.is_some() && asked != kept;
+        let flags = [
+            ("--clock", self.clock.is_some_and(|rule| (rule == ClockRule::Wall) != kept.clock_catches_up)),
+            ("--compute-unit-limit", differs(self.compute_unit_limit, kept.compute_unit_limit)),
+            ("--log-messages-bytes-limit", differs(self.log_messages_bytes_limit, kept.log_messages_bytes_limit)),
+        ];
+        flags.into_iter().filter(|(_, is_unmet)| *is_unmet).map(|(flag, _)| flag.to_owned())
+    }
+}
+
+/// Adds the settings to the accounts of a new genesis.
+pub fn store(settings: ChainSettings, brought: &mut Brought) {
+    brought.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
+}
+
+/// Refuses to add Agave nodes to an existing chain that they would diverge from.
+pub fn check_agave_can_join(settings: ChainSettings) -> anyhow::Result<()> {
+    ensure!(
+        !settings.clock_catches_up && settings.compute_unit_limit.is_none(),
+        "Agave cannot replay this localnet, which was created with --clock wall (the default) or --compute-unit-limit; \
+         add --reset to start over with --agave"
+    );
+    Ok(())
+}

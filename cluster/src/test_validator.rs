@@ -1,0 +1,62 @@
+//! What scripts for `solana-test-validator` expect: its name, its defaults, and the files in its ledger directory.
+
+use crate::Layout;
+use std::{env, fs, io, path::Path};
+
+const NAME: &str = "solana-test-validator";
+/// Its default ledger directory.
+pub const DIR: &str = "test-ledger";
+/// The stake of its one validator.
+pub const STAKE_SOL: u64 = 1_000_000;
+
+const LOG: &str = "validator.log";
+/// Its files, and their counterparts in a localnet. Links stay correct across resets and log rotation.
+const LINKS: [(&str, &str); 5] = [
+    ("validator-keypair.json", "node-0/identity.json"),
+    ("vote-account-keypair.json", "node-0/vote-account.json"),
+    ("stake-account-keypair.json", "node-0/stake-account.json"),
+    ("faucet-keypair.json", "faucet.json"),
+    (LOG, "node-0/validator.log"),
+];
+
+/// Whether this program was started through a link or copy named `solana-test-validator`.
+pub fn is_called_as_test_validator() -> bool {
+    env::args_os().next().is_some_and(|program| Path::new(&program).file_stem().is_some_and(|name| name == NAME))
+}
+
+/// Whether a directory holds a ledger that Agave's test validator wrote.
+pub fn has_agave_ledger(layout: &Layout) -> bool {
+    layout.dir.join("rocksdb").is_dir() && layout.genesis().exists() && !layout.plan().exists()
+}
+
+/// Removes the keys and the log link of Agave's test validator, as its own `--reset` does.
+pub fn remove_agave_files(layout: &Layout) {
+    if layout.dir.join("rocksdb").is_dir() {
+        for (name, _) in LINKS {
+            // `link_files` reports a file that stays.
+            let _ = fs::remove_file(layout.dir.join(name));
+        }
+    }
+}
+
+/// Creates the missing links. An existing file is never replaced, since it may be somebody's key.
+pub fn link_files(layout: &Layout, notify: &dyn Fn(&str)) {
+    for (name, target) in LINKS {
+        let path = layout.dir.join(name);
+        // Older releases did not keep the stake account's key. The log appears when the node starts.
+        let has_target = name == LOG || layout.dir.join(target).exists();
+        if !has_target || fs::read_link(&path).is_ok_and(|existing| existing == Path::new(target)) {
+            continue;
+        }
+        if let Err(error) = symlink(target, &path) {
+            notify(&format!("{} cannot be linked to {target} ({error}); use that file instead", path.display()));
+        }
+    }
+}
+
+fn symlink(target: &str, path: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    return std::os::unix::fs::symlink(target, path);
+    #[cfg(windows)]
+    return std::os::windows::fs::symlink_file(target, path);
+}

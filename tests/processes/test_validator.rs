@@ -1,0 +1,99 @@
+//! What scripts for `solana-test-validator` rely on and only a process can show: its name and its environment.
+
+use super::program::{program, until};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use rustls::{ServerConfig, ServerConnection, StreamOwned, pki_types::PrivateKeyDer};
+use serde_json::{Value, json};
+use solana_signer::Signer as _;
+use solana_stake_interface::instruction::deactivate_stake;
+use solana_transaction::Transaction;
+use std::{
+    fs,
+    io::{self, Write as _},
+    net::TcpListener,
+    process::{Command, Output},
+    sync::Arc,
+};
+use sundog_os::{disk::files::read_keypair, net::client::Client};
+
+/// A directory with a link named `solana-test-validator`.
+struct Project(tempfile::TempDir);
+
+impl Project {
+    fn new() -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        let program = program().canonicalize().expect("it exists");
+        std::os::unix::fs::symlink(program, directory.path().join("solana-test-validator")).expect("a link");
+        Self(directory)
+    }
+
+    fn run(&self, arguments: &[&str]) -> Output {
+        let mut command = Command::new(self.0.path().join("solana-test-validator"));
+        command.current_dir(self.0.path()).env("SSL_CERT_FILE", "ca.pem").env_remove("SSL_CERT_DIR");
+        command.args(arguments).output().expect("it starts")
+    }
+}
+
+impl Drop for Project {
+    fn drop(&mut self) {
+        self.run(&["down"]);
+    }
+}
+
+#[test]
+fn a_link_runs_in_test_ledger_with_usable_keys_and_warns_before_stake_halts_it() -> anyhow::Result<()> {
+    let project = Project::new();
+    let started = project.run(&["--reset", "--quiet", "--rpc-port=0", "--validators=1", "--wait=120"]);
+    assert!(started.status.success(), "{started:?}");
+    let ledger = project.0.path().join("test-ledger");
+    let text = |name: &str| fs::read_to_string(ledger.join(name)).expect("a file");
+    let cluster: Value = serde_json::from_str(&text("cluster.json"))?;
+    let identity = read_keypair(&ledger.join("validator-keypair.json"))?;
+    assert_eq!(cluster["nodes"][0]["identity"], identity.pubkey().to_string());
+    assert_eq!(cluster["nodes"][0]["stake"], 1_000_000);
+    assert!(text("validator.log").contains("validator started"));
+    assert!(!text("localnet.log").contains("warning"));
+
+    let client = Client::new(cluster["nodes"][0]["rpc"].as_str().expect("a URL"));
+    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
+    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse()?;
+    let stake = read_keypair(&ledger.join("stake-account-keypair.json"))?;
+    let deactivate = [deactivate_stake(&stake.pubkey(), &stake.pubkey())];
+    let signed =
+        Transaction::new_signed_with_payer(&deactivate, Some(&identity.pubkey()), &[&identity, &stake], blockhash);
+    let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
+    client.call("sendTransaction", &json!([BASE64_STANDARD.encode(bincode::serialize(&signed)?), config]))?;
+    until("the localnet warns", || text("localnet.log").contains("and 0 SOL to those that do"));
+    Ok(())
+}
+
+#[test]
+fn cloning_trusts_the_certificates_in_ssl_cert_file() -> anyhow::Result<()> {
+    let trusted = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+    let other = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+    let key = PrivateKeyDer::Pkcs8(trusted.signing_key.serialize_der().into());
+    let config =
+        ServerConfig::builder().with_no_client_auth().with_single_cert(vec![trusted.cert.der().clone()], key)?;
+    let config = Arc::new(config);
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let url = format!("https://{}/SECRET", listener.local_addr()?);
+    std::thread::spawn(move || {
+        for socket in listener.incoming().flatten() {
+            let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&config)).expect("TLS"), socket);
+            // The handshake fails when the client does not trust the certificate.
+            let _ = stream.write_all(b"HTTP/1.1 401 No\r\ncontent-length: 0\r\n\r\n");
+            let _ = io::copy(&mut stream, &mut io::sink());
+        }
+    });
+    let project = Project::new();
+    for (pem, expected) in [
+        (trusted.cert.pem().replace('\n', "\r\n"), "HTTP 401"),
+        (other.cert.pem(), "set SSL_CERT_FILE"),
+        (String::new(), "SSL_CERT_FILE provides no certificate"),
+    ] {
+        fs::write(project.0.path().join("ca.pem"), pem)?;
+        let error = String::from_utf8(project.run(&["--rpc-port=0", "--url", &url, "--warp-slot"]).stderr)?;
+        assert!(error.contains(expected) && !error.contains("SECRET"), "{error}");
+    }
+    Ok(())
+}

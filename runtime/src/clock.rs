@@ -9,7 +9,9 @@ const DRIFT_FAST_PERCENT: u32 = 25;
 const DRIFT_SLOW_PERCENT: u32 = 150;
 /// The largest lag, in seconds, that a clock which catches up leaves to the drift rule. The rule closes it in two
 /// seconds, and a chain that never pauses keeps Solana's timestamps.
-const LAG_SECONDS_MAX: i64 = 3;
+const LAG_SECONDS_MAX: i64 = 2;
+/// How far, in seconds, such a clock may run ahead of the newest vote: enough for three skipped leader windows.
+const LEAD_SECONDS_MAX: i64 = 5;
 
 /// A voter's latest timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,33 +34,38 @@ pub(crate) struct EpochStart {
 
 /// Estimates the Unix time at `slot`, in seconds. `None` if no voter with stake gave a timestamp.
 pub(crate) fn estimate(slot: u64, samples: impl Iterator<Item = Sample>, start: EpochStart) -> Option<i64> {
-    let by_time = stake_by_time(slot, samples, start);
+    let by_time = stake_by_time(samples, |sample| {
+        let since = times(start.slot_duration, slot.saturating_sub(sample.slot));
+        sample.timestamp.saturating_add(seconds(since))
+    });
     let total: u128 = by_time.values().sum();
     let median = first_above(by_time.into_iter(), total / 2)?;
     Some(bounded(median, slot, start))
 }
 
-/// Like [`estimate`], but jumps ahead if the drift bound keeps the clock in the past. The jump needs more than two
-/// thirds of the stake, because the clock never goes back and a single skewed node can hold the median.
+/// Like [`estimate`], but falls back on the voters' own timestamps when a pause has taken the estimate far from them.
 pub(crate) fn estimate_catching_up(
     slot: u64,
     samples: impl Iterator<Item = Sample> + Clone,
     start: EpochStart,
 ) -> Option<i64> {
     let drifting = estimate(slot, samples.clone(), start)?;
-    let by_time = stake_by_time(slot, samples, start);
+    let by_time = stake_by_time(samples, |sample| sample.timestamp);
+    let newest = *by_time.keys().next_back()?;
+    // A node that wakes up votes for an old slot at the present time. Adding the skipped slots counts the pause twice.
+    if drifting.saturating_sub(newest) > LEAD_SECONDS_MAX {
+        return Some(newest);
+    }
+    // A jump needs two thirds of the stake, because the clock never goes back and one skewed node can hold the median.
     let total: u128 = by_time.values().sum();
     let reached = first_above(by_time.into_iter().rev(), total * 2 / 3)?;
     Some(if reached.saturating_sub(drifting) > LAG_SECONDS_MAX { reached } else { drifting })
 }
 
-/// The stake behind each estimate of the time at `slot`.
-fn stake_by_time(slot: u64, samples: impl Iterator<Item = Sample>, start: EpochStart) -> BTreeMap<i64, u128> {
+fn stake_by_time(samples: impl Iterator<Item = Sample>, time: impl Fn(Sample) -> i64) -> BTreeMap<i64, u128> {
     let mut by_time = BTreeMap::<i64, u128>::new();
     for sample in samples {
-        let since = times(start.slot_duration, slot.saturating_sub(sample.slot));
-        let now = sample.timestamp.saturating_add(seconds(since));
-        *by_time.entry(now).or_default() += u128::from(sample.stake);
+        *by_time.entry(time(sample)).or_default() += u128::from(sample.stake);
     }
     by_time
 }
@@ -125,9 +132,17 @@ mod tests {
         };
         assert_eq!(caught_up([9_999, 1_040, 9_998]), Some(9_998));
         assert_eq!(caught_up([9_999, 1_040, 1_040]), Some(1_100), "one skewed node stays within the drift bound");
-        assert_eq!(caught_up([1_103; 3]), Some(1_100));
-        assert_eq!(caught_up([1_104; 3]), Some(1_104));
-        assert_eq!(caught_up([0; 3]), Some(1_030), "nobody has voted yet");
+        assert_eq!(caught_up([1_102; 3]), Some(1_100));
+        assert_eq!(caught_up([1_103; 3]), Some(1_103));
+    }
+
+    #[test]
+    fn a_pause_that_skipped_slots_is_not_counted_twice() {
+        let after_vote_for =
+            |slot| estimate_catching_up(100, [Sample { slot, timestamp: 1_040, stake: 1 }].into_iter(), START);
+        assert_eq!(at(100, &[(0, 1_040, 1)]), Some(1_080), "Solana's rule overshoots");
+        assert_eq!(after_vote_for(0), Some(1_040));
+        assert_eq!(after_vote_for(95), Some(1_042), "a short gap is extrapolated as usual");
     }
 
     #[test]

@@ -11,7 +11,8 @@ use std::{
 };
 use sundog_os::{clock::unix_ms, net::client::Client};
 
-const INTERVAL: Duration = Duration::from_secs(2);
+const INTERVAL_MIN: Duration = Duration::from_secs(2);
+const INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// A slow check delays the next one by this multiple of its duration, so thousands of stake accounts cost little.
 const REST_FACTOR: u32 = 20;
 /// Commands wait while a node is polled.
@@ -47,7 +48,7 @@ impl Advisories {
         if warnings.is_none() {
             self.turn += 1;
         }
-        self.due = started + INTERVAL.max(started.elapsed() * REST_FACTOR);
+        self.due = started + (started.elapsed() * REST_FACTOR).clamp(INTERVAL_MIN, INTERVAL_MAX);
         warnings.unwrap_or_default()
     }
 

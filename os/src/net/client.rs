@@ -28,6 +28,25 @@ pub enum CallError {
     },
 }
 
+impl CallError {
+    fn unreachable(url: &str, error: &ureq::Error) -> Self {
+        let message = match error {
+            // Its text repeats the URL.
+            ureq::Error::BadUri(_) => "it is not an http:// or https:// URL".to_owned(),
+            error => error.to_string(),
+        };
+        let scheme = url.split_once("://").map(|(scheme, _)| format!("{scheme}://")).unwrap_or_default();
+        Self::Unreachable { url: scheme + host_of(url), message }
+    }
+}
+
+/// The host and port of a URL. RPC providers put their keys into the user, the path or the query.
+pub(crate) fn host_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    authority.rsplit('@').next().unwrap_or_default()
+}
+
 #[derive(Serialize)]
 struct Request<'a, P> {
     jsonrpc: &'static str,
@@ -103,7 +122,7 @@ impl Client {
             let mut response = self.agent.post(&self.url).content_type("application/json").send(request)?;
             Ok(serde_json::from_slice(&response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?)?)
         };
-        exchange().map_err(|e: ureq::Error| CallError::Unreachable { url: self.url.clone(), message: e.to_string() })
+        exchange().map_err(|e: ureq::Error| CallError::unreachable(&self.url, &e))
     }
 
     /// Gets a page as text.
@@ -119,7 +138,7 @@ impl Client {
     /// # Errors
     /// If the node does not answer.
     pub fn page(&self, url: &str) -> Result<(u16, String), CallError> {
-        let unreachable = |e: ureq::Error| CallError::Unreachable { url: url.to_owned(), message: e.to_string() };
+        let unreachable = |e: ureq::Error| CallError::unreachable(url, &e);
         let mut response = self.agent.get(url).call().map_err(unreachable)?;
         let text = response.body_mut().read_to_string().map_err(unreachable)?;
         Ok((response.status().as_u16(), text))
@@ -138,5 +157,18 @@ impl Client {
     /// As [`Self::call`].
     pub fn slot(&self, commitment: &str) -> Result<u64, CallError> {
         Ok(self.call("getSlot", &json!([{"commitment": commitment}]))?.as_u64().unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_names_the_host_and_no_key() {
+        for url in ["http://me:KEY@host:1", "https://host:1/KEY", "host:1?api-key=KEY"] {
+            let message = CallError::unreachable(url, &ureq::Error::BadUri(url.to_owned())).to_string();
+            assert!(message.contains("host:1 does not answer") && !message.contains("KEY"), "{message}");
+        }
     }
 }

@@ -29,6 +29,7 @@ impl Progress {
         Self { clock: state.confirmed, confirmed: state.confirmed, clock_moved_at: at, ..Self::default() }
     }
 
+    /// Takes the node's state at the time `at`, in milliseconds.
     pub fn update(&mut self, at: u64, state: &State) {
         // Only steps forward count, since the clock starts over when no blocks come for long.
         let elapsed = state.clock.saturating_sub(self.clock);
@@ -47,10 +48,12 @@ impl Progress {
         self.finalized = state.finalized;
     }
 
+    /// Whether the node has gone long enough without a confirmation to call it a halt.
     pub const fn has_stopped(&self) -> bool {
         self.unconfirmed_slots >= HALTED_SLOTS || self.frozen_ms >= FROZEN_MS
     }
 
+    /// Whether its finalized slot has moved recently.
     pub const fn finalizes(&self) -> bool {
         self.unfinalized_slots < UNFINALIZED_SLOTS
     }

@@ -2,7 +2,7 @@
 
 use crate::{
     clock::unix_ms,
-    net::client::{CallError, Client},
+    net::client::{CallError, Client, host_of},
 };
 use serde_json::{Value, json};
 use std::{cmp::Reverse, collections::BTreeMap, time::Instant};
@@ -40,8 +40,7 @@ impl Stock {
     /// Asks the node that serves JSON-RPC at this URL.
     #[must_use]
     pub fn new(url: &str) -> Self {
-        // A provider's key is in the path or the query, and is not for the screen.
-        let title = url.split('?').next().unwrap_or(url).split('/').nth(2).unwrap_or_default().to_owned();
+        let title = host_of(url).to_owned();
         let about = About { title, began: unix_ms(), ..About::default() };
         Self {
             client: Client::new(url),

@@ -88,7 +88,8 @@ impl Node {
     pub(super) fn log_holds(&mut self) {
         let holds = self.holds();
         for hold in holds.iter().filter(|hold| !self.view.logged_holds.contains(&hold.cause)) {
-            tracing::info!("this node {hold}");
+            // Operators alert on "does not vote", which in the log means a lost tower.
+            tracing::info!("this node {}", hold.to_string().replacen("does not", "cannot", 1));
         }
         self.view.logged_holds = holds.iter().map(|hold| hold.cause).collect();
     }

@@ -166,6 +166,8 @@ describe('the page', () => {
     });
     const isForked = ([number, leader, , fork, , voters]) => number >= parted && leader === 'node-2' && fork > 'A' && voters === '2';
     await holds('a fork', async () => (await rows('Slots')).some(isForked));
+    await shows(/The cluster is (degraded|halted) since slot \d+/);
+    await shows(/Fix: sundog localnet heal/);
     await view('Network');
     await click('Heal the network');
     await button(page, 'node-2 to node-0: ok').waitFor();

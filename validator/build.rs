@@ -1,4 +1,4 @@
-//! Lists the files of `scenarios/`, so that the program carries them.
+//! Lists the files of the scenario library, so that the program carries them.
 
 use std::{
     env, fs,
@@ -7,8 +7,8 @@ use std::{
 };
 
 fn main() -> io::Result<()> {
-    writeln!(io::stdout(), "cargo::rerun-if-changed=../scenarios")?;
-    let (library, mut rows) = (fs::canonicalize("../scenarios")?, Vec::new());
+    writeln!(io::stdout(), "cargo::rerun-if-changed=../tools/scenario/library")?;
+    let (library, mut rows) = (fs::canonicalize("../tools/scenario/library")?, Vec::new());
     for set in ["agave", "apps", "faults", "outages"] {
         for file in fs::read_dir(library.join(set))? {
             let (name, path) = file.map(|file| (file.file_name(), file.path()))?;

@@ -6,7 +6,7 @@ use sundog_os::disk::files;
 use sundog_scenario::Scenario;
 use sundog_terminal::invocation::meant;
 
-/// The names and texts of the files in `scenarios/`.
+/// The names and texts of the files in the scenario library.
 const LIBRARY: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
 
 /// A scenario that was read.

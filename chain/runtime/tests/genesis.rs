@@ -11,7 +11,7 @@ use sundog_types::Pubkey;
 
 fn vectors() -> PathBuf {
     std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors")), PathBuf::from)
+        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors")), PathBuf::from)
 }
 
 fn genesis() -> Value {

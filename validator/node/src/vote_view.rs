@@ -197,7 +197,7 @@ mod tests {
     use super::*;
     use sundog_tower::Reset;
 
-    const PAGE: &str = include_str!("../../docs/tower.md");
+    const PAGE: &str = include_str!("../../../docs/tower.md");
 
     /// The place of a reason in [`every_reason`].
     fn place(why: &Abstain) -> usize {

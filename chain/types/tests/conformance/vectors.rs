@@ -7,7 +7,7 @@ use std::path::PathBuf;
 /// The directory of the vectors: `SUNDOG_VECTORS`, or the copy in this repository.
 pub fn directory() -> PathBuf {
     std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors")), PathBuf::from)
+        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors")), PathBuf::from)
 }
 
 /// One family of vectors, whole.

@@ -1,4 +1,4 @@
-# Four validators, so that any one may fail. See docs/many-hosts.md.
+# Four validators, so that any one may fail. See docs/guides/many-hosts.md.
 name: sundog
 
 x-container: &container

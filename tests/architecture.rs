@@ -74,7 +74,7 @@ fn names_say_what_they_name() {
 
 #[test]
 fn every_dependency_has_its_reason() {
-    holds(&rules::dependencies(&tree::manifests(), &tree::read("docs/dependencies.md")));
+    holds(&rules::dependencies(&tree::manifests(), &tree::read("docs/reference/dependencies.md")));
 }
 
 #[test]

@@ -264,8 +264,12 @@ pub fn dependencies(manifests: &[Manifest], table: &str) -> Vec<String> {
     let missing = used.iter().filter(|name| !told.contains(**name));
     let stale = told.iter().filter(|name| !used.contains(name.as_str()));
     missing
-        .map(|name| format!("docs/dependencies.md: no row for `{name}`; say why it is here and its licence"))
-        .chain(stale.map(|name| format!("docs/dependencies.md: a row for `{name}`, which nothing uses; remove it")))
+        .map(|name| format!("docs/reference/dependencies.md: no row for `{name}`; say why it is here and its licence"))
+        .chain(
+            stale.map(|name| {
+                format!("docs/reference/dependencies.md: a row for `{name}`, which nothing uses; remove it")
+            }),
+        )
         .collect()
 }
 

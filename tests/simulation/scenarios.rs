@@ -4,7 +4,8 @@ use sundog_scenario::Scenario;
 use sundog_validator::sim::SimStage;
 
 fn all_pass(set: &str) {
-    for file in std::fs::read_dir(format!("{}/../tools/scenario/library/{set}", env!("CARGO_MANIFEST_DIR"))).expect(set) {
+    for file in std::fs::read_dir(format!("{}/../tools/scenario/library/{set}", env!("CARGO_MANIFEST_DIR"))).expect(set)
+    {
         let path = file.expect("a file").path();
         let scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
         let report = SimStage::new(&scenario).play(&scenario, &|_, _| {});

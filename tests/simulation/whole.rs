@@ -5,7 +5,7 @@ use sundog_validator::sim::chaos::{self, ChaosConfig, ChaosOutcome};
 
 /// Asserts that no rule is broken in any of these seeds, and that after the faults all nodes have a new root within 64
 /// slots after the longest lockout that still keeps some apart, and never later than after 640 slots. With leaders that
-/// make two versions the rules promise less (docs/chaos.md), but in none of these seeds does that matter.
+/// make two versions the rules promise less (docs/guides/chaos.md), but in none of these seeds does that matter.
 #[track_caller]
 fn rules_hold(seeds: std::ops::Range<u64>) {
     for seed in seeds {

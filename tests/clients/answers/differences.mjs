@@ -1,4 +1,4 @@
-// What Sundog answers otherwise than solana-test-validator, and why. docs/compatibility.md tells the same to users.
+// What Sundog answers otherwise than solana-test-validator, and why. docs/reference/compatibility.md tells the same to users.
 
 /** Each difference is `where` all that is said of the call, the field or the two values is true. */
 export const DIFFERENCES = [

@@ -35,7 +35,7 @@ describe('answers as from solana-test-validator', () => {
   });
 
   test('the manual tells the differences in the list, and no others', () => {
-    const [, section] = read('../../../docs/compatibility.md').split('\n## Answers that differ');
+    const [, section] = read('../../../docs/reference/compatibility.md').split('\n## Answers that differ');
     const [, ...rows] = section.split('\n## ')[0].split('\n').filter((line) => line.startsWith('| '));
     assert.deepEqual(rows, DIFFERENCES.map(({ what, why }) => `| ${what} | ${why} |`));
   });

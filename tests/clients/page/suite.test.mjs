@@ -1,4 +1,4 @@
-// The page in a real browser. With SUNDOG_PICTURES=$PWD/docs/watch it also makes the pictures of the manual.
+// The page in a real browser. With SUNDOG_PICTURES=$PWD/docs/images it also makes the pictures of the manual.
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -58,7 +58,7 @@ pub struct GenesisArgs {
     /// What stakers and validators earn at the end of each epoch.
     #[arg(long, value_enum, default_value_t)]
     inflation: InflationKind,
-    /// A feature gate that is not active at genesis: its address, or its name as in docs/compatibility.md. Repeat for more.
+    /// A feature gate that is not active at genesis: its address, or its name as in docs/reference/compatibility.md. Repeat for more.
     #[arg(long = "deactivate-feature", value_name = "GATE", value_parser = feature_gate)]
     deactivated: Vec<Address>,
     /// Hashes in a tick; 0 to hash once and sleep. Default: what takes a leader on this machine 1/50 of a core.

@@ -138,7 +138,7 @@ pub struct LocalnetArgs {
     /// What stakers and validators earn at the end of each epoch. Default: none.
     #[arg(long, value_enum)]
     inflation: Option<crate::genesis::InflationKind>,
-    /// A feature gate that is not active at genesis: its address, or its name as in docs/compatibility.md. Repeat for
+    /// A feature gate that is not active at genesis: its address, or its name as in docs/reference/compatibility.md. Repeat for
     /// more.
     #[arg(long = "deactivate-feature", num_args = 1.., value_name = "GATE", value_parser = crate::genesis::feature_gate)]
     deactivated: Vec<Address>,

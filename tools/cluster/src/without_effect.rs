@@ -18,7 +18,7 @@ const fn flag(name: &'static str, values: (usize, usize), why: &'static str) -> 
 const AIRDROPS: &str = "airdrops come over JSON-RPC from every node, up to 1,000,000 SOL at a time";
 const PORTS: &str = "every node has ports of its own, which cluster.json lists; with --rpc-port 0 all are free ones";
 const BIGTABLE: &str = "the blocks are in the nodes' own ledgers";
-const SUBSCRIPTIONS: &str = "docs/compatibility.md says which subscriptions there are, and their limits";
+const SUBSCRIPTIONS: &str = "docs/reference/compatibility.md says which subscriptions there are, and their limits";
 const RULES: &str = "all nodes keep to the rules of the protocol, or they would disagree";
 
 /// All of them.

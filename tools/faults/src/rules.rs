@@ -114,7 +114,7 @@ pub enum RulesError {
     #[error("fault injection is off; start the node with --faults true")]
     Off,
     /// The text does not hold rules.
-    #[error("these are not fault rules: {0}; docs/faults.md shows some")]
+    #[error("these are not fault rules: {0}; docs/guides/faults.md shows some")]
     Form(String),
     /// Too many of something.
     #[error("fault rules name more than {most} {what}; name fewer")]

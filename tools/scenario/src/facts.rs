@@ -106,7 +106,7 @@ impl Facts<'_> {
                 if counts.is_empty() && asked.iter().any(|node| self.stage.life(*node) == Life::Runs) {
                     return Err(Broken::new(
                         rule,
-                        "there is no such counter or label here; docs/metrics.md lists them",
+                        "there is no such counter or label here; docs/reference/metrics.md lists them",
                     ));
                 }
                 (counts.iter().any(|count| count >= least), format!("the counts are {counts:?}"))

@@ -147,7 +147,8 @@ always = [
 
     #[test]
     fn the_file_in_the_manual_is_one() {
-        let file = include_str!("../../../docs/scenarios.md").split("```").find_map(|part| part.strip_prefix("toml"));
+        let file =
+            include_str!("../../../docs/guides/scenarios.md").split("```").find_map(|part| part.strip_prefix("toml"));
         assert_eq!(file.unwrap().parse::<Scenario>().map(|scenario| scenario.steps.len()), Ok(1));
     }
 }

@@ -1,4 +1,4 @@
-//! Every reason why this node does not vote or lead, for the log and the cluster's diagnosis (docs/tower.md).
+//! Every reason why this node does not vote or lead, for the log and the cluster's diagnosis (docs/guides/tower.md).
 
 use super::{Node, vote_view::reason};
 use std::time::Duration;

@@ -451,7 +451,7 @@ pub(crate) mod tests {
     async fn the_manual_lists_the_metrics_as_they_are_defined() {
         let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
         rows.sort_by_key(|row| (row.contains("Deprecated"), row.clone()));
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
         let manual = fs::read_to_string(path).expect("a text");
         let head = manual.split_inclusive("|---|---|---|---|\n").next().expect("a table");
         if std::env::var_os("SUNDOG_WRITE_DOCS").is_some() {
@@ -459,7 +459,7 @@ pub(crate) mod tests {
         }
         assert!(
             manual[head.len()..] == rows.concat(),
-            "docs/metrics.md is out of date; run this with SUNDOG_WRITE_DOCS=1"
+            "docs/reference/metrics.md is out of date; run this with SUNDOG_WRITE_DOCS=1"
         );
     }
 
@@ -468,7 +468,9 @@ pub(crate) mod tests {
     async fn every_metric_that_a_release_had_or_the_documentation_names_is_on_the_page() {
         let page = whole_page();
         let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let pages = fs::read_dir(repository.join("docs")).expect("a directory").map(|entry| entry.expect("it").path());
+        let folders = ["docs/guides", "docs/reference"].map(|folder| fs::read_dir(repository.join(folder)));
+        let pages = folders.into_iter().flat_map(|folder| folder.expect("a directory"));
+        let pages = pages.map(|entry| entry.expect("it").path());
         let pages = pages.filter(|path| {
             path.extension().is_some_and(|extension| ["md", "json", "yml"].iter().any(|kind| extension == *kind))
         });

@@ -19,7 +19,7 @@ const CALM_MAX: usize = 1_000;
 #[command(after_help = "\
 Examples:
   sundog sim gossip --nodes 100 --loss 0,30 --churn 20
-  sundog sim gossip --write docs/gossip.md      the whole table, and the plot docs/gossip.svg; takes an hour and 10 GB")]
+  sundog sim gossip --write docs/guides/gossip.md      the whole table, and the plot docs/guides/gossip.svg; takes an hour and 10 GB")]
 pub struct GossipArgs {
     /// How many nodes; several values give several rows. With up to 1,000, they keep the values of all nodes; with
     /// more, those of 50.

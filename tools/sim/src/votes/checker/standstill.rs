@@ -1,4 +1,4 @@
-//! The halts that the protocol permits (docs/chaos.md).
+//! The halts that the protocol permits (docs/guides/chaos.md).
 
 use super::{
     Checker, Promise,

@@ -1,4 +1,4 @@
-//! The page over HTTP, and who may read it and give orders (docs/watch.md).
+//! The page over HTTP, and who may read it and give orders (docs/guides/watch.md).
 
 mod remote;
 mod stock;

@@ -49,7 +49,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} waits for its disk. See docs/safety.md."
+          summary: "{{ $labels.instance }} waits for its disk. See docs/guides/safety.md."
       - alert: SundogDeadBlocks
         expr: increase(sundog_dead_blocks_total[5m]) > 0
         labels: { severity: warning }

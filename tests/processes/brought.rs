@@ -9,8 +9,8 @@ use solana_message::{Message, VersionedMessage};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use std::path::Path;
-use sundog_os::disk::files::write_keypair;
 use sundog_runtime::genesis::{GenesisValidator, LocalnetGenesis};
+use sundog_storage::files::write_keypair;
 use sundog_types::Pubkey;
 
 /// A program that every localnet has, here brought along at another address.

@@ -3,7 +3,7 @@
 use super::program::{Localnet, until};
 use std::{collections::BTreeMap, process::Command, sync::Arc};
 use sundog_ledger::Ledger;
-use sundog_os::disk::store::FjallStore;
+use sundog_storage::store::FjallStore;
 
 /// Slots that the others finalize in the meantime: seven times the distance at which a node starts to fetch in bulk.
 const AWAY_SLOTS: u64 = 500;

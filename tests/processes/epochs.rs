@@ -12,7 +12,7 @@ use solana_stake_interface::{
 };
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeMap, path::Path};
-use sundog_os::disk::files::read_keypair;
+use sundog_storage::files::read_keypair;
 use sundog_types::{
     Epoch, Pubkey,
     schedule::LeaderSchedule,

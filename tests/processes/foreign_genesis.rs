@@ -8,8 +8,9 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
-use sundog_os::{disk::files::write_keypair, net::client::Client};
+use sundog_net::client::Client;
 use sundog_runtime::GenesisConfig;
+use sundog_storage::files::write_keypair;
 use sundog_types::Pubkey;
 
 fn vectors() -> PathBuf {

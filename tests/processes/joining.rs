@@ -4,7 +4,8 @@ use super::program::{Localnet, Validator, any_ports, run, until};
 use serde_json::json;
 use solana_keypair::Keypair;
 use std::path::Path;
-use sundog_os::{disk::files::write_keypair, net::client::Client};
+use sundog_net::client::Client;
+use sundog_storage::files::write_keypair;
 
 /// The command line of a node that has only a key, a place and an entrypoint.
 pub fn flags(directory: &Path, entrypoint: &str) -> Vec<String> {

@@ -3,7 +3,7 @@
 use super::program::{Localnet, until};
 use std::{collections::BTreeMap, fs, sync::Arc};
 use sundog_ledger::Ledger;
-use sundog_os::disk::store::FjallStore;
+use sundog_storage::store::FjallStore;
 use sundog_tower::SavedTower;
 use sundog_types::Pubkey;
 

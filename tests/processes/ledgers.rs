@@ -2,7 +2,7 @@
 
 use super::program::{Localnet, run, until};
 use serde_json::Value;
-use sundog_os::disk::store::FjallStore;
+use sundog_storage::store::FjallStore;
 use sundog_types::{
     Pubkey, Slot,
     store::{Batch, Space, Store as _},

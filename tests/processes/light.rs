@@ -6,7 +6,7 @@ use super::{
 };
 use serde_json::json;
 use sundog_light::Anchor;
-use sundog_os::disk::files::read_genesis;
+use sundog_storage::files::read_genesis;
 use sundog_types::{Hash, Pubkey, Slot};
 
 fn airdrop(localnet: &Localnet) -> String {

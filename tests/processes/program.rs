@@ -12,10 +12,8 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_os::{
-    disk::files::write_keypair,
-    net::{bound::Bound, client::Client},
-};
+use sundog_net::{bound::Bound, client::Client};
+use sundog_storage::files::write_keypair;
 
 /// The longest wait for anything, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);

@@ -14,7 +14,8 @@ use std::{
     net::{SocketAddr, TcpStream},
     time::Duration,
 };
-use sundog_os::{disk::files::read_keypair, net::client::Client};
+use sundog_net::client::Client;
+use sundog_storage::files::read_keypair;
 use sundog_types::Pubkey;
 use tokio_tungstenite::tungstenite::{self, Message as Text, WebSocket};
 

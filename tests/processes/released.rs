@@ -10,9 +10,10 @@ use std::{
     sync::Arc,
 };
 use sundog_ledger::MemoryStore;
-use sundog_os::{disk::snapshots::archive, net::client::Client};
+use sundog_net::client::Client;
 use sundog_runtime::snapshot::Import;
 use sundog_shell::config::Settings;
+use sundog_storage::snapshots::archive;
 use sundog_types::Pubkey;
 
 const RELEASES: [&str; 2] = ["66ceb08", "d02fcc5"];

@@ -11,10 +11,8 @@ use std::{
     path::Path,
     process::{Command, Stdio},
 };
-use sundog_os::{
-    disk::{files::write_keypair, snapshots::root::Root},
-    net::client::Client,
-};
+use sundog_net::client::Client;
+use sundog_storage::{files::write_keypair, snapshots::root::Root};
 use sundog_types::Pubkey;
 
 /// An account that is large enough to end the first part.

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_os::net::{sync::ALPN_SYNC, tls::Credentials};
+use sundog_net::{sync::ALPN_SYNC, tls::Credentials};
 use sundog_turbine::sync::{Message, Refusal};
 
 /// The longest wait for an answer of a node, even on a busy machine.

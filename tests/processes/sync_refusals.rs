@@ -6,7 +6,7 @@ use super::{
 };
 use serde_json::json;
 use std::{io::Write as _, net::SocketAddr};
-use sundog_os::net::bound::Bound;
+use sundog_net::bound::Bound;
 use sundog_turbine::sync::{Held, Hello, Message, PROTOCOL, Refusal, Role};
 use sundog_types::{Hash, Slot};
 

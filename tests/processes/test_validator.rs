@@ -14,7 +14,8 @@ use std::{
     process::{Command, Output},
     sync::Arc,
 };
-use sundog_os::{disk::files::read_keypair, net::client::Client};
+use sundog_net::client::Client;
+use sundog_storage::files::read_keypair;
 
 /// A directory with a link named `solana-test-validator`.
 struct Project(tempfile::TempDir);

@@ -3,7 +3,7 @@
 use super::program::{Ended, run};
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use sundog_os::net::client::Client;
+use sundog_net::client::Client;
 
 /// A directory where scripts run a localnet; none is left behind.
 struct Scripted(PathBuf);

@@ -41,7 +41,6 @@ pub mod rest;
 mod rpc;
 pub mod subscriptions;
 pub mod text;
-pub mod votes;
 
 pub use budget::{Budget, Purse};
 pub use chain::{BankView, Chain, History};
@@ -50,4 +49,5 @@ pub use error::RpcError;
 pub use prices::Prices;
 pub use rpc::{Metrics, Reply, Rpc, Work};
 pub use subscriptions::{ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions};
+pub use sundog_types::consensus_report as votes;
 pub use text::Text;

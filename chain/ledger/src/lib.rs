@@ -45,6 +45,7 @@
 
 mod details;
 mod error;
+mod frozen;
 mod history;
 mod keys;
 mod memory;
@@ -61,6 +62,7 @@ mod write;
 
 pub use details::{put_block, put_header};
 pub use error::LedgerError;
+pub use frozen::FrozenBlock;
 pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Page};
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;

@@ -23,11 +23,12 @@
 
 pub mod block;
 pub mod bounded;
+pub mod consensus_report;
 pub mod entry;
 pub mod executed;
 pub mod hard_forks;
 pub mod header;
-pub mod kernel;
+pub mod health;
 pub mod machine;
 pub mod metrics;
 pub mod payments;
@@ -39,7 +40,6 @@ pub mod read;
 pub mod reasons;
 pub mod schedule;
 pub mod shred;
-pub mod sign;
 pub mod stages;
 pub mod stakes;
 pub mod store;
@@ -52,3 +52,4 @@ pub use position::{Delta, Epoch, FecSetIndex, ShredIndex, Slot, TickHeight};
 pub use solana_address::Address as Pubkey;
 pub use solana_hash::Hash;
 pub use solana_signature::Signature;
+pub use sundog_crypto::{kernel, sign, vector};

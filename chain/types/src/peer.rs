@@ -64,3 +64,24 @@ pub struct Peer {
     /// The lowest slot for which it still has shreds, as reported by the node; 0 if it reports none.
     pub lowest_slot: Slot,
 }
+
+/// A UDP socket of the node, named by what it carries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Socket {
+    /// Gossip messages, both ways.
+    Gossip,
+    /// Repair requests of this node leave here, and their answers arrive here.
+    Repair,
+    /// Repair requests of others arrive here, and answers to them leave here.
+    ServeRepair,
+    /// Votes sent directly to the next leaders.
+    TpuVote,
+}
+
+/// The start time of an instance whose predecessor started at `last_us`. When two instances share an identity the older
+/// one stops, so the result is later even if the clock was set back in between.
+#[must_use]
+pub fn outset_after(last_us: u64, unix_ms: u64) -> u64 {
+    // The step leaves room for a running node, which adds one each time that its clock or its address changes.
+    unix_ms.saturating_mul(1_000).max(last_us.saturating_add(1_000))
+}

@@ -13,7 +13,8 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_ledger::Ledger;
-use sundog_os::{disk::store::FjallStore, net::client::Client};
+use sundog_net::client::Client;
+use sundog_storage::store::FjallStore;
 use sundog_tests::run::{Block, Run};
 use sundog_types::{Hash, Slot, store::Store};
 

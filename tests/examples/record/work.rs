@@ -20,7 +20,8 @@ use std::{
     fmt,
     time::{Duration, Instant},
 };
-use sundog_os::{disk::files::read_keypair, net::client::Client};
+use sundog_net::client::Client;
+use sundog_storage::files::read_keypair;
 use sundog_types::{Hash, Pubkey};
 
 const SOL: u64 = 1_000_000_000;

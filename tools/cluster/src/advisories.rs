@@ -9,7 +9,8 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_os::{clock::unix_ms, net::client::Client};
+use sundog_net::client::Client;
+use sundog_platform::clock::unix_ms;
 
 const INTERVAL_MIN: Duration = Duration::from_secs(2);
 const INTERVAL_MAX: Duration = Duration::from_secs(10);

@@ -12,8 +12,8 @@ use std::{
     sync::Arc,
 };
 use sundog_ledger::MemoryStore;
-use sundog_os::disk::{files, snapshots};
 use sundog_runtime::{Bank, RootedAccounts, genesis::GenesisConfig};
+use sundog_storage::{files, snapshots};
 
 /// The name of the client in `cluster.json`.
 pub const CLIENT: &str = "agave";

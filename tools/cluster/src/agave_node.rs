@@ -7,7 +7,8 @@ use super::{
 use anyhow::{Context as _, bail};
 use serde_json::json;
 use std::{process::Command, time::Duration};
-use sundog_os::{kernel::parent, net::client::Client};
+use sundog_net::client::Client;
+use sundog_platform::kernel::parent;
 use sundog_runtime::genesis::MAX_GENESIS_BYTES;
 
 /// How long a node may take to answer.

@@ -5,7 +5,7 @@ use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use sundog_faults::Network;
-use sundog_os::net::bound::Bound;
+use sundog_net::bound::Bound;
 
 /// A node of a localnet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

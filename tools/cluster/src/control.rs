@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 use sundog_faults::{Act, LinkOrder, Order, Verb};
-use sundog_os::net::page::{Outcome, Remote};
+use sundog_net::page::{Outcome, Remote};
 
 /// Maximum length of a request line: ours are short, so a longer one comes from another program.
 const LINE_BYTES_MAX: u64 = 4_096;
@@ -124,7 +124,7 @@ pub fn token() -> String {
 pub fn listen(layout: &Layout, token: String, page: Option<String>) -> anyhow::Result<Receiver<PendingRequest>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no port for the control connection")?;
     let file = ControlFile { port: listener.local_addr()?.port(), token: token.clone(), pid: std::process::id(), page };
-    sundog_os::disk::files::write_secret(&layout.control(), &file)?;
+    sundog_storage::files::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
     std::thread::Builder::new().name("control".into()).spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -242,7 +242,7 @@ mod tests {
         owner.join().expect("no panic");
         let mut file: ControlFile = serde_json::from_slice(&std::fs::read(layout.control()).unwrap()).unwrap();
         file.token = "guess".into();
-        sundog_os::disk::files::write_json(&layout.control(), &file).unwrap();
+        sundog_storage::files::write_json(&layout.control(), &file).unwrap();
         let refused = ask(&layout, &Request::Down).unwrap_err();
         assert!(refused.to_string().contains("wrong token"), "{refused}");
     }

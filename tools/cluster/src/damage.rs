@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_faults::{Fault, File, notation::word};
-use sundog_os::disk::{
+use sundog_storage::{
     files,
     ledger_files::{journal_paths, renew::renew},
     tower_file::TowerFile,

@@ -17,8 +17,8 @@ use std::{
     path::PathBuf,
     time::{Duration, Instant},
 };
-use sundog_os::disk::files;
 use sundog_runtime::genesis::ChainSettings;
+use sundog_storage::files;
 
 /// How long the nodes of a killed localnet may take to notice that and end.
 const LEAVE_WAIT: Duration = Duration::from_secs(35);

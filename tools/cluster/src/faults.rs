@@ -4,7 +4,7 @@ use super::{node_process::signal, nodes::Localnet};
 use anyhow::bail;
 use std::time::{Duration, Instant};
 use sundog_faults::{Endpoint, Fault, LinkOrder, Network, Verb};
-use sundog_os::net::{client::Client, scrape};
+use sundog_net::{client::Client, scrape};
 
 /// How long a node may take to apply new rules.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);

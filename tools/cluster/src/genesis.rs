@@ -16,11 +16,10 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
-use sundog_os::disk::files;
-use sundog_runtime::genesis::leaders_ahead;
 use sundog_runtime::genesis::{
-    FEATURE_GATES, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES,
+    FEATURE_GATES, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, leaders_ahead,
 };
+use sundog_storage::files;
 use sundog_terminal::{say, say_json, tell};
 
 pub const LAMPORTS_PER_SOL: u64 = 1_000_000_000;

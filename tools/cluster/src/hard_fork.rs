@@ -11,11 +11,9 @@ use std::{
     path::Path,
     time::{Duration, Instant},
 };
-use sundog_os::{
-    disk::{files, store::FjallStore},
-    net::client::Client,
-};
+use sundog_net::client::Client;
 use sundog_runtime::genesis::GenesisConfig;
+use sundog_storage::{files, store::FjallStore};
 use sundog_terminal::{invocation::Invocation, say};
 use sundog_types::{HardForks, Hash, Pubkey, Slot};
 

@@ -7,12 +7,8 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use sundog_os::{
-    clock::unix_ms,
-    lock,
-    net::page::{self, Control, Outcome, Remote, Site, Source, Stock},
-    usage::Gauge,
-};
+use sundog_net::page::{self, Control, Outcome, Remote, Site, Source, Stock};
+use sundog_platform::{clock::unix_ms, lock, usage::Gauge};
 use sundog_terminal::invocation::Invocation;
 use sundog_watch::{About, Answer, Batch, Journal, Member, Note, Question, State, What, Who};
 

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
-use sundog_os::disk::snapshots::{self, root::Root};
+use sundog_storage::snapshots::{self, root::Root};
 
 /// The files of a localnet's directory.
 #[derive(Clone, Debug)]

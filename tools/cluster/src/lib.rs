@@ -71,7 +71,7 @@ use control::Request;
 use solana_address::Address;
 use std::{collections::VecDeque, net::IpAddr, path::PathBuf};
 use sundog_faults::Order;
-use sundog_os::disk::log_file::LogFile;
+use sundog_storage::log_file::LogFile;
 use sundog_terminal::{
     invocation::{self, Invocation},
     say,

@@ -4,7 +4,7 @@ use super::{Layout, control, interrupt::Interrupt, member::USUAL_DIR, page::ASK_
 use anyhow::Context as _;
 use clap::Args;
 use std::path::PathBuf;
-use sundog_os::net::{
+use sundog_net::{
     client::Client,
     page::{Remote, Source, Stock},
 };

@@ -16,11 +16,9 @@ use std::{
     process::Command,
     time::{Duration, Instant},
 };
-use sundog_os::{
-    disk::{files, store::FjallStore},
-    net::bound::Bound,
-};
+use sundog_net::bound::Bound;
 use sundog_runtime::genesis::ChainSettings;
+use sundog_storage::{files, store::FjallStore};
 use sundog_types::Hash;
 
 /// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.

@@ -5,7 +5,8 @@ use anyhow::{bail, ensure};
 use solana_keypair::Keypair;
 use std::time::Duration;
 use sundog_faults::{Act, Fault, NodeFault, Order, Verb};
-use sundog_os::{clock::unix_ms, disk::files};
+use sundog_platform::clock::unix_ms;
+use sundog_storage::files;
 
 impl Localnet<'_> {
     /// Carries out an order, and returns what was done.

@@ -7,7 +7,8 @@ use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
-use sundog_os::{disk::files, net::client::Client};
+use sundog_net::client::Client;
+use sundog_storage::files;
 
 /// How long it may take to start: on a busy machine, processes wait for their turn.
 const START_WAIT: Duration = Duration::from_secs(180);
@@ -36,7 +37,7 @@ impl OwnLocalnet {
     /// Starts it with these flags, and waits until every node is ready by the localnet's own criterion.
     pub fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
         let mut command = self.command();
-        sundog_os::kernel::parent::end_with_parent(&mut command);
+        sundog_platform::kernel::parent::end_with_parent(&mut command);
         let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
         let child = self.child.insert(child.context("the localnet cannot be started")?);
         let deadline = Instant::now() + START_WAIT;

@@ -7,7 +7,8 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_os::{clock::unix_ms, net::page::Remote};
+use sundog_net::page::Remote;
+use sundog_platform::clock::unix_ms;
 use sundog_terminal::{invocation::meant, live, say, tell};
 use sundog_watch::{Journal, Note, Recording, What, Who};
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use std::collections::BTreeMap;
-use sundog_os::net::client::Client;
+use sundog_net::client::Client;
 use sundog_rpc::votes::ForksFacts;
 
 /// Bank hashes of a node's blocks above its root, by slot.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, fmt, time::Duration};
-use sundog_os::disk::files;
+use sundog_storage::files;
 
 /// Stakes of the first validators in SOL; further ones get the last value.
 const STAKES: [u64; 4] = [1_000, 600, 400, 100];

@@ -7,7 +7,7 @@ use std::{
     net::{Ipv4Addr, TcpListener},
     path::Path,
 };
-use sundog_os::net::port_claim::{PORTS, PortClaim};
+use sundog_net::port_claim::{PORTS, PortClaim};
 
 /// Port of node 0's JSON-RPC, unless another is asked for.
 pub const RPC_PORT: u16 = 8_899;

@@ -14,11 +14,9 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_faults::{Refusal, Verb, notation::listed, refuse};
-use sundog_os::{
-    disk::files,
-    net::{client::Client, page::Remote, scrape},
-};
+use sundog_net::{client::Client, page::Remote, scrape};
 use sundog_scenario::{Broken, Level, Life, Scenario, Sending, Stage};
+use sundog_storage::files;
 use sundog_types::{Hash, Pubkey, Signature};
 use sundog_watch::{Batch, Member, Recording};
 

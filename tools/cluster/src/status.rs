@@ -9,14 +9,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use sundog_faults::{Network, NodeFault};
-use sundog_os::{
-    net::{
-        catching_up::CatchingUp,
-        client::{CallError, Client},
-        scrape::value,
-    },
-    usage::{cpu_seconds, disk_bytes, memory_bytes},
+use sundog_net::{
+    catching_up::CatchingUp,
+    client::{CallError, Client},
+    scrape::value,
 };
+use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
 use sundog_terminal::{
     invocation::Invocation,
     say, say_json,
@@ -129,7 +127,10 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     } else {
         say(called.reworded(&Screen::now().once(|room| page(&nodes, &cluster.network, room.columns))));
         for (verb, end) in &cluster.timers {
-            say(format_args!("`{verb}` ends in {} s", end.saturating_sub(sundog_os::clock::unix_ms()).div_ceil(1_000)));
+            say(format_args!(
+                "`{verb}` ends in {} s",
+                end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
+            ));
         }
         match diagnosis {
             Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),

@@ -21,7 +21,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_os::net::page::{Outcome, Source};
+use sundog_net::page::{Outcome, Source};
 use sundog_runtime::genesis::FEATURE_GATES;
 use sundog_terminal::{invocation::Invocation, live, tell};
 

@@ -12,7 +12,7 @@ use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
-use sundog_os::disk::files;
+use sundog_storage::files;
 use sundog_terminal::invocation::Invocation;
 use sundog_watch::{Condition, Diagnosis};
 

@@ -4,7 +4,8 @@ use super::{Cluster, Layout, terminal::Terminal};
 use serde_json::json;
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
-use sundog_os::{disk::files, net::client::Client};
+use sundog_net::client::Client;
+use sundog_storage::files;
 
 /// How often to ask the nodes while the cluster starts and runs.
 const ASK_EVERY: Duration = Duration::from_millis(200);

@@ -102,8 +102,7 @@ impl GossipSettings {
     /// stops, so it must be later even if the clock was set back in between.
     #[must_use]
     pub fn outset_after(last_us: u64, unix_ms: u64) -> u64 {
-        // The step leaves room for a running node, which adds one each time that its clock or its address changes.
-        unix_ms.saturating_mul(1_000).max(last_us.saturating_add(1_000))
+        sundog_types::peer::outset_after(last_us, unix_ms)
     }
 }
 

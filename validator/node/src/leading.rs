@@ -24,9 +24,8 @@ use super::{
 };
 use std::{collections::VecDeque, time::Duration};
 use sundog_poh::{RecorderEffect, RecorderInput};
-use sundog_rpc::chain::Leaderless;
 use sundog_runtime::Bank;
-use sundog_types::{Effects, Now, Slot, TickHeight, schedule::LEADER_WINDOW_SLOTS};
+use sundog_types::{Effects, Now, Slot, TickHeight, health::Leaderless, schedule::LEADER_WINDOW_SLOTS};
 
 /// How far ahead the schedule is searched for the next own slot.
 const LOOKAHEAD_SLOTS: u64 = 2_048;

@@ -2,8 +2,7 @@
 
 use super::{Effect, Node, retention::Kept, shred_buffer::ShredBuffer};
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_ledger::{Ledger, SlotMeta};
-use sundog_rpc::subscriptions::FrozenBlock;
+use sundog_ledger::{FrozenBlock, Ledger, SlotMeta};
 use sundog_types::{
     Slot,
     executed::ExecutedTransaction,

@@ -2,10 +2,11 @@
 
 use super::{Effect, Event, View, Witness};
 use std::{collections::BTreeSet, sync::Arc};
-use sundog_rpc::{chain::Health, subscriptions::FrozenBlock};
+use sundog_ledger::FrozenBlock;
 use sundog_types::{
     Hash, Pubkey, Slot,
     bounded::{BoundedMap, Evict},
+    health::Health,
     vote::is_simple_vote,
 };
 use sundog_watch::{Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};

@@ -9,23 +9,12 @@ use super::{
 use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_gulfstream::Source;
+use sundog_ledger::FrozenBlock;
 use sundog_poh::{RecorderEffect, RecorderInput};
-use sundog_rpc::{chain::Leaderless, subscriptions::FrozenBlock};
 use sundog_turbine::sync::Progress;
-use sundog_types::{Hash, Pubkey, Signature, Slot, store::Batch, vote::VoteOnWire};
+use sundog_types::{Hash, Pubkey, Signature, Slot, health::Leaderless, store::Batch, vote::VoteOnWire};
 
-/// A UDP socket of the node, named by what it carries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Socket {
-    /// Gossip messages, both ways.
-    Gossip,
-    /// Repair requests of this node leave here, and their answers arrive here.
-    Repair,
-    /// Repair requests of others arrive here, and answers to them leave here.
-    ServeRepair,
-    /// Votes sent directly to the next leaders.
-    TpuVote,
-}
+pub use sundog_types::peer::Socket;
 
 /// What may happen to a node.
 #[derive(Debug)]

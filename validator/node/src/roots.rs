@@ -3,8 +3,7 @@
 
 use super::{Effect, Event, Frozen, Node, Tally, memory::Awaited, slots::Block};
 use std::{sync::Arc, time::Duration};
-use sundog_ledger::SlotMeta;
-use sundog_rpc::subscriptions::FrozenBlock;
+use sundog_ledger::{FrozenBlock, SlotMeta};
 use sundog_runtime::Bank;
 use sundog_turbine::EpochInfo;
 use sundog_types::{

@@ -6,11 +6,15 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_rpc::chain::{Health, Leaderless};
 use sundog_runtime::Bank;
 use sundog_tower::Abstain;
 use sundog_types::{
-    Now, Pubkey, Slot, executed::ExecutedTransaction, peer::Peer, schedule::Leaders, stages::Histogram,
+    Now, Pubkey, Slot,
+    executed::ExecutedTransaction,
+    health::{Health, Leaderless},
+    peer::Peer,
+    schedule::Leaders,
+    stages::Histogram,
     vote::is_simple_vote,
 };
 

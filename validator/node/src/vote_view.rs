@@ -4,10 +4,13 @@
 
 use super::{Node, View};
 use std::sync::Arc;
-use sundog_rpc::votes::{Abstention, BLOCKS_MAX, ForkBlock, ForksFacts, LastDecision, TowerFacts, TowerVote};
 use sundog_runtime::Bank;
 use sundog_tower::{Abstain, Decision, ForkChoice, Tower, Verdict};
-use sundog_types::{Hash, Pubkey, Slot, schedule::Leaders};
+use sundog_types::{
+    Hash, Pubkey, Slot,
+    consensus_report::{Abstention, BLOCKS_MAX, ForkBlock, ForksFacts, LastDecision, TowerFacts, TowerVote},
+    schedule::Leaders,
+};
 
 /// A node's votes and forks at one moment.
 #[derive(Clone)]

@@ -12,7 +12,17 @@ use sundog_types::{Machine, Pubkey, ShredIndex, Slot, store::Batch};
 /// A machine changes at once when it gets an input, and what it asks for is handled later. So no handler runs in the
 /// middle of another, however long the chain of causes is: votes choose another version of a block, which throws away
 /// what is here, which changes the votes.
-pub(super) type Queue = VecDeque<Box<dyn FnOnce(&mut Node) + Send>>;
+pub(super) type Queue = VecDeque<Queued>;
+
+/// An effect of one of the machines, waiting for its turn.
+#[derive(Debug)]
+pub(super) enum Queued {
+    Gossip(sundog_gossip::Effect),
+    Turbine(sundog_turbine::Effect),
+    Sync(sundog_turbine::sync::Effect),
+    Consensus(sundog_tower::Effect),
+    GulfStream(sundog_gulfstream::Effect),
+}
 
 impl Node {
     pub(super) fn done(&mut self, done: Done) {
@@ -50,41 +60,39 @@ impl Node {
         }
     }
 
-    /// Gives a machine an input, or with `None` its turn if something is due. `handle` takes what it asks for.
-    fn drive<M: Machine<Effect: Send + 'static>>(
+    /// Gives a machine an input, or with `None` its turn if something is due. Its effects join the queue.
+    fn drive<M: Machine>(
         &mut self,
         machine: fn(&mut Self) -> &mut M,
         input: Option<M::Input>,
-        handle: fn(&mut Self, M::Effect),
+        queued: fn(M::Effect) -> Queued,
     ) {
         let (now, mut effects) = (self.now, Vec::new());
         match input {
             Some(input) => machine(self).handle(now, input, &mut effects),
             None => machine(self).handle_timeout(now, &mut effects),
         }
-        for effect in effects {
-            self.queue.push_back(Box::new(move |node| handle(node, effect)));
-        }
+        self.queue.extend(effects.into_iter().map(queued));
     }
 
     pub(super) fn gossip(&mut self, input: impl Into<Option<sundog_gossip::Input>>) {
-        self.drive(|node| &mut node.gossip, input.into(), Self::gossip_effect);
+        self.drive(|node| &mut node.gossip, input.into(), Queued::Gossip);
     }
 
     pub(super) fn turbine(&mut self, input: impl Into<Option<sundog_turbine::Input>>) {
-        self.drive(|node| &mut node.turbine, input.into(), Self::turbine_effect);
+        self.drive(|node| &mut node.turbine, input.into(), Queued::Turbine);
     }
 
     pub(super) fn sync(&mut self, input: impl Into<Option<sundog_turbine::sync::Input>>) {
-        self.drive(|node| &mut node.sync.machine, input.into(), Self::sync_effect);
+        self.drive(|node| &mut node.sync.machine, input.into(), Queued::Sync);
     }
 
     pub(super) fn consensus(&mut self, input: impl Into<Option<sundog_tower::Input>>) {
-        self.drive(|node| &mut node.consensus, input.into(), Self::consensus_effect);
+        self.drive(|node| &mut node.consensus, input.into(), Queued::Consensus);
     }
 
     pub(super) fn gulf(&mut self, input: impl Into<Option<sundog_gulfstream::Input>>) {
-        self.drive(|node| &mut node.gulfstream, input.into(), Self::gulf_effect);
+        self.drive(|node| &mut node.gulfstream, input.into(), Queued::GulfStream);
     }
 
     /// Gives every machine its turn.
@@ -98,8 +106,14 @@ impl Node {
 
     /// Handles what the machines asked for, and all that comes of it.
     pub(super) fn settle(&mut self) {
-        while let Some(handle) = self.queue.pop_front() {
-            handle(self);
+        while let Some(queued) = self.queue.pop_front() {
+            match queued {
+                Queued::Gossip(effect) => self.gossip_effect(effect),
+                Queued::Turbine(effect) => self.turbine_effect(effect),
+                Queued::Sync(effect) => self.sync_effect(effect),
+                Queued::Consensus(effect) => self.consensus_effect(effect),
+                Queued::GulfStream(effect) => self.gulf_effect(effect),
+            }
         }
     }
 

@@ -1,23 +1,17 @@
-//! Reach the machine: connections, files, clocks and system calls, as parts that know nothing of a node.
+//! Wrap the operating system: clocks, signals, process limits and resource usage.
 //!
 //! # Design
-//!
-//! ```text
-//!   net/     QUIC, TCP and HTTP with their limits, and the faults put on them
-//!   disk/    the database, the tower's file, snapshots, small files
-//!   kernel/  calls of the operating system that no crate has
-//! ```
+//! System calls that differ between Linux and macOS have one backend each in [`kernel`]. The package is not called
+//! `sundog-os`, because that released name also covers networking and storage (see `validator/compat/`).
 //!
 //! # Invariants
-//! - What a connection receives goes into an [`net::inbox::Inbox`], and is not read here.
+//! - No other crate makes a system call through `libc`.
 //!
 //! # What this crate does not know
-//! The node, and any protocol's rules.
+//! Sockets, the ledger, and the node.
 
 pub mod clock;
-pub mod disk;
 pub mod kernel;
-pub mod net;
 pub mod signals;
 pub mod usage;
 

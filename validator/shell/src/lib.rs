@@ -3,10 +3,10 @@
 //! # Design
 //!
 //! ```text
-//!   net/     its sockets, its datagrams, its servers of JSON-RPC
-//!   disk/    what it writes, and what readers find of that
-//!   run/     the threads of a node, its lanes, and how it starts and ends
-//!   config/  flags, environment, file, defaults
+//!   config/     flags, environment, file, defaults
+//!   bootstrap/  the first state of a node that joins
+//!   run/        the node's threads and input queues, start-up and shutdown
+//!   recording/  the node's inputs, for replay
 //! ```
 //!
 //! # Invariants
@@ -14,13 +14,16 @@
 //!   effects go to threads.
 //!
 //! # What this crate does not know
-//! Any protocol's rules. Nor how connections and the database work: that is [`sundog_os`].
+//! Any protocol's rules. Connections and the database are in
+//! [`sundog_net`] and [`sundog_storage`].
 
+pub mod bootstrap;
+mod compat;
 pub mod config;
-pub mod disk;
-pub mod net;
 pub mod recording;
 pub mod run;
+
+pub use compat::{disk, net};
 
 /// Writes the log to standard error; `RUST_LOG` beats the default filter.
 pub fn log_to_stderr(default: &str) {

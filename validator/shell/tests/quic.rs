@@ -14,23 +14,19 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_gulfstream::Source;
-use sundog_node::Input;
-use sundog_os::{
-    clock::Clock,
-    net::{
-        faults::{Done, Faults, Flow, PeerRules, QuicSocket, Rules},
-        inbox::PeerStake,
-        quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
-        tls::Credentials,
-        traffic::{Ended, Refused, Traffic, TrafficKind, Unsent},
-    },
+use sundog_net::{
+    faults::{Done, Faults, Flow, PeerRules, QuicSocket, Rules},
+    inbox::PeerStake,
+    quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
+    tls::Credentials,
+    traffic::{Ended, Refused, Traffic, TrafficKind, Unsent},
+    udp::{self, Arrival, Outgoing},
 };
-use sundog_shell::{
-    net::udp::{self, Arrival, Outgoing},
-    run::{
-        lanes::{Ends, Lanes},
-        shell::Shell,
-    },
+use sundog_node::Input;
+use sundog_platform::clock::Clock;
+use sundog_shell::run::{
+    lanes::{Ends, Lanes},
+    shell::Shell,
 };
 use sundog_turbine::{Route, Sender};
 

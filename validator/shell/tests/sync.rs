@@ -9,16 +9,14 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use sundog_node::Input;
-use sundog_os::{
-    clock::Clock,
-    net::{
-        faults::{Faults, Flow, PeerRules, Rules},
-        sync::{ALPN_SYNC, Fault, SyncLimits, SyncNet},
-        tls::Credentials,
-        traffic::{Traffic, TrafficKind},
-    },
+use sundog_net::{
+    faults::{Faults, Flow, PeerRules, Rules},
+    sync::{ALPN_SYNC, Fault, SyncLimits, SyncNet},
+    tls::Credentials,
+    traffic::{Traffic, TrafficKind},
 };
+use sundog_node::Input;
+use sundog_platform::clock::Clock;
 use sundog_shell::run::{
     lanes::{Ends, Lanes},
     shell::Shell,

@@ -4,7 +4,7 @@ use super::asked::Asked;
 use anyhow::ensure;
 use clap::Args;
 use sundog_export::{Destination, Export, Exported};
-use sundog_os::signals::Signals;
+use sundog_platform::signals::Signals;
 use sundog_terminal::{invocation::meant, say, say_json};
 
 /// Arguments of `sundog export`.

@@ -6,7 +6,7 @@ use serde::Serialize;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::path::PathBuf;
-use sundog_os::disk::files::{self, FileError};
+use sundog_storage::files::{self, FileError};
 use sundog_terminal::{say, say_json};
 
 /// Arguments of `sundog keygen`.

@@ -1,7 +1,6 @@
 //! The command line: one binary with a subcommand for each task.
 
 mod asked;
-mod bench;
 mod entrypoints;
 mod export;
 mod gossip;
@@ -61,7 +60,7 @@ enum Command {
     /// Step the nodes of a localnet through what it has recorded, without network.
     Replay(replay::ReplayArgs),
     /// Measure single parts, or a whole cluster.
-    Bench(bench::BenchArgs),
+    Bench(sundog_bench::BenchArgs),
 }
 
 /// Obeys `SUNDOG_CPU`. It is a variable and no flag, so that the nodes of a localnet obey it too.
@@ -101,7 +100,7 @@ pub fn main() -> ExitCode {
         Command::Sim(args) => sim::run(&args),
         Command::Scenario(command) => scenario::run(&command),
         Command::Replay(args) => replay::run(&args),
-        Command::Bench(args) => bench::run(args),
+        Command::Bench(args) => sundog_bench::run(args),
     });
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -4,11 +4,11 @@ use super::entrypoints::UnresolvedSettings;
 use anyhow::Context as _;
 use clap::Args;
 use std::path::PathBuf;
-use sundog_os::disk::log_file::LogFile;
 use sundog_shell::{
     config::{self, Settings},
     run::validator::{self, Supervision},
 };
+use sundog_storage::log_file::LogFile;
 use sundog_terminal::say;
 
 /// Arguments of `sundog validator`.
@@ -51,7 +51,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     let settings = settings.validate()?;
-    sundog_os::kernel::memory::share_arenas();
+    sundog_platform::kernel::memory::share_arenas();
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
     if let Some(log) = &args.log {
         LogFile::new(log).take_stderr()?;

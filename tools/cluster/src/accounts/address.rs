@@ -4,7 +4,7 @@ use anyhow::{Context as _, anyhow, bail};
 use solana_address::Address;
 use solana_signer::Signer as _;
 use std::path::{Path, PathBuf};
-use sundog_os::disk::files::{read_keypair, read_text};
+use sundog_storage::files::{read_keypair, read_text};
 use sundog_terminal::{invocation::meant, tell};
 use yaml_rust2::YamlLoader;
 
@@ -64,7 +64,7 @@ fn wallet_in(settings: &Path) -> anyhow::Result<Option<PathBuf>> {
 mod tests {
     use super::*;
     use solana_keypair::Keypair;
-    use sundog_os::disk::files::{make_directory, write_keypair};
+    use sundog_storage::files::{make_directory, write_keypair};
 
     #[test]
     fn an_address_is_given_as_text_or_as_a_keypair_file() {

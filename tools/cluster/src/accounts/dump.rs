@@ -6,7 +6,7 @@ use solana_account::Account;
 use solana_account_decoder::{UiAccount, UiAccountData};
 use solana_address::Address;
 use std::path::Path;
-use sundog_os::disk::{files::read_bytes, text::Text};
+use sundog_storage::{files::read_bytes, text::Text};
 
 /// The largest file: an account of 10 MiB takes 14 MiB in base64.
 const FILE_BYTES_MAX: u64 = 32 << 20;

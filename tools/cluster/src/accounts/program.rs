@@ -4,8 +4,8 @@ use super::{address, named};
 use anyhow::bail;
 use solana_account::Account;
 use solana_address::Address;
-use sundog_os::disk::files::read_bytes;
 use sundog_runtime::genesis::program_accounts;
+use sundog_storage::files::read_bytes;
 
 /// The largest program: its account also holds 45 bytes about its deployment.
 const PROGRAM_BYTES_MAX: u64 = (10 << 20) - 45;

@@ -16,8 +16,8 @@ use solana_stake_interface::{
     state::{Delegation, Meta, Stake, StakeStateV2},
 };
 use std::{cell::RefCell, fs, path::PathBuf};
-use sundog_os::disk::files;
 use sundog_runtime::genesis::{ChainSettings, GenesisConfig, MAX_GENESIS_BYTES};
+use sundog_storage::files;
 
 struct Project {
     directory: tempfile::TempDir,

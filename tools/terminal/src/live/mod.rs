@@ -17,10 +17,8 @@ use std::{
     thread,
     time::Duration,
 };
-use sundog_os::{
-    kernel::stdio,
-    net::page::{Remote, Source},
-};
+use sundog_net::page::{Remote, Source};
+use sundog_platform::kernel::stdio;
 use sundog_watch::{Batch, Glance};
 
 /// How often the cluster is asked, and the screen drawn if no key is pressed.

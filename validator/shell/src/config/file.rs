@@ -8,7 +8,7 @@ use std::{
     fmt::Write as _,
     path::{Path, absolute},
 };
-use sundog_os::disk::{
+use sundog_storage::{
     files,
     text::{Text, Unread},
 };

@@ -9,10 +9,10 @@ mod settings;
 pub use file::{documented, documented_defaults};
 pub use settings::Settings;
 
-use crate::{disk::snapshots::fetch, run::spy::is_local};
+use crate::{bootstrap::fetch, run::spy::is_local};
 use std::{collections::BTreeSet, ops::RangeInclusive, path::PathBuf};
 use sundog_node::LEDGER_SLOTS_MIN;
-use sundog_os::disk::files::FileError;
+use sundog_storage::files::FileError;
 
 /// Why a configuration cannot be used.
 #[derive(Debug, thiserror::Error)]

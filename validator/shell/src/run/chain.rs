@@ -1,13 +1,11 @@
 //! The node as the RPC sees it.
 
-use crate::{
-    disk::{history::LedgerHistory, rooted::Rooted},
-    run::{
-        airdrops::{self, Airdrops},
-        joining,
-        lanes::Lane,
-        shell::Shell,
-    },
+use crate::run::{
+    airdrops::{self, Airdrops},
+    history::LedgerHistory,
+    joining,
+    lanes::Lane,
+    shell::Shell,
 };
 use bytes::Bytes;
 use solana_account::{AccountSharedData, ReadableAccount as _};
@@ -29,8 +27,9 @@ use std::{
 use sundog_geyser::Journal;
 use sundog_ledger::Ledger;
 use sundog_light::prove::Evidence;
+use sundog_net::traffic::Refused;
 use sundog_node::{Event, FEATURE_SET, Input, VERSION, View};
-use sundog_os::{disk::snapshots, lock, net::traffic::Refused};
+use sundog_platform::lock;
 use sundog_rpc::{
     BankView, Chain, ChainEvent, Commitment, History, Prices,
     chain::{
@@ -40,6 +39,7 @@ use sundog_rpc::{
     votes::{ForksFacts, TowerFacts},
 };
 use sundog_runtime::Bank;
+use sundog_storage::{rooted::Rooted, snapshots};
 use sundog_types::{Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders};
 
 /// What an airdrop pays at most: as devnet's faucets do, enough for any test.
@@ -380,7 +380,8 @@ pub(crate) mod tests {
     use super::*;
     use crate::run::lanes::Lanes;
     use sundog_ledger::MemoryStore;
-    use sundog_os::{clock::Clock, net::faults::Faults};
+    use sundog_net::faults::Faults;
+    use sundog_platform::clock::Clock;
 
     /// The chain of a node that knows only its own identity.
     pub fn idle(identity: Pubkey) -> NodeChain {

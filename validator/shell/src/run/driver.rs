@@ -1,8 +1,6 @@
 //! The node's thread: takes inputs from the lanes and carries out effects, and decides nothing itself.
 
 use crate::{
-    disk::storage::Order,
-    net::udp::Outgoing,
     recording::Writer,
     run::{
         feed::Feed,
@@ -10,14 +8,15 @@ use crate::{
         notes::Scribe,
         round::{Driven, Round},
         shell::Shell,
+        storage_thread::Order,
         workers::Workers,
     },
 };
 use flume::Sender;
 use std::{sync::Arc, time::Duration};
 use sundog_faults::Fault;
+use sundog_net::{quic::Dialer, sync::SyncNet, udp::Outgoing};
 use sundog_node::{Effect, Job, Node};
-use sundog_os::net::{quic::Dialer, sync::SyncNet};
 use sundog_poh::RecorderInput;
 use sundog_turbine::sync;
 
@@ -35,7 +34,7 @@ pub struct World {
     /// The Proof of History thread.
     pub recorder: Sender<RecorderInput>,
     pub storage: Sender<Order>,
-    pub udp: Outgoing,
+    pub udp: Outgoing<Shell>,
     /// Sends shreds over QUIC.
     pub turbine: Arc<Dialer>,
     /// Sends transactions over QUIC.

@@ -1,6 +1,6 @@
 //! The node as the makers of proofs see it.
 
-use crate::{disk::history::readable, run::chain::NodeChain};
+use crate::run::chain::NodeChain;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 use sundog_join::stakes_of;
@@ -8,8 +8,8 @@ use sundog_light::{
     Anchor, Checkpoint, Stakes,
     prove::{Blocks, Evidence},
 };
-use sundog_os::disk::{files, snapshots::root::Root};
 use sundog_rpc::{Commitment, History as _};
+use sundog_storage::{files, rooted::readable, snapshots::root::Root};
 use sundog_types::{Epoch, Slot, block::BlockDetails, entry::Entry, header::Header, stakes::EpochStakes};
 
 /// Nodes pick the same anchor for this many slots, so operators can compare checkpoints. Every ledger keeps twice as many.

@@ -18,7 +18,7 @@ pub(super) fn prometheus_text(open_metrics: &str) -> String {
 mod tests {
     use super::*;
     use crate::run::metrics::tests::whole_page;
-    use sundog_os::net::scrape;
+    use sundog_net::scrape;
 
     #[tokio::test]
     async fn every_sample_has_help_and_a_type_in_the_prometheus_format() {

@@ -1,7 +1,7 @@
 //! What a node finds out when it joins a cluster: whether it has the right chain, which address others see it at, and
 //! whether they can reach it. Another node answers the last two over TCP (`ip_echo`).
 
-use crate::{config::Settings, net::sockets::Sockets};
+use crate::config::Settings;
 use std::{
     net::{IpAddr, SocketAddr},
     sync::{
@@ -10,9 +10,10 @@ use std::{
     },
     time::Duration,
 };
-use sundog_os::net::{
+use sundog_net::{
     faults::{Faults, Flow},
     ip_echo::{self, Answer, EchoError, Ports, Unreached},
+    sockets::Sockets,
 };
 use sundog_types::Hash;
 use tokio::sync::mpsc::Sender;

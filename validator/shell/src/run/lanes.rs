@@ -15,8 +15,9 @@ use std::{
     time::Duration,
 };
 use sundog_gulfstream::Source;
+use sundog_net::inbox::Inbox;
 use sundog_node::Input;
-use sundog_os::{lock, net::inbox::Inbox};
+use sundog_platform::lock;
 use sundog_turbine::{Sender, sync};
 use sundog_types::Pubkey;
 use tokio::sync::Semaphore;

@@ -1,12 +1,10 @@
 //! Prometheus metrics: what the machines count, and what the shell measures.
 
-use crate::{
-    disk::written::Recent,
-    run::{
-        lanes::{Lane, Lanes},
-        notes::Notes,
-        shell::Shell,
-    },
+use crate::run::{
+    lanes::{Lane, Lanes},
+    notes::Notes,
+    shell::Shell,
+    written::Recent,
 };
 use arc_swap::ArcSwapOption;
 use prometheus_client::{
@@ -22,17 +20,15 @@ use std::{
     sync::{Arc, Mutex},
 };
 use sundog_ledger::Ledger;
-use sundog_node::View;
-use sundog_os::{
-    disk::latency::Disk,
-    net::{
-        faults::Faults,
-        scrape::{PREFIX, STAGES},
-        traffic::{Traffic, TrafficKind},
-    },
-    usage,
+use sundog_net::{
+    faults::Faults,
+    scrape::{PREFIX, STAGES},
+    traffic::{Traffic, TrafficKind},
 };
+use sundog_node::View;
+use sundog_platform::usage;
 use sundog_rpc::{Budget, budget::BUDGET_BYTES, chain::Health};
+use sundog_storage::latency::Disk;
 use sundog_types::{
     metrics::{Family, Value},
     reasons::Reason,
@@ -359,7 +355,7 @@ pub(crate) mod tests {
     use crate::run::{pages::serve, shreds::SlotShreds};
     use std::{fs, path::Path, time::Duration};
     use sundog_ledger::{MemoryStore, SlotMeta, put_duplicate, put_meta, put_timeline, set_root};
-    use sundog_os::net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};
+    use sundog_net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};
     use sundog_sim::{World, WorldConfig};
     use sundog_turbine::{
         Sender,
@@ -500,7 +496,7 @@ pub(crate) mod tests {
     async fn served() -> String {
         let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let capped = sundog_os::net::capped::Capped::new(listener, 4, Duration::from_secs(9), Arc::default());
+        let capped = sundog_net::capped::Capped::new(listener, 4, Duration::from_secs(9), Arc::default());
         tokio::spawn(serve(capped, sources(None, Faults::off())));
         format!("http://{address}")
     }

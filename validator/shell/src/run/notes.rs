@@ -6,7 +6,7 @@ use std::{
 };
 use sundog_gulfstream::Mark;
 use sundog_node::{Effect, Observer};
-use sundog_os::{clock::unix_ms, usage::Gauge};
+use sundog_platform::{clock::unix_ms, usage::Gauge};
 use sundog_types::Pubkey;
 use sundog_watch::{About, Journal, Note};
 
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
     use sundog_gulfstream::{Step, Trail};
     use sundog_node::{Event, View};
-    use sundog_os::lock;
+    use sundog_platform::lock;
     use sundog_sim::{World, WorldConfig};
     use sundog_types::{Signature, Slot};
 

@@ -1,13 +1,10 @@
 //! What a node serves on its metrics port. Nothing here changes the node.
 
-use crate::{
-    disk::history::readable,
-    run::{
-        metrics::Sources,
-        pushes::PushPage,
-        shreds::{ShredsError, SlotShreds},
-        trace::Trace,
-    },
+use crate::run::{
+    metrics::Sources,
+    pushes::PushPage,
+    shreds::{ShredsError, SlotShreds},
+    trace::Trace,
 };
 use axum::{
     Router,
@@ -17,15 +14,13 @@ use axum::{
     routing::get,
 };
 use std::sync::Arc;
-use sundog_os::{
-    clock::unix_ms,
-    lock,
-    net::{
-        capped::Capped,
-        host,
-        page::{self, Site},
-    },
+use sundog_net::{
+    capped::Capped,
+    host,
+    page::{self, Site},
 };
+use sundog_platform::{clock::unix_ms, lock};
+use sundog_storage::rooted::readable;
 use sundog_types::Slot;
 use sundog_watch::{Answer, Batch, Member, Note, Question, What, Who};
 

@@ -2,8 +2,8 @@
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use std::{collections::HashMap, sync::Arc};
+use sundog_net::inbox::{PeerStake, PeerStakeOf};
 use sundog_node::View;
-use sundog_os::net::inbox::{PeerStake, PeerStakeOf};
 use sundog_types::{Pubkey, peer::Peer};
 
 /// The peers of a view, by identity.

@@ -2,16 +2,12 @@
 
 use crate::{
     config::Settings,
-    net::{http, websocket},
     run::{chain::NodeChain, feed::Feed, metrics, pages, streams, validator::guard},
 };
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
-use sundog_os::{
-    disk::snapshots::Served,
-    kernel::{handles, priority},
-    net::{capped::Capped, traffic::Traffic},
-};
+use sundog_net::{capped::Capped, http, served::Served, traffic::Traffic, websocket};
+use sundog_platform::kernel::{handles, priority};
 use sundog_rpc::{Budget, Chain, Rpc};
 use tokio::{
     runtime::{Builder, Handle, Runtime},

@@ -4,7 +4,7 @@ use crate::run::{lanes::Lanes, watch::Watch};
 use flume::{Receiver, RecvTimeoutError, Sender, bounded};
 use std::time::Duration;
 use sundog_node::Input;
-use sundog_os::clock::Clock;
+use sundog_platform::clock::Clock;
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_types::Machine as _;
 

@@ -1,16 +1,12 @@
 //! What every part of the shell needs.
 
-use crate::{
-    disk::queued::Queued,
-    run::{lanes::Lanes, notes::Notes},
-};
+use crate::run::{lanes::Lanes, notes::Notes};
 use arc_swap::ArcSwapOption;
 use std::sync::{Arc, Mutex};
+use sundog_net::{faults::Faults, sync::Owner, traffic::Traffic};
 use sundog_node::View;
-use sundog_os::{
-    clock::Clock,
-    net::{faults::Faults, sync::Owner, traffic::Traffic},
-};
+use sundog_platform::clock::Clock;
+use sundog_storage::queued::Queued;
 use sundog_types::sign::Verifier;
 
 /// What every part of the shell needs. All clones share it.

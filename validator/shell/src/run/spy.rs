@@ -17,8 +17,9 @@ use sundog_gossip::{
     Contact, CrdsData, DropReason, Effect, Gossip, GossipConfig, Input, Trouble, config::ConfigError,
     registry::AddressSpace,
 };
+use sundog_net::ip_echo;
 use sundog_node::VERSION;
-use sundog_os::{clock::Clock, net::ip_echo};
+use sundog_platform::clock::Clock;
 use sundog_types::{
     Machine as _, Now, Pubkey,
     peer::{Addresses, Version},

@@ -1,19 +1,16 @@
 //! Joins the node to its gRPC streams.
 
-use crate::{
-    disk::history::readable,
-    net::grpc,
-    run::{
-        chain::{self, NodeChain},
-        feed::News,
-    },
+use crate::run::{
+    chain::{self, NodeChain},
+    feed::News,
 };
 use std::sync::Arc;
 use sundog_geyser::{Journal, Server, Source};
-use sundog_os::net::capped::Capped;
+use sundog_net::{capped::Capped, grpc};
 use sundog_rpc::{
     BankView, Budget, Chain as _, Commitment, History as _, budget::BUDGET_BYTES, subscriptions::FrozenBlock,
 };
+use sundog_storage::rooted::readable;
 use sundog_types::{Hash, Slot};
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 

@@ -1,10 +1,8 @@
 //! What a validator gets from the process that started it, and how it ends together with that process.
 
 use std::{io, process, thread, time::Duration};
-use sundog_os::{
-    kernel::parent,
-    net::faults::{self, Faults},
-};
+use sundog_net::faults::{self, Faults};
+use sundog_platform::kernel::parent;
 use tokio::sync::oneshot;
 
 /// How long a node may take to end after its supervisor has gone or has asked it to end. A supervisor that is still

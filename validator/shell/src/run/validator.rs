@@ -2,16 +2,8 @@
 
 pub use crate::run::supervision::Supervision;
 use crate::{
+    bootstrap::fetch,
     config::{Settings, limits::packet_limits},
-    disk::{
-        known_peers::{Keeper, KnownPeers},
-        snapshots::{fetch, taker::Taker},
-        storage,
-    },
-    net::{
-        sockets::Sockets,
-        udp::{Arrival, Outgoing, receive},
-    },
     recording::Writer,
     run::{
         chain::NodeChain,
@@ -19,11 +11,14 @@ use crate::{
         feed::Feed,
         joining::{self, Chain},
         lanes::{Ends, Lane, Lanes},
-        metrics, peer_stake,
+        metrics,
+        peer_keeper::Keeper,
+        peer_stake,
         readers::{self, Readers},
         recorder,
         shell::Shell,
-        streams,
+        snapshot_taker::Taker,
+        storage_thread, streams,
         supervision::Ended,
         watch::Watch,
         workers::Workers,
@@ -34,29 +29,30 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{net::UdpSocket, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_ledger::Ledger;
+use sundog_net::{
+    faults::{Faults, Flow, QuicSocket, Rules},
+    ip_echo,
+    quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
+    served::Served,
+    sockets::Sockets,
+    sync::{SyncLimits, SyncNet},
+    tls::Credentials,
+    udp::{Arrival, Outgoing, receive},
+};
 use sundog_node::{
     Boot, Effect, GossipSettings, Input, Node, RestartOrder, Retention, Socket, SyncBounds, TowerPolicy, Voter, stored,
 };
-use sundog_os::{
-    clock::Clock,
-    disk::{
-        files,
-        latency::Disk,
-        snapshots::{self, Served},
-        store::{FjallStore, OpenError},
-        tower_file::TowerFile,
-    },
-    net::{
-        faults::{Faults, Flow, QuicSocket, Rules},
-        ip_echo,
-        quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
-        sync::{SyncLimits, SyncNet},
-        tls::Credentials,
-    },
-    signals::Signals,
-};
+use sundog_platform::{clock::Clock, signals::Signals};
 use sundog_poh::Recorder;
 use sundog_runtime::GenesisConfig;
+use sundog_storage::{
+    files,
+    known_peers::KnownPeers,
+    latency::Disk,
+    snapshots,
+    store::{FjallStore, OpenError},
+    tower_file::TowerFile,
+};
 use sundog_types::{Pubkey, Slot, store::Store};
 use tokio::{runtime::Handle, sync::mpsc};
 
@@ -299,7 +295,7 @@ impl Parts {
         let (stop, stopped) = mpsc::channel(1);
         let (fail, failed) = mpsc::channel(4);
         let watch = |what| Watch::new(what, feed.clone(), fail.clone());
-        let (storage, storage_thread) = storage::start(
+        let (storage, storage_thread) = storage_thread::start(
             Arc::clone(&self.store),
             self.tower_file,
             shell.clone(),
@@ -361,7 +357,7 @@ impl Parts {
 }
 
 /// Starts the tasks that receive datagrams, and returns what the node sends with.
-fn listen(shell: &Shell, sockets: [UdpSocket; 6]) -> std::io::Result<Outgoing> {
+fn listen(shell: &Shell, sockets: [UdpSocket; 6]) -> std::io::Result<Outgoing<Shell>> {
     let arrivals = [Socket::Gossip, Socket::Repair, Socket::ServeRepair, Socket::TpuVote].map(Arrival::Node);
     for (socket, arrival) in sockets.iter().zip(arrivals.into_iter().chain([Arrival::Tvu, Arrival::Tpu])) {
         let socket = Arc::new(tokio::net::UdpSocket::from_std(socket.try_clone()?)?);
@@ -441,7 +437,7 @@ async fn give_memory_back() {
     let mut every = tokio::time::interval(GIVEN_BACK_EVERY);
     loop {
         every.tick().await;
-        let _ = tokio::task::spawn_blocking(sundog_os::kernel::memory::trim).await;
+        let _ = tokio::task::spawn_blocking(sundog_platform::kernel::memory::trim).await;
     }
 }
 

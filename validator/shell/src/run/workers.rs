@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Condvar, Mutex, PoisonError},
 };
 use sundog_node::{Input, Job};
-use sundog_os::lock;
+use sundog_platform::lock;
 
 /// How many batches of each kind may wait for a thread. The node keeps at most a tenth of this under way, so that it
 /// never waits here while its answers wait for it.

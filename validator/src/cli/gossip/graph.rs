@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 use sundog_cluster::{Cluster, ClusterNode, Layout};
-use sundog_os::net::client::Client;
+use sundog_net::client::Client;
 use sundog_shell::run::pushes::PushPage;
 use sundog_terminal::{say, say_json};
 

@@ -7,7 +7,7 @@ use std::{
     sync::mpsc::{Receiver, TryRecvError, sync_channel},
     time::{Duration, Instant},
 };
-use sundog_os::net::client::Client;
+use sundog_net::client::Client;
 use sundog_shell::run::spy::Sighting;
 use sundog_types::Pubkey;
 

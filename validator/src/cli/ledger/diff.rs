@@ -14,8 +14,8 @@ use sundog_cluster::{
     Cluster, ClusterNode, Layout,
     member::{USUAL_DIR, awake},
 };
-use sundog_os::net::client::Client;
-use sundog_shell::disk::written::{Written, WrittenAccount};
+use sundog_net::client::Client;
+use sundog_shell::run::written::{Written, WrittenAccount};
 use sundog_terminal::{
     say, say_json,
     screen::Screen,

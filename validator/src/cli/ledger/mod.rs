@@ -15,8 +15,9 @@ use clap::{Args, Subcommand};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 use sundog_cluster::{Cluster, member::Member};
 use sundog_ledger::Ledger;
-use sundog_os::{disk::store::FjallStore, net::client::Client};
+use sundog_net::client::Client;
 use sundog_shell::run::shreds::SlotShreds;
+use sundog_storage::store::FjallStore;
 use sundog_terminal::{say, say_json, screen::Screen};
 use sundog_types::Slot;
 

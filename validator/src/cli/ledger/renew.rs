@@ -2,7 +2,7 @@
 
 use clap::Args;
 use std::path::PathBuf;
-use sundog_os::disk::ledger_files::renew::renew;
+use sundog_storage::ledger_files::renew::renew;
 use sundog_terminal::say;
 
 /// Arguments of `sundog ledger renew`.

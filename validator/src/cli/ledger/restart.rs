@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 use sundog_cluster::{Ledgers, Survey};
 use sundog_ledger::Ledger;
 use sundog_node::{blocks_above, way_back};
-use sundog_os::disk::{store::FjallStore, tower_file::TowerFile};
 use sundog_runtime::{Bank, RootedAccounts};
+use sundog_storage::{store::FjallStore, tower_file::TowerFile};
 use sundog_tower::SavedTower;
 use sundog_types::{HardForks, Hash, Pubkey, Slot, shred::Shred, store::Store};
 

@@ -4,8 +4,8 @@ use anyhow::ensure;
 use clap::Args;
 use std::{path::PathBuf, sync::Arc};
 use sundog_ledger::Ledger;
-use sundog_os::disk::{ledger_files::renew::has_files, store::FjallStore};
 use sundog_runtime::{Bank, RestoreError, RootedAccounts};
+use sundog_storage::{ledger_files::renew::has_files, store::FjallStore};
 use sundog_types::store::Store;
 
 #[derive(Args)]

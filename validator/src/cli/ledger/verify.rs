@@ -5,7 +5,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Serialize;
 use std::sync::Arc;
 use sundog_ledger::{Block, Ledger, LedgerError, SlotMeta};
-use sundog_os::disk::{ledger_files::renew::renew, store::OpenError};
+use sundog_storage::{ledger_files::renew::renew, store::OpenError};
 use sundog_terminal::{invocation::quoted, say, say_json};
 use sundog_types::{Hash, Slot, sign::Verifier, store::Store};
 

@@ -10,7 +10,7 @@ use solana_system_interface::instruction::SystemInstruction;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{path::PathBuf, str::FromStr, time::Duration};
 use sundog_light::{Checkpoint, Inclusion, Refusal, Stakes, WriteSet, wire};
-use sundog_os::net::client::CallError;
+use sundog_net::client::CallError;
 use sundog_terminal::{say, say_json, tell};
 use sundog_types::{Pubkey, Signature, Slot};
 use wallet::{Wallet, refused};

@@ -17,14 +17,12 @@ use sundog_light::{
     AllAccounts, AncestryError, Anchor, Certificate, Checkpoint, Confirmed, Refusal, State, Trust, verify_ancestry,
     wire,
 };
-use sundog_os::{
-    disk::{
-        files,
-        snapshots::{CHECKPOINT_FILE, root::decompress},
-    },
-    net::{client::Client, roots::Roots},
-};
+use sundog_net::{client::Client, roots::Roots};
 use sundog_runtime::{Bank, RootedAccounts, snapshot::read_part};
+use sundog_storage::{
+    files,
+    snapshots::{CHECKPOINT_FILE, root::decompress},
+};
 use sundog_types::{Hash, Pubkey, Slot};
 
 const ASK_EVERY: Duration = Duration::from_millis(100);

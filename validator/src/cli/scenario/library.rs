@@ -2,8 +2,8 @@
 
 use anyhow::{anyhow, bail, ensure};
 use std::path::Path;
-use sundog_os::disk::files;
 use sundog_scenario::Scenario;
+use sundog_storage::files;
 use sundog_terminal::invocation::meant;
 
 /// The names and texts of the files in the scenario library.

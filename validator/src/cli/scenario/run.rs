@@ -16,8 +16,8 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_cluster::{Interrupt, LocalStage, OwnLocalnet, page::write_replay};
-use sundog_os::disk::files;
 use sundog_scenario::{Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, RECOVERS, Report, Verdict, junit};
+use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -5,8 +5,8 @@ use crate::sim::search::Search;
 use anyhow::{Context as _, anyhow, ensure};
 use serde::{Deserialize, Serialize};
 use std::{ops::Range, path::Path};
-use sundog_os::disk::files;
 use sundog_scenario::Scenario;
+use sundog_storage::files;
 use sundog_terminal::invocation::meant;
 
 /// The most failing scenarios that are kept. Further ones are only counted.

@@ -11,8 +11,8 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_os::disk::files;
 use sundog_scenario::{Broken, Scenario, shrink};
+use sundog_storage::files;
 use sundog_terminal::{
     invocation::{meant, quoted},
     say, say_json, tell,

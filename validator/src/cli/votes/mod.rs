@@ -19,7 +19,7 @@ use std::{
     time::Duration,
 };
 use sundog_cluster::{Cluster, member::Member};
-use sundog_os::net::client::{CallError, Client};
+use sundog_net::client::{CallError, Client};
 use sundog_terminal::{
     json, say, say_json,
     screen::{Room, Screen},

@@ -4,12 +4,12 @@ use crate::node::{fork_blocks, votes_of};
 use anyhow::{Context as _, bail};
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
 use sundog_ledger::Ledger;
-use sundog_os::disk::{
+use sundog_rpc::votes::{ForksFacts, TowerFacts};
+use sundog_runtime::{Bank, RootedAccounts};
+use sundog_storage::{
     store::{FjallStore, OpenError},
     tower_file::TowerFile,
 };
-use sundog_rpc::votes::{ForksFacts, TowerFacts};
-use sundog_runtime::{Bank, RootedAccounts};
 use sundog_tower::{ForkChoice, SavedTower, Tower};
 use sundog_types::{
     Hash, Pubkey, Slot,

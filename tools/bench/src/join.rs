@@ -1,0 +1,119 @@
+//! How long a node takes to join an old cluster among bad peers.
+
+use super::fill::{PER_TRANSACTION, address, fill};
+use anyhow::{Context as _, ensure};
+use clap::{Args, value_parser};
+use serde::Serialize;
+use serde_json::json;
+use solana_signer::Signer as _;
+use std::{
+    collections::BTreeSet,
+    process::Command,
+    time::{Duration, Instant},
+};
+use sundog_cluster::{Cluster, OwnLocalnet};
+use sundog_net::client::Client;
+use sundog_platform::usage::memory_bytes;
+use sundog_storage::{files, ledger_files::renew::renew};
+use sundog_terminal::{say, say_json, tell};
+
+const PATIENCE: Duration = Duration::from_secs(600);
+
+/// Arguments of `sundog bench join`.
+#[derive(Args)]
+pub struct JoinArgs {
+    /// Accounts of the cluster; at least ten for each slot.
+    #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(..=10_000_000))]
+    accounts: u64,
+    /// Its age.
+    #[arg(long, default_value_t = 50_000, value_parser = value_parser!(u64).range(2_000..=1_000_000))]
+    slots: u64,
+}
+
+/// The figures of one newcomer.
+#[derive(Serialize)]
+struct Joined {
+    peers: &'static str,
+    /// From its start until it has the state, and until it confirms what the cluster does.
+    state_seconds: f64,
+    caught_up_seconds: f64,
+    fetched_mb: f64,
+    memory_mb: Option<u64>,
+    /// Peers that it left out, and those of them that it found lying.
+    left_out: usize,
+    liars: usize,
+}
+
+pub fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
+    let mut localnet = OwnLocalnet::new(None)?;
+    localnet.start(&[])?;
+    localnet.stop();
+    let ledgers = [0, 1, 2].map(|node| localnet.layout.of_node(node, "ledger"));
+    let per_block = args.accounts.div_ceil(args.slots).max(1).next_multiple_of(PER_TRANSACTION);
+    tell(format_args!("making {} blocks with {} accounts", args.slots, args.slots * per_block));
+    fill(&ledgers[0], files::read_keypair(&localnet.layout.faucet())?.pubkey(), args.slots, per_block)?;
+    ledgers[1..].iter().try_for_each(|ledger| renew(ledger, Some(&ledgers[0])).map(drop))?;
+    let cluster = localnet.start(&["--faults"])?;
+    tell("waiting until the three nodes serve a root, some 250 slots");
+    until(|| localnet.layout.roots().len() >= 3)?;
+    localnet.order(&["forge", "1"])?;
+    let first = join(&localnet, 3, "one honest, one lies, one dies", cluster.nodes[2].pid)?;
+    localnet.order(&["forge", "0"])?;
+    let both = [first, join(&localnet, 4, "the first newcomer, two lie", None)?];
+    if json {
+        say_json(&both);
+        return Ok(());
+    }
+    say("peers                           state s  caught up s  fetched MB  memory MB  left out  liars");
+    for Joined { peers, state_seconds: state, caught_up_seconds: all, fetched_mb, memory_mb, left_out, liars } in both {
+        let memory = memory_mb.map_or_else(|| "-".to_owned(), |mb| mb.to_string());
+        say(format_args!(
+            "{peers:30}  {state:7.1}  {all:11.1}  {fetched_mb:10.1}  {memory:>9}  {left_out:8}  {liars:5}"
+        ));
+    }
+    Ok(())
+}
+
+fn until(mut holds: impl FnMut() -> bool) -> anyhow::Result<()> {
+    let began = Instant::now();
+    while !holds() {
+        ensure!(began.elapsed() < PATIENCE, "nothing has happened for ten minutes; please report it");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
+}
+
+/// Adds a node, and kills the process `victim` as soon as parts are being fetched.
+fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option<u32>) -> anyhow::Result<Joined> {
+    const PROVEN: &str = "starting from a proven state";
+    let log = || std::fs::read_to_string(localnet.layout.of_node(node, "validator.log")).unwrap_or_default();
+    let began = Instant::now();
+    let state_seconds = std::thread::scope(|threads| {
+        let adding = threads.spawn(|| localnet.order(&["add"]));
+        until(|| log().contains("fetching the state") || adding.is_finished())?;
+        // The localnet takes no other order meanwhile.
+        victim.map(|pid| Command::new("sh").args(["-c", &format!("kill -KILL {pid}")]).status()).transpose()?;
+        until(|| log().contains(PROVEN) || adding.is_finished())?;
+        let seconds = began.elapsed().as_secs_f64();
+        adding.join().expect("it does not panic").map(|()| seconds)
+    })?;
+    let nodes = Cluster::read(&localnet.layout.cluster())?.nodes;
+    let [old, new] = [0, node].map(|node| Client::new(&nodes[node].rpc));
+    until(|| old.slot("confirmed").is_ok_and(|theirs| new.slot("confirmed").is_ok_and(|ours| ours >= theirs)))?;
+    let (caught_up_seconds, log) = (began.elapsed().as_secs_f64(), log());
+    let some = json!([(0..100).map(|number| address(number * 199).to_string()).collect::<Vec<_>>()]);
+    ensure!(
+        new.call("getMultipleAccounts", &some)?["value"] == old.call("getMultipleAccounts", &some)?["value"],
+        "the newcomer has other accounts; please report it"
+    );
+    let values = |words: &str, field: &str| -> BTreeSet<&str> {
+        log.lines()
+            .filter(|line| line.contains(words))
+            .filter_map(|line| line.split_once(field)?.1.split(' ').next())
+            .collect()
+    };
+    let bytes: f64 = values(PROVEN, "bytes=").first().context("the newcomer has fetched no state")?.parse()?;
+    let memory_mb = nodes[node].pid.and_then(memory_bytes).map(|bytes| bytes / 1_000_000);
+    let [left_out, liars] = ["is left out", " lied"].map(|words| values(words, "peer=").len());
+    Ok(Joined { peers, state_seconds, caught_up_seconds, fetched_mb: bytes / 1e6, memory_mb, left_out, liars })
+}

@@ -1,0 +1,209 @@
+//! A cluster's transactions per second, as its clients see them: counted when confirmed.
+
+mod carrier;
+mod confirmations;
+mod knee;
+mod load;
+mod nodes;
+mod report;
+mod sender;
+mod setup;
+mod swap;
+mod tip;
+
+use carrier::{Batch, Carrier};
+use clap::{Args, value_parser};
+use confirmations::Confirmations;
+use load::{Load, Users};
+use nodes::Reading;
+use report::{By, Report};
+use sender::{Sender, Taken};
+use serde_json::json;
+use solana_signer::Signer as _;
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+use sundog_cluster::{Cluster, ClusterNode, Layout, OwnLocalnet};
+use sundog_net::client::Client;
+use sundog_storage::files;
+use sundog_terminal::{say, say_json};
+use tip::Tip;
+
+/// How long to wait for confirmations after the last transaction if no node answers for the transactions.
+const DRAIN: Duration = Duration::from_secs(20);
+/// The longest wait for them if a node accepted the transactions: it says until when each can land.
+const DRAIN_TAKEN: Duration = Duration::from_secs(600);
+/// How often to ask whether a new block is confirmed.
+const ASK_EVERY: Duration = Duration::from_millis(20);
+/// How often to ask for the leaders if none is.
+const REFRESH: Duration = Duration::from_millis(500);
+/// Batches that were sent and are not followed yet, some seconds' worth. When full, the sender waits.
+const UNFOLLOWED_MAX: usize = 16_384;
+
+/// Arguments of `sundog bench tps`.
+#[derive(Args)]
+pub struct TpsArgs {
+    /// JSON-RPC of a running cluster. Without it, a localnet of three validators is started, and stopped afterwards.
+    #[arg(long, requires = "faucet")]
+    url: Option<String>,
+    /// Keypair file of an account that can pay. If it is a localnet's, the nodes there are asked where the time goes.
+    #[arg(long, value_name = "FILE")]
+    faucet: Option<PathBuf>,
+    /// How to send transactions.
+    #[arg(long, value_enum, default_value_t)]
+    by: By,
+    /// What the transactions do.
+    #[arg(long, value_enum, default_value_t)]
+    load: Load,
+    /// How many accounts sign in turn. Signatures of keys that a node sees often cost it less.
+    #[arg(long, default_value_t = 16, value_parser = value_parser!(u32).range(1..=100_000))]
+    payers: u32,
+    /// Start the localnet with short slots.
+    #[arg(long, conflicts_with = "url")]
+    fast: bool,
+    /// Transactions to send per second.
+    #[arg(long, default_value_t = 500, value_parser = value_parser!(u32).range(1..=i64::from(knee::RATE_MAX)))]
+    rate: u32,
+    /// How long to send them, seconds.
+    #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(1..=600))]
+    seconds: u64,
+    /// Raise the rate from --rate until latency or losses say stop, print the knee, and try twice that.
+    #[arg(long)]
+    find: bool,
+}
+
+pub fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
+    if let (Some(url), Some(faucet)) = (&args.url, &args.faucet) {
+        return measure(args, url, faucet, json);
+    }
+    let mut localnet = OwnLocalnet::new(None)?;
+    let cluster = localnet.start(args.fast.then_some("--fast").as_slice())?;
+    measure(args, &cluster.nodes[0].rpc, &localnet.layout.dir.join(&cluster.faucet), json)
+}
+
+fn measure(args: &TpsArgs, url: &str, faucet: &Path, json: bool) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let _entered = runtime.enter();
+    let mut bench = Bench::new(args, url, faucet)?;
+    if !args.find {
+        let report = bench.run(args.rate)?;
+        if json {
+            say_json(&report)
+        } else {
+            say(report)
+        }
+        return Ok(());
+    }
+    let found = knee::find(args.rate, |rate| {
+        let report = bench.run(rate)?;
+        if !json {
+            say(format_args!("{rate} a second: {}\n  {report}", knee::strain(&report).unwrap_or("borne")));
+        }
+        Ok(report)
+    })?;
+    match &found.twice {
+        None => {
+            anyhow::bail!("the cluster does not bear {} transactions a second; begin with a lower --rate", args.rate)
+        }
+        Some(_) if json => say_json(&found),
+        Some(twice) => say(format_args!(
+            "the knee is at {} a second; at twice that, {:.0} a second are confirmed, with p99 {} ms",
+            found.knee, twice.confirmed_per_second, twice.latency_ms_p99
+        )),
+    }
+    Ok(())
+}
+
+/// A cluster with the accounts of a load.
+struct Bench<'a> {
+    args: &'a TpsArgs,
+    client: Client,
+    carrier: Carrier,
+    users: Users,
+    /// Empty unless the cluster is a localnet on this machine.
+    nodes: Vec<ClusterNode>,
+}
+
+impl<'a> Bench<'a> {
+    fn new(args: &'a TpsArgs, url: &str, faucet: &Path) -> anyhow::Result<Self> {
+        let cluster = faucet.parent().and_then(|dir| Cluster::read(&Layout::new(dir).cluster()).ok());
+        let (client, faucet) = (Client::new(url), files::read_keypair(faucet)?);
+        let genesis = client.call("getGenesisHash", &json!([]))?;
+        let nodes =
+            cluster.filter(|cluster| genesis == cluster.genesis_hash).map_or_else(Vec::new, |cluster| cluster.nodes);
+        let per_second = if args.find { u64::from(knee::RATE_MAX) * knee::RUNS_MAX as u64 } else { args.rate.into() };
+        let (users, rounds) = Users::new(args.load, faucet.pubkey(), args.payers as usize, per_second * args.seconds)?;
+        setup::create(&client, &faucet, &rounds)?;
+        let carrier = match args.by {
+            By::Quic => Carrier::quic()?,
+            By::Rpc => Carrier::rpc(url)?,
+        };
+        Ok(Self { args, client, carrier, users, nodes })
+    }
+
+    fn run(&mut self, rate: u32) -> anyhow::Result<Report> {
+        let Self { args, client, carrier, users, nodes } = self;
+        let (before, tip) = (Reading::of(nodes), Tip::ask(client)?);
+        let (first_slot, started, time) = (tip.slot, Instant::now(), Duration::from_secs(args.seconds));
+        let deadline = started + time + if args.by == By::Rpc { DRAIN_TAKEN } else { DRAIN };
+        let ((newer, tips), (under_way, unfollowed)) = (flume::bounded(8), flume::bounded(UNFOLLOWED_MAX));
+        let sender = Sender { users, carrier, tip, tips, under_way };
+        let (seen, (sent, taken)) = std::thread::scope(|scope| {
+            let sending = scope.spawn(|| sender.run(rate, time));
+            (follow(client, unfollowed, newer, deadline), sending.join().expect("sending does not panic"))
+        });
+        let (mut seen, last_slot, elapsed) = (seen?, client.slot("confirmed")?, started.elapsed());
+        let after = Reading::of(nodes);
+        let blocks: Vec<u64> =
+            client.call_as("getBlocks", &json!([first_slot + 1, last_slot, {"commitment": "confirmed"}]))?;
+        seen.latencies.sort_unstable();
+        let (confirmed, slots) = (seen.latencies.len(), last_slot.saturating_sub(first_slot));
+        let percentile = |p: usize| seen.latencies.get(confirmed * p / 100).map_or(0, |time| time.as_millis() as u64);
+        Ok(Report {
+            by: args.by,
+            load: args.load,
+            rate_asked: rate,
+            seconds: args.seconds,
+            sent,
+            taken: (args.by == By::Rpc).then_some(Taken { expired: seen.expired, ..taken }),
+            confirmed,
+            failed: seen.failed,
+            confirmed_per_second: confirmed as f64
+                / seen.last.map_or(time, |last| last - started).max(time).as_secs_f64(),
+            latency_ms_p50: percentile(50),
+            latency_ms_p90: percentile(90),
+            latency_ms_p99: percentile(99),
+            slots,
+            slots_skipped: slots.saturating_sub(blocks.len() as u64),
+            slots_per_second: slots as f64 / elapsed.as_secs_f64(),
+            node_us_per_transaction: after
+                .cpu_since(&before)
+                .filter(|_| confirmed > 0)
+                .map(|s| s * 1e6 / confirmed as f64),
+            stages: after.stages_since(&before),
+        })
+    }
+}
+
+/// Follows the chain until the sender is done and all that it sent is settled.
+fn follow(
+    client: &Client,
+    sent: flume::Receiver<Batch>,
+    tips: flume::Sender<Tip>,
+    deadline: Instant,
+) -> anyhow::Result<Confirmations> {
+    let (mut seen, mut slot, mut asked) = (Confirmations::default(), 0, Instant::now());
+    while Instant::now() < deadline && !(sent.is_disconnected() && sent.is_empty() && seen.is_settled()) {
+        seen.follow(sent.drain().flatten().map(|(sent, _)| sent));
+        if client.slot("confirmed")? == slot && asked.elapsed() < REFRESH {
+            std::thread::sleep(ASK_EVERY);
+            continue;
+        }
+        let tip = Tip::ask(client)?;
+        (slot, asked) = (tip.slot, Instant::now());
+        let _ = tips.try_send(tip.clone());
+        seen.ask(client, tip.last_valid)?;
+    }
+    Ok(seen)
+}

@@ -1,0 +1,49 @@
+//! What the nodes of a localnet tell of a run: their processor time, and how long transactions waited where.
+
+use serde::Serialize;
+use sundog_cluster::ClusterNode;
+use sundog_net::{client::Client, scrape::stage_counts};
+use sundog_platform::usage::cpu_seconds;
+use sundog_types::stages::{Counts, Stage, median};
+
+/// The median time in a stage.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct StageTime {
+    pub stage: &'static str,
+    pub ms_p50: f64,
+}
+
+/// What all nodes together have counted so far.
+pub(super) struct Reading {
+    /// The mean over the nodes. `None` where the system does not tell.
+    cpu_seconds: Option<f64>,
+    stages: [Counts; Stage::COUNT],
+}
+
+impl Reading {
+    pub(super) fn of(nodes: &[ClusterNode]) -> Self {
+        let mut stages = [Counts::default(); Stage::COUNT];
+        for page in nodes.iter().filter_map(|node| Client::new(&node.metrics).get(&node.metrics).ok()) {
+            for (stage, sums) in Stage::ALL.into_iter().zip(&mut stages) {
+                sums.iter_mut().zip(stage_counts(&page, stage)).for_each(|(sum, count)| *sum += count);
+            }
+        }
+        let all: Option<f64> = nodes.iter().map(|node| node.pid.and_then(cpu_seconds)).sum();
+        Self { cpu_seconds: all.filter(|_| !nodes.is_empty()).map(|all| all / nodes.len() as f64), stages }
+    }
+
+    /// The processor time of a node since an earlier reading, seconds.
+    pub(super) fn cpu_since(&self, before: &Self) -> Option<f64> {
+        Some(self.cpu_seconds? - before.cpu_seconds?)
+    }
+
+    /// The stages that transactions went through since an earlier reading.
+    pub(super) fn stages_since(&self, before: &Self) -> Vec<StageTime> {
+        let time = |stage: Stage| {
+            let (now, before) = (self.stages[stage as usize], before.stages[stage as usize]);
+            let median = median(&std::array::from_fn(|bucket| now[bucket].saturating_sub(before[bucket])))?;
+            Some(StageTime { stage: stage.name(), ms_p50: median.as_micros() as f64 / 1e3 })
+        };
+        Stage::ALL.into_iter().filter_map(time).collect()
+    }
+}

@@ -1,0 +1,55 @@
+//! Creates the accounts of a load.
+
+use super::{carrier::base64, confirmations::statuses, load::Rounds, tip::Tip};
+use anyhow::bail;
+use serde_json::json;
+use solana_instruction::Instruction;
+use solana_keypair::Keypair;
+use std::time::{Duration, Instant};
+use sundog_net::client::Client;
+use sundog_types::payments::signed;
+
+/// How long the transactions that are sent together may take.
+const PATIENCE: Duration = Duration::from_secs(120);
+/// How many are sent together.
+const TOGETHER: usize = 256;
+const ASK_EVERY: Duration = Duration::from_millis(100);
+
+/// Returns once all rounds are confirmed.
+pub(super) fn create(client: &Client, faucet: &Keypair, rounds: &Rounds) -> anyhow::Result<()> {
+    rounds.iter().flat_map(|round| round.chunks(TOGETHER)).try_for_each(|some| land(client, faucet, some))
+}
+
+fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) -> anyhow::Result<()> {
+    let (deadline, blockhash) = (Instant::now() + PATIENCE, Tip::ask(client)?.blockhash);
+    let mut signatures = Vec::new();
+    for instructions in transactions {
+        let transaction = signed(faucet, instructions, blockhash);
+        let call = json!([base64(&bincode::serialize(&transaction)?), {"encoding": "base64", "preflightCommitment": "confirmed"}]);
+        // A node that is busy or briefly behind refuses, and is asked again.
+        while let Err(error) = client.call("sendTransaction", &call) {
+            if Instant::now() > deadline || error.to_string().contains("simulation failed") {
+                bail!(
+                    "the accounts of the load cannot be created ({error}); does --faucet have enough SOL on this cluster?"
+                );
+            }
+            std::thread::sleep(ASK_EVERY);
+        }
+        signatures.push(transaction.signatures[0]);
+    }
+    loop {
+        let statuses = statuses(client, signatures.iter())?;
+        if let Some(error) = statuses.iter().flatten().find_map(|status| status.as_ref().err()) {
+            bail!(
+                "the accounts of the load cannot be created ({error}); does --faucet have enough SOL on this cluster?"
+            );
+        }
+        if statuses.iter().all(Option::is_some) {
+            return Ok(());
+        }
+        if Instant::now() > deadline {
+            bail!("the faucet's transfers were not confirmed within {} s; is the cluster healthy?", PATIENCE.as_secs());
+        }
+        std::thread::sleep(ASK_EVERY);
+    }
+}

@@ -1,0 +1,313 @@
+//! A TCP listener with a capacity. It limits how many connections there are at a time, and closes those that are silent
+//! for long or read their answers too slowly.
+//!
+//! Every connection is a file handle, and a process that has none left cannot write its ledger. At capacity, a new
+//! connection replaces the one that has been idle for longest. If none is idle, the newcomer is told to try again.
+
+use crate::{
+    places::{Places, Seat},
+    traffic::{Refused, Traffic},
+};
+use socket2::{SockRef, TcpKeepalive};
+use std::{
+    io::{self, IoSlice},
+    net::SocketAddr,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+    time::Duration,
+};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf},
+    net::{TcpListener, TcpStream},
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::{Instant, Sleep, sleep, timeout},
+};
+
+/// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
+const PAUSE: Duration = Duration::from_millis(100);
+/// How many connections may be closing at a time, beyond the capacity.
+const LEAVING_MAX: usize = 64;
+/// How long a closing connection is still read. A system that gets bytes on a closed connection answers with a reset,
+/// which may overtake the answer that was sent.
+const LEAVING: Duration = Duration::from_secs(1);
+/// A client that does not take all that waits for it must take [`TAKEN_BYTES`] within this time.
+const TAKE_WAIT: Duration = Duration::from_secs(10);
+/// What the slowest reader must take in [`TAKE_WAIT`]: 25 KB a second, as a phone with poor reception does.
+const TAKEN_BYTES: usize = 256 << 10;
+/// After how long without a byte the system checks that the other end is still there, and how often it repeats that.
+const KEPT_ALIVE: [Duration; 2] = [Duration::from_secs(60), Duration::from_secs(15)];
+/// The answer to a newcomer when every connection is busy. Stock clients try again.
+const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\naccess-control-allow-origin: *\r\n\
+    content-length: 0\r\nconnection: close\r\n\r\n";
+
+/// A listener with a capacity.
+pub struct Capped {
+    listener: TcpListener,
+    places: Arc<Places>,
+    leaving: Arc<Semaphore>,
+    silence: Duration,
+    take_wait: Duration,
+    traffic: Arc<Traffic>,
+}
+
+impl Capped {
+    /// At most `connections` at a time; one that is silent for `silence` is closed unless its seat is held.
+    pub fn new(listener: TcpListener, connections: usize, silence: Duration, traffic: Arc<Traffic>) -> Self {
+        let leaving = Arc::new(Semaphore::new(LEAVING_MAX));
+        let places = Places::new(connections);
+        Self { listener, places, leaving, silence, take_wait: TAKE_WAIT, traffic }
+    }
+
+    /// The address on which it listens.
+    ///
+    /// # Errors
+    /// If the system does not tell.
+    pub fn address(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+
+    /// The next connection, and where it comes from.
+    pub async fn accept(&mut self) -> (Connection, SocketAddr) {
+        loop {
+            let Ok((stream, from)) = self.listener.accept().await else {
+                sleep(PAUSE).await;
+                continue;
+            };
+            let Some(seat) = self.places.make_room().await else {
+                self.traffic.refuse(Refused::Connection);
+                // Further newcomers wait in the system's queue.
+                if let Ok(place) = Arc::clone(&self.leaving).acquire_owned().await {
+                    tokio::spawn(turn_away(stream, place));
+                }
+                continue;
+            };
+            let [time, interval] = KEPT_ALIVE;
+            let keep_alive = TcpKeepalive::new().with_time(time).with_interval(interval);
+            // Without this, a connection whose other end vanished would keep its place for longer.
+            let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive);
+            let connection = Connection {
+                stream,
+                seat: Arc::new(seat),
+                silence: self.silence,
+                silent_at: Box::pin(sleep(self.silence)),
+                take_wait: self.take_wait,
+                slow: None,
+                leaving: Leaving::No(Arc::clone(&self.leaving)),
+            };
+            return (connection, from);
+        }
+    }
+}
+
+/// Answers the first request of a newcomer for whom there is no place.
+async fn turn_away(mut stream: TcpStream, _place: OwnedSemaphorePermit) {
+    let mut request = [0; 1_024];
+    let _ = timeout(LEAVING, stream.read(&mut request)).await;
+    let _ = timeout(LEAVING, stream.write_all(TRY_AGAIN)).await;
+    let _ = stream.shutdown().await;
+    let _ = timeout(LEAVING, async { while stream.read(&mut request).await.is_ok_and(|read| read > 0) {} }).await;
+}
+
+/// Whether a connection is closing.
+enum Leaving {
+    No(Arc<Semaphore>),
+    /// Everything has been sent, and what still arrives is ignored.
+    Since {
+        until: Pin<Box<Sleep>>,
+        _place: Option<OwnedSemaphorePermit>,
+    },
+}
+
+/// A client that does not take what waits for it.
+struct Slow {
+    until: Pin<Box<Sleep>>,
+    taken: usize,
+}
+
+/// A connection that takes a place in the listener's capacity, and gives it back when it ends.
+pub struct Connection {
+    stream: TcpStream,
+    seat: Arc<Seat>,
+    silence: Duration,
+    silent_at: Pin<Box<Sleep>>,
+    take_wait: Duration,
+    slow: Option<Slow>,
+    leaving: Leaving,
+}
+
+impl Connection {
+    /// Its place in the listener's capacity.
+    pub fn seat(&self) -> Arc<Seat> {
+        Arc::clone(&self.seat)
+    }
+
+    fn reset_silence(&mut self) {
+        let next = Instant::now() + self.silence;
+        self.silent_at.as_mut().reset(next);
+    }
+
+    /// Passes on the result of writing `offered` bytes. Ends the connection if its client takes too little for too
+    /// long.
+    fn sent(
+        &mut self,
+        context: &mut Context<'_>,
+        offered: usize,
+        progress: Poll<io::Result<usize>>,
+    ) -> Poll<io::Result<usize>> {
+        match progress {
+            Poll::Ready(Ok(taken)) => {
+                self.reset_silence();
+                let enough = |slow: &mut Slow| {
+                    slow.taken += taken;
+                    taken >= offered || slow.taken >= TAKEN_BYTES
+                };
+                self.slow.take_if(enough);
+                progress
+            }
+            Poll::Ready(Err(_)) => progress,
+            Poll::Pending => {
+                let wait = self.take_wait;
+                let slow = self.slow.get_or_insert_with(|| Slow { until: Box::pin(sleep(wait)), taken: 0 });
+                slow.until.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
+            }
+        }
+    }
+}
+
+impl AsyncRead for Connection {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let progress = Pin::new(&mut self.stream).poll_read(context, buffer);
+        if progress.is_ready() {
+            self.reset_silence();
+            return progress;
+        }
+        // A client that waits for an answer or a notification is silent for a reason.
+        if self.seat.is_held() {
+            return Poll::Pending;
+        }
+        self.silent_at.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
+    }
+}
+
+impl AsyncWrite for Connection {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let progress = Pin::new(&mut self.stream).poll_write(context, bytes);
+        self.sent(context, bytes.len(), progress)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let progress = Pin::new(&mut self.stream).poll_write_vectored(context, pieces);
+        self.sent(context, pieces.iter().map(|piece| piece.len()).sum(), progress)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    /// Closes the sending side, and then reads until the other end has closed its own or the time is up.
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let this = &mut *self;
+        if let Leaving::No(leaving) = &this.leaving {
+            ready!(Pin::new(&mut this.stream).poll_shutdown(context))?;
+            let place = Arc::clone(leaving).try_acquire_owned().ok();
+            if place.is_some() {
+                this.seat.leave();
+            }
+            this.leaving = Leaving::Since { until: Box::pin(sleep(LEAVING)), _place: place };
+        }
+        let Leaving::Since { until, .. } = &mut this.leaving else { return Poll::Ready(Ok(())) };
+        loop {
+            let mut unread = [0; 1_024];
+            let mut unread = ReadBuf::new(&mut unread);
+            match Pin::new(&mut this.stream).poll_read(context, &mut unread) {
+                Poll::Ready(Ok(())) if !unread.filled().is_empty() => {}
+                Poll::Ready(_) => return Poll::Ready(Ok(())),
+                Poll::Pending => return until.as_mut().poll(context).map(Ok),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// A listener on a free port, with this many places.
+    pub async fn listen(places: usize) -> (Capped, SocketAddr) {
+        let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
+        let address = listener.local_addr().expect("bound");
+        (Capped::new(listener, places, Duration::from_secs(60), Arc::default()), address)
+    }
+
+    async fn capped(silence: Duration, take_wait: Duration) -> (Connection, TcpStream) {
+        let (capped, address) = listen(1).await;
+        let mut capped = Capped { silence, take_wait, ..capped };
+        let client = TcpStream::connect(address).await.expect("connects");
+        (capped.accept().await.0, client)
+    }
+
+    #[tokio::test]
+    async fn a_silent_connection_is_closed_unless_it_waits_for_something() {
+        let (mut served, _silent) = capped(Duration::from_millis(20), TAKE_WAIT).await;
+        let held = served.seat().hold();
+        let waits = timeout(Duration::from_millis(100), served.read(&mut [0; 1])).await;
+        assert!(waits.is_err(), "it waits for an answer");
+        drop(held);
+        let error = served.read(&mut [0; 1]).await.expect_err("nothing was said");
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn whoever_does_not_take_its_answer_is_closed_and_whoever_does_is_not() {
+        let (mut served, mut client) = capped(TAKE_WAIT, TAKE_WAIT).await;
+        let much = vec![7; 32 << 20];
+        let reads = tokio::spawn(async move {
+            let mut buffer = vec![0; 1 << 20];
+            let mut left = 32 << 20;
+            while left > 0 {
+                left -= client.read(&mut buffer).await.expect("served");
+            }
+            client
+        });
+        served.write_all(&much).await.expect("it is read");
+        let _client = reads.await.expect("all came");
+        // While somebody reads, a busy machine may hold him up for longer than this.
+        served.take_wait = Duration::from_millis(50);
+        // The system's buffers may have grown to hold a whole answer.
+        let error = loop {
+            if let Err(error) = served.write_all(&much).await {
+                break error;
+            }
+        };
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn what_is_said_last_arrives_although_more_was_sent() {
+        let (mut served, mut client) = capped(TAKE_WAIT, TAKE_WAIT).await;
+        let sends = tokio::spawn(async move {
+            client.write_all(&vec![1; 8 << 20]).await.expect("nobody resets the connection");
+            let mut answer = Vec::new();
+            client.read_to_end(&mut answer).await.expect("nobody resets the connection");
+            answer
+        });
+        served.read_exact(&mut [0; 10]).await.expect("it begins");
+        served.write_all(b"too long").await.expect("written");
+        served.shutdown().await.expect("nothing follows");
+        drop(served);
+        assert_eq!(sends.await.expect("no panic"), b"too long");
+    }
+}

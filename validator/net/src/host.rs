@@ -1,0 +1,192 @@
+//! HTTP on a listener with a capacity: one task for each connection. Connections with a request under way keep their
+//! places.
+
+use crate::{
+    capped::{Capped, Connection},
+    places::{Held, Seat},
+};
+use axum::{Router, body::Bytes, response::Response};
+use hyper::{
+    Request,
+    body::{Body, Frame, Incoming, SizeHint},
+    server::conn::http1,
+    service::{Service as _, service_fn},
+};
+use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+use std::{
+    net::SocketAddr,
+    pin::{Pin, pin},
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+/// The longest head of a request in bytes, and how much a connection buffers.
+const BUFFER_BYTES_MAX: usize = 64 << 10;
+/// How long a request may take from the system to this process, so that one that has already arrived is still answered.
+const UNDER_WAY: Duration = Duration::from_millis(5);
+/// How long a connection that is asked to leave may take to finish sending a request.
+const LAST_REQUEST_WAIT: Duration = Duration::from_secs(5);
+
+/// Answers requests until the runtime ends. `router` makes each connection's router from its remote address and its
+/// place.
+pub async fn serve(
+    mut listener: Capped,
+    router: impl Fn(SocketAddr, &Arc<Seat>) -> Router + Send,
+) -> std::io::Result<()> {
+    loop {
+        let (connection, from) = listener.accept().await;
+        let router = router(from, &connection.seat());
+        tokio::spawn(converse(connection, router));
+    }
+}
+
+/// Answers the requests of one connection, which is not idle from the arrival of a request until its answer is written.
+async fn converse(connection: Connection, router: Router) {
+    let seat = connection.seat();
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(|request: Request<Incoming>| {
+        let held = seat.hold();
+        let answer = router.call(request);
+        async move { answer.await.map(|response: Response| response.map(|body| Attended { body, _held: held })) }
+    });
+    let mut http = http1::Builder::new();
+    http.header_read_timeout(None).max_buf_size(BUFFER_BYTES_MAX);
+    let mut serving = pin!(http.serve_connection(TokioIo::new(connection), service).with_upgrades());
+    tokio::select! {
+        _ = serving.as_mut() => return,
+        () = seat.asked_to_leave() => {}
+    }
+    if tokio::time::timeout(UNDER_WAY, serving.as_mut()).await.is_ok() {
+        return;
+    }
+    serving.as_mut().graceful_shutdown();
+    while tokio::time::timeout(LAST_REQUEST_WAIT, serving.as_mut()).await.is_err() && seat.is_held() {}
+}
+
+/// The body of an answer, which keeps its connection from counting as idle.
+struct Attended<B> {
+    body: B,
+    _held: Held,
+}
+
+impl<B: Body<Data = Bytes> + Unpin> Body for Attended<B> {
+    type Data = Bytes;
+    type Error = B::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::traffic::{Refused, Traffic};
+    use axum::routing::get;
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::{TcpListener, TcpStream},
+        sync::Semaphore,
+    };
+
+    /// A server with this many places: `/` answers at once, `/slow` once there is a permit.
+    struct Server {
+        address: SocketAddr,
+        permits: Arc<Semaphore>,
+        traffic: Arc<Traffic>,
+    }
+
+    impl Server {
+        async fn start(places: usize) -> Self {
+            let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
+            let address = listener.local_addr().expect("bound");
+            let (traffic, permits) = (Arc::<Traffic>::default(), Arc::new(Semaphore::new(0)));
+            let capped = Capped::new(listener, places, Duration::from_secs(60), Arc::clone(&traffic));
+            let waits = Arc::clone(&permits);
+            let slow = move || async move {
+                waits.acquire().await.expect("open").forget();
+                "done"
+            };
+            let router = Router::new().route("/", get(|| async { "hello" })).route("/slow", get(slow));
+            tokio::spawn(serve(capped, move |_, _| router.clone()));
+            Self { address, permits, traffic }
+        }
+
+        async fn connect(&self) -> TcpStream {
+            TcpStream::connect(self.address).await.expect("connects")
+        }
+    }
+
+    async fn ask(stream: &mut TcpStream, path: &str) {
+        let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n\r\n");
+        stream.write_all(request.as_bytes()).await.expect("asked");
+    }
+
+    /// The status and the last word of an answer.
+    async fn answer(stream: &mut TcpStream) -> (u16, String) {
+        let mut text = String::new();
+        while !text.ends_with("hello") && !text.ends_with("done") && !text.ends_with("close\r\n\r\n") {
+            let mut buffer = [0; 1_024];
+            let read = stream.read(&mut buffer).await.expect("no reset");
+            assert!(read > 0, "closed after {text:?}");
+            text.push_str(std::str::from_utf8(&buffer[..read]).expect("text"));
+        }
+        let status = text.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status");
+        (status, text.split_whitespace().next_back().unwrap_or_default().to_owned())
+    }
+
+    #[tokio::test]
+    async fn silent_strangers_give_way_to_whoever_asks() {
+        let server = Server::start(3).await;
+        let mut strangers = Vec::new();
+        for _ in 0..3 {
+            strangers.push(server.connect().await);
+        }
+        let mut clients = Vec::new();
+        for stranger in &mut strangers[..2] {
+            let mut client = server.connect().await;
+            ask(&mut client, "/").await;
+            assert_eq!(answer(&mut client).await, (200, "hello".into()));
+            assert_eq!(stranger.read(&mut [0; 1]).await.expect("no reset"), 0, "the oldest one has gone");
+            ask(&mut client, "/").await;
+            assert_eq!(answer(&mut client).await, (200, "hello".into()), "the connection is kept");
+            clients.push(client);
+        }
+        ask(&mut strangers[2], "/").await;
+        assert_eq!(answer(&mut strangers[2]).await, (200, "hello".into()), "the youngest is still there");
+        assert_eq!(server.traffic.refused(Refused::Connection), 0);
+    }
+
+    #[tokio::test]
+    async fn nobody_is_cut_in_the_middle_of_a_request_and_whoever_finds_no_place_is_told() {
+        let server = Server::start(2).await;
+        let mut busy = [server.connect().await, server.connect().await];
+        for client in &mut busy {
+            ask(client, "/slow").await;
+        }
+        // Once both are being served, a third finds no place.
+        let mut refused = loop {
+            let mut third = server.connect().await;
+            ask(&mut third, "/").await;
+            match answer(&mut third).await {
+                (429, _) => break third,
+                (status, _) => assert_eq!(status, 200),
+            }
+        };
+        assert_eq!(refused.read(&mut [0; 1]).await.expect("no reset"), 0);
+        assert!(server.traffic.refused(Refused::Connection) > 0);
+        server.permits.add_permits(2);
+        for client in &mut busy {
+            assert_eq!(answer(client).await, (200, "done".into()));
+        }
+    }
+}

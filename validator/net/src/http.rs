@@ -1,0 +1,173 @@
+//! HTTP around the pure RPC: limits and turns. Nothing here knows a method.
+
+use crate::{
+    capped::Capped,
+    host,
+    served::{Found, Served},
+    turns::{Client, Clients, TURN, Turn, Turns},
+};
+use axum::{
+    Extension, Router,
+    body::{Body, Bytes},
+    extract::{Request, State},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
+    response::{IntoResponse as _, Response},
+};
+use hyper::body::Body as _;
+use std::{
+    convert::Infallible,
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+use sundog_rpc::{Budget, Chain, Reply, Rpc, Text, Work, rest};
+
+/// The longest request body, in bytes.
+const BODY_BYTES_MAX: usize = 50 * 1024;
+/// How long a request body may take to arrive.
+const BODY_WAIT: Duration = Duration::from_secs(30);
+/// Calls that run at the same time: one reads the disk while another encodes.
+pub const CALLS_MAX: usize = 2;
+/// How long a call waits for a turn.
+const TURN_WAIT: Duration = Duration::from_secs(10);
+
+/// What every request needs.
+#[derive(Clone)]
+struct Shared {
+    rpc: Arc<Rpc>,
+    chain: Arc<dyn Chain>,
+    files: Arc<Served>,
+    turns: Arc<Turns>,
+}
+
+/// Serves JSON-RPC, the plain pages and the files that other nodes fetch, until the runtime ends. The memory of answers
+/// counts towards the budget.
+pub async fn serve(
+    listener: Capped,
+    (rpc, chain): (Arc<Rpc>, Arc<dyn Chain>),
+    files: Arc<Served>,
+    budget: Arc<Budget>,
+) -> std::io::Result<()> {
+    let shared = Shared { rpc, chain, files, turns: Turns::new(CALLS_MAX) };
+    let router = Router::new().fallback(answer).with_state(shared);
+    let clients = Clients::new(&budget);
+    host::serve(listener, |from, _| router.clone().layer(Extension(clients.at(from)))).await
+}
+
+async fn answer(State(shared): State<Shared>, Extension(client): Extension<Arc<Client>>, request: Request) -> Response {
+    let mut response = match *request.method() {
+        Method::POST => call(&shared, &client, request).await,
+        Method::GET | Method::HEAD => page(&shared, &client, request.into_parts().0.uri).await,
+        Method::OPTIONS => preflight(request.headers()),
+        _ => StatusCode::METHOD_NOT_ALLOWED.into_response(),
+    };
+    response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    response
+}
+
+/// Allows a browser's request with the headers that it wants to send. `*` would not cover `Authorization`.
+fn preflight(asked: &HeaderMap) -> Response {
+    let any = HeaderValue::from_static("*");
+    let headers = [
+        (header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("POST, GET, OPTIONS")),
+        (
+            header::ACCESS_CONTROL_ALLOW_HEADERS,
+            asked.get(header::ACCESS_CONTROL_REQUEST_HEADERS).cloned().unwrap_or(any),
+        ),
+        (header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("86400")),
+    ];
+    (StatusCode::NO_CONTENT, headers).into_response()
+}
+
+async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Response {
+    let body = request.into_body();
+    // What the client declared, before any of it is read.
+    if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
+        return StatusCode::PAYLOAD_TOO_LARGE.into_response();
+    }
+    let body = match tokio::time::timeout(BODY_WAIT, axum::body::to_bytes(body, BODY_BYTES_MAX)).await {
+        Ok(Ok(body)) => body,
+        Ok(Err(_)) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
+        Err(_) => return StatusCode::REQUEST_TIMEOUT.into_response(),
+    };
+    // Dropped with this future when the client disconnects; the work then ends, too.
+    let waits = Arc::new(());
+    let mut stage = Stage::Read(body, Arc::downgrade(&waits));
+    loop {
+        let (rpc, chain, paid_by) = (Arc::clone(&shared.rpc), Arc::clone(&shared.chain), Arc::clone(client));
+        match in_turn(shared, client, move || stage.go_on(&rpc, &*chain, &paid_by)).await {
+            Ok(Stage::Answered(reply)) => {
+                let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+                let json = [(header::CONTENT_TYPE, "application/json; charset=utf-8")];
+                let later = (status == StatusCode::TOO_MANY_REQUESTS).then_some([(header::RETRY_AFTER, "1")]);
+                let length = [(header::CONTENT_LENGTH, reply.body.len())];
+                return (status, json, length, later, streamed(reply.body)).into_response();
+            }
+            Ok(next) => stage = next,
+            Err(refusal) => return refusal,
+        }
+    }
+}
+
+/// How far a request has got.
+enum Stage {
+    Read(Bytes, Weak<()>),
+    Begun(Work),
+    Answered(Reply),
+}
+
+impl Stage {
+    /// Works on the request for one turn, or for one call if that takes longer.
+    fn go_on(self, rpc: &Rpc, chain: &dyn Chain, client: &Client) -> Self {
+        let until = Instant::now() + TURN;
+        let mut work = match self {
+            Self::Read(body, wanted) => match rpc.begin(&body, &client.purse, wanted) {
+                Ok(work) => work,
+                Err(reply) => return Self::Answered(reply),
+            },
+            Self::Begun(work) => work,
+            Self::Answered(_) => return self,
+        };
+        while rpc.step(chain, &mut work) {
+            if Instant::now() >= until {
+                return Self::Begun(work);
+            }
+        }
+        Self::Answered(work.finish())
+    }
+}
+
+/// The body of an answer. Its pieces are given up as they are sent.
+fn streamed(mut text: Text) -> Body {
+    let pieces = std::iter::from_fn(move || text.next_piece()).map(Ok::<_, Infallible>);
+    Body::from_stream(futures_util::stream::iter(pieces))
+}
+
+async fn page(shared: &Shared, client: &Arc<Client>, uri: Uri) -> Response {
+    let (chain, files) = (Arc::clone(&shared.chain), Arc::clone(&shared.files));
+    let find = move || files.at(uri.path()).map_or_else(|| Err(rest::get(&*chain, uri.path())), Ok);
+    match in_turn(shared, client, find).await {
+        Ok(Ok(Found::File(length, body))) => ([(header::CONTENT_LENGTH, length)], body).into_response(),
+        Ok(Ok(Found::At(place))) => (StatusCode::SEE_OTHER, [(header::LOCATION, place)]).into_response(),
+        Ok(Err(page)) => {
+            let status = StatusCode::from_u16(page.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+            (status, [(header::CONTENT_TYPE, page.media_type())], page.body).into_response()
+        }
+        Err(refusal) => refusal,
+    }
+}
+
+/// Runs work that reads banks and the disk, on a thread that may block, once it is the client's turn.
+async fn in_turn<T: Send + 'static>(
+    shared: &Shared,
+    client: &Arc<Client>,
+    run: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Response> {
+    let Ok(turn) = tokio::time::timeout(TURN_WAIT, shared.turns.take(client)).await else {
+        return Err((StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")]).into_response());
+    };
+    let done = tokio::task::spawn_blocking(move || {
+        let _turn: Turn = turn;
+        run()
+    });
+    done.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+}

@@ -1,0 +1,41 @@
+//! Move bytes between peers and clients: UDP, QUIC, TCP, HTTP, WebSocket and gRPC.
+//!
+//! # Design
+//!
+//! ```text
+//!   peers     udp, quic, sync, ip_echo     datagrams and streams, with rate limits
+//!   clients   http, websocket, grpc, page  servers that share connection and memory budgets
+//!   both      sockets, tls, faults, traffic
+//! ```
+//!
+//! # Invariants
+//! - Received bytes go to an [`inbox::Inbox`] or a [`udp::Endpoint`], and are not decoded here.
+//! - Every listener has a connection limit, and every peer socket passes through [`faults`].
+//!
+//! # What this crate does not know
+//! The node, and the rules of any protocol.
+
+pub mod bound;
+pub mod capped;
+pub mod catching_up;
+pub mod client;
+pub mod faults;
+pub mod grpc;
+pub mod host;
+pub mod http;
+pub mod inbox;
+pub mod ip_echo;
+pub mod page;
+pub mod places;
+pub mod port_claim;
+pub mod quic;
+pub mod roots;
+pub mod scrape;
+pub mod served;
+pub mod sockets;
+pub mod sync;
+pub mod tls;
+pub mod traffic;
+pub mod turns;
+pub mod udp;
+pub mod websocket;

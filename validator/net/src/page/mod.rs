@@ -1,0 +1,200 @@
+//! The page over HTTP, and who may read it and give orders (docs/guides/watch.md).
+
+mod remote;
+mod stock;
+
+pub use remote::{Remote, Source};
+pub use stock::Stock;
+
+use crate::{capped::Capped, host};
+use axum::{
+    Router,
+    extract::Request,
+    http::{HeaderMap, Method, StatusCode, header},
+    response::{IntoResponse as _, Response},
+    routing::any,
+};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::{
+    io,
+    net::{SocketAddr, TcpListener},
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use sundog_watch::{Answer, Batch, Diagnosis, Glance, Question};
+
+/// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
+const TOKEN_HEADER: &str = "x-sundog-token";
+/// The longest order, in bytes.
+const ORDER_BYTES_MAX: usize = 2_048;
+/// Connections to a server that has only the page: a browser opens up to six.
+const CONNECTIONS_MAX: usize = 64;
+/// How long a connection may be silent, and an order may take to arrive.
+const SILENCE: Duration = Duration::from_secs(60);
+
+const HEADERS: [(&str, &str); 4] = [
+    ("cache-control", "no-store"),
+    ("content-security-policy", "frame-ancestors 'none'"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("x-content-type-options", "nosniff"),
+];
+
+/// What a page shows. Its methods may block.
+pub trait Site: Send + Sync {
+    /// The notes from this number on.
+    fn notes(&self, next: u64) -> Batch;
+
+    /// What the nodes answer.
+    fn ask(&self, question: Question) -> Vec<Answer>;
+
+    /// Who takes orders, if anybody does.
+    fn control(&self) -> Option<&dyn Control> {
+        None
+    }
+}
+
+/// Takes orders.
+pub trait Control {
+    /// The secret that an order must come with.
+    fn token(&self) -> &str;
+
+    /// Carries out an order in JSON.
+    fn act(&self, order: &[u8]) -> Outcome;
+}
+
+/// What came of an order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcome {
+    /// Whether it was done.
+    pub ok: bool,
+    /// What was done, or why not.
+    pub message: String,
+}
+
+/// Reads a site's notes on request, to diagnose its cluster.
+#[derive(Default)]
+struct Follower {
+    glance: Glance,
+    next: u64,
+}
+
+impl Follower {
+    fn diagnose(&mut self, site: &dyn Site) -> Diagnosis {
+        let mut more = true;
+        while more {
+            let batch = site.notes(self.next);
+            self.next = batch.next;
+            more = batch.more;
+            self.glance.take(batch);
+        }
+        self.glance.diagnosis()
+    }
+}
+
+/// The page at `/` and what it asks for below `/watch/`, for a server that listens on this address.
+pub fn router(site: Arc<dyn Site>, address: SocketAddr) -> Router {
+    let follower = Arc::<Mutex<Follower>>::default();
+    let route = any(move |request| async move { (HEADERS, answer(site, follower, address, request).await) });
+    Router::new().route("/", route.clone()).route("/watch/{*rest}", route)
+}
+
+/// Serves a page on a thread of its own, until the process ends.
+///
+/// # Errors
+/// If the system refuses.
+pub fn serve(listener: TcpListener, site: Arc<dyn Site>) -> io::Result<()> {
+    let router = router(site, listener.local_addr()?);
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().max_blocking_threads(CONNECTIONS_MAX).enable_all().build()?;
+    listener.set_nonblocking(true)?;
+    let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
+    let serving =
+        host::serve(Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()), move |_, _| router.clone());
+    std::thread::Builder::new().name("page".into()).spawn(move || runtime.block_on(serving)).map(drop)
+}
+
+/// Whether a request is for this server, and from its own page or from no page. Another site can point its name at this
+/// machine, and another port of this machine is another site.
+fn is_own(headers: &HeaderMap, address: SocketAddr) -> bool {
+    let bound = Some(address).filter(|address| !address.ip().is_unspecified()).map(|address| address.to_string());
+    let names = ["127.0.0.1", "localhost", "[::1]"].map(|name| format!("{name}:{}", address.port()));
+    let host = names.into_iter().chain(bound).find(|name| headers.get(header::HOST).is_some_and(|host| host == name));
+    host.is_some_and(|host| headers.get_all(header::ORIGIN).iter().all(|origin| *origin == format!("http://{host}")))
+}
+
+type Refusal = (StatusCode, &'static str);
+
+async fn answer(
+    site: Arc<dyn Site>,
+    follower: Arc<Mutex<Follower>>,
+    address: SocketAddr,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let (head, body) = request.into_parts();
+    if !is_own(&head.headers, address) {
+        return Err((
+            StatusCode::FORBIDDEN,
+            "Open this page as 127.0.0.1 or localhost, with the port that it listens on.",
+        ));
+    }
+    let body = tokio::time::timeout(SILENCE, axum::body::to_bytes(body, ORDER_BYTES_MAX)).await;
+    let Ok(Ok(body)) = body else { return Err((StatusCode::PAYLOAD_TOO_LARGE, "An order has at most 2,048 bytes.")) };
+    let work = move || match (&head.method, head.uri.path().strip_prefix("/watch/")) {
+        (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
+        (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
+        (&Method::GET, Some("diagnosis")) => Ok(json(&sundog_platform::lock(&follower).diagnose(&*site))),
+        (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
+            Some(next) => Ok(json(&site.notes(next))),
+            None => Ok(json(&site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
+        },
+        _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Read with GET, and give orders with POST to /watch/act.")),
+    };
+    tokio::task::spawn_blocking(work).await.or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
+}
+
+fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, Refusal> {
+    let control = site.control().ok_or((StatusCode::FORBIDDEN, "A node takes no orders; its localnet does."))?;
+    // Hashes are compared, so that the time that it takes tells nothing of the token.
+    if headers.get(TOKEN_HEADER).map(Sha256::digest) != Some(Sha256::digest(control.token())) {
+        return Err((
+            StatusCode::FORBIDDEN,
+            "The token is missing or of another run; `sundog localnet page` prints the link.",
+        ));
+    }
+    Ok(json(&control.act(order)))
+}
+
+/// Facts as an answer.
+pub fn json(facts: &impl Serialize) -> Response {
+    let body = serde_json::to_vec(facts).expect("facts serialise");
+    ([(header::CONTENT_TYPE, "application/json; charset=utf-8")], body).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn own(bound: &str, host: &str, origin: Option<&str>) -> bool {
+        let named = [(header::HOST, host)].into_iter().chain(origin.map(|origin| (header::ORIGIN, origin)));
+        is_own(
+            &named.map(|(name, text)| (name, text.parse().expect("text"))).collect(),
+            bound.parse().expect("an address"),
+        )
+    }
+
+    #[test]
+    fn host_and_origin_must_be_exactly_this_server() {
+        for host in ["127.0.0.1:8901", "localhost:8901", "[::1]:8901", "10.0.0.5:8901"] {
+            assert!(own("10.0.0.5:8901", host, None) && own("10.0.0.5:8901", host, Some(&format!("http://{host}"))));
+        }
+        for host in ["", "localhost", "localhost:89010", "localhost.example:8901", "example.com:8901", "0.0.0.0:8901"] {
+            assert!(!own("0.0.0.0:8901", host, None), "{host}");
+        }
+        for origin in
+            ["null", "http://localhost:3000", "http://localhost", "https://localhost:8901", "http://127.0.0.1:8901"]
+        {
+            assert!(!own("127.0.0.1:8901", "localhost:8901", Some(origin)), "{origin}");
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Follows a cluster as its page does.
+
+use super::{Outcome, Stock, TOKEN_HEADER};
+use crate::client::{CallError, Client};
+use serde::de::DeserializeOwned;
+use std::time::Duration;
+use sundog_watch::{Answer, Batch, Diagnosis, Question};
+
+/// How long notes and answers may take.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// How long an order may take: a restarted node opens its ledger first.
+const ORDER_PATIENCE: Duration = Duration::from_secs(70);
+
+/// The server of a page.
+#[derive(Clone)]
+pub struct Remote {
+    client: Client,
+    pub url: String,
+    pub token: Option<String>,
+    next: u64,
+}
+
+impl Remote {
+    /// The server behind a link to its page, or to its metrics.
+    #[must_use]
+    pub fn new(link: &str) -> Self {
+        let (url, rest) = link.split_once('#').unwrap_or((link, ""));
+        let url = url.trim_end_matches('/').trim_end_matches("/metrics").to_owned();
+        let token = rest.split('&').find_map(|part| part.strip_prefix("token=")).map(str::to_owned);
+        Self { client: Client::patient(&url, PATIENCE), url, token, next: 0 }
+    }
+
+    /// The link to the page. A browser does not send what follows the `#`, so the token gets into no log.
+    #[must_use]
+    pub fn link(&self) -> String {
+        self.token.iter().fold(format!("{}/", self.url), |link, token| format!("{link}#token={token}"))
+    }
+
+    fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
+        let text = self.client.get(&format!("{}/watch/{path}", self.url))?;
+        serde_json::from_str(&text)
+            .or(Err(CallError::Refused { method: self.url.clone(), message: "it has no page".into() }))
+    }
+
+    /// The notes since the last call.
+    ///
+    /// # Errors
+    /// If the server does not answer, or has no page.
+    pub fn notes(&mut self) -> Result<Batch, CallError> {
+        self.get(&format!("notes/{}", self.next)).inspect(|batch: &Batch| self.next = batch.next)
+    }
+
+    /// The server's diagnosis of its cluster.
+    ///
+    /// # Errors
+    /// As [`Self::notes`].
+    pub fn diagnosis(&self) -> Result<Diagnosis, CallError> {
+        self.get("diagnosis")
+    }
+
+    /// What the nodes answer; nothing if the server does not.
+    #[must_use]
+    pub fn ask(&self, question: Question) -> Vec<Answer> {
+        self.get(&question.to_string()).unwrap_or_default()
+    }
+
+    /// Gives an order.
+    #[must_use]
+    pub fn act(&self, order: &serde_json::Value) -> Outcome {
+        let request = ureq::post(format!("{}/watch/act", self.url))
+            .header(TOKEN_HEADER, self.token.as_deref().unwrap_or_default());
+        let request =
+            request.config().timeout_global(Some(ORDER_PATIENCE)).http_status_as_error(false).proxy(None).build();
+        let text = request.send_json(order).and_then(|mut answer| answer.body_mut().read_to_string());
+        let message = text.unwrap_or_else(|error| format!("the localnet does not answer: {error}"));
+        serde_json::from_str(&message).unwrap_or(Outcome { ok: false, message })
+    }
+}
+
+/// Where notes come from.
+pub enum Source {
+    /// A localnet or one of Sundog's nodes.
+    Page(Remote),
+    /// Any node.
+    Rpc(Box<Stock>),
+}
+
+impl Source {
+    /// The notes since the last call.
+    ///
+    /// # Errors
+    /// If the server does not answer.
+    pub fn notes(&mut self) -> Result<Batch, CallError> {
+        match self {
+            Self::Page(remote) => remote.notes(),
+            Self::Rpc(stock) => stock.notes(),
+        }
+    }
+}

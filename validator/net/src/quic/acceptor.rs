@@ -1,0 +1,235 @@
+//! Connections from peers: who may connect, how much they may send, and where it goes.
+
+use super::{
+    Closing, Dialer, Port, Protocol,
+    guests::{Evicted, Guests, OverLimit, SharedBucket},
+    transport::TRANSACTION_BYTES_MAX,
+};
+use crate::{
+    inbox::{Inbox, PeerStakeOf},
+    tls,
+    traffic::{Refused, TrafficKind},
+};
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use quinn::{Connection, Incoming, RecvStream};
+use std::{
+    pin::pin,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+use sundog_gulfstream::Source;
+use sundog_platform::{clock::Clock, lock};
+use sundog_types::Pubkey;
+
+/// How long a handshake or a stream may take (protocol/transport.md#transactions).
+const HANDSHAKE: Duration = Duration::from_secs(2);
+/// The most transactions of one peer that are handed to the node together.
+const TOGETHER_MAX: u32 = 64;
+/// How much of the time in which clients sent nothing they may make up for.
+const BURST: Duration = Duration::from_millis(100);
+/// The longest that a client is made to wait, however many others send: clients give up after two seconds.
+const WAIT_MAX: Duration = Duration::from_secs(1);
+/// How often a connection's rate is adjusted to the stake.
+const RATE_EVERY: Duration = Duration::from_secs(1);
+
+/// Accepts connections and hands what they carry to the node.
+pub struct Acceptor {
+    port: Port,
+    clock: Clock,
+    inbox: Arc<dyn Inbox>,
+    stake_of: Arc<PeerStakeOf>,
+    dialer: Arc<Dialer>,
+    guests: Mutex<Guests<Connection>>,
+    /// Until when the transactions that clients have sent use up their time.
+    booked: Mutex<Instant>,
+}
+
+impl Acceptor {
+    /// An acceptor with no connections. It tells the dialer of the same port which peers are alive.
+    #[must_use]
+    pub fn new(port: Port, inbox: Arc<dyn Inbox>, stake_of: Arc<PeerStakeOf>, dialer: Arc<Dialer>) -> Arc<Self> {
+        let over_limit = match port.protocol {
+            Protocol::Turbine => OverLimit::Replace,
+            Protocol::Tpu => OverLimit::Refuse,
+        };
+        let guests = Mutex::new(Guests::new(port.limits, over_limit));
+        Arc::new(Self {
+            port,
+            clock: Clock::start(),
+            inbox,
+            stake_of,
+            dialer,
+            guests,
+            booked: Mutex::new(Instant::now()),
+        })
+    }
+
+    /// Accepts until the endpoint is closed.
+    pub async fn run(self: Arc<Self>) {
+        let handshakes = Arc::new(());
+        while let Some(incoming) = self.port.endpoint.accept().await {
+            let under_way = Arc::strong_count(&handshakes) - 1;
+            let Some((incoming, number)) = self.greet(incoming, under_way) else { continue };
+            let (acceptor, handshake) = (Arc::clone(&self), Arc::clone(&handshakes));
+            tokio::spawn(async move {
+                let shaken = tokio::time::timeout(HANDSHAKE, incoming).await;
+                drop(handshake);
+                match shaken {
+                    Ok(Ok(connection)) => acceptor.admit(&connection, number).await,
+                    _ => acceptor.port.traffic.refuse(Refused::Handshake),
+                }
+                lock(&acceptor.guests).leave(number);
+            });
+        }
+    }
+
+    /// Checks the cheap limits before any cryptography.
+    fn greet(&self, incoming: Incoming, under_way: usize) -> Option<(Incoming, u64)> {
+        let (limits, traffic) = (&self.port.limits, &self.port.traffic);
+        // In a flood of handshakes, made-up addresses cost the sender nothing. Proving an address costs a round trip.
+        if under_way >= limits.unproven_handshakes_max && !incoming.remote_address_validated() {
+            let _ = incoming.retry();
+            return None;
+        }
+        let address = incoming.remote_address().ip().to_canonical();
+        let greeted = lock(&self.guests).greet(address);
+        match greeted {
+            Ok((number, leaves)) => {
+                self.dismiss(leaves);
+                Some((incoming, number))
+            }
+            Err(why) => {
+                traffic.refuse(why);
+                incoming.refuse();
+                None
+            }
+        }
+    }
+
+    /// Closes the connection that gives way.
+    fn dismiss(&self, leaves: Option<Evicted<Connection>>) {
+        if let Some(Evicted { connection, why }) = leaves {
+            self.port.traffic.refuse(why);
+            let closing = if why == Refused::ConnectionOfIdentity { Closing::Replaced } else { Closing::Pruned };
+            closing.close(self.port.protocol, &connection);
+        }
+    }
+
+    async fn admit(&self, connection: &Connection, number: u64) {
+        let protocol = self.port.protocol;
+        let Some(peer) = tls::peer_identity(connection) else {
+            self.port.traffic.refuse(Refused::Identity);
+            Closing::Identity.close(protocol, connection);
+            return;
+        };
+        let staked = (self.stake_of)(&peer).stake > 0;
+        let entered = lock(&self.guests).enter(number, peer, staked, connection.clone());
+        let bucket = match entered {
+            Ok((bucket, leaves)) => {
+                self.dismiss(leaves);
+                bucket
+            }
+            Err(why) => {
+                self.port.traffic.refuse(why);
+                Closing::TooMany.close(protocol, connection);
+                return;
+            }
+        };
+        self.dialer.alive(&peer);
+        match protocol {
+            Protocol::Turbine => self.datagrams(connection, peer, number, &bucket).await,
+            Protocol::Tpu => self.streams(connection, peer, number).await,
+        }
+    }
+
+    async fn datagrams(&self, connection: &Connection, peer: Pubkey, number: u64, bucket: &SharedBucket) {
+        let rate_of = || self.port.limits.rate((self.stake_of)(&peer));
+        let (mut rate, mut since) = (rate_of(), self.clock.now());
+        while let Ok(datagram) = connection.read_datagram().await {
+            // Copied, because the datagram is a slice of a receive buffer fifty times as large, which it would keep in
+            // memory.
+            let bytes = Bytes::copy_from_slice(&datagram);
+            self.port.traffic.count(TrafficKind::TurbineQuicIn, bytes.len());
+            let now = self.clock.now();
+            if now.since(since) >= RATE_EVERY {
+                (rate, since) = (rate_of(), now);
+                lock(&self.guests).sends(number, false);
+            }
+            if !lock(bucket).take(now, rate) {
+                self.port.traffic.refuse(Refused::DatagramRate);
+                continue;
+            }
+            self.inbox.shred(peer, bytes);
+        }
+    }
+
+    /// Reads one transaction from each stream. Those that have already arrived go to the node together: a datagram may
+    /// hold several, and those of a busy client queue up.
+    async fn streams(&self, connection: &Connection, peer: Pubkey, number: u64) {
+        let mut packets = Vec::new();
+        while let Ok(stream) = connection.accept_uni().await {
+            lock(&self.guests).sends(number, true);
+            let (mut next, mut read) = (Some(stream), 0);
+            while let Some(stream) = next {
+                if !self.read_in(stream, peer, &mut packets).await {
+                    self.hand_in(peer, &mut packets);
+                    self.port.traffic.refuse(Refused::Stream);
+                    Closing::Stream.close(Protocol::Tpu, connection);
+                    return;
+                }
+                read += 1;
+                let more = read < TOGETHER_MAX;
+                next = more.then(|| connection.accept_uni().now_or_never()).flatten().and_then(Result::ok);
+            }
+            self.hand_in(peer, &mut packets);
+            lock(&self.guests).sends(number, false);
+            if !(self.stake_of)(&peer).known
+                && let Some(wait) = self.book(read)
+            {
+                tokio::time::sleep(wait).await;
+            }
+        }
+    }
+
+    /// Books time for a client's transactions. Returns how long its connection is not read, which makes it wait.
+    fn book(&self, transactions: u32) -> Option<Duration> {
+        let (now, mut booked) = (Instant::now(), lock(&self.booked));
+        *booked = (now.max(*booked) + self.inbox.client_interval() * transactions).min(now + WAIT_MAX);
+        booked.checked_duration_since(now + BURST)
+    }
+
+    /// Reads a stream to its end. Transactions that were read before do not wait for it. False if the peer breaks the
+    /// protocol.
+    async fn read_in(&self, mut stream: RecvStream, peer: Pubkey, packets: &mut Vec<Bytes>) -> bool {
+        let mut reading = pin!(tokio::time::timeout(HANDSHAKE, stream.read_to_end(TRANSACTION_BYTES_MAX)));
+        let read = match reading.as_mut().now_or_never() {
+            Some(read) => read,
+            None => {
+                self.hand_in(peer, packets);
+                reading.await
+            }
+        };
+        match read {
+            Ok(Ok(bytes)) if bytes.is_empty() => return false,
+            Ok(Ok(bytes)) => packets.push(Bytes::from(bytes)),
+            Ok(Err(quinn::ReadToEndError::TooLong)) => return false,
+            Ok(Err(_)) | Err(_) => self.port.traffic.refuse(Refused::Stream),
+        }
+        true
+    }
+
+    fn hand_in(&self, peer: Pubkey, packets: &mut Vec<Bytes>) {
+        if packets.is_empty() {
+            return;
+        }
+        let packets = std::mem::take(packets);
+        packets.iter().for_each(|packet| self.port.traffic.count(TrafficKind::TpuQuicIn, packet.len()));
+        // A peer that gossip knows as a node forwards transactions; everybody else is a client.
+        let source = match (self.stake_of)(&peer).known {
+            true => Source::Forwarded(peer),
+            false => Source::Client(Some(peer)),
+        };
+        self.inbox.transactions(source, packets);
+    }
+}

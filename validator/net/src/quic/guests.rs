@@ -1,0 +1,283 @@
+//! Who is connected to this node, who may still connect, and who gives way: the peer that has been idle for longest.
+
+use super::QuicLimits;
+use crate::traffic::Refused;
+use std::{
+    collections::{BTreeMap, HashMap, VecDeque},
+    net::IpAddr,
+    sync::{Arc, Mutex},
+};
+use sundog_types::{Pubkey, rate::Bucket};
+
+/// How much of its rate one identity has used, over all its connections.
+pub(super) type SharedBucket = Arc<Mutex<Bucket>>;
+
+/// One identity's connections by number, the oldest first.
+#[derive(Default)]
+struct Identity {
+    visits: VecDeque<u64>,
+    bucket: SharedBucket,
+}
+
+/// What happens when an identity that has as many connections as it may have opens another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OverLimit {
+    /// The oldest one is closed: if the node was restarted, its live connection is the newest.
+    Replace,
+    /// The one that has been idle for longest is closed; if none is idle, the new one is.
+    Refuse,
+}
+
+/// A connection, or a handshake.
+struct Visit<C> {
+    address: IpAddr,
+    /// None during the handshake, which ends soon in any case.
+    guest: Option<Guest<C>>,
+}
+
+struct Guest<C> {
+    identity: Pubkey,
+    staked: bool,
+    connection: C,
+    /// None while it is sending something.
+    idle_since: Option<u64>,
+}
+
+/// A connection that has to go, and the limit that required it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Evicted<C> {
+    pub connection: C,
+    pub why: Refused,
+}
+
+/// All peers that are connected.
+pub(super) struct Guests<C> {
+    limits: QuicLimits,
+    over_limit: OverLimit,
+    visits: HashMap<u64, Visit<C>>,
+    /// Guests by when they became idle.
+    idle: BTreeMap<u64, u64>,
+    addresses: HashMap<IpAddr, usize>,
+    identities: HashMap<Pubkey, Identity>,
+    unstaked: usize,
+    /// The last number given to a visit, or to a moment at which a guest became idle.
+    next: u64,
+}
+
+impl<C> Guests<C> {
+    pub fn new(limits: QuicLimits, over_limit: OverLimit) -> Self {
+        Self {
+            limits,
+            over_limit,
+            visits: HashMap::new(),
+            idle: BTreeMap::new(),
+            addresses: HashMap::new(),
+            identities: HashMap::new(),
+            unstaked: 0,
+            next: 0,
+        }
+    }
+
+    fn number(&mut self) -> u64 {
+        self.next += 1;
+        self.next
+    }
+
+    /// Lets a handshake from an address begin, and gives it a number. Each must end with [`Self::leave`].
+    ///
+    /// If there is no place, a guest without stake gives way. A newcomer has not shown yet who it is, so no guest with
+    /// stake gives way to it.
+    pub fn greet(&mut self, address: IpAddr) -> Result<(u64, Option<Evicted<C>>), Refused> {
+        let leaves = if self.addresses.get(&address).is_some_and(|count| *count >= self.limits.per_address_max) {
+            let same = |visit: &Visit<C>, guest: &Guest<C>| !guest.staked && visit.address == address;
+            Some(self.dismiss(Refused::ConnectionOfAddress, same)?)
+        } else if self.visits.len() >= self.limits.connections_max {
+            Some(self.dismiss(Refused::Connection, |_, guest| !guest.staked)?)
+        } else {
+            None
+        };
+        let number = self.number();
+        self.visits.insert(number, Visit { address, guest: None });
+        *self.addresses.entry(address).or_insert(0) += 1;
+        Ok((number, leaves))
+    }
+
+    /// Admits an identity's connection, and returns the identity's bucket.
+    pub fn enter(
+        &mut self,
+        number: u64,
+        identity: Pubkey,
+        staked: bool,
+        connection: C,
+    ) -> Result<(SharedBucket, Option<Evicted<C>>), Refused> {
+        let own = self.identities.get(&identity).filter(|own| own.visits.len() >= self.limits.per_identity_max);
+        let oldest = own.and_then(|own| own.visits.front().copied());
+        let leaves = match (oldest, self.over_limit) {
+            (Some(oldest), OverLimit::Replace) => {
+                let connection = self.remove(oldest).map(|guest| guest.connection);
+                connection.map(|connection| Evicted { connection, why: Refused::ConnectionOfIdentity })
+            }
+            (Some(_), OverLimit::Refuse) => {
+                Some(self.dismiss(Refused::ConnectionOfIdentity, |_, guest| guest.identity == identity)?)
+            }
+            (None, _) if !staked && self.unstaked >= self.limits.unstaked_connections_max => {
+                Some(self.dismiss(Refused::Connection, |_, guest| !guest.staked)?)
+            }
+            (None, _) => None,
+        };
+        let since = self.number();
+        if let Some(visit) = self.visits.get_mut(&number) {
+            visit.guest = Some(Guest { identity, staked, connection, idle_since: Some(since) });
+            self.idle.insert(since, number);
+            self.unstaked += usize::from(!staked);
+        }
+        let own = self.identities.entry(identity).or_default();
+        own.visits.push_back(number);
+        Ok((Arc::clone(&own.bucket), leaves))
+    }
+
+    /// A guest begins to send something, or has finished sending it.
+    pub fn sends(&mut self, number: u64, busy: bool) {
+        let since = self.number();
+        let Some(guest) = self.visits.get_mut(&number).and_then(|visit| visit.guest.as_mut()) else { return };
+        if let Some(since) = guest.idle_since.take() {
+            self.idle.remove(&since);
+        }
+        if !busy {
+            guest.idle_since = Some(since);
+            self.idle.insert(since, number);
+        }
+    }
+
+    /// A handshake or connection ended.
+    pub fn leave(&mut self, number: u64) {
+        self.remove(number);
+    }
+
+    /// Removes the guest that has been idle for longest among those that may go.
+    fn dismiss(&mut self, why: Refused, may_go: impl Fn(&Visit<C>, &Guest<C>) -> bool) -> Result<Evicted<C>, Refused> {
+        let goes = |number: &&u64| {
+            let visit = self.visits.get(number);
+            visit
+                .and_then(|visit| Some((visit, visit.guest.as_ref()?)))
+                .is_some_and(|(visit, guest)| may_go(visit, guest))
+        };
+        let number = self.idle.values().find(goes).copied().ok_or(why)?;
+        let guest = self.remove(number).ok_or(why)?;
+        Ok(Evicted { connection: guest.connection, why })
+    }
+
+    fn remove(&mut self, number: u64) -> Option<Guest<C>> {
+        let Visit { address, guest } = self.visits.remove(&number)?;
+        if let Some(count) = self.addresses.get_mut(&address) {
+            *count -= 1;
+            if *count == 0 {
+                self.addresses.remove(&address);
+            }
+        }
+        let guest = guest?;
+        if let Some(since) = guest.idle_since {
+            self.idle.remove(&since);
+        }
+        self.unstaked -= usize::from(!guest.staked);
+        if let Some(own) = self.identities.get_mut(&guest.identity) {
+            own.visits.retain(|other| *other != number);
+            if own.visits.is_empty() {
+                self.identities.remove(&guest.identity);
+            }
+        }
+        Some(guest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMITS: QuicLimits = QuicLimits {
+        connections_max: 20,
+        unstaked_connections_max: 5,
+        per_address_max: 3,
+        per_identity_max: 2,
+        ..QuicLimits::DEFAULT
+    };
+
+    fn identity(number: u8) -> Pubkey {
+        Pubkey::from([number; 32])
+    }
+
+    fn address(number: u8) -> IpAddr {
+        IpAddr::from([10, 0, 0, number])
+    }
+
+    /// Connects, and says which connections had to go, by number.
+    fn connect(
+        guests: &mut Guests<u64>,
+        from: u8,
+        (identity_of, staked): (u8, bool),
+    ) -> Result<(u64, Vec<u64>), Refused> {
+        let (number, first) = guests.greet(address(from))?;
+        let entered = guests.enter(number, identity(identity_of), staked, number);
+        let (_, second) = entered.inspect_err(|_| guests.leave(number))?;
+        Ok((number, first.into_iter().chain(second).map(|leaves| leaves.connection).collect()))
+    }
+
+    #[test]
+    fn the_oldest_idle_connection_of_an_address_gives_way_and_none_that_sends() {
+        let mut guests = Guests::new(LIMITS, OverLimit::Refuse);
+        let mut come = |number| connect(&mut guests, 1, (number, false));
+        assert_eq!([come(1), come(2), come(3)], [Ok((1, vec![])), Ok((3, vec![])), Ok((5, vec![]))]);
+        guests.sends(1, true);
+        assert_eq!(connect(&mut guests, 1, (4, false)).expect("there is an idle one").1, [3]);
+        assert!(connect(&mut guests, 2, (9, false)).expect("another address").1.is_empty());
+        guests.sends(1, false);
+        assert_eq!(connect(&mut guests, 1, (5, false)).expect("there is an idle one").1, [5], "1 was idle for less");
+        let all: Vec<u64> = guests.idle.values().copied().collect();
+        all.into_iter().for_each(|number| guests.sends(number, true));
+        assert_eq!(connect(&mut guests, 1, (6, false)), Err(Refused::ConnectionOfAddress));
+        guests.leave(1);
+        assert!(connect(&mut guests, 1, (6, false)).expect("a place came back").1.is_empty());
+    }
+
+    #[test]
+    fn handshakes_and_nodes_with_stake_do_not_give_way_to_strangers() {
+        let mut guests = Guests::new(LIMITS, OverLimit::Refuse);
+        connect(&mut guests, 1, (1, true)).expect("there is room");
+        connect(&mut guests, 1, (2, true)).expect("there is room");
+        guests.greet(address(1)).expect("there is room");
+        assert_eq!(guests.greet(address(1)).map(|greeted| greeted.0), Err(Refused::ConnectionOfAddress));
+    }
+
+    #[test]
+    fn an_identity_has_so_many_connections_and_the_rule_says_which_one_goes() {
+        for (over_limit, busy, expected) in [
+            (OverLimit::Refuse, true, Err(Refused::ConnectionOfIdentity)),
+            (OverLimit::Refuse, false, Ok(vec![1])),
+            (OverLimit::Replace, true, Ok(vec![1])),
+        ] {
+            let mut guests = Guests::new(LIMITS, over_limit);
+            for from in 1..=2 {
+                let (number, _) = connect(&mut guests, from, (1, true)).expect("there is room");
+                guests.sends(number, busy);
+            }
+            let third = connect(&mut guests, 3, (1, true)).map(|(_, left)| left);
+            assert_eq!(third, expected);
+            assert_eq!(guests.identities[&identity(1)].visits.len(), 2);
+        }
+    }
+
+    #[test]
+    fn identities_without_stake_leave_room_for_those_with_and_nothing_is_left_behind() {
+        let mut guests = Guests::new(LIMITS, OverLimit::Replace);
+        let strangers = (0..100).map(|number| connect(&mut guests, number, (number, false)).expect("the oldest goes"));
+        let left: usize = strangers.map(|(_, left)| left.len()).sum();
+        assert_eq!((left, guests.unstaked, guests.visits.len()), (95, 5, 5));
+        let (staked, left) = connect(&mut guests, 200, (200, true)).expect("there is room for stake");
+        assert!(left.is_empty());
+        guests.leave(staked);
+        let all: Vec<u64> = guests.visits.keys().copied().collect();
+        all.into_iter().for_each(|number| guests.leave(number));
+        assert!(guests.identities.is_empty() && guests.addresses.is_empty() && guests.idle.is_empty());
+        assert_eq!(guests.unstaked, 0);
+    }
+}

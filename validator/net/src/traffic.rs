@@ -1,0 +1,188 @@
+//! What the sockets count: messages and bytes by protocol, transport and direction.
+
+use crate::faults::Flow;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+sundog_types::reasons! {
+    /// A protocol on a transport, in one direction.
+    pub enum TrafficKind {
+        /// Gossip datagrams received.
+        GossipUdpIn = "gossip udp in",
+        /// Gossip datagrams sent.
+        GossipUdpOut = "gossip udp out",
+        /// Shreds received in QUIC datagrams.
+        TurbineQuicIn = "turbine quic in",
+        /// Shreds sent in QUIC datagrams.
+        TurbineQuicOut = "turbine quic out",
+        /// Shreds received over UDP.
+        TurbineUdpIn = "turbine udp in",
+        /// Shreds sent over UDP.
+        TurbineUdpOut = "turbine udp out",
+        /// Repair datagrams received, answers to this node's requests.
+        RepairUdpIn = "repair udp in",
+        /// Repair requests sent.
+        RepairUdpOut = "repair udp out",
+        /// Repair requests received.
+        ServeRepairUdpIn = "serve_repair udp in",
+        /// Answers to repair requests sent.
+        ServeRepairUdpOut = "serve_repair udp out",
+        /// Transactions received over UDP.
+        TpuUdpIn = "tpu udp in",
+        /// Transactions received on QUIC streams.
+        TpuQuicIn = "tpu quic in",
+        /// Transactions sent on QUIC streams.
+        TpuQuicOut = "tpu quic out",
+        /// Votes received over UDP.
+        VoteUdpIn = "tpu_vote udp in",
+        /// Votes sent over UDP.
+        VoteUdpOut = "tpu_vote udp out",
+        /// Frames of bulk sync received, with their lengths.
+        SyncTcpIn = "sync tcp in",
+        /// Frames of bulk sync sent, with their lengths.
+        SyncTcpOut = "sync tcp out",
+    }
+}
+
+impl TrafficKind {
+    /// Protocol, transport and direction, as metric labels.
+    #[must_use]
+    pub fn labels(self) -> [&'static str; 3] {
+        let mut labels = self.name().split(' ');
+        std::array::from_fn(|_| labels.next().unwrap_or_default())
+    }
+
+    /// The protocol that fault rules know it by.
+    #[must_use]
+    pub const fn flow(self) -> Flow {
+        match self {
+            Self::GossipUdpIn | Self::GossipUdpOut => Flow::Gossip,
+            Self::TurbineQuicIn | Self::TurbineQuicOut | Self::TurbineUdpIn | Self::TurbineUdpOut => Flow::Turbine,
+            Self::RepairUdpIn | Self::RepairUdpOut | Self::ServeRepairUdpIn | Self::ServeRepairUdpOut => Flow::Repair,
+            Self::TpuUdpIn | Self::TpuQuicIn | Self::TpuQuicOut => Flow::Transactions,
+            Self::VoteUdpIn | Self::VoteUdpOut => Flow::Votes,
+            Self::SyncTcpIn | Self::SyncTcpOut => Flow::Sync,
+        }
+    }
+}
+
+sundog_types::reasons! {
+    /// Why something from outside was refused.
+    pub enum Refused {
+        /// A connection beyond the capacity of its server.
+        Connection = "connection",
+        /// A connection beyond those that one IP address may have.
+        ConnectionOfAddress = "connection_of_address",
+        /// A connection beyond those that one identity may have.
+        ConnectionOfIdentity = "connection_of_identity",
+        /// A connection whose handshake failed or took too long.
+        Handshake = "handshake",
+        /// A connection whose certificate names no identity.
+        Identity = "identity",
+        /// A stream that broke off, took too long or carried nothing that could be a transaction.
+        Stream = "stream",
+        /// A shred beyond the rate of its peer.
+        DatagramRate = "datagram_rate",
+        /// A UDP datagram beyond the rate of its address.
+        UdpRate = "udp_rate",
+        /// A transaction by RPC, because as many have been taken as can land in time.
+        Submission = "submission",
+    }
+}
+
+sundog_types::reasons! {
+    /// Why a message was not sent.
+    pub enum Unsent {
+        /// Its peer did not answer, or its connection ended.
+        Unreachable = "unreachable",
+        /// Its peer failed a moment ago and is left alone for a while.
+        BackingOff = "backing_off",
+        /// As many messages as allowed already wait for connections that are being opened.
+        Waiting = "waiting",
+        /// Its peer is slow, and as much as allowed already waits on the connection.
+        SlowPeer = "slow_peer",
+        /// There is no place for another connection.
+        LinksFull = "links_full",
+        /// The system refused it.
+        Socket = "socket",
+        /// Fault injection blocked or lost it.
+        Fault = "fault",
+    }
+}
+
+sundog_types::reasons! {
+    /// Why a connection that this node opened ended.
+    pub enum Ended {
+        /// The peer is a new process that does not know the connection.
+        Reset = "reset",
+        /// The peer closed it.
+        Peer = "peer",
+        /// The peer was silent for too long.
+        Silence = "silence",
+        /// The peer took too long to accept what was sent.
+        SlowPeer = "slow_peer",
+        /// Another connection needed its place, or nothing used it for a while.
+        Pruned = "pruned",
+        /// Another identity answered.
+        Identity = "identity",
+    }
+}
+
+/// The sockets' counters.
+#[derive(Debug, Default)]
+pub struct Traffic {
+    messages: [AtomicU64; TrafficKind::COUNT],
+    bytes: [AtomicU64; TrafficKind::COUNT],
+    refused: [AtomicU64; Refused::COUNT],
+    unsent: [AtomicU64; Unsent::COUNT],
+    ended: [AtomicU64; Ended::COUNT],
+    /// Links of bulk sync, and what was refused there.
+    pub sync: super::sync::tally::Tally,
+}
+
+impl Traffic {
+    /// Counts a message.
+    pub fn count(&self, kind: TrafficKind, bytes: usize) {
+        self.messages[kind as usize].fetch_add(1, Ordering::Relaxed);
+        self.bytes[kind as usize].fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Messages and bytes so far.
+    #[must_use]
+    pub fn counted(&self, kind: TrafficKind) -> (u64, u64) {
+        let load = |counters: &[AtomicU64; TrafficKind::COUNT]| counters[kind as usize].load(Ordering::Relaxed);
+        (load(&self.messages), load(&self.bytes))
+    }
+
+    /// Counts something from outside that was refused.
+    pub fn refuse(&self, why: Refused) {
+        self.refused[why as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// How much was refused so far for a reason.
+    #[must_use]
+    pub fn refused(&self, why: Refused) -> u64 {
+        self.refused[why as usize].load(Ordering::Relaxed)
+    }
+
+    /// Counts messages that were not sent.
+    pub fn lose(&self, why: Unsent, messages: usize) {
+        self.unsent[why as usize].fetch_add(messages as u64, Ordering::Relaxed);
+    }
+
+    /// Messages not sent so far for a reason.
+    #[must_use]
+    pub fn unsent(&self, why: Unsent) -> u64 {
+        self.unsent[why as usize].load(Ordering::Relaxed)
+    }
+
+    /// Counts a connection that ended.
+    pub fn end(&self, why: Ended) {
+        self.ended[why as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Connections that ended so far for a reason.
+    #[must_use]
+    pub fn ended(&self, why: Ended) -> u64 {
+        self.ended[why as usize].load(Ordering::Relaxed)
+    }
+}

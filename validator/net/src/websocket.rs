@@ -1,0 +1,371 @@
+//! WebSocket around the pure subscriptions: sockets and limits. Nothing here knows a topic.
+
+use crate::{
+    capped::Capped,
+    host,
+    places::{Held, Seat},
+};
+use axum::{
+    Extension, Router,
+    body::{Body, Bytes},
+    extract::{Request, State},
+    http::StatusCode,
+    response::{IntoResponse as _, Response},
+};
+use dashmap::DashMap;
+use flume::{Receiver, Sender, TrySendError, bounded};
+use futures_util::{Sink, SinkExt as _, Stream, StreamExt as _};
+use hyper::upgrade::Upgraded;
+use hyper_util::rt::TokioIo;
+use std::{
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+use sundog_platform::clock::Clock;
+use sundog_rpc::{
+    Budget, Chain, ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions, Text,
+    subscriptions::SubscriptionLimits,
+};
+use sundog_types::Machine as _;
+use tokio::{
+    io::AsyncWriteExt as _,
+    sync::{Notify, broadcast, mpsc},
+    time::timeout,
+};
+use tokio_tungstenite::{
+    WebSocketStream,
+    tungstenite::{
+        self, Message,
+        handshake::server::create_response_with_body,
+        protocol::{
+            CloseFrame, Role, WebSocketConfig,
+            frame::{
+                Frame,
+                coding::{CloseCode, Data, OpCode},
+            },
+        },
+    },
+};
+
+/// The longest message that is read, in bytes.
+const MESSAGE_BYTES_MAX: usize = 50 * 1024;
+/// Messages that wait for a slow WebSocket before it is closed: all that a full block can change for one subscriber. Their
+/// memory counts towards the budget.
+const UNSENT_MAX: usize = 65_536;
+/// Why a WebSocket is closed, as its client is told.
+const UNREAD: &str = "too many notifications wait for this client; read faster or subscribe to less";
+pub const NO_ROOM: &str = "the node has no room for this client or its notifications; try again";
+const NEEDED: &str = "others need the memory of notifications that this client does not read";
+/// A longer message is split into frames of this many bytes, each made when the socket has taken the one before.
+const FRAME_BYTES: usize = 32 * 1024;
+/// The read buffer of every WebSocket, in bytes: requests are short.
+const READ_BUFFER_BYTES: usize = 8 * 1024;
+/// How long the closing handshake may take.
+const GOODBYE: Duration = Duration::from_secs(2);
+/// Inputs that may wait for the subscriptions' thread. Each WebSocket has at most one message among them.
+const INPUTS_MAX: usize = 16_384;
+/// A client that has taken no message for this long, in milliseconds, is closed when others need the memory.
+const BEHIND_MS: u64 = 2_000;
+
+/// The WebSockets that are open.
+struct Sockets {
+    inputs: Sender<SubscriptionInput>,
+    open: DashMap<u64, Open>,
+    next: AtomicU64,
+    clock: Clock,
+}
+
+/// A WebSocket, as the subscriptions' thread sees it.
+struct Open {
+    outgoing: mpsc::Sender<Text>,
+    seat: Arc<Seat>,
+    /// Keeps the seat from being idle as long as there are subscriptions.
+    held: Option<Held>,
+    state: Arc<SocketState>,
+}
+
+/// What both ends of a WebSocket know about it.
+#[derive(Default)]
+struct SocketState {
+    /// Notified when the last message has been answered.
+    answered: Notify,
+    /// Notified when the WebSocket is to be closed at once.
+    cut: Notify,
+    /// Why it is to be closed.
+    why: OnceLock<&'static str>,
+    /// Since when a message has been waiting, in milliseconds on the clock; 0 if none is.
+    behind_ms: AtomicU64,
+}
+
+impl Sockets {
+    /// Hands in an input that must not be lost: a WebSocket whose end went unnoticed would keep its place for ever.
+    async fn tell(&self, mut input: SubscriptionInput) {
+        while let Err(TrySendError::Full(again)) = self.inputs.try_send(input) {
+            input = again;
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    fn now_ms(&self) -> u64 {
+        1 + self.clock.now().mono_us / 1_000
+    }
+
+    fn cut(&self, connection: u64, why: &'static str) {
+        if let Some((_, open)) = self.open.remove(&connection) {
+            let _ = open.state.why.set(why);
+            open.state.cut.notify_one();
+        }
+    }
+
+    fn send(&self, connection: u64, text: Text) {
+        let Some(open) = self.open.get(&connection) else { return };
+        let sent = open.outgoing.try_send(text);
+        let _ = open.state.behind_ms.compare_exchange(0, self.now_ms(), Ordering::Relaxed, Ordering::Relaxed);
+        drop(open);
+        if sent.is_err() {
+            self.cut(connection, UNREAD);
+        }
+    }
+
+    /// Closes the client that has taken nothing for longest, because others need the memory that is held for it.
+    fn cut_slowest(&self) {
+        let behind = |open: &Open| open.state.behind_ms.load(Ordering::Relaxed);
+        let slowest = self.open.iter().map(|open| (behind(&open), *open.key())).filter(|(since, _)| *since > 0).min();
+        if let Some((_, slowest)) = slowest.filter(|(since, _)| since + BEHIND_MS <= self.now_ms()) {
+            tracing::info!("closed a WebSocket that does not read: others need the memory of its unread messages");
+            self.cut(slowest, NEEDED);
+        }
+    }
+
+    /// Keeps WebSockets with subscriptions from counting as idle, however little there is to tell.
+    fn settle(&self, subscriptions: &Subscriptions) {
+        for mut open in self.open.iter_mut() {
+            let subscribed = subscriptions.of_connection(*open.key()) > 0;
+            if subscribed != open.held.is_some() {
+                open.held = subscribed.then(|| open.seat.hold());
+            }
+        }
+    }
+}
+
+/// What a node tells its WebSocket server.
+pub enum Notice {
+    /// Events for the subscriptions.
+    Events(Vec<ChainEvent>),
+    /// Closes every connection.
+    HangUp,
+}
+
+/// A source of [`Notice`]s.
+pub trait Publisher {
+    /// What is broadcast. Each receiver converts it, so the node's thread does not pay for that.
+    type News: Clone + Send + Into<Notice> + 'static;
+
+    /// Receives everything that is published from now on.
+    fn subscribe(&self) -> broadcast::Receiver<Self::News>;
+}
+
+/// Serves subscriptions until the runtime ends. The memory of what is sent counts towards the budget.
+pub async fn serve(
+    listener: Capped,
+    chain: Arc<dyn Chain>,
+    budget: Arc<Budget>,
+    feed: impl Publisher,
+    connections: usize,
+) -> std::io::Result<()> {
+    let (inputs, received) = bounded(INPUTS_MAX);
+    let sockets = Arc::new(Sockets { inputs, open: DashMap::new(), next: AtomicU64::new(1), clock: Clock::start() });
+    let limits = SubscriptionLimits { connections, ..SubscriptionLimits::default() };
+    let subscriptions = Subscriptions::new(limits, chain, &budget);
+    let owner = Arc::clone(&sockets);
+    std::thread::Builder::new().name("subscriptions".into()).spawn(move || {
+        sundog_platform::kernel::priority::give_way();
+        notify(subscriptions, &received, &owner);
+    })?;
+    tokio::spawn(listen(feed.subscribe(), Arc::clone(&sockets)));
+    let router = Router::new().fallback(upgrade).with_state(sockets);
+    host::serve(listener, |_, seat| router.clone().layer(Extension(Arc::clone(seat)))).await
+}
+
+/// Passes the node's news on to the subscriptions.
+async fn listen(mut news: broadcast::Receiver<impl Clone + Into<Notice>>, sockets: Arc<Sockets>) {
+    loop {
+        let events = match news.recv().await.map(Into::into) {
+            Ok(Notice::Events(events)) => events,
+            Ok(Notice::HangUp) => {
+                let open: Vec<u64> = sockets.open.iter().map(|open| *open.key()).collect();
+                open.into_iter().for_each(|connection| sockets.cut(connection, "this node has the fault hang-up"));
+                continue;
+            }
+            Err(broadcast::error::RecvError::Lagged(_)) => continue,
+            Err(broadcast::error::RecvError::Closed) => return,
+        };
+        for event in events {
+            let _ = sockets.inputs.try_send(SubscriptionInput::Event(event));
+        }
+    }
+}
+
+/// Runs the subscriptions' machine.
+fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>, sockets: &Sockets) {
+    let mut out = Vec::new();
+    for input in inputs {
+        let asked = if let SubscriptionInput::Text { connection, .. } = &input { Some(*connection) } else { None };
+        let settles = asked.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
+        subscriptions.handle(sockets.clock.now(), input, &mut out);
+        for effect in out.drain(..) {
+            match effect {
+                SubscriptionEffect::Send { connection, text } => sockets.send(connection, text),
+                SubscriptionEffect::Close { connection } => sockets.cut(connection, NO_ROOM),
+                SubscriptionEffect::Full => sockets.cut_slowest(),
+            }
+        }
+        if settles {
+            sockets.settle(&subscriptions);
+        }
+        if let Some(open) = asked.and_then(|connection| sockets.open.get(&connection)) {
+            open.state.answered.notify_one();
+        }
+    }
+}
+
+async fn upgrade(
+    State(sockets): State<Arc<Sockets>>,
+    Extension(seat): Extension<Arc<Seat>>,
+    mut request: Request,
+) -> Response {
+    let Ok(response) = create_response_with_body(&request, Body::empty) else {
+        let why = "this port speaks WebSocket; JSON-RPC over HTTP is one port below";
+        return (StatusCode::UPGRADE_REQUIRED, why).into_response();
+    };
+    let upgraded = hyper::upgrade::on(&mut request);
+    tokio::spawn(async move {
+        if let Ok(upgraded) = upgraded.await {
+            converse(upgraded, seat, &sockets).await;
+        }
+    });
+    response
+}
+
+async fn converse(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
+    let config = WebSocketConfig::default()
+        .read_buffer_size(READ_BUFFER_BYTES)
+        .write_buffer_size(0)
+        .max_message_size(Some(MESSAGE_BYTES_MAX))
+        .max_frame_size(Some(MESSAGE_BYTES_MAX));
+    let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+    let connection = sockets.next.fetch_add(1, Ordering::Relaxed);
+    let (outgoing, texts) = mpsc::channel(UNSENT_MAX);
+    let state = Arc::<SocketState>::default();
+    let open = Open { outgoing, seat: Arc::clone(&seat), held: None, state: Arc::clone(&state) };
+    sockets.open.insert(connection, open);
+    sockets.tell(SubscriptionInput::Opened(connection)).await;
+    let (mut sink, mut stream) = socket.split();
+    tokio::select! {
+        () = read(&mut stream, connection, &state, sockets) => {}
+        _ = write(&mut sink, texts, &state, sockets) => {}
+        () = state.cut.notified() => {}
+        () = seat.asked_to_leave() => {}
+    }
+    sockets.open.remove(&connection);
+    sockets.tell(SubscriptionInput::Closed(connection)).await;
+    let Ok(mut socket) = sink.reunite(stream) else { return };
+    let why = state.why.get().map(|why| CloseFrame { code: CloseCode::Again, reason: (*why).into() });
+    let goodbye = async {
+        let _ = socket.close(why).await;
+        let _ = socket.get_mut().shutdown().await;
+    };
+    let _ = timeout(GOODBYE, goodbye).await;
+}
+
+/// Hands in messages one at a time, each after the one before has been answered.
+async fn read(
+    stream: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
+    connection: u64,
+    state: &SocketState,
+    sockets: &Sockets,
+) {
+    while let Some(Ok(message)) = stream.next().await {
+        // Some clients send their text in binary frames.
+        let text = match message {
+            Message::Text(text) => text.to_string(),
+            Message::Binary(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
+            Message::Close(_) => return,
+        };
+        if sockets.inputs.try_send(SubscriptionInput::Text { connection, text }).is_err() {
+            return;
+        }
+        state.answered.notified().await;
+    }
+}
+
+/// Writes what is to be sent, as long as the client takes it.
+async fn write(
+    sink: &mut (impl Sink<Message, Error = tungstenite::Error> + Unpin),
+    mut texts: mpsc::Receiver<Text>,
+    state: &SocketState,
+    sockets: &Sockets,
+) -> tungstenite::Result<()> {
+    while let Some(mut text) = texts.recv().await {
+        let mut kind = Data::Text;
+        while !text.is_empty() {
+            let frame = next_frame(&mut text);
+            sink.send(Message::Frame(Frame::message(frame, OpCode::Data(kind), text.is_empty()))).await?;
+            kind = Data::Continue;
+        }
+        let behind = if texts.is_empty() { 0 } else { sockets.now_ms() };
+        state.behind_ms.store(behind, Ordering::Relaxed);
+    }
+    Ok(())
+}
+
+/// The next bytes of a message: all of a short one, a part of a long one.
+fn next_frame(text: &mut Text) -> Bytes {
+    let Some(mut first) = text.next_piece() else { return Bytes::new() };
+    if first.len() > FRAME_BYTES {
+        let rest = first.split_off(FRAME_BYTES);
+        text.put_back(rest);
+        return first;
+    }
+    if text.is_empty() {
+        return first;
+    }
+    let mut frame = Vec::with_capacity(FRAME_BYTES.min(first.len() + text.len()));
+    frame.extend_from_slice(&first);
+    while let Some(mut piece) = text.next_piece() {
+        let room = FRAME_BYTES - frame.len();
+        if piece.len() > room {
+            text.put_back(piece.split_off(room));
+        }
+        frame.extend_from_slice(&piece);
+        if frame.len() == FRAME_BYTES {
+            break;
+        }
+    }
+    frame.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_message_is_one_frame_and_a_long_one_comes_in_pieces() {
+        let text = |pieces: &[usize]| {
+            let mut text = Text::default();
+            pieces.iter().for_each(|len| text.push(Bytes::from(vec![b'a' + (len % 26) as u8; *len])));
+            text
+        };
+        for pieces in [&[10][..], &[100, 20_000, 30], &[200, FRAME_BYTES, 5], &[50, 3 * FRAME_BYTES + 1, 7, 9]] {
+            let (mut text, whole) = (text(pieces), text(pieces).to_vec());
+            let frames: Vec<Bytes> = std::iter::from_fn(|| (!text.is_empty()).then(|| next_frame(&mut text))).collect();
+            assert_eq!(frames.concat(), whole);
+            assert!(frames.iter().all(|frame| !frame.is_empty() && frame.len() <= FRAME_BYTES));
+            assert!(whole.len() > FRAME_BYTES || frames.len() == 1);
+        }
+    }
+}

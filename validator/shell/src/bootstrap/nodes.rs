@@ -1,0 +1,195 @@
+//! The nodes of a cluster that serve JSON-RPC, and the files that they have whatever client they run.
+
+use super::{error::FetchError, new_ledger};
+use crate::run::spy::Spy;
+use std::{
+    io::Read,
+    net::SocketAddr,
+    path::Path,
+    time::{Duration, Instant},
+};
+use sundog_net::client::Client;
+use sundog_node::VERSION;
+use sundog_runtime::{
+    GenesisConfig,
+    genesis::{GenesisError, MAX_GENESIS_BYTES},
+    snapshot::Import,
+};
+use sundog_storage::snapshots::archive;
+
+/// How long others are waited for once one is found.
+const SETTLE: Duration = Duration::from_secs(1);
+/// Nodes that are asked for a snapshot.
+const ASKED_MAX: usize = 16;
+/// How long one of them may take to begin its answer.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Why one node's answer is of no use.
+#[derive(Debug, thiserror::Error)]
+enum Useless {
+    #[error("{0}")]
+    Unreachable(#[from] ureq::Error),
+    #[error("it answers with status {0}")]
+    Status(u16),
+    #[error("{0}")]
+    Io(#[from] std::io::Error),
+    #[error(transparent)]
+    Genesis(#[from] GenesisError),
+    #[error("its genesis has the hash {0}, which is not the expected one")]
+    Foreign(sundog_types::Hash),
+}
+
+/// The nodes of a cluster that serve JSON-RPC.
+pub(super) struct Nodes {
+    agent: ureq::Agent,
+    found: Vec<SocketAddr>,
+    /// Those of them that run Sundog, and so serve their state in parts.
+    pub(super) own: Vec<SocketAddr>,
+    pub(super) shred_version: u16,
+}
+
+impl Nodes {
+    /// Asks gossip for them, for at most as long as `search`. The entrypoints come first.
+    pub(super) fn find(entrypoints: &[SocketAddr], search: Duration) -> Result<Self, FetchError> {
+        let mut spy = Spy::join(entrypoints)?;
+        let deadline = Instant::now() + search;
+        let (mut found, mut own) = (Vec::new(), Vec::new());
+        while found.is_empty() && Instant::now() < deadline {
+            spy.listen(SETTLE);
+            let mut sightings = spy.sightings();
+            // So that newcomers do not all ask the same few.
+            rand::seq::SliceRandom::shuffle(&mut sightings[..], &mut rand::thread_rng());
+            sightings.sort_by_key(|node| !node.addresses.gossip.is_some_and(|at| entrypoints.contains(&at)));
+            found = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
+            sightings.retain(|node| node.version.client == VERSION.client);
+            own = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
+        }
+        if found.is_empty() {
+            let entrypoints = entrypoints.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            return Err(FetchError::Nobody { entrypoints, silence: spy.silence() });
+        }
+        let config =
+            ureq::Agent::config_builder().timeout_connect(Some(PATIENCE)).timeout_recv_response(Some(PATIENCE));
+        let config = config.http_status_as_error(false).max_redirects(0).max_redirects_will_error(false);
+        Ok(Self { agent: config.build().into(), found, own, shred_version: spy.shred_version() })
+    }
+
+    /// Whether the nodes that answer have all removed the first blocks of the chain.
+    pub(super) fn lack_first_blocks(&self, genesis: &GenesisConfig) -> bool {
+        let first = |node| {
+            Client::new(&format!("http://{node}")).call_as::<u64>("getFirstAvailableBlock", &serde_json::json!([])).ok()
+        };
+        let mut answers = self.found.iter().filter_map(first).peekable();
+        answers.peek().is_some() && answers.all(|first| first > genesis.first_slot + 1)
+    }
+
+    pub(super) fn genesis(&self, expected: Option<&str>) -> Result<GenesisConfig, FetchError> {
+        let mut why = Vec::new();
+        for node in &self.found {
+            match self.genesis_of(*node, expected) {
+                Ok(genesis) => return Ok(genesis),
+                Err(error) => why.push(format!("{node}: {error}")),
+            }
+        }
+        Err(FetchError::NoGenesis(why.join("; ")))
+    }
+
+    fn genesis_of(&self, node: SocketAddr, expected: Option<&str>) -> Result<GenesisConfig, Useless> {
+        let mut packed = Vec::new();
+        let body = self.get(node, "/genesis.tar.bz2")?;
+        // Compressed, it is at least as small as it is unpacked.
+        body.take(MAX_GENESIS_BYTES as u64).read_to_end(&mut packed)?;
+        let genesis = GenesisConfig::decode(&archive::unpack_genesis(&packed)?)?;
+        match expected {
+            Some(expected) if genesis.hash().to_string() != expected => Err(Useless::Foreign(genesis.hash())),
+            _ => Ok(genesis),
+        }
+    }
+
+    /// The content at an address.
+    fn get(&self, node: SocketAddr, path: &str) -> Result<impl Read + use<>, Useless> {
+        let response = self.agent.get(format!("http://{node}{path}")).call()?;
+        match response.status().as_u16() {
+            200 => Ok(response.into_body().into_reader()),
+            status => Err(Useless::Status(status)),
+        }
+    }
+
+    /// Where a node has its newest archive of a kind. `None` if it has none.
+    fn newest(&self, node: SocketAddr, path: &str) -> Option<String> {
+        let response = self.agent.get(format!("http://{node}{path}")).call().ok()?;
+        let to = response.headers().get("location")?.to_str().ok()?;
+        Some(format!("/{}", to.trim_start_matches('/')))
+    }
+
+    /// What the nodes offer, the newest first.
+    fn offers(&self) -> Vec<Offer> {
+        let offer = |node: &SocketAddr| {
+            let full = self.newest(*node, "/snapshot.tar.bz2")?;
+            let newer = self.newest(*node, "/incremental-snapshot.tar.bz2").filter(|newer| builds_on(newer, &full));
+            let slot = slot_of(newer.as_ref().unwrap_or(&full))?;
+            Some(Offer { node: *node, full, newer, slot })
+        };
+        let mut offers: Vec<Offer> = self.found.iter().filter_map(offer).collect();
+        offers.sort_by_key(|offer| std::cmp::Reverse(offer.slot));
+        offers
+    }
+
+    /// Fills an empty ledger from the newest snapshot that is usable. If nobody has one, as in a young cluster, the ledger
+    /// stays empty, and the node starts from genesis. The accounts must add up to the bank hash that the snapshot states.
+    pub(super) fn snapshot(&self, ledger: &Path, genesis: &GenesisConfig) {
+        for Offer { node, full, newer, slot } in self.offers() {
+            tracing::info!(%node, slot, path = full, "fetching a snapshot");
+            let made = new_ledger::make(ledger, |store| {
+                let mut import = Import::new(store, genesis.hash());
+                for path in [full].into_iter().chain(newer) {
+                    archive::unpack(self.get(node, &path)?, &mut import)?;
+                }
+                Ok(import.finish()?)
+            });
+            match made {
+                Ok(()) => {
+                    return tracing::warn!(%node, slot, "starting from a snapshot; no peer runs Sundog, so no votes prove it");
+                }
+                Err(error) => tracing::warn!(%node, %error, "this node's snapshot cannot be used"),
+            }
+        }
+        tracing::info!("no node has a snapshot that can be used; starting from genesis");
+    }
+}
+
+/// The newest snapshot of a node.
+struct Offer {
+    node: SocketAddr,
+    full: String,
+    /// The changes since the full one.
+    newer: Option<String>,
+    slot: u64,
+}
+
+/// The numbers in the name of an archive: the slot, and before it, for an incremental one, the slot that it builds on.
+fn numbers(path: &str) -> Vec<u64> {
+    path.split('-').filter_map(|part| part.parse().ok()).collect()
+}
+
+fn slot_of(path: &str) -> Option<u64> {
+    numbers(path).last().copied()
+}
+
+/// Whether an incremental archive contains the changes since a full one.
+fn builds_on(incremental: &str, full: &str) -> bool {
+    matches!((&numbers(incremental)[..], &numbers(full)[..]), ([base, _], [slot]) if base == slot)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_incremental_snapshot_is_used_with_the_full_one_that_it_builds_on() {
+        assert!(builds_on("/incremental-snapshot-100-350-x.tar.zst", "/snapshot-100-y.tar.zst"));
+        assert!(!builds_on("/incremental-snapshot-200-350-x.tar.zst", "/snapshot-100-y.tar.zst"));
+        assert!(!builds_on("/other", "/other"));
+        assert_eq!(slot_of("/incremental-snapshot-100-350-x.tar.zst"), Some(350));
+        assert_eq!(slot_of("/other"), None);
+    }
+}

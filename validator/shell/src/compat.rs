@@ -1,0 +1,31 @@
+//! Released paths of modules that have moved. New code uses the paths that they point to.
+
+/// Released paths of storage code.
+pub mod disk {
+    pub use crate::run::{history, storage_thread as storage, written};
+    pub use sundog_storage::{queued, rooted};
+
+    /// The file of known peers, and the task that keeps it current.
+    pub mod known_peers {
+        pub use crate::run::peer_keeper::Keeper;
+        pub use sundog_storage::known_peers::*;
+    }
+
+    /// Taking and fetching snapshots.
+    pub mod snapshots {
+        pub use crate::{bootstrap::fetch, run::snapshot_taker as taker};
+    }
+}
+
+/// Released paths of [`sundog_net`].
+pub mod net {
+    pub use sundog_net::{http, sockets, websocket};
+
+    /// UDP sockets.
+    pub mod udp {
+        pub use sundog_net::udp::{Arrival, receive};
+
+        /// The sockets that the node sends from.
+        pub type Outgoing = sundog_net::udp::Outgoing<crate::run::shell::Shell>;
+    }
+}

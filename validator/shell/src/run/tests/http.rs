@@ -1,0 +1,79 @@
+//! The HTTP server in front of an idle node.
+
+use super::listen;
+use crate::run::chain;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use sundog_net::{faults::Faults, http::serve, served::Served};
+use sundog_rpc::budget::BUDGET_BYTES;
+use sundog_rpc::{Budget, Chain, Rpc};
+use sundog_types::Pubkey;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+};
+
+/// A node that knows only its own identity.
+async fn served() -> (SocketAddr, Arc<Budget>) {
+    let (capped, address) = listen(8).await;
+    let chain = chain::tests::idle(Pubkey::new_from_array([3; 32]));
+    let budget = Budget::new(BUDGET_BYTES);
+    let files = Served::new(vec![7; 1_000], std::path::PathBuf::new(), Faults::off());
+    let rpc = (Arc::new(Rpc::new()), Arc::new(chain) as Arc<dyn Chain>);
+    tokio::spawn(serve(capped, rpc, Arc::new(files), Arc::clone(&budget)));
+    (address, budget)
+}
+
+/// Sends a request with this first line, these headers and this body, and returns the head and the body of the answer.
+async fn ask(address: SocketAddr, head: &str, body: &[u8]) -> (String, Vec<u8>) {
+    let mut stream = TcpStream::connect(address).await.expect("connects");
+    let head = format!("{head}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+    stream.write_all(head.as_bytes()).await.expect("no reset");
+    stream.write_all(body).await.expect("no reset");
+    let mut answer = Vec::new();
+    stream.read_to_end(&mut answer).await.expect("no reset");
+    let body = answer.windows(4).position(|four| four == b"\r\n\r\n").expect("a head") + 4;
+    (String::from_utf8_lossy(&answer[..body]).into_owned(), answer.split_off(body))
+}
+
+#[tokio::test]
+async fn browsers_may_send_the_headers_that_they_name_and_probes_may_want_the_head_alone() {
+    let (address, _) = served().await;
+    let named = "OPTIONS / HTTP/1.1\r\naccess-control-request-headers: authorization,content-type";
+    let (head, _) = ask(address, named, b"").await;
+    assert!(head.contains("access-control-allow-headers: authorization,content-type\r\n"), "{head}");
+    let (head, body) = ask(address, "HEAD /genesis.tar.bz2 HTTP/1.1", b"").await;
+    assert!(head.starts_with("HTTP/1.1 200") && body.is_empty(), "{head}");
+}
+
+#[tokio::test]
+async fn a_long_batch_is_answered_whole_with_its_length_and_its_memory_comes_back() {
+    let (address, budget) = served().await;
+    let call = r#"{"jsonrpc":"2.0","id":1,"method":"getIdentity"}"#;
+    let calls = format!("[{}]", vec![call; 256].join(","));
+    let (head, body) = ask(address, "POST / HTTP/1.1", calls.as_bytes()).await;
+    assert!(head.starts_with("HTTP/1.1 200") && head.contains(&format!("content-length: {}", body.len())), "{head}");
+    let replies: Vec<serde_json::Value> = serde_json::from_slice(&body).expect("JSON");
+    let identity = Pubkey::new_from_array([3; 32]).to_string();
+    assert!(replies.len() == 256 && replies.iter().all(|reply| reply["result"]["identity"] == *identity));
+    assert_eq!(budget.taken(), 0);
+}
+
+#[tokio::test]
+async fn the_genesis_is_served_compressed_and_a_snapshot_once_there_is_one() {
+    let (address, _) = served().await;
+    let get = async |path: &str| ask(address, &format!("GET {path} HTTP/1.1"), b"").await;
+    let (head, archive) = get("/genesis.tar.bz2").await;
+    assert!(head.contains(&format!("content-length: {}", archive.len())), "{head}");
+    assert_eq!(sundog_storage::snapshots::unpack_genesis(&archive).expect("an archive"), vec![7; 1_000]);
+    for path in ["/snapshot.tar.bz2", "/snapshot-1-11111111111111111111111111111111.tar.zst"] {
+        assert!(get(path).await.0.starts_with("HTTP/1.1 404"), "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_body_that_is_too_long_gets_a_status_and_no_reset() {
+    let (address, _) = served().await;
+    let (head, _) = ask(address, "POST / HTTP/1.1", &vec![b' '; 4 << 20]).await;
+    assert!(head.starts_with("HTTP/1.1 413"), "{head}");
+}

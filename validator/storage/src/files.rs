@@ -1,0 +1,257 @@
+//! Small files: keypairs, genesis, facts for other programs.
+
+use crate::{
+    keypair::{self, NoKeypair},
+    snapshots::unpack_genesis,
+    text::Text,
+};
+use serde::Serialize;
+use solana_keypair::Keypair;
+use std::{
+    fs,
+    io::{self, ErrorKind, Read as _, Write as _},
+    path::{Path, PathBuf},
+};
+use sundog_runtime::genesis::{GenesisConfig, MAX_GENESIS_BYTES};
+
+/// The largest text file, such as a keypair or a configuration, in bytes.
+const TEXT_BYTES_MAX: u64 = 1 << 20;
+
+/// A file that cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    /// The system refuses access.
+    #[error("{path} {}", refused(.source.kind()))]
+    Io {
+        /// The file.
+        path: PathBuf,
+        /// Why.
+        source: io::Error,
+    },
+    /// It already exists and must not be overwritten.
+    #[error("{0} already exists; remove it first, or give another name")]
+    Exists(PathBuf),
+    /// It is too large to be what it should be.
+    #[error("{path} has more than {max} bytes and is not a file of this kind; give another")]
+    Large {
+        /// The file.
+        path: PathBuf,
+        /// The most bytes that it may have.
+        max: u64,
+    },
+    /// It is not a keypair.
+    #[error("{path} does not contain a keypair: {cause}")]
+    Keypair {
+        /// The file.
+        path: PathBuf,
+        /// What it is instead, and what to do.
+        cause: NoKeypair,
+    },
+    /// It is not a genesis.
+    #[error("{path} is not a genesis: {message}")]
+    Genesis {
+        /// The file.
+        path: PathBuf,
+        /// What it is instead, and what to do.
+        message: String,
+    },
+}
+
+/// What the system's error means, and what to do about it.
+const fn refused(kind: ErrorKind) -> &'static str {
+    match kind {
+        ErrorKind::NotFound => "does not exist; check the name, and the folder that it is relative to",
+        ErrorKind::PermissionDenied => {
+            "cannot be accessed by this user; change its permissions or its owner, or be another user"
+        }
+        ErrorKind::IsADirectory => "is a directory; name a file in it",
+        ErrorKind::NotADirectory | ErrorKind::AlreadyExists => {
+            "needs a directory where there is a file; name another place, or move the file away"
+        }
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
+            "has no room on its disk; free some, or name another place"
+        }
+        ErrorKind::ReadOnlyFilesystem => "is on a read-only disk; name another place",
+        _ => "cannot be used; check the disk that it is on",
+    }
+}
+
+fn io_error(path: &Path) -> impl FnOnce(io::Error) -> FileError + '_ {
+    move |source| FileError::Io { path: path.into(), source }
+}
+
+fn read(path: &Path, max: u64) -> Result<Vec<u8>, FileError> {
+    let mut bytes = Vec::new();
+    let file = fs::File::open(path).map_err(io_error(path))?;
+    file.take(max + 1).read_to_end(&mut bytes).map_err(io_error(path))?;
+    if bytes.len() as u64 > max {
+        return Err(FileError::Large { path: path.into(), max });
+    }
+    Ok(bytes)
+}
+
+/// Reads a file of at most `max` bytes, if it exists.
+///
+/// # Errors
+/// If it cannot be read, or is larger.
+pub fn read_if_there(path: &Path, max: u64) -> Result<Option<Vec<u8>>, FileError> {
+    match read(path, max) {
+        Err(FileError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(None),
+        read => read.map(Some),
+    }
+}
+
+/// Reads a file of at most `max` bytes.
+///
+/// # Errors
+/// If it does not exist, cannot be read, or is larger.
+pub fn read_bytes(path: &Path, max: u64) -> Result<Vec<u8>, FileError> {
+    read(path, max)
+}
+
+/// Reads a text, however it was saved.
+///
+/// # Errors
+/// If the file cannot be read, or is too large for a text that a person wrote.
+pub fn read_text(path: &Path) -> Result<Text, FileError> {
+    Ok(Text::decode(&read(path, TEXT_BYTES_MAX)?))
+}
+
+/// Reads a keypair: in Solana's JSON format, as a seed, or in the base58 of wallets.
+///
+/// # Errors
+/// If the file cannot be read, or holds something else.
+pub fn read_keypair(path: &Path) -> Result<Keypair, FileError> {
+    let bytes = read(path, TEXT_BYTES_MAX)?;
+    keypair::parse(&bytes).map_err(|cause| FileError::Keypair { path: path.into(), cause })
+}
+
+/// Writes a keypair that only its owner may read.
+///
+/// # Errors
+/// If the file exists and `overwrite` is not set, or cannot be written.
+pub fn write_keypair(path: &Path, keypair: &Keypair, overwrite: bool) -> Result<(), FileError> {
+    let text = serde_json::to_string(&keypair.to_bytes().to_vec()).expect("numbers serialise");
+    write_private(path, &text, overwrite)
+}
+
+/// Writes facts as JSON, to a file that only its owner can read and that is complete as soon as it appears.
+///
+/// # Errors
+/// If it cannot be written.
+pub fn write_secret(path: &Path, facts: &impl Serialize) -> Result<(), FileError> {
+    let new = path.with_extension("new");
+    let _ = fs::remove_file(&new);
+    write_private(&new, &serde_json::to_string_pretty(facts).expect("facts serialise"), false)?;
+    fs::rename(&new, path).map_err(io_error(path))
+}
+
+fn write_private(path: &Path, text: &str, overwrite: bool) -> Result<(), FileError> {
+    let mut options = fs::OpenOptions::new();
+    options.write(true).create(true).truncate(true).create_new(!overwrite);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let mut file = options.open(path).map_err(|source| match source.kind() {
+        ErrorKind::AlreadyExists => FileError::Exists(path.into()),
+        _ => FileError::Io { path: path.into(), source },
+    })?;
+    file.write_all(text.as_bytes()).map_err(io_error(path))
+}
+
+/// Reads a genesis, also from the archive in which clusters publish theirs.
+///
+/// # Errors
+/// If the file cannot be read or is not a genesis.
+pub fn read_genesis(path: &Path) -> Result<GenesisConfig, FileError> {
+    let mut bytes = read(path, MAX_GENESIS_BYTES as u64)?;
+    if bytes.starts_with(b"BZh") {
+        let broken = |error| FileError::Genesis {
+            path: path.into(),
+            message: format!("it is an archive that cannot be unpacked ({error}); fetch it again"),
+        };
+        bytes = unpack_genesis(&bytes).map_err(broken)?;
+    }
+    GenesisConfig::decode(&bytes).map_err(|error| {
+        let message = match bytes.as_slice() {
+            [] => "it is empty; make one with `sundog genesis`".to_owned(),
+            [0x1F, 0x8B, ..] => "it is compressed; unpack it, and give the genesis.bin in it".to_owned(),
+            text if text.is_ascii() => "it is text, and a genesis is not; give the genesis.bin".to_owned(),
+            _ => error.to_string(),
+        };
+        FileError::Genesis { path: path.into(), message }
+    })
+}
+
+/// Writes a file so that it is complete as soon as it appears.
+///
+/// # Errors
+/// If it cannot be written.
+pub fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
+    let new = path.with_extension("new");
+    fs::write(&new, bytes).map_err(io_error(&new))?;
+    fs::rename(&new, path).map_err(io_error(path))
+}
+
+/// Writes facts as JSON, to a file that is complete as soon as it appears.
+///
+/// # Errors
+/// If it cannot be written.
+pub fn write_json(path: &Path, facts: &impl Serialize) -> Result<(), FileError> {
+    let mut text = serde_json::to_vec_pretty(facts).expect("facts serialise");
+    text.push(b'\n');
+    write_whole(path, &text)
+}
+
+/// Makes a directory and its parents.
+///
+/// # Errors
+/// If the system refuses.
+pub fn make_directory(path: &Path) -> Result<(), FileError> {
+    fs::create_dir_all(path).map_err(io_error(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_signer::Signer as _;
+
+    #[test]
+    fn a_keypair_is_read_as_it_was_written_and_not_overwritten() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("id.json");
+        let keypair = Keypair::new_from_array([5; 32]);
+        write_keypair(&path, &keypair, false).expect("written");
+        assert_eq!(read_keypair(&path).expect("read").pubkey(), keypair.pubkey());
+        assert!(matches!(write_keypair(&path, &keypair, false), Err(FileError::Exists(_))));
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_used_is_named_with_the_cause_and_what_to_do() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let write = |name: &str, bytes: &[u8]| {
+            let path = directory.path().join(name);
+            fs::write(&path, bytes).expect("written");
+            path
+        };
+        let said = |error: FileError, parts: [&str; 2]| {
+            let text = error.to_string();
+            assert!(parts.iter().all(|part| text.contains(part)), "{text}");
+        };
+        let key = |path: &Path| read_keypair(path).map(|_| ()).expect_err("no keypair");
+        said(key(&directory.path().join("absent.json")), ["absent.json does not exist", "check the name"]);
+        said(key(directory.path()), ["is a directory", "name a file in it"]);
+        said(
+            key(&write("short.json", b"[1, 2, 3]")),
+            ["short.json does not contain a keypair: it has 3 numbers", "copy"],
+        );
+        said(key(&write("long.json", &vec![b'1'; (1 << 20) + 1])), ["more than 1048576 bytes", "give another"]);
+        let below = write("file", b"").join("below");
+        said(make_directory(&below).expect_err("a file is there"), ["needs a directory where there is a file", "move"]);
+        let genesis = |bytes: &[u8]| read_genesis(&write("genesis.bin", bytes)).map(|_| ()).expect_err("no genesis");
+        said(genesis(b""), ["it is empty", "sundog genesis"]);
+        said(genesis(b"BZh91AY&SY"), ["cannot be unpacked", "fetch it again"]);
+        said(genesis(&[0x1F, 0x8B, 8]), ["it is compressed", "genesis.bin in it"]);
+        said(genesis(b"[1, 2, 3]"), ["it is text", "give the genesis.bin"]);
+        said(genesis(&[0xFF; 99]), ["is not a genesis", "fetch genesis.bin again"]);
+    }
+}

@@ -1,0 +1,30 @@
+//! Keep a validator's data on disk: the database, the tower file, snapshots and small files.
+//!
+//! # Design
+//!
+//! ```text
+//!   store, ledger_files   the ledger in fjall, and the checks that find damage in its files
+//!   tower_file            the tower, replaced atomically before each vote
+//!   snapshots             archives and state-sync parts
+//!   files, keypair, text  small files, read the way people save them
+//! ```
+//!
+//! # Invariants
+//! - A file is replaced atomically or not at all.
+//! - A damaged ledger is refused, never silently truncated.
+//!
+//! # What this crate does not know
+//! Sockets, the node, and when a write is due.
+
+pub mod files;
+pub mod keypair;
+pub mod known_peers;
+pub mod latency;
+pub mod ledger_files;
+pub mod log_file;
+pub mod queued;
+pub mod rooted;
+pub mod snapshots;
+pub mod store;
+pub mod text;
+pub mod tower_file;

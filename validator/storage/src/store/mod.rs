@@ -1,0 +1,655 @@
+//! The ledger directory: the storage contract over fjall, a log-structured merge tree in pure Rust.
+//!
+//! There is one keyspace for each [`Space`]. A batch is one entry of the journal that they share, so that after a crash
+//! it is there whole or not at all. A batch that need not be durable is handed to the operating system at once: it
+//! survives the death of the process, but not that of the machine.
+//!
+//! Every level is compressed. Single shreds are padded, and what the shreds of an FEC set have in common (proofs,
+//! roots, the signature) is kept once in a block that is large enough. The ledger packs whole sets itself.
+
+use crate::ledger_files::{
+    self, Damage, Found, KEYSPACES, Problem, VERSION_FILE,
+    seal::{self, Row, SpaceProgress, Synced},
+};
+use bytes::Bytes;
+use fjall::{
+    AbstractTree as _, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
+    compaction::Leveled,
+    config::{BlockSizePolicy, CompressionPolicy},
+};
+use std::{
+    fs::File,
+    io::{self, Seek as _, Write as _},
+    path::{Path, PathBuf},
+    sync::{
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
+};
+use sundog_platform::{kernel::disk, lock};
+use sundog_types::store::{Batch, Space, Store, StoreError, Visit, Write};
+
+/// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
+const CACHE_BYTES: u64 = 4 << 20;
+/// Room for the journals on disk: the least that fjall accepts.
+const JOURNAL_BYTES: u64 = 64 << 20;
+/// Files kept open: a ledger of a day has some dozens of tables.
+const OPEN_FILES: usize = 128;
+/// One thread writes memory out and merges tables. With two, fjall 3.1 reserves the first for writing out, and that one
+/// puts every merge back into the queue, again and again while the second is busy with one, which wastes a whole core.
+const WORKERS: usize = 1;
+/// What a space with large values collects in memory before it is written out.
+const LARGE_MEMTABLE_BYTES: u64 = 4 << 20;
+/// The same for spaces that grow little while nobody sends transactions. Smaller tables mean less memory and more
+/// merging.
+const MIDDLE_MEMTABLE_BYTES: u64 = 2 << 20;
+/// The same for the others.
+const SMALL_MEMTABLE_BYTES: u64 = 512 << 10;
+/// What a space may collect if it fills faster than in [`COLLECT`]. The few megabytes that suit a node at rest would be
+/// merged with all older tables several times a second.
+const BUSY_MEMTABLE_BYTES: u64 = 8 << 20;
+const COLLECT: Duration = Duration::from_secs(10);
+/// The size of tables. Every new table overlaps the last one, if only by its seal, so that one is written again with
+/// each merge.
+const TABLE_BYTES: u64 = 8 << 20;
+/// Bytes that are compressed together: a dozen single shreds, or a set.
+const SHRED_BLOCK_BYTES: u32 = 16 << 10;
+/// The same for the other spaces.
+const BLOCK_BYTES: u32 = 4 << 10;
+
+/// How often a directory that is in use is tried, and how long apart: a process that was just killed releases it within
+/// moments.
+const TRIES: u32 = 3;
+const TRY_EVERY: Duration = Duration::from_millis(100);
+
+/// Why a ledger directory cannot be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// Another process has it open.
+    #[error("the ledger directory {0} is in use by another process; stop that one, or name another directory")]
+    InUse(PathBuf),
+    /// It cannot be read or written, or is not a ledger directory.
+    #[error("the ledger directory {path} cannot be opened ({}); {}", why(.cause), advice(.cause, .path))]
+    Failed {
+        /// The directory.
+        path: PathBuf,
+        /// What the database says.
+        cause: fjall::Error,
+    },
+    /// A part of it is lost. Nothing was changed.
+    #[error("the ledger in {path} is damaged: {damage}; {}", remedy(.path))]
+    Damaged {
+        /// The directory.
+        path: PathBuf,
+        /// What is wrong.
+        damage: Damage,
+    },
+    /// It contains something that the database would fail on.
+    #[error("{0} is among the files of a ledger but is not one of them; move it to another place")]
+    Stranger(PathBuf),
+}
+
+impl OpenError {
+    fn new(path: &Path, problem: Problem) -> Self {
+        let path = path.to_owned();
+        match problem {
+            Problem::Damage(damage) => Self::Damaged { path, damage },
+            Problem::Stranger(stranger) => Self::Stranger(stranger),
+            Problem::Io { path: file, source } => {
+                let told = io::Error::new(source.kind(), format!("{}: {source}", file.display()));
+                Self::Failed { path, cause: fjall::Error::Io(told) }
+            }
+        }
+    }
+}
+
+fn why(cause: &fjall::Error) -> String {
+    match cause {
+        fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => error.to_string(),
+        cause => cause.to_string(),
+    }
+}
+
+/// What to do about it. A ledger that cannot be read for lack of a permission must not be thrown away.
+fn advice(cause: &fjall::Error, path: &Path) -> String {
+    use io::ErrorKind::{
+        AlreadyExists, NotADirectory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull,
+    };
+    let (fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error))) = cause else {
+        return remedy(path);
+    };
+    let advice = match error.kind() {
+        PermissionDenied | ReadOnlyFilesystem => "give the user that runs this access to it and everything in it",
+        StorageFull | QuotaExceeded => "free some room on its disk, and start again",
+        NotADirectory | AlreadyExists => "name a directory",
+        _ => "check its disk, and start again",
+    };
+    advice.to_owned()
+}
+
+/// How to restore a damaged ledger.
+fn remedy(path: &Path) -> String {
+    format!(
+        "`sundog ledger renew {}` sets it aside; started again, the node fetches everything from its peers, and keeps its \
+         identity and its tower",
+        path.display()
+    )
+}
+
+/// Called with the reason why a ledger cannot be read any more.
+type Alarm = Box<dyn Fn(&str) + Send + Sync>;
+
+/// A store on disk.
+pub struct FjallStore {
+    path: PathBuf,
+    database: Database,
+    /// In the order of [`Space::ALL`].
+    keyspaces: Vec<Keyspace>,
+    progress: Mutex<SpaceProgress>,
+    /// Whether busy spaces may collect more. A directory keeps the options that it was made with, and with those of
+    /// ledger format 3, fjall itself asks for a table at the small sizes.
+    may_collect: bool,
+    /// When each space was last written out.
+    written_out: Mutex<[Instant; Space::COUNT]>,
+    /// The number of the newest journal when it was last looked up.
+    journal: AtomicU64,
+    /// The file that says up to which batch everything is on disk.
+    synced: File,
+    /// Whether data counts as durable once the operating system has it.
+    is_left_to_system: bool,
+    alarm: OnceLock<Alarm>,
+    has_failed: AtomicBool,
+}
+
+impl FjallStore {
+    /// Whether there is a store at this path. Nothing is created.
+    #[must_use]
+    pub fn is_at(path: &Path) -> bool {
+        path.join(VERSION_FILE).is_file() && path.join(KEYSPACES).is_dir()
+    }
+
+    /// Opens a directory, or creates it. One that lacks something that was written is refused, and left as it is.
+    ///
+    /// # Errors
+    /// If another process has it open, if it is damaged, or if it cannot be read or written.
+    pub fn open(path: &Path) -> Result<Self, OpenError> {
+        Self::open_as(path, false)
+    }
+
+    /// The same, but from now on nothing in this process waits for the disk. What is durable survives the death of the
+    /// process, and after [`Self::sync`] also that of the machine.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_left_to_system(path: &Path) -> Result<Self, OpenError> {
+        disk::leave_to_system();
+        Self::open_as(path, true)
+    }
+
+    fn open_as(path: &Path, is_left_to_system: bool) -> Result<Self, OpenError> {
+        let wrong = |problem| OpenError::new(path, problem);
+        std::fs::create_dir_all(path).map_err(|source| wrong(Problem::Io { path: path.into(), source }))?;
+        let mut tries = 1;
+        let held = loop {
+            match ledger_files::hold(path).map_err(wrong)? {
+                Some(held) => break held,
+                None if tries == TRIES => return Err(OpenError::InUse(path.to_owned())),
+                None => std::thread::sleep(TRY_EVERY),
+            }
+            tries += 1;
+        };
+        let found = ledger_files::look(path).map_err(wrong)?;
+        drop(held);
+        let database = Self::database(path).map_err(|cause| match cause {
+            fjall::Error::Locked => OpenError::InUse(path.to_owned()),
+            cause => OpenError::Failed { path: path.to_owned(), cause },
+        })?;
+        let store = Self::with(path, database, &found).map_err(wrong)?;
+        Ok(Self { is_left_to_system, ..store })
+    }
+
+    fn database(path: &Path) -> fjall::Result<Database> {
+        Database::builder(path)
+            .cache_size(CACHE_BYTES)
+            .max_journaling_size(JOURNAL_BYTES)
+            .max_cached_files(Some(OPEN_FILES))
+            .worker_threads(WORKERS)
+            .open()
+    }
+
+    fn with(path: &Path, database: Database, found: &Found) -> Result<Self, Problem> {
+        let mut keyspaces = Vec::with_capacity(Space::ALL.len());
+        for space in Space::ALL {
+            if found.written && !database.keyspace_exists(space.name()) {
+                return Err(Damage::Space(space.name()).into());
+            }
+            keyspaces.push(database.keyspace(space.name(), || options(space)).map_err(|cause| unread(path, cause))?);
+        }
+        let progress = Mutex::new(progress(&keyspaces, found).map_err(|cause| unread(path, cause))??);
+        let file = path.join(seal::SYNCED_FILE);
+        let synced = File::options().write(true).create(true).truncate(false).open(&file);
+        let synced = synced.map_err(|source| Problem::Io { path: file, source })?;
+        let merging = options(Space::Singles).compaction_strategy.get_config();
+        Ok(Self {
+            may_collect: keyspaces.iter().all(|keyspace| keyspace.config.compaction_strategy.get_config() == merging),
+            path: path.to_owned(),
+            database,
+            keyspaces,
+            progress,
+            written_out: Mutex::new([Instant::now(); Space::COUNT]),
+            journal: AtomicU64::new(found.journal),
+            synced,
+            is_left_to_system: false,
+            alarm: OnceLock::new(),
+            has_failed: AtomicBool::new(false),
+        })
+    }
+
+    /// From now on, readers are never told that something does not exist because it cannot be read. They wait for ever
+    /// instead, and `alarm` is called with the reason. It must end the process.
+    pub fn on_failure(&self, alarm: impl Fn(&str) + Send + Sync + 'static) {
+        let _ = self.alarm.set(Box::new(alarm));
+    }
+
+    /// Whether a reader waits for ever for something that cannot be read.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Acquire)
+    }
+
+    /// Whether commits do not wait for the disk.
+    #[must_use]
+    pub const fn is_left_to_system(&self) -> bool {
+        self.is_left_to_system
+    }
+
+    /// Waits until everything that was committed before is on disk, even if commits do not wait for that.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn sync(&self) -> io::Result<()> {
+        let on_disk = lock(&self.progress).synced();
+        for journal in ledger_files::journal_paths(&self.path)? {
+            match File::open(&journal) {
+                Ok(file) => disk::sync(&file)?,
+                // The journal was deleted, because all of it is in the tables.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.record_synced(&on_disk)
+    }
+
+    /// Records what is on disk.
+    fn record_synced(&self, on_disk: &Synced) -> io::Result<()> {
+        let mut file = &self.synced;
+        file.rewind()?;
+        file.write_all(&on_disk.encode())
+    }
+
+    /// The number of the newest journal. The database starts a new one now and then, and does not report it.
+    fn newest_journal(&self) -> u64 {
+        let known = self.journal.load(Ordering::Relaxed);
+        let newest = (known..).find(|number| !ledger_files::journal_path(&self.path, number + 1).exists());
+        let newest = newest.expect("there is an end");
+        self.journal.store(newest, Ordering::Relaxed);
+        newest
+    }
+
+    /// Bytes on disk, journals included; 0 if unknown. The journal being written counts with its 64 MiB from the start,
+    /// although its file is sparse.
+    #[must_use]
+    pub fn disk_bytes(&self) -> u64 {
+        self.database.disk_space().unwrap_or(0)
+    }
+
+    fn keyspace(&self, space: Space) -> &Keyspace {
+        &self.keyspaces[space as usize]
+    }
+
+    fn try_commit(&self, batch: &Batch, durable: bool) -> fjall::Result<()> {
+        let mode = if durable { PersistMode::SyncAll } else { PersistMode::Buffer };
+        let mut progress = lock(&self.progress);
+        if batch.is_empty() {
+            self.database.persist(mode)?;
+        } else {
+            let mut changes = self.database.batch().durability(Some(mode));
+            for write in &batch.writes {
+                match write {
+                    Write::Put(space, key, value) => changes.insert(self.keyspace(*space), &key[..], &value[..]),
+                    Write::Delete(space, key) => changes.remove(self.keyspace(*space), &key[..]),
+                }
+            }
+            let (seals, mut after) = seal::next(&progress, batch, self.database.seqno());
+            after.journal = self.newest_journal();
+            for row in seals {
+                changes.insert(&self.keyspaces[row.space], seal::KEY, row.encode());
+            }
+            changes.commit()?;
+            *progress = after;
+            self.write_out_full()?;
+        }
+        if durable && !self.is_left_to_system {
+            self.record_synced(&progress.synced())?;
+        }
+        Ok(())
+    }
+
+    /// Has the worker write out what is full in memory. fjall asks for it with each commit until it is done; if commits
+    /// come faster than the worker merges, the requests fill the worker's queue, and it then waits for ever for room in
+    /// its own queue. Done here at once, there is one request for each full memtable.
+    fn write_out_full(&self) -> fjall::Result<()> {
+        for (space, last) in Space::ALL.into_iter().zip(&mut *lock(&self.written_out)) {
+            let keyspace = self.keyspace(space);
+            let size = keyspace.tree.active_memtable().size();
+            let may_collect = self.may_collect && size <= BUSY_MEMTABLE_BYTES && last.elapsed() < COLLECT;
+            if size > memtable_bytes(space) && !may_collect {
+                *last = Instant::now();
+                keyspace.rotate_memtable()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// What cannot be read must not be taken for something that does not exist.
+    fn unreadable(&self, cause: &fjall::Error) -> StoreError {
+        let (why, advice) = (why(cause), advice(cause, &self.path));
+        if let Some(alarm) = self.alarm.get() {
+            self.has_failed.store(true, Ordering::Release);
+            alarm(&format!("the ledger in {} cannot be read ({why}); {advice}", self.path.display()));
+            loop {
+                std::thread::park();
+            }
+        }
+        StoreError(why)
+    }
+
+    /// The rows that readers may see: only the seal lies behind them.
+    fn within(&self, space: Space, from: &[u8], to: &[u8]) -> impl DoubleEndedIterator<Item = fjall::Guard> + use<> {
+        let to = to.min(&seal::KEY[..]);
+        (from < to).then(|| self.keyspace(space).range(from..to)).into_iter().flatten()
+    }
+
+    fn read(&self, rows: impl Iterator<Item = fjall::Guard>) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+        let read = |row: fjall::Guard| {
+            let (key, value) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
+            Ok((Bytes::copy_from_slice(&key), Bytes::copy_from_slice(&value)))
+        };
+        rows.map(read).collect()
+    }
+}
+
+/// Where the spaces stand, if they are from the same moment and nothing is lost before or after what the journals hold.
+fn progress(keyspaces: &[Keyspace], found: &Found) -> fjall::Result<Result<SpaceProgress, Problem>> {
+    // This comes first, before the database writes more tables.
+    let tables: Vec<u64> = keyspaces.iter().map(|k| k.tree.get_highest_persisted_seqno().unwrap_or(0)).collect();
+    let whole = tables.iter().zip(&found.needed).all(|(table, needed)| table >= needed);
+    let ahead = found.sequence.is_some_and(|sequence| tables.iter().any(|table| *table > sequence));
+    let (mut rows, mut reached) = ([None; Space::ALL.len()], seal::Numbers::default());
+    for (space, keyspace) in keyspaces.iter().enumerate() {
+        rows[space] = keyspace.get(seal::KEY)?.and_then(|row| Row::decode(&row));
+        // Only a seal is sure to stay: the marker that deletes a row may go once the row is gone.
+        let sealed = rows[space].and_then(|_| keyspace.tree.get_highest_seqno());
+        reached[space] = sealed.unwrap_or(0);
+    }
+    let Some(batches) = seal::agreed(&rows).filter(|_| whole && !ahead) else { return Ok(Err(Damage::Mixed.into())) };
+    let progress = SpaceProgress { batches, reached, journal: 0 };
+    Ok(match found.synced.batch.checked_sub(progress.newest()) {
+        None | Some(0) => Ok(progress),
+        Some(lost) => Err(Damage::Older(lost).into()),
+    })
+}
+
+// `keyspace` indexes by the variant's number.
+const _: () = {
+    let mut at = 0;
+    while at < Space::ALL.len() {
+        assert!(Space::ALL[at] as usize == at);
+        at += 1;
+    }
+};
+
+fn memtable_bytes(space: Space) -> u64 {
+    match space {
+        Space::FecSets | Space::Transactions => LARGE_MEMTABLE_BYTES,
+        Space::DataShreds | Space::Accounts => MIDDLE_MEMTABLE_BYTES,
+        Space::Slots | Space::Signatures | Space::Addresses | Space::Singles => SMALL_MEMTABLE_BYTES,
+    }
+}
+
+fn options(space: Space) -> KeyspaceCreateOptions {
+    let block = match space {
+        Space::FecSets | Space::DataShreds => SHRED_BLOCK_BYTES,
+        _ => BLOCK_BYTES,
+    };
+    KeyspaceCreateOptions::default()
+        .max_memtable_size(BUSY_MEMTABLE_BYTES)
+        .compaction_strategy(Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES)))
+        .data_block_size_policy(BlockSizePolicy::all(block))
+        .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
+}
+
+/// What a failure of the database means while a directory is opened.
+fn unread(path: &Path, cause: fjall::Error) -> Problem {
+    match cause {
+        fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source)) => {
+            Problem::Io { path: path.into(), source }
+        }
+        cause => Damage::Unreadable(cause.to_string()).into(),
+    }
+}
+
+impl Store for FjallStore {
+    fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        let value = self.keyspace(space).get(key).map_err(|cause| self.unreadable(&cause))?;
+        Ok(value.map(|value| Bytes::copy_from_slice(&value)))
+    }
+
+    fn range(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+        self.read(self.within(space, from, to).take(limit))
+    }
+
+    fn range_back(
+        &self,
+        space: Space,
+        from: &[u8],
+        to: &[u8],
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+        self.read(self.within(space, from, to).rev().take(limit))
+    }
+
+    fn scan(&self, space: Space, each: &mut Visit<'_>) -> Result<(), StoreError> {
+        for row in self.within(space, &[], &seal::KEY) {
+            let (key, value) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
+            if !each(&key, &value) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
+        self.try_commit(batch, durable).map_err(|cause| StoreError(why(&cause)))
+    }
+}
+
+#[cfg(test)]
+mod damage;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use sundog_ledger::MemoryStore;
+
+    fn open(path: &Path) -> FjallStore {
+        FjallStore::open(path).expect("a directory")
+    }
+
+    pub fn everything(store: &dyn Store) -> Vec<(Space, Vec<(Bytes, Bytes)>)> {
+        let all = |space| store.range(space, &[], &[0xff; 100], usize::MAX).unwrap();
+        Space::ALL.into_iter().map(|space| (space, all(space))).collect()
+    }
+
+    #[test]
+    fn a_batch_over_several_spaces_is_there_after_reopening() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut batch = Batch::default();
+        for space in Space::ALL {
+            batch.put(space, vec![1, 2], space.name().as_bytes().to_vec());
+            batch.put(space, vec![1, 3], Bytes::new());
+            batch.delete(space, vec![9]);
+        }
+        let store = open(directory.path());
+        store.commit(&batch, true).unwrap();
+        let before = everything(&store);
+        drop(store);
+        let store = open(directory.path());
+        assert_eq!(everything(&store), before);
+        for space in Space::ALL {
+            assert_eq!(store.get(space, &[1, 2]).unwrap().as_deref(), Some(space.name().as_bytes()));
+            assert_eq!(store.get(space, &[1, 3]).unwrap().as_deref(), Some(&[][..]));
+            assert_eq!(store.get(space, &[9]).unwrap(), None);
+        }
+    }
+
+    #[test]
+    fn the_later_change_of_a_key_in_a_batch_wins() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path());
+        let mut batch = Batch::default();
+        batch.put(Space::Slots, vec![1], vec![1]);
+        batch.put(Space::Slots, vec![1], vec![2]);
+        batch.put(Space::Slots, vec![2], vec![1]);
+        batch.delete(Space::Slots, vec![2]);
+        store.commit(&batch, false).unwrap();
+        let expected = [(Bytes::from_static(&[1]), Bytes::from_static(&[2]))];
+        assert_eq!(store.range(Space::Slots, &[], &[9], 9).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_directory_in_use_is_refused_by_name() {
+        let directory = tempfile::tempdir().unwrap();
+        let _first = open(directory.path());
+        assert!(matches!(FjallStore::open(directory.path()), Err(OpenError::InUse(_))));
+    }
+
+    #[test]
+    fn a_file_in_place_of_a_directory_is_refused() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        assert!(matches!(FjallStore::open(file.path()), Err(OpenError::Failed { .. })));
+    }
+
+    #[test]
+    fn nobody_is_told_to_give_up_a_ledger_for_want_of_a_permission_or_of_room() {
+        let told = |kind| {
+            let source = io::Error::from(kind);
+            OpenError::new(Path::new("here"), Problem::Io { path: "here/0.jnl".into(), source }).to_string()
+        };
+        let denied = told(io::ErrorKind::PermissionDenied);
+        assert!(denied.contains("here/0.jnl") && denied.contains("give the user that runs this"), "{denied}");
+        let full = told(io::ErrorKind::StorageFull);
+        assert!(full.contains("free some room"), "{full}");
+        assert!([denied, full].iter().all(|told| !told.contains("renew") && !told.contains("remove")));
+    }
+
+    #[test]
+    fn an_empty_durable_batch_only_syncs() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path());
+        store.commit(&Batch::default(), true).unwrap();
+        assert!(everything(&store).iter().all(|(_, rows)| rows.is_empty()));
+    }
+
+    #[test]
+    fn what_is_full_in_memory_is_written_out_by_the_commit_that_fills_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path());
+        let mut written = 0;
+        for number in 0..3_000_u32 {
+            let mut batch = Batch::default();
+            batch.put(Space::Slots, number.to_be_bytes().to_vec(), vec![1; 16_000]);
+            store.commit(&batch, false).unwrap();
+            let size = store.keyspace(Space::Slots).tree.active_memtable().size();
+            assert!(size <= BUSY_MEMTABLE_BYTES, "{size} bytes after commit {number}");
+            written += usize::from(size == 0);
+        }
+        assert!(written >= 5, "48 MB fill the memtable of a busy space several times: {written}");
+    }
+
+    #[test]
+    fn shreds_of_idle_slots_take_little_room_and_purging_gives_it_back() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path());
+        let shred = |slot: u64, index: u8| {
+            // A quarter does not compress: header, signature, root, proof.
+            let seed = slot.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::from(index);
+            let noise = (0u64..300).map(|at| (seed.wrapping_mul(at * 2 + 1) >> 37) as u8);
+            noise.chain(std::iter::repeat_n(0, 903)).collect::<Vec<u8>>()
+        };
+        let key = |slot: u64, index: u8| [&slot.to_be_bytes()[..], &[0, 0, 0, index]].concat();
+        let slots = |range: std::ops::Range<u64>, keep: bool| {
+            for slot in range {
+                let mut batch = Batch::default();
+                for index in 0..32 {
+                    match keep {
+                        true => batch.put(Space::DataShreds, key(slot, index), shred(slot, index)),
+                        false => batch.delete(Space::DataShreds, key(slot, index)),
+                    }
+                }
+                store.commit(&batch, false).unwrap();
+            }
+        };
+        slots(0..1_500, true);
+        slots(0..1_400, false);
+        let space = store.keyspace(Space::DataShreds);
+        space.rotate_memtable_and_wait().unwrap();
+        space.major_compact().unwrap();
+        let raw = 100 * 32 * 1_203;
+        assert!(space.disk_space() < raw / 2, "{} of {raw}", space.disk_space());
+        assert_eq!(store.range(Space::DataShreds, &[], &[0xff; 12], usize::MAX).unwrap().len(), 100 * 32);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(8))]
+
+        /// Both stores keep the same contract, so that what holds in the simulator holds on disk.
+        #[test]
+        fn disk_and_memory_answer_alike(
+            batches in proptest::collection::vec(
+                (proptest::collection::vec((0usize..8, 0u8..16, proptest::option::of(any::<u8>())), 0..12), any::<bool>()),
+                1..12,
+            ),
+            from in proptest::collection::vec(0u8..16, 0..2),
+            to in proptest::collection::vec(0u8..16, 0..2),
+            limit in 0usize..8,
+        ) {
+            let directory = tempfile::tempdir().unwrap();
+            let disk = open(directory.path());
+            let memory = MemoryStore::new();
+            for (writes, durable) in &batches {
+                let mut batch = Batch::default();
+                for (space, key, value) in writes {
+                    match value {
+                        Some(value) => batch.put(Space::ALL[*space], vec![*key], vec![*value; 3]),
+                        None => batch.delete(Space::ALL[*space], vec![*key]),
+                    }
+                }
+                disk.commit(&batch, *durable).unwrap();
+                memory.commit(&batch, *durable).unwrap();
+            }
+            prop_assert_eq!(everything(&disk), everything(&memory));
+            for space in Space::ALL {
+                prop_assert_eq!(disk.range(space, &from, &to, limit).unwrap(), memory.range(space, &from, &to, limit).unwrap());
+                prop_assert_eq!(
+                    disk.range_back(space, &from, &to, limit).unwrap(),
+                    memory.range_back(space, &from, &to, limit).unwrap()
+                );
+            }
+            drop(disk);
+            prop_assert_eq!(everything(&open(directory.path())), everything(&memory));
+        }
+    }
+}

@@ -15,10 +15,12 @@ enum Hasher {
 impl Hasher {
     fn best() -> Self {
         #[cfg(target_arch = "x86_64")]
-        if !is_x86_feature_detected!("sha") {
-            return Self::Ring;
-        }
-        Self::Kernel
+        let has_sha = is_x86_feature_detected!("sha");
+        #[cfg(target_arch = "aarch64")]
+        let has_sha = std::arch::is_aarch64_feature_detected!("sha2");
+        #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+        let has_sha = false;
+        if has_sha { Self::Kernel } else { Self::Ring }
     }
 
     /// Hashes `times` times, each time the hash before.

@@ -310,3 +310,22 @@ fn a_machine_survives_whatever_is_accepted_at_whatever_time() {
     assert!(accepted >= cases / 5, "only {accepted} of {cases} were accepted");
     assert!(trial.gossip.table().len() > NODES * 3, "{} values", trial.gossip.table().len());
 }
+
+#[test]
+fn huge_counts_allocate_nothing() {
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    // A pull request starts with a list. Pull responses and pushes have theirs after the sender's key.
+    for (tag, offset) in [(0_u32, 0), (1, 32), (2, 32)] {
+        for count in [1 << 16, 1 << 24, u64::MAX] {
+            let wire = [&tag.to_le_bytes()[..], &vec![0; offset], &count.to_le_bytes(), &[0; 900]].concat();
+            let allocated = || {
+                let before = MEMORY.total_allocated();
+                assert!(Protocol::decode(&wire).is_err(), "tag {tag}, count {count}");
+                MEMORY.total_allocated() - before
+            };
+            // The test harness may allocate at the same time, which only ever adds to a reading.
+            let least = std::iter::repeat_with(allocated).take(5).min().expect("five readings");
+            assert!(least <= FREE, "tag {tag}, count {count}: {least} bytes");
+        }
+    }
+}

@@ -1,8 +1,9 @@
 //! Nodes that were away, that are killed while they catch up, or that are new: all catch up by bulk sync.
 
 use super::program::{Localnet, until};
-use std::{collections::BTreeMap, process::Command, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 use sundog_ledger::Ledger;
+use sundog_platform::kernel::process::{self, Signal};
 use sundog_storage::store::FjallStore;
 
 /// Slots that the others finalize in the meantime: seven times the distance at which a node starts to fetch in bulk.
@@ -88,15 +89,12 @@ fn came_in_bulk(localnet: &Localnet, (node, life): (usize, &Life), (from, to): (
 /// halted between them, so that its log shows where it is.
 fn kill_on_its_way(localnet: &Localnet, (node, life): (usize, usize)) -> u64 {
     let pid = localnet.cluster()["nodes"][node]["pid"].as_u64().expect("it runs");
-    let signal = |name: &str| {
-        let sent = Command::new("sh").args(["-c", &format!("kill -{name} {pid}")]).status();
-        assert!(sent.expect("there is a shell").success(), "{name}");
-    };
+    let signal = |signal| process::signal(pid as u32, signal).expect("the node runs");
     until("it has come some way", || {
-        signal("STOP");
+        signal(Signal::STOP);
         let enough = Life::of(localnet, node, life).blocks().len() >= GAINED_BLOCKS;
         if !enough {
-            signal("CONT");
+            signal(Signal::CONT);
         }
         enough
     });

@@ -7,22 +7,16 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
 };
+use sundog_platform::kernel::process::{self, Signal};
 
 /// Sends a signal to a process that was started by this test or its localnet.
-fn signal(pid: u64, name: &str) {
-    let sent = Command::new("kill").args(["-s", name, &pid.to_string()]).status().expect("there is `kill`");
-    assert!(sent.success(), "process {pid} takes {name}");
+fn signal(pid: u64, signal: Signal) {
+    process::signal(pid as u32, signal).expect("the process runs");
 }
 
 fn pids(localnet: &Localnet) -> Vec<u64> {
     let cluster = localnet.cluster();
     cluster["nodes"].as_array().expect("a list").iter().filter_map(|node| node["pid"].as_u64()).collect()
-}
-
-/// Whether a process exists and has not ended.
-fn runs(pid: u64) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
 }
 
 #[test]
@@ -31,7 +25,7 @@ fn a_node_killed_from_outside_leaves_the_others_running_and_no_node_outlives_its
     let place = directory.path().join("my net");
     let mut localnet = Localnet::start(&place, &["--fast", "--stakes", "100,", "1_000,", "600", "SOL"]);
     localnet.wait_until_ready();
-    signal(pids(&localnet)[0], "KILL");
+    signal(pids(&localnet)[0], Signal::KILL);
     let told = localnet.wait_for_line("node 0 has ended by itself");
     assert!(told.contains("SIGKILL") && told.contains("localnet restart 0 --dir '"), "{told}");
 
@@ -53,25 +47,28 @@ fn a_node_killed_from_outside_leaves_the_others_running_and_no_node_outlives_its
     let before = localnet.slot(2, "finalized");
     until("all finalize on", || (0..4).all(|node| localnet.slot(node, "finalized") > before + 8));
 
-    // As if the disk were full.
-    localnet.ask(&["stop", "3"]);
-    let log = place.join("node-3/validator.log");
-    std::fs::remove_file(&log).expect("it is there");
-    std::os::unix::fs::symlink("/dev/full", &log).expect("a link");
-    localnet.ask(&["restart", "3"]);
-    let before = localnet.slot(2, "finalized");
-    until("a node goes on whose log has no room", || localnet.slot(3, "finalized") > before + 8);
+    // As if the disk were full. macOS has no such device.
+    if cfg!(target_os = "linux") {
+        localnet.ask(&["stop", "3"]);
+        let log = place.join("node-3/validator.log");
+        std::fs::remove_file(&log).expect("it is there");
+        std::os::unix::fs::symlink("/dev/full", &log).expect("a link");
+        localnet.ask(&["restart", "3"]);
+        let before = localnet.slot(2, "finalized");
+        until("a node goes on whose log has no room", || localnet.slot(3, "finalized") > before + 8);
+    }
 
     // A halted process does not notice the end of its input.
     localnet.ask(&["pause", "2"]);
     let nodes = pids(&localnet);
     assert_eq!(nodes.len(), 4);
-    signal(localnet.pid(), "KILL");
-    until("every node ends with its localnet", || !nodes.iter().any(|pid| runs(*pid)));
+    assert!(nodes.iter().all(|pid| process::is_running(*pid as u32)));
+    signal(localnet.pid(), Signal::KILL);
+    until("every node ends with its localnet", || !nodes.iter().any(|pid| process::is_running(*pid as u32)));
 
     let mut again = Localnet::start(&place, &[]);
     again.wait_until_ready();
-    pids(&again).into_iter().for_each(|pid| signal(pid, "KILL"));
+    pids(&again).into_iter().for_each(|pid| signal(pid, Signal::KILL));
     let (status, said) = again.wait_for_end();
     assert!(!status.success() && said.contains("all nodes have ended by themselves"), "{status}: {said}");
 }
@@ -109,9 +106,9 @@ fn a_start_cut_short_at_any_moment_leaves_nothing_that_the_next_one_refuses() {
     let place = directory.path().join("net");
     let left = |file: &str| -> PathBuf { place.join(file) };
     for (signalled, (at, stakes)) in
-        [("INT", ("lock", "5")), ("TERM", ("plan.json", "5,6")), ("KILL", ("genesis.bin", "7"))]
+        [(Signal::INT, ("lock", "5")), (Signal::TERM, ("plan.json", "5,6")), (Signal::KILL, ("genesis.bin", "7"))]
             .into_iter()
-            .chain([("INT", ("node-0/validator.log", "8,9")), ("KILL", ("node-0/ledger", "3"))])
+            .chain([(Signal::INT, ("node-0/validator.log", "8,9")), (Signal::KILL, ("node-0/ledger", "3"))])
     {
         // Files may be left from an earlier start, whose nodes also write on for a moment if it was killed. Once a start
         // has its own `control.json`, they have ended.
@@ -122,8 +119,8 @@ fn a_start_cut_short_at_any_moment_leaves_nothing_that_the_next_one_refuses() {
         until(at, || awaited.map(written).iter().zip(&before).all(|(now, before)| now.is_some() && now != before));
         signal(start.0.id().into(), signalled);
         let (status, said) = start.ended();
-        assert_eq!(status.success(), signalled != "KILL", "{at}: {said}");
-        assert!(signalled == "KILL" || !left("control.json").exists() && !left("cluster.json").exists(), "{at}");
+        assert_eq!(status.success(), signalled != Signal::KILL, "{at}: {said}");
+        assert!(signalled == Signal::KILL || !left("control.json").exists() && !left("cluster.json").exists(), "{at}");
     }
     let (status, said) = Start::new(&place, &["--seconds", "0"]).ended();
     assert!(!status.success() && said.contains("not ready"), "{status}: {said}");
@@ -161,4 +158,15 @@ fn the_script_takes_a_directory_as_its_caller_sees_it_and_names_itself_in_hints(
     let expected = format!("no localnet runs in {}; start one with `{script} --dir 'my net'`", place.display());
     assert!(said.contains(&expected), "{said}");
     assert!(!said.contains("panicked") && !place.exists());
+}
+
+#[test]
+fn hints_use_the_cargo_alias_when_cargo_runs_the_program() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let workspace = directory.path().canonicalize().expect("it exists");
+    let mut command = Command::new(program());
+    command.env("CARGO_PKG_NAME", "sundog-validator").env("CARGO_MANIFEST_DIR", workspace.join("validator"));
+    let output = command.args(["localnet", "down"]).current_dir(&workspace).output().expect("it runs");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(said.contains("`cargo localnet`"), "{said}");
 }

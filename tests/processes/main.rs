@@ -23,6 +23,8 @@ mod restart;
 mod scenarios;
 mod sim;
 mod spy;
+#[cfg(target_os = "linux")]
+mod stalled_disk;
 mod state_sync;
 mod stranger;
 mod sync_refusals;

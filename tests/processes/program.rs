@@ -190,7 +190,13 @@ pub struct Localnet {
 impl Localnet {
     /// Starts a localnet on free ports, which stay reserved for a node while it is down.
     pub fn start(directory: &Path, arguments: &[&str]) -> Self {
+        Self::start_with(directory, arguments, &[])
+    }
+
+    /// The same, with more environment variables.
+    pub fn start_with(directory: &Path, arguments: &[&str], environment: &[(&str, &Path)]) -> Self {
         let mut command = Command::new(program());
+        command.envs(environment.iter().copied());
         command.args(["localnet", "--rpc-port", "0", "--dir"]).arg(directory).args(arguments);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn().expect("the program starts");

@@ -67,7 +67,11 @@ impl Node {
     }
 
     /// The peak memory of the process since the last call, in MiB.
+    /// Only Linux can reset the peak, so other systems report current memory.
     fn peak_mib(&self) -> u64 {
+        if !cfg!(target_os = "linux") {
+            return sundog_platform::usage::memory_bytes(self.pid as u32).expect("it runs") >> 20;
+        }
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid)).expect("it runs");
         let peak = status
             .lines()

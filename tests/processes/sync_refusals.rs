@@ -46,9 +46,7 @@ impl Target {
     }
 
     fn resident_bytes(&self) -> u64 {
-        let statm = std::fs::read_to_string(format!("/proc/{}/statm", self.pid)).expect("it runs");
-        let pages = statm.split_whitespace().nth(1).and_then(|pages| pages.parse::<u64>().ok());
-        pages.expect("a number") * 4_096
+        sundog_platform::usage::memory_bytes(self.pid).expect("it runs")
     }
 
     /// Asserts that its memory has not grown beyond the bound.

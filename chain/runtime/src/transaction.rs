@@ -1,6 +1,7 @@
 //! The address lookup tables and the signatures of transactions.
 
 use rayon::prelude::*;
+use solana_address_lookup_table_interface::state::{AddressLookupTable, LookupTableMeta};
 use solana_message::v0::{LoadedAddresses, MessageAddressTableLookup};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::AddressLoaderError;
@@ -9,10 +10,6 @@ use sundog_types::{Pubkey, sign::Verifier};
 /// Transactions whose signatures are verified together. A batch takes a few milliseconds at most, so that threads can share
 /// the work of a block.
 const VERIFIED_TOGETHER: usize = 128;
-/// The offset of the addresses in a lookup table.
-const TABLE_META_BYTES: usize = 56;
-/// The first field of an initialised lookup table.
-const TABLE_TAG: [u8; 4] = [1, 0, 0, 0];
 
 /// Picks the addresses that a lookup refers to from a lookup table's data (protocol/transactions.md#lookups).
 ///
@@ -23,25 +20,15 @@ pub(crate) fn pick(
     slot: u64,
     in_slot_hashes: &dyn Fn(u64) -> bool,
 ) -> Result<LoadedAddresses, AddressLoaderError> {
-    let number = |at: usize| data.get(at..at + 8).and_then(|b| b.try_into().ok()).map(u64::from_le_bytes);
-    let invalid = AddressLoaderError::InvalidAccountData;
-    if data.get(..4) != Some(&TABLE_TAG) || data.len() < TABLE_META_BYTES {
-        return Err(invalid);
-    }
-    let (Some(deactivated), Some(extended)) = (number(4), number(12)) else {
-        return Err(invalid);
-    };
-    if deactivated != u64::MAX && deactivated != slot && !in_slot_hashes(deactivated) {
+    let table = AddressLookupTable::deserialize(data).map_err(|_| AddressLoaderError::InvalidAccountData)?;
+    let LookupTableMeta { deactivation_slot, last_extended_slot, last_extended_slot_start_index, .. } = table.meta;
+    if deactivation_slot != u64::MAX && deactivation_slot != slot && !in_slot_hashes(deactivation_slot) {
         return Err(AddressLoaderError::LookupTableAccountNotFound);
     }
-    let (addresses, rest) = data[TABLE_META_BYTES..].as_chunks::<32>();
-    if !rest.is_empty() {
-        return Err(invalid);
-    }
-    let usable = if slot > extended { addresses.len() } else { usize::from(data[20]) };
-    let usable = addresses.get(..usable).ok_or(invalid)?;
+    let usable = if slot > last_extended_slot { table.addresses.len() } else { last_extended_slot_start_index.into() };
+    let usable = table.addresses.get(..usable).ok_or(AddressLoaderError::InvalidAccountData)?;
     let pick = |indexes: &[u8]| -> Result<Vec<Pubkey>, AddressLoaderError> {
-        let pick = |index: &u8| usable.get(usize::from(*index)).copied().map(Pubkey::from);
+        let pick = |index: &u8| usable.get(usize::from(*index)).copied();
         indexes.iter().map(|index| pick(index).ok_or(AddressLoaderError::InvalidLookupIndex)).collect()
     };
     Ok(LoadedAddresses { writable: pick(&lookup.writable_indexes)?, readonly: pick(&lookup.readonly_indexes)? })

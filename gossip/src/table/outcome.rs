@@ -54,7 +54,7 @@ impl Offered {
         if matches!(new.data(), CrdsData::Retired(_)) {
             return Self::Retired;
         }
-        debug_assert!(kept.is_none_or(|kept| kept.label() == new.label() && kept.label().kind != Kind::Retired));
+        assert!(kept.is_none_or(|kept| kept.label() == new.label() && kept.label().kind != Kind::Retired));
         match kept {
             None => Self::New,
             Some(kept) if kept.hash() == new.hash() => Self::Duplicate,

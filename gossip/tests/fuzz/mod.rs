@@ -75,18 +75,6 @@ fn every_truncation_is_refused() {
     }
 }
 
-#[test]
-fn huge_counts_allocate_nothing() {
-    for tag in 0..3u32 {
-        let mut wire = Vec::new();
-        tag.write(&mut wire);
-        wire.extend([0; 32]);
-        u64::MAX.write(&mut wire);
-        wire.extend([0; 900]);
-        probe(&wire);
-    }
-}
-
 proptest! {
     #[test]
     fn random_bytes_never_panic(tag in 0u32..7, rest in proptest::collection::vec(any::<u8>(), 0..1_300)) {

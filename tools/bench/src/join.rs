@@ -8,12 +8,14 @@ use serde_json::json;
 use solana_signer::Signer as _;
 use std::{
     collections::BTreeSet,
-    process::Command,
     time::{Duration, Instant},
 };
 use sundog_cluster::{Cluster, OwnLocalnet};
 use sundog_net::client::Client;
-use sundog_platform::usage::memory_bytes;
+use sundog_platform::{
+    kernel::process::{self, Signal},
+    usage::memory_bytes,
+};
 use sundog_storage::{files, ledger_files::renew::renew};
 use sundog_terminal::{say, say_json, tell};
 
@@ -92,7 +94,7 @@ fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option
         let adding = threads.spawn(|| localnet.order(&["add"]));
         until(|| log().contains("fetching the state") || adding.is_finished())?;
         // The localnet takes no other order meanwhile.
-        victim.map(|pid| Command::new("sh").args(["-c", &format!("kill -KILL {pid}")]).status()).transpose()?;
+        victim.map(|pid| process::signal(pid, Signal::KILL)).transpose()?;
         until(|| log().contains(PROVEN) || adding.is_finished())?;
         let seconds = began.elapsed().as_secs_f64();
         adding.join().expect("it does not panic").map(|()| seconds)

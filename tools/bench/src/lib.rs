@@ -102,7 +102,7 @@ pub(super) struct Part<'a> {
 
 impl<'a> Part<'a> {
     /// Work that processes `count` units in each call.
-    pub(super) fn new(name: &'static str, unit: &'static str, count: usize, mut work: impl FnMut() + 'a) -> Self {
+    pub(crate) fn new(name: &'static str, unit: &'static str, count: usize, mut work: impl FnMut() + 'a) -> Self {
         Self::timed(name, unit, count, move || {
             let start = Instant::now();
             work();
@@ -111,7 +111,7 @@ impl<'a> Part<'a> {
     }
 
     /// The same for work that measures by itself how long the relevant part took.
-    pub(super) fn timed(
+    pub(crate) fn timed(
         name: &'static str,
         unit: &'static str,
         count: usize,
@@ -121,7 +121,7 @@ impl<'a> Part<'a> {
     }
 
     /// The same for work that processes this many bytes.
-    pub(super) fn of_bytes(self, bytes: usize) -> Self {
+    pub(crate) fn of_bytes(self, bytes: usize) -> Self {
         Self { bytes, ..self }
     }
 }
@@ -187,17 +187,16 @@ fn calibration() -> Vec<Part<'static>> {
 }
 
 /// Keeps the compiler from removing work whose result is not used.
-pub(super) fn keep<T>(value: T) {
+pub(crate) fn keep<T>(value: T) {
     black_box(value);
 }
 
-/// Resident memory of this process; Linux only.
-pub(super) fn resident_bytes() -> Option<usize> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    line.trim().strip_suffix("kB")?.trim().parse::<usize>().ok().map(|kilobytes| kilobytes * 1_024)
+/// Resident memory of this process.
+pub(crate) fn resident_bytes() -> Option<usize> {
+    sundog_platform::usage::memory_bytes(std::process::id())?.try_into().ok()
 }
 
+/// Runs the benchmark that the arguments name, and prints its figures.
 pub fn run(args: BenchArgs) -> anyhow::Result<()> {
     let stretch = Duration::from_secs(args.measure);
     let parts = match args.what {

@@ -5,6 +5,7 @@ use anyhow::bail;
 use std::time::{Duration, Instant};
 use sundog_faults::{Endpoint, Fault, LinkOrder, Network, Verb};
 use sundog_net::{client::Client, scrape};
+use sundog_platform::kernel::process::Signal;
 
 /// How long a node may take to apply new rules.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);
@@ -94,7 +95,7 @@ impl Localnet<'_> {
             (true, true) => bail!("node {node} is already paused; `sundog localnet resume {node}` resumes it"),
             (false, false) => bail!("node {node} is not paused"),
             (true, false) => {
-                signal(pid, "STOP")?;
+                signal(pid, Signal::STOP)?;
                 self.cluster.network.paused.push(node);
                 Ok(format!("node {node} is paused; `sundog localnet resume {node}` resumes it"))
             }
@@ -118,7 +119,7 @@ impl Localnet<'_> {
         if self.paused(node) {
             self.cluster.network.paused.retain(|paused| *paused != node);
             if let Some(pid) = self.cluster.nodes[node].pid {
-                signal(pid, "CONT")?;
+                signal(pid, Signal::CONT)?;
             }
         }
         Ok(())

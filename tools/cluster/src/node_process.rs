@@ -1,13 +1,17 @@
 //! A node's process: how it is started, given orders and ended, and why it ended by itself.
 
 use super::agave;
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use std::{
     fs::File,
     io::{Read as _, Seek as _, SeekFrom, Write as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
+};
+use sundog_platform::kernel::{
+    parent::Watchdog,
+    process::{self, Signal},
 };
 
 /// How long a node may take to stop cleanly before it is killed.
@@ -23,6 +27,7 @@ pub struct NodeProcess {
     log_from: u64,
     /// Whether it ends by a signal, and not with its input.
     by_signal: bool,
+    _watchdog: Option<Watchdog>,
 }
 
 impl NodeProcess {
@@ -30,19 +35,18 @@ impl NodeProcess {
     pub fn start(command: &mut Command, log: &Path, share: File) -> anyhow::Result<Self> {
         // A terminal sends Ctrl-C to a whole process group. The nodes are in groups of their own, so that their
         // localnet ends them in order, and a node that ended without being asked to is known to have failed.
-        #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(command, 0);
         let file = File::options().create(true).append(true).open(log).context("the log cannot be opened")?;
         let log_from = file.metadata().map_or(0, |meta| meta.len());
         // A node prints nothing, so its standard output can be used just to hold the share.
         let child = command.stdin(Stdio::piped()).stdout(share).stderr(file).spawn();
         let child = child.with_context(|| format!("{} cannot be started", command.get_program().display()))?;
-        Ok(Self { child, log: log.into(), log_from, by_signal: false })
+        Ok(Self { child, log: log.into(), log_from, by_signal: false, _watchdog: None })
     }
 
     /// The same process, which is sent a signal when it has to end.
-    pub fn ended_by_signal(self) -> Self {
-        Self { by_signal: true, ..self }
+    pub fn ended_by_signal(self) -> std::io::Result<Self> {
+        Ok(Self { by_signal: true, _watchdog: Watchdog::guard(&self.child)?, ..self })
     }
 
     pub fn pid(&self) -> u32 {
@@ -67,7 +71,7 @@ impl NodeProcess {
     pub fn ask_to_end(&mut self) {
         if self.by_signal {
             // If it has just ended, that is noticed elsewhere.
-            let _ = signal(self.pid(), "TERM");
+            let _ = signal(self.pid(), Signal::TERM);
         }
         drop(self.child.stdin.take());
     }
@@ -114,17 +118,8 @@ fn why(last: &str, status: &str) -> String {
 }
 
 /// Sends a signal to a process that this one started and has not waited for, so its id cannot belong to another yet.
-pub fn signal(pid: u32, name: &str) -> anyhow::Result<()> {
-    if !cfg!(unix) {
-        bail!("this system cannot pause a process");
-    }
-    let mut command = Command::new("sh");
-    command.args(["-c", "kill -s \"$0\" \"$1\"", name, &pid.to_string()]).stdin(Stdio::null());
-    let sent = command.status().context("no shell to send a signal with")?;
-    if !sent.success() {
-        bail!("process {pid} cannot be sent the signal {name}");
-    }
-    Ok(())
+pub fn signal(pid: u32, signal: Signal) -> anyhow::Result<()> {
+    process::signal(pid, signal).with_context(|| format!("cannot signal process {pid}"))
 }
 
 #[cfg(test)]

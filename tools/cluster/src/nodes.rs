@@ -201,7 +201,7 @@ impl<'a> Localnet<'a> {
     fn start_agave(&mut self, node: usize) -> anyhow::Result<()> {
         let (mut command, ports) = self.agave_command(node)?;
         let log = self.layout.of_node(node, "validator.log");
-        let process = NodeProcess::start(&mut command, &log, self.claim.share()?)?.ended_by_signal();
+        let process = NodeProcess::start(&mut command, &log, self.claim.share()?)?.ended_by_signal()?;
         self.runs(node, process);
         let at = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         self.running[node].addresses = (ports.others.0..=ports.others.1).chain([ports.gossip]).map(at).collect();

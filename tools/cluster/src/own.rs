@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::client::Client;
+use sundog_platform::kernel::parent::{self, Watchdog};
 use sundog_storage::files;
 
 /// How long it may take to start: on a busy machine, processes wait for their turn.
@@ -19,6 +20,7 @@ pub struct OwnLocalnet {
     /// 0 for free ports.
     pub rpc_port: u16,
     child: Option<Child>,
+    watchdog: Option<Watchdog>,
     _temporary: Option<tempfile::TempDir>,
 }
 
@@ -31,15 +33,16 @@ impl OwnLocalnet {
         if super::control::answers(&layout) {
             bail!("a localnet runs in {}; name another directory", layout.dir.display());
         }
-        Ok(Self { layout, rpc_port: 0, child: None, _temporary: temporary })
+        Ok(Self { layout, rpc_port: 0, child: None, watchdog: None, _temporary: temporary })
     }
 
     /// Starts it with these flags, and waits until every node is ready by the localnet's own criterion.
     pub fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
         let mut command = self.command();
-        sundog_platform::kernel::parent::end_with_parent(&mut command);
+        parent::end_with_parent(&mut command);
         let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
         let child = self.child.insert(child.context("the localnet cannot be started")?);
+        self.watchdog = Watchdog::guard(child)?;
         let deadline = Instant::now() + START_WAIT;
         while Instant::now() < deadline {
             if let Ok(cluster) = Cluster::read(&self.layout.cluster()) {
@@ -64,6 +67,7 @@ impl OwnLocalnet {
             let _ = child.kill();
         }
         let _ = child.wait();
+        self.watchdog = None;
     }
 
     /// Gives it an order in the words of `sundog localnet`, and waits until that is done.

@@ -144,6 +144,9 @@ fn spinner() -> ProgressBar {
 mod tests {
     use super::*;
     use std::io::{self, Read as _, pipe};
+    use std::time::Instant;
+
+    const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
     fn open(out: impl Write + Send + 'static) -> Terminal {
         Terminal::open(Invocation::of_this_process(), out).expect("a thread")
@@ -166,7 +169,9 @@ mod tests {
         let (reader, writer) = pipe().expect("a pipe");
         drop(reader);
         let terminal = open(writer);
+        let deadline = Instant::now() + TIMEOUT;
         while !terminal.closed() {
+            assert!(Instant::now() < deadline, "the closed pipe was not noticed");
             terminal.say("does anybody read this?");
             std::thread::yield_now();
         }
@@ -194,7 +199,9 @@ mod tests {
         let writes = Arc::new(AtomicBool::new(false));
         let terminal = open(Halted(halted, Arc::clone(&writes)));
         terminal.say("the one that is being written");
+        let deadline = Instant::now() + TIMEOUT;
         while !writes.load(Ordering::Relaxed) {
+            assert!(Instant::now() < deadline, "the line was never written");
             std::thread::yield_now();
         }
         (0..LINES_MAX).for_each(|number| terminal.say(number));

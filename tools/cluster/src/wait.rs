@@ -12,6 +12,7 @@ use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
+use sundog_platform::kernel::process::Signal;
 use sundog_storage::files;
 use sundog_terminal::invocation::Invocation;
 use sundog_watch::{Condition, Diagnosis};
@@ -152,7 +153,7 @@ impl<'a> Background<'a> {
 
     fn end(mut self) -> anyhow::Result<()> {
         if self.child.try_wait()?.is_none() {
-            signal(self.child.id(), "TERM")?;
+            signal(self.child.id(), Signal::TERM)?;
             self.child.wait()?;
         }
         Ok(())

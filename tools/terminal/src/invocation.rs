@@ -27,7 +27,7 @@ impl Invocation {
         let program = env::args_os().next().map_or_else(|| "sundog".to_owned(), |name| quoted(&name.to_string_lossy()));
         // `cargo run` names the package that it runs in the environment. The short forms are cargo aliases, which work
         // in the workspace's directory and below.
-        let package = env::var("CARGO_PKG_NAME").is_ok_and(|name| name == env!("CARGO_PKG_NAME"));
+        let package = env::var("CARGO_PKG_NAME").is_ok_and(|name| name == "sundog-validator");
         let workspace =
             env::var_os("CARGO_MANIFEST_DIR").and_then(|dir| PathBuf::from(dir).parent().map(PathBuf::from));
         let here = env::current_dir().ok().zip(workspace).is_some_and(|(here, workspace)| here.starts_with(workspace));

@@ -2,10 +2,15 @@
 
 use crate::bound::Bound;
 use anyhow::bail;
-use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
+use std::{
+    net::{IpAddr, SocketAddr, TcpListener, UdpSocket},
+    sync::Once,
+};
 
-/// The receive buffer that each UDP socket asks for, so that a burst of shreds survives a busy moment.
-const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
+/// The buffers that each UDP socket asks for, so that a burst of shreds survives a busy moment.
+const BUFFER_BYTES: usize = 4 << 20;
+/// The setting that caps them.
+const BUFFER_SYSCTL: &str = if cfg!(target_os = "macos") { "kern.ipc.maxsockbuf" } else { "net.core.rmem_max" };
 /// How many UDP ports offered by the system are tried for TCP, too.
 const TWINS_TRIED: usize = 64;
 
@@ -117,9 +122,32 @@ fn refused(error: std::io::Error, at: SocketAddr, key: &str) -> anyhow::Error {
     anyhow::Error::new(error).context(message)
 }
 
+/// Gives a socket the largest buffers that the system allows, and returns the size of its receive buffer.
+///
+/// # Errors
+/// If the system does not report the size.
+pub fn enlarge_buffers(socket: &UdpSocket) -> std::io::Result<usize> {
+    let socket = socket2::SockRef::from(socket);
+    // Linux clamps a request that is too large. macOS refuses it, and its default send buffer holds seven shreds.
+    let sizes = || (0..6).map(|halvings| BUFFER_BYTES >> halvings);
+    let _ = sizes().any(|bytes| socket.set_recv_buffer_size(bytes).is_ok());
+    let _ = sizes().any(|bytes| socket.set_send_buffer_size(bytes).is_ok());
+    socket.recv_buffer_size()
+}
+
 fn udp(at: SocketAddr, key: &str) -> anyhow::Result<UdpSocket> {
     let socket = UdpSocket::bind(at).map_err(|error| refused(error, at, key))?;
-    let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
+    let bytes = enlarge_buffers(&socket)?;
+    if bytes < BUFFER_BYTES {
+        static LOGGED: Once = Once::new();
+        LOGGED.call_once(|| {
+            tracing::info!(
+                bytes,
+                "UDP receive buffers are small; if shreds are lost under load, raise {BUFFER_SYSCTL} to {}",
+                2 * BUFFER_BYTES
+            );
+        });
+    }
     socket.set_nonblocking(true)?;
     Ok(socket)
 }
@@ -151,6 +179,15 @@ mod tests {
     use std::net::Ipv4Addr;
 
     const IP: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+    #[test]
+    fn both_buffers_of_a_socket_grow() {
+        let socket = UdpSocket::bind((IP, 0)).expect("a free port");
+        let sizes = socket2::SockRef::from(&socket);
+        sizes.set_recv_buffer_size(4_096).and_then(|()| sizes.set_send_buffer_size(4_096)).expect("allowed");
+        assert!(enlarge_buffers(&socket).expect("a size") >= 128 << 10);
+        assert!(sizes.send_buffer_size().expect("a size") >= 128 << 10);
+    }
 
     #[test]
     fn tcp_twins_have_the_port_numbers_of_gossip_and_serve_repair() {

@@ -177,7 +177,7 @@ impl Broadcast {
     }
 
     fn close(&mut self, batch: Batch, last_in_slot: bool) {
-        debug_assert!(self.queue.len() < UNDER_WAY_MAX, "a batch is at least a set, and two slots have no more");
+        assert!(self.queue.len() < UNDER_WAY_MAX, "a batch is at least a set, and two slots have no more");
         self.queue.push_back(Batch { last_in_slot, ..batch });
     }
 
@@ -217,7 +217,7 @@ impl Broadcast {
             self.shredder = Some(shredder);
         }
         self.held.extend(sets);
-        debug_assert!(self.held.len() <= UNDER_WAY_MAX, "two slots have no more sets");
+        assert!(self.held.len() <= UNDER_WAY_MAX, "two slots have no more sets");
     }
 
     /// Whether the next set may leave: its slot is durably marked as led.

@@ -1,15 +1,14 @@
 //! The system's requests that the process end.
 
-use tokio::runtime::Runtime;
+use tokio::{
+    runtime::Runtime,
+    signal::unix::{Signal, SignalKind, signal},
+};
 
-/// Ctrl-C and, on Unix, requests to terminate. None is missed from the moment that this exists.
+/// Ctrl-C and requests to terminate. None is missed from the moment that this exists.
 pub struct Signals {
-    #[cfg(unix)]
-    interrupt: tokio::signal::unix::Signal,
-    #[cfg(unix)]
-    terminate: tokio::signal::unix::Signal,
-    #[cfg(windows)]
-    interrupt: tokio::signal::windows::CtrlC,
+    interrupt: Signal,
+    terminate: Signal,
 }
 
 impl Signals {
@@ -18,24 +17,15 @@ impl Signals {
     /// # Errors
     /// If the system does not let the process listen for signals.
     pub fn listen() -> std::io::Result<Self> {
-        #[cfg(unix)]
-        {
-            use tokio::signal::unix::{SignalKind, signal};
-            Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
-        }
-        #[cfg(windows)]
-        Ok(Self { interrupt: tokio::signal::windows::ctrl_c()? })
+        Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
     }
 
     /// Waits for the next request.
     pub async fn next(&mut self) {
-        #[cfg(unix)]
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
         }
-        #[cfg(windows)]
-        self.interrupt.recv().await;
     }
 }
 

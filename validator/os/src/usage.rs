@@ -1,11 +1,8 @@
 //! What a process takes of the machine.
 
+use crate::kernel::{Backend as _, System};
 use std::{path::Path, time::Instant};
 use sundog_watch::Usage;
-
-/// Size of a memory page and clock ticks per second, as Linux has them on every machine that this runs on.
-const PAGE_BYTES: u64 = 4_096;
-const CLOCK_TICKS: f64 = 100.0;
 
 /// Measures a process again and again.
 #[derive(Default)]
@@ -27,25 +24,19 @@ impl Gauge {
     }
 }
 
-/// Processor time that a process has used so far, where the system has `/proc`.
+/// CPU time that a process has used so far.
 pub fn cpu_seconds(pid: u32) -> Option<f64> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let after_name = stat.rsplit_once(')')?.1;
-    let fields: Vec<&str> = after_name.split_whitespace().collect();
-    let ticks: f64 = fields.get(11)?.parse::<f64>().ok()? + fields.get(12)?.parse::<f64>().ok()?;
-    Some(ticks / CLOCK_TICKS)
+    System::cpu_seconds(pid)
 }
 
-/// Resident memory of a process, where the system has `/proc`.
+/// Resident memory of a process.
 pub fn memory_bytes(pid: u32) -> Option<u64> {
-    let statm = std::fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
-    Some(statm.split_whitespace().nth(1)?.parse::<u64>().ok()? * PAGE_BYTES)
+    System::memory_bytes(pid)
 }
 
-/// The memory of this machine, where the system has `/proc`.
+/// Physical memory of this machine.
 pub fn machine_bytes() -> Option<u64> {
-    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
-    Some(text.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse::<u64>().ok()? * 1_024)
+    System::machine_bytes()
 }
 
 /// The space that a directory takes.
@@ -63,8 +54,27 @@ pub fn disk_bytes(directory: &Path) -> u64 {
 
 /// The space that a file takes on disk, which may be less than its length: a preallocated journal is sparse.
 fn allocated(meta: &std::fs::Metadata) -> u64 {
-    #[cfg(unix)]
-    return std::os::unix::fs::MetadataExt::blocks(meta) * 512;
-    #[cfg(not(unix))]
-    return meta.len();
+    std::os::unix::fs::MetadataExt::blocks(meta) * 512
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn touched_memory_is_counted_in_bytes_whatever_the_page_size() {
+        const BLOCK: u64 = 256 << 20;
+        let block = std::hint::black_box(vec![1_u8; BLOCK as usize]);
+        let resident = memory_bytes(std::process::id()).expect("this process exists");
+        assert!((BLOCK..2 * BLOCK).contains(&resident), "{resident}");
+        assert!(machine_bytes() > Some(resident));
+        drop(block);
+    }
+
+    #[test]
+    fn only_a_process_that_exists_has_figures() {
+        assert!(cpu_seconds(std::process::id()).is_some());
+        let absent = i32::MAX as u32;
+        assert_eq!((cpu_seconds(absent), memory_bytes(absent)), (None, None));
+    }
 }

@@ -85,6 +85,8 @@ fn arguments() -> Vec<OsString> {
 /// Runs the command that the arguments name.
 pub fn main() -> ExitCode {
     let cli = Cli::parse_from(arguments());
+    // macOS allows 256 open files, which a ledger and a few connections exceed.
+    sundog_platform::kernel::handles::raise();
     let done = limit_cpu().and_then(|()| match cli.command {
         Command::Localnet(args) => sundog_cluster::run(&args, &ledger::restart::NodeLedgers),
         Command::Monitor(args) => monitor::run(&args),

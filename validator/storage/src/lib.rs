@@ -16,6 +16,7 @@
 //! # What this crate does not know
 //! Sockets, the node, and when a write is due.
 
+pub mod durability;
 pub mod files;
 pub mod keypair;
 pub mod known_peers;
@@ -28,3 +29,6 @@ pub mod snapshots;
 pub mod store;
 pub mod text;
 pub mod tower_file;
+
+// fjall accepts any later lsm-tree. Naming it pins the version whose table files `ledger_files` parses.
+use lsm_tree as _;

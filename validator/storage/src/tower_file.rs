@@ -1,5 +1,6 @@
 //! The tower's file. It is replaced as a whole, and is on disk before the vote that it promises is sent.
 
+use crate::durability::Durability;
 use std::{
     fs::{self, File},
     io::{self, Write as _},
@@ -14,12 +15,19 @@ const BYTES_MAX: u64 = 65_536;
 #[derive(Clone, Debug)]
 pub struct TowerFile {
     path: PathBuf,
+    durability: Durability,
 }
 
 impl TowerFile {
     /// The file of an identity in a directory.
     pub fn new(directory: &Path, identity: &Pubkey) -> Self {
-        Self { path: directory.join(format!("tower-1_9-{identity}.bin")) }
+        Self { path: directory.join(format!("tower-1_9-{identity}.bin")), durability: Durability::PowerCut }
+    }
+
+    /// The same file, saved with another level of durability.
+    #[must_use]
+    pub fn with_durability(self, durability: Durability) -> Self {
+        Self { durability, ..self }
     }
 
     /// The tower files in a directory, with the identities in their names.
@@ -84,10 +92,10 @@ impl TowerFile {
         let new = self.path.with_extension("bin.new");
         let mut file = File::create(&new)?;
         file.write_all(bytes)?;
-        file.sync_all()?;
+        self.durability.sync(&file)?;
         fs::rename(&new, &self.path)?;
         let directory = self.path.parent().unwrap_or_else(|| Path::new("."));
-        File::open(directory)?.sync_all()
+        self.durability.sync(&File::open(directory)?)
     }
 }
 

@@ -123,7 +123,10 @@ proptest! {
 
     #[test]
     fn any_bytes_are_answered(bytes in proptest::collection::vec(any::<u8>(), 0..600)) {
-        let _ = Rpc::new().call(&Fake::default(), &bytes, &purse());
+        let reply = Rpc::new().call(&Fake::default(), &bytes, &purse());
+        let body: Value = serde_json::from_slice(&reply.body.to_vec()).expect("the reply is JSON");
+        let code = body["error"]["code"].as_i64();
+        prop_assert!(matches!(code, Some(-32_700 | -32_600)), "random bytes are no request: {body}");
     }
 
     #[test]

@@ -43,3 +43,15 @@ macro_rules! vector {
         }
     };
 }
+
+/// Whether the calling test must be skipped because the CPU lacks a feature. The notice bypasses the harness's output
+/// capture, so that a test which checked nothing does not look like one that passed.
+#[cfg(test)]
+pub(crate) fn skip_without(feature: &str, is_present: bool) -> bool {
+    use std::io::Write as _;
+    if !is_present {
+        let test = std::thread::current();
+        let _ = writeln!(std::io::stderr(), "SKIPPED {}: this CPU has no {feature}", test.name().unwrap_or("a test"));
+    }
+    !is_present
+}

@@ -134,7 +134,8 @@ mod tests {
             bytes[4..8].copy_from_slice(&rng.gen_range(0..tags).to_le_bytes());
             Pubkey::new_from_array(bytes)
         });
-        Table::is_possible().then(|| any.filter(|key| VerifyingKey::new(key).is_some()).take(count).collect())
+        let skipped = crate::kernel::skip_without("AVX2", Table::is_possible());
+        (!skipped).then(|| any.filter(|key| VerifyingKey::new(key).is_some()).take(count).collect())
     }
 
     #[test]

@@ -9,7 +9,7 @@ const EPOCH_STAKES_BEHIND: u64 = 5;
 
 impl Bank {
     pub(super) fn enter_epoch(&mut self, parent_epoch: u64) {
-        debug_assert!(parent_epoch < self.position.epoch);
+        assert!(parent_epoch < self.position.epoch);
         self.activate_gates();
         self.stakes.enter(self.position.epoch);
         self.begin_rewards(parent_epoch);

@@ -2,37 +2,37 @@
 
 use solana_account::Account;
 use solana_address::Address;
+use solana_address_lookup_table_interface::state::{AddressLookupTable, LookupTableMeta};
 use solana_sdk_ids::address_lookup_table;
-use std::ops::Range;
 
-const HEADER_BYTES: usize = 56;
-/// The start of an initialised table that was never deactivated.
-const ACTIVE: [u8; 12] = [1, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 255];
-const LAST_EXTENDED_SLOT: Range<usize> = 12..20;
-/// The offset of the number of entries that the table had before that slot.
-const START_INDEX: usize = 20;
+fn parse(account: &Account) -> Option<AddressLookupTable<'_>> {
+    AddressLookupTable::deserialize(&account.data).ok().filter(|_| address_lookup_table::check_id(&account.owner))
+}
 
 /// The addresses in a lookup table, if the account is one.
 pub fn entries(table: &Account) -> Option<Vec<Address>> {
-    let addresses = table.data.get(HEADER_BYTES..).filter(|_| address_lookup_table::check_id(&table.owner))?;
-    Some(addresses.as_chunks().0.iter().map(|bytes| Address::new_from_array(*bytes)).collect())
+    parse(table).map(|table| table.addresses.into_owned())
 }
 
 /// Backdates an active table that was extended after the chain's first slot, because its newest entries would be
 /// unusable until then. Every other account keeps its bytes.
 pub fn backdate(account: &mut Account, first_slot: u64) {
-    let Some(entries) = entries(account).filter(|_| account.data.starts_with(&ACTIVE)) else { return };
-    let extended = u64::from_le_bytes(account.data[LAST_EXTENDED_SLOT].try_into().expect("eight bytes"));
-    if extended > first_slot {
-        account.data[LAST_EXTENDED_SLOT].fill(0);
+    let Some(AddressLookupTable { meta, addresses }) = parse(account) else { return };
+    if meta.deactivation_slot == u64::MAX && meta.last_extended_slot > first_slot {
         // Preflight at `finalized` runs in slot 0 until the first root, and sees only the entries below this index.
-        account.data[START_INDEX] = u8::try_from(entries.len()).unwrap_or(u8::MAX);
+        let last_extended_slot_start_index = u8::try_from(addresses.len()).unwrap_or(u8::MAX);
+        let meta = LookupTableMeta { last_extended_slot: 0, last_extended_slot_start_index, ..meta };
+        AddressLookupTable::overwrite_meta_data(&mut account.data, meta).expect("it was parsed, so it has a header");
     }
 }
 
 #[cfg(test)]
 pub mod tests {
     use super::*;
+
+    const HEADER_BYTES: usize = 56;
+    /// The start of an initialized table that was never deactivated.
+    const ACTIVE: [u8; 12] = [1, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 255];
 
     pub fn table(addresses: &[Address], extended: u64, start_index: u8) -> Account {
         let mut data = [&ACTIVE[..], &extended.to_le_bytes(), &[start_index]].concat();

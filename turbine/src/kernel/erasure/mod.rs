@@ -8,38 +8,35 @@
 //!   data 31 ---- side by side -----+                             |   the Fourier transform
 //!                                                                +-- some shards of any 32: a sum for each
 //! ```
+//!
+//! That is how the SIMD backends work. Every other CPU uses `reed-solomon-erasure`.
 
 #![allow(unsafe_code)]
 
+#[cfg(target_arch = "x86_64")]
 mod field;
+mod portable;
+#[cfg(target_arch = "x86_64")]
 mod strip;
+#[cfg(target_arch = "x86_64")]
 mod transform;
+#[cfg(target_arch = "x86_64")]
+mod work;
 #[cfg(target_arch = "x86_64")]
 mod x86;
 
-use strip::{Portable, Strip};
 #[cfg(target_arch = "x86_64")]
 use sundog_types::kernel::Cpu;
+#[cfg(target_arch = "x86_64")]
+use work::Work;
 
 /// The number of data shards in a set, and of code shards.
 pub const COUNT: usize = 32;
-/// Bytes of the longest strip.
-const STRIP_MAX: usize = 64;
 
 /// The shards to read and those to write, all of the same length.
 struct Shards<'a, 'b> {
     from: [&'a [u8]; COUNT],
     into: &'a mut [&'b mut [u8]],
-}
-
-/// What to compute from 32 shards.
-enum Work {
-    /// All code shards from all data shards.
-    Encode,
-    /// All data shards from all code shards.
-    Decode,
-    /// Some shards, each as a sum of all 32 with these factors.
-    Weigh(Vec<[u8; COUNT]>),
 }
 
 /// The instructions to use. Only kernels that this processor can run exist.
@@ -59,14 +56,14 @@ impl Kernel {
     /// All kernels that this processor can run within the limit of the process, the fastest last.
     #[must_use]
     pub fn available() -> Vec<Self> {
-        let mut kernels = vec![Self(Backend::Portable)];
-        #[cfg(target_arch = "x86_64")]
-        if Cpu::Avx2.is_allowed() {
-            let wide = is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512bw");
-            kernels.extend(is_x86_feature_detected!("avx2").then_some(Self(Backend::Avx2)));
-            kernels.extend((wide && Cpu::Avx512.is_allowed()).then_some(Self(Backend::Avx512)));
-        }
-        kernels
+        let backends = [
+            (Backend::Portable, true),
+            #[cfg(target_arch = "x86_64")]
+            (Backend::Avx2, Cpu::Avx2.is_allowed() && is_x86_feature_detected!("avx2")),
+            #[cfg(target_arch = "x86_64")]
+            (Backend::Avx512, Cpu::in_use() == Cpu::Avx512 && is_x86_feature_detected!("avx512bw")),
+        ];
+        backends.into_iter().filter_map(|(backend, runs)| runs.then_some(Self(backend))).collect()
     }
 
     /// Computes all code shards from all data shards.
@@ -76,7 +73,8 @@ impl Kernel {
     pub fn encode(self, data: &[&[u8]], code: &mut [&mut [u8]]) {
         let from = data.try_into().expect("32 data shards");
         assert_eq!(code.len(), COUNT, "32 code shards");
-        self.run(&Work::Encode, &mut Shards { from, into: code });
+        let data_places = std::array::from_fn(|at| at as u8);
+        self.run(&data_places, &data_places.map(|place| place + COUNT as u8), &mut Shards { from, into: code });
     }
 
     /// Computes missing shards from 32 known ones. Each has its place: data shards have 0 to 31, code shards 32 to 63.
@@ -92,28 +90,21 @@ impl Kernel {
         let alright = places.iter().chain(&wanted).all(|place| usize::from(*place) < 2 * COUNT && each(place));
         assert!(alright, "the places of a set, each once");
         let mut into: Vec<&mut [u8]> = missing.iter_mut().map(|(_, shard)| &mut **shard).collect();
-        let in_order = |first: usize| (0..COUNT).all(|at| usize::from(places[at]) == first + at);
-        let all_wanted = |first: usize| wanted.iter().map(|place| usize::from(*place)).eq(first..first + COUNT);
-        let work = match () {
-            () if in_order(0) && all_wanted(COUNT) => Work::Encode,
-            () if in_order(COUNT) && all_wanted(0) => Work::Decode,
-            () => Work::Weigh(transform::weights(&places, &wanted)),
-        };
-        self.run(&work, &mut Shards { from, into: &mut into });
+        self.run(&places, &wanted, &mut Shards { from, into: &mut into });
     }
 
-    fn run(self, work: &Work, shards: &mut Shards<'_, '_>) {
+    fn run(self, known: &[u8; COUNT], wanted: &[u8], shards: &mut Shards<'_, '_>) {
         let length = shards.from[0].len();
         let same = shards.from.iter().all(|s| s.len() == length) && shards.into.iter().all(|s| s.len() == length);
         assert!(same, "shards of a set have one length");
         match self.0 {
-            Backend::Portable => work.run::<Portable>(shards),
-            // SAFETY: this way is only taken where the processor has the feature.
+            Backend::Portable => portable::run(known, wanted, shards),
+            // SAFETY: this backend exists only where the CPU has the feature.
             #[cfg(target_arch = "x86_64")]
-            Backend::Avx2 => unsafe { x86::run_half(work, shards) },
+            Backend::Avx2 => unsafe { x86::run_half(&Work::of(known, wanted), shards) },
             // SAFETY: as above.
             #[cfg(target_arch = "x86_64")]
-            Backend::Avx512 => unsafe { x86::run_wide(work, shards) },
+            Backend::Avx512 => unsafe { x86::run_wide(&Work::of(known, wanted), shards) },
         }
     }
 }
@@ -122,48 +113,6 @@ impl Default for Kernel {
     /// The fastest kernel that this processor can run.
     fn default() -> Self {
         Self::available().pop().expect("the portable one")
-    }
-}
-
-impl Work {
-    #[inline(always)]
-    fn run<S: Strip>(&self, shards: &mut Shards<'_, '_>) {
-        let length = shards.from[0].len();
-        let whole = length - length % S::BYTES;
-        for at in (0..whole).step_by(S::BYTES) {
-            let mut column = shards.from.map(|shard| S::load(&shard[at..]));
-            self.step(&mut column, |place, value| value.store(&mut shards.into[place][at..]));
-        }
-        if whole < length {
-            let mut rest = [0; STRIP_MAX];
-            let mut column = shards.from.map(|shard| {
-                rest[..length - whole].copy_from_slice(&shard[whole..]);
-                S::load(&rest)
-            });
-            self.step(&mut column, |place, value| {
-                value.store(&mut rest);
-                shards.into[place][whole..].copy_from_slice(&rest[..length - whole]);
-            });
-        }
-    }
-
-    #[inline(always)]
-    fn step<S: Strip>(&self, column: &mut [S; COUNT], mut write: impl FnMut(usize, S)) {
-        let Self::Weigh(rows) = self else {
-            if matches!(self, Self::Encode) {
-                transform::encode(column)
-            } else {
-                transform::decode(column)
-            }
-            return column.iter().enumerate().for_each(|(place, value)| write(place, *value));
-        };
-        for (place, row) in rows.iter().enumerate() {
-            let mut sum = S::zero();
-            for (value, factor) in column.iter().zip(row) {
-                sum = sum.xor(value.times(*factor));
-            }
-            write(place, sum);
-        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Strips of 64 bytes with AVX-512BW and of 32 bytes with AVX2. Products are looked up for both nibbles of all bytes at
 //! once.
 
-use super::{Shards, Work, field::NIBBLES, strip::Strip};
+use super::{Shards, field::NIBBLES, strip::Strip, work::Work};
 use std::arch::x86_64::*;
 
 /// Defines strips of one register, and the function that works on them. The kinds differ only in their instructions.

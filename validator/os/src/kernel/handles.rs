@@ -1,22 +1,18 @@
-//! The file handles that the process may have.
-#![allow(unsafe_code)]
+//! The limit on open files.
 
-/// Enough for the connections of all servers, the sockets and the ledger's files.
-const WANTED: libc::rlim_t = 8_192;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the limit of file handles to what all servers need, or as far as the system lets it, and returns it. Systems allow
-/// 1,024 at first, for old programs that cannot use more.
+/// Enough for every server's connections, the sockets and the ledger's files. macOS refuses more than 10,240.
+const WANTED: u64 = 8_192;
+
+/// Raises the limit on open files to what a validator needs, or as far as allowed, and returns it. The default is 1,024
+/// on Linux and 256 on macOS.
 pub fn raise() -> usize {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the pointer is valid for the whole call, which fills the structure.
-    if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } != 0 {
-        return 0;
-    }
-    let before = limit.rlim_cur;
-    limit.rlim_cur = before.max(WANTED.min(limit.rlim_max));
-    // SAFETY: the pointer is valid for the whole call, which only reads the structure.
-    let raised = unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) } == 0;
-    usize::try_from(if raised { limit.rlim_cur } else { before }).unwrap_or(usize::MAX)
+    let limit = getrlimit(Resource::Nofile);
+    let before = limit.current.unwrap_or(u64::MAX);
+    let wanted = WANTED.min(limit.maximum.unwrap_or(u64::MAX));
+    let raised = wanted > before && setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit }).is_ok();
+    usize::try_from(if raised { wanted } else { before }).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]

@@ -1,8 +1,50 @@
-//! Direct calls of the operating system's C library, for which no crate has a safe interface.
+//! System calls. Portable ones go through `rustix`; the rest have one backend for each operating system.
 
 pub mod disk;
 pub mod handles;
+#[cfg(target_os = "linux")]
+mod linux;
+#[cfg(target_os = "macos")]
+mod macos;
 pub mod memory;
 pub mod parent;
 pub mod priority;
+pub mod process;
 pub mod stdio;
+
+#[cfg(target_os = "linux")]
+pub(crate) use linux::Linux as System;
+#[cfg(target_os = "macos")]
+pub(crate) use macos::MacOs as System;
+
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+compile_error!("Sundog runs on Linux and macOS; on Windows, use WSL 2");
+
+use std::process::Command;
+
+/// What each operating system does in its own way.
+pub(crate) trait Backend {
+    /// Whether [`Self::end_with_parent`] has an effect.
+    const SIGNALS_PARENT_DEATH: bool;
+
+    /// User and system CPU time of a process, in seconds.
+    fn cpu_seconds(pid: u32) -> Option<f64>;
+
+    /// Resident memory of a process.
+    fn memory_bytes(pid: u32) -> Option<u64>;
+
+    /// Physical memory of the machine.
+    fn machine_bytes() -> Option<u64>;
+
+    /// Whether a process exists and is not a zombie.
+    fn is_running(pid: u32) -> bool;
+
+    /// Lowers the scheduling priority of the calling thread.
+    fn lower_thread_priority();
+
+    /// Asks the kernel to kill the command's process when the calling thread ends.
+    fn end_with_parent(command: &mut Command);
+
+    /// Asks the kernel to resume this process if it is stopped when its parent ends.
+    fn continue_without_parent();
+}

@@ -1,61 +1,77 @@
 //! What happens to a process when its parent ends.
-#![allow(unsafe_code)]
 
-use std::process::Command;
+use super::{Backend as _, System};
+use std::{
+    io,
+    os::unix::process::CommandExt as _,
+    process::{Child, Command, Stdio},
+};
 
-/// Has the system kill the process that this command starts when the thread that starts it ends, as far as the system
-/// can: for programs that do not look for their parent themselves.
+/// Has the kernel kill the command's process when the thread that starts it ends. This is for programs that do not watch
+/// their parent themselves. Only Linux can do it, so also keep a [`Watchdog`] for the child.
 pub fn end_with_parent(command: &mut Command) {
-    #[cfg(target_os = "linux")]
-    {
-        let die = || {
-            // SAFETY: it takes two numbers, and allocates nothing.
-            let set = unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
-            if set == 0 { Ok(()) } else { Err(std::io::Error::last_os_error()) }
-        };
-        // SAFETY: between fork and exec, only a system call is made.
-        unsafe {
-            std::os::unix::process::CommandExt::pre_exec(command, die);
-        }
-    }
-    #[cfg(not(target_os = "linux"))]
-    let _ = command;
+    System::end_with_parent(command);
 }
 
-/// Lets this process continue when its parent ends, if it is halted then: a halted process cannot notice the end of its
-/// input. Unix does this by itself only where no process of the same session adopts the orphan; in a container, the
-/// first process may.
+/// Resumes this process if it is stopped when its parent ends, because a stopped process cannot notice the end of its
+/// input. Unix does that by itself, except when a process of the same session adopts the orphan, as in a container.
 pub fn continue_without_parent() {
-    #[cfg(target_os = "linux")]
-    {
-        // SAFETY: it takes two numbers. The signal does nothing to a process that is not halted.
-        unsafe {
-            libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGCONT);
-        }
+    System::continue_without_parent();
+}
+
+/// Kills a child if this process dies first, on systems without a parent-death signal. Dropping it disarms it.
+///
+/// It is a shell that waits for the end of a pipe, which the kernel closes however this process ends.
+pub struct Watchdog(Child);
+
+impl Watchdog {
+    /// Guards a child that was started with [`end_with_parent`]. Returns `None` where the kernel already does.
+    ///
+    /// # Errors
+    /// If the shell cannot be started.
+    pub fn guard(child: &Child) -> io::Result<Option<Self>> {
+        (!System::SIGNALS_PARENT_DEATH).then(|| Self::start(child)).transpose()
+    }
+
+    fn start(child: &Child) -> io::Result<Self> {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", "read -r _; kill -s KILL \"$0\"", &child.id().to_string()]);
+        // In a group of its own, it survives the Ctrl-C that ends this process.
+        shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        shell.spawn().map(Self)
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kernel::process::{self, Signal};
+    use std::os::unix::process::ExitStatusExt as _;
 
-    #[test]
-    fn a_process_ends_with_the_thread_that_started_it() {
-        let started = std::thread::spawn(|| {
-            let mut command = Command::new("sleep");
-            end_with_parent(command.arg("600"));
-            command.spawn().expect("there is `sleep`")
-        });
-        let status = started.join().expect("no panic").wait().expect("it is ours");
-        assert_eq!(std::os::unix::process::ExitStatusExt::signal(&status), Some(libc::SIGKILL));
+    fn sleeper() -> Child {
+        Command::new("sleep").arg("600").spawn().expect("there is `sleep`")
     }
 
     #[test]
-    fn the_end_of_the_parent_continues_this_process() {
-        continue_without_parent();
-        let mut signal: libc::c_int = 0;
-        // SAFETY: the system writes one number to where the pointer leads.
-        let read = unsafe { libc::prctl(libc::PR_GET_PDEATHSIG, &raw mut signal) };
-        assert_eq!((read, signal), (0, libc::SIGCONT));
+    fn a_watchdog_kills_the_child_when_its_pipe_closes() {
+        let mut child = sleeper();
+        let mut watchdog = Watchdog::start(&child).expect("a shell");
+        drop(watchdog.0.stdin.take());
+        assert_eq!(child.wait().expect("it is ours").signal(), Some(Signal::KILL.as_raw()));
+    }
+
+    #[test]
+    fn a_dropped_watchdog_leaves_the_child_alone() {
+        let mut child = sleeper();
+        drop(Watchdog::start(&child).expect("a shell"));
+        process::signal(child.id(), Signal::TERM).expect("it runs");
+        assert_eq!(child.wait().expect("it is ours").signal(), Some(Signal::TERM.as_raw()));
     }
 }

@@ -29,8 +29,6 @@ use sundog_types::{
 /// The largest datagram of the protocol (protocol/transactions.md#size). Buffers have one byte more, so that oversized
 /// ones are noticed.
 const DATAGRAM_BYTES_MAX: usize = 1_232;
-/// Answers to pulls come in bursts; a full buffer loses them.
-const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
 /// A node that is silent for longer than this is dropped from the list.
 const SILENT_MAX: Duration = Duration::from_secs(60);
 /// How many nodes' votes are counted: those of as many nodes as gossip keeps. Votes of further nodes are not counted.
@@ -289,7 +287,7 @@ fn bind(first: SocketAddr) -> Result<(UdpSocket, SocketAddr), SpyError> {
     let at = if ip.is_loopback() { ip } else { unspecified };
     let socket = UdpSocket::bind((at, 0)).map_err(fails(at))?;
     let port = socket.local_addr().map_err(fails(at))?.port();
-    let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
+    sundog_net::sockets::enlarge_buffers(&socket).map_err(fails(at))?;
     Ok((socket, SocketAddr::new(ip, port)))
 }
 

@@ -42,6 +42,7 @@ pub fn start(
     watch: Watch,
 ) -> std::io::Result<(Sender<Order>, std::thread::JoinHandle<()>)> {
     let (sender, orders) = bounded(WRITES_MAX);
+    let tower = tower.with_durability(store.durability());
     // Only one thread waits for the disk: the storage thread, or, if promises need not be on disk, one that nobody
     // waits for.
     let disk = if store.is_left_to_system() {

@@ -21,16 +21,24 @@ fn read(name: &str, text: &str) -> anyhow::Result<Found> {
     Ok(Found { name: name.to_owned(), text: text.to_owned(), scenario })
 }
 
+/// Releases kept the library in the checkout's `scenarios/`, and scripts may still name its files by those paths.
+fn library_name(word: &str) -> &str {
+    match word.trim_start_matches("./").trim_end_matches('/') {
+        "scenarios" => "all",
+        path => path.strip_prefix("scenarios/").map_or(word, |name| name.trim_end_matches(".toml")),
+    }
+}
+
 /// The scenarios that these words name.
 pub fn find(words: &[String]) -> anyhow::Result<Vec<Found>> {
     let mut found = Vec::new();
     for word in words {
         let (path, plain) = (meant(Path::new(word)), |name: &str| name.trim().to_lowercase().replace('_', "-"));
-        let is_meant =
-            |name: &str| word == "all" || name.split('/').chain([name]).any(|part| plain(part) == plain(word));
+        let wanted = plain(library_name(word));
+        let is_meant = |name: &str| wanted == "all" || name.split('/').chain([name]).any(|part| plain(part) == wanted);
         let known: Vec<_> = LIBRARY.iter().filter(|(name, _)| is_meant(name)).collect();
         // Many projects have a directory `apps`. That one is named as `./apps`.
-        if path.is_file() || path.exists() && known.is_empty() {
+        if path.is_file() || path.exists() && (known.is_empty() || library_name(word) != word) {
             let before = found.len();
             in_files(&path, &mut found)?;
             ensure!(found.len() > before, "{word} holds no .toml file; name a scenario file");
@@ -61,4 +69,18 @@ fn in_files(path: &Path, found: &mut Vec<Found>) -> anyhow::Result<()> {
     }
     found.push(read(&path.to_string_lossy(), &text.text)?);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_paths_of_the_library_still_name_its_scenarios() {
+        let names =
+            |word: &str| find(&[word.to_owned()]).expect(word).into_iter().map(|one| one.name).collect::<Vec<_>>();
+        assert_eq!(names("scenarios/agave/no_voting.toml"), ["agave/no_voting"]);
+        assert_eq!(names("./scenarios/outages/"), names("outages"));
+        assert_eq!(names("scenarios").len(), LIBRARY.len());
+    }
 }

@@ -7,9 +7,12 @@
 //! Every level is compressed. Single shreds are padded, and what the shreds of an FEC set have in common (proofs,
 //! roots, the signature) is kept once in a block that is large enough. The ledger packs whole sets itself.
 
-use crate::ledger_files::{
-    self, Damage, Found, KEYSPACES, Problem, VERSION_FILE,
-    seal::{self, Row, SpaceProgress, Synced},
+use crate::{
+    durability::Durability,
+    ledger_files::{
+        self, Damage, Found, KEYSPACES, Problem, VERSION_FILE,
+        seal::{self, Row, SpaceProgress, Synced},
+    },
 };
 use bytes::Bytes;
 use fjall::{
@@ -27,7 +30,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_platform::{kernel::disk, lock};
+use sundog_platform::lock;
 use sundog_types::store::{Batch, Space, Store, StoreError, Visit, Write};
 
 /// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
@@ -156,8 +159,7 @@ pub struct FjallStore {
     journal: AtomicU64,
     /// The file that says up to which batch everything is on disk.
     synced: File,
-    /// Whether data counts as durable once the operating system has it.
-    is_left_to_system: bool,
+    durability: Durability,
     alarm: OnceLock<Alarm>,
     has_failed: AtomicBool,
 }
@@ -174,20 +176,18 @@ impl FjallStore {
     /// # Errors
     /// If another process has it open, if it is damaged, or if it cannot be read or written.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        Self::open_as(path, false)
+        Self::open_as(path, Durability::PowerCut)
     }
 
-    /// The same, but from now on nothing in this process waits for the disk. What is durable survives the death of the
-    /// process, and after [`Self::sync`] also that of the machine.
+    /// The same with [`Durability::ProcessCrash`]. Commits survive a power cut only after [`Self::sync`].
     ///
     /// # Errors
     /// As [`Self::open`].
     pub fn open_left_to_system(path: &Path) -> Result<Self, OpenError> {
-        disk::leave_to_system();
-        Self::open_as(path, true)
+        Self::open_as(path, Durability::ProcessCrash)
     }
 
-    fn open_as(path: &Path, is_left_to_system: bool) -> Result<Self, OpenError> {
+    fn open_as(path: &Path, durability: Durability) -> Result<Self, OpenError> {
         let wrong = |problem| OpenError::new(path, problem);
         std::fs::create_dir_all(path).map_err(|source| wrong(Problem::Io { path: path.into(), source }))?;
         let mut tries = 1;
@@ -206,7 +206,7 @@ impl FjallStore {
             cause => OpenError::Failed { path: path.to_owned(), cause },
         })?;
         let store = Self::with(path, database, &found).map_err(wrong)?;
-        Ok(Self { is_left_to_system, ..store })
+        Ok(Self { durability, ..store })
     }
 
     fn database(path: &Path) -> fjall::Result<Database> {
@@ -240,7 +240,7 @@ impl FjallStore {
             written_out: Mutex::new([Instant::now(); Space::COUNT]),
             journal: AtomicU64::new(found.journal),
             synced,
-            is_left_to_system: false,
+            durability: Durability::PowerCut,
             alarm: OnceLock::new(),
             has_failed: AtomicBool::new(false),
         })
@@ -261,7 +261,13 @@ impl FjallStore {
     /// Whether commits do not wait for the disk.
     #[must_use]
     pub const fn is_left_to_system(&self) -> bool {
-        self.is_left_to_system
+        matches!(self.durability, Durability::ProcessCrash)
+    }
+
+    /// What a durable commit survives.
+    #[must_use]
+    pub const fn durability(&self) -> Durability {
+        self.durability
     }
 
     /// Waits until everything that was committed before is on disk, even if commits do not wait for that.
@@ -272,13 +278,15 @@ impl FjallStore {
         let on_disk = lock(&self.progress).synced();
         for journal in ledger_files::journal_paths(&self.path)? {
             match File::open(&journal) {
-                Ok(file) => disk::sync(&file)?,
+                Ok(file) => file.sync_all()?,
                 // The journal was deleted, because all of it is in the tables.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
         }
-        self.record_synced(&on_disk)
+        self.record_synced(&on_disk)?;
+        let _no_commits = lock(&self.progress);
+        self.write_out_full(true).map_err(io::Error::other)
     }
 
     /// Records what is on disk.
@@ -309,7 +317,8 @@ impl FjallStore {
     }
 
     fn try_commit(&self, batch: &Batch, durable: bool) -> fjall::Result<()> {
-        let mode = if durable { PersistMode::SyncAll } else { PersistMode::Buffer };
+        let waits = durable && self.durability == Durability::PowerCut;
+        let mode = if waits { PersistMode::SyncAll } else { PersistMode::Buffer };
         let mut progress = lock(&self.progress);
         if batch.is_empty() {
             self.database.persist(mode)?;
@@ -328,9 +337,9 @@ impl FjallStore {
             }
             changes.commit()?;
             *progress = after;
-            self.write_out_full()?;
+            self.write_out_full(self.durability == Durability::PowerCut)?;
         }
-        if durable && !self.is_left_to_system {
+        if waits {
             self.record_synced(&progress.synced())?;
         }
         Ok(())
@@ -339,11 +348,15 @@ impl FjallStore {
     /// Has the worker write out what is full in memory. fjall asks for it with each commit until it is done; if commits
     /// come faster than the worker merges, the requests fill the worker's queue, and it then waits for ever for room in
     /// its own queue. Done here at once, there is one request for each full memtable.
-    fn write_out_full(&self) -> fjall::Result<()> {
+    ///
+    /// fjall flushes a new table while it holds a lock that readers need. Unless `may_wait` is set, tables are therefore
+    /// postponed, while memory allows, until [`Self::sync`] has just seen the disk respond.
+    fn write_out_full(&self, may_wait: bool) -> fjall::Result<()> {
         for (space, last) in Space::ALL.into_iter().zip(&mut *lock(&self.written_out)) {
             let keyspace = self.keyspace(space);
             let size = keyspace.tree.active_memtable().size();
-            let may_collect = self.may_collect && size <= BUSY_MEMTABLE_BYTES && last.elapsed() < COLLECT;
+            let may_collect =
+                self.may_collect && size <= BUSY_MEMTABLE_BYTES && (last.elapsed() < COLLECT || !may_wait);
             if size > memtable_bytes(space) && !may_collect {
                 *last = Instant::now();
                 keyspace.rotate_memtable()?;

@@ -364,7 +364,7 @@ mod tests {
 
     #[test]
     fn lanes_compute_what_the_schoolbook_says_up_to_the_largest_limbs() {
-        if Kernel::best().0 != Way::Ifma {
+        if crate::kernel::skip_without("AVX-512 IFMA", Kernel::best().0 == Way::Ifma) {
             return;
         }
         let mut rng = ChaCha8Rng::seed_from_u64(1);

@@ -10,6 +10,7 @@
 
 #[cfg(target_arch = "x86_64")]
 mod interleaved;
+#[cfg(target_arch = "x86_64")]
 mod rounds;
 #[cfg(target_arch = "x86_64")]
 mod x86;
@@ -19,6 +20,7 @@ use std::sync::LazyLock;
 
 /// Bytes of a digest.
 pub const DIGEST: usize = 32;
+#[cfg(target_arch = "x86_64")]
 const BLOCK: usize = 64;
 
 /// An implementation of SHA-256 with its number of lanes. Values exist only for those that this processor can run.
@@ -34,8 +36,18 @@ impl Kernel {
     /// All implementations that this processor can run within the limit of the process, the fastest last.
     #[must_use]
     pub fn available() -> Vec<Self> {
-        let mut kernels = vec![Self { lanes: 1, few: 0 }];
-        #[cfg(target_arch = "x86_64")]
+        [Self { lanes: 1, few: 0 }].into_iter().chain(Self::with_lanes()).collect()
+    }
+
+    /// On ARM, `sha2` itself detects and uses the SHA-256 instructions.
+    #[cfg(not(target_arch = "x86_64"))]
+    fn with_lanes() -> Vec<Self> {
+        Vec::new()
+    }
+
+    #[cfg(target_arch = "x86_64")]
+    fn with_lanes() -> Vec<Self> {
+        let mut kernels = Vec::new();
         if super::Cpu::Avx2.is_allowed() {
             // Measured on a Zen 5, where 12,500 hashes take 2.9 ms in sixteen lanes and 4.5 ms in eight. In one chain of
             // the library they take 0.64 ms with SHA instructions, and 3.0 ms without.
@@ -100,13 +112,12 @@ impl Kernel {
 
     /// Computes chains to their ends: side by side, and the last [few](Self::few) in pairs or alone.
     pub fn chains(self, chains: &mut [Chain]) {
+        #[cfg(target_arch = "x86_64")]
         match self.lanes {
-            #[cfg(target_arch = "x86_64")]
             16 => side_by_side::<16>(chains, self.few, |hashes, times| {
                 // SAFETY: this way is only taken where the processor has the features.
                 unsafe { x86::chains_wide(hashes, times) }
             }),
-            #[cfg(target_arch = "x86_64")]
             8 => side_by_side::<8>(chains, self.few, |hashes, times| {
                 // SAFETY: as above.
                 unsafe { x86::chains_half(hashes, times) }
@@ -192,8 +203,10 @@ fn pad_whole(blocks: &mut Vec<[u8; BLOCK]>, parts: &[&[u8]]) {
     bytes[length] = 0x80;
 }
 
+#[cfg(target_arch = "x86_64")]
 type Words<const LANES: usize> = [[u32; LANES]; 16];
 
+#[cfg(target_arch = "x86_64")]
 #[inline(always)]
 fn many<const LANES: usize>(
     prefix: &[u8],
@@ -226,6 +239,7 @@ fn many<const LANES: usize>(
 }
 
 /// Writes the block that starts at byte `start` of a message in two parts and its padding.
+#[cfg(target_arch = "x86_64")]
 fn pad(into: &mut [u8; BLOCK], start: usize, [prefix, message]: [&[u8]; 2], last: bool) {
     let length = prefix.len() + message.len();
     let mut at = 0;
@@ -258,6 +272,7 @@ fn finish(chain: &mut Chain) {
 
 /// The longest chains start first, and a lane whose chain ends takes the next one. When at most `few` lanes are busy,
 /// which is fewer than all, no chain is waiting any more, and the rest is left to the caller.
+#[cfg(target_arch = "x86_64")]
 #[inline(always)]
 fn side_by_side<const LANES: usize>(chains: &mut [Chain], few: usize, run: impl Fn(&mut [[u32; LANES]; 8], u64)) {
     if chains.len() <= few {
@@ -295,6 +310,7 @@ fn side_by_side<const LANES: usize>(chains: &mut [Chain], few: usize, run: impl 
     }
 }
 
+#[cfg(target_arch = "x86_64")]
 #[inline(always)]
 fn put<const LANES: usize>(words: &mut [[u32; LANES]], lane: usize, bytes: &[u8]) {
     for (word, bytes) in words.iter_mut().zip(bytes.as_chunks::<4>().0) {
@@ -302,6 +318,7 @@ fn put<const LANES: usize>(words: &mut [[u32; LANES]], lane: usize, bytes: &[u8]
     }
 }
 
+#[cfg(target_arch = "x86_64")]
 #[inline(always)]
 fn take_out<const LANES: usize>(hashes: &[[u32; LANES]; 8], lane: usize, hash: &mut [u8; DIGEST]) {
     for (word, bytes) in hashes.iter().zip(hash.as_chunks_mut::<4>().0) {

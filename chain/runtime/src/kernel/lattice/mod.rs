@@ -35,14 +35,14 @@ pub(crate) struct Kernel {
 impl Kernel {
     /// All variants that this processor can run within the limit of the process, the portable one first.
     pub(crate) fn available() -> Vec<Self> {
-        let mut lanes = vec![0];
-        #[cfg(target_arch = "x86_64")]
-        if Cpu::Avx2.is_allowed() {
-            lanes.extend(is_x86_feature_detected!("avx2").then_some(8));
-            let wide = is_x86_feature_detected!("avx512f") && is_x86_feature_detected!("avx512bw");
-            lanes.extend((wide && Cpu::Avx512.is_allowed()).then_some(16));
-        }
-        lanes.into_iter().map(|lanes| Self { lanes }).collect()
+        let widths = [
+            (0, true),
+            #[cfg(target_arch = "x86_64")]
+            (8, Cpu::Avx2.is_allowed() && is_x86_feature_detected!("avx2")),
+            #[cfg(target_arch = "x86_64")]
+            (16, Cpu::in_use() == Cpu::Avx512 && is_x86_feature_detected!("avx512bw")),
+        ];
+        widths.into_iter().filter_map(|(lanes, runs)| runs.then_some(Self { lanes })).collect()
     }
 
     /// The fastest variant.

@@ -308,13 +308,19 @@ mod tests {
                 }
             }
         }
+        if crate::kernel::skip_without("AVX2", Table::is_possible()) {
+            return;
+        }
         // SAFETY: where tables are possible, the processor has the features.
-        Table::is_possible().then(|| unsafe { run() });
+        unsafe { run() };
     }
 
     #[test]
     fn numbers_around_every_power_of_two_come_back_below_the_modulus() {
-        for bit in (0..256).filter(|_| Table::is_possible()) {
+        if crate::kernel::skip_without("AVX2", Table::is_possible()) {
+            return;
+        }
+        for bit in 0..256 {
             for less in 0..40 {
                 let mut number = [0; 4];
                 number[bit / 64] = 1 << (bit % 64);

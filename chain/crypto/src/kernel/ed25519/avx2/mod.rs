@@ -218,7 +218,10 @@ mod tests {
                 assert_eq!(compress(&ends(&claim.steps_with(&table), None)), [r, [1, 0, 0, 0]], "{k:?}");
             }
         }
+        if crate::kernel::skip_without("AVX2", super::super::Table::is_possible()) {
+            return;
+        }
         // SAFETY: where tables are possible, the processor has the features.
-        super::super::Table::is_possible().then(|| unsafe { run() });
+        unsafe { run() };
     }
 }

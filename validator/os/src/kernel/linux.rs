@@ -1,0 +1,119 @@
+//! The Linux backend: `/proc`, `prctl` and per-thread niceness.
+#![allow(unsafe_code)]
+
+use super::Backend;
+use rustix::{
+    param::{clock_ticks_per_second, page_size},
+    process::{Signal, getpid, getpriority_process, set_parent_process_death_signal, setpriority_process},
+};
+use std::{fs, os::unix::process::CommandExt as _, process::Command};
+
+/// A thread this much nicer gets a tenth of a contended core.
+const NICER: i32 = 10;
+
+pub(crate) struct Linux;
+
+/// The fields of `/proc/PID/stat` after the name, which may itself contain spaces and parentheses.
+fn stat(pid: u32) -> Option<Vec<String>> {
+    let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    Some(text.rsplit_once(')')?.1.split_whitespace().map(str::to_owned).collect())
+}
+
+impl Backend for Linux {
+    const SIGNALS_PARENT_DEATH: bool = true;
+
+    fn cpu_seconds(pid: u32) -> Option<f64> {
+        let fields = stat(pid)?;
+        let user: f64 = fields.get(11)?.parse().ok()?;
+        let system: f64 = fields.get(12)?.parse().ok()?;
+        Some((user + system) / clock_ticks_per_second() as f64)
+    }
+
+    fn memory_bytes(pid: u32) -> Option<u64> {
+        let statm = fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
+        let pages: u64 = statm.split_whitespace().nth(1)?.parse().ok()?;
+        Some(pages * page_size() as u64)
+    }
+
+    fn machine_bytes() -> Option<u64> {
+        let text = fs::read_to_string("/proc/meminfo").ok()?;
+        let kibibytes: u64 = text.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse().ok()?;
+        Some(kibibytes * 1_024)
+    }
+
+    fn is_running(pid: u32) -> bool {
+        stat(pid).is_some_and(|fields| fields.first().is_some_and(|state| state != "Z" && state != "X"))
+    }
+
+    fn lower_thread_priority() {
+        // The process id names the main thread, and `None` the calling one. Threads inherit their creator's niceness,
+        // so an increment would add up whenever one RPC thread spawns another.
+        if let Ok(main) = getpriority_process(Some(getpid())) {
+            let _ = setpriority_process(None, main + NICER);
+        }
+    }
+
+    fn end_with_parent(command: &mut Command) {
+        // SAFETY: between fork and exec the closure makes one system call, and allocates nothing.
+        unsafe {
+            command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::KILL))?));
+        }
+    }
+
+    fn continue_without_parent() {
+        let _ = set_parent_process_death_signal(Some(Signal::CONT));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The niceness of the calling thread: the seventeenth field behind the name in its `stat`.
+    fn niceness() -> i64 {
+        let stat = std::fs::read_to_string("/proc/thread-self/stat").expect("Linux has it");
+        let (_, fields) = stat.rsplit_once(") ").expect("a name in brackets");
+        fields.split(' ').nth(16).and_then(|field| field.parse().ok()).expect("a number")
+    }
+
+    #[test]
+    fn a_thread_spawned_by_a_low_priority_thread_is_not_lowered_again() {
+        let child = || {
+            Linux::lower_thread_priority();
+            niceness()
+        };
+        let parent = std::thread::spawn(move || {
+            Linux::lower_thread_priority();
+            std::thread::spawn(child).join().expect("it ends")
+        });
+        assert_eq!(parent.join().expect("it ends"), (niceness() + i64::from(NICER)).min(19));
+    }
+
+    #[test]
+    fn a_thread_gives_way_and_the_others_do_not() {
+        let before = niceness();
+        let inside = std::thread::spawn(|| {
+            Linux::lower_thread_priority();
+            niceness()
+        });
+        assert_eq!(inside.join().expect("it ends"), (before + i64::from(NICER)).min(19));
+        assert_eq!(niceness(), before);
+    }
+
+    #[test]
+    fn a_process_ends_with_the_thread_that_started_it() {
+        let started = std::thread::spawn(|| {
+            let mut command = Command::new("sleep");
+            Linux::end_with_parent(command.arg("600"));
+            command.spawn().expect("there is `sleep`")
+        });
+        let status = started.join().expect("no panic").wait().expect("it is ours");
+        assert_eq!(std::os::unix::process::ExitStatusExt::signal(&status), Some(Signal::KILL.as_raw()));
+    }
+
+    #[test]
+    fn the_end_of_the_parent_continues_this_process() {
+        Linux::continue_without_parent();
+        assert_eq!(rustix::process::parent_process_death_signal(), Ok(Some(Signal::CONT)));
+    }
+}

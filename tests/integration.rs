@@ -1,8 +1,12 @@
 //! What several crates provide together: any half of a block's shreds restores it, the votes of three nodes make one
 //! chain, and recorded runs and snapshots of the reference give its states.
 
+mod architecture;
+mod released_paths;
 mod runs;
 mod snapshots;
+#[path = "released/66ceb08/program.rs"]
+mod written_against_66ceb08;
 
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;

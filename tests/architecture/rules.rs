@@ -1,7 +1,7 @@
 //! The rules. Each is a function from the state of the repository to its violations, one sentence for each.
 
 use super::source;
-use super::tree::{ARROWS, File, Kind, Manifest, OUTER};
+use super::tree::{self, File, Kind, Manifest};
 use std::collections::BTreeSet;
 
 /// The most lines in a file, without tests.
@@ -13,15 +13,15 @@ const PARAMETERS_MAX: usize = 5;
 
 /// Names that protocol code must not use, and what to do instead.
 const IMPURE: &[(&str, &str)] = &[
-    ("tokio", "leave an effect; shell/src/ does what is asynchronous"),
-    ("quinn", "leave a Send effect; shell/src/ owns connections"),
-    ("UdpSocket", "leave a Send effect; shell/src/ owns sockets"),
-    ("TcpStream", "leave a Send effect; shell/src/ owns sockets"),
-    ("TcpListener", "take an input; shell/src/ owns sockets"),
+    ("tokio", "leave an effect; the shell does what is asynchronous"),
+    ("quinn", "leave a Send effect; the shell owns connections"),
+    ("UdpSocket", "leave a Send effect; the shell owns sockets"),
+    ("TcpStream", "leave a Send effect; the shell owns sockets"),
+    ("TcpListener", "take an input; the shell owns sockets"),
     ("Instant::now", "use the `now: Now` that the machine is given"),
     ("SystemTime::now", "use `Now::unix` of the `now` that the machine is given"),
-    ("thread::", "leave a work effect; shell/src/ has the pool, the simulator does it inline"),
-    ("fs::", "leave a write effect or read through a storage trait; shell/src/ owns files"),
+    ("thread::", "leave a work effect; the shell has the pool, the simulator does it inline"),
+    ("fs::", "leave a write effect or read through a storage trait; the shell owns files"),
     ("thread_rng", "use the machine's ChaCha8Rng, seeded at construction"),
     ("OsRng", "use the machine's ChaCha8Rng, seeded at construction"),
     ("from_entropy", "use the machine's ChaCha8Rng, seeded at construction"),
@@ -52,7 +52,7 @@ const SHELL_PACKAGES: &[&str] = &[
 ];
 
 /// Crates whose pure batch functions may run in parallel on rayon's pool.
-const PARALLEL: &[&str] = &["poh", "runtime", "os", "shell", "validator"];
+const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/shell", "validator", "tools/bench"];
 
 /// Channels without a capacity; forbidden in the shell too.
 const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"];
@@ -60,27 +60,23 @@ const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"
 /// Names that say nothing.
 const EMPTY_NAMES: &[&str] = &["utils", "util", "common", "helpers", "helper", "manager", "service", "handler"];
 
-/// Crates depend only on the siblings that [`ARROWS`] lists; protocol crates do not depend on any package of the shell.
+/// Crates depend only on the siblings that [`tree::CRATES`] lists; protocol crates do not depend on any package of the shell.
 pub fn arrows(manifests: &[Manifest]) -> Vec<String> {
     let mut wrong = Vec::new();
     for manifest in manifests {
         let folder = manifest.folder.as_str();
-        let allowed = ARROWS.iter().find(|(name, _)| *name == folder).map_or(&[][..], |(_, to)| to);
-        for name in manifest.dependencies.union(&manifest.dev_dependencies) {
-            let may_simulate = OUTER.contains(&folder) && !manifest.dependencies.contains(name);
-            if let Some(sibling) = name.strip_prefix("sundog-")
-                && !(may_simulate && matches!(sibling, "node" | "sim"))
-                && !allowed.contains(&sibling)
-            {
-                wrong.push(format!(
-                    "{folder}/Cargo.toml: depends on {name}; what both need is vocabulary and lives in types"
-                ));
+        for name in manifest.dependencies.union(&manifest.dev_dependencies).filter(|name| name.starts_with("sundog-")) {
+            let may_simulate = tree::does_io(folder) && !manifest.dependencies.contains(name);
+            let allowed =
+                |used| tree::may_use(folder, used) || may_simulate && matches!(used, "validator/node" | "tools/sim");
+            if !tree::folder_of(name).is_some_and(allowed) {
+                wrong.push(format!("{folder}/Cargo.toml: depends on {name}; move what both need into chain/types"));
             }
         }
         // Verbs have one grammar, on the command line and in files.
-        let reads_verbs = |name: &str| name == "clap" && matches!(folder, "faults" | "scenario");
+        let reads_verbs = |name: &str| name == "clap" && matches!(folder, "tools/faults" | "tools/scenario");
         let shell =
-            |name: &&String| SHELL_PACKAGES.contains(&name.as_str()) && !OUTER.contains(&folder) && !reads_verbs(name);
+            |name: &&String| SHELL_PACKAGES.contains(&name.as_str()) && !tree::does_io(folder) && !reads_verbs(name);
         for name in manifest.dependencies.iter().filter(shell) {
             wrong.push(format!("{folder}/Cargo.toml: builds with {name}; protocol crates may not"));
         }
@@ -102,7 +98,7 @@ pub fn purity(files: &[File]) -> Vec<String> {
             wrong
                 .extend(named(file, &code, name).map(|place| format!("{place}: `{name}` in protocol code; {instead}")));
         }
-        let parallel = file.path.starts_with("poh/") || file.path.starts_with("runtime/");
+        let parallel = file.path.starts_with("poh/") || file.path.starts_with("chain/runtime/");
         if !parallel {
             let places = named(file, &code, "rayon");
             wrong.extend(
@@ -162,7 +158,7 @@ pub fn budgets(files: &[File]) -> Vec<String> {
 }
 
 /// Every crate describes itself in one sentence, the same in its manifest, its documentation and the code map.
-pub fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, readme: &str) -> Vec<String> {
+pub fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, code_map: &str) -> Vec<String> {
     let mut wrong = Vec::new();
     for Manifest { folder, description, .. } in manifests {
         let text = lib(folder);
@@ -175,8 +171,8 @@ pub fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, readme: &
                 wrong.push(format!("{path}: has no section `{section}`"));
             }
         }
-        if !readme.lines().any(|line| line.contains(&format!("`{folder}/`")) && line.contains(description.as_str())) {
-            wrong.push(format!("README.md: the code map has no line with `{folder}/` and its sentence"));
+        if !code_map.lines().any(|line| line.contains(&format!("`{folder}/`")) && line.contains(description.as_str())) {
+            wrong.push(format!("ARCHITECTURE.md: the code map has no line with `{folder}/` and its sentence"));
         }
     }
     wrong
@@ -277,7 +273,7 @@ pub fn dependencies(manifests: &[Manifest], table: &str) -> Vec<String> {
 pub fn unnamed_dependencies(manifests: &[Manifest], files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for manifest in manifests {
-        let own = |file: &&File| file.path.split('/').next() == Some(&manifest.folder);
+        let own = |file: &&File| tree::owner(&file.path) == Some(&manifest.folder);
         for name in manifest.dependencies.union(&manifest.dev_dependencies) {
             let word = name.replace('-', "_");
             if !files.iter().filter(own).any(|file| source::find_words(&file.code, &word).next().is_some()) {
@@ -347,9 +343,8 @@ pub fn named_files(pages: &[(String, String)], files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for (page, text) in pages {
         for word in text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_./".contains(c)) {
-            let in_a_crate =
-                word.split_once('/').is_some_and(|(first, _)| ARROWS.iter().any(|(krate, _)| *krate == first));
-            if in_a_crate && word.ends_with(".rs") && !files.iter().any(|file| file.path == word) {
+            let is_path = word.contains("/src/") || tree::owner(word).is_some();
+            if is_path && word.ends_with(".rs") && !files.iter().any(|file| file.path == word) {
                 wrong.push(format!("{page} names {word}, which is not there; name the file that does it now"));
             }
         }

@@ -4,123 +4,93 @@ use super::source;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// The crates in the order in which data flows, and the siblings that each may use.
-pub const ARROWS: &[(&str, &[&str])] = &[
-    ("types", &[]),
-    ("poh", &["types"]),
-    ("gossip", &["types"]),
-    ("turbine", &["types"]),
-    ("ledger", &["types"]),
-    ("runtime", &["types"]),
-    ("tower", &["types"]),
-    ("gulfstream", &["types"]),
-    ("light", &["types"]),
-    ("join", &["types", "runtime", "light"]),
-    ("rpc", &["types", "ledger", "light"]),
-    ("geyser", &["types", "ledger", "rpc"]),
-    ("watch", &["types"]),
-    ("faults", &["watch"]),
-    ("scenario", &["types", "watch", "faults"]),
+/// Whether a crate may use sockets, threads, clocks and files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Io {
+    No,
+    /// Its tests may also simulate nodes.
+    Yes,
+}
+
+/// Every crate's folder, and the crates that it may use. Each of those is named by its own folder, or by a parent folder
+/// that stands for every crate below it.
+pub const CRATES: &[(&str, Io, &str)] = &[
+    ("poh", Io::No, "chain/types"),
+    ("gossip", Io::No, "chain/types"),
+    ("turbine", Io::No, "chain/types"),
+    ("tower", Io::No, "chain/types"),
+    ("gulfstream", Io::No, "chain/types"),
+    ("chain/crypto", Io::No, ""),
+    ("chain/types", Io::No, "chain/crypto"),
+    ("chain/ledger", Io::No, "chain/types"),
+    ("chain/runtime", Io::No, "chain/types"),
+    ("chain/light", Io::No, "chain/types"),
+    ("chain/join", Io::No, "chain/types chain/runtime chain/light"),
+    ("api/rpc", Io::No, "chain/types chain/ledger chain/light"),
+    ("api/geyser", Io::Yes, "chain/types chain/ledger api/rpc"),
+    ("api/export", Io::Yes, "chain/types"),
+    ("validator/node", Io::No, "protocols chain/types chain/ledger chain/runtime tools/faults tools/watch"),
+    ("validator/os", Io::Yes, "chain/types tools/watch"),
+    ("validator/storage", Io::Yes, "chain/ gossip validator/os"),
     (
-        "node",
-        &["faults", "watch", "types", "poh", "gossip", "turbine", "ledger", "runtime", "tower", "gulfstream", "rpc"],
+        "validator/net",
+        Io::Yes,
+        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage tools/faults tools/watch",
     ),
     (
-        "sim",
-        &[
-            "faults",
-            "scenario",
-            "watch",
-            "types",
-            "poh",
-            "gossip",
-            "turbine",
-            "ledger",
-            "runtime",
-            "tower",
-            "gulfstream",
-            "node",
-        ],
+        "validator/shell",
+        Io::Yes,
+        "protocols chain/ api/rpc api/geyser validator/node validator/net validator/storage validator/os tools/faults tools/watch",
     ),
-    ("os", &["faults", "watch", "types", "turbine", "ledger", "runtime", "gulfstream", "rpc"]),
-    ("export", &["types"]),
-    ("terminal", &["watch", "os"]),
-    ("cluster", &["faults", "scenario", "watch", "types", "poh", "ledger", "runtime", "rpc", "os", "terminal"]),
+    ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
+    ("tools/watch", Io::No, "chain/types"),
+    ("tools/faults", Io::No, "tools/watch"),
+    ("tools/scenario", Io::No, "chain/types tools/watch tools/faults"),
+    ("tools/sim", Io::No, "protocols chain/ validator/node tools/watch tools/faults tools/scenario"),
+    ("tools/terminal", Io::Yes, "validator/os validator/net tools/watch"),
     (
-        "shell",
-        &[
-            "light",
-            "join",
-            "geyser",
-            "faults",
-            "watch",
-            "types",
-            "poh",
-            "gossip",
-            "turbine",
-            "ledger",
-            "runtime",
-            "tower",
-            "gulfstream",
-            "rpc",
-            "node",
-            "os",
-        ],
+        "tools/cluster",
+        Io::Yes,
+        "poh chain/ api/rpc validator/net validator/storage validator/os tools/watch tools/faults tools/scenario tools/terminal",
     ),
-    (
-        "validator",
-        &[
-            "light",
-            "join",
-            "export",
-            "faults",
-            "scenario",
-            "types",
-            "poh",
-            "gossip",
-            "turbine",
-            "ledger",
-            "runtime",
-            "tower",
-            "gulfstream",
-            "rpc",
-            "node",
-            "sim",
-            "os",
-            "shell",
-            "terminal",
-            "watch",
-            "cluster",
-        ],
-    ),
-    (
-        "tests",
-        &[
-            "light",
-            "join",
-            "faults",
-            "scenario",
-            "types",
-            "poh",
-            "gossip",
-            "turbine",
-            "ledger",
-            "runtime",
-            "tower",
-            "gulfstream",
-            "rpc",
-            "node",
-            "sim",
-            "os",
-            "shell",
-            "validator",
-            "watch",
-        ],
-    ),
+    ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/cluster"),
+    ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
+    ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/"),
 ];
 
-/// The crates that may use sockets, threads, clocks and files. Their tests may simulate nodes.
-pub const OUTER: &[&str] = &["geyser", "export", "os", "shell", "terminal", "cluster", "validator", "tests"];
+/// What `protocols` stands for in [`CRATES`].
+const PROTOCOLS: [&str; 5] = ["poh", "tower", "gossip", "turbine", "gulfstream"];
+
+/// The folder of one of our packages.
+pub fn folder_of(package: &str) -> Option<&'static str> {
+    let last = match package.strip_prefix("sundog-")? {
+        "platform" => "os",
+        "os" => "compat",
+        name => name,
+    };
+    CRATES.iter().map(|(folder, ..)| *folder).find(|folder| folder.rsplit('/').next() == Some(last))
+}
+
+/// The folder of the innermost crate that contains a path.
+pub fn owner(path: &str) -> Option<&'static str> {
+    let contains = |folder: &&str| path.strip_prefix(*folder).is_some_and(|rest| rest.starts_with('/'));
+    CRATES.iter().map(|(folder, ..)| *folder).filter(contains).max_by_key(|folder| folder.len())
+}
+
+/// Whether a crate may use sockets, threads, clocks and files.
+pub fn does_io(folder: &str) -> bool {
+    CRATES.iter().any(|(name, io, _)| *name == folder && *io == Io::Yes)
+}
+
+/// Whether one crate may depend on another. Only tests may use the crate that re-exports released paths.
+pub fn may_use(user: &str, used: &str) -> bool {
+    let allowed = CRATES.iter().find(|(folder, ..)| *folder == user).map_or("", |(.., allowed)| allowed);
+    let covers = |entry: &str| match entry {
+        "protocols" => PROTOCOLS.contains(&used),
+        _ => entry == used || entry.ends_with('/') && used.starts_with(entry),
+    };
+    allowed.split_whitespace().any(covers) && (used != "validator/compat" || user == "tests")
+}
 
 /// The role of a source file in its crate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,8 +144,11 @@ impl Manifest {
     /// Parses a `Cargo.toml`.
     pub fn new(folder: &str, text: &str) -> Self {
         let table: toml::Table = text.parse().expect("a manifest that cargo reads");
-        let names =
-            |key: &str| table.get(key).and_then(toml::Value::as_table).into_iter().flat_map(|names| names.keys());
+        let targets = table.get("target").and_then(toml::Value::as_table).into_iter().flat_map(toml::Table::values);
+        let sections: Vec<&toml::Table> = targets.filter_map(toml::Value::as_table).chain([&table]).collect();
+        let names = |key: &'static str| {
+            sections.iter().filter_map(move |section| section.get(key)?.as_table()).flat_map(toml::Table::keys)
+        };
         let description = table["package"].get("description").and_then(toml::Value::as_str).unwrap_or_default();
         Self {
             folder: folder.to_owned(),
@@ -196,20 +169,21 @@ pub fn pages() -> Vec<(String, String)> {
     let mut paths = Vec::new();
     walk(&root().join("docs"), "md", &mut paths);
     let named = paths.iter().map(|path| path.strip_prefix(root()).expect("below the root").to_string_lossy().into());
-    let near = ["README.md", "CONTRIBUTING.md", "SECURITY.md", "tower/ESSAY.md"].map(str::to_owned);
+    let near = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "tower/ESSAY.md"].map(str::to_owned);
     named.chain(near).map(|path: String| (path.clone(), read(&path))).collect()
 }
 
 /// The manifests of all crates.
 pub fn manifests() -> Vec<Manifest> {
-    ARROWS.iter().map(|(folder, _)| Manifest::new(folder, &read(&format!("{folder}/Cargo.toml")))).collect()
+    CRATES.iter().map(|(folder, ..)| Manifest::new(folder, &read(&format!("{folder}/Cargo.toml")))).collect()
 }
 
 /// Every Rust source file.
 pub fn files() -> Vec<File> {
     let mut paths = Vec::new();
-    ARROWS.iter().for_each(|(folder, _)| walk(&root().join(folder), "rs", &mut paths));
+    CRATES.iter().for_each(|(folder, ..)| walk(&root().join(folder), "rs", &mut paths));
     paths.sort();
+    paths.dedup();
     let load = |path: &PathBuf| {
         let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let relative = path.strip_prefix(root()).expect("below the root").to_string_lossy().replace('\\', "/");
@@ -225,12 +199,10 @@ fn root() -> PathBuf {
 }
 
 fn kind(path: &str) -> Kind {
-    let mut parts = path.splitn(3, '/');
-    match (parts.next(), parts.next()) {
-        (Some("tests"), _) => Kind::Test,
-        (Some(folder), Some("src")) if OUTER.contains(&folder) => Kind::Shell,
-        (_, Some("src")) => Kind::Pure,
-        _ => Kind::Test,
+    match owner(path).filter(|folder| *folder != "tests" && path.starts_with(&format!("{folder}/src/"))) {
+        Some(folder) if does_io(folder) => Kind::Shell,
+        Some(_) => Kind::Pure,
+        None => Kind::Test,
     }
 }
 
@@ -246,7 +218,7 @@ fn mark_test_modules(files: &mut [File]) {
             tests.insert(format!("{beside}/{module}/mod.rs"));
         }
     }
-    for file in files.iter_mut().filter(|file| tests.contains(&file.path)) {
+    for file in files.iter_mut().filter(|file| tests.contains(&file.path) || file.path.contains("/tests/")) {
         file.kind = Kind::Test;
     }
 }

@@ -18,6 +18,7 @@ mod gossip;
 mod hearsay;
 mod hostile;
 mod leaders;
+mod leading;
 mod liars;
 mod liveness;
 mod lost;

@@ -90,7 +90,7 @@ enum What {
 }
 
 /// Something to measure.
-pub(super) struct Part<'a> {
+pub(crate) struct Part<'a> {
     name: &'static str,
     unit: &'static str,
     /// What one call processes, in units and in bytes.

@@ -1,6 +1,6 @@
 //! Pairs of shreds that do and do not prove that a leader made two versions, as the reference judges them.
 
-use crate::vectors::{array, base64, family, list, number, text};
+use crate::conformance::vectors::{array, base64, family, list, number, text};
 use bytes::Bytes;
 use sundog_turbine::gather::proof::{NoProof, ProofKind, conflicts, decode, encode};
 use sundog_types::{

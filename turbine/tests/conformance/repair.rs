@@ -1,6 +1,6 @@
 //! `repair.json`.
 
-use crate::vectors::family;
+use crate::conformance::vectors::family;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use serde_json::Value;

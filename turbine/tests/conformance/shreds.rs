@@ -1,6 +1,6 @@
 //! `shreds.json` and `shreds/*.bin`.
 
-use crate::vectors::{array, base64, family, file, list, number, signer, text};
+use crate::conformance::vectors::{array, base64, family, file, list, number, signer, text};
 use bytes::Bytes;
 use serde_json::Value;
 use sundog_turbine::{Codec, FecSet, RecoverError, Shredder};
@@ -96,7 +96,7 @@ fn lost_shreds_come_back_byte_for_byte_or_not_at_all() {
         let wanted = number(attempt, "fec_set_index");
         let set = sets.iter().find(|set| u64::from(set.data[0].fec_set_index().get()) == wanted).expect("the set");
         let all = set.data.iter().chain(&set.code).collect::<Vec<_>>();
-        let present = crate::vectors::indexes(&attempt["present_erasure_shards"]);
+        let present = crate::conformance::vectors::indexes(&attempt["present_erasure_shards"]);
         let given = present.iter().map(|place| all[*place].clone()).collect::<Vec<_>>();
         let result = codec.recover(&given);
         let Some(expected) = attempt["result"]["recovered"].as_array() else {

@@ -1,6 +1,6 @@
 //! `turbine.json`.
 
-use crate::vectors::{array, family, indexes, list, number, text};
+use crate::conformance::vectors::{array, family, indexes, list, number, text};
 use rand_chacha::{ChaCha8Rng, ChaCha20Rng, rand_core::SeedableRng as _};
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Bank hashes of ancestors, asked of other machines: they ping first, some lie, some are silent.
 
-use crate::{FOUR, config, slot, world::World};
+use crate::network::{FOUR, config, slot, world::World};
 use std::time::Duration;
 use sundog_turbine::{Input, repair::ancestry::ANSWERED_WITHIN};
 use sundog_types::{Hash, Machine as _, Slot};

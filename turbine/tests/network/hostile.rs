@@ -1,6 +1,6 @@
 //! Leaders that contradict themselves, and nodes that lie about them.
 
-use crate::{FOUR, config, dropped, follower, receive, world::World};
+use crate::network::{FOUR, config, dropped, follower, receive, world::World};
 use bytes::{Bytes, BytesMut};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_turbine::{
@@ -14,7 +14,7 @@ use sundog_types::{
 
 /// A block of `sets` FEC sets of the slot's leader, full of `fill`.
 pub fn block(world: &World, slot: Slot, parent: Slot, (sets, fill): (usize, u8)) -> Vec<FecSet> {
-    let mut shredder = Shredder::new(slot, parent, crate::SHRED_VERSION, Hash::default()).unwrap();
+    let mut shredder = Shredder::new(slot, parent, crate::network::SHRED_VERSION, Hash::default()).unwrap();
     let signer = Arc::clone(&world.nodes[world.leader(slot)].identity);
     let batch = |number| shredder.shred(&[fill; 500], number as u8, number + 1 == sets, &*signer).unwrap();
     (0..sets).flat_map(batch).collect()
@@ -59,7 +59,7 @@ fn check_reports(world: &World, slot: Slot, expected: &[(DuplicateReason, Option
             let verdict = proof.map(|proof| {
                 let shreds = decode(proof).unwrap().map(|bytes| Shred::raw(bytes).parse().unwrap());
                 let signed = |shred: &Shred<_>| shred.clone().verify(&leader, signature_holds).is_ok();
-                conflicts(&shreds[0], &shreds[1], crate::SHRED_VERSION, signed).unwrap()
+                conflicts(&shreds[0], &shreds[1], crate::network::SHRED_VERSION, signed).unwrap()
             });
             assert_eq!(verdict, *kind, "{why}");
         }
@@ -191,7 +191,7 @@ fn a_root_that_was_signed_twice_is_reported_with_a_proof() {
     receive(&mut world, 1, set.data[0].payload());
     let mut out = Vec::new();
     let turbine = &mut world.nodes[1].turbine;
-    turbine.handle(now, Input::Shred { bytes: twice.clone().into(), from: crate::world::SOMEBODY }, &mut out);
+    turbine.handle(now, Input::Shred { bytes: twice.clone().into(), from: crate::network::world::SOMEBODY }, &mut out);
     let Some(Effect::Verify { id, .. }) = out.pop() else { panic!("another signature is checked") };
     turbine.handle(now, Input::Verified { id, valid: vec![true] }, &mut out);
     let reports = out.iter().filter_map(|effect| match effect {
@@ -229,7 +229,7 @@ fn a_set_that_does_not_decode_to_what_was_signed_is_decoded_once_and_completed_b
 #[test]
 fn a_recovered_shred_that_none_would_let_in_kills_its_slot() {
     let (mut world, slot, parent) = stage(71);
-    let mut shredder = Shredder::new(slot, parent, crate::SHRED_VERSION, Hash::default()).unwrap();
+    let mut shredder = Shredder::new(slot, parent, crate::network::SHRED_VERSION, Hash::default()).unwrap();
     let signer = Arc::clone(&world.nodes[0].identity);
     let honest = shredder.shred(&[1; 500], 0, false, &*signer).unwrap().swap_remove(0);
     // A batch that ends inside of the set, with the parity that belongs to it.
@@ -290,7 +290,7 @@ fn forged_signatures_at_line_rate_do_not_keep_an_honest_block_away() {
         for _ in 0..count {
             forged += 1;
             let from = match forged % 3 {
-                0 => crate::world::SOMEBODY,
+                0 => crate::network::world::SOMEBODY,
                 1 => Sender::Peer(sundog_types::Pubkey::new_from_array([forged as u8; 32])),
                 _ => Sender::Peer(world.nodes[3].key()),
             };
@@ -345,7 +345,7 @@ fn a_timeline_tells_how_each_shred_came() {
     assert_eq!((timeline.slot, timeline.parent, timeline.left_out), (slot, Some(parent), 0));
     assert_eq!(timeline.leader, world.nodes[0].key());
     let count = |wanted: fn(&How) -> bool| timeline.arrivals.iter().filter(|arrival| wanted(&arrival.how)).count();
-    assert_eq!(count(|how| matches!(how, How::Turbine { from, .. } if *from == crate::world::SOMEBODY)), 32);
+    assert_eq!(count(|how| matches!(how, How::Turbine { from, .. } if *from == crate::network::world::SOMEBODY)), 32);
     assert!(count(|how| *how == How::Recovered) >= 12);
     assert!(timeline.arrivals.iter().any(|arrival| arrival.kind == Kind::Code));
     receive(&mut world, 1, set.code[31].payload());

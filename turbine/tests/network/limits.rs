@@ -1,6 +1,6 @@
 //! What is full, and what is refused before it costs anything.
 
-use crate::{FOUR, config, dropped, follower, follower_of, receive, world::SOMEBODY, world::World};
+use crate::network::{FOUR, config, dropped, follower, follower_of, receive, world::SOMEBODY, world::World};
 use bytes::Bytes;
 use sundog_turbine::{DropReason, Effect, Input, SendKind, Sender, TurbineConfig};
 use sundog_types::{
@@ -95,7 +95,7 @@ fn only_a_verified_shred_takes_the_place_of_another() {
 fn a_set_that_lost_its_place_and_came_again_is_not_passed_on_again() {
     let small = TurbineConfig { sets_max: 1, ..config() };
     let (mut world, node, slot, _) = follower_of(World::new(82, &FOUR, small));
-    let sets = crate::hostile::block(&world, slot, slot.previous().unwrap(), (3, 1));
+    let sets = crate::network::hostile::block(&world, slot, slot.previous().unwrap(), (3, 1));
     let shreds = sets.iter().flat_map(|set| set.data.iter().chain(&set.code)).map(|shred| shred.payload().clone());
     let shreds: Vec<Bytes> = shreds.collect();
     for shred in &shreds[96..112] {
@@ -213,7 +213,7 @@ fn what_bulk_sync_brings_is_gathered_and_stored_but_not_passed_on() {
 #[test]
 fn what_another_way_brought_first_is_passed_on_once_when_turbine_brings_it() {
     let (mut world, node, slot, _) = follower_of(World::new(87, &FOUR, config()));
-    let sets = crate::hostile::block(&world, slot, slot.previous().unwrap(), (1, 1));
+    let sets = crate::network::hostile::block(&world, slot, slot.previous().unwrap(), (1, 1));
     let early = sets[0].data.clone();
     let late: Vec<Bytes> = early.iter().map(|shred| shred.payload().clone()).collect();
     let from = world.nodes[2].key();

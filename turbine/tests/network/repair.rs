@@ -1,6 +1,6 @@
 //! When a machine asks for what it lacks, and for how much at a time.
 
-use crate::world::{SHRED_VERSION, SOMEBODY, World};
+use crate::network::world::{SHRED_VERSION, SOMEBODY, World};
 use bytes::Bytes;
 use std::time::Duration;
 use sundog_turbine::{
@@ -27,7 +27,7 @@ fn block(world: &World, slot: Slot, ticks: &[u8]) -> Vec<Bytes> {
 
 fn world(seed: u8) -> (World, Slot) {
     let mut world = World::new(seed, &[1_000, 600, 400, 200], TurbineConfig::new(SHRED_VERSION));
-    world.set_gates(crate::lax());
+    world.set_gates(crate::network::lax());
     let slot = world.slot_of(0, 10);
     (world, slot)
 }

@@ -1,6 +1,6 @@
 //! One machine and what strangers do to it: every refusal has its name, every limit holds.
 
-use crate::{
+use crate::sync::{
     ledger::{SHRED_VERSION, main_chain},
     world::{config, hello},
 };
@@ -341,7 +341,7 @@ fn what_peers_name_is_bounded_and_asked_for() {
 fn wants_are_bounded_and_given_up_when_nobody_has_them() {
     let mut alone = Alone::new(config());
     for epoch in 0..6 {
-        alone.input(Input::Epoch(crate::ledger::epoch(epoch)));
+        alone.input(Input::Epoch(crate::sync::ledger::epoch(epoch)));
     }
     alone.know(9);
     for slot in 0..WANTED_MAX as u64 + 3 {
@@ -358,7 +358,7 @@ fn wants_are_bounded_and_given_up_when_nobody_has_them() {
 fn an_answer_is_checked_on_the_pool() {
     let mut alone = Alone::new(config());
     for epoch in 0..6 {
-        alone.input(Input::Epoch(crate::ledger::epoch(epoch)));
+        alone.input(Input::Epoch(crate::sync::ledger::epoch(epoch)));
     }
     let chain = ChainState::default();
     alone.input(Input::Chain(chain));
@@ -385,7 +385,7 @@ fn an_answer_is_checked_on_the_pool() {
 fn an_answer_on_another_link_than_its_request_is_refused() {
     let mut alone = Alone::new(config());
     for epoch in 0..6 {
-        alone.input(Input::Epoch(crate::ledger::epoch(epoch)));
+        alone.input(Input::Epoch(crate::sync::ledger::epoch(epoch)));
     }
     alone.input(Input::Chain(ChainState::default()));
     alone.dial(1);
@@ -404,7 +404,7 @@ fn an_answer_on_another_link_than_its_request_is_refused() {
 fn ranges_asked(config: SyncConfig) -> usize {
     let mut alone = Alone::new(config);
     for epoch in 0..6 {
-        alone.input(Input::Epoch(crate::ledger::epoch(epoch)));
+        alone.input(Input::Epoch(crate::sync::ledger::epoch(epoch)));
     }
     alone.input(Input::Chain(ChainState::default()));
     alone.dial(1);

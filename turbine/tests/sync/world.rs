@@ -1,6 +1,6 @@
 //! Sync machines in virtual time over reliable links with delay; some of them lie.
 
-use crate::ledger::{Ledger, SHRED_VERSION, SLOTS_PER_EPOCH, epoch};
+use crate::sync::ledger::{Ledger, SHRED_VERSION, SLOTS_PER_EPOCH, epoch};
 use bytes::Bytes;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;

@@ -3,11 +3,8 @@
 //!
 //! Each rule is tested twice: it finds nothing in the repository, and it finds a violation planted for it.
 
-#[path = "architecture/rules.rs"]
 mod rules;
-#[path = "architecture/source.rs"]
 mod source;
-#[path = "architecture/tree.rs"]
 mod tree;
 
 use tree::{File, Manifest};
@@ -52,14 +49,14 @@ fn files_and_functions_stay_small() {
 #[test]
 fn every_crate_says_what_it_is_in_one_sentence() {
     let lib = |folder: &str| tree::read(&format!("{folder}/src/lib.rs"));
-    holds(&rules::sentences(&tree::manifests(), lib, &tree::read("README.md")));
+    holds(&rules::sentences(&tree::manifests(), lib, &tree::read("ARCHITECTURE.md")));
 }
 
 #[test]
 fn what_is_public_says_what_it_is() {
     holds(&rules::undocumented(&tree::files()));
     let text = "/// Said.\n#[must_use]\npub fn a() {}\npub struct B {\n    pub c: u8,\n}\n";
-    finds(&rules::undocumented(&planted("types/src/a.rs", text)), &["types/src/a.rs:4"]);
+    finds(&rules::undocumented(&planted("chain/types/src/a.rs", text)), &["chain/types/src/a.rs:4"]);
 }
 
 #[test]
@@ -85,13 +82,11 @@ fn comments_name_places_in_the_protocol_that_are_there() {
 #[test]
 fn the_whole_repository_is_looked_at() {
     let files = tree::files();
-    for (folder, _) in tree::ARROWS {
+    for (folder, ..) in tree::CRATES {
         assert!(files.iter().any(|file| file.path == format!("{folder}/src/lib.rs")), "{folder} is not looked at");
     }
-    let members = tree::read("Cargo.toml");
-    let members = members.split_once("members = [").and_then(|(_, rest)| rest.split_once(']')).expect("members").0;
-    let named = members.split(',').filter(|name| !name.trim().is_empty()).count();
-    assert_eq!(named, tree::ARROWS.len(), "a member of the workspace has no arrows; add it to ARROWS");
+    let packages = tree::read("Cargo.lock").matches("\nname = \"sundog-").count();
+    assert_eq!(packages, tree::CRATES.len(), "a member of the workspace is missing from CRATES");
 }
 
 #[test]
@@ -99,9 +94,13 @@ fn a_stray_arrow_is_found() {
     let manifest = "[package]\ndescription = 'x'\n[dependencies]\nsundog-gossip = '1'\ntokio = '1'\nsundog-types = '1'\nrayon = '1'";
     finds(&rules::arrows(&[Manifest::new("tower", manifest)]), &["sundog-gossip", "tokio", "rayon"]);
     let dev = "[package]\n[dev-dependencies]\nsundog-validator = '1'";
-    finds(&rules::arrows(&[Manifest::new("rpc", dev)]), &["sundog-validator"]);
+    finds(&rules::arrows(&[Manifest::new("api/rpc", dev)]), &["sundog-validator"]);
+    let node = "[package]\n[dependencies]\nsundog-rpc = '1'\nsundog-tower = '1'";
+    finds(&rules::arrows(&[Manifest::new("validator/node", node)]), &["sundog-rpc"]);
+    let old = "[package]\n[target.'cfg(unix)'.dependencies]\nsundog-os = '1'\nsundog-platform = '1'";
+    finds(&rules::arrows(&[Manifest::new("validator", old)]), &["sundog-os"]);
     let fine = "[package]\n[dependencies]\nsundog-ledger = '1'\nsundog-types = '1'";
-    finds(&rules::arrows(&[Manifest::new("rpc", fine)]), &[]);
+    finds(&rules::arrows(&[Manifest::new("api/rpc", fine)]), &[]);
 }
 
 #[test]
@@ -109,8 +108,8 @@ fn impure_names_are_found_where_they_are_code() {
     let text = "//! A HashMap in prose.\nuse std::collections::HashMap;\nfn f() { std::fs::read(\"tokio\"); Instant::now(); }\n";
     let expected = ["tower/src/a.rs:3: `Instant::now`", "tower/src/a.rs:3: `fs::`", "tower/src/a.rs:2: `HashMap`"];
     finds(&rules::purity(&planted("tower/src/a.rs", text)), &expected);
-    finds(&rules::purity(&planted("sim/src/a.rs", text)), &["Instant::now", "fs::", "HashMap"]);
-    finds(&rules::purity(&planted("shell/src/a.rs", text)), &[]);
+    finds(&rules::purity(&planted("tools/sim/src/a.rs", text)), &["Instant::now", "fs::", "HashMap"]);
+    finds(&rules::purity(&planted("validator/shell/src/a.rs", text)), &[]);
     finds(&rules::purity(&planted("tower/tests/a.rs", text)), &[]);
     finds(&rules::purity(&planted("gossip/src/a.rs", "use rayon::prelude::*;")), &["rayon"]);
     finds(&rules::purity(&planted("poh/src/a.rs", "use rayon::prelude::*;")), &[]);
@@ -119,11 +118,14 @@ fn impure_names_are_found_where_they_are_code() {
 #[test]
 fn an_unbounded_channel_is_found_in_the_shell_too() {
     finds(
-        &rules::channels(&planted("shell/src/a.rs", "let (a, b) = mpsc::unbounded_channel();")),
+        &rules::channels(&planted("validator/shell/src/a.rs", "let (a, b) = mpsc::unbounded_channel();")),
         &["unbounded_channel"],
     );
-    finds(&rules::channels(&planted("shell/src/a.rs", "let (a, b) = mpsc::channel();")), &["mpsc::channel()"]);
-    finds(&rules::channels(&planted("shell/src/a.rs", "let (a, b) = mpsc::channel(CAPACITY);")), &[]);
+    finds(
+        &rules::channels(&planted("validator/shell/src/a.rs", "let (a, b) = mpsc::channel();")),
+        &["mpsc::channel()"],
+    );
+    finds(&rules::channels(&planted("validator/shell/src/a.rs", "let (a, b) = mpsc::channel(CAPACITY);")), &[]);
 }
 
 #[test]
@@ -146,7 +148,7 @@ fn a_missing_sentence_or_section_is_found() {
     let manifest = || [Manifest::new("tower", "[package]\ndescription = 'Decide.'")];
     let whole = "//! Decide.\n//!\n//! # Design\n//! # Invariants\n//! # What this crate does not know\n";
     finds(&rules::sentences(&manifest(), |_| whole.into(), "| `tower/` | Decide. |"), &[]);
-    finds(&rules::sentences(&manifest(), |_| whole.into(), "| `tower/` | Guess. |"), &["README.md"]);
+    finds(&rules::sentences(&manifest(), |_| whole.into(), "| `tower/` | Guess. |"), &["ARCHITECTURE.md"]);
     let bare = "//! Decide!\n//! # Design\n//! # Invariants\n";
     let expected = ["the first line", "# What this crate does not know"];
     finds(&rules::sentences(&manifest(), |_| bare.into(), "| `tower/` | Decide. |"), &expected);

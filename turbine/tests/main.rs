@@ -1,0 +1,5 @@
+//! The crate's integration tests, in one binary so that they link once and run in parallel.
+
+mod conformance;
+mod network;
+mod sync;

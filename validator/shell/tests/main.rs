@@ -1,0 +1,4 @@
+//! The crate's integration tests, in one binary so that they link once and run in parallel.
+
+mod quic;
+mod sync;

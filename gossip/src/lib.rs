@@ -1,4 +1,4 @@
-//! Learn who is out there and what they say.
+//! Gossip: the CRDS table, with push, prune and pull.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Carry transactions to the leaders that will need them: ingress limits, dedup, signature checks, scheduling, forwarding.
+//! Gulf Stream: transaction ingress, deduplication, fee ordering and forwarding to leaders.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Keep time by hashing, and record what happened when.
+//! Proof of History: the hash chain, the recorder and entry verification.
 //!
 //! # Design
 //!

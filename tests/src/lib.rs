@@ -1,4 +1,4 @@
-//! Whole clusters in one thread, whole clusters in processes, frozen wire formats, stock clients, and the shape of this repository.
+//! Tests of whole clusters, wire formats, stock clients, released versions and this layout.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Decide which fork to vote for, and never vote against a promise: lockouts, fork choice, commitment.
+//! Tower BFT: lockouts, fork choice, switch proofs and commitment.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Spread blocks as shreds down a tree, and gather them again: shreds, FEC sets, the tree, retransmission, repair.
+//! Turbine: shredding, FEC sets, the retransmit tree, repair and bulk sync.
 //!
 //! # Design
 //!

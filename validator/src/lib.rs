@@ -1,4 +1,4 @@
-//! Give people the cluster: the command line.
+//! The `sundog` binary and its command line.
 //!
 //! # Design
 //! One binary with a subcommand for each task. What a node is lives in [`node`], how it runs in [`sundog_shell`], and how

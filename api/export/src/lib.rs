@@ -1,4 +1,4 @@
-//! Write finalized blocks into PostgreSQL, NATS JetStream or Parquet files, exactly once.
+//! Exactly-once export of finalized blocks to PostgreSQL, NATS JetStream or Parquet.
 //!
 //! # Design
 //!

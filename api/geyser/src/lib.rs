@@ -1,4 +1,4 @@
-//! Push what happens to indexers, in the messages of Yellowstone gRPC.
+//! Yellowstone gRPC streams for indexers.
 //!
 //! # Design
 //!

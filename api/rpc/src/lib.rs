@@ -1,4 +1,4 @@
-//! Answer questions about the chain: JSON-RPC, subscriptions, REST. Requests in, responses out; HTTP itself is the shell's.
+//! JSON-RPC, subscriptions and REST, without the HTTP server.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Fetch the state of a root from several peers at once, and believe none of them.
+//! State sync: fetches and verifies the state of a root from untrusted peers.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Remember blocks: what is stored of shreds, slots, transactions and roots, genesis, snapshots.
+//! The blockstore: how shreds, slots, transactions and roots are keyed and read.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Check what a node says without being one: bank hashes by votes, a transaction in a block, what a block wrote.
+//! The light client: proofs of bank hashes, transactions and account writes.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Execute transactions against accounts: banks that fork, fees, programs.
+//! Banks and transaction execution with the SVM, plus genesis and snapshot formats.
 //!
 //! # Design
 //!

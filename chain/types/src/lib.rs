@@ -1,4 +1,4 @@
-//! Name the things every crate talks about: slots and their distances, entries, the shred format, stakes, leader schedule, peers, the machine contract.
+//! Shared types: slots, entries, shreds, stakes, the leader schedule and the `Machine` trait.
 //!
 //! # Design
 //!

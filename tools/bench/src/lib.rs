@@ -1,4 +1,4 @@
-//! Measure single components and whole clusters: the `sundog bench` command.
+//! Benchmarks of single components and whole clusters.
 //!
 //! # Design
 //! Each component benchmark is a closure that runs in turns with its alternatives, so that ratios come from one run.

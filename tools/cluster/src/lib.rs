@@ -1,4 +1,4 @@
-//! Start a localnet as processes from one genesis, and break it on request.
+//! Starts a localnet as processes, and injects faults on request.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Name what can go wrong: verbs that read the same on the command line and in a file, and the faults that they leave.
+//! Fault commands, shared by the command line and scenario files.
 //!
 //! # Design
 //!

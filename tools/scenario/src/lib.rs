@@ -1,4 +1,4 @@
-//! Play a failure from a file: a cluster, steps, load and rules, on whatever stage is given, and shrink one that breaks a rule.
+//! Scenario files: parsing, running, checking and shrinking, with a library of failures.
 //!
 //! # Design
 //!

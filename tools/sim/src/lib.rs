@@ -1,4 +1,4 @@
-//! The virtual world: whole nodes, or thousands of their parts, on one seeded queue of events in virtual time, watched by a judge.
+//! The deterministic simulator and its invariant checker.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Show things in a terminal, in the room that it has.
+//! Tables and the live terminal view.
 //!
 //! # Design
 //! Commands hand over lines, tables and facts. A table drops the columns that matter least until it fits. The [`live`]

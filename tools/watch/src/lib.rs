@@ -1,4 +1,4 @@
-//! Tell what happens in a cluster: notes with a time, and the page that shows them.
+//! Cluster events, the diagnosis and the dashboard.
 //!
 //! # Design
 //!

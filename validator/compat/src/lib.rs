@@ -1,4 +1,4 @@
-//! Keep the released paths of `sundog_os` working.
+//! Re-exports that keep the released paths of `sundog_os` working.
 //!
 //! # Design
 //! Re-exports only. New code depends on `sundog-platform`, `sundog-net` or `sundog-storage`.

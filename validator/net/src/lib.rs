@@ -1,4 +1,4 @@
-//! Move bytes between peers and clients: UDP, QUIC, TCP, HTTP, WebSocket and gRPC.
+//! Networking: UDP, QUIC, TCP, HTTP, WebSocket and gRPC.
 //!
 //! # Design
 //!

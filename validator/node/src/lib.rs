@@ -1,4 +1,4 @@
-//! The node as one value: gossip, Turbine, replay, the tower, the leader and Gulf Stream, composed without sockets, threads, clocks or disks.
+//! The validator as one sans-I/O state machine that composes the protocols.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Wrap the operating system: clocks, signals, process limits and resource usage.
+//! Operating system access: clocks, signals, process limits and resource usage.
 //!
 //! # Design
 //! System calls that differ between Linux and macOS have one backend each in [`kernel`]. The package is not called

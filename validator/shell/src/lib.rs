@@ -1,4 +1,4 @@
-//! Run a node on a real machine: its threads, its sockets, its ledger and its settings.
+//! Runs a node on a real machine: settings, threads, start-up and shutdown.
 //!
 //! # Design
 //!

@@ -1,4 +1,4 @@
-//! Keep a validator's data on disk: the database, the tower file, snapshots and small files.
+//! Storage: the database, the tower file, snapshots and small files.
 //!
 //! # Design
 //!

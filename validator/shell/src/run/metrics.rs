@@ -442,7 +442,6 @@ pub(crate) mod tests {
         format!("| `{name}{suffix}` | {kind} | {} | {help} |\n", labels.join(", "))
     }
 
-    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn the_manual_lists_the_metrics_as_they_are_defined() {
         let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
@@ -459,7 +458,6 @@ pub(crate) mod tests {
         );
     }
 
-    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn every_metric_that_a_release_had_or_the_documentation_names_is_on_the_page() {
         let page = whole_page();

@@ -8,13 +8,13 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer. See its log, and start it again."
+          summary: "{{ $labels.instance }} is not responding. Check its log, and restart it."
       - alert: SundogNothingFinalized
         expr: changes(sundog_slot{level="finalized"}[1m]) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} finalizes nothing. Look for a partition, or for a third of the stake that is down."
+          summary: "{{ $labels.instance }} is not finalizing. Check for a partition, or a third of the stake offline."
       - alert: SundogNodeStranded
         expr: sundog_sync_stranded_slot > 0
         labels: { severity: critical }
@@ -25,7 +25,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not keep up. `getHealth` says why."
+          summary: "{{ $labels.instance }} is falling behind. `getHealth` says why."
       - alert: SundogNotVoting
         expr: rate(sundog_votes_total[1m]) == 0 and sundog_votes_total > 0
         for: 30s
@@ -37,19 +37,19 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} sees over a tenth of the slots skipped. Look for a leader that is down."
+          summary: "{{ $labels.instance }} sees a skip rate above 10 %. Check for an offline leader."
       - alert: SundogSlowConfirmation
         expr: histogram_quantile(0.9, rate(sundog_block_confirmation_seconds_bucket[2m])) > 1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} waits over a second for confirmations. Lower the load, or check the network."
+          summary: "{{ $labels.instance }} takes over a second to confirm blocks. Lower the load, or check the network."
       - alert: SundogSlowDisk
         expr: sundog_disk_slowest_seconds > 2
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} waits for its disk. See docs/guides/safety.md."
+          summary: "{{ $labels.instance }} has a slow disk. See docs/guides/safety.md."
       - alert: SundogDeadBlocks
         expr: increase(sundog_dead_blocks_total[5m]) > 0
         labels: { severity: warning }

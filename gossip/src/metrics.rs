@@ -10,26 +10,26 @@ use sundog_types::metrics::{Count, Tally, Value};
 sundog_types::metrics! {
     /// What gossip counted since the start.
     pub struct Metrics {
-        /// Values by the way they came or went
+        /// Gossip values sent and received, by push or pull
         gossip_values by way {
             pushed_in = pushed_in,
             pulled_in = pulled_in,
             pushed_out = pushed_out,
             pulled_out = pulled_out,
         }
-        /// Copies of values that were pushed to this node, by kind: those that were news, and more
+        /// Copies of gossip values pushed to this node, by kind, both new and redundant
         gossip_copies by kind { copies: Copies }
-        /// Requests to send no more values of an origin, and the messages that carry this node's
+        /// Gossip prunes sent and applied, and prune messages sent
         gossip_prunes by what { prunes_sent = sent, prune_messages_sent = messages_sent, prunes_obeyed = obeyed }
-        /// Requests for what pushes missed
+        /// Gossip pull requests sent and served
         gossip_pull_requests by what { pull_requests_out = sent, pull_requests_answered = answered }
-        /// Pings sent and answered, and addresses that proved themselves by answering
+        /// Gossip pings sent and answered, and addresses verified by a pong
         gossip_pings by what { pings_out = sent, pings_answered = answered, proven = proven }
-        /// Values of nodes that fell silent, and nodes that gave way to nodes with more stake
+        /// Gossip values that expired, and nodes evicted in favor of nodes with more stake
         gossip_left_table by why { expired = expired, evicted = evicted }
-        /// Own values that nobody would take, that took the place of those of an earlier run, and own slots not said
+        /// Our gossip values that were unpublishable or republished over an earlier run's, and our unpublished slots
         gossip_own_values by what { unpublishable = unsayable, republished = said_anew, slots_unpublished = slots_unsaid }
-        /// Slots that others say they have, and what was not read or remembered of that
+        /// Slots that peers advertised in EpochSlots, and EpochSlots data that was not read or not stored
         gossip_epoch_slots by what {
             // Counted once for each node.
             slots_reported = told,
@@ -38,17 +38,17 @@ sundog_types::metrics! {
             // Too many nodes are remembered.
             slots_ignored = unheard,
         }
-        /// Proofs of duplicate slots put together
+        /// Duplicate proofs reassembled from gossip chunks
         gossip_proofs { proofs_reported }
-        /// Chunks of such proofs, and proofs, dropped, by reason
+        /// Duplicate proofs and their chunks dropped, by reason
         gossip_chunks_dropped by reason { chunks: Tally<ChunkDrop> }
-        /// How often the log told of what keeps this node apart from others, by kind
+        /// Gossip connectivity warnings logged, by kind
         gossip_troubles by kind { troubles: Tally<TroubleKind> }
-        /// Answers to pulls that nobody had asked for, and values in answers that were old
+        /// Unsolicited gossip pull responses, and stale values in pull responses
         gossip_odd_answers by what { unasked = unasked, pulled_old = old }
-        /// Gossip packets taken
+        /// Gossip packets accepted
         gossip_packets { packets }
-        /// What gossip asked to be sent
+        /// Gossip datagrams and bytes queued for sending
         gossip_sent by what { sent = datagrams, sent_bytes = bytes }
         /// Gossip packets and values dropped, by reason
         gossip_dropped by reason { dropped: Tally<DropReason> }

@@ -59,13 +59,13 @@ sundog_types::metrics! {
     pub struct Metrics {
         /// Transactions dropped, by reason
         gulfstream_dropped by reason { dropped: Tally<DropReason> }
-        /// Transactions that RPC took: each lands, is lost for a reason, or waits
+        /// Transactions accepted over RPC; each one has landed, is lost or is still pending
         gulfstream_submitted { submitted }
-        /// Transactions that RPC took and that are in confirmed blocks
+        /// Transactions accepted over RPC that landed in confirmed blocks
         gulfstream_landed { landed }
-        /// How often transactions that RPC took were sent again
+        /// Retries of transactions accepted over RPC
         gulfstream_retried { retried }
-        /// Transactions that RPC took and that did not land, by reason
+        /// Transactions accepted over RPC that did not land, by reason
         gulfstream_lost by reason { lost: Tally<DropReason> }
     }
 }
@@ -75,24 +75,24 @@ impl DropReason {
     #[must_use]
     pub const fn words(self) -> &'static str {
         match self {
-            Self::TooLarge => "it has more than 1,232 bytes",
+            Self::TooLarge => "it is larger than 1,232 bytes",
             Self::Malformed | Self::Unsanitary => "it is not a well-formed transaction",
             Self::Version => "its version is neither legacy nor 0",
             Self::SignatureCount => "it has the wrong number of signatures",
             Self::NoInstructions => "it has no instructions",
             Self::TooManyInstructions => "it has too many instructions",
-            Self::AccountTwice => "it names an account twice",
-            Self::TooManyLocks => "it names too many accounts",
-            Self::BadSignature => "a signature does not hold",
-            Self::RateLimited => "its sender sends more than its share",
-            Self::Duplicate => "the node had it already",
+            Self::AccountTwice => "it lists an account twice",
+            Self::TooManyLocks => "it lists too many accounts",
+            Self::BadSignature => "signature verification failed",
+            Self::RateLimited => "its sender exceeded its rate limit",
+            Self::Duplicate => "the node has already seen it",
             Self::LaneFull | Self::VotesFull | Self::RelayBudget | Self::RetriesFull => "the node is overloaded",
-            Self::NotAVote => "it came as a vote and is none",
+            Self::NotAVote => "it was sent as a vote but is not one",
             Self::OldVote => "its voter has a newer vote",
-            Self::NotLeadingSoon => "the node does not lead soon",
+            Self::NotLeadingSoon => "the node is not an upcoming leader",
             Self::Outbid => "the queue is full of transactions that pay at least as much",
             Self::Stale => "it waited for 300 slots",
-            Self::NoLeader => "no coming leader can be reached",
+            Self::NoLeader => "no upcoming leader is reachable",
             Self::Expired => "its blockhash expired before it landed",
         }
     }

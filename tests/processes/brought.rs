@@ -99,7 +99,7 @@ fn programs_and_accounts_are_there_on_every_node_from_the_start_and_after_a_rest
 
     let mut localnet = Localnet::start(&at, &["--faucet-sol", "7"]);
     let said = localnet.wait_for_line(at.to_str().expect("UTF-8"));
-    assert!(said.contains("without effect: --faucet-sol; give --reset"), "{said}");
+    assert!(said.contains("ignored: --faucet-sol; pass --reset"), "{said}");
     localnet.wait_until_ready();
     holds(&localnet, &program, (&someone, mint));
     localnet.down();

@@ -133,7 +133,7 @@ fn a_localnet_with_short_epochs_crosses_a_border_and_all_nodes_tell_the_same_of_
     let directory = tempfile::tempdir().expect("a directory");
     let words = ["localnet", "--slots-per-epoch", "31", "--dir"].map(str::to_owned);
     let refused = run(&[&words[..], &[directory.path().display().to_string()]].concat());
-    assert!(!refused.status.success() && refused.stderr.contains("give 32 or more"), "{}", refused.stderr);
+    assert!(!refused.status.success() && refused.stderr.contains("use 32 or more"), "{}", refused.stderr);
 
     let mut localnet = Localnet::start(directory.path(), &["--fast", "--slots-per-epoch", &EPOCH.to_string()]);
     localnet.wait_until_ready();

@@ -37,10 +37,14 @@ fn a_hard_fork_ends_an_even_split_between_duplicate_blocks() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut localnet = start(&dir);
     let ordered = run(&localnet.arguments(&["equivocate", "0", "--to", "1,2"]));
-    assert!(ordered.status.success() && ordered.stderr.contains("can halt the cluster for good"), "{}", ordered.stderr);
+    assert!(
+        ordered.status.success() && ordered.stderr.contains("can halt the cluster permanently"),
+        "{}",
+        ordered.stderr
+    );
     until("the cluster halts", || diagnosis(&localnet)["state"] == "halted");
     localnet.ask(&["heal"]);
-    assert!(localnet.ask(&["restart", "--hard-fork"]).contains("every node roots blocks again"));
+    assert!(localnet.ask(&["restart", "--hard-fork"]).contains("all nodes are rooting blocks again"));
     localnet.down();
 }
 

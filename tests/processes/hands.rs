@@ -26,7 +26,7 @@ fn a_node_killed_from_outside_leaves_the_others_running_and_no_node_outlives_its
     let mut localnet = Localnet::start(&place, &["--fast", "--stakes", "100,", "1_000,", "600", "SOL"]);
     localnet.wait_until_ready();
     signal(pids(&localnet)[0], Signal::KILL);
-    let told = localnet.wait_for_line("node 0 has ended by itself");
+    let told = localnet.wait_for_line("node 0 exited unexpectedly");
     assert!(told.contains("SIGKILL") && told.contains("localnet restart 0 --dir '"), "{told}");
 
     let status = localnet.ask_json(&["status", "--json", "--measure", "1"]);
@@ -70,7 +70,7 @@ fn a_node_killed_from_outside_leaves_the_others_running_and_no_node_outlives_its
     again.wait_until_ready();
     pids(&again).into_iter().for_each(|pid| signal(pid, Signal::KILL));
     let (status, said) = again.wait_for_end();
-    assert!(!status.success() && said.contains("all nodes have ended by themselves"), "{status}: {said}");
+    assert!(!status.success() && said.contains("all nodes exited unexpectedly"), "{status}: {said}");
 }
 
 /// A localnet whose output is read only by the test.
@@ -135,7 +135,7 @@ fn a_start_cut_short_at_any_moment_leaves_nothing_that_the_next_one_refuses() {
     assert!(starts.status.success(), "{}", starts.stderr);
     drop(lines);
     let (status, said) = start.ended();
-    assert!(status.success() && said.contains("nobody reads"), "{status}: {said}");
+    assert!(status.success() && said.contains("the output was closed"), "{status}: {said}");
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn the_script_takes_a_directory_as_its_caller_sees_it_and_names_itself_in_hints(
     };
     let said = called(&["down", "--dir", "my net"]);
     let place = caller.path().join("my net");
-    let expected = format!("no localnet runs in {}; start one with `{script} --dir 'my net'`", place.display());
+    let expected = format!("no localnet is running in {}; start one with `{script} --dir 'my net'`", place.display());
     assert!(said.contains(&expected), "{said}");
     assert!(!said.contains("panicked") && !place.exists());
 }

@@ -58,7 +58,7 @@ fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended()
 
     let twice = run(&localnet.arguments(&["--rpc-port", "0"]));
     assert!(!twice.status.success(), "two localnets cannot run in one directory");
-    assert!(twice.stderr.contains("runs in") && twice.stderr.contains("sundog localnet down"), "{}", twice.stderr);
+    assert!(twice.stderr.contains("running in") && twice.stderr.contains("sundog localnet down"), "{}", twice.stderr);
 
     let ports = |localnet: &Localnet| {
         let bound = localnet.bound(2);
@@ -180,6 +180,10 @@ fn without_a_localnet_the_verbs_say_how_to_start_one() {
         let arguments: Vec<String> = ["localnet", "--dir", dir].iter().chain(verb).map(|s| (*s).to_owned()).collect();
         let refused = run(&arguments);
         assert!(!refused.status.success(), "{verb:?}");
-        assert!(refused.stderr.contains("no localnet runs") && refused.stderr.contains("--dir"), "{}", refused.stderr);
+        assert!(
+            refused.stderr.contains("no localnet is running") && refused.stderr.contains("--dir"),
+            "{}",
+            refused.stderr
+        );
     }
 }

@@ -34,7 +34,7 @@ fn a_localnet_is_restarted_from_one_block_on_another_shred_version_and_keeps_wha
 
     let refused = run(&localnet.arguments(&["restart", "--hard-fork", "999999"]));
     assert!(
-        !refused.status.success() && refused.stderr.contains("cannot go back to slot 999999"),
+        !refused.status.success() && refused.stderr.contains("cannot roll back to slot 999999"),
         "{}",
         refused.stderr
     );
@@ -42,7 +42,7 @@ fn a_localnet_is_restarted_from_one_block_on_another_shred_version_and_keeps_wha
 
     let said = localnet.ask(&["restart", "--hard-fork"]);
     let (slot, after) = (number(&said, "restarted at slot"), number(&said, "shred version"));
-    assert!(said.contains("bank hash") && said.contains("every node roots blocks again"), "{said}");
+    assert!(said.contains("bank hash") && said.contains("all nodes are rooting blocks again"), "{said}");
     assert_ne!(before, after, "another shred version");
     for node in 0..3 {
         assert!(localnet.slot(node, "finalized") > slot, "node {node} roots above the slot");

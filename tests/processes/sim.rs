@@ -42,7 +42,7 @@ fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_o
         dir.path().join("first.toml").display()
     ));
     let kept =
-        all.stderr.lines().find_map(|line| line.strip_prefix("`sundog scenario run ")?.strip_suffix("` plays it"));
+        all.stderr.lines().find_map(|line| line.strip_prefix("`sundog scenario run ")?.strip_suffix("` reproduces it"));
     let played = run(&["scenario", "run", kept.expect(&all.stderr)].map(str::to_owned));
     assert!(played.stderr.contains("breaks `no "), "{}", played.stderr);
 
@@ -88,10 +88,10 @@ fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
     }
 
     let wrong = [
-        (format!("{part} 0..32"), "has reached seed 48 already"),
-        (format!("{part} 1..64"), "is the progress of `--slots 60 --without lockout --seeds 0..`"),
+        (format!("{part} 0..32"), "has already reached seed 48"),
+        (format!("{part} 1..64"), "tracks the progress of `--slots 60 --without lockout --seeds 0..`"),
         (format!("--progress {file} --seeds 0..64"), "not of `--seeds 0..`"),
-        (format!("--progress {out} --seeds 0..64"), "is not the progress of a search"),
+        (format!("--progress {out} --seeds 0..64"), "is not a search progress file"),
     ];
     for (flags, why) in wrong {
         let refused = chaos(&flags);

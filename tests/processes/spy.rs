@@ -99,12 +99,12 @@ fn an_entrypoint_where_nobody_is_ends_with_the_cause_and_what_to_do() {
     let ended = gossip(&["--entrypoint", &address, "--timeout", "2"]);
     assert_eq!(ended.status.code(), Some(1), "{}", ended.stdout);
     assert!(ended.stdout.is_empty(), "{}", ended.stdout);
-    assert!(ended.stderr.contains(&format!("nobody was seen through {address} within 2 s")), "{}", ended.stderr);
+    assert!(ended.stderr.contains(&format!("no nodes were seen through {address} within 2 s")), "{}", ended.stderr);
     assert!(ended.stderr.contains("check that a node runs there"), "{}", ended.stderr);
 
     let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().to_str().expect("UTF-8");
     let ended = gossip(&["--dir", dir, "--graph", "nowhere.svg"]);
     assert_eq!(ended.status.code(), Some(1), "{}", ended.stdout);
-    assert!(ended.stderr.contains("no localnet runs"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("no localnet is running"), "{}", ended.stderr);
 }

@@ -88,7 +88,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     assert_eq!(forks["totalStake"].as_u64().map(|stake| stake / 1_000_000_000 / 10), Some(200), "2,000 SOL, and rent");
     let newest = forks["ownVote"].as_u64().expect("it votes");
     let in_use = refused(&["forks", "--ledger", text(&ledger)]);
-    assert!(in_use.contains("leave out --ledger") && in_use.contains("in use"), "{in_use}");
+    assert!(in_use.contains("instead of --ledger") && in_use.contains("in use"), "{in_use}");
     assert_eq!(refused(&["tower", "--ledger", text(&ledger)]), in_use);
 
     localnet.ask(&["stop", "2"]);
@@ -98,7 +98,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     assert!(stopped.contains("node-2 is not running") && stopped.contains(text(&ledger)), "{stopped}");
     let metrics = localnet.cluster()["nodes"][0]["metrics"].as_str().expect("a URL").to_owned();
     let other = refused(&["tower", "--url", &metrics]);
-    assert!(other.contains("no JSON-RPC") && other.contains("--url is where"), "{other}");
+    assert!(other.contains("no JSON-RPC") && other.contains("--url must be"), "{other}");
 
     // The directory has everything that the running node had, and what came after.
     let left = look("tower", &["--ledger", text(&ledger)]);
@@ -119,7 +119,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
         assert_eq!(after.get(slot), Some(block), "slot {slot}");
     }
     let drawn = run(&["forks", "--ledger", text(&ledger)].map(str::to_owned));
-    for mark in ["[root]", "[own vote]", "[heaviest]", "100.0 %", "votes: "] {
+    for mark in ["[root]", "[our vote]", "[heaviest]", "100.0 %", "votes: "] {
         assert!(drawn.stdout.contains(mark), "{}", drawn.stdout);
     }
     let dot = run(&["forks", "--ledger", text(&ledger), "--dot"].map(str::to_owned)).stdout;
@@ -144,7 +144,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     assert!(why.contains("tower-1_9-") && damaged["ownVote"].is_null(), "{damaged}");
     assert!(blocks(&damaged).contains_key(&newest) && tree.get("towerUnreadable").is_none(), "{damaged}");
     let drawn = run(&["forks", "--ledger", text(&ledger)].map(str::to_owned)).stdout;
-    assert!(drawn.contains(&format!("own votes are unknown: {why}\n")), "{drawn}");
+    assert!(drawn.contains(&format!("our votes are unknown: {why}\n")), "{drawn}");
     localnet.down();
 }
 

@@ -38,7 +38,7 @@ fn a_script_goes_on_when_its_localnet_is_ready_and_ends_it_later() {
     let second = script.localnet(&["--wait", "10", "--quiet"]);
     assert!(second.status.success() && second.stdout.is_empty() && second.stderr.is_empty(), "it is ready already");
     let other = script.localnet(&["--wait", "--reset"]);
-    assert!(!other.status.success() && other.stderr.contains("already runs in"), "{}", other.stderr);
+    assert!(!other.status.success() && other.stderr.contains("already running in"), "{}", other.stderr);
     assert!(script.localnet(&["down"]).status.success());
 }
 
@@ -52,6 +52,6 @@ fn a_localnet_that_cannot_start_or_takes_too_long_is_one_line_for_a_script() {
         let failed = script.localnet(arguments);
         assert!(!failed.status.success() && failed.stderr.contains(why), "{}", failed.stderr);
         assert_eq!(failed.stderr.trim_end().lines().count(), 1, "{}", failed.stderr);
-        assert!(script.localnet(&["status"]).stderr.contains("no localnet runs"), "nothing is left running");
+        assert!(script.localnet(&["status"]).stderr.contains("no localnet is running"), "nothing is left running");
     }
 }

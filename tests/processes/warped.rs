@@ -68,11 +68,15 @@ fn a_localnet_begins_at_a_later_slot_and_goes_on_from_there_with_all_its_nodes()
 
     let mut localnet = Localnet::start(&at, &["--warp-slot", "7"]);
     let said = localnet.wait_for_line(at.to_str().expect("UTF-8"));
-    assert!(said.contains("without effect: --warp-slot; give --reset"), "{said}");
+    assert!(said.contains("ignored: --warp-slot; pass --reset"), "{said}");
     localnet.wait_until_ready();
     until("it goes on where it was", || (0..3).all(|node| localnet.slot(node, "finalized") > reached));
     pays(&localnet, 2);
     localnet.down();
     let refused = run(&localnet.arguments(&["--reset", "--warp-slot"]));
-    assert!(!refused.status.success() && refused.stderr.contains("give its --url, or a slot"), "{}", refused.stderr);
+    assert!(
+        !refused.status.success() && refused.stderr.contains("pass that cluster's --url, or a slot"),
+        "{}",
+        refused.stderr
+    );
 }

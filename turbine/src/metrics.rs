@@ -136,13 +136,13 @@ sundog_types::metrics! {
     /// What Turbine counted since the start, and what it holds now. Each part of the machine counts in metrics of its
     /// own; [`Turbine::metrics`](crate::Turbine::metrics) puts them together.
     pub struct Metrics {
-        /// Shreds received by Turbine, by this node's place in their tree
+        /// Shreds received through Turbine, by this node's position in the tree
         turbine_received by place { received_by_place: Tally<TreePlace> }
-        /// Shreds sent by Turbine: as leader to the tree's root, or passed on to children
+        /// Shreds sent through Turbine: broadcast as leader to the tree's root, or retransmitted to children
         turbine_sent by kind { sent: Tally<SendKind> }
-        /// Shreds not sent or not passed on, by reason
+        /// Shreds not broadcast or not retransmitted, by reason
         turbine_unsent by reason { unsent_without_address = no_address, unsent_again = sent_before }
-        /// Shreds taken that Turbine did not bring, by way
+        /// Shreds obtained outside Turbine, by source: repair, erasure recovery or bulk sync
         turbine_taken by way { repaired = repair, recovered = recovery, synced = bulk_sync }
         /// FEC sets decoded, by outcome
         turbine_sets_decoded by outcome {
@@ -152,13 +152,13 @@ sundog_types::metrics! {
             // They were whole or evicted by then.
             decoded_too_late = too_late,
         }
-        /// Signatures checked: leaders', one for each FEC set, and retransmitters'
+        /// Shred signatures verified, by signer: the leader (once per FEC set) or a retransmitter
         turbine_verifications by of { verifications = leader, relay_verifications = retransmitter }
-        /// Blocks of which every data shred arrived
+        /// Blocks for which every data shred arrived
         turbine_complete { complete }
-        /// Slots given up because their leader contradicted itself or signed invalid shreds
+        /// Slots marked dead because their leader signed conflicting or invalid shreds
         turbine_dead { dead }
-        /// What leaders who contradicted themselves were found in
+        /// Duplicate block detections: slots, conflicts, proofs, versions chosen and FEC sets of other versions
         turbine_duplicates by what {
             duplicate_slots = slots,
             // One of each kind for each slot.
@@ -169,22 +169,22 @@ sundog_types::metrics! {
             chosen = versions_chosen,
             stray_sets = sets_of_other_versions,
         }
-        /// What is held in memory now
+        /// Slots, FEC sets, marks and unverified shreds that Turbine currently holds in memory
         turbine_held by what {
             slots_held = slots,
             sets_held = sets,
             marks_held = marks,
             waiting = shreds_unchecked,
         }
-        /// Work that the pool has now
+        /// Shred verification and FEC decoding jobs currently in the worker pool
         turbine_under_way by what { checks_under_way = checks, sets_decoding = decoding }
-        /// What was thrown out of memory for what is nearer to the root
+        /// Slots, FEC sets and marks evicted from Turbine's memory in favor of those closer to the root
         turbine_evicted by what { slots_evicted = slots, sets_evicted = sets, marks_forgotten = marks }
         /// Shreds and repair messages dropped, by reason
         turbine_dropped by reason { dropped: Tally<DropReason>, refused: Tally<ShredDrop> }
         /// Repair requests sent
         turbine_repair_requests { repair_requests }
-        /// Slots of which the ancestors' hashes were asked of several peers, by outcome
+        /// Ancestor hashes queries sent to a sample of peers, by outcome
         turbine_ancestor_hashes by outcome {
             ancestors_agreed = agreed,
             // There were answers, but no majority for one.
@@ -194,21 +194,21 @@ sundog_types::metrics! {
             // Nobody was asked: too many queries were under way, or there was no peer.
             ancestors_refused = refused,
         }
-        /// Repair requests without an answer in time or given up, and ticks out of budget
+        /// Repair requests that timed out or were abandoned, and ticks that exhausted a repair budget
         turbine_repair_limits by what {
             repair_unanswered = unanswered,
             repair_given_up = given_up,
             repair_over_budget = budget_used_up,
             repair_searches_over_budget = searches_used_up,
         }
-        /// What went out for others' repair, and pongs for this node's
+        /// Shreds, ancestor hashes and pings sent while serving repair, and pongs sent for our repair requests
         turbine_served by what {
             served = shreds,
             served_ancestors = ancestors,
             pings_sent = pings,
             pongs_sent = pongs,
         }
-        /// Bytes of shreds, ancestors and pings served
+        /// Bytes of shreds, ancestor hashes and pings sent while serving repair
         turbine_served_bytes { served_bytes }
     }
 }

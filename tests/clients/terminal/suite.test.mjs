@@ -27,7 +27,7 @@ function terminal(command, [columns, rows] = [80, 24]) {
   });
   const press = (key, ...patterns) => {
     tmux('send-keys', '-t', name, key);
-    return shows(...patterns, /^(?![^]*under way)/);
+    return shows(...patterns, /^(?![^]*in progress)/);
   };
   return { shows, press };
 }
@@ -52,9 +52,9 @@ for (const size of [[80, 24], [60, 20], [200, 60]]) {
     await press('r', /> node-2 .* ok/);
     await press('p', /> node-2 .* paused/);
     await press('p', /> node-2 .* ok/);
-    await press('/', /^parted: 2 \| 0,1/m);
+    await press('/', /^partitioned: 2 \| 0,1/m);
     assert.deepEqual(cluster().network.groups, [[2]]);
-    await press('/', /^(?![^]*\nparted)/);
+    await press('/', /^(?![^]*\npartitioned)/);
     assert.equal(cluster().network, undefined);
     await press('?', /Any key closes this help/);
     await press('q', /> node-2/);
@@ -85,7 +85,7 @@ test('monitor shows a localnet by its directory and by JSON-RPC, and leaves it r
   await own.press('k', /node-2 .* down/);
   await own.press('q', /exit 0/, / icanon/);
   await stock.shows(new RegExp(`${identity.slice(0, 7)} .* 20.0%`), /latency \d+ ms/);
-  await stock.press('k', /only a localnet takes orders/);
+  await stock.press('k', /only a localnet accepts commands/);
   assert.match(run(env.SUNDOG_PROGRAM, 'monitor'), /node-2 .* down/);
   run(env.SUNDOG_PROGRAM, 'localnet', 'down');
   await localnet.shows(/exit 0/, / icanon/);

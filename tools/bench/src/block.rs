@@ -86,7 +86,7 @@ pub fn parts() -> anyhow::Result<Vec<Part<'static>>> {
             }
         };
         let replayed = replay();
-        anyhow::ensure!(replayed.frozen && replayed.committed.len() == count, "a block was refused");
+        anyhow::ensure!(replayed.frozen && replayed.committed.len() == count, "a block was rejected");
         let signer = Identity::new(Keypair::new_from_array([1; 32]));
         let shred = move || {
             let shredder = Shredder::new(Slot::new(1), Slot::ZERO, 1, Hash::default());

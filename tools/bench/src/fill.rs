@@ -44,7 +44,7 @@ pub fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) -> anyhow
         let rejected = executed.first_rejected().map(|(_, error)| error);
         let committed = bank.commit(executed);
         if let Some(error) = rejected.or_else(|| committed.iter().find_map(|each| each.meta.status.clone().err())) {
-            bail!("the ledger cannot be filled: {error}; please report it");
+            bail!("cannot fill the ledger: {error}; please report this bug");
         }
         sundog_ledger::put_transactions(&mut batch, slot, &committed);
         let mut bank = ticked(bank);
@@ -54,7 +54,7 @@ pub fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) -> anyhow
         sundog_ledger::set_root(&mut batch, slot, &[]);
         if (block + 1).is_multiple_of(WRITE_EVERY) || block + 1 == blocks {
             batch.writes.extend(bank.root_batch().writes);
-            store.commit(&std::mem::take(&mut batch), true).context("the ledger cannot be filled")?;
+            store.commit(&std::mem::take(&mut batch), true).context("cannot fill the ledger")?;
             bank.squash();
             bank.written();
         }

@@ -26,7 +26,8 @@ const CALLS: u64 = 21;
 /// Arguments of `sundog bench growth`.
 #[derive(Args)]
 pub struct GrowthArgs {
-    /// Grow tenfold from 10,000 accounts, up to this many. Ten million take some minutes and 3 GB of disk.
+    /// Grow the chain in tenfold steps from 10,000 accounts up to this many. Ten million take a few minutes and 3 GB of
+    /// disk.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(ACCOUNTS_MIN..=10_000_000))]
     accounts: u64,
 }
@@ -89,7 +90,7 @@ fn measure(accounts: u64) -> anyhow::Result<Size> {
             let answer: Value = client.call(method, &json!([address(call).to_string()]))?;
             times.push(asked.elapsed());
             let is_whole = answer.as_array().map_or(answer["value"].is_object(), |list| list.len() as u64 == ANSWERED);
-            ensure!(is_whole, "{method} does not find what was written; please report it");
+            ensure!(is_whole, "{method} did not return the data that was written; please report this bug");
         }
         times.sort_unstable();
         Ok(times[times.len() / 2].as_secs_f64() * 1e3)

@@ -24,10 +24,10 @@ const PATIENCE: Duration = Duration::from_secs(600);
 /// Arguments of `sundog bench join`.
 #[derive(Args)]
 pub struct JoinArgs {
-    /// Accounts of the cluster; at least ten for each slot.
+    /// Number of accounts in the cluster; at least ten per slot.
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(..=10_000_000))]
     accounts: u64,
-    /// Its age.
+    /// Age of the cluster, in slots.
     #[arg(long, default_value_t = 50_000, value_parser = value_parser!(u64).range(2_000..=1_000_000))]
     slots: u64,
 }
@@ -52,25 +52,25 @@ pub fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
     localnet.stop();
     let ledgers = [0, 1, 2].map(|node| localnet.layout.of_node(node, "ledger"));
     let per_block = args.accounts.div_ceil(args.slots).max(1).next_multiple_of(PER_TRANSACTION);
-    tell(format_args!("making {} blocks with {} accounts", args.slots, args.slots * per_block));
+    tell(format_args!("building {} blocks with {} accounts", args.slots, args.slots * per_block));
     fill(&ledgers[0], files::read_keypair(&localnet.layout.faucet())?.pubkey(), args.slots, per_block)?;
     ledgers[1..].iter().try_for_each(|ledger| renew(ledger, Some(&ledgers[0])).map(drop))?;
     let cluster = localnet.start(&["--faults"])?;
-    tell("waiting until the three nodes serve a root, some 250 slots");
+    tell("waiting for the three nodes to serve a root (about 250 slots)");
     until(|| localnet.layout.roots().len() >= 3)?;
     localnet.order(&["forge", "1"])?;
-    let first = join(&localnet, 3, "one honest, one lies, one dies", cluster.nodes[2].pid)?;
+    let first = join(&localnet, 3, "1 honest, 1 malicious, 1 dies", cluster.nodes[2].pid)?;
     localnet.order(&["forge", "0"])?;
-    let both = [first, join(&localnet, 4, "the first newcomer, two lie", None)?];
+    let both = [first, join(&localnet, 4, "first new node, 2 malicious", None)?];
     if json {
         say_json(&both);
         return Ok(());
     }
-    say("peers                           state s  caught up s  fetched MB  memory MB  left out  liars");
+    say("peers                           state s  caught up s  fetched MB  memory MB  excluded  malicious");
     for Joined { peers, state_seconds: state, caught_up_seconds: all, fetched_mb, memory_mb, left_out, liars } in both {
         let memory = memory_mb.map_or_else(|| "-".to_owned(), |mb| mb.to_string());
         say(format_args!(
-            "{peers:30}  {state:7.1}  {all:11.1}  {fetched_mb:10.1}  {memory:>9}  {left_out:8}  {liars:5}"
+            "{peers:30}  {state:7.1}  {all:11.1}  {fetched_mb:10.1}  {memory:>9}  {left_out:8}  {liars:9}"
         ));
     }
     Ok(())
@@ -79,7 +79,7 @@ pub fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
 fn until(mut holds: impl FnMut() -> bool) -> anyhow::Result<()> {
     let began = Instant::now();
     while !holds() {
-        ensure!(began.elapsed() < PATIENCE, "nothing has happened for ten minutes; please report it");
+        ensure!(began.elapsed() < PATIENCE, "no progress for ten minutes; please report this bug");
         std::thread::sleep(Duration::from_millis(20));
     }
     Ok(())
@@ -106,7 +106,7 @@ fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option
     let some = json!([(0..100).map(|number| address(number * 199).to_string()).collect::<Vec<_>>()]);
     ensure!(
         new.call("getMultipleAccounts", &some)?["value"] == old.call("getMultipleAccounts", &some)?["value"],
-        "the newcomer has other accounts; please report it"
+        "the new node's accounts differ from the cluster's; please report this bug"
     );
     let values = |words: &str, field: &str| -> BTreeSet<&str> {
         log.lines()
@@ -114,7 +114,7 @@ fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option
             .filter_map(|line| line.split_once(field)?.1.split(' ').next())
             .collect()
     };
-    let bytes: f64 = values(PROVEN, "bytes=").first().context("the newcomer has fetched no state")?.parse()?;
+    let bytes: f64 = values(PROVEN, "bytes=").first().context("the new node did not fetch any state")?.parse()?;
     let memory_mb = nodes[node].pid.and_then(memory_bytes).map(|bytes| bytes / 1_000_000);
     let [left_out, liars] = ["is left out", " lied"].map(|words| values(words, "peer=").len());
     Ok(Joined { peers, state_seconds, caught_up_seconds, fetched_mb: bytes / 1e6, memory_mb, left_out, liars })

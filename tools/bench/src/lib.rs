@@ -48,7 +48,7 @@ pub struct BenchArgs {
     /// Print JSON.
     #[arg(long, global = true)]
     json: bool,
-    /// How long to measure each figure, seconds.
+    /// Duration of each measurement, in seconds.
     #[arg(long, global = true, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=60))]
     measure: u64,
     #[command(subcommand)]
@@ -57,23 +57,23 @@ pub struct BenchArgs {
 
 #[derive(Subcommand)]
 enum What {
-    /// Hash one chain, as a leader does.
+    /// Compute a Proof of History hash chain, as a leader does.
     Poh,
-    /// Verify a block's entries, on one core and on all.
+    /// Verify a block's entries, on one core and on all cores.
     Verify,
-    /// Make signed FEC sets from entries.
+    /// Shred entries into signed FEC sets.
     Shred,
-    /// Recover a set's data shreds by erasure coding.
+    /// Recover the data shreds of an FEC set with erasure coding.
     Recover,
     /// Build the Merkle tree of a set of shreds.
     Merkle,
-    /// Find a node's own children in the Turbine trees of 3,000 nodes.
+    /// Compute a node's children in Turbine trees of 3,000 nodes.
     Tree,
-    /// Check transaction signatures.
+    /// Verify transaction signatures.
     Sigverify,
-    /// Shred and replay whole blocks of 0 to 10,000 transfers with one hash per entry, on one core.
+    /// Shred and replay full blocks of 0 to 10,000 transfers with one hash per entry, on one core.
     Block,
-    /// Execute transfers that have no account in common, and freeze their bank.
+    /// Execute non-conflicting transfers and freeze their bank.
     Execute,
     /// Move the votes of 2,000 validators between 64 forks, one at a time and in batches, and measure the tree's
     /// memory.
@@ -81,11 +81,12 @@ enum What {
     ForkChoice,
     /// Decode, verify and merge gossip values, build pull filters, and measure the table's memory; on one core.
     Gossip,
-    /// Measure a cluster's transactions per second, over the stock TPU path or by JSON-RPC.
+    /// Measure a cluster's transactions per second, over the standard TPU path or JSON-RPC.
     Tps(tps::TpsArgs),
-    /// Measure a node's start, memory, disk and answers on ever longer chains.
+    /// Measure a node's startup time, memory, disk usage and RPC latency as the chain grows.
     Growth(growth::GrowthArgs),
-    /// Measure how a node joins an old cluster while one peer lies and one dies, and how another joins from it.
+    /// Measure a node joining an old cluster while one peer is malicious and another dies, then a second node joining
+    /// from the first.
     Join(join::JoinArgs),
 }
 

@@ -102,8 +102,8 @@ impl Advisories {
         }
         self.watches_clock = false;
         Some(format!(
-            "the Clock sysvar is {lag_seconds} s behind: this chain keeps Solana's drift rule, and regains about 1.5 s \
-             per second; --reset starts over at the present time"
+            "the Clock sysvar is {lag_seconds} s behind: this chain follows Solana's drift rule and catches up by \
+             about 1.5 s per second; --reset starts over at the current time"
         ))
     }
 }

@@ -23,15 +23,15 @@ const LOG_BYTES: u64 = 1 << 20;
 const REMEDIES: [(&str, &str); 3] = [
     (
         "unable to increase the nofile limit",
-        "Agave insists on 1,000,000 open files, and this system allows less; run `sudo prlimit --pid $$ \
-         --nofile=1000000:1000000` in this shell, and start again",
+        "Agave requires a limit of 1,000,000 open files, which is more than this system allows; run `sudo prlimit \
+         --pid $$ --nofile=1000000:1000000` in this shell and try again",
     ),
     (
         "Unable to increase the maximum memory lock limit",
-        "Agave wants to lock more memory than this system allows; run `sudo prlimit --pid $$ --memlock=unlimited` in \
-         this shell, and start again",
+        "Agave needs to lock more memory than this system allows; run `sudo prlimit --pid $$ --memlock=unlimited` in \
+         this shell and try again",
     ),
-    ("Illegal instruction", "this Agave was built for another processor; build it on this machine"),
+    ("Illegal instruction", "this Agave binary was built for a different CPU; build it on this machine"),
 ];
 
 /// Which validators are Agave's.
@@ -48,14 +48,17 @@ pub fn parse(text: &str) -> Result<Agave, String> {
     let counted = text.rsplit_once('=').and_then(|(path, count)| Some((path, count.trim().parse::<usize>().ok()?)));
     let (path, nodes) = counted.unwrap_or((text, 1));
     if nodes == 0 {
-        return Err("0 nodes are none; give at least 1, or leave it out".into());
+        return Err("the number of nodes must be at least 1; omit it to use the default".into());
     }
     let path = PathBuf::from(path.trim());
     // Agave's own archives have the program in a directory with others.
     let inside = path.join("agave-validator");
     let program = if path.is_dir() { inside } else { path };
     if !program.is_file() {
-        return Err(format!("{} is not there; name the file agave-validator of an Agave release", program.display()));
+        return Err(format!(
+            "{} does not exist; pass the path of agave-validator from an Agave release",
+            program.display()
+        ));
     }
     let program = program.canonicalize().map_err(|error| error.to_string())?;
     Ok(Agave { program, nodes })

@@ -25,7 +25,7 @@ impl Localnet<'_> {
 
     /// The command line that starts an Agave node, and its ports.
     pub fn agave_command(&mut self, node: usize) -> anyhow::Result<(Command, AgavePorts)> {
-        let agave = self.plan.agave.as_ref().context("no node is Agave's")?;
+        let agave = self.plan.agave.as_ref().context("no node runs Agave")?;
         let mut command = Command::new(&agave.program);
         let file = |name: &str| self.layout.of_node(node, name);
         let ledger = file(CLIENT);
@@ -77,7 +77,7 @@ impl Localnet<'_> {
     /// Refuses what only works if every node is Sundog's.
     pub fn needs_own_nodes(&self, what: &str) -> anyhow::Result<()> {
         match (0..self.running.len()).find(|node| self.is_agave(*node)) {
-            Some(node) => bail!("node {node} is Agave's, and {what}; start this localnet without --agave for that"),
+            Some(node) => bail!("node {node} runs Agave, and {what}; start this localnet without --agave to do that"),
             None => Ok(()),
         }
     }

@@ -8,20 +8,21 @@ use sundog_runtime::genesis::ChainSettings;
 /// How the Clock sysvar behaves after a pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ClockRule {
-    /// Return to the present within a few slots.
+    /// Catch up with the wall clock within a few slots.
     Wall,
-    /// Keep Solana's drift bound, which Agave nodes need.
+    /// Follow Solana's drift bound, which Agave nodes require.
     Solana,
 }
 
 /// Execution settings of a new chain.
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Execution, on every node")]
+#[command(next_help_heading = "Execution (all nodes)")]
 pub struct SettingsArgs {
-    /// How the Clock sysvar behaves after a stop or a sleep. Default: wall for a localnet without --agave, else solana.
+    /// How the Clock sysvar behaves after the localnet is stopped or the machine sleeps. Default: wall, or solana with
+    /// --agave.
     #[arg(long, value_enum, value_name = "RULE")]
     clock: Option<ClockRule>,
-    /// Give every transaction this many compute units, whatever it requests.
+    /// Give every transaction this many compute units, regardless of what it requests.
     #[arg(long, alias = "max-compute-units", value_name = "UNITS", value_parser = limit)]
     #[arg(overrides_with = "compute_unit_limit")]
     compute_unit_limit: Option<u32>,
@@ -32,7 +33,7 @@ pub struct SettingsArgs {
 
 /// Parses a limit. Scripts pass huge numbers to mean "unlimited", so those saturate.
 fn limit(text: &str) -> Result<u32, &'static str> {
-    let number: u64 = text.trim().replace('_', "").parse().map_err(|_| "give a whole number, such as 1400000")?;
+    let number: u64 = text.trim().replace('_', "").parse().map_err(|_| "expected an integer, such as 1400000")?;
     Ok(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
@@ -58,7 +59,7 @@ impl SettingsArgs {
     pub fn shared_with_agave(&self, notify: &dyn Fn(&str)) -> ChainSettings {
         let mut settings = self.settings(ClockRule::Solana);
         settings.clock_catches_up = false;
-        notify("with --agave the Clock sysvar keeps Solana's drift rule, so it lags after a stop or a sleep");
+        notify("with --agave the Clock sysvar follows Solana's drift rule, so it lags after a stop or a sleep");
         if settings.compute_unit_limit.take().is_some() {
             notify("--compute-unit-limit has no effect with --agave: agave-validator has no such setting");
         }

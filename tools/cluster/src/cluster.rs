@@ -69,10 +69,10 @@ impl Cluster {
         let text = std::fs::read(path).with_context(|| {
             let dir = path.parent().unwrap_or(Path::new(""));
             if control::answers(&Layout::new(dir)) {
-                return format!("the localnet in {} is starting; ask again in a few seconds", dir.display());
+                return format!("the localnet in {} is starting; try again in a few seconds", dir.display());
             }
             format!(
-                "{} does not exist: no localnet runs in this directory; start one, or name its --dir",
+                "{} does not exist: no localnet is running in this directory; start one, or pass its --dir",
                 path.display()
             )
         })?;
@@ -134,7 +134,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let layout = Layout::new(directory.path());
         let why = || Cluster::read(&layout.cluster()).expect_err("it is not written yet").to_string();
-        assert!(why().contains("no localnet runs in this directory"), "{}", why());
+        assert!(why().contains("no localnet is running in this directory"), "{}", why());
         let _requests = control::listen(&layout, control::token(), None).expect("a port");
         assert!(why().contains("is starting"), "{}", why());
     }

@@ -122,7 +122,7 @@ pub fn token() -> String {
 
 /// Listens for requests with this token until the process ends.
 pub fn listen(layout: &Layout, token: String, page: Option<String>) -> anyhow::Result<Receiver<PendingRequest>> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no port for the control connection")?;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for the control connection")?;
     let file = ControlFile { port: listener.local_addr()?.port(), token: token.clone(), pid: std::process::id(), page };
     sundog_storage::files::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
@@ -167,7 +167,7 @@ pub fn answers(layout: &Layout) -> bool {
 }
 
 fn absent(layout: &Layout) -> String {
-    format!("no localnet runs in {}; start one with `sundog localnet`, or name its --dir", layout.dir.display())
+    format!("no localnet is running in {}; start one with `sundog localnet`, or pass its --dir", layout.dir.display())
 }
 
 fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
@@ -179,7 +179,7 @@ fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
 pub fn page(layout: &Layout) -> anyhow::Result<Remote> {
     ask(layout, &Request::Hello)?;
     let ControlFile { page, token, .. } = read(layout)?;
-    let url = page.context("this localnet was started by a version without a page; start it again")?;
+    let url = page.context("this localnet was started by a version without a dashboard; restart it")?;
     Ok(Remote::new(&format!("{url}#token={token}")))
 }
 
@@ -188,7 +188,8 @@ pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
     let answer = match exchange(read(layout)?, request, WAIT) {
         Err(Unanswered::Absent(error)) => return Err(error).context(absent(layout)),
         Err(Unanswered::Silent) => bail!(
-            "the localnet in {} does not answer; it may have just ended, be suspended (Ctrl-Z; `fg` resumes it), or be busy: `sundog localnet status` says more",
+            "the localnet in {} is not responding; it may have just exited, be suspended (Ctrl-Z; `fg` resumes it), \
+             or be busy; run `sundog localnet status` for details",
             layout.dir.display()
         ),
         Ok(answer) => answer,

@@ -74,6 +74,6 @@ impl Localnet<'_> {
             tower.move_aside()?;
             self.running[node].old_tower.iter().filter(|_| what == File::Votes).try_for_each(|old| tower.save(old))?;
         }
-        Ok(format!("node {node} has lost its {}; what it had is aside in {}", word(&what), ledger.display()))
+        Ok(format!("node {node} has lost its {}; a backup is in {}", word(&what), ledger.display()))
     }
 }

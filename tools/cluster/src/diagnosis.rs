@@ -29,8 +29,8 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
         let is_short = Duration::from_millis(plan.slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
         let why = format!("it stops rooting, and the leader schedule ends about {slots} slots after the root");
         (is_short && cluster.network.stops_rooting(verb, &stakes))
-            .then(|| format!("`{verb}` can halt the cluster for good: {why}"))
+            .then(|| format!("`{verb}` can halt the cluster permanently: {why}"))
     };
     let risk = cluster.network.halt_risk(verb, &stakes).or_else(runs_out_of_leaders)?;
-    Some(format!("warning: {risk}. If it does, `sundog localnet status` names the fix."))
+    Some(format!("warning: {risk}. If it does, `sundog localnet status` shows the fix."))
 }

@@ -39,7 +39,7 @@ impl<'a> Claim<'a> {
         files::make_directory(&layout.dir)?;
         let place = layout.dir.display();
         let lock = File::options().create(true).append(true).open(layout.lock());
-        let lock = lock.with_context(|| format!("{place} cannot be written; check that this user may"))?;
+        let lock = lock.with_context(|| format!("cannot write to {place}; check its permissions"))?;
         let deadline = Instant::now() + LEAVE_WAIT;
         // Where files cannot be locked, a running localnet is found because it answers.
         while !control::answers(layout) {
@@ -69,7 +69,7 @@ impl Drop for Claim<'_> {
 /// What to tell somebody who wants to start a localnet where one runs.
 pub fn taken(layout: &Layout) -> String {
     let place = layout.dir.display();
-    format!("a localnet already runs in {place}; stop it with `sundog localnet down`, or give another --dir")
+    format!("a localnet is already running in {place}; stop it with `sundog localnet down`, or use another --dir")
 }
 
 /// Removes the files that say that a localnet runs in this directory.
@@ -119,7 +119,8 @@ pub fn asked(args: &LocalnetArgs, layout: &Layout, progress: &dyn Progress) -> a
     if !args.reset && test_validator::has_agave_ledger(layout) {
         let place = layout.dir.display();
         bail!(
-            "{place} holds an Agave ledger, which Sundog cannot continue; give --reset to replace it, or another --dir"
+            "{place} contains an Agave ledger, which Sundog cannot resume; pass --reset to replace it, or use another \
+             --dir"
         );
     }
     let wallet = wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref())?;
@@ -147,7 +148,7 @@ fn check_genesis(args: &LocalnetArgs, layout: &Layout, notify: &dyn Fn(&str)) ->
     unmet.extend(args.settings.unmet(settings));
     if !unmet.is_empty() {
         notify(&format!(
-            "{} continues as it was made; without effect: {}; give --reset to start over",
+            "{} resumes with its original settings; ignored: {}; pass --reset to start over",
             layout.dir.display(),
             unmet.join(", ")
         ));
@@ -168,14 +169,16 @@ pub fn prepare(
     let place = layout.dir.display();
     match found {
         Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(
-            "{place} has a different genesis ({kept}; the arguments ask for {plan}); leave out these settings to continue it, or give --reset to start over, or another --dir"
+            "{place} has a different genesis ({kept}; the arguments ask for {plan}); omit these settings to resume \
+             it, pass --reset to start over, or use another --dir"
         ),
         Found::Localnet(_) => {
             check_genesis(args, layout, notify)?;
             files::write_json(&layout.plan(), &plan)?;
         }
         Found::Unreadable => bail!(
-            "{place} holds a localnet whose plan.json cannot be read; give --reset to start over, or another --dir"
+            "{place} contains a localnet whose plan.json cannot be read; pass --reset to start over, or use another \
+             --dir"
         ),
         Found::Untried => {
             reset(layout)?;
@@ -355,7 +358,7 @@ mod tests {
         let take = || Claim::take(&layout, &Interrupt::default());
         let claim = take().expect("nobody runs there");
         let requests = control::listen(&layout, control::token(), None).expect("a port");
-        assert!(take().is_err_and(|why| why.to_string().contains("runs in")));
+        assert!(take().is_err_and(|why| why.to_string().contains("running in")));
         // The localnet was killed: nobody answers, but one of its nodes still runs for a moment.
         drop(requests);
         let node = claim.share().expect("a handle");

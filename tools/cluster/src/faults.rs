@@ -29,8 +29,8 @@ impl Localnet<'_> {
                 if links.is_empty() { "no link has faults".into() } else { links.join("\n") }
             }
             Verb::Fault(fault) => fault.sentence(),
-            _ if self.cluster.network.faults.is_empty() => "every node can reach every other again".into(),
-            _ => "every node can reach every other again, and none has a fault".into(),
+            _ if self.cluster.network.faults.is_empty() => "all nodes can reach each other again".into(),
+            _ => "all nodes can reach each other again, and all faults are cleared".into(),
         };
         self.set_network(network).map(|()| message)
     }
@@ -59,12 +59,14 @@ impl Localnet<'_> {
             let (node, other) = (link.from, link.to);
             if self.is_agave(other) {
                 bail!(
-                    "nodes {node} and {other} are both Agave's, and faults can only be set where Sundog runs; name another node"
+                    "nodes {node} and {other} both run Agave, and faults can only be injected on Sundog nodes; choose \
+                     another node"
                 );
             }
             if !order.only_blocks() {
                 bail!(
-                    "node {node} is Agave's, so that what it sends can only be blocked; give --block, or set the fault --one-way from the other node"
+                    "node {node} runs Agave, so its outgoing traffic can only be blocked; pass --block, or set the \
+                     fault --one-way from the other node"
                 );
             }
         }
@@ -76,7 +78,7 @@ impl Localnet<'_> {
         let agave: Vec<usize> = (0..self.running.len()).filter(|node| self.is_agave(*node)).collect();
         match agave.windows(2).find(|pair| network.group_of(pair[0]) != network.group_of(pair[1])) {
             Some(pair) => bail!(
-                "nodes {} and {} are both Agave's, and nobody can keep them apart; put them into one group",
+                "nodes {} and {} both run Agave and cannot be partitioned from each other; put them in the same group",
                 pair[0],
                 pair[1]
             ),
@@ -186,7 +188,7 @@ impl Localnet<'_> {
 
     pub fn needs_faults(&self) -> anyhow::Result<()> {
         if !self.faults {
-            bail!("this localnet runs without fault injection; start it with `sundog localnet --faults`");
+            bail!("fault injection is off on this localnet; start it with `sundog localnet --faults`");
         }
         Ok(())
     }

@@ -34,10 +34,10 @@ const IDENTITY_SOL: u64 = 500;
   sundog keygen id.json && sundog keygen vote.json && sundog keygen faucet.json
   sundog genesis --validator id.json,vote.json,1000 --faucet faucet.json --out genesis.bin
 
-An existing genesis that was made from the same settings is kept, with its hash, since ledgers belong to it. Any other file
-is replaced only with --force.")]
+An existing genesis with the same settings is kept, so its hash stays valid for existing ledgers. Any other file is
+replaced only with --force.")]
 pub struct GenesisArgs {
-    /// A validator: keypair files of its identity and its vote account, and its stake in SOL. Repeat for more.
+    /// A validator: its identity keypair file, its vote account keypair file, and its stake in SOL. Can be repeated.
     #[arg(long = "validator", value_name = "IDENTITY,VOTE,SOL", required = true)]
     validators: Vec<String>,
     /// Keypair file of the faucet.
@@ -46,21 +46,23 @@ pub struct GenesisArgs {
     /// Where to write the genesis.
     #[arg(long, value_name = "FILE", default_value = "genesis.bin")]
     out: PathBuf,
-    /// Replace an existing genesis. Ledgers that belong to the old genesis cannot be used with the new one.
+    /// Replace an existing genesis. Ledgers created from the old genesis cannot be used with the new one.
     #[arg(long)]
     force: bool,
-    /// Length of a slot, milliseconds.
+    /// Slot duration, in milliseconds.
     #[arg(long, default_value_t = 400, value_parser = clap::value_parser!(u64).range(20..=10_000))]
     slot_ms: u64,
     #[arg(long, default_value_t = 8_192, value_parser = epoch_slots)]
     slots_per_epoch: u64,
-    /// What stakers and validators earn at the end of each epoch.
+    /// Inflation, paid to stakers and validators at the end of each epoch.
     #[arg(long, value_enum, default_value_t)]
     inflation: InflationKind,
-    /// A feature gate that is not active at genesis: its address, or its name as in docs/reference/compatibility.md. Repeat for more.
+    /// Deactivate a feature gate at genesis, by address or by its name in chain/runtime/src/genesis/features.rs. Can be
+    /// repeated.
     #[arg(long = "deactivate-feature", value_name = "GATE", value_parser = feature_gate)]
     deactivated: Vec<Address>,
-    /// Hashes in a tick; 0 to hash once and sleep. Default: what takes a leader on this machine 1/50 of a core.
+    /// Hashes per tick; 0 hashes once and sleeps. Default: calibrated so that a leader uses 1/50 of a core on this
+    /// machine.
     #[arg(long)]
     hashes_per_tick: Option<u64>,
     /// Print JSON.
@@ -72,16 +74,16 @@ pub struct GenesisArgs {
     settings: SettingsArgs,
 }
 
-/// How much new SOL a chain pays to those who stake.
+/// How much new SOL a chain pays as staking rewards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum InflationKind {
-    /// Nothing, so that balances change only by transactions.
+    /// No inflation: only transactions change balances.
     #[default]
     None,
-    /// 0.01 % a year.
+    /// 0.01% per year.
     Pico,
-    /// 8 % in the first year, then less, as on the main network.
+    /// 8% in the first year, then decreasing, as on mainnet.
     Full,
 }
 
@@ -104,10 +106,10 @@ const EPOCH_SLOTS_MAX: u64 = 1_000_000;
 pub fn epoch_slots(text: &str) -> Result<u64, String> {
     match text.parse() {
         Ok(slots @ EPOCH_SLOTS_MIN..=EPOCH_SLOTS_MAX) => Ok(slots),
-        Ok(slots @ 0..EPOCH_SLOTS_MIN) => Err(format!(
-            "an epoch of {slots} slots is shorter than the protocol allows; give {EPOCH_SLOTS_MIN} or more"
-        )),
-        Ok(slots) => Err(format!("an epoch of {slots} slots is too long; give {EPOCH_SLOTS_MAX} or less")),
+        Ok(slots @ 0..EPOCH_SLOTS_MIN) => {
+            Err(format!("an epoch of {slots} slots is shorter than the protocol allows; use {EPOCH_SLOTS_MIN} or more"))
+        }
+        Ok(slots) => Err(format!("an epoch of {slots} slots is too long; use {EPOCH_SLOTS_MAX} or fewer")),
         Err(_) => Err("it is not a number of slots".to_owned()),
     }
 }
@@ -121,20 +123,20 @@ pub fn feature_gate(text: &str) -> Result<Address, String> {
         let near = FEATURE_GATES
             .iter()
             .max_by(|a, b| strsim::jaro_winkler(a.name, text).total_cmp(&strsim::jaro_winkler(b.name, text)));
-        format!("`{text}` is no feature gate; is it {}?", near.map_or("none", |gate| gate.name))
+        format!("`{text}` is not a feature gate; did you mean {}?", near.map_or("none", |gate| gate.name))
     })
 }
 
 /// Parses an amount of SOL as people write it: `1000`, `1_000`, `1.5`.
 pub fn lamports(text: &str) -> Result<u64, String> {
-    let wrong = || format!("`{text}` is not an amount of SOL; give a number such as 1000 or 1.5");
+    let wrong = || format!("`{text}` is not an amount of SOL; use a number such as 1000 or 1.5");
     let digits = text.trim().replace('_', "");
     let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
     let number = format!("{whole}{fraction:0<FRACTION_DIGITS$}");
     if whole.is_empty() || fraction.len() > FRACTION_DIGITS || !number.bytes().all(|digit| digit.is_ascii_digit()) {
         return Err(wrong());
     }
-    number.parse().map_err(|_| format!("`{text}` is more SOL than a chain can count; give less than 18000000000"))
+    number.parse().map_err(|_| format!("`{text}` is more SOL than a chain can hold; use less than 18000000000"))
 }
 
 /// A validator of a genesis, with its keys.
@@ -169,12 +171,12 @@ impl GenesisPlan {
 
     /// The same, given the stake account of each vote account.
     pub(crate) fn build_with(&self, stake: impl Fn(&Address) -> Address) -> anyhow::Result<GenesisConfig> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the clock is before 1970")?;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the system clock is set before 1970")?;
         let genesis = self.at(i64::try_from(now.as_secs())?, stake).build()?;
         let bytes = bincode::serialized_size(&genesis)?;
         let max = MAX_GENESIS_BYTES as u64;
         if bytes > max {
-            bail!("the genesis would have {bytes} bytes with these accounts, and {max} are allowed; leave out some");
+            bail!("these accounts would make the genesis {bytes} bytes, and the limit is {max}; remove some");
         }
         Ok(genesis)
     }
@@ -234,7 +236,7 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     let slot = Duration::from_millis(args.slot_ms);
     let hashes_per_tick = match args.hashes_per_tick {
         Some(0) => None,
-        Some(1) => bail!("one hash in a tick cannot keep time; give at least 2, or 0 to pace by sleeping"),
+        Some(1) => bail!("one hash per tick cannot keep time; use at least 2, or 0 to pace by sleeping"),
         Some(hashes) => Some(hashes),
         None => Some(pace::hashes_per_tick(slot / 64)),
     };
@@ -293,21 +295,25 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan) -> anyhow::Result<Option<Genesis
     let out = args.out.display();
     match files::read_genesis(&args.out) {
         Ok(genesis) if plan.made(&genesis, args.hashes_per_tick.is_some()) => {
-            tell(format_args!("{out} was made from the same settings and is kept; --force makes a new one"));
+            tell(format_args!("keeping {out}, which has the same settings; --force creates a new one"));
             Ok(Some(genesis))
         }
         Ok(genesis) => bail!(
-            "{out} already exists and is a different genesis, {}; the ledgers of its chain need it: give another --out, or --force to replace it",
+            "{out} already exists and is a different genesis, {}, which its ledgers depend on; use another --out, or \
+             --force to replace it",
             genesis.hash()
         ),
-        Err(_) => bail!("{out} already exists and is not a genesis; give another --out, or --force to replace it"),
+        Err(_) => bail!("{out} already exists and is not a genesis; use another --out, or --force to replace it"),
     }
 }
 
 fn founder(text: &str) -> anyhow::Result<Founder> {
     let parts: Vec<&str> = text.split(',').map(str::trim).collect();
     let [identity, vote, sol] = parts[..] else {
-        bail!("--validator {text}: give identity file, vote account file and stake in SOL, separated by commas");
+        bail!(
+            "--validator {text}: expected an identity file, a vote account file and a stake in SOL, separated by \
+             commas"
+        );
     };
     let stake = lamports(sol).map_err(|why| anyhow!("--validator {text}: {why}"))?;
     Ok(Founder {
@@ -372,7 +378,7 @@ mod tests {
             assert_eq!(lamports(text), Ok(expected), "{text}");
         }
         for text in ["", ".5x", "x", "-1", "+1", "1e3", "0.0000000001", "1.2.3", "18446744074"] {
-            assert!(lamports(text).is_err_and(|why| why.contains("give")), "{text}");
+            assert!(lamports(text).is_err_and(|why| why.contains("; use ")), "{text}");
         }
     }
 

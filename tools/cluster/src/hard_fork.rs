@@ -36,7 +36,8 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
     while !roots().all(|root| root > before) {
         if started.elapsed() > ROOT_WAIT {
             bail!(
-                "the nodes run, but not all have rooted a block above slot {before} within {} s; `sundog localnet status` and `sundog localnet logs 0` say more",
+                "the nodes are running, but not all rooted a block above slot {before} within {} s; see `sundog \
+                 localnet status` and `sundog localnet logs 0`",
                 ROOT_WAIT.as_secs()
             );
         }
@@ -44,7 +45,7 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
     }
     let root = roots().min().unwrap_or_default();
     say(format_args!(
-        "every node roots blocks again: slot {root}, {:.1} s after the start",
+        "all nodes are rooting blocks again: slot {root}, {:.1} s after the restart",
         started.elapsed().as_secs_f64()
     ));
     Ok(())
@@ -94,7 +95,7 @@ impl Localnet<'_> {
                 self.start(&ran)?;
                 self.spread_addresses()?;
                 self.write_cluster()?;
-                return Err(error.context("nothing was changed, and the nodes run again"));
+                return Err(error.context("nothing was changed, and the nodes are running again"));
             }
         };
         self.agree(slot.get(), hash)?;
@@ -105,7 +106,7 @@ impl Localnet<'_> {
         self.spread_addresses()?;
         let mut message = format!("restarted at slot {slot}: bank hash {hash}, shred version {version}");
         for node in late {
-            message += &format!("; node {node} has no block in that slot and catches up");
+            message += &format!("; node {node} has no block in that slot and will catch up");
         }
         Ok(message)
     }
@@ -134,14 +135,19 @@ impl Localnet<'_> {
         };
         let block = match requested {
             Some(slot) => *possible.iter().find(|block| block.slot == slot).with_context(|| {
-                format!("nodes with {HELD_PERCENT}% of the stake cannot go back to slot {slot}; the newest possible slots are {}", named())
+                format!(
+                    "nodes with {HELD_PERCENT}% of the stake cannot roll back to slot {slot}; the latest possible \
+                     slots are {}",
+                    named()
+                )
             })?,
-            None => newest(&surveys).context("no slot is in the ledgers of nodes with 80% of the stake; give the nodes that lag behind time to catch up")?,
+            None => newest(&surveys)
+                .context("no slot is in the ledgers of 80% of the stake; wait for the lagging nodes to catch up")?,
         };
         let slot = block.slot;
         let held: Vec<usize> =
             nodes.iter().zip(&surveys).filter(|(_, s)| s.holds(block)).map(|(node, _)| *node).collect();
-        let first = held.first().context("no node holds it")?;
+        let first = held.first().context("no node has the restart block")?;
         let mut forks = HardForks::new(&self.plan.hard_forks.iter().map(|slot| Slot::new(*slot)).collect::<Vec<_>>());
         forks.add(slot);
         let hash = ledgers.bank_hash(&self.layout.of_node(*first, "ledger"), &forks, slot)?;

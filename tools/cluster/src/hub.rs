@@ -148,7 +148,7 @@ impl Control for Hub {
     }
 
     fn act(&self, order: &[u8]) -> Outcome {
-        let request = serde_json::from_slice(order).map_err(|error| anyhow::anyhow!("that is no order: {error}"));
+        let request = serde_json::from_slice(order).map_err(|error| anyhow::anyhow!("invalid command: {error}"));
         let done = request.and_then(|request| control::ask(&self.layout, &request));
         Outcome { ok: done.is_ok(), message: self.called.reworded(&done.unwrap_or_else(|error| format!("{error:#}"))) }
     }

@@ -23,7 +23,7 @@ impl Interrupt {
         std::thread::Builder::new().name("signals".into()).spawn(move || {
             signals.wait();
             asked.ask();
-            tell("stopping; press Ctrl-C again to end at once");
+            tell("stopping; press Ctrl-C again to exit immediately");
             signals.wait();
             at_once();
             std::process::exit(ENDED_BY_CTRL_C);

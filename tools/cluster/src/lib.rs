@@ -84,9 +84,9 @@ const LINES_MAX: usize = 10_000;
 #[derive(Args)]
 #[command(version, subcommand_precedence_over_arg = true)]
 #[command(
-    after_help = "A localnet that already exists in DIR continues with the settings and accounts that it was made with. If a node ends by
-itself, the others continue. Scripts for `solana-test-validator` work with this command in its place: it takes the same
-flags, and says which of them have no effect.
+    after_help = "An existing localnet in DIR resumes with its original settings and accounts. If a node exits, the
+others keep running. This command is a drop-in replacement for `solana-test-validator` in scripts: it accepts the same
+flags and reports the ones that have no effect.
 
 Examples:
   sundog localnet
@@ -96,88 +96,89 @@ Examples:
   sundog localnet --wait && npm test; sundog localnet down
   sundog localnet --faults      (then: sundog localnet partition 0,1 2; sundog localnet heal)
   sundog localnet lag 2 20 --for 30s        (from another terminal)
-  sundog localnet --rpc-port 0 --dir OTHER        (a second cluster beside the first)
+  sundog localnet --rpc-port 0 --dir OTHER        (a second cluster alongside the first)
   sundog localnet --reset --bpf-program ADDRESS target/deploy/mine.so --account - state.json
   sundog localnet --validators 4 --agave ~/agave/bin=2        (two validators of each client)"
 )]
 pub struct LocalnetArgs {
-    /// Where the cluster lives. Default: localnet, or test-ledger if this program is called solana-test-validator.
+    /// The localnet's directory. Default: localnet, or test-ledger when invoked as solana-test-validator.
     #[arg(long, short = 'l', visible_alias = "ledger", value_name = "DIR", global = true)]
     dir: Option<PathBuf>,
-    /// How many validators, up to 32. Default: 3.
+    /// Number of validators, up to 32. Default: 3.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=32))]
     validators: Option<u16>,
-    /// Their stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, and 100 for each further one, scaled up
-    /// if the genesis has other stake.
+    /// Validator stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, then 100 for each additional validator,
+    /// scaled up if the genesis has other stake.
     #[arg(long, value_name = "SOL", num_args = 1..)]
     stakes: Option<Vec<String>>,
-    /// Remove what DIR holds of an earlier cluster.
+    /// Delete the existing cluster in DIR and start over.
     #[arg(long, short)]
     reset: bool,
-    /// Port of node 0's JSON-RPC; node i uses this + 10 i. With 0, every port is a free one below those for outgoing
-    /// connections. A node keeps its ports for as long as the localnet runs, and the same DIR gets the same ones again
-    /// unless somebody has taken them.
+    /// JSON-RPC port of node 0; node i uses this port + 10 i. With 0, all ports are picked from the free ones below the
+    /// ephemeral range. A node keeps its ports while the localnet runs, and the same DIR reuses them if they are still
+    /// free.
     #[arg(long, default_value_t = ports::RPC_PORT)]
     rpc_port: u16,
-    /// The address on which every node listens; 0.0.0.0 for all of this machine's. Default: 127.0.0.1.
+    /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
     #[arg(long, value_name = "IP", value_parser = notation::host)]
     bind_address: Option<IpAddr>,
-    /// Length of a slot, milliseconds. Default: 400.
+    /// Slot duration, in milliseconds. Default: 400.
     #[arg(long, value_parser = clap::value_parser!(u64).range(20..=10_000), conflicts_with = "fast")]
     slot_ms: Option<u64>,
-    /// Use slots of 100 ms, so that blocks are finalized within seconds.
+    /// Use 100 ms slots, so that blocks are finalized within seconds.
     #[arg(long)]
     fast: bool,
-    /// Length of a slot in ticks of 6.25 ms: 8 make 50 ms. The shortest slot has 20 ms.
+    /// Slot duration in ticks of 6.25 ms: 8 ticks are 50 ms. The minimum is 20 ms.
     #[arg(long, value_name = "TICKS", value_parser = clap::value_parser!(u64).range(2..=1_600), conflicts_with_all = ["fast", "slot_ms"])]
     ticks_per_slot: Option<u64>,
-    /// Slots in an epoch, 32 or more. A cluster that roots nothing for a whole epoch, or for 128 slots of shorter ones,
-    /// does not know its next leaders and stops, as the reference does. Default: 8,192.
+    /// Slots per epoch, at least 32. As in Agave, a cluster halts when its leader schedule runs out: after a full epoch
+    /// without a new root, or 128 slots if epochs are shorter. Default: 8,192.
     #[arg(long, value_parser = crate::genesis::epoch_slots)]
     slots_per_epoch: Option<u64>,
-    /// What stakers and validators earn at the end of each epoch. Default: none.
+    /// Inflation, paid to stakers and validators at the end of each epoch. Default: none.
     #[arg(long, value_enum)]
     inflation: Option<crate::genesis::InflationKind>,
-    /// A feature gate that is not active at genesis: its address, or its name as in docs/reference/compatibility.md. Repeat for
-    /// more.
+    /// Deactivate a feature gate at genesis, by address or by its name in chain/runtime/src/genesis/features.rs. Can be
+    /// repeated.
     #[arg(long = "deactivate-feature", num_args = 1.., value_name = "GATE", value_parser = crate::genesis::feature_gate)]
     deactivated: Vec<Address>,
-    /// Children of a node in a Turbine tree, for every node of the cluster. Default: the protocol's 200.
+    /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     fanout: Option<u16>,
-    /// Data shreds that each node keeps, an empty block having 64. The oldest blocks go first, but not those of the last
-    /// 512 slots. Without a number: 10,000. Default: the blocks of the last 20,000 slots.
+    /// Number of data shreds that each node keeps; an empty block has 64. The oldest blocks are purged first, and the
+    /// last 512 slots are always kept. With no value: 10,000. Default: keep the last 20,000 slots.
     #[arg(long, value_name = "SHREDS", num_args = 0..=1, default_missing_value = "10000", value_parser = notation::shreds)]
     limit_ledger_size: Option<u64>,
-    /// Run the last N validators with Agave: PATH is its `agave-validator`, or the directory with it. Default for N: 1.
+    /// Run the last N validators with Agave. PATH is the `agave-validator` binary or its directory. N defaults to 1.
     #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
     agave: Option<agave::Agave>,
-    /// Start every node with fault injection, for `partition`, `link`, `lag` and the like. The live view does so by itself.
+    /// Enable fault injection on every node, for `partition`, `link`, `lag` and similar commands. The live view enables
+    /// it automatically.
     #[arg(long)]
     faults: bool,
-    /// Keep each node's inputs for `sundog replay`, up to so many mebibytes from each of its last four starts. Without a
-    /// number: 256.
+    /// Record each node's inputs for `sundog replay`, up to this many MiB for each of its last four runs. With no
+    /// value: 256.
     #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
     record: Option<u32>,
-    /// End after this many seconds, successfully if every node was ready and none ended by itself. Default: run until
-    /// told to end.
+    /// Exit after this many seconds, with success if every node became ready and none exited unexpectedly. Default: run
+    /// until stopped.
     #[arg(long)]
     seconds: Option<u64>,
-    /// Start it in the background and return when all nodes are ready, or fail after this many seconds. If a localnet
-    /// runs in DIR already, wait for that one. `sundog localnet down` ends it.
+    /// Start in the background and return when all nodes are ready, or fail after this many seconds. If a localnet is
+    /// already running in DIR, wait for that one. Stop it with `sundog localnet down`.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60", conflicts_with = "seconds")]
     wait: Option<u64>,
-    /// Somebody waits for this localnet, and reads of it only what is wrong.
+    /// Another process is waiting for this localnet and reads only its warnings and errors.
     #[arg(long, hide = true)]
     awaited: bool,
-    /// Print plain lines instead of the live view, as happens in a pipe, in CI and with TERM=dumb.
+    /// Print plain lines instead of the live view. This is the default in a pipe, in CI and with TERM=dumb.
     #[arg(long)]
     no_tui: bool,
-    /// Print nothing but what is wrong.
+    /// Print only warnings and errors.
     #[arg(long, short)]
     quiet: bool,
-    /// The settings of Solana's tools. They name the wallet that starts with 500,000,000 SOL unless there is a --mint.
-    /// Default: ~/.config/solana/cli/config.yml, or else the wallet ~/.config/solana/id.json.
+    /// The Solana CLI config file. Its wallet starts with 500,000,000 SOL unless --mint is set. Default:
+    /// ~/.config/solana/cli/config.yml, falling back to the wallet ~/.config/solana/id.json.
     #[arg(long = "config", short = 'C', value_name = "FILE")]
     solana_settings: Option<PathBuf>,
     #[command(flatten)]
@@ -197,16 +198,16 @@ pub struct LocalnetArgs {
 enum Verb {
     /// Show whether the cluster is healthy, degraded or halted, and each node's slots, peers, memory, CPU and disk.
     Status(status::StatusArgs),
-    /// Print the link to the page that shows the cluster, with the token for its buttons. On a terminal, open it too.
+    /// Print the dashboard URL, including the token that enables its controls. In a terminal, also open it.
     Page,
-    /// Write the last minutes into one file that a browser opens from disk.
+    /// Save the last few minutes as a standalone dashboard file that opens in a browser.
     Record(page::RecordArgs),
     /// Print a node's log.
     Logs {
         /// Which node: 2 or node-2.
         #[arg(value_parser = sundog_faults::notation::node)]
         node: usize,
-        /// How many of its last lines to print.
+        /// Number of lines to print from the end of the log.
         #[arg(long, short = 'n', default_value_t = 40)]
         lines: usize,
     },

@@ -10,16 +10,16 @@ use sundog_terminal::invocation::quoted;
 /// Where a localnet usually keeps its files.
 pub const USUAL_DIR: &str = "localnet";
 
-/// The node to look at.
+/// The node to inspect.
 #[derive(Args)]
 pub struct Member {
-    /// The localnet's directory. Its cluster.json also names the other nodes.
+    /// The localnet's directory. Its cluster.json also provides the names of the other nodes.
     #[arg(long, value_name = "DIR", default_value = USUAL_DIR)]
     dir: PathBuf,
-    /// The node of the localnet, by name or number.
+    /// The localnet node, by name or number.
     #[arg(long, value_name = "NODE", default_value = "node-0")]
     node: String,
-    /// Ask the node that serves JSON-RPC at this URL; for shreds, its metrics.
+    /// Query the node at this JSON-RPC URL; for `shreds`, use its metrics URL.
     #[arg(long, value_name = "URL", conflicts_with = "node")]
     url: Option<String>,
     /// Read the ledger directory of a stopped node.
@@ -52,7 +52,7 @@ impl Member {
         let Self { dir, node, .. } = self;
         let (dir, name) = (dir.display(), if node.parse::<usize>().is_ok() { "node-" } else { "" });
         anyhow!(
-            "no localnet runs in {dir}; start one, name its --dir, or read a stopped node with --ledger \
+            "no localnet is running in {dir}; start one, pass its --dir, or read a stopped node with --ledger \
              {dir}/{name}{node}/ledger"
         )
     }
@@ -74,7 +74,7 @@ pub fn awake<'a>(cluster: &'a Cluster, dir: &Path, node: &str) -> anyhow::Result
     if found.pid.is_none() {
         let ledger = dir.join(&found.ledger);
         bail!(
-            "{} is not running; start it again with `sundog localnet restart {at}{}`, or read what it left with --ledger {}",
+            "{} is not running; start it with `sundog localnet restart {at}{}`, or read its ledger with --ledger {}",
             found.name,
             dir_flag(dir),
             ledger.display()
@@ -97,7 +97,7 @@ pub fn awake_at(cluster: &Cluster, dir: &Path, url: &str) -> anyhow::Result<()> 
 fn is_awake(cluster: &Cluster, dir: &Path, at: usize) -> anyhow::Result<()> {
     if cluster.network.paused.contains(&at) {
         let name = &cluster.nodes[at].name;
-        bail!("{name} is paused and cannot answer; wake it with `sundog localnet resume {at}{}`", dir_flag(dir));
+        bail!("{name} is paused and cannot respond; resume it with `sundog localnet resume {at}{}`", dir_flag(dir));
     }
     Ok(())
 }
@@ -142,7 +142,7 @@ pub mod tests {
             "{stopped}"
         );
         assert!(stopped.contains("`sundog localnet restart 3 --dir here`"), "{stopped}");
-        let paused = "node-2 is paused and cannot answer; wake it with `sundog localnet resume 2`";
+        let paused = "node-2 is paused and cannot respond; resume it with `sundog localnet resume 2`";
         assert_eq!(refused(USUAL_DIR, "2"), paused);
         let at = |url: &str| awake_at(&cluster(), Path::new("here"), url).map_err(|error| error.to_string());
         let there = paused.replace("resume 2", "resume 2 --dir here");

@@ -21,13 +21,13 @@ const ROUNDS: usize = 4;
   sundog monitor --dir OTHER
   sundog monitor http://10.0.0.5:8899")]
 pub struct MonitorArgs {
-    /// The JSON-RPC of any Solana node, or the page of a Sundog node or localnet. Default: the localnet in DIR, or else
-    /// the node at 127.0.0.1:8899.
+    /// The JSON-RPC URL of any Solana node, or the dashboard URL of a Sundog node or localnet. Default: the localnet in
+    /// DIR, or else the node at 127.0.0.1:8899.
     url: Option<String>,
     /// The directory of a localnet. Default: localnet.
     #[arg(long, value_name = "DIR", conflicts_with = "url")]
     dir: Option<PathBuf>,
-    /// Print the view once, as happens without a terminal.
+    /// Print the view once and exit. This is the default without a terminal.
     #[arg(long)]
     no_tui: bool,
 }
@@ -70,6 +70,6 @@ fn at(address: &str) -> anyhow::Result<Source> {
     Remote::new(&url)
         .notes()
         .or(Err(error))
-        .context("give the URL of a node's JSON-RPC, such as http://127.0.0.1:8899")?;
+        .context("expected a node's JSON-RPC URL, such as http://127.0.0.1:8899")?;
     Ok(Source::Page(Remote::new(&url)))
 }

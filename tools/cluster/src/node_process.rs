@@ -36,7 +36,7 @@ impl NodeProcess {
         // A terminal sends Ctrl-C to a whole process group. The nodes are in groups of their own, so that their
         // localnet ends them in order, and a node that ended without being asked to is known to have failed.
         std::os::unix::process::CommandExt::process_group(command, 0);
-        let file = File::options().create(true).append(true).open(log).context("the log cannot be opened")?;
+        let file = File::options().create(true).append(true).open(log).context("cannot open the log")?;
         let log_from = file.metadata().map_or(0, |meta| meta.len());
         // A node prints nothing, so its standard output can be used just to hold the share.
         let child = command.stdin(Stdio::piped()).stdout(share).stderr(file).spawn();
@@ -113,7 +113,7 @@ fn why(last: &str, status: &str) -> String {
     let tells = |line: &&str| line.starts_with("error: ") || line.contains(" panicked at ");
     match last.lines().rev().find(tells) {
         Some(line) => format!("{} ({status})", line.trim_start_matches("error: ")),
-        None => format!("{status}, and its log gives no cause; was it killed, or is the disk full?"),
+        None => format!("{status}, and its log shows no cause; was it killed, or is the disk full?"),
     }
 }
 
@@ -134,7 +134,7 @@ mod tests {
         let why = |life_from| why(&last_of(&log, life_from).expect("read"), "exit status: 1");
         assert_eq!(why(16), "no space (exit status: 1)");
         assert_eq!(why(1_000), "no space (exit status: 1)", "it was put aside since");
-        assert_eq!(why(39), "exit status: 1, and its log gives no cause; was it killed, or is the disk full?");
+        assert_eq!(why(39), "exit status: 1, and its log shows no cause; was it killed, or is the disk full?");
         let long = "slot\n".repeat(100_000) + "thread 'node' panicked at a.rs:1\n";
         std::fs::write(&log, long).expect("written");
         assert!(why(0).starts_with("thread 'node' panicked at a.rs:1"));

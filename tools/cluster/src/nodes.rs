@@ -91,7 +91,7 @@ impl<'a> Localnet<'a> {
         let genesis = files::read_genesis(&layout.genesis())?;
         let genesis_hash = genesis.hash().to_string();
         let cluster = Cluster { genesis_hash, faucet: "faucet.json".into(), ..Cluster::default() };
-        let program = std::env::current_exe().context("the program's own file")?;
+        let program = std::env::current_exe().context("cannot locate this executable")?;
         let ((running, news, timers, record_mib), interrupt) = (Default::default(), interrupt.clone());
         let (wait, order, faults, bind) = (None, 0, false, None);
         let mut localnet = Self {
@@ -182,7 +182,7 @@ impl<'a> Localnet<'a> {
             }
             self.check(node)?;
             if self.interrupt.is_asked() {
-                bail!("node {node} was interrupted while it started");
+                bail!("node {node} was interrupted during startup");
             }
             if Instant::now() > deadline {
                 let seconds = BIND_WAIT.as_secs();
@@ -294,7 +294,7 @@ impl<'a> Localnet<'a> {
         self.mark_ended(node, why.clone());
         self.running[node].failed = true;
         let log = self.layout.of_node(node, "validator.log");
-        let message = format!("node {node} has ended by itself: {why}; its log is {}", log.display());
+        let message = format!("node {node} exited unexpectedly: {why}; its log is {}", log.display());
         self.news.push(format!("{message}; `sundog localnet restart {node}` brings it back"));
         bail!(message);
     }

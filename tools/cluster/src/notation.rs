@@ -7,14 +7,17 @@ use std::net::{IpAddr, Ipv4Addr};
 pub fn host(text: &str) -> Result<IpAddr, String> {
     match text.trim() {
         "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
-        other => other.parse().map_err(|_| "it is not an IP address; give one such as 127.0.0.1 or 0.0.0.0".into()),
+        other => other.parse().map_err(|_| "it is not an IP address; use one such as 127.0.0.1 or 0.0.0.0".into()),
     }
 }
 
 /// A number of shreds, also as `10_000`.
 pub fn shreds(text: &str) -> Result<u64, String> {
     let number = text.trim().replace('_', "").parse();
-    number.map_err(|_| "it is not a number of shreds; give one such as 10000, or none for that".to_owned())
+    number.map_err(|_| {
+        "it is not a number of shreds; use a number such as 10000, which is also the default if you omit the value"
+            .to_owned()
+    })
 }
 
 /// Stakes in SOL: `1000,600`, with or without spaces, also as `1_000` or `1000 SOL`.
@@ -29,13 +32,15 @@ fn stake(text: &str) -> Result<u64, String> {
     let lamports = lamports(text)?;
     if lamports == 0 {
         return Err(
-            "every validator needs at least 1 SOL; `sundog localnet add` adds a node without stake. Thousands are written 1000 or 1_000"
+            "every validator needs at least 1 SOL; `sundog localnet add` adds an unstaked node. Write thousands as \
+             1000 or 1_000"
                 .to_owned(),
         );
     }
     if !lamports.is_multiple_of(LAMPORTS_PER_SOL) {
         return Err(format!(
-            "`{text}` is not a whole number of SOL, as the stakes of a localnet must be; only their ratio matters: 3,2 does what 1.5,1 would"
+            "`{text}` is not a whole number of SOL, which localnet stakes must be; only the ratio matters, so use 3,2 \
+             instead of 1.5,1"
         ));
     }
     Ok(lamports / LAMPORTS_PER_SOL)
@@ -55,8 +60,8 @@ mod tests {
             assert_eq!(stakes(&words(text)), Ok(vec![1_000, 600]), "{text}");
         }
         for (text, says) in [
-            ("1.5,1", "3,2 does what 1.5,1 would"),
-            ("1,000", "Thousands are written 1000 or 1_000"),
+            ("1.5,1", "use 3,2 instead of 1.5,1"),
+            ("1,000", "Write thousands as 1000 or 1_000"),
             ("0", "`sundog localnet add`"),
             ("much", "`much` is not an amount of SOL"),
             ("-5", "`-5` is not an amount of SOL"),

@@ -16,33 +16,36 @@ impl Localnet<'_> {
         // Nothing is done that could not be ended.
         self.timers.clone().set(verb, time)?;
         let done = match verb {
-            Verb::Partition(_) | Verb::Fault(_) => self.set_fault(verb)? + "; `sundog localnet heal` ends it",
+            Verb::Partition(_) | Verb::Fault(_) => self.set_fault(verb)? + "; `sundog localnet heal` clears it",
             Verb::Link(_) | Verb::Heal => self.set_fault(verb)?,
             Verb::Act(node, act) => self.act(*node, *act)?,
             Verb::Add => self.add()?,
             Verb::HardFork(slot) => {
-                self.needs_own_nodes("it cannot go back to the slot of a restart")?;
+                self.needs_own_nodes("it cannot roll back to the restart slot")?;
                 self.hard_fork(ledgers, *slot)?
             }
         };
         self.timers.set(verb, time.map(|time| unix_ms() + time))?;
         self.list_timers();
         Ok(span
-            .map(|span| format!("{}; it is undone in {span}", done.split("; `").next().unwrap_or_default()))
+            .map(|span| format!("{}; it will be undone in {span}", done.split("; `").next().unwrap_or_default()))
             .unwrap_or(done))
     }
 
     fn can_do(&self, verb: &Verb) -> anyhow::Result<()> {
         ensure!(
             !verb.is_simulated(),
-            "only the simulator can do `{verb}`; put it into a file for `sundog scenario run`"
+            "only the simulator supports `{verb}`; put it in a file for `sundog scenario run`"
         );
         if let Verb::Fault(NodeFault { node, .. }) | Verb::Act(node, Act::Lose { .. }) = verb {
             self.needs_faults().and(self.exists(*node))?;
-            ensure!(!self.is_agave(*node), "node {node} is Agave's, which has no such fault; name another node");
+            ensure!(
+                !self.is_agave(*node),
+                "node {node} runs Agave, which does not support this fault; choose another node"
+            );
         }
         match verb.needs_down().filter(|node| self.running[*node].process.is_some()) {
-            Some(node) => bail!("node {node} must be down for that; `sundog localnet stop {node}` stops it"),
+            Some(node) => bail!("node {node} must be down first; `sundog localnet stop {node}` stops it"),
             None => Ok(()),
         }
     }
@@ -53,11 +56,11 @@ impl Localnet<'_> {
             Act::Kill | Act::PowerCut { .. } | Act::Stop => {
                 self.end(node, act != Act::Stop)?;
                 let ended = if act == Act::Stop { "stopped" } else { "killed" };
-                Ok(format!("node {node} is {ended}; `sundog localnet restart {node}` brings it back"))
+                Ok(format!("node {node} was {ended}; `sundog localnet restart {node}` brings it back"))
             }
             Act::Restart { vote_without_tower } => {
                 self.running[node].votes_without_tower = vote_without_tower;
-                self.restart(node).map(|()| format!("node {node} is started; it catches up by itself"))
+                self.restart(node).map(|()| format!("node {node} has started and will catch up"))
             }
             Act::Pause | Act::Resume => self.halt(node, act == Act::Pause),
             Act::Lose { what } => self.lose(node, what),
@@ -81,7 +84,7 @@ impl Localnet<'_> {
         files::write_keypair(&self.layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
         self.adopt(0)?;
         self.restart(node)?;
-        Ok(format!("node {node} is added without stake; its RPC is {}", self.cluster.nodes[node].rpc))
+        Ok(format!("node {node} was added as an unstaked node; its RPC is {}", self.cluster.nodes[node].rpc))
     }
 
     /// Ends what a verb has begun, as far as it still lasts.
@@ -95,7 +98,7 @@ impl Localnet<'_> {
             network.undo(verb, self.running.len());
             self.set_network(network)?;
         }
-        Ok(format!("`{verb}` is undone"))
+        Ok(format!("`{verb}` was undone"))
     }
 
     /// Undoes the verbs whose time is over.

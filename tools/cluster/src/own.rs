@@ -31,7 +31,7 @@ impl OwnLocalnet {
         let layout =
             Layout::new(directory.or(temporary.as_ref().map(tempfile::TempDir::path)).expect("one of the two"));
         if super::control::answers(&layout) {
-            bail!("a localnet runs in {}; name another directory", layout.dir.display());
+            bail!("a localnet is already running in {}; use another directory", layout.dir.display());
         }
         Ok(Self { layout, rpc_port: 0, child: None, watchdog: None, _temporary: temporary })
     }
@@ -52,11 +52,11 @@ impl OwnLocalnet {
                 }
             }
             if let Some(status) = child.try_wait()? {
-                bail!("the localnet ended before it was ready ({status}); what it says is above");
+                bail!("the localnet exited before it was ready ({status}); see its output above");
             }
             std::thread::sleep(Duration::from_millis(50));
         }
-        bail!("the localnet was not ready within {} s; is the machine busy with something else?", START_WAIT.as_secs())
+        bail!("the localnet was not ready within {} s; is the machine overloaded?", START_WAIT.as_secs())
     }
 
     /// Stops it. Its directory stays.

@@ -23,7 +23,7 @@ pub(crate) struct RecordArgs {
     /// The file to write.
     #[arg(default_value = "localnet.html")]
     file: PathBuf,
-    /// Go on recording for so long, or until Ctrl-C or the end of the localnet.
+    /// Keep recording for this many seconds, or until Ctrl-C or the localnet stops.
     #[arg(long, default_value_t = 0)]
     seconds: u32,
 }
@@ -33,7 +33,7 @@ pub(crate) fn open(layout: &Layout) -> anyhow::Result<()> {
     let link = control::page(layout)?.link();
     say(&link);
     if live::is_possible() && !live::open(&link) {
-        tell("no browser was found; open the link yourself");
+        tell("no browser was found; open the link manually");
     }
     Ok(())
 }
@@ -68,7 +68,7 @@ pub(crate) fn gather(
         }
         batch = remote
             .notes()
-            .inspect_err(|error| tell(format_args!("the recording ends here: {error}")))
+            .inspect_err(|error| tell(format_args!("the recording stopped early: {error}")))
             .unwrap_or_default();
     }
     journal.about.title = format!("recording of the {}", journal.about.title);
@@ -85,5 +85,5 @@ pub fn write_replay(file: &Path, recording: &Recording) -> anyhow::Result<()> {
 }
 
 fn unwritable(file: &Path) -> String {
-    format!("{} cannot be written; name a file in a directory that you may write to", file.display())
+    format!("cannot write {}; choose a file in a writable directory", file.display())
 }

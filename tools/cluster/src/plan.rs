@@ -66,7 +66,7 @@ impl fmt::Display for Plan {
         }
         match self.deactivated.as_slice() {
             [] => Ok(()),
-            gates => write!(f, ", without the gates {}", gates.join(", ")),
+            gates => write!(f, ", deactivated feature gates {}", gates.join(", ")),
         }
     }
 }
@@ -81,18 +81,18 @@ impl Plan {
         let stakes = match (given, args.validators) {
             (Some(stakes), Some(count)) if stakes.len() != usize::from(count) => {
                 bail!(
-                    "--validators {count} and --stakes with {} values contradict each other; give one of them",
+                    "--validators {count} conflicts with the {} values of --stakes; pass only one of the two",
                     stakes.len()
                 );
             }
-            (Some(stakes), _) if stakes.is_empty() => bail!("--stakes is empty; give some, such as 1000,600,400"),
+            (Some(stakes), _) if stakes.is_empty() => bail!("--stakes is empty; pass a list such as 1000,600,400"),
             (Some(stakes), _) => stakes,
             (None, Some(count)) => (0..usize::from(count)).map(default_stake).collect(),
             (None, None) => kept.map_or_else(|| STAKES[..3].to_vec(), |kept| kept.stakes.clone()),
         };
         let agave = args.agave.clone().or_else(|| kept.and_then(|kept| kept.agave.clone()));
         if let Some(Agave { nodes, .. }) = agave.as_ref().filter(|agave| agave.nodes > stakes.len()) {
-            bail!("--agave names {nodes} nodes, and there are {}; give more --validators", stakes.len());
+            bail!("--agave asks for {nodes} nodes, but the localnet has {}; increase --validators", stakes.len());
         }
         // A slot has 64 ticks whatever its length, so that only its length depends on how many were asked for.
         let ticks = args.ticks_per_slot.map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));
@@ -222,7 +222,7 @@ pub mod tests {
         assert_eq!((usual.limit_ledger_size, usual.slot_ms), (Some(10_000), 100));
         assert!(usual.has_genesis_of(&plan(&["--fast"], None)), "the genesis does not depend on it");
         let refused = parsed(&["--limit-ledger-size", "10GB"]).err();
-        assert!(refused.as_ref().is_some_and(|why| why.contains("give one such as 10000")), "{refused:?}");
+        assert!(refused.as_ref().is_some_and(|why| why.contains("use a number such as 10000")), "{refused:?}");
     }
 
     #[test]
@@ -236,8 +236,8 @@ pub mod tests {
         let paid = plan(&["--inflation", "full"], None);
         assert!(!paid.has_genesis_of(&plan(&[], None)) && paid.has_genesis_of(&plan(&[], Some(&paid))));
         let refused = parsed(&["--deactivate-feature", "raise_account_limit"]).err();
-        assert!(refused.is_some_and(|why| why.contains("is it raise_account_cu_limit?")));
-        for (given, says) in [("31", "give 32 or more"), ("1000001", "give 1000000 or less"), ("x", "not a number")] {
+        assert!(refused.is_some_and(|why| why.contains("did you mean raise_account_cu_limit?")));
+        for (given, says) in [("31", "use 32 or more"), ("1000001", "use 1000000 or fewer"), ("x", "not a number")] {
             let refused = parsed(&["--slots-per-epoch", given]).err();
             assert!(refused.as_ref().is_some_and(|why| why.contains(says)), "{given}: {refused:?}");
         }

@@ -67,7 +67,7 @@ impl Ports {
         let offset = u16::try_from(node).ok().and_then(|n| n.checked_mul(PORTS_PER_NODE)).context("too many nodes")?;
         let above = |base: u16, by: u16| {
             let port = base.checked_add(offset).and_then(|port| port.checked_add(by));
-            port.context("the RPC ports exceed 65535; give a lower --rpc-port")
+            port.context("the RPC ports exceed 65535; use a lower --rpc-port")
         };
         let mut ports = Vec::with_capacity(BETWEEN_NODES.len() + TO_CLIENTS.len());
         for (place, flag) in (0..).zip(BETWEEN_NODES) {
@@ -84,7 +84,9 @@ impl Ports {
     /// Opens the port of the page, always on loopback. If the usual one is taken, any will do.
     pub fn page(&self) -> anyhow::Result<TcpListener> {
         let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-        bind(if self.rpc == RPC_PORT { PAGE_PORT } else { 0 }).or_else(|_| bind(0)).context("no port for the page")
+        bind(if self.rpc == RPC_PORT { PAGE_PORT } else { 0 })
+            .or_else(|_| bind(0))
+            .context("no free port for the dashboard")
     }
 
     /// The port on which a node gossips.
@@ -209,6 +211,6 @@ mod tests {
         let mut ports = ports_of(65_530);
         ports.of(0).expect("65530 to 65534");
         let error = ports.of(1).expect_err("65540").to_string();
-        assert!(error.contains("give a lower --rpc-port"), "{error}");
+        assert!(error.contains("use a lower --rpc-port"), "{error}");
     }
 }

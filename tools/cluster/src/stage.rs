@@ -63,7 +63,7 @@ impl LocalStage {
     }
 
     fn read_cluster(&mut self) -> anyhow::Result<()> {
-        anyhow::ensure!(!self.interrupt.is_asked(), "it was interrupted");
+        anyhow::ensure!(!self.interrupt.is_asked(), "the run was interrupted");
         self.cluster = Cluster::read(&self.localnet.layout.cluster())?;
         let new = self.cluster.nodes.iter().skip(self.nodes.len());
         self.nodes.extend(new.map(|node| (Client::new(&node.rpc), Remote::new(&node.metrics))));
@@ -82,7 +82,7 @@ impl LocalStage {
 
     fn call(&mut self, node: usize, method: &str, params: &Value) -> Result<Value, Refusal> {
         if self.cluster.awake(node).is_none() {
-            refuse!("node-{node} does not run");
+            refuse!("node-{node} is not running");
         }
         let began = Instant::now();
         let answer = self.nodes[node].0.call(method, params);

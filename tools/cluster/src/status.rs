@@ -94,7 +94,7 @@ pub struct StatusArgs {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// How long to measure processor and disk use, seconds.
+    /// How long to sample CPU and disk usage, in seconds.
     #[arg(long, default_value_t = 3)]
     measure: u64,
 }
@@ -134,7 +134,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
         }
         match diagnosis {
             Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),
-            None => say("the cluster's state is unknown: the localnet process gave no diagnosis"),
+            None => say("the cluster's state is unknown: the localnet process returned no diagnosis"),
         }
     }
     Ok(())
@@ -205,17 +205,20 @@ impl NodeStatus {
     fn more(&self) -> Vec<String> {
         let name = &self.name;
         let condition = match &self.catching_up {
-            Some(progress @ CatchingUp::Fetches { .. }) => Some(format!("{name} catches up: {progress}")),
+            Some(progress @ CatchingUp::Fetches { .. }) => Some(format!("{name} is catching up: {progress}")),
             Some(stranded @ CatchingUp::Stranded { .. }) => Some(format!("{name} cannot catch up: {stranded}")),
             None if self.is_halted() => None,
             None => self.health.contains(' ').then(|| format!("{name}: {}", self.health)),
         };
         let parted = self.parted_at.map(|slot| {
-            format!("{name} has another state than most of the stake since slot {slot}: another version of the block, or another result")
+            format!(
+                "{name} has diverged from the stake majority since slot {slot}: a duplicate block, or a different \
+                 execution result"
+            )
         });
         let disk = self
             .disk_slowest_ms
-            .map(|ms| format!("{name} has a slow disk: it took {:.1} s within the last minute", ms as f64 / 1_000.0));
+            .map(|ms| format!("{name} has a slow disk: a write took {:.1} s in the last minute", ms as f64 / 1_000.0));
         let ended = self
             .ended
             .as_ref()
@@ -343,8 +346,8 @@ node-0   1000  ok               54321      54320      54289      2       104.2  
 node-1   1000  catching up      54321      54320      54289      2       104.2   12.0      33.0      0.0
 node-2   1000  stranded         54321      54320      54289      2       104.2   12.0      33.0      0.0
 node-3   1000  behind               -      54320      54289      2       104.2   12.0      33.0      0.0
-node-0 has another state than most of the stake since slot 118: another version of the block, or another result
-node-1 catches up: 1200 slots to go, 52.5 slots/s, 22 s left
+node-0 has diverged from the stake majority since slot 118: a duplicate block, or a different execution result
+node-1 is catching up: 1200 slots to go, 52.5 slots/s, 22 s left
 node-2 cannot catch up: no peer has blocks before slot 900; its log says what to do
 node-3: Node is behind by 42 slots
 partitioned: 0,1 | 2,3";

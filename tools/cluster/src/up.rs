@@ -41,7 +41,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let mut ports = Ports::new(args.rpc_port, &layout.dir);
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
     for gate in args.deactivated.iter().filter(|id| !FEATURE_GATES.iter().any(|gate| gate.id == **id)) {
-        tell(format_args!("--deactivate-feature {gate} has no effect: this version has no such gate"));
+        tell(format_args!("--deactivate-feature {gate} has no effect: this version has no such feature gate"));
     }
     // Wrong arguments are reported before anything is changed.
     let (asked, brought) = directory::asked(args, layout, &Console { quiet, interrupt: interrupt.clone() })?;
@@ -107,7 +107,7 @@ impl Session<'_> {
             Ok(()) if over.is_asked() => {}
             Ok(()) => interrupt.ask(),
             Err(error) => {
-                tell(format_args!("the live view failed ({error}); the localnet goes on, and Ctrl-C stops it"))
+                tell(format_args!("the live view failed ({error}); the localnet is still running, and Ctrl-C stops it"))
             }
         };
         let ran = std::thread::scope(|scope| {
@@ -118,7 +118,7 @@ impl Session<'_> {
         });
         // The events have gone with the view.
         for node in localnet.failed().into_iter().map(|node| &localnet.cluster.nodes[node]) {
-            tell(format_args!("{} has ended by itself: {}", node.name, node.ended.as_deref().unwrap_or_default()));
+            tell(format_args!("{} exited unexpectedly: {}", node.name, node.ended.as_deref().unwrap_or_default()));
         }
         ran
     }
@@ -134,7 +134,8 @@ impl Session<'_> {
             }
             if self.terminal.closed() {
                 tell(
-                    "nobody reads the output any more, so the localnet ends; redirect it to a file to keep the localnet running",
+                    "the output was closed, so the localnet is stopping; redirect it to a file to keep the localnet \
+                     running",
                 );
                 return Ok(());
             }
@@ -150,7 +151,7 @@ impl Session<'_> {
                 }
                 Ok(asked) => self.serve(asked, localnet),
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => bail!("the control connection ended"),
+                Err(RecvTimeoutError::Disconnected) => bail!("the control connection closed"),
             }
             self.look_after(localnet)?;
             self.hub.show(&localnet.cluster)?;
@@ -200,11 +201,12 @@ impl Session<'_> {
         }
         news.iter().for_each(|line| self.terminal.warn(line));
         if localnet.failed().len() == localnet.running.len() && localnet.cluster.network.faults.is_empty() {
-            bail!("all nodes have ended by themselves; `sundog localnet` starts them again once the causes are fixed");
+            bail!("all nodes exited unexpectedly; fix the causes, then run `sundog localnet` again");
         }
         if localnet.running.iter().all(|running| running.process.is_none()) {
             self.terminal.warn(
-                "no node is running any more; `sundog localnet restart 0` starts one, `sundog localnet down` ends it",
+                "no nodes are running; `sundog localnet restart 0` starts one, and `sundog localnet down` stops the \
+                 localnet",
             );
         }
         Ok(())
@@ -213,13 +215,11 @@ impl Session<'_> {
     /// The result of a localnet that was to run for a limited time.
     fn verdict(&self, localnet: &Localnet<'_>) -> anyhow::Result<()> {
         if !self.watch.ready {
-            bail!(
-                "the localnet was not ready within the seconds given; give more --seconds, or see `sundog localnet logs 0`"
-            );
+            bail!("the localnet was not ready in time; increase --seconds, or see `sundog localnet logs 0`");
         }
         match localnet.failed()[..] {
             [] => Ok(()),
-            [node, ..] => bail!("node {node} ended by itself; see `sundog localnet logs {node}`"),
+            [node, ..] => bail!("node {node} exited unexpectedly; see `sundog localnet logs {node}`"),
         }
     }
 }

@@ -39,11 +39,11 @@ pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocati
             if let Some(degraded) = diagnosis::fetch(layout).filter(|found| found.state != Condition::Healthy) {
                 terminal.warn(&degraded.to_string());
             }
-            terminal.say("it ran already, and keeps its own settings and accounts; `sundog localnet down` ends it");
+            terminal.say("it was already running and keeps its settings and accounts; `sundog localnet down` stops it");
         }
         (Ok(()), Some(background)) => {
             background.said().lines().for_each(|line| terminal.warn(line));
-            terminal.say("it runs in the background; `sundog localnet down` ends it");
+            terminal.say("it is running in the background; `sundog localnet down` stops it");
         }
         (Err(why), None) => return Err(why),
         (Err(why), Some(background)) => {
@@ -78,7 +78,7 @@ fn until_ready(
             if background.is_some()
                 && let Some((node, why)) = nodes.find_map(|node| Some((&node.name, node.ended.as_ref()?)))
             {
-                bail!("{node} has ended by itself: {why}");
+                bail!("{node} exited unexpectedly: {why}");
             }
             if watch.is_none() {
                 watch = Some(Watch::of(layout, started)?);
@@ -93,10 +93,10 @@ fn until_ready(
     }
     let why = match halt(layout) {
         Some(halt) if background.is_some() => {
-            format!("{halt:#}\nit was stopped again; start it without --wait to fix it")
+            format!("{halt:#}\nthe localnet was stopped; start it without --wait to fix it")
         }
         Some(halt) => format!("{halt:#}"),
-        None => "`sundog localnet logs 0` may tell why".to_owned(),
+        None => "`sundog localnet logs 0` may show why".to_owned(),
     };
     bail!("the localnet was not ready after {seconds} s; {why}")
 }
@@ -120,7 +120,7 @@ impl<'a> Background<'a> {
         // A localnet that was killed has left its own.
         directory::forget(layout);
         let log = File::create(layout.log()).with_context(|| format!("{}", layout.log().display()))?;
-        let mut command = Command::new(env::current_exe().context("the program's own file")?);
+        let mut command = Command::new(env::current_exe().context("cannot locate this executable")?);
         command.args(env::args_os().skip(1)).arg("--awaited");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         // The name that the program was called by selects its defaults.
@@ -129,7 +129,7 @@ impl<'a> Background<'a> {
         // Ctrl-C in this terminal is not meant for it.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        Ok(Self { child: command.spawn().context("the program cannot be started")?, layout, continues })
+        Ok(Self { child: command.spawn().context("cannot start the localnet process")?, layout, continues })
     }
 
     /// What it has said to be wrong.
@@ -146,7 +146,7 @@ impl<'a> Background<'a> {
         let _ = fs::remove_dir(&self.layout.dir);
         let why = said.trim_end().trim_start_matches("error: ");
         if why.is_empty() {
-            bail!("the localnet has ended: {status}");
+            bail!("the localnet exited: {status}");
         }
         bail!("{why}")
     }

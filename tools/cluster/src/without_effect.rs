@@ -15,15 +15,15 @@ const fn flag(name: &'static str, values: (usize, usize), why: &'static str) -> 
     Flag { name, other: "", values, why }
 }
 
-const AIRDROPS: &str = "airdrops come over JSON-RPC from every node, up to 1,000,000 SOL at a time";
-const PORTS: &str = "every node has ports of its own, which cluster.json lists; with --rpc-port 0 all are free ones";
-const BIGTABLE: &str = "the blocks are in the nodes' own ledgers";
-const SUBSCRIPTIONS: &str = "docs/reference/compatibility.md says which subscriptions there are, and their limits";
-const RULES: &str = "all nodes keep to the rules of the protocol, or they would disagree";
+const AIRDROPS: &str = "every node serves airdrops over JSON-RPC, up to 1,000,000 SOL at a time";
+const PORTS: &str = "each node has its own ports, listed in cluster.json; --rpc-port 0 picks free ones";
+const BIGTABLE: &str = "each node stores blocks in its own ledger";
+const SUBSCRIPTIONS: &str = "docs/reference/compatibility.md lists the subscriptions and their limits";
+const RULES: &str = "all nodes must follow the protocol's rules, or they would diverge";
 
 /// All of them.
 const FLAGS: &[Flag] = &[
-    flag("account-index", (1, 99), "accounts are found by program, owner and mint without an index"),
+    flag("account-index", (1, 99), "lookups by program, owner and mint work without an index"),
     flag("advertised-ip", (1, 1), PORTS),
     flag("dynamic-port-range", (1, 1), PORTS),
     flag("enable-bigtable-ledger-upload", (0, 0), BIGTABLE),
@@ -37,13 +37,13 @@ const FLAGS: &[Flag] = &[
         ..flag(
             "geyser-plugin-config",
             (1, 99),
-            "there are no Geyser plugins; each node serves Yellowstone gRPC, node 0 on 8903",
+            "Geyser plugins are not supported; each node serves Yellowstone gRPC, node 0 on 8903",
         )
     },
-    flag("gossip-host", (1, 1), "the nodes of a localnet find each other by themselves"),
+    flag("gossip-host", (1, 1), "localnet nodes discover each other automatically"),
     flag("gossip-port", (1, 1), PORTS),
-    flag("inflation-fixed", (1, 1), "--inflation sets what stakers earn: none, pico or full"),
-    flag("log", (0, 0), "every node has a log of its own; `sundog localnet logs 0` prints it"),
+    flag("inflation-fixed", (1, 1), "use --inflation to set staking rewards: none, pico or full"),
+    flag("log", (0, 0), "each node has its own log; `sundog localnet logs 0` prints it"),
     flag("rpc-bigtable-app-profile-id", (1, 1), BIGTABLE),
     flag("rpc-bigtable-instance", (1, 1), BIGTABLE),
     flag("rpc-pubsub-enable-block-subscription", (0, 0), "blockSubscribe is always on"),

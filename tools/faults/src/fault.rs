@@ -15,134 +15,135 @@ const DISK_MS_MAX: i32 = 2_000;
 /// The address of the account that a heavy flood writes.
 pub const HOT_ACCOUNT: [u8; 32] = [7; 32];
 
-/// What a node does wrong.
+/// A fault injected into a node.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// Make a leader sign two versions of each of its blocks.
+    /// Make a leader equivocate: sign a duplicate block in each of its slots.
     Equivocate {
-        /// The nodes that get the second version, such as 1,2. Default: every other one of its peers.
+        /// The nodes that receive the second block, such as 1,2. Default: every second peer.
         #[arg(long, value_name = "NODES", value_delimiter = ',', value_parser = notation::node)]
         to: Vec<usize>,
     },
     /// Make a leader sign invalid blocks.
     Spoil {
-        /// What is wrong with them.
+        /// What makes the blocks invalid.
         #[arg(index = 2, default_value = "transaction")]
         how: Flaw,
     },
-    /// Make a leader leave out its slots. It goes on voting.
+    /// Make a leader skip its slots. It keeps voting.
     Skip,
-    /// Make a node keep its shreds or its votes to itself.
+    /// Make a node withhold its shreds or its votes.
     Withhold {
-        /// What it does not send.
+        /// What to withhold.
         #[arg(index = 2, default_value = "shreds")]
         what: Withheld,
     },
     /// Make a node flood the others.
     Flood {
-        /// What it sends.
+        /// What to send.
         #[arg(default_value = "transactions")]
         with: Flood,
-        /// Packets a second, up to 50000.
+        /// Packets per second, up to 50000.
         #[arg(long, default_value_t = 1_000, value_parser = value_parser!(u16).range(1..=50_000))]
         rate: u16,
-        /// What its transactions bid, in micro-lamports for a compute unit.
+        /// Compute unit price of its transactions, in micro-lamports.
         #[arg(long, default_value_t = 0)]
         price: u32,
     },
-    /// Set a node's wall clock wrong.
+    /// Skew a node's wall clock.
     Skew {
-        /// By how much: +2000 is two seconds ahead, -2000 two behind.
+        /// The offset: +2000 is two seconds ahead, -2000 is two seconds behind.
         #[arg(index = 2, allow_hyphen_values = true, value_parser = notation::millis)]
         ms: i32,
     },
-    /// Delay the writes that a node's votes, roots and blocks wait for.
+    /// Delay the disk writes that a node's votes, roots and blocks wait for.
     SlowDisk {
-        /// How long each takes, up to 2000.
+        /// Delay per write, up to 2000.
         #[arg(index = 2, default_value_t = 200, value_parser = notation::millis)]
         ms: i32,
     },
-    /// Let a node's writes fail for lack of space. It ends, and is started again when the fault does.
+    /// Make a node's writes fail as if its disk were full. The node exits, and is restarted when the fault ends.
     FullDisk,
-    /// Flip a byte in the ledger of a node that is down. It refuses to start until the byte is back or the ledger is lost.
+    /// Flip a byte in a stopped node's ledger. The node refuses to start until the byte is restored or the ledger is
+    /// removed.
     Corrupt,
-    /// Give a node that is down the genesis of another cluster. It refuses to start while that lasts.
+    /// Give a stopped node another cluster's genesis. The node refuses to start until the fault ends.
     Foreign,
-    /// Keep a node behind the others, as one RPC node of a pool may be. It leads no slots meanwhile.
+    /// Keep a node behind the others, like a lagging node in an RPC pool. It skips its leader slots meanwhile.
     Lag {
-        /// By how many slots, up to 200.
+        /// Number of slots to lag, up to 200.
         #[arg(index = 2, default_value_t = 20, value_parser = value_parser!(u8).range(1..=200))]
         slots: u8,
     },
-    /// Close a node's WebSockets, and new ones too.
+    /// Close a node's WebSocket connections, including new ones.
     HangUp,
-    /// Cut short some of the packets that a node sends.
+    /// Truncate some of the packets that a node sends.
     Truncate {
-        /// How many in a hundred.
+        /// Percentage of packets to truncate.
         #[arg(index = 2, default_value_t = 10, value_parser = value_parser!(u8).range(1..=100))]
         percent: u8,
     },
-    /// Make a node compute other bank hashes than the rest. It stops voting, until it is restarted without the fault.
+    /// Make a node's bank hashes diverge from the cluster's. It stops voting until it is restarted without the fault.
     Diverge,
-    /// Make a node send false accounts to nodes that join.
+    /// Make a node serve forged accounts to joining nodes.
     Forge,
     /// Make a node act like an older client: no block ids in its votes, and no bulk sync.
     Downgrade,
-    /// Change the speed of a leader's Proof of History. Only the simulator can.
+    /// Change the speed of a leader's Proof of History. Simulator only.
     #[command(hide = true)]
     Pace {
-        /// Of the usual speed.
+        /// Percentage of the normal speed.
         #[arg(index = 2, value_parser = value_parser!(u8).range(50..=200))]
         percent: u8,
     },
 }
 
-/// What is wrong with a block.
+/// What makes a block invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Flaw {
-    /// The first entry claims a wrong hash.
+    /// The first entry has the wrong hash.
     Hash,
     /// A tick is missing.
     Ticks,
-    /// The payer of a transaction cannot pay.
+    /// A transaction's fee payer cannot pay.
     Transaction,
-    /// The code shreds of the last FEC set are noise under a valid signature.
+    /// The coding shreds of the last FEC set are validly signed garbage.
     Erasure,
 }
 
-/// What a node does not send.
+/// What a node withholds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Withheld {
-    /// Its own and those of others, also when it is asked for them.
+    /// All shreds: its own, retransmitted ones and repair responses.
     Shreds,
-    /// Its own. They bind its tower all the same.
+    /// Its own votes. Their lockouts still apply to its tower.
     Votes,
 }
 
-/// What a flood is made of.
+/// What a flood consists of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Flood {
-    /// Valid transfers, to the leader.
+    /// Valid transfers, sent to the leader.
     Transactions,
-    /// Transactions that each take 600,000 units of a block, and all write one account.
+    /// Transactions that each use 600,000 compute units of a block and all write to the same account.
     Heavy,
     /// Deployments of malformed programs.
     Programs,
-    /// One transfer, again and again.
+    /// The same transfer, repeatedly.
     Duplicates,
-    /// Votes in the names of others, signed by the wrong key.
+    /// Votes that impersonate other validators, signed with the wrong key.
     Votes,
     /// Contact infos of nodes that do not exist.
     Gossip,
-    /// False and broken proofs that a leader signed two versions.
+    /// Forged and malformed duplicate block proofs.
     Proofs,
-    /// Requests for shreds.
+    /// Repair requests.
     Repair,
-    /// Shreds that were sent before: as they were, with a forged signature, and for slots far ahead.
+    /// Previously sent shreds: unchanged, with a forged signature, or for slots far in the future.
     Shreds,
 }
 
@@ -167,13 +168,13 @@ impl NodeFault {
     pub(crate) fn check(&self, nodes: usize) -> Result<(), Refusal> {
         match &self.fault {
             Fault::Equivocate { to } if to.contains(&self.node) => {
-                refuse!("node {} keeps the first version of its blocks; name other nodes with --to", self.node)
+                refuse!("node {} keeps the first of its duplicate blocks; pass other nodes to --to", self.node)
             }
             Fault::Equivocate { .. } | Fault::Flood { .. } | Fault::Lag { .. } if nodes < 2 => {
                 refuse!("`{self}` needs a second node; `add` one")
             }
             Fault::SlowDisk { ms } if !(1..=DISK_MS_MAX).contains(ms) => {
-                refuse!("a write cannot take {ms} ms; give 1 to {DISK_MS_MAX}")
+                refuse!("a write delay of {ms} ms is out of range; use 1 to {DISK_MS_MAX}")
             }
             _ => Ok(()),
         }
@@ -183,24 +184,24 @@ impl NodeFault {
     #[must_use]
     pub fn sentence(&self) -> String {
         let does = match &self.fault {
-            Fault::Equivocate { to } if to.is_empty() => "signs two versions of its blocks".to_owned(),
-            Fault::Equivocate { to } => format!("signs two versions of its blocks, the second for {}", listed(to)),
+            Fault::Equivocate { to } if to.is_empty() => "signs duplicate blocks".to_owned(),
+            Fault::Equivocate { to } => format!("signs duplicate blocks and sends the second to {}", listed(to)),
             Fault::Spoil { how } => format!("signs invalid blocks ({})", word(how)),
             Fault::Skip => "skips its slots".to_owned(),
             Fault::Withhold { what } => format!("withholds {}", word(what)),
-            Fault::Flood { with, rate, .. } => format!("floods the others with {}, {rate} a second", word(with)),
+            Fault::Flood { with, rate, .. } => format!("floods the others with {}, {rate} per second", word(with)),
             Fault::Skew { ms } => format!("has a clock that is off by {ms:+} ms"),
-            Fault::SlowDisk { ms } => format!("has a slow disk: {ms} ms a write"),
+            Fault::SlowDisk { ms } => format!("has a slow disk: {ms} ms per write"),
             Fault::FullDisk => "has a full disk".to_owned(),
-            Fault::Corrupt => "has a wrong byte in its ledger".to_owned(),
+            Fault::Corrupt => "has a corrupt byte in its ledger".to_owned(),
             Fault::Foreign => "has the genesis of another cluster".to_owned(),
             Fault::Lag { slots } => format!("lags {slots} slots behind"),
             Fault::HangUp => "closes its WebSockets".to_owned(),
-            Fault::Truncate { percent } => format!("cuts {percent} % of its packets short"),
-            Fault::Diverge => "computes other bank hashes".to_owned(),
-            Fault::Forge => "sends false accounts to nodes that join".to_owned(),
+            Fault::Truncate { percent } => format!("truncates {percent} % of its packets"),
+            Fault::Diverge => "computes divergent bank hashes".to_owned(),
+            Fault::Forge => "serves forged accounts to joining nodes".to_owned(),
             Fault::Downgrade => "acts like an older client".to_owned(),
-            Fault::Pace { percent } => format!("hashes at {percent} % of the usual speed"),
+            Fault::Pace { percent } => format!("hashes at {percent} % of the normal speed"),
         };
         format!("node-{} {does}", self.node)
     }

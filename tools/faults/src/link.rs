@@ -39,7 +39,7 @@ impl fmt::Display for Link {
             (loss_percent > 0.0).then(|| format!("loses {loss_percent} %")),
             (delay_ms > 0).then(|| format!("{delay_ms} ms late")),
             (jitter_ms > 0).then(|| format!("up to {jitter_ms} ms jitter")),
-            (duplicate_percent > 0.0).then(|| format!("doubles {duplicate_percent} %")),
+            (duplicate_percent > 0.0).then(|| format!("duplicates {duplicate_percent} %")),
             rate_kbit.map(|rate| format!("{rate} kbit/s")),
         ];
         for (place, fact) in facts.into_iter().flatten().enumerate() {
@@ -103,11 +103,11 @@ impl LinkOrder {
 
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         if let Some(node) = self.ends.0.0.filter(|_| self.ends.0 == self.ends.1) {
-            refuse!("node {node} has no link to itself; name two nodes");
+            refuse!("node {node} has no link to itself; specify two different nodes");
         }
         if self.protocols == [Flow::Sync] && !self.only_blocks() {
             refuse!(
-                "bulk sync runs over TCP, which lost and late packets do not affect; give it --block, or another --protocol"
+                "bulk sync runs over TCP, so packet loss and delay do not apply; use --block, or another --protocol"
             );
         }
         self.treatment.validate().map_err(|error| Refusal(error.to_string()))
@@ -137,9 +137,9 @@ impl fmt::Display for LinkOrder {
 /// Arguments of `sundog localnet link`.
 #[derive(Args)]
 #[command(after_help = "\
-Loss, delay, jitter, duplicates and the rate are for packets (gossip, Turbine, repair, votes, transactions). Bulk sync runs
-over TCP and is only affected by --block, which cuts its connections. JSON-RPC and metrics are never touched. In each protocol
-only the newest order for a link counts.
+Loss, delay, jitter, duplication and rate limits apply to packets (gossip, Turbine, repair, votes, transactions). Bulk
+sync runs over TCP and is only affected by --block, which closes its connections. JSON-RPC and metrics are never
+affected. For each protocol, the latest command for a link replaces earlier ones.
 
 Examples:
   sundog localnet link 0 1 --loss 10 --delay 50 --jitter 20
@@ -157,22 +157,22 @@ pub(crate) struct LinkArgs {
     /// Affect only these protocols; bulk sync, over TCP, can only be blocked.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "PROTOCOL")]
     protocol: Vec<Flow>,
-    /// Let nothing through.
+    /// Block all traffic.
     #[arg(long)]
     block: bool,
-    /// Percentage of packets to lose.
+    /// Percentage of packets to drop.
     #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
     loss: f64,
     /// Delay every packet by this much.
     #[arg(long, value_name = "MS", default_value_t = 0)]
     delay: u32,
-    /// Delay each packet by a random extra time up to this, so that some overtake others.
+    /// Add a random delay of up to this much to each packet, which reorders some of them.
     #[arg(long, value_name = "MS", default_value_t = 0)]
     jitter: u32,
     /// Percentage of packets to send twice.
     #[arg(long, value_name = "PERCENT", default_value_t = 0.0)]
     duplicate: f64,
-    /// Let at most this many kilobits a second through, in each protocol.
+    /// Limit each protocol to this many kilobits per second.
     #[arg(long, value_name = "KBIT")]
     rate: Option<u32>,
 }

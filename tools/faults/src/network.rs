@@ -108,13 +108,13 @@ impl Network {
         for node in groups.iter().flatten() {
             match grouped.get_mut(*node) {
                 None => refuse!("there is no node {node}; nodes are 0 to {}", nodes.saturating_sub(1)),
-                Some(grouped) if *grouped => refuse!("node {node} is named twice; a node is in one group"),
+                Some(grouped) if *grouped => refuse!("node {node} is listed twice; a node can only be in one group"),
                 Some(grouped) => *grouped = true,
             }
         }
         let rest = usize::from(grouped.contains(&false));
         if groups.iter().filter(|group| !group.is_empty()).count() + rest < 2 {
-            refuse!("all nodes are in one group, which separates nobody; name two groups, or `heal` the network");
+            refuse!("all nodes are in one group, so nothing is partitioned; specify two groups, or `heal` the network");
         }
         self.groups = groups.to_vec();
         Ok(())
@@ -280,7 +280,7 @@ mod tests {
         };
         refused(&[&[0, 1, 2]], "one group");
         refused(&[], "one group");
-        refused(&[&[0, 1], &[1, 2]], "node 1 is named twice");
+        refused(&[&[0, 1], &[1, 2]], "node 1 is listed twice");
         refused(&[&[0], &[3]], "there is no node 3; nodes are 0 to 2");
     }
 

@@ -7,7 +7,7 @@ use std::{fmt, str::FromStr, time::Duration};
 pub fn node(text: &str) -> Result<usize, String> {
     let name = text.trim().to_ascii_lowercase();
     let number = name.strip_prefix("node").map_or(name.as_str(), |number| number.trim_start_matches(['-', '_', ' ']));
-    number.parse().map_err(|_| format!("`{text}` is not a node; give its number or its name, such as 2 or node-2"))
+    number.parse().map_err(|_| format!("`{text}` is not a node; use its number or name, such as 2 or node-2"))
 }
 
 /// Groups of nodes: `0,1 2`, with or without spaces after the commas, or `0,1 | 2`, as `status` prints them.
@@ -35,7 +35,7 @@ pub fn millis(text: &str) -> Result<i32, String> {
     let text = text.trim().replace('−', "-");
     let digits = text.trim_start_matches(['+', '-']);
     let Ok(Span::Millis(ms)) = digits.parse().or_else(|_| format!("{digits}ms").parse()) else {
-        return Err("give milliseconds, such as 300 or 2s".to_owned());
+        return Err("expected milliseconds, such as 300 or 2s".to_owned());
     };
     Ok(if text.starts_with('-') { -ms.cast_signed() } else { ms.cast_signed() })
 }
@@ -80,7 +80,7 @@ impl FromStr for Span {
             _ => (Self::Millis, f64::NAN),
         };
         if !(0.0..=1e9).contains(&number) {
-            refuse!("`{text}` is not a length of time; write it as 20 slots, 500ms, 1.5s or 2min, up to ten days");
+            refuse!("`{text}` is not a duration; write it as 20 slots, 500ms, 1.5s or 2min, up to ten days");
         }
         Ok(span(number.round() as u32))
     }
@@ -115,7 +115,7 @@ macro_rules! in_words {
                     type Value = $type;
 
                     fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(f, "one text in quotes, such as {:?}", $example)
+                        write!(f, "a quoted string, such as {:?}", $example)
                     }
 
                     fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<$type, E> {

@@ -14,7 +14,7 @@ pub struct Order {
     pub span: Option<Span>,
 }
 
-/// The verbs that are not always about one node.
+/// The commands that do not always apply to a single node.
 #[derive(Subcommand)]
 enum Other {
     /// Start a node that was killed or stopped, or restart a running one. With --hard-fork, restart the whole cluster.
@@ -22,25 +22,26 @@ enum Other {
         /// Which node: 2 or node-2.
         #[arg(value_parser = notation::node, required_unless_present = "hard_fork", conflicts_with = "hard_fork")]
         node: Option<usize>,
-        /// Stop all nodes and start them from this slot on another shred version, as operators restart a cluster that
-        /// has stopped. Without a slot: from the newest that more than two thirds of the stake support.
+        /// Perform a cluster restart: stop all nodes and start them from this slot with a new shred version, as
+        /// operators do after a halt. With no value, use the latest slot that more than two thirds of the stake
+        /// support.
         #[arg(long, value_name = "SLOT", num_args = 0..=1)]
         hard_fork: Option<Option<u64>>,
-        /// Let it vote although its tower file is lost or old, once the lockouts that can be seen have expired.
+        /// Let the node vote even if its tower file is missing or stale, once its observable lockouts have expired.
         #[arg(long, conflicts_with = "hard_fork")]
         vote_without_tower: bool,
     },
-    /// Add a node without stake that is given the address of one other node.
+    /// Add an unstaked node, with one existing node as its entrypoint.
     Add,
-    /// End all that the verbs below have set. They need a localnet that was started with --faults.
+    /// Clear all faults set by the commands below. Those commands need a localnet started with --faults.
     Heal,
-    /// Split the network into groups that cannot reach each other. Nodes that are not named form one more group.
+    /// Partition the network into groups that cannot reach each other. Unlisted nodes form one more group.
     Partition {
-        /// Nodes of a group, such as 0,1. Give one or more groups.
+        /// The nodes in a group, such as 0,1. Specify one or more groups.
         #[arg(required = true, value_name = "GROUP")]
         groups: Vec<String>,
     },
-    /// Block, lose, delay, duplicate or slow down what two nodes send to each other; without options, undo that.
+    /// Block, drop, delay, duplicate or throttle traffic between two nodes. With no options, restore the link.
     Link(LinkArgs),
 }
 
@@ -56,7 +57,7 @@ fn complete(verb: Command) -> Command {
     if AT_ONCE.contains(&verb.get_name()) {
         verb
     } else {
-        verb.arg(span.help("Undo it after this time: 10s, or 20 slots"))
+        verb.arg(span.help("Undo it after this long, such as 10s or 20 slots"))
     }
 }
 
@@ -79,7 +80,7 @@ impl Subcommand for Order {
 impl FromArgMatches for Order {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let invalid = |why: String| Error::raw(ErrorKind::InvalidValue, why);
-        let (name, own) = matches.subcommand().ok_or_else(|| invalid("there is no verb".to_owned()))?;
+        let (name, own) = matches.subcommand().ok_or_else(|| invalid("the command is missing".to_owned()))?;
         let node = || own.get_one("node").copied().unwrap_or_default();
         let verb = if Other::has_subcommand(name) {
             match Other::from_arg_matches(matches)? {
@@ -120,7 +121,7 @@ impl Order {
         let read = command.try_get_matches_from(line.split_whitespace()).and_then(|words| T::from_arg_matches(&words));
         read.map_err(|error| {
             if matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::MissingSubcommand) {
-                return Refusal(format!("`{line}` does not begin with a verb; there are {verbs}"));
+                return Refusal(format!("`{line}` does not start with a command; the commands are {verbs}"));
             }
             let text = error.to_string().trim().trim_start_matches("error: ").replace("\n\n", "; ");
             Refusal(text.split_whitespace().collect::<Vec<_>>().join(" ").replace("Usage:", "write"))

@@ -42,7 +42,7 @@ impl Network {
                 let second = if to.is_empty() { &every_other } else { to };
                 let side = |gets_second| stake_of(&|node| stakes[node].1 && second.contains(&node) == gets_second);
                 if side(true).max(side(false)) * 100 <= total * 52 && stakes[*leader].0 > 0 {
-                    "neither block can get the 52 % of the stake that resolves a duplicate"
+                    "neither block can reach the 52 % of stake needed to be duplicate-confirmed"
                 } else if u128::from(stakes[*leader].0) * 3 >= total {
                     "a third of the stake or more may stay locked on a duplicate block"
                 } else {
@@ -61,7 +61,7 @@ impl Network {
             }
             _ => return None,
         };
-        Some(format!("`{verb}` can halt the cluster for good: {why}"))
+        Some(format!("`{verb}` can halt the cluster permanently: {why}"))
     }
 }
 

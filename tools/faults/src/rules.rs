@@ -18,19 +18,19 @@ const DELAY_MS_MAX: u32 = 60_000;
 /// The slowest rate: one packet in one and a half seconds.
 const RATE_KBIT_MIN: u32 = 8;
 
-/// A protocol between nodes, whatever it travels on.
+/// A protocol between nodes, regardless of its transport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum Flow {
-    /// Gossip, and the IP echo beside it.
+    /// Gossip, including the IP echo service.
     Gossip,
-    /// Shreds on their way down the tree.
+    /// Shreds sent through the Turbine tree.
     Turbine,
-    /// Repair, both sides of it.
+    /// Repair requests and responses.
     Repair,
-    /// Votes straight to leaders.
+    /// Votes sent directly to leaders.
     Votes,
-    /// Transactions to leaders.
+    /// Transactions sent to leaders.
     Transactions,
     /// Bulk sync.
     Sync,
@@ -74,7 +74,7 @@ impl Treatment {
             return Err(RulesError::Range { name: "delay with jitter", range: "up to 60000 milliseconds" });
         }
         if self.rate_kbit.is_some_and(|rate| rate < RATE_KBIT_MIN) {
-            return Err(RulesError::Range { name: "rate", range: "at least 8 kilobits a second" });
+            return Err(RulesError::Range { name: "rate", range: "at least 8 kilobits per second" });
         }
         Ok(())
     }
@@ -114,10 +114,10 @@ pub enum RulesError {
     #[error("fault injection is off; start the node with --faults true")]
     Off,
     /// The text does not hold rules.
-    #[error("these are not fault rules: {0}; docs/guides/faults.md shows some")]
+    #[error("invalid fault rules: {0}; see docs/guides/faults.md for examples")]
     Form(String),
     /// Too many of something.
-    #[error("fault rules name more than {most} {what}; name fewer")]
+    #[error("the fault rules list more than {most} {what}; list fewer")]
     TooMany {
         /// What there is too much of.
         what: &'static str,
@@ -125,10 +125,10 @@ pub enum RulesError {
         most: usize,
     },
     /// An identity is not valid.
-    #[error("{0} is not an identity in base58")]
+    #[error("{0} is not a base58 identity")]
     Identity(String),
     /// A number is out of its range.
-    #[error("{name} is out of range; give {range}")]
+    #[error("{name} is out of range; use {range}")]
     Range {
         /// Which number it is.
         name: &'static str,
@@ -160,7 +160,7 @@ impl Rules {
             return Err(RulesError::TooMany { what: "peers", most: PEERS_MAX });
         }
         if self.peers.iter().any(|peer| peer.addresses.len() > ADDRESSES_MAX) {
-            return Err(RulesError::TooMany { what: "addresses of a peer", most: ADDRESSES_MAX });
+            return Err(RulesError::TooMany { what: "addresses per peer", most: ADDRESSES_MAX });
         }
         self.peers.iter().flat_map(|peer| peer.outbound.values()).try_for_each(Treatment::validate)
     }
@@ -192,7 +192,7 @@ mod tests {
         };
         refused(&" ".repeat(LINE_BYTES_MAX + 1), "bytes");
         refused("{\"order\":1,\"peers\":[],\"more\":1}", "more");
-        refused("", "not fault rules");
+        refused("", "invalid fault rules");
         let peers = |peer: &PeerRules, count| {
             serde_json::to_string(&Rules { order: 1, peers: vec![peer.clone(); count], ..Rules::default() })
                 .expect("rules serialise")

@@ -16,7 +16,7 @@ impl Timers {
     /// If there is no room for its timer.
     pub fn set(&mut self, verb: &Verb, end: Option<u64>) -> Result<(), Refusal> {
         if end.is_some() && self.0.len() >= TIMERS_MAX {
-            refuse!("{TIMERS_MAX} faults wait for their end already; `heal` them, or give this one no time");
+            refuse!("{TIMERS_MAX} timed faults are already active; `heal` them, or set this one without a duration");
         }
         self.0.retain(|(_, old)| match (verb, old) {
             (Verb::Heal, old) => !old.heals(),

@@ -23,30 +23,30 @@ pub enum Verb {
     HardFork(Option<u64>),
 }
 
-/// Something that is done to a node's process or files.
+/// An action on a node's process or files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
 pub enum Act {
-    /// Kill a node at once, as a power cut does.
+    /// Kill a node immediately, as in a power failure.
     Kill,
     /// Stop a node cleanly.
     Stop,
-    /// Start a node, after stopping it if it runs.
+    /// Start a node, stopping it first if it is running.
     #[command(skip)]
     Restart { vote_without_tower: bool },
-    /// Halt a node's process: it sends nothing, while the clock runs on.
+    /// Suspend a node's process. It sends nothing while the clock keeps running.
     Pause,
-    /// Let a paused node continue.
+    /// Resume a paused node.
     Resume,
-    /// Take a file from a node that is down. It is moved aside, not deleted.
+    /// Remove a file from a stopped node. The file is moved aside, not deleted.
     Lose {
         /// What the node loses.
         #[arg(index = 2)]
         what: File,
     },
-    /// Cut a node's power in the middle of a write. Any part of what is not durable is lost. Only the simulator can.
+    /// Cut a node's power in the middle of a write. Any data that is not yet durable may be lost. Simulator only.
     #[command(hide = true)]
     PowerCut {
-        /// How many writes succeed before that.
+        /// Number of writes that succeed first.
         #[arg(index = 2, default_value_t = 0)]
         writes: u32,
     },
@@ -57,7 +57,7 @@ pub enum Act {
 pub enum File {
     /// Its tower file.
     Tower,
-    /// The votes of its last run: the tower file is as it was before that.
+    /// The votes from its last run: the tower file reverts to its state before that run.
     Votes,
     /// Its blocks and accounts. It keeps its tower file.
     Ledger,

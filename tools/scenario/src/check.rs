@@ -24,7 +24,7 @@ fn demand(path: &str, holds: bool, why: &str) -> Result<(), Wrong> {
 
 fn within(path: &str, value: impl Into<u64>, range: RangeInclusive<u64>) -> Result<(), Wrong> {
     let value = value.into();
-    demand(path, range.contains(&value), &format!("{value} is out of range; give {} to {}", range.start(), range.end()))
+    demand(path, range.contains(&value), &format!("{value} is out of range; use {} to {}", range.start(), range.end()))
 }
 
 /// What the steps so far have brought about.
@@ -45,21 +45,21 @@ impl Scenario {
         let (nodes, most) = (self.cluster.stakes.len(), if self.consensus.is_some() { 200 } else { 32 });
         within("cluster.nodes", nodes as u64, 1..=most).and(within("step", self.nodes() as u64, 1..=most))?;
         let agree = self.cluster.nodes.is_none_or(|given| usize::from(given) == nodes);
-        demand("cluster.nodes", agree, "it is not the number of stakes; leave one of the two out")?;
+        demand("cluster.nodes", agree, "it does not match the number of stakes; remove one of the two")?;
         self.cluster.stakes.iter().try_for_each(|stake| within("cluster.stakes", *stake, 1..=100_000_000))?;
         within("cluster.slot-ms", self.cluster.slot_ms, 20..=10_000)?;
         within("cluster.slots-per-epoch", self.cluster.slots_per_epoch, 32..=1_000_000)?;
         within("slots", self.slots.unwrap_or(1), 1..=SLOTS_MAX)?;
         within("sim.loss", self.sim.loss, 0..=90)?;
-        demand("sim.delay-ms", self.sim.delay_ms.is_sorted(), "give the least delay first")?;
+        demand("sim.delay-ms", self.sim.delay_ms.is_sorted(), "put the minimum delay first")?;
         let is_empty = self.steps.is_empty() && self.slots.is_none() && self.rules.end.is_empty();
-        demand("step", !is_empty, "nothing happens; add a [[step]], or say for how many `slots` it runs")?;
+        demand("step", !is_empty, "the scenario is empty; add a [[step]], or set the number of `slots` to run")?;
         let twins = self.consensus.iter().flat_map(|alone| alone.twin).count();
         let mut so_far = SoFar { nodes: nodes + twins, has_load: self.load.is_some(), ..SoFar::default() };
         let mut slot = 0;
         for (number, step) in self.steps.iter().enumerate() {
             let (path, next) = (format!("step.{number}"), step.at.map_or(slot, |at| at.0));
-            demand(&format!("{path}.at"), next >= slot, "steps are taken in their order; move this one up")?;
+            demand(&format!("{path}.at"), next >= slot, "steps run in order; move this one up")?;
             within(&format!("{path}.at"), next, 0..=SLOTS_MAX)?;
             so_far.step(&path, step)?;
             slot = next;
@@ -84,13 +84,13 @@ impl Scenario {
         demand(
             "consensus.leaders",
             !alone.leaders.is_empty(),
-            "nobody leads; list the nodes in the order of their turns",
+            "the leader schedule is empty; list the nodes in leader order",
         )?;
         let lying: u64 = liars().map(|liar| stakes[*liar]).sum();
         demand(
             "consensus",
             lying * 3 < stakes.iter().sum(),
-            "nothing is promised if a third lies; give the liar less stake",
+            "safety is not guaranteed if a third of the stake is Byzantine; give the Byzantine validator less stake",
         )?;
         within("consensus.disk-ms", alone.disk_ms, 1..=399).and(within(
             "cluster.slot-ms",
@@ -104,7 +104,8 @@ impl Scenario {
         demand(
             "consensus",
             is_bare,
-            "this needs `slots`, and has no load and only the judge's rules; leave the table out for whole nodes",
+            "this table needs `slots`, allows no load, and supports only the invariant checker's rules; remove it to \
+             run full validators",
         )?;
         for (number, step) in self.steps.iter().enumerate() {
             let is_known = match step.verb() {
@@ -117,7 +118,8 @@ impl Scenario {
                 verb => matches!(verb, Some(Verb::Partition(_) | Verb::Act(_, Act::Kill))),
             };
             let is_timed = step.at.is_some() && step.after.is_none() && step.when.is_none() && step.expect.is_none();
-            let why = "with [consensus], a step has `at`, `do` and `for`, and does partition, kill, equivocate N, link --block or link N all --one-way --delay";
+            let why = "with [consensus], a step supports only `at`, `do` and `for`, and the commands partition, kill, \
+                 equivocate N, link --block and link N all --one-way --delay";
             demand(&format!("step.{number}"), is_known && is_timed, why)?;
         }
         Ok(())
@@ -136,14 +138,14 @@ impl<'a> SoFar<'a> {
         demand(
             &format!("{path}.for"),
             lasts,
-            "this step does nothing that can be undone; leave `for` out, or wait with `after`",
+            "this step does nothing that can be undone; remove `for`, or wait with `after`",
         )?;
         at(&format!("{path}.expect"), step.expect.iter().try_for_each(|rule| self.rule(rule, "expect")))
     }
 
     fn deed(&mut self, deed: &'a Deed) -> Result<(), Refusal> {
         let verb = match deed {
-            Deed::Order(order) if order.span.is_some() => refuse!("there are two times; leave out --for or `for`"),
+            Deed::Order(order) if order.span.is_some() => refuse!("the duration is set twice; remove --for or `for`"),
             Deed::Order(order) => &order.verb,
             Deed::Sign(Signing { name, node, .. }) | Deed::Send { name, node, .. } => {
                 self.transfers.insert(name);
@@ -152,7 +154,7 @@ impl<'a> SoFar<'a> {
         };
         Network::default().apply(verb, self.nodes)?;
         if let Some(node) = verb.needs_down().filter(|node| !self.down.contains(node)) {
-            refuse!("node {node} must be down for this; put a step with `stop {node}` before it");
+            refuse!("node {node} must be down first; add a `stop {node}` step before this one");
         }
         match verb {
             Verb::Add => self.nodes += 1,
@@ -167,28 +169,29 @@ impl<'a> SoFar<'a> {
         match (&rule.fact, rule.when) {
             (Fact::Recovers, when) if key != "end" || when != When::Unsaid || rule.is_denied || rule.node.is_some() => {
                 refuse!(
-                    "this rule heals everything, and the lockouts set its time; put it under `end`, with nothing added"
+                    "this rule heals all faults, and lockouts determine its deadline; put it under `end`, with no \
+                     modifiers"
                 )
             }
             (Fact::Transfer(name, _), _) if !self.transfers.contains(&**name) => {
-                refuse!("no transfer is called `{name}` yet; put a step with `send {name}` before it")
+                refuse!("there is no transfer named `{name}` yet; add a `send {name}` step before this one")
             }
             (Fact::LoadLands { .. } | Fact::ScansConsistent, _) if !self.has_load => {
                 refuse!("there are no transfers; add [load] with a `rate`")
             }
-            (_, When::For(_)) if is_always => refuse!("a rule under `always` has no end; leave out `for`"),
+            (_, When::For(_)) if is_always => refuse!("a rule under `always` never ends; remove `for`"),
             (_, When::Unsaid) if is_always && is_change && !rule.is_denied => {
-                refuse!("say how often, as in `{rule} within 20 slots`")
+                refuse!("specify how often, as in `{rule} within 20 slots`")
             }
             (_, when)
                 if is_change
                     && rule.is_denied
                     && (matches!(when, When::Within(_)) || when == When::Unsaid && !is_always) =>
             {
-                refuse!("this is true at once; say for how long it must be, as in `for 20 slots`")
+                refuse!("this is true immediately; specify how long it must hold, as in `for 20 slots`")
             }
             (_, When::For(_)) if is_change && !rule.is_denied => {
-                refuse!("this is false at first; write `within` in place of `for`")
+                refuse!("this starts out false; use `within` instead of `for`")
             }
             _ => rule.node.iter().try_for_each(|node| self.exists(*node)),
         }

@@ -165,7 +165,7 @@ impl Client {
         let Some(named) = self.named.get(name) else { return (false, "it is not signed".to_owned()) };
         if let Fate::Paid(times) = fate {
             let paid = stage.account(node, &named.payee).map_or(0, |(lamports, _)| lamports / LAMPORTS);
-            return (paid == times, format!("its payee has got it {paid} times"));
+            return (paid == times, format!("its recipient was paid {paid} times"));
         }
         let is_old = stage.height(node) > Some(named.last_valid);
         let status = stage.statuses(node, &named.transaction.signatures).and_then(|mut found| found.pop()?);
@@ -181,7 +181,7 @@ impl Client {
 }
 
 fn blockhash(stage: &mut dyn Stage, node: usize) -> Result<(Hash, u64), Refusal> {
-    stage.blockhash(node).ok_or_else(|| Refusal(format!("node-{node} gives no blockhash; name a node that runs")))
+    stage.blockhash(node).ok_or_else(|| Refusal(format!("node-{node} returned no blockhash; choose a running node")))
 }
 
 #[cfg(test)]

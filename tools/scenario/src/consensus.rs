@@ -24,10 +24,10 @@ pub struct Consensus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Without {
-    /// The proof that is needed to switch forks.
+    /// The switch threshold, which a validator must meet to switch forks.
     Switch,
     /// The lockouts of earlier votes.
     Lockout,
-    /// Two thirds of the stake behind a vote that is deep in the tower.
+    /// The vote threshold: two thirds of the stake must back a vote deep in the tower.
     Threshold,
 }

@@ -6,12 +6,12 @@ use sundog_faults::{Order, Refusal, in_words, notation};
 /// The `do` of a step.
 #[derive(Clone, Debug, PartialEq, clap::Subcommand)]
 pub enum Deed {
-    /// A verb of `sundog localnet`.
+    /// A `sundog localnet` command.
     #[command(flatten)]
     Order(Order),
-    /// Signs the transfer with this name, or signs it anew.
+    /// Signs or re-signs the transfer with this name.
     Sign(Signing),
-    /// Sends the transfer with this name to a node. One that is not signed yet is signed first.
+    /// Sends the transfer with this name to a node, signing it first if needed.
     Send {
         name: String,
         #[arg(value_parser = notation::node, default_value_t = 0)]
@@ -28,19 +28,19 @@ pub enum Deed {
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub struct Signing {
     pub name: String,
-    /// The node whose confirmed blockhash it takes.
+    /// The node that provides the confirmed blockhash.
     #[arg(value_parser = notation::node, default_value_t = 0)]
     pub node: usize,
-    /// In micro-lamports for a compute unit.
+    /// Compute unit price, in micro-lamports.
     #[arg(long, default_value_t = 0)]
     pub price: u32,
-    /// With a durable nonce in place of a blockhash.
+    /// Use a durable nonce instead of a recent blockhash.
     #[arg(long)]
     pub nonce: bool,
-    /// For more than the payer has.
+    /// Transfer more than the payer has.
     #[arg(long)]
     pub failing: bool,
-    /// Like a swap: it asks for many compute units, and writes the account of `flood heavy`.
+    /// Act like a swap: request many compute units and write to the same account as `flood heavy`.
     #[arg(long)]
     pub hot: bool,
 }

@@ -70,7 +70,7 @@ impl Facts<'_> {
             Fact::Transfer(_, Fate::Refused) => None,
             Fact::Transfer(..) | Fact::Counts(..) if rule.is_denied => {
                 let can_answer = asked.iter().any(|node| self.stage.life(*node) == Life::Runs);
-                (!can_answer).then_some("the node to ask is not running")
+                (!can_answer).then_some("the node to query is not running")
             }
             Fact::ScansConsistent => {
                 let payees = self.client.payees();
@@ -88,9 +88,12 @@ impl Facts<'_> {
             let slots = asked.iter().map(|node| (self.picture.nodes[*node].at(level), node));
             let found = if matches!(rule.fact, Fact::Stirs(_)) { slots.max() } else { slots.min() };
             let words = |(at, node)| {
-                (at > slot, format!("node-{node} has {} slot {at}, and those after {slot} are new", word(&level)))
+                (
+                    at > slot,
+                    format!("node-{node} has {} slot {at}, and only slots after {slot} count as new", word(&level)),
+                )
             };
-            found.map_or((false, "no node runs".to_owned()), words)
+            found.map_or((false, "no node is running".to_owned()), words)
         };
         let (is_true, found) = match &rule.fact {
             Fact::Invariant => (true, String::new()),
@@ -166,11 +169,11 @@ impl Facts<'_> {
                 let why = seen.state.why.as_ref().map(|why| format!(", and {why}")).unwrap_or_default();
                 (
                     seen.vote.block.0 > since.nodes[node].vote.block.0,
-                    format!("voted last for slot {}{why}", seen.vote.block.0),
+                    format!("last voted for slot {}{why}", seen.vote.block.0),
                 )
             }
             Fact::MakesBlock => {
-                (seen.made > since.nodes[node].made, format!("made its last block in slot {}", seen.made))
+                (seen.made > since.nodes[node].made, format!("produced its last block in slot {}", seen.made))
             }
             Fact::VotedForDuplicate => {
                 (self.picture.is_duplicate(seen.vote.block.0), format!("last voted for slot {}", seen.vote.block.0))

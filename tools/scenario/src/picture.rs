@@ -130,7 +130,8 @@ impl Picture {
             binding.filter(|(old, _)| self.below(vote.block, *old).is_some_and(|block| block.0 != *old))
         {
             let why = format!(
-                "node-{node} voted for slot {slot} while its vote for {old} bound it to another fork until {until}"
+                "node-{node} voted for slot {slot} while its vote for {old} on another fork locked it out until \
+                 {until}"
             );
             return Err(Broken::new(NO_BROKEN_LOCKOUT, why));
         }

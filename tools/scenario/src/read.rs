@@ -68,7 +68,7 @@ fn plain(message: &str) -> String {
         ("u32", "a whole number"),
         ("u64", "a whole number"),
         ("usize", "the number of a node"),
-        ("a sequence", "a list in [brackets], or [[step]] with two"),
+        ("a sequence", "a list in [brackets], or [[step]] with double brackets"),
         ("struct", "the table"),
     ];
     let swap = |message: String, (old, new)| message.replace(&format!("expected {old}"), &format!("expected {new}"));
@@ -124,7 +124,7 @@ always = [
             ("\"kill 2\"", "“kill 2”", 7, "do", "straight quotes"),
             ("kill 2", "kill 3", 7, "do", "nodes are 0 to 2"),
             ("kill 2", "corrupt 2", 7, "do", "`stop 2`"),
-            ("kill 2", "heal", 8, "for", "leave `for` out"),
+            ("kill 2", "heal", 8, "for", "remove `for`"),
             ("is leader", "is king", 10, "when", "node-2 is leader"),
             ("rent is", "rant is", 12, "expect", "`send rant`"),
             ("finalized within 20 slots", "finalized", 16, "always", "within"),

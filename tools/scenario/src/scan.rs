@@ -24,7 +24,7 @@ pub fn check(stage: &mut dyn Stage, nodes: &[usize], payees: &[Pubkey; 2]) -> Fi
 /// Balances only grow, so a finalized scan cannot exceed the `confirmed` balance that was read after it.
 fn flaw([first, second]: [u64; 2], confirmed: Option<u64>) -> Option<String> {
     if first != second {
-        return Some(format!("shows part of a transaction: its payees have {first} and {second} lamports"));
+        return Some(format!("shows part of a transaction: its recipients have {first} and {second} lamports"));
     }
     let confirmed = confirmed.filter(|confirmed| *confirmed < first)?;
     Some(format!("shows {first} lamports as finalized, but only {confirmed} are confirmed"))

@@ -8,7 +8,7 @@ use sundog_faults::{Refusal, Verb};
 use sundog_types::{Hash, Pubkey, Signature};
 use sundog_watch::Batch;
 
-/// A level of commitment.
+/// A commitment level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Level {

@@ -120,7 +120,7 @@ impl TryFrom<Vec<String>> for Coverage {
             let (mut path, mut words) = ([[""; 4]; 2], line.split(' '));
             for (branch, names) in path.as_flattened_mut().iter_mut().zip(names.iter().cycle()) {
                 let known = words.next().and_then(|word| names.iter().find(|name| **name == word));
-                *branch = known.ok_or_else(|| format!("no decisions are called {line:?}"))?;
+                *branch = known.ok_or_else(|| format!("unknown decision path {line:?}"))?;
             }
             this.paths.insert(path);
         }

@@ -168,7 +168,7 @@ impl Stage for SimStage {
     }
 
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
-        let Some(view) = self.view(node) else { refuse!("node-{node} does not run") };
+        let Some(view) = self.view(node) else { refuse!("node-{node} is not running") };
         let simulate = || view.confirmed.simulate(transaction.clone(), None).outcome.and_then(|meta| meta.status);
         if let Some(Err(error)) = (!how.skip_preflight).then(simulate) {
             refuse!("Transaction simulation failed: {error}");
@@ -176,7 +176,7 @@ impl Stage for SimStage {
         let last_valid = view.confirmed.last_valid_block_height(transaction.message.recent_blockhash());
         let packet = bincode::serialize(transaction).expect("a transaction serialises");
         if !self.world.offer(node, packet.into(), (last_valid, how.retries)) {
-            refuse!("the node has no room for more transactions");
+            refuse!("the node's transaction queue is full");
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ impl World {
         let mut faults = self.faults.clone();
         faults.apply(verb, self.hosts.len())?;
         if let Some(node) = verb.needs_down().filter(|node| self.hosts[*node].node.is_some()) {
-            refuse!("node {node} must be down for that; `stop {node}` stops it");
+            refuse!("node {node} must be down first; `stop {node}` stops it");
         }
         self.set_faults(faults);
         match *verb {
@@ -118,7 +118,9 @@ impl World {
         if self.hosts.iter().any(|host| root(&host.store) > Some(slot))
             || self.hosts.iter().all(|host| !host.blocks.contains_key(&slot))
         {
-            refuse!("the nodes cannot go back to slot {slot}; name a block that is not below their roots, or no slot");
+            refuse!(
+                "the nodes cannot roll back to slot {slot}; choose a block at or above their roots, or omit the slot"
+            );
         }
         for host in &mut self.hosts {
             host.blocks.retain(|at, _| *at <= slot);

@@ -8,16 +8,16 @@ use sundog_cluster::{
     member::{USUAL_DIR, awake},
 };
 
-/// A node of a localnet, or any by its URL.
+/// A localnet node, or any node by URL.
 #[derive(Args)]
 pub struct Asked {
     /// The localnet's directory.
     #[arg(long, global = true, value_name = "DIR", default_value = USUAL_DIR)]
     dir: PathBuf,
-    /// The node of the localnet, by name or number.
+    /// The localnet node, by name or number.
     #[arg(long, global = true, value_name = "NODE", default_value = "node-0")]
     node: String,
-    /// Ask the node at this URL instead: its JSON-RPC for `light`, its gRPC for `export`.
+    /// Query the node at this URL instead: its JSON-RPC URL for `light`, its gRPC URL for `export`.
     #[arg(long, global = true, value_name = "URL", conflicts_with = "node")]
     url: Option<String>,
 }
@@ -35,7 +35,7 @@ impl Asked {
         }
         let cluster = Cluster::read(&Layout::new(&self.dir).cluster())?;
         let node = awake(&cluster, &self.dir, &self.node)?;
-        ensure!(node.client.is_none(), "{} does not run Sundog; name another --node", node.name);
+        ensure!(node.client.is_none(), "{} does not run Sundog; choose another --node", node.name);
         Ok(service(node).clone())
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn resolve(names: &[String]) -> anyhow::Result<Vec<Vec<SocketAddr>>> 
     }
     ensure!(
         !resolved.is_empty(),
-        "no entrypoint resolves: {}; check the names, or give --entrypoint as IP:PORT",
+        "no entrypoint resolves: {}; check the hostnames, or pass --entrypoint as IP:PORT",
         failures.join(", ")
     );
     for failure in failures {

@@ -9,7 +9,7 @@ use sundog_terminal::{invocation::meant, say, say_json};
 
 /// Arguments of `sundog export`.
 #[derive(Args)]
-#[command(after_help = "Started again, it goes on where the destination ends.
+#[command(after_help = "When restarted, the export resumes after the last slot in the destination.
 
 Examples:
   sundog export postgres://indexer@localhost/chain
@@ -23,10 +23,10 @@ pub struct ExportArgs {
     /// Catches unquoted settings, which clap's own error would print.
     #[arg(hide = true)]
     unquoted: Vec<String>,
-    /// Where an empty destination begins. Default: at the first block that the node keeps.
+    /// The first slot to export to an empty destination. Default: the node's oldest block.
     #[arg(long, value_name = "SLOT")]
     from_slot: Option<u64>,
-    /// End after this slot. Default: go on until Ctrl-C.
+    /// Stop after this slot. Default: run until Ctrl-C.
     #[arg(long, value_name = "SLOT")]
     to_slot: Option<u64>,
     #[command(flatten)]
@@ -38,7 +38,7 @@ pub struct ExportArgs {
 
 pub fn run(ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }: ExportArgs) -> anyhow::Result<()> {
     ensure!(unquoted.is_empty(), "the destination must be one argument; put it in quotes");
-    ensure!(to_slot.is_none() || from_slot <= to_slot, "--to-slot lies before --from-slot; swap them");
+    ensure!(to_slot.is_none() || from_slot <= to_slot, "--to-slot is before --from-slot; swap them");
     // Not by clap, whose errors would repeat a password.
     let destination = match destination.parse()? {
         Destination::Directory(directory) => Destination::Directory(meant(&directory)),

@@ -15,7 +15,7 @@ use sundog_terminal::{say, say_json};
 pub struct KeygenArgs {
     /// The keypair file.
     file: PathBuf,
-    /// Show the public key of an existing file instead of making one.
+    /// Show the public key of an existing file instead of generating a keypair.
     #[arg(long)]
     show: bool,
     /// Replace an existing file.
@@ -42,7 +42,8 @@ pub fn run(args: &KeygenArgs) -> anyhow::Result<()> {
         }
         files::write_keypair(&args.file, &keypair, args.force).map_err(|error| match error {
             FileError::Exists(file) => anyhow!(
-                "{} already exists; give another name, `--show` to see its public key, or --force to replace it for good",
+                "{} already exists; choose another name, or pass `--show` to see its public key or --force to \
+                 overwrite it",
                 file.display()
             ),
             error => error.into(),

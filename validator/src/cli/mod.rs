@@ -30,36 +30,36 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start a cluster of validators on this machine, or act on the running one.
+    /// Start a cluster of validators on this machine, or control the running one.
     Localnet(Box<LocalnetArgs>),
-    /// Watch a running cluster in the terminal: a localnet, or any cluster by its JSON-RPC.
+    /// Watch a running cluster in the terminal: a localnet, or any cluster over JSON-RPC.
     Monitor(monitor::MonitorArgs),
     /// Run one validator.
     Validator(Box<validator::ValidatorArgs>),
-    /// Make a genesis file.
+    /// Create a genesis file.
     Genesis(Box<genesis::GenesisArgs>),
-    /// Make or show a keypair in Solana's JSON format.
+    /// Generate or show a keypair in Solana's JSON format.
     Keygen(keygen::KeygenArgs),
     /// Inspect, verify or repair a node's ledger.
     Ledger(ledger::LedgerArgs),
-    /// Check blocks, payments and balances by the cluster's votes, without believing the node that is asked.
+    /// Verify blocks, payments and balances against the cluster's votes, without trusting the RPC node.
     Light(light::LightArgs),
-    /// Write finalized blocks into PostgreSQL, NATS JetStream or Parquet files, exactly once.
+    /// Export finalized blocks to PostgreSQL, NATS JetStream or Parquet files, exactly once.
     Export(export::ExportArgs),
-    /// Join gossip as a spy and list the nodes, or draw which node pushes to which.
+    /// Join gossip as a spy and list the nodes, or draw the push graph.
     Gossip(gossip::GossipArgs),
-    /// Show a node's tower: its votes, how deep they are, and until when each binds.
+    /// Show a node's tower: its votes, their depths, and when their lockouts expire.
     Tower(votes::TowerArgs),
-    /// Show the forks that a node knows: blocks, stake, votes, root.
+    /// Show a node's fork tree: blocks, stake, votes and root.
     Forks(votes::ForksArgs),
     /// Run a cluster in virtual time: the same seed gives the same history.
     Sim(sim::SimArgs),
-    /// Play failures from files, on a localnet or in the simulator, and check what must hold.
+    /// Run failure scenarios on a localnet or in the simulator, and check their rules.
     #[command(subcommand, after_help = scenario::EXAMPLES)]
     Scenario(scenario::Command),
-    /// Step the nodes of a localnet through what it has recorded, without network.
+    /// Replay a localnet's recorded inputs through its nodes, offline.
     Replay(replay::ReplayArgs),
-    /// Measure single parts, or a whole cluster.
+    /// Benchmark individual components or a whole cluster.
     Bench(sundog_bench::BenchArgs),
 }
 

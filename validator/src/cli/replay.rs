@@ -11,17 +11,19 @@ use sundog_types::Slot;
 
 /// Arguments of `sundog replay`.
 #[derive(Args)]
-#[command(after_help = "RUST_LOG=info prints the node's log once more, and RUST_LOG=debug more than it had logged.
+#[command(
+    after_help = "RUST_LOG=info reproduces the node's log, and RUST_LOG=debug shows more detail than the original run.
 
 Examples:
   sundog localnet --record
   sundog replay localnet
-  gdb -ex 'rbreak replay_breakpoint' -ex run --args sundog replay localnet --node 2 --break-at 118")]
+  gdb -ex 'rbreak replay_breakpoint' -ex run --args sundog replay localnet --node 2 --break-at 118"
+)]
 pub struct ReplayArgs {
-    /// The directory of a localnet or of a ledger, or one recording.
+    /// A localnet directory, a ledger directory, or a single recording.
     #[arg(default_value = USUAL_DIR)]
     dir: PathBuf,
-    /// Only this node of the localnet: 2 or node-2.
+    /// Replay only this node: 2 or node-2.
     #[arg(long, value_parser = notation::node)]
     node: Option<usize>,
     /// Call the function `replay_breakpoint` when the node's clock reaches this slot.
@@ -55,7 +57,11 @@ pub fn run(args: &ReplayArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off,sundog_shell=warn");
     let (files, mut all) = (files(&meant(&args.dir), args.node), Vec::new());
     let of = args.node.map(|node| format!(" of node {node}")).unwrap_or_default();
-    ensure!(!files.is_empty(), "{} holds no recording{of}; `sundog localnet --record` makes them", args.dir.display());
+    ensure!(
+        !files.is_empty(),
+        "{} contains no recording{of}; create one with `sundog localnet --record`",
+        args.dir.display()
+    );
     for path in files {
         let file = path.display().to_string();
         let played = play(&path, args.break_at.map(Slot::new)).with_context(|| format!("{file} cannot be replayed"))?;
@@ -63,7 +69,7 @@ pub fn run(args: &ReplayArgs) -> anyhow::Result<()> {
         let verdict = match played.ending {
             Ending::End => "the same as recorded",
             Ending::Full => "the same as recorded, up to the limit of the recording",
-            Ending::Differs => "then it differs",
+            Ending::Differs => "then it diverges",
         };
         if !args.json {
             say(format_args!(
@@ -77,7 +83,7 @@ pub fn run(args: &ReplayArgs) -> anyhow::Result<()> {
     }
     if let Some(Replayed { file, played }) = all.iter().find(|one| one.played.ending == Ending::Differs) {
         bail!(
-            "after slot {}, the node does something else than in {file}; replay with the code that made the recording",
+            "after slot {}, the node diverges from {file}; replay with the build that made the recording",
             played.slot
         );
     }

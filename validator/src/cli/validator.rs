@@ -21,16 +21,18 @@ pub struct ValidatorArgs {
     /// A TOML file with settings; flags and environment variables take precedence.
     #[arg(long, value_name = "FILE", env = "SUNDOG_CONFIG")]
     config: Option<PathBuf>,
-    /// Print every setting with its explanation and the value that file, environment and flags give it, and exit.
+    /// Print every setting with its description and its effective value from the file, environment and flags, then
+    /// exit.
     #[arg(long)]
     print_config: bool,
-    /// Write the log to this file instead of standard error. At 32 MiB it becomes FILE.1, replacing the previous one.
+    /// Write the log to this file instead of standard error. At 32 MiB it is rotated to FILE.1, replacing the previous
+    /// one.
     #[arg(long, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// End when standard input is closed, for nodes that a supervisor starts.
+    /// Exit when standard input is closed. For nodes started by a supervisor.
     #[arg(long, hide = true)]
     stop_with_stdin: bool,
-    /// The fault rules that apply from the first packet on, as JSON.
+    /// Fault rules to apply from startup, as JSON.
     #[arg(long, hide = true, value_name = "JSON")]
     fault_rules: Option<String>,
     #[command(flatten)]
@@ -45,8 +47,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
     let settings = args.settings.resolve()?.over(file).over(Settings::defaults());
     if args.print_config {
-        let printed =
-            config::documented(&settings).context("a setting does not fit into TOML; give a smaller number")?;
+        let printed = config::documented(&settings).context("a setting is too large for TOML; use a smaller number")?;
         say(printed.trim_end());
         return Ok(());
     }

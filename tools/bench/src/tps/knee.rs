@@ -26,7 +26,7 @@ pub(super) fn strain(report: &Report) -> Option<&'static str> {
     let signs = [
         (report.slots_skipped > 0, "slots are skipped"),
         (report.latency_ms_p99 > LATENCY_MS_MAX, "p99 is over a second"),
-        (report.confirmed as u64 * 100 < asked * 98, "over 2 % are refused, held back or lost"),
+        (report.confirmed as u64 * 100 < asked * 98, "over 2% are rejected, delayed or lost"),
     ];
     signs.into_iter().find_map(|(is_seen, sign)| is_seen.then_some(sign))
 }

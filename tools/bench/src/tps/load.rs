@@ -27,18 +27,18 @@ const SWAPPED: u64 = 100;
 /// The tokens of each user.
 const TOKENS: u64 = 1 << 46;
 
-/// The kinds of load. The validators vote beside each.
+/// The workload. Validators keep voting during each one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Load {
-    /// Transfers of SOL.
+    /// SOL transfers.
     #[default]
     Transfers,
-    /// Transfers of an SPL token.
+    /// SPL token transfers.
     Tokens,
     /// Swaps: a token transfer into one of four shared vaults, and a program that writes the vault's pool.
     Program,
-    /// The three in turn.
+    /// All three, in rotation.
     Mixed,
 }
 

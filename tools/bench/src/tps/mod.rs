@@ -44,10 +44,10 @@ const UNFOLLOWED_MAX: usize = 16_384;
 /// Arguments of `sundog bench tps`.
 #[derive(Args)]
 pub struct TpsArgs {
-    /// JSON-RPC of a running cluster. Without it, a localnet of three validators is started, and stopped afterwards.
+    /// JSON-RPC URL of a running cluster. Default: start a three-validator localnet and stop it afterward.
     #[arg(long, requires = "faucet")]
     url: Option<String>,
-    /// Keypair file of an account that can pay. If it is a localnet's, the nodes there are asked where the time goes.
+    /// Keypair file of a funded account. If it belongs to a localnet, the report includes the nodes' per-stage timings.
     #[arg(long, value_name = "FILE")]
     faucet: Option<PathBuf>,
     /// How to send transactions.
@@ -56,7 +56,7 @@ pub struct TpsArgs {
     /// What the transactions do.
     #[arg(long, value_enum, default_value_t)]
     load: Load,
-    /// How many accounts sign in turn. Signatures of keys that a node sees often cost it less.
+    /// Number of fee payers, used in rotation. A node verifies signatures faster for keys that it sees often.
     #[arg(long, default_value_t = 16, value_parser = value_parser!(u32).range(1..=100_000))]
     payers: u32,
     /// Start the localnet with short slots.
@@ -65,10 +65,10 @@ pub struct TpsArgs {
     /// Transactions to send per second.
     #[arg(long, default_value_t = 500, value_parser = value_parser!(u32).range(1..=i64::from(knee::RATE_MAX)))]
     rate: u32,
-    /// How long to send them, seconds.
+    /// How long to send transactions, in seconds.
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Raise the rate from --rate until latency or losses say stop, print the knee, and try twice that.
+    /// Raise the rate from --rate until latency or losses are too high, print that knee, then try twice the rate.
     #[arg(long)]
     find: bool,
 }
@@ -98,17 +98,17 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, json: bool) -> anyhow::Resu
     let found = knee::find(args.rate, |rate| {
         let report = bench.run(rate)?;
         if !json {
-            say(format_args!("{rate} a second: {}\n  {report}", knee::strain(&report).unwrap_or("borne")));
+            say(format_args!("{rate} tx/s: {}\n  {report}", knee::strain(&report).unwrap_or("sustained")));
         }
         Ok(report)
     })?;
     match &found.twice {
         None => {
-            anyhow::bail!("the cluster does not bear {} transactions a second; begin with a lower --rate", args.rate)
+            anyhow::bail!("the cluster cannot sustain {} transactions per second; start with a lower --rate", args.rate)
         }
         Some(_) if json => say_json(&found),
         Some(twice) => say(format_args!(
-            "the knee is at {} a second; at twice that, {:.0} a second are confirmed, with p99 {} ms",
+            "the knee is at {} tx/s; at twice that rate, {:.0} tx/s are confirmed, with p99 {} ms",
             found.knee, twice.confirmed_per_second, twice.latency_ms_p99
         )),
     }

@@ -9,10 +9,10 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum By {
-    /// Over QUIC, straight to the leaders.
+    /// Over QUIC, directly to the leaders.
     #[default]
     Quic,
-    /// To JSON-RPC, those that are due together in one request: the node answers for those that it accepts.
+    /// Over JSON-RPC, batching transactions that are due together. The node retries the ones it accepts.
     Rpc,
 }
 
@@ -66,7 +66,7 @@ impl fmt::Display for Report {
             self.stages.iter().try_for_each(|time| write!(f, "  {} {:.1} ms", time.stage, time.ms_p50))?;
         }
         match self.node_us_per_transaction {
-            Some(us) => write!(f, "\n  processor time of a node: {us:.0} µs a transaction"),
+            Some(us) => write!(f, "\n  CPU time per node: {us:.0} µs per transaction"),
             None => Ok(()),
         }
     }

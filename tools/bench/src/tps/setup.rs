@@ -30,7 +30,7 @@ fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) ->
         while let Err(error) = client.call("sendTransaction", &call) {
             if Instant::now() > deadline || error.to_string().contains("simulation failed") {
                 bail!(
-                    "the accounts of the load cannot be created ({error}); does --faucet have enough SOL on this cluster?"
+                    "cannot create the workload's accounts ({error}); does --faucet have enough SOL on this cluster?"
                 );
             }
             std::thread::sleep(ASK_EVERY);
@@ -40,9 +40,7 @@ fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) ->
     loop {
         let statuses = statuses(client, signatures.iter())?;
         if let Some(error) = statuses.iter().flatten().find_map(|status| status.as_ref().err()) {
-            bail!(
-                "the accounts of the load cannot be created ({error}); does --faucet have enough SOL on this cluster?"
-            );
+            bail!("cannot create the workload's accounts ({error}); does --faucet have enough SOL on this cluster?");
         }
         if statuses.iter().all(Option::is_some) {
             return Ok(());

@@ -26,9 +26,9 @@ impl Tip {
         let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
         let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok());
         Ok(Self {
-            slot: latest["context"]["slot"].as_u64().context("no slot in the answer")?,
-            blockhash: blockhash.context("no blockhash in the answer")?,
-            last_valid: latest["value"]["lastValidBlockHeight"].as_u64().context("no block height in the answer")?,
+            slot: latest["context"]["slot"].as_u64().context("no slot in the response")?,
+            blockhash: blockhash.context("no blockhash in the response")?,
+            last_valid: latest["value"]["lastValidBlockHeight"].as_u64().context("no block height in the response")?,
             leaders: leaders(client)?,
         })
     }

@@ -23,13 +23,11 @@ pub fn address(text: &str) -> anyhow::Result<Address> {
     }
     if text.contains("://") {
         // The URL may contain an API key, so it is not quoted.
-        bail!("a URL is neither an address nor a keypair file; give the cluster's URL with --url");
+        bail!("expected an address or a keypair file, but got a URL; pass the cluster's URL with --url");
     }
     let path = meant(Path::new(text));
     if !path.exists() {
-        bail!(
-            "`{text}` is neither an address (32 bytes in base58) nor a keypair file that exists; check it for typing errors"
-        );
+        bail!("`{text}` is neither an address (32 bytes in base58) nor an existing keypair file; check it for typos");
     }
     Ok(read_keypair(&path)?.pubkey())
 }
@@ -46,7 +44,7 @@ pub fn wallet(home: Option<&Path>, settings: Option<&Path>) -> anyhow::Result<Op
     if let Err(error) = &keypair
         && settings.is_some()
     {
-        tell(format_args!("the wallet of --config is ignored: {error}"));
+        tell(format_args!("ignoring the wallet in --config: {error}"));
     }
     Ok(keypair.ok().map(|keypair| keypair.pubkey()))
 }
@@ -76,7 +74,7 @@ mod tests {
         assert_eq!(address(&format!(" {}\r\n", keypair.pubkey())).expect("an address"), keypair.pubkey());
         let short = &keypair.pubkey().to_string()[..20];
         let refused = address(short).expect_err("cut off").to_string();
-        assert!(refused.contains("neither an address") && refused.contains("typing errors"), "{refused}");
+        assert!(refused.contains("neither an address") && refused.contains("typos"), "{refused}");
         std::fs::write(&file, "{}").expect("written");
         assert!(address(path).is_err_and(|why| why.to_string().contains("does not contain a keypair")));
     }

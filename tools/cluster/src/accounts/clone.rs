@@ -24,28 +24,30 @@ const CLUSTERS: [(&str, &str, &str); 4] = [
     ("localhost", "l", "http://127.0.0.1:8899"),
 ];
 
-/// What to copy from which cluster.
+/// What to clone, and from which cluster.
 #[derive(Args, Clone, Debug, Default)]
 pub struct CloneArgs {
-    /// The cluster to copy from: a URL, or `mainnet-beta`, `testnet`, `devnet`, `localhost`, or their first letters.
+    /// The cluster to clone from: a URL, or `mainnet-beta`, `testnet`, `devnet`, `localhost`, or the first letter of
+    /// one.
     #[arg(long, short, value_name = "URL")]
     url: Option<String>,
-    /// Copy these accounts. Repeat for more.
+    /// Clone these accounts. Can be repeated.
     #[arg(long = "clone", short = 'c', num_args = 1.., value_name = "ADDRESS", requires = "url")]
     accounts: Vec<String>,
-    /// Copy these accounts if they exist. Repeat for more.
+    /// Clone these accounts if they exist. Can be repeated.
     #[arg(long, num_args = 1.., value_name = "ADDRESS", requires = "url")]
     maybe_clone: Vec<String>,
-    /// Copy these programs with their code. Repeat for more.
+    /// Clone these upgradeable programs and their program data. Can be repeated.
     #[arg(long, num_args = 1.., value_name = "ADDRESS", requires = "url")]
     clone_upgradeable_program: Vec<String>,
-    /// Copy these address lookup tables, and those of the accounts in them that exist. Repeat for more.
+    /// Clone these address lookup tables and the accounts they reference, skipping any that do not exist. Can be
+    /// repeated.
     #[arg(long = "deep-clone-address-lookup-table", num_args = 1.., value_name = "ADDRESS", requires = "url")]
     tables: Vec<String>,
-    /// Start without the feature gates that are not active on that cluster.
+    /// Deactivate the feature gates that are inactive on the --url cluster.
     #[arg(long, requires = "url")]
     clone_feature_set: bool,
-    /// Begin at this slot instead of 0. Without a slot: at the one that the cluster of --url has reached.
+    /// Start at this slot instead of 0. With no value, start at the current slot of the --url cluster.
     #[arg(long, short, value_name = "SLOT", num_args = 0..=1, value_parser = slot)]
     warp_slot: Option<Option<u64>>,
 }
@@ -53,7 +55,7 @@ pub struct CloneArgs {
 /// Parses the slot at which a chain begins.
 fn slot(text: &str) -> Result<u64, String> {
     let slot = text.trim().replace('_', "").parse().ok().filter(|slot| *slot <= MAX_FIRST_SLOT);
-    slot.ok_or_else(|| format!("a chain can begin at slot 0 to {MAX_FIRST_SLOT}; give one of these"))
+    slot.ok_or_else(|| format!("the first slot must be between 0 and {MAX_FIRST_SLOT}"))
 }
 
 impl CloneArgs {
@@ -79,13 +81,17 @@ impl CloneArgs {
         for address in &programs {
             let code = code_address(download.required("--clone-upgradeable-program", address)?);
             referenced.push(code.ok_or_else(|| {
-                anyhow!("--clone-upgradeable-program {address}: it is not an upgradeable program; copy it with --clone")
+                anyhow!(
+                    "--clone-upgradeable-program {address}: the account is not an upgradeable program; use --clone \
+                     instead"
+                )
             })?);
         }
         for address in &tables {
             let entries = lookup_table::entries(download.required("--deep-clone-address-lookup-table", address)?);
-            referenced
-                .extend(entries.ok_or_else(|| anyhow!("{address} is no address lookup table; copy it with --clone"))?);
+            referenced.extend(
+                entries.ok_or_else(|| anyhow!("{address} is not an address lookup table; use --clone instead"))?,
+            );
         }
         download.fetch(&referenced)?;
         for code in &referenced[..programs.len()] {
@@ -104,10 +110,13 @@ impl CloneArgs {
             (Some(None), Some(url)) => {
                 let reached =
                     Remote::new(&located(url), progress)?.call("getSlot", &json!([{"commitment": "finalized"}]))?;
-                reached.as_u64().map(Some).context("the cluster at --url returned no slot; give --warp-slot a number")
+                reached.as_u64().map(Some).context("the cluster at --url returned no slot; pass a slot to --warp-slot")
             }
             (Some(None), None) => {
-                bail!("--warp-slot without a slot takes that of another cluster; give its --url, or a slot")
+                bail!(
+                    "--warp-slot with no value uses another cluster's current slot; pass that cluster's --url, or a \
+                     slot"
+                )
             }
             (given, _) => Ok(given.flatten()),
         }

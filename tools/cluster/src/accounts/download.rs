@@ -59,7 +59,7 @@ impl<'a> Download<'a> {
 
     /// A downloaded account that `flag` needs.
     pub fn required(&self, flag: &str, address: &Address) -> anyhow::Result<&Account> {
-        let absent = || anyhow!("{flag} {address}: that cluster has no such account; check address and --url");
+        let absent = || anyhow!("{flag} {address}: that cluster has no such account; check the address and --url");
         self.accounts.get(address).ok_or_else(absent)
     }
 

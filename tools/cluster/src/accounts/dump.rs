@@ -16,7 +16,7 @@ const WRITE: &str = "write the file with `solana account ADDRESS --output json -
 /// An account from a file, and its address if the file has it.
 pub fn read(path: &Path) -> anyhow::Result<(Option<Address>, Account)> {
     let bytes = read_bytes(path, FILE_BYTES_MAX)?;
-    parse(&bytes).map_err(|why| anyhow!("{} does not hold an account: {why}", path.display()))
+    parse(&bytes).map_err(|why| anyhow!("{} is not a valid account file: {why}", path.display()))
 }
 
 fn parse_json(bytes: &[u8]) -> Result<Value, String> {
@@ -41,7 +41,7 @@ fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
         None => None,
     };
     let account = value.get_mut("account").filter(|account| account.is_object());
-    let account = account.ok_or_else(|| format!("it has no part `account`; {WRITE}"))?.take();
+    let account = account.ok_or_else(|| format!("it has no `account` field; {WRITE}"))?.take();
     Ok((address, decode(account)?))
 }
 
@@ -55,14 +55,17 @@ pub fn decode(mut value: Value) -> Result<Account, String> {
     if value["rentEpoch"].as_u64().is_none() {
         value["rentEpoch"] = json!(u64::MAX);
     }
-    let account: UiAccount = serde_json::from_value(value).map_err(|why| format!("its account has {why}; {WRITE}"))?;
+    let account: UiAccount =
+        serde_json::from_value(value).map_err(|why| format!("its `account` is invalid: {why}; {WRITE}"))?;
     if matches!(account.data, UiAccountData::Json(_)) {
-        return Err(format!("its data is explained, not encoded; {WRITE}"));
+        return Err(format!("its data is parsed JSON, not encoded bytes; {WRITE}"));
     }
     if account.owner.parse::<Address>().is_err() {
         return Err(format!("its `owner`, `{}`, is not an address", account.owner));
     }
-    account.to_account().ok_or_else(|| format!("its `data` is damaged, or in another encoding than it says; {WRITE}"))
+    account
+        .to_account()
+        .ok_or_else(|| format!("its `data` is corrupt or does not match the declared encoding; {WRITE}"))
 }
 
 #[cfg(test)]
@@ -114,12 +117,15 @@ mod tests {
             (b" \r\n".to_vec(), "it is empty"),
             (vec![0xFF; 9], "it is not text"),
             (b"Public Key: 3".to_vec(), "it is not JSON"),
-            (b"[1, 2]".to_vec(), "no part `account`"),
+            (b"[1, 2]".to_vec(), "no `account` field"),
             (changed(&|dump| dump["pubkey"] = json!("abc")), "`abc`, is not an address"),
             (changed(&|dump| dump["account"]["owner"] = json!("abc")), "its `owner`, `abc`"),
-            (changed(&|dump| dump["account"]["lamports"] = json!("many")), "its account has invalid type"),
-            (changed(&|dump| dump["account"]["data"][0] = json!("?")), "`data` is damaged"),
-            (changed(&|dump| dump["account"]["data"] = json!({"program": "x", "parsed": 1, "space": 1})), "explained"),
+            (changed(&|dump| dump["account"]["lamports"] = json!("many")), "its `account` is invalid: invalid type"),
+            (changed(&|dump| dump["account"]["data"][0] = json!("?")), "`data` is corrupt"),
+            (
+                changed(&|dump| dump["account"]["data"] = json!({"program": "x", "parsed": 1, "space": 1})),
+                "parsed JSON",
+            ),
         ] {
             let refused = parse(&bytes).expect_err(says);
             assert!(refused.contains(says), "{refused}");

@@ -39,27 +39,27 @@ const CHAINS_OWN: [Address; 2] = [
 /// Where account files are also looked for, as `solana-test-validator` does.
 const FIXTURES: &str = "tests/fixtures";
 
-/// Accounts and programs that are there before the first block.
+/// Accounts and programs to include in genesis.
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Accounts and programs from the start, on every node")]
+#[command(next_help_heading = "Genesis accounts and programs (all nodes)")]
 pub struct AccountArgs {
-    /// A program that nobody can upgrade: its address or keypair file, and its compiled .so file. Repeat for more.
+    /// Add a non-upgradeable program: its address or keypair file, and its compiled .so file. Can be repeated.
     #[arg(long = "bpf-program", num_args = 2, value_names = ["ADDRESS_OR_KEYPAIR", "FILE"])]
     programs: Vec<String>,
-    /// A program that AUTHORITY can upgrade: an address, a keypair file, or `none`. Repeat for more.
+    /// Add an upgradeable program. AUTHORITY is an address, a keypair file, or `none`. Can be repeated.
     #[arg(long = "upgradeable-program", num_args = 3, value_names = ["ADDRESS_OR_KEYPAIR", "FILE", "AUTHORITY"])]
     upgradeable: Vec<String>,
-    /// An account from a file that `solana account --output json` wrote. With `-` it gets the address in the file.
-    /// Repeat for more.
+    /// Load an account from a file written by `solana account --output json`. If ADDRESS is `-`, use the address in the
+    /// file. Can be repeated.
     #[arg(long = "account", num_args = 2, value_names = ["ADDRESS", "FILE"])]
     files: Vec<String>,
-    /// All accounts from the .json files in a directory. Repeat for more.
+    /// Load accounts from all .json files in a directory. Can be repeated.
     #[arg(long = "account-dir", num_args = 1.., value_name = "DIR")]
     directories: Vec<PathBuf>,
-    /// The address that starts with 500,000,000 SOL.
+    /// The address to fund with 500,000,000 SOL at genesis.
     #[arg(long, value_name = "ADDRESS")]
     mint: Option<String>,
-    /// What the faucet starts with. Default: 500,000,000 SOL.
+    /// The faucet's initial balance. Default: 500,000,000 SOL.
     #[arg(long, value_name = "SOL", value_parser = lamports)]
     faucet_sol: Option<u64>,
     #[command(flatten)]
@@ -165,11 +165,11 @@ impl Brought {
     fn settle(&mut self) -> anyhow::Result<()> {
         let own = |account: &Account| CHAINS_OWN.contains(&account.owner);
         for (address, _) in self.accounts.extract_if(.., |_, account| own(account)) {
-            tell(format_args!("account {address} is not taken over: every chain writes its own"));
+            tell(format_args!("skipping account {address}: every chain maintains its own copy"));
         }
         for (address, account) in &mut self.accounts {
             if account.data.len() > ACCOUNT_BYTES_MAX {
-                bail!("account {address} has more than {ACCOUNT_BYTES_MAX} bytes, the most that a chain takes");
+                bail!("account {address} exceeds the maximum account size of {ACCOUNT_BYTES_MAX} bytes");
             }
             deployed_in_slot_zero(account);
             if account.lamports == 0 {
@@ -198,7 +198,7 @@ fn dumped(given: &str, file: &str) -> anyhow::Result<(Address, Account)> {
     let fixture = meant(&Path::new(FIXTURES).join(file.trim_end()));
     let (own, account) = dump::read(if !path.exists() && fixture.exists() { &fixture } else { &path })?;
     let address = match given.trim() {
-        "-" => own.ok_or_else(|| anyhow!("the file names no address in `pubkey`; give one instead of `-`"))?,
+        "-" => own.ok_or_else(|| anyhow!("the file has no address in `pubkey`; pass one instead of `-`"))?,
         given => address(given)?,
     };
     Ok((address, account))
@@ -208,7 +208,7 @@ fn dumped(given: &str, file: &str) -> anyhow::Result<(Address, Account)> {
 fn dumps_in(directory: &Path) -> anyhow::Result<Vec<(Address, Account)>> {
     let place = directory.display();
     let entries = std::fs::read_dir(directory);
-    let entries = entries.with_context(|| format!("{place} is not a directory that can be read; check the name"))?;
+    let entries = entries.with_context(|| format!("{place} is not a readable directory; check the path"))?;
     let mut files = Vec::new();
     for entry in entries {
         let path = entry.with_context(|| format!("{place} cannot be read"))?.path();
@@ -220,7 +220,7 @@ fn dumps_in(directory: &Path) -> anyhow::Result<Vec<(Address, Account)>> {
     files.sort_unstable();
     let account = |path: &PathBuf| {
         let (address, account) = dump::read(path)?;
-        let address = address.ok_or_else(|| anyhow!("{} names no address in `pubkey`; add it", path.display()))?;
+        let address = address.ok_or_else(|| anyhow!("{} has no address in `pubkey`; add one", path.display()))?;
         Ok((address, account))
     };
     files.iter().map(account).collect()
@@ -289,7 +289,7 @@ mod tests {
         brought.fund(Some(address));
         assert_eq!(brought.accounts[&address], Account::default());
         brought.accounts.insert(address, Account { data: vec![0; ACCOUNT_BYTES_MAX + 1], ..Account::default() });
-        assert!(brought.settle().is_err_and(|why| why.to_string().contains("the most that a chain takes")));
+        assert!(brought.settle().is_err_and(|why| why.to_string().contains("exceeds the maximum account size")));
         brought.accounts.insert(address, Account { owner: CHAINS_OWN[0], ..Account::default() });
         brought.settle().expect("it is left out");
         assert_eq!(brought, Brought::default());

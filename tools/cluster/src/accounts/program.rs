@@ -27,11 +27,10 @@ pub fn read(at: &str, file: &str, authority: &str) -> anyhow::Result<[(Address, 
 
 /// Whether a file is a program for Solana's machine.
 fn check(elf: &[u8]) -> Result<(), &'static str> {
-    const BUILD: &str = "give the .so file that `cargo build-sbf` or `anchor build` writes to target/deploy";
-    const BUILD_HERE: &str =
-        "it is a library for this computer; give the .so file that `cargo build-sbf` writes to target/deploy";
+    const BUILD: &str = "pass the .so file that `cargo build-sbf` or `anchor build` writes to target/deploy";
+    const BUILD_HERE: &str = "it is a native library; pass the .so file that `cargo build-sbf` writes to target/deploy";
     match elf {
-        [] => Err("it is empty; build it again"),
+        [] => Err("it is empty; rebuild it"),
         [0x7F, b'E', b'L', b'F', 2, 1, ..] if elf.len() > MACHINE.end => {
             let machine = u16::from_le_bytes([elf[MACHINE.start], elf[MACHINE.start + 1]]);
             if MACHINES.contains(&machine) { Ok(()) } else { Err(BUILD_HERE) }
@@ -55,7 +54,7 @@ mod tests {
         assert!(MACHINES.iter().all(|machine| check(&header(*machine)).is_ok()));
         for (file, says) in [
             (Vec::new(), "empty"),
-            (header(62), "for this computer"),
+            (header(62), "a native library"),
             (b"version https://git-lfs".to_vec(), "target/deploy"),
             (header(247)[..19].to_vec(), "target/deploy"),
         ] {

@@ -157,7 +157,7 @@ impl<'a> Remote<'a> {
             200 if is_transient => (Recovery::Retry(delay), ""),
             413 => (Recovery::SmallerBatch, "; use another --url"),
             401 | 403 => (Recovery::Nothing, "; check the API key or password in --url"),
-            300..=399 => (Recovery::Nothing, "; give the URL that it redirects to"),
+            300..=399 => (Recovery::Nothing, "; use the URL that it redirects to"),
             _ => (Recovery::Nothing, "; check that --url is a Solana JSON-RPC endpoint"),
         };
         let detail = match error["message"].as_str() {

@@ -120,7 +120,7 @@ fn settings_go_into_the_genesis_unless_agave_would_diverge() -> anyhow::Result<(
     project.start(&["--max-compute-units", "5", "--log-messages-bytes-limit", "99999999999"])?;
     project.start(&["--compute-unit-limit", "5", "--compute-unit-limit", "6"])?;
     assert_eq!(stored(), (true, Some(5), Some(u32::MAX)));
-    assert!(project.notices.take().contains("without effect: --compute-unit-limit;"));
+    assert!(project.notices.take().contains("ignored: --compute-unit-limit;"));
 
     fs::write(project.file("agave-validator"), "")?;
     let agave = format!("--agave={}", project.file("agave-validator").display());
@@ -153,7 +153,7 @@ fn an_agave_ledger_is_replaced_only_by_a_reset() -> anyhow::Result<()> {
     fs::create_dir(project.file("rocksdb"))?;
     fs::write(project.file("genesis.bin"), "Agave's")?;
     fs::write(project.file("validator-keypair.json"), "Agave's")?;
-    assert!(project.start(&[]).is_err_and(|why| why.to_string().contains("holds an Agave ledger")));
+    assert!(project.start(&[]).is_err_and(|why| why.to_string().contains("contains an Agave ledger")));
     assert_eq!(fs::read_to_string(project.file("genesis.bin"))?, "Agave's");
     project.start(&["--reset"])?;
     assert_eq!(project.key("validator-keypair.json"), project.key("node-0/identity.json"));

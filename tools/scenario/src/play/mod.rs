@@ -240,7 +240,7 @@ impl Run<'_> {
         if self.clock.slot > SLOTS_MAX + 2 * PATIENCE_SLOTS {
             return Err(Broken::new(
                 "the scenario ends",
-                format!("it has run for more than {SLOTS_MAX} slots; shorten its times"),
+                format!("the scenario has run for more than {SLOTS_MAX} slots; shorten its durations"),
             ));
         }
         self.note_failures()?;
@@ -265,10 +265,10 @@ impl Run<'_> {
             let (Life::Failed(why), false) = (life, was_noted) else { continue };
             if ![Fault::FullDisk, Fault::Corrupt, Fault::Foreign].into_iter().any(|fault| self.faults.has(node, fault))
             {
-                return Err(Broken::new(NO_NODE_FAILS, format!("node-{node} has ended: {why}")));
+                return Err(Broken::new(NO_NODE_FAILS, format!("node-{node} exited: {why}")));
             }
             self.facts.picture.hear(node, &why);
-            self.log(format!("node-{node} has ended: {why}"));
+            self.log(format!("node-{node} exited: {why}"));
         }
         Ok(())
     }

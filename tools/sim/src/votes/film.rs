@@ -35,8 +35,8 @@ pub fn film(scenario: &Scenario) -> (VotesOutcome, Batch) {
     world.film = Some(Film::new(scenario.sim.seed, world.engine.now().unix_ms, members, takers));
     for host in 0..world.hosts.len() {
         world.film_event(host, |world| match world.seat(host).lie? {
-            Lie::Twin => Some("is a liar: one of two machines with the same key".to_owned()),
-            Lie::Free => Some("is a liar: it votes on every fork".to_owned()),
+            Lie::Twin => Some("is Byzantine: one of two instances with the same identity".to_owned()),
+            Lie::Free => Some("is Byzantine: it votes on every fork".to_owned()),
         });
     }
     let slot = world.play();
@@ -93,7 +93,7 @@ impl VotesWorld {
             witness.note(What::Block { key: key.into(), parent: parent.into(), transactions: 0, last: None });
             witness.made(key.0, parent.0);
             if world.chain.versions(key.0).count() > 1 {
-                witness.note(What::Event(format!("made another version of slot {}", key.0)));
+                witness.note(What::Event(format!("produced a duplicate block in slot {}", key.0)));
             }
         });
     }

@@ -47,7 +47,7 @@ impl View {
             KeyCode::Char('?') => self.shows_help = true,
             KeyCode::Char('o') if self.link.is_some() => return self.link.clone().map(Wish::Open),
             KeyCode::Char('o') => {
-                self.status = "JSON-RPC has no page; a Sundog node has one on its metrics port".into()
+                self.status = "JSON-RPC has no dashboard; a Sundog node serves one on its metrics port".into()
             }
             KeyCode::Char(key @ ('k' | 'r' | 'p' | '/')) => return self.order(key, node).map(Wish::Order),
             KeyCode::Char(digit @ '0'..='9') if (digit as usize - '0' as usize) <= last => {
@@ -63,14 +63,14 @@ impl View {
     fn order(&mut self, key: char, node: usize) -> Option<Value> {
         if !self.acts || self.is_busy {
             let why = if self.acts {
-                "the last order is still under way"
+                "the last command is still in progress"
             } else {
-                "only a localnet takes orders; name its --dir"
+                "only a localnet accepts commands; pass its --dir"
             };
             self.status = why.into();
             return None;
         }
-        (self.is_busy, self.status) = (true, "under way...".into());
+        (self.is_busy, self.status) = (true, "in progress...".into());
         let network = &self.glance.network;
         Some(match key {
             'k' => json!({"verb": "kill", "node": node}),

@@ -26,17 +26,17 @@ const HEAD: [Column; 11] = [
 ];
 
 const HELP: &str = "\
-up, down, 0-9  choose a node
-k  kill it, as a power cut does
+up, down, 0-9  select a node
+k  kill it, as in a power failure
 r  restart it
-p  pause it, or let it go on
-/  part it from the others, or heal the network
-o  open the page in a browser
-q  leave; a localnet that was started here stops
+p  pause or resume it
+/  partition it from the others, or heal the network
+o  open the dashboard in a browser
+q  quit; also stops a localnet that was started here
 
 slot     the block that the node would build on
-lag      slots behind the foremost node
-root     the newest block that it will never leave
+lag      slots behind the most advanced node
+root     the latest block that it will never roll back
 vote     the slot of its last vote
 tx/s     confirmed transactions, votes included
 latency  from the start of a slot to its confirmation
@@ -46,9 +46,9 @@ Any key closes this help.";
 /// The whole screen.
 pub(super) fn screen(view: &View, columns: usize, rows: usize) -> Vec<Line<'static>> {
     let mut foot = wrapped(view.trouble.as_ref().unwrap_or(&view.status), columns, Color::Yellow.into());
-    let orders = if view.acts { "k kill  r restart  p pause  / part, heal  " } else { "" };
-    let keys = format!("{orders}{}? help  q {}", if view.link.is_some() { "o page  " } else { "" }, view.quit);
-    foot.push(Line::from(if keys.len() > columns { keys.replace(", heal", "") } else { keys }).reversed());
+    let orders = if view.acts { "k kill  r restart  p pause  / partition  " } else { "" };
+    let keys = format!("{orders}{}? help  q {}", if view.link.is_some() { "o dashboard  " } else { "" }, view.quit);
+    foot.push(Line::from(if keys.len() > columns { keys.replace("o dashboard  ", "") } else { keys }).reversed());
     let room = rows.saturating_sub(foot.len());
     let mut lines = if view.shows_help { HELP.lines().map(Line::from).collect() } else { cluster(view, columns, room) };
     lines.resize(room, Line::default());
@@ -59,7 +59,7 @@ pub(super) fn screen(view: &View, columns: usize, rows: usize) -> Vec<Line<'stat
 /// The summary, the nodes, and as many of the last events as there is room for.
 pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'static>> {
     let glance = &view.glance;
-    let page = view.link.iter().filter_map(|link| link.split('#').next()).map(|url| format!("page {url}"));
+    let page = view.link.iter().filter_map(|link| link.split('#').next()).map(|url| format!("dashboard {url}"));
     let mut lines = vec![fitted([format!("Sundog {}", glance.about.title)].into_iter().chain(page), columns).bold()];
     let foremost = glance.foremost().cloned().unwrap_or_default();
     let (state, pace) = (foremost.state.unwrap_or_default(), foremost.pace.unwrap_or_default());
@@ -77,8 +77,11 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     lines.push(fitted(turns.map(|(slot, leader)| format!("{} {}", when(*slot), glance.name(*leader))), columns));
     let links = glance.network.links.iter().map(|link| format!("{} to {}: {}", link.from, link.to, link.fault));
     lines.push(
-        fitted(glance.network.partition().map(|groups| format!("parted: {groups}")).into_iter().chain(links), columns)
-            .red(),
+        fitted(
+            glance.network.partition().map(|groups| format!("partitioned: {groups}")).into_iter().chain(links),
+            columns,
+        )
+        .red(),
     );
     let is_halted = diagnosis.state == Condition::Halted;
     let verdict = match diagnosis.state {

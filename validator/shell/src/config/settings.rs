@@ -18,7 +18,7 @@ const CONNECTIONS_MAX: usize = 2_048;
 /// An address, or the first one of a host name; IPv4 comes first.
 fn resolve(text: &str) -> Result<SocketAddr, String> {
     let found = std::net::ToSocketAddrs::to_socket_addrs(text.trim());
-    let found = found.map_err(|error| format!("{error}; give HOST:PORT, such as 127.0.0.1:8000"))?;
+    let found = found.map_err(|error| format!("{error}; expected HOST:PORT, such as 127.0.0.1:8000"))?;
     found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| "the host has no address".to_owned())
 }
 
@@ -91,154 +91,155 @@ macro_rules! settings {
 }
 
 settings! {
-    /// The node's identity: a keypair file in Solana's JSON format, made by `sundog keygen`.
+    /// The node's identity: a keypair file in Solana's JSON format, created by `sundog keygen`.
     identity: PathBuf as "FILE";
-    /// The vote account: its keypair file, or its address. Without it the node follows and serves without voting.
+    /// The vote account, as a keypair file or an address. Without it, the node runs as a non-voting RPC node.
     vote_account: PathBuf as "FILE";
-    /// Keypair files that may sign votes. The vote account names a voter for each epoch; its own key and the identity are
-    /// tried, too. Repeat, or separate by commas.
+    /// Authorized voter keypair files. The vote account sets a voter for each epoch; the vote account keypair and the
+    /// identity are also tried. Repeat the flag, or separate with commas.
     #[arg(long = "authorized-voter", visible_alias = "authorized-voters", value_delimiter = ',')]
     authorized_voters: Vec<PathBuf> as "FILE" = Vec::new();
-    /// The ledger directory; created if it does not exist. It belongs to one genesis for good.
+    /// The ledger directory; created if it does not exist. It is permanently tied to one genesis.
     ledger: PathBuf as "DIR";
-    /// The genesis, made by `sundog genesis`. Without it, it is fetched from a node of the cluster of an entrypoint.
+    /// The genesis file, created by `sundog genesis`. If omitted, it is fetched from the entrypoint's cluster.
     genesis: PathBuf as "FILE";
-    /// Whether a node without a ledger starts from a recent state of its cluster, and not from genesis. Default: if a
-    /// checkpoint is given, or no genesis, or if no peer has the first blocks any more.
+    /// Whether a node without a ledger starts from a recent snapshot instead of genesis. Default: true if a checkpoint
+    /// is set, no genesis is set, or no peer still has the first blocks.
     fetch_snapshot: bool as "BOOL";
-    /// Stands for the stakes by which that state is checked, once the cluster is older than two epochs. `sundog light
-    /// checkpoint` prints it for a node that you trust.
+    /// Trusted hash of the stakes used to verify that snapshot, needed once the cluster is older than two epochs. Get
+    /// it by running `sundog light checkpoint` against a node you trust.
     #[arg(long = "checkpoint", visible_alias = "checkpoints", value_delimiter = ',')]
     checkpoints: Vec<Checkpoint> as "EPOCH:HASH" = Vec::new();
-    /// A snapshot is taken after so many slots, for nodes of any client that join; less often if there are many
-    /// accounts. 0 means never.
+    /// Slots between snapshots, which joining nodes of any client can fetch; snapshots are less frequent if there are
+    /// many accounts. 0 disables them.
     snapshot_interval_slots: u64 as "SLOTS" = 100;
-    /// Keypair that pays `requestAirdrop`. Without it airdrops are refused.
+    /// Keypair that funds `requestAirdrop`. Without it, airdrops are refused.
     faucet: PathBuf as "FILE";
-    /// The address that every socket binds and that is advertised.
+    /// The address that all sockets bind to and that the node advertises.
     bind_address: IpAddr as "IP" = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    /// Gossip addresses of running nodes; the first node of a cluster has none. Repeat, or separate by commas. Flags
-    /// and the environment take host names, too.
+    /// Gossip addresses of running nodes; the first node of a cluster has none. Repeat the flag, or separate with
+    /// commas. The flag and the environment variable also accept host names.
     #[arg(long = "entrypoint", visible_alias = "entrypoints", value_delimiter = ',', value_parser = resolve)]
     entrypoints: Vec<SocketAddr> as "IP:PORT" = Vec::new();
-    /// Port of gossip (UDP); 0 lets the system choose, here and for every port below.
+    /// Gossip port (UDP). For this and every other port, 0 lets the OS choose.
     gossip_port: u16 as "PORT" = 8_000;
-    /// Port of shreds over UDP.
+    /// TVU port for shreds over UDP.
     tvu_port: u16 as "PORT" = 8_001;
-    /// Port of shreds over QUIC.
+    /// TVU port for shreds over QUIC.
     tvu_quic_port: u16 as "PORT" = 8_005;
-    /// Port of transactions over UDP, one in a datagram, as old clients send them.
+    /// TPU port for transactions over UDP, one per datagram, as sent by older clients.
     tpu_port: u16 as "PORT" = 8_007;
-    /// Port of transactions over QUIC.
+    /// TPU port for transactions over QUIC.
     tpu_quic_port: u16 as "PORT" = 8_003;
-    /// Port of votes (UDP).
+    /// TPU port for votes (UDP).
     tpu_vote_port: u16 as "PORT" = 8_006;
-    /// Port from which this node asks for repair (UDP).
+    /// Port for sending repair requests (UDP).
     repair_port: u16 as "PORT" = 8_002;
-    /// Port on which this node answers repair requests (UDP).
+    /// Port for serving repair requests (UDP).
     serve_repair_port: u16 as "PORT" = 8_004;
-    /// Port of JSON-RPC over HTTP.
+    /// Port for JSON-RPC over HTTP.
     rpc_port: u16 as "PORT" = 8_899;
-    /// Port of JSON-RPC over WebSocket; clients look for it one above the HTTP port.
+    /// Port for JSON-RPC over WebSocket; clients expect the HTTP port plus one.
     websocket_port: u16 as "PORT" = 8_900;
-    /// Port of Prometheus metrics over HTTP.
+    /// Port for Prometheus metrics over HTTP.
     metrics_port: u16 as "PORT" = 8_902;
-    /// Port of Yellowstone gRPC. Without it no streams are served.
+    /// Port for Yellowstone gRPC. If omitted, gRPC streaming is disabled.
     grpc_port: u16 as "PORT";
-    /// Whether private and loopback addresses of peers are used.
+    /// Whether to use peers with private and loopback addresses.
     allow_private_addresses: bool as "BOOL" = true;
-    /// Children of a node in a Turbine tree, at least 1. All nodes of a cluster must agree on it, or the trees that they
-    /// compute differ and shreds get lost on the way. Default: as the protocol says, 200.
+    /// Number of children per node in the Turbine tree, at least 1. All nodes in a cluster must use the same value, or
+    /// they compute different trees and shreds are lost. Default: 200, the protocol's value.
     turbine_fanout: usize as "COUNT";
-    /// Slots of blocks kept in the ledger below the root; older ones are removed.
+    /// Number of slots below the root to keep in the ledger; older blocks are purged.
     ledger_slots: u64 as "SLOTS" = 20_000;
-    /// Data shreds kept in the ledger, an empty block having 64: the oldest blocks go before there are more, but never
-    /// those of the last 512 slots, or since the oldest root that is served. Default: as many as `ledger-slots` allows.
+    /// Maximum number of data shreds in the ledger (an empty block has 64). The oldest blocks are purged first, but
+    /// never the last 512 slots or those since the oldest served root. Default: as many as `ledger-slots` allows.
     limit_ledger_size: u64 as "SHREDS";
-    /// The same limit in mebibytes, for blocks and the history of accounts together, before compression.
+    /// Maximum ledger size in mebibytes, counting blocks and account history before compression.
     ledger_mib: u32 as "MIB" = 32_768;
-    /// Threads for signature checks, execution and erasure coding; 0 means one per core.
+    /// Threads for signature verification, execution and erasure coding; 0 means one per core.
     workers: usize as "COUNT" = 0;
-    /// JSON-RPC connections served at a time; further ones are closed.
+    /// Maximum concurrent JSON-RPC connections; at the limit, idle connections are evicted to admit new ones.
     rpc_connections_max: usize as "COUNT" = CONNECTIONS_MAX;
-    /// WebSocket connections served at a time; further ones are closed.
+    /// Maximum concurrent WebSocket connections; further ones are closed.
     websockets_max: usize as "COUNT" = CONNECTIONS_MAX;
-    /// Bulk sync connections that one address may open; further ones are refused. A localnet, whose nodes share an
-    /// address, needs more.
+    /// Maximum bulk sync connections per IP address; further ones are refused. A localnet needs more, because its nodes
+    /// share an address.
     sync_connections_per_address: usize as "COUNT" = SyncBounds::default().connections_per_address;
-    /// Bytes of a bulk sync message; a peer that announces a longer one is refused. All nodes of a cluster should agree.
+    /// Maximum size of a bulk sync message in bytes; a peer that announces a larger one is refused. All nodes in a
+    /// cluster should use the same value.
     sync_frame_bytes_max: usize as "BYTES" = SyncBounds::default().frame_bytes_max;
-    /// Bulk sync messages that a connection may bring in a second; a peer that sends more is refused.
+    /// Maximum bulk sync messages per second per connection; a peer that sends more is refused.
     sync_messages_per_second: u32 as "COUNT" = SyncBounds::default().messages_per_second;
-    /// Whether a voting node refuses to start without its tower file. Say so once it has voted.
+    /// Whether a voting node refuses to start without its tower file. Enable this once the node has voted.
     require_tower: bool as "BOOL" = false;
-    /// Whether a node whose tower file is lost, or older than its votes on the chain, votes anyway once the lockouts
-    /// that can be seen have run out. Votes that nobody saw may be contradicted; no other instance may run.
+    /// Whether a node with a missing or stale tower file resumes voting once all known lockouts have expired. It may
+    /// violate lockouts of votes that nobody saw. No other instance may be running.
     vote_without_tower: bool as "BOOL" = false;
-    /// Whether votes and own blocks wait until what they promise is on disk. With `false` that survives the death of the
-    /// process and not that of the machine, and a slow disk holds nothing up: for nodes that share a machine.
+    /// Whether to sync the tower and the last leader slot to disk before sending our votes and blocks. With `false`,
+    /// they survive a process crash but not a machine crash, and a slow disk delays nothing; use it for nodes that
+    /// share a machine.
     wait_for_disk: bool as "BOOL" = true;
-    /// A slot at which the operators agreed to restart the cluster; may be given several times, or as a list. The ledger
-    /// remembers those that it has gone through.
+    /// A slot at which the operators agreed to restart the cluster. Repeat the flag, or separate with commas. The
+    /// ledger remembers past hard forks.
     #[arg(long = "hard-fork", visible_alias = "hard-forks", value_delimiter = ',')]
     hard_forks: Vec<u64> as "SLOT";
-    /// Wait at this slot, as the root, until 80 % of the stake is in gossip with this node's shred version.
+    /// Wait with this slot as the root until 80 % of the stake is in gossip with this node's shred version.
     wait_for_supermajority: u64 as "SLOT";
-    /// The bank hash that the block waited at must have; the node does not start with another.
+    /// The required bank hash at the `wait-for-supermajority` slot; the node refuses to start on a mismatch.
     expected_bank_hash: String as "HASH";
-    /// How far behind the cluster's confirmed slot the node may be and still answer `ok` to health checks.
+    /// How many slots the node can be behind the cluster's confirmed slot and still report `ok` to health checks.
     health_distance_slots: u64 as "SLOTS" = 32;
-    /// The address that others are told to reach this node by, where it is another than `bind-address`: behind a router, or
-    /// when every address is bound. Default: `bind-address`, or what an entrypoint sees.
+    /// The address to advertise if it differs from `bind-address`, for example behind NAT or when binding to all
+    /// interfaces. Default: `bind-address`, or the address that an entrypoint sees.
     public_address: IpAddr as "IP";
-    /// The hash that the genesis must have; the node does not start with another.
+    /// The required genesis hash; the node refuses to start on a mismatch.
     expected_genesis_hash: String as "HASH";
-    /// The shred version that the genesis must give; the node does not start with another.
+    /// The required shred version; the node refuses to start on a mismatch.
     expected_shred_version: u16 as "VERSION";
-    /// Whether an entrypoint is asked at the start to try this node's ports. If one cannot be reached, it does not start.
-    /// Default: unless `bind-address` is loopback.
+    /// Whether to ask an entrypoint to check this node's ports at startup, and refuse to start if one is unreachable.
+    /// Default: true unless `bind-address` is loopback.
     port_check: bool as "BOOL";
-    /// Whether peers are remembered in the ledger directory, to be asked if no entrypoint leads to them.
+    /// Whether to save known peers in the ledger directory and contact them if no entrypoint leads to them.
     known_peers: bool as "BOOL" = true;
-    /// Whether packets between nodes can be blocked, lost and delayed, and the node made to misbehave, by rules that
-    /// come as JSON lines on standard input: to rehearse failures, never where it matters.
+    /// Whether to enable fault injection: rules read as JSON lines from standard input can block, drop and delay
+    /// packets between nodes, and make the node misbehave. For testing only, never in production.
     faults: bool as "BOOL" = false;
-    /// Mebibytes of the node's inputs that are kept from each start on, for `sundog replay`; 0 keeps none. A recording holds
-    /// the node's keys.
+    /// Mebibytes of the node's inputs to record from each start, for `sundog replay`; 0 disables recording. A recording
+    /// contains the node's private keys.
     record_mib: u32 as "MIB" = 0;
-    /// Pull filters of gossip are made for at least this many values. Firedancer refuses filters made for fewer than 65,536;
-    /// a small value lets one datagram cover a small cluster.
+    /// Minimum number of values that gossip pull filters are sized for. Firedancer rejects filters sized for fewer than
+    /// 65,536; a small value lets one datagram cover a small cluster.
     gossip_pull_items_min: usize as "COUNT" = 512;
-    /// Gossip datagrams a second that are checked, from everybody; further ones are dropped.
+    /// Maximum gossip packets verified per second, from all hosts; further ones are dropped.
     gossip_packets_per_second: u32 as "COUNT" limits of_all;
-    /// Gossip datagrams a second from one host that has proven its address.
+    /// Maximum gossip packets per second from one verified host (one that has passed a ping check).
     gossip_packets_per_peer: u32 as "COUNT" limits of_peer;
-    /// Gossip datagrams a second from one host that has not proven its address.
+    /// Maximum gossip packets per second from one unverified host (one that has not passed a ping check).
     gossip_packets_per_stranger: u32 as "COUNT" limits of_stranger;
-    /// Gossip datagrams a second from all hosts together that have not proven their address. A datagram counts once for
-    /// every 132 bytes, since each of these may bring a signature to check.
+    /// Maximum gossip packets per second from all unverified hosts combined. A packet counts once per 132 bytes, since
+    /// each 132 bytes can carry a signature to verify.
     gossip_packets_of_strangers: u32 as "COUNT" limits of_strangers;
-    /// Gossip pings a second from one host that are answered.
+    /// Maximum gossip pings answered per second for one host.
     gossip_pings_per_host: u32 as "COUNT" limits pings_of_host;
-    /// Gossip pings a second that are answered, from all hosts that have not proven their address.
+    /// Maximum gossip pings answered per second for all unverified hosts combined.
     gossip_pings_of_strangers: u32 as "COUNT" limits pings_of_strangers;
-    /// Gossip pings a second that are answered, from all hosts that have proven their address.
+    /// Maximum gossip pings answered per second for all verified hosts combined.
     gossip_pings_of_peers: u32 as "COUNT" limits pings_of_peers;
-    /// Pull requests a second of one node that are answered.
+    /// Maximum pull requests served per second for one node.
     gossip_pulls_per_peer: u32 as "COUNT" limits pulls_of_peer;
-    /// Prune messages a second of one node that are followed.
+    /// Maximum prune messages applied per second from one node.
     gossip_prunes_per_peer: u32 as "COUNT" limits prunes_of_peer;
-    /// Contact infos of unknown nodes a second, from one host, for which somebody is pinged.
+    /// Maximum pings per second triggered by contact infos of unknown nodes from one host.
     gossip_introductions_per_peer: u32 as "COUNT" limits introductions_of_peer;
-    /// Contact infos of unknown nodes a second, from all hosts that have not proven their address, for which somebody is
-    /// pinged.
+    /// Maximum pings per second triggered by contact infos of unknown nodes from all unverified hosts combined.
     gossip_introductions_of_strangers: u32 as "COUNT" limits introductions_of_strangers;
-    /// New votes a second of one node that gossip takes in.
+    /// Maximum new gossip votes accepted per second from one origin.
     gossip_votes_per_origin: u32 as "COUNT" limits votes_of_origin;
-    /// New epoch slots a second of one node that gossip takes in.
+    /// Maximum new EpochSlots values accepted per second from one origin.
     gossip_epoch_slots_per_origin: u32 as "COUNT" limits epoch_slots_of_origin;
-    /// New chunks of duplicate proofs a second of one node that gossip takes in.
+    /// Maximum new duplicate proof chunks accepted per second from one origin.
     gossip_duplicates_per_origin: u32 as "COUNT" limits duplicates_of_origin;
-    /// New values of each other kind a second of one node that gossip takes in.
+    /// Maximum new gossip values of each other kind accepted per second from one origin.
     gossip_values_per_origin: u32 as "COUNT" limits others_of_origin;
 }

@@ -81,13 +81,14 @@ pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
         cluster.nodes.iter().enumerate().map(|(at, node)| if awake(at) { ask(node) } else { None }).collect();
     if pages.iter().all(Option::is_none) {
         bail!(
-            "no node of {0} reports which nodes it pushes to; see `sundog localnet status --dir {0}`, and restart the localnet with this version",
+            "no node in {0} reports its push peers; see `sundog localnet status --dir {0}`, and restart the localnet \
+             with this version",
             dir.display()
         );
     }
     let graph = Graph::new(&cluster.nodes, &pages);
     std::fs::write(file, svg::draw(&graph))
-        .with_context(|| format!("{} cannot be written; name a file in a directory that is there", file.display()))?;
+        .with_context(|| format!("cannot write {}; choose a file in an existing directory", file.display()))?;
     if json {
         say_json(&graph);
     } else {
@@ -202,6 +203,6 @@ pub mod tests {
     fn a_directory_without_a_localnet_is_named() {
         let directory = tempfile::tempdir().expect("a directory");
         let error = run(&directory.path().join("x.svg"), directory.path(), false).expect_err("nothing runs there");
-        assert!(format!("{error:#}").contains("no localnet runs"), "{error:#}");
+        assert!(format!("{error:#}").contains("no localnet is running"), "{error:#}");
     }
 }

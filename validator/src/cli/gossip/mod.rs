@@ -41,7 +41,7 @@ const USUAL_ENTRYPOINT: &str = "127.0.0.1:8000";
 /// Arguments of `sundog gossip`.
 #[derive(Args)]
 #[command(after_help = "\
-JSON of a list (--json; with --watch one such object a line, each second):
+JSON for a list (--json; with --watch, one object per line every second):
   { \"entrypoints\": [\"IP:PORT\"], \"shred_version\": N, \"spy\": { \"identity\": BASE58, \"gossip\": \"IP:PORT\" },
     \"seconds\": N.N,
     \"nodes\": [ { \"identity\": BASE58, \"stake\": LAMPORTS | null, \"client\": NAME, \"version\": \"N.N.N\",
@@ -50,33 +50,33 @@ JSON of a list (--json; with --watch one such object a line, each second):
       \"serve_repair_quic\", \"rpc\", \"rpc_pubsub\": \"IP:PORT\" | null },
       \"outset_us\": N, \"last_seen_seconds\": N.N, \"votes_seen\": N, \"last_voted_slot\": N | null,
       \"spy\": true | false } ] }
-JSON of a graph (--graph FILE.svg --json):
+JSON for a graph (--graph FILE.svg --json):
   { \"nodes\": [ { \"name\", \"identity\": BASE58, \"stake\": SOL | null, \"standing\": \"running\" | \"silent\" | \"guest\" } ],
     \"arrows\": [ { \"from\": IDENTITY, \"to\": IDENTITY, \"values\": N, \"buckets\": [N] } ], \"left_out\": N }
-A number above 2^53 stands there as text too, such as \"stake_text\" beside \"stake\".
+A number above 2^53 is also included as a string, such as \"stake_text\" next to \"stake\".
 
 Examples:
-  sundog gossip                                     (the localnet that runs in ./localnet)
+  sundog gossip                                     (the localnet running in ./localnet)
   sundog gossip --watch
   sundog gossip --entrypoint 10.0.0.5:8001 --timeout 60
   sundog gossip --num 3 --json
-  sundog gossip --graph gossip.svg                  (who pushes to whom on the localnet)")]
+  sundog gossip --graph gossip.svg                  (the localnet's push graph)")]
 pub struct GossipArgs {
-    /// Gossip address of a node to start from; give several if one may be down. Default: the running nodes of the
-    /// localnet in --dir, else 127.0.0.1:8000.
+    /// Gossip address of an entrypoint; pass several in case one is down. Default: the running nodes of the localnet in
+    /// --dir, or else 127.0.0.1:8000.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with = "graph")]
     entrypoint: Vec<String>,
     /// The localnet's directory. Default: localnet.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// End after at most this many seconds. Default: 15, or 60 for a public entrypoint, or never with --watch. Without
-    /// --watch, --num and --pubkey it ends as soon as no new nodes appear.
+    /// Exit after at most this many seconds. Default: 15, or 60 for a public entrypoint, or no limit with --watch.
+    /// Without --watch, --num or --pubkey, the command exits as soon as no new nodes appear.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_000_000), conflicts_with = "graph")]
     timeout: Option<u64>,
-    /// End when this many nodes are seen; it is an error if they are not.
+    /// Exit once this many nodes are found; fail if they are not.
     #[arg(long, value_name = "N", conflicts_with = "graph")]
     num: Option<usize>,
-    /// End when this node is seen; it is an error if it is not.
+    /// Exit once this node is found; fail if it is not.
     #[arg(long, value_name = "IDENTITY", conflicts_with = "graph")]
     pubkey: Option<String>,
     /// Keep running, and redraw the list every second.
@@ -85,7 +85,7 @@ pub struct GossipArgs {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// Draw which node pushes to which on the localnet, as its nodes report it.
+    /// Draw the localnet's gossip push graph, as reported by its nodes.
     #[arg(long, value_name = "FILE.svg")]
     graph: Option<PathBuf>,
 }
@@ -127,7 +127,7 @@ pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
 }
 
 fn identity(text: &str) -> anyhow::Result<Pubkey> {
-    text.parse().ok().with_context(|| format!("{text} is no identity; --pubkey takes 32 bytes in base58"))
+    text.parse().ok().with_context(|| format!("{text} is not an identity; --pubkey takes 32 bytes in base58"))
 }
 
 /// The addresses to start from.
@@ -147,7 +147,7 @@ fn entrypoints(args: &GossipArgs) -> anyhow::Result<Vec<SocketAddr>> {
         found.extend(fitting.next());
     }
     if found.is_empty() {
-        bail!("{} leads to no address; name a node's gossip address as IP:PORT", named.join(", "));
+        bail!("{} does not resolve to an address; pass a node's gossip address as IP:PORT", named.join(", "));
     }
     Ok(found)
 }
@@ -159,7 +159,7 @@ fn members(localnet: &Cluster, dir: &Path) -> anyhow::Result<Vec<String>> {
     let awake: Vec<_> = awake.map(|(_, node)| node.gossip.clone()).collect();
     match running.first() {
         Some((at, _)) if awake.is_empty() => {
-            bail!("every running node is paused; wake one with `sundog localnet resume {at}{}`", dir_flag(dir))
+            bail!("every running node is paused; resume one with `sundog localnet resume {at}{}`", dir_flag(dir))
         }
         Some(_) => Ok(awake),
         None => Ok(localnet.nodes.iter().map(|node| node.gossip.clone()).collect()),
@@ -237,11 +237,11 @@ impl Search<'_> {
         let asked: Vec<String> = self.entrypoints.iter().map(ToString::to_string).collect();
         let (asked, seconds) = (asked.join(", "), self.started.elapsed().as_secs());
         if seen.nodes.is_empty() {
-            bail!("nobody was seen through {asked} within {seconds} s; {}", self.spy.silence());
+            bail!("no nodes were seen through {asked} within {seconds} s; {}", self.spy.silence());
         }
         let known: Vec<Pubkey> = self.spy.sightings().iter().map(|sighting| sighting.identity).collect();
         match self.missed(&known) {
-            Some(missed) => bail!("{missed} within {seconds} s; give it more time with --timeout, or ask elsewhere"),
+            Some(missed) => bail!("{missed} within {seconds} s; increase --timeout, or try another entrypoint"),
             None => Ok(()),
         }
     }
@@ -288,7 +288,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let dir = directory.path().to_str().expect("UTF-8");
         let error = entrypoints(&args(&["--dir", dir])).expect_err("no localnet where one was named").to_string();
-        assert!(error.contains("no localnet runs"), "{error}");
+        assert!(error.contains("no localnet is running"), "{error}");
     }
 
     #[test]

@@ -82,9 +82,9 @@ pub fn draw(graph: &Graph) -> String {
     let (w, h) = (number(width), number(height));
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{w}\" height=\"{h}\" viewBox=\"0 0 {w} {h}\" role=\"img\">\n\
-         <title>Who pushes to whom in gossip</title>\n<style>{STYLE}</style>\n\
+         <title>Gossip push graph</title>\n<style>{STYLE}</style>\n\
          <rect class=\"back\" width=\"{w}\" height=\"{h}\" rx=\"12\"/>\n\
-         <text class=\"title\" x=\"28\" y=\"42\">Who pushes to whom in gossip</text>\n\
+         <text class=\"title\" x=\"28\" y=\"42\">Gossip push graph</text>\n\
          <text class=\"more\" x=\"28\" y=\"62\">{}</text>\n",
         summary(graph)
     );
@@ -109,19 +109,18 @@ fn summary(graph: &Graph) -> String {
     let mut text = format!("{} nodes, {} arrows", graph.nodes.len(), graph.arrows.len());
     let silent = graph.nodes.iter().filter(|node| node.standing == NodeState::Silent).count();
     if silent > 0 {
-        let _ = write!(text, "; {silent} did not answer");
+        let _ = write!(text, "; {silent} did not respond");
     }
     if graph.left_out > 0 {
-        let _ = write!(text, "; {} guests are left out", graph.left_out);
+        let _ = write!(text, "; {} external nodes are omitted", graph.left_out);
     }
     text
 }
 
 fn legend(busiest: u64) -> [String; 2] {
     [
-        format!("Arrow: pushes to; the wider, the more values since it began (at most {busiest}). Dashed: none yet."),
-        "Disc: a node; the larger, the more stake. Dashed: it does not answer. Grey: not one of the localnet's."
-            .to_owned(),
+        format!("Arrow: push peer; wider means more values pushed so far (at most {busiest}). Dashed: none yet."),
+        "Circle: node; larger means more stake. Dashed: not responding. Gray: not part of the localnet.".to_owned(),
     ]
 }
 
@@ -194,7 +193,7 @@ fn drawn_node(disc: &Disc<'_>) -> String {
     };
     let more = match (node.stake, node.standing) {
         (Some(stake), _) => format!("{stake} SOL, {}", node.identity.chars().take(8).collect::<String>()),
-        (None, _) => "not of this localnet".to_owned(),
+        (None, _) => "not in this localnet".to_owned(),
     };
     format!(
         "<g class=\"node\"><title>{}</title><circle cx=\"{}\" cy=\"{}\" r=\"{}\" {look}/>\
@@ -230,7 +229,7 @@ mod tests {
         assert_eq!((svg.matches("class=\"node\"").count(), svg.matches("class=\"arrow\"").count()), (4, 4));
         assert!(svg.starts_with("<svg xmlns=") && svg.ends_with("</svg>\n"), "{svg}");
         assert!(svg.contains("node-0 pushes to node-1: 400 values, stake buckets 0 9"), "{svg}");
-        assert!(svg.contains("4 nodes, 4 arrows; 1 did not answer"), "{svg}");
+        assert!(svg.contains("4 nodes, 4 arrows; 1 did not respond"), "{svg}");
     }
 
     #[test]
@@ -261,7 +260,7 @@ mod tests {
             let many = Graph { nodes: (0..count).map(node).collect(), arrows: Vec::new(), left_out: 2 };
             let svg = draw(&many);
             let (width, height) = (attribute(&svg, "width")[0], attribute(&svg, "height")[0]);
-            assert!(svg.contains("2 guests are left out") && attribute(&svg, "cx").len() == count, "{svg}");
+            assert!(svg.contains("2 external nodes are omitted") && attribute(&svg, "cx").len() == count, "{svg}");
             assert!(attribute(&svg, "x").iter().all(|x| (0.0..=width).contains(x)), "{svg}");
             assert!(attribute(&svg, "y").iter().all(|y| (0.0..=height).contains(y)), "{svg}");
         }

@@ -221,7 +221,7 @@ pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
         let _ = writeln!(text, "and {} more", seen.nodes.len() - rows);
     }
     if seen.nodes.iter().any(|row| row.spy) {
-        text.push_str("* takes no part in the chain: a spy, or a node that is starting\n");
+        text.push_str("* not participating in the chain: a spy, or a node that is starting\n");
     }
     text
 }
@@ -278,7 +278,7 @@ identity                                       stake  version        gossip     
 8qbHbw2BbbTHBW1sbeqakYXVKRQM8Ne7pLK7m6CVfeR     1000  Sundog 3.1.12  127.0.0.1:8000  8001  8002  10.0.0.9:4   7351    1s     12   1002
 4vJ9JU1bJJE96FWSJKvHsmmFADCg4gpZQff4P3bkLKi    600.5  Agave 3.1.12   127.0.0.1:8010  8011  8012  10.0.0.9:4   7351    1s     12   1001
 CktRuQ2mttgRGkXJtyksdKHjUdc2C4TgDzyB98oEzy8 *      0  Sundog 3.1.12  127.0.0.1:9        -     -           -   7351    1s      0      -
-* takes no part in the chain: a spy, or a node that is starting
+* not participating in the chain: a spy, or a node that is starting
 ";
         let found = page(&three(), usize::MAX, usize::MAX);
         assert_eq!(found, expected, "{found}");

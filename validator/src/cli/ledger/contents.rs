@@ -15,10 +15,10 @@ use sundog_types::{Pubkey, Slot, executed::ExecutedTransaction, vote::is_simple_
 pub struct ListArgs {
     #[command(flatten)]
     stopped: Stopped,
-    /// The first slot. Default: the first that is kept.
+    /// The first slot. Default: the oldest in the ledger.
     #[arg(long, value_name = "SLOT")]
     from: Option<u64>,
-    /// The last slot. Default: the last that is kept.
+    /// The last slot. Default: the latest in the ledger.
     #[arg(long, value_name = "SLOT")]
     to: Option<u64>,
 }
@@ -39,7 +39,7 @@ pub struct AccountsArgs {
     stopped: Stopped,
     /// Only these accounts.
     addresses: Vec<Pubkey>,
-    /// Only those that this program owns.
+    /// Only accounts owned by this program.
     #[arg(long, value_name = "ADDRESS")]
     owner: Option<Pubkey>,
 }
@@ -63,7 +63,7 @@ fn block_facts(slot: Slot, meta: &SlotMeta) -> Value {
 pub fn list(args: &ListArgs) -> anyhow::Result<()> {
     let (ledger, mut from) = (args.stopped.open()?, Slot::new(args.from.unwrap_or(0)));
     let to = Slot::new(args.to.unwrap_or(u64::MAX));
-    anyhow::ensure!(from <= to, "--to lies before --from; swap them");
+    anyhow::ensure!(from <= to, "--to is before --from; swap them");
     if !args.stopped.json {
         say("      slot     parent  state     transactions  bank hash");
     }
@@ -88,7 +88,7 @@ pub fn list(args: &ListArgs) -> anyhow::Result<()> {
 
 pub fn block(args: &BlockArgs) -> anyhow::Result<()> {
     let slot = Slot::new(args.slot);
-    let missing = || format!("the ledger has no whole block of slot {slot}; `sundog ledger list` shows what it has");
+    let missing = || format!("the ledger has no complete block in slot {slot}; `sundog ledger list` shows its blocks");
     let (block, details) = args.stopped.open()?.whole_block(slot)?.with_context(missing)?;
     if args.stopped.json {
         let mut facts = block_facts(slot, &block.meta);

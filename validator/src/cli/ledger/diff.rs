@@ -28,20 +28,18 @@ const ASKED_MAX: usize = 100;
 
 /// Arguments of `sundog ledger diff`.
 #[derive(Args)]
-#[command(
-    after_help = "`sundog localnet status` names the first slot in which a node has another state than the others. A node remembers what
-its last 512 blocks wrote. An Agave node tells only the accounts as they are now.
+#[command(after_help = "`sundog localnet status` shows the first slot at which a node diverged from the others.
+A node keeps the account writes of its last 512 blocks. An Agave node reports only its current accounts.
 
 Examples:
   sundog ledger diff 118 node-0 node-2
-  sundog ledger diff 118 0 2 --json"
-)]
+  sundog ledger diff 118 0 2 --json")]
 pub struct DiffArgs {
     /// The slot.
     slot: u64,
-    /// A node of the localnet, by name or number.
+    /// A localnet node, by name or number.
     one: String,
-    /// Another one.
+    /// The node to compare it with.
     other: String,
     /// The localnet's directory.
     #[arg(long, value_name = "DIR", default_value = USUAL_DIR)]
@@ -77,14 +75,18 @@ pub fn run(args: &DiffArgs) -> anyhow::Result<()> {
     let [one, other] = [&args.one, &args.other].map(|node| awake(&cluster, &args.dir, node));
     let (one, other) = (one?, other?);
     if one.name == other.name {
-        bail!("both are {}; name two nodes", one.name);
+        bail!("both are {}; specify two different nodes", one.name);
     }
     let report = match (of(one, args.slot)?, of(other, args.slot)?) {
         (Some(one), Some(other)) => between(&one, &other),
         (Some(known), None) => beside(&known, &now(other, &known)?),
         (None, Some(known)) => beside(&known, &now(one, &known)?).turned(),
         (None, None) => {
-            bail!("{} and {} are both Agave's and tell nothing of a slot; name another node", one.name, other.name)
+            bail!(
+                "{} and {} both run Agave, which does not report per-slot writes; choose another node",
+                one.name,
+                other.name
+            )
         }
     };
     let report = report.named(&cluster);
@@ -103,7 +105,7 @@ fn of(node: &ClusterNode, slot: u64) -> anyhow::Result<Option<Written>> {
     }
     let url = node.metrics.replace("/metrics", &format!("/accounts/{slot}"));
     match Client::new(&url).page(&url)? {
-        (200, text) => Ok(Some(serde_json::from_str(&text).context("the node gives an unexpected answer")?)),
+        (200, text) => Ok(Some(serde_json::from_str(&text).context("the node returned an unexpected response")?)),
         (_, text) => bail!("{}: {}", node.name, text.trim_end()),
     }
 }
@@ -116,7 +118,7 @@ fn now(node: &ClusterNode, known: &Written) -> anyhow::Result<BTreeMap<String, W
         let addresses: Vec<&str> = some.iter().map(|account| account.address.as_str()).collect();
         let config = json!({"encoding": "base64", "commitment": "processed"});
         let answer = client.call("getMultipleAccounts", &json!([addresses, config]))?;
-        let accounts = answer["value"].as_array().context("the node gives an unexpected answer")?;
+        let accounts = answer["value"].as_array().context("the node returned an unexpected response")?;
         found.extend(addresses.iter().zip(accounts).filter_map(|(address, account)| read(address, account)));
     }
     Ok(found)
@@ -140,9 +142,9 @@ fn between(one: &Written, other: &Written) -> Report {
     let remark = if one.bank_hash == other.bank_hash {
         "both have the same state after this slot"
     } else if one.parent_hash != other.parent_hash {
-        "they already differ before this slot; look at an earlier one"
+        "they diverged before this slot; try an earlier one"
     } else {
-        "they differ from this slot on"
+        "they diverge at this slot"
     };
     let by_address = |written: &Written| -> BTreeMap<String, WrittenAccount> {
         written.accounts.iter().map(|account| (account.address.clone(), account.clone())).collect()
@@ -161,7 +163,8 @@ fn beside(known: &Written, now: &BTreeMap<String, WrittenAccount>) -> Report {
     Report {
         slot: known.slot,
         bank_hashes: [Some(known.bank_hash.clone()), None],
-        remark: "an Agave node tells its accounts as they are now: what was written since then differs, too".to_owned(),
+        remark: "an Agave node reports only its current accounts, so later writes also show up as differences"
+            .to_owned(),
         accounts: differences(&then, now),
     }
 }
@@ -203,7 +206,7 @@ const HEAD: [Column; 4] =
     [Column::left("account", 0), Column::left("what", 1), Column::left("", 0), Column::left("", 0)];
 
 fn page(report: &Report, names: [&str; 2], columns: usize) -> String {
-    let hash = |at: usize| report.bank_hashes[at].as_deref().unwrap_or("(not told)");
+    let hash = |at: usize| report.bank_hashes[at].as_deref().unwrap_or("(unknown)");
     let mut lines = vec![format!("slot {}: {}", report.slot, report.remark)];
     lines.extend([0, 1].map(|at| format!("{}  bank hash {}", names[at], hash(at))));
     let rows = report.accounts.iter().flat_map(rows).collect::<Vec<_>>();
@@ -259,7 +262,7 @@ mod tests {
         let other = written("H2", "P", &[("Aaa", 5), ("Bbb", 7), ("Ccc", 1)]);
         let text = page(&between(&one, &other), ["node-0", "node-2"], usize::MAX);
         let expected = "\
-slot 118: they differ from this slot on
+slot 118: they diverge at this slot
 node-0  bank hash H1
 node-2  bank hash H2
 account  what        node-0       node-2

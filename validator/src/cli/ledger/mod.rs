@@ -27,13 +27,13 @@ const WIDTH: usize = 100;
 /// Arguments of `sundog ledger`.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  sundog ledger verify localnet/node-0/ledger               (of a stopped node; also list, accounts, repair)
+  sundog ledger verify localnet/node-0/ledger               (a stopped node; also list, accounts, repair)
   sundog ledger block localnet/node-0/ledger 120
   sundog ledger shreds 120                                  (node 0 of the running localnet)
   sundog ledger shreds 120 --node node-2 --json
-  sundog ledger shreds 120 --ledger localnet/node-0/ledger  (of a stopped node)
-  sundog ledger diff 120 node-0 node-2                      (where two nodes have different states)
-  sundog ledger renew localnet/node-2/ledger                (of a node that does not start over its damage)")]
+  sundog ledger shreds 120 --ledger localnet/node-0/ledger  (a stopped node)
+  sundog ledger diff 120 node-0 node-2                      (where two nodes diverge)
+  sundog ledger renew localnet/node-2/ledger                (a node whose damaged ledger keeps it from starting)")]
 pub struct LedgerArgs {
     #[command(subcommand)]
     verb: Verb,
@@ -43,19 +43,19 @@ pub struct LedgerArgs {
 enum Verb {
     /// Check the files, the accounts and every rooted block of a stopped node.
     Verify(stopped::Stopped),
-    /// List its blocks.
+    /// List the blocks in a stopped node's ledger.
     List(contents::ListArgs),
-    /// Show one of its blocks.
+    /// Show one block from a stopped node's ledger.
     Block(contents::BlockArgs),
-    /// List its accounts as of its root.
+    /// List a stopped node's accounts as of its root.
     Accounts(contents::AccountsArgs),
-    /// Make its ledger sound again: drop damaged old blocks, or set all aside if the state is damaged.
+    /// Repair a stopped node's ledger: drop damaged old blocks, or move everything aside if the state is damaged.
     Repair(stopped::Stopped),
-    /// Show how the shreds of a slot arrived: by which way, when, and from whom.
+    /// Show how the shreds of a slot arrived: by which path, when, and from which peer.
     Shreds(ShredsArgs),
-    /// Show which accounts two nodes have differently after a slot.
+    /// Show the accounts that differ between two nodes after a slot.
     Diff(diff::DiffArgs),
-    /// Set a damaged ledger aside, so that its node fetches everything from its peers again.
+    /// Move a damaged ledger aside, so that the node fetches everything from its peers again.
     Renew(renew::RenewArgs),
 }
 
@@ -73,7 +73,7 @@ struct ShredsArgs {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// Characters in a line. Default: as many as the terminal has, 100 at most.
+    /// Line width, in characters. Default: the terminal's width, up to 100.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(40..=1_000))]
     width: Option<u16>,
 }
@@ -110,19 +110,20 @@ fn from_node(url: &str, slot: u64) -> anyhow::Result<SlotShreds> {
     let page = format!("{base}/shreds/{slot}");
     let (status, text) = Client::new(base).page(&page)?;
     match status {
-        200 => serde_json::from_str(&text)
-            .with_context(|| format!("{page} gives an unexpected answer; --url is where a node serves its metrics")),
+        200 => serde_json::from_str(&text).with_context(|| {
+            format!("{page} returned an unexpected response; --url must be a node's metrics endpoint")
+        }),
         404 if text.starts_with("slot ") => bail!("{}", text.trim_end()),
-        _ => bail!("{page} answers {status}; --url is where a Sundog node serves its metrics, http://HOST:PORT"),
+        _ => bail!("{page} returned {status}; --url must be a Sundog node's metrics endpoint, http://HOST:PORT"),
     }
 }
 
 fn from_directory(path: &Path, slot: Slot) -> anyhow::Result<SlotShreds> {
     // Opening would create a missing directory.
     if !FjallStore::is_at(path) {
-        bail!("{} is not a ledger directory; name that of a node, such as localnet/node-0/ledger", path.display());
+        bail!("{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger", path.display());
     }
-    let store = FjallStore::open(path).context("to ask a running node, leave out --ledger and give --node or --url")?;
+    let store = FjallStore::open(path).context("to query a running node, use --node or --url instead of --ledger")?;
     Ok(SlotShreds::read(&Ledger::new(Arc::new(store)), slot)?)
 }
 
@@ -173,6 +174,6 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let _node = FjallStore::open(directory.path()).expect("opened");
         let error = format!("{:#}", from_directory(directory.path(), Slot::new(1)).expect_err("in use"));
-        assert!(error.contains("leave out --ledger") && error.contains("in use by another process"), "{error}");
+        assert!(error.contains("instead of --ledger") && error.contains("in use by another process"), "{error}");
     }
 }

@@ -57,7 +57,7 @@ fn header(shreds: &SlotShreds) -> String {
         clock(shreds.first_unix_ms)
     );
     if shreds.two_versions {
-        text.push_str("its leader signed two versions of it; the proof is kept\n");
+        text.push_str("duplicate block: the leader equivocated, and the proof is stored\n");
     }
     text
 }
@@ -105,7 +105,7 @@ fn sets(shreds: &SlotShreds, width: usize) -> String {
          c recovered  p repair  s synced  o own  l stored: read back from the ledger  . never seen\n",
     );
     let beside = if width >= SET_COLUMNS { " | " } else { "\n        " };
-    let _ = writeln!(text, "{:>6}  {:<32}{beside}code", "set", "data");
+    let _ = writeln!(text, "{:>6}  {:<32}{beside}coding", "set", "data");
     let Some(last) = rows.keys().last().copied() else { return text };
     for set in 0..=last.min(MAX_SHREDS_PER_SLOT / SET) {
         let row = rows.get(&set).copied().unwrap_or(['.'; 2 * SET as usize]);
@@ -128,7 +128,7 @@ fn histogram(shreds: &SlotShreds, width: usize) -> String {
         row[(arrival.at_ms / step) as usize] += 1;
     }
     let most = rows.values().flatten().copied().max().unwrap_or(0);
-    let mut text = format!("arrivals from +0 to +{last} ms, {step} ms a column, at most {most} in one\n");
+    let mut text = format!("arrivals from +0 to +{last} ms, {step} ms per column, at most {most} in one\n");
     for (way, row) in &rows {
         let bars: String = row.iter().map(|count| bar(*count, most)).collect();
         let _ = writeln!(text, "{:<9} |{bars}| {:>5}", way.name(), row.iter().sum::<usize>());
@@ -214,11 +214,11 @@ slot 77  leader 7XSvJnS8…  parent 75  complete after 31 ms
 
 r by Turbine, this node at the root of the shred's tree, 1 2 3 in that layer below it
 c recovered  p repair  s synced  o own  l stored: read back from the ledger  . never seen
-   set  data                             | code
+   set  data                             | coding
      0  r1c............................. | ...2............................
     32  .p.............................. | ................................
 
-arrivals from +0 to +31 ms, 1 ms a column, at most 2 in one
+arrivals from +0 to +31 ms, 1 ms per column, at most 2 in one
 turbine   |█ ▄                             |     3
 recovered |         ▄                      |     1
 repair    |                               ▄|     1
@@ -257,7 +257,7 @@ r by Turbine, this node at the root of the shred's tree, 1
     #[test]
     fn a_wide_page_has_a_column_for_each_millisecond() {
         let text = histogram(&small(), 200);
-        assert!(text.starts_with("arrivals from +0 to +31 ms, 1 ms a column, at most 2 in one\n"), "{text}");
+        assert!(text.starts_with("arrivals from +0 to +31 ms, 1 ms per column, at most 2 in one\n"), "{text}");
         assert!(text.contains("turbine   |█ ▄                             |     3\n"), "{text}");
     }
 
@@ -305,7 +305,7 @@ r by Turbine, this node at the root of the shred's tree, 1
             text.starts_with("slot 77  leader node-1 (7XSvJnS8…)  parent unknown  not complete\n0 shreds"),
             "{text}"
         );
-        assert!(text.contains("two versions of it; the proof is kept"), "{text}");
+        assert!(text.contains("the leader equivocated, and the proof is stored"), "{text}");
         assert!(text.ends_with("12 further arrivals were not recorded\n"), "{text}");
     }
 

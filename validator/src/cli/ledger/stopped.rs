@@ -22,7 +22,7 @@ impl Stopped {
         // Opening would create one.
         ensure!(
             has_files(&self.ledger),
-            "{} holds no ledger; name that of a node, such as localnet/node-0/ledger",
+            "{} contains no ledger; pass a node's ledger, such as localnet/node-0/ledger",
             self.ledger.display()
         );
         Ok(Arc::new(FjallStore::open(&self.ledger)?))

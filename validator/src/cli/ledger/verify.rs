@@ -31,7 +31,7 @@ pub fn verify(args: &Stopped) -> anyhow::Result<()> {
     let report = examine(args)?;
     tell(&report, args.json);
     let place = quoted(&args.ledger.to_string_lossy()).to_string();
-    ensure!(report.problem.is_none(), "the ledger is damaged; `sundog ledger repair {place}` makes it sound again");
+    ensure!(report.problem.is_none(), "the ledger is damaged; run `sundog ledger repair {place}` to fix it");
     Ok(())
 }
 
@@ -45,12 +45,12 @@ pub fn repair(args: &Stopped) -> anyhow::Result<()> {
             while let Some(batch) = Some(ledger.purge(slot.next(), PURGED_AT_ONCE)?).filter(|batch| !batch.is_empty()) {
                 store.commit(&batch, true)?;
             }
-            Some(format!("the blocks up to slot {slot} are removed; the accounts and the later blocks stay"))
+            Some(format!("removed the blocks up to slot {slot}; the accounts and later blocks are kept"))
         }
         (Some(_), None) => {
             let aside = renew(&args.ledger, None)?;
             Some(format!(
-                "the files are set aside in {}; started again, the node fetches everything from its peers, and keeps its tower",
+                "moved the files to {}; when restarted, the node keeps its tower and fetches everything from its peers",
                 aside.display()
             ))
         }
@@ -66,7 +66,7 @@ fn tell(report: &Report, json: bool) {
     }
     root.inspect(|root| {
         say(format_args!(
-            "sound: {accounts} accounts at root {root}, and {blocks} blocks with {transactions} transactions"
+            "intact: {accounts} accounts at root {root}, and {blocks} blocks with {transactions} transactions"
         ))
     });
     problem.iter().for_each(|problem| say(format_args!("damaged: {problem}")));
@@ -92,13 +92,19 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
     let (ledger, mut bank, mut lamports) = (Ledger::new(Arc::clone(store)), stopped::bank(store)?, 0);
     let stated = bank.hash();
     Arc::get_mut(&mut bank).expect("nobody else has it").set_hard_forks(ledger.restarts()?.forks);
-    ensure!(bank.hash() == stated && ledger.root()? == Some(bank.slot()), "the rooted bank is not that of the root");
+    ensure!(
+        bank.hash() == stated && ledger.root()? == Some(bank.slot()),
+        "the rooted bank does not match the root slot"
+    );
     bank.visit(&mut |_, account| {
         report.accounts += 1;
         lamports += u128::from(solana_account::ReadableAccount::lamports(account));
         true
     });
-    ensure!(lamports == bank.capitalization().into(), "the accounts hold other lamports than the bank has counted");
+    ensure!(
+        lamports == bank.capitalization().into(),
+        "the accounts' total lamports do not match the bank's capitalization"
+    );
     report.root = Some(bank.slot());
     let lowest = ledger.lowest_slot()?.unwrap_or(Slot::new(u64::MAX));
     let mut next = Some(Expected { slot: bank.slot(), blockhash: bank.last_blockhash(), bank_hash: Some(stated) });
@@ -132,21 +138,22 @@ impl Expected {
     /// Returns what the block says of its parent, and how many transactions it has.
     fn check(&self, ledger: &Ledger, verifier: &Verifier) -> anyhow::Result<(Self, usize)> {
         let (Block { meta, transactions, .. }, details) =
-            ledger.whole_block(self.slot)?.context("a part of the block is missing")?;
+            ledger.whole_block(self.slot)?.context("part of the block is missing")?;
         let SlotMeta { parent, blockhash, previous_blockhash, bank_hash, rooted, .. } = meta;
         let is_linked = rooted && blockhash == self.blockhash && self.bank_hash.is_none_or(|hash| hash == bank_hash);
         ensure!(is_linked, "it is not the parent of the next block");
         ensure!(
             details.header.as_ref().is_none_or(|header| header.hash() == bank_hash),
-            "its header is another block's"
+            "its header belongs to another block"
         );
         let entries = ledger.entries(self.slot)?;
-        sundog_poh::verify_entries(previous_blockhash, &entries, u64::MAX).context("its Proof of History is wrong")?;
+        sundog_poh::verify_entries(previous_blockhash, &entries, u64::MAX)
+            .context("its Proof of History is invalid")?;
         ensure!(entries.last().is_some_and(|last| last.hash == blockhash), "its entries do not end in its blockhash");
         let recorded: Vec<_> = entries.into_iter().flat_map(|entry| entry.transactions).collect();
         ensure!(
             recorded.iter().eq(transactions.iter().map(|each| &each.transaction)),
-            "its results are those of other transactions"
+            "its results do not match its transactions"
         );
         sundog_runtime::verify_signatures(&recorded, verifier)
             .map_err(|index| anyhow!("transaction {index} is not signed"))?;

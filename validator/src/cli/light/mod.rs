@@ -18,7 +18,7 @@ use wallet::{Wallet, refused};
 /// Arguments of `sundog light`.
 #[derive(Args)]
 #[command(
-    after_help = "Without --url, it asks the localnet, and trusts the genesis and the checkpoints in its directory.
+    after_help = "Without --url, it queries the localnet and trusts the genesis and checkpoints in its directory.
 
 Examples:
   sundog light follow
@@ -34,7 +34,8 @@ pub struct LightArgs {
     /// Trust this genesis. It identifies the chain and gives the stakes of the first two epochs.
     #[arg(long, global = true, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// Trust these stakes and this block, as `sundog light checkpoint` prints them. Repeat, or separate by commas.
+    /// Trust this checkpoint (stakes and a block), as printed by `sundog light checkpoint`. Can be repeated or
+    /// comma-separated.
     #[arg(long, global = true, value_name = "EPOCH:HASH", value_delimiter = ',')]
     checkpoint: Vec<Checkpoint>,
     /// How long to wait for a block or its votes.
@@ -47,15 +48,15 @@ pub struct LightArgs {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Print the checkpoint for wallets and new nodes. This alone is the node's word: ask one that you trust.
+    /// Print a checkpoint for wallets and new nodes. The checkpoint is not verified, so query a node that you trust.
     Checkpoint {
-        /// That of an earlier epoch.
+        /// Print the checkpoint of an earlier epoch.
         #[arg(long)]
         epoch: Option<u64>,
     },
     /// Follow the bank hashes that two thirds of the stake vote for.
     Follow {
-        /// End after so many.
+        /// Exit after this many bank hashes.
         #[arg(long)]
         count: Option<u64>,
     },
@@ -63,7 +64,7 @@ enum Verb {
     Prove {
         #[arg(value_parser = base58::<Signature>)]
         signature: Signature,
-        /// Prove that the block is finalized, too.
+        /// Also prove that the block is finalized.
         #[arg(long)]
         finalized: bool,
     },
@@ -71,10 +72,10 @@ enum Verb {
     Balance {
         #[arg(value_parser = base58::<Pubkey>)]
         address: Pubkey,
-        /// How. Solana has no short proof of a balance.
+        /// The proof method. Solana has no compact proof of a balance.
         #[arg(long, default_value = "write-set")]
         by: By,
-        /// The block of the write set. Default: the last one with a transaction that names the account.
+        /// The slot of the write set. Default: the latest block with a transaction that references the account.
         #[arg(long)]
         slot: Option<u64>,
     },
@@ -82,14 +83,14 @@ enum Verb {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum By {
-    /// By all that a recent block wrote, checked against its lattice hash and its parent's.
+    /// Use a recent block's write set, checked against its lattice hash and its parent's.
     WriteSet,
-    /// By the sum of all accounts of a root.
+    /// Use the lattice hash of all accounts at a root.
     AllAccounts,
 }
 
 fn base58<T: FromStr>(text: &str) -> Result<T, &'static str> {
-    text.trim().parse().map_err(|_| "it is not base58 of the right length; copy all of it")
+    text.trim().parse().map_err(|_| "it is not base58 of the right length; check that you copied all of it")
 }
 
 /// A result as JSON, and in words.
@@ -104,14 +105,14 @@ pub fn run(args: &LightArgs) -> anyhow::Result<()> {
         Some(genesis) => wallet.trust_genesis(&genesis)?,
         None => ensure!(
             !args.checkpoint.is_empty(),
-            "votes mean nothing without stakes; give the --genesis or a --checkpoint"
+            "votes cannot be verified without stakes; pass --genesis or --checkpoint"
         ),
     }
     let is_proof = !matches!(args.verb, Verb::Checkpoint { .. });
     if is_proof && !wallet.is_anchored() {
         tell(
-            "warning: this checkpoint names no block, so another chain with the same validator keys would pass; \
-             add the --genesis, or give all that `sundog light checkpoint` prints",
+            "warning: this checkpoint has no block, so another chain with the same validator keys would also verify; \
+             add --genesis, or pass the full output of `sundog light checkpoint`",
         );
     }
     let (mut facts, words) = match args.verb {
@@ -120,7 +121,7 @@ pub fn run(args: &LightArgs) -> anyhow::Result<()> {
         Verb::Prove { signature, finalized } => prove(&mut wallet, &signature, finalized)?,
         Verb::Balance { address, by: By::WriteSet, slot } => by_write_set(&mut wallet, &address, slot)?,
         Verb::Balance { address, by: By::AllAccounts, slot: None } => by_all_accounts(&mut wallet, &address)?,
-        Verb::Balance { .. } => bail!("all accounts come from the newest root that the node serves; leave out --slot"),
+        Verb::Balance { .. } => bail!("--by all-accounts uses the latest root that the node serves; omit --slot"),
     };
     if is_proof {
         facts["anchored"] = wallet.is_anchored().into();
@@ -192,13 +193,15 @@ fn prove(wallet: &mut Wallet, signature: &Signature, finalized: bool) -> anyhow:
     let (level, proof_bytes) =
         (if finalized { "finalized" } else { "confirmed" }, wallet.bytes.saturating_sub(header_bytes));
     let (slot, depth, hash, percent) = (block.voted.0, block.depth, block.header.hash(), block.percent);
-    let place = if depth == 0 { format!("of slot {slot}") } else { format!("{depth} below that of slot {slot}") };
+    let place = if depth == 0 { format!("of slot {slot}") } else { format!("{depth} below the block of slot {slot}") };
     let mut lines = vec![format!("proven: it is in the {level} block {place}, bank hash {hash}")];
     lines.extend(
-        transfers.iter().map(|(from, to, lamports)| format!("  it orders {lamports} lamports from {from} to {to}")),
+        transfers
+            .iter()
+            .map(|(from, to, lamports)| format!("  it requests a transfer of {lamports} lamports from {from} to {to}")),
     );
     lines.push(format!("  by votes of {percent} % of the stake, in {proof_bytes} bytes and {header_bytes} of headers"));
-    lines.push("not proven: that it succeeded; `sundog light balance` shows what its block did".to_owned());
+    lines.push("not proven: that it succeeded; `sundog light balance` shows the effect of its block".to_owned());
     let transfers: Vec<Value> = transfers
         .iter()
         .map(|(from, to, lamports)| json!({ "from": from.to_string(), "to": to.to_string(), "lamports": lamports }))
@@ -223,7 +226,7 @@ fn transfers(transaction: &VersionedTransaction) -> Vec<(Pubkey, Pubkey, u64)> {
 }
 
 fn by_write_set(wallet: &mut Wallet, address: &Pubkey, mut slot: Option<u64>) -> anyhow::Result<Report> {
-    const TOO_OLD: &str = "no recent write set has the account; send it a transaction, or give --by all-accounts";
+    const TOO_OLD: &str = "no recent write set includes the account; send it a transaction, or pass --by all-accounts";
     if slot.is_none() {
         let newest = json!([address.to_string(), { "limit": 1, "commitment": "confirmed" }]);
         slot = wallet.client.call("getSignaturesForAddress", &newest)?[0]["slot"].as_u64();
@@ -241,16 +244,13 @@ fn by_write_set(wallet: &mut Wallet, address: &Pubkey, mut slot: Option<u64>) ->
         Some([before, after]) => {
             (format!("{after} lamports after slot {slot}, and {before} before"), "what later blocks did")
         }
-        None => (format!("slot {slot} did not change the account"), "its balance; --by all-accounts does that"),
+        None => (format!("slot {slot} did not change the account"), "its balance; use --by all-accounts for that"),
     };
     let facts = json!({
         "by": "write-set", "slot": slot, "bank_hash": block.header.hash().to_string(), "changed": change.is_some(),
         "lamports_before": change.map(|both| both[0]), "lamports": change.map(|both| both[1]), "bytes": wallet.bytes,
     });
-    Ok((
-        facts,
-        format!("proven: {proven}\n  by all that the block wrote, in {} bytes\nnot proven: {open}", wallet.bytes),
-    ))
+    Ok((facts, format!("proven: {proven}\n  by the block's write set, in {} bytes\nnot proven: {open}", wallet.bytes)))
 }
 
 fn by_all_accounts(wallet: &mut Wallet, address: &Pubkey) -> anyhow::Result<Report> {

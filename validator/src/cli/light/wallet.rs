@@ -60,8 +60,8 @@ fn published_checkpoints(layout: &Layout) -> Vec<Checkpoint> {
 pub fn refused(refusal: Refusal) -> anyhow::Error {
     match refusal {
         Refusal::Epoch(_) | Refusal::NoStakes | Refusal::Format(_) => refusal.into(),
-        Refusal::Stakes(_) => anyhow!("refused: {refusal}; check the --checkpoint, or ask another node"),
-        _ => anyhow!("refused: {refusal}; check the --genesis, or ask another node"),
+        Refusal::Stakes(_) => anyhow!("refused: {refusal}; check --checkpoint, or try another node"),
+        _ => anyhow!("refused: {refusal}; check --genesis, or try another node"),
     }
 }
 
@@ -97,7 +97,8 @@ impl Wallet {
             match self.client.call(method, params)? {
                 Value::Null if began.elapsed() < self.patience => std::thread::sleep(ASK_EVERY),
                 Value::Null => bail!(
-                    "the node shows no {what} within {} s; that proves nothing, so ask another node, or give a longer --wait",
+                    "the node returned no {what} within {} s; that proves nothing, so try another node or a longer \
+                     --wait",
                     self.patience.as_secs()
                 ),
                 result => return Ok(result),
@@ -181,8 +182,13 @@ impl Wallet {
             self.last_verified = Some(block.voted.1);
         }
         verified.map_err(|error| match error {
-            AncestryError::OtherChain(_) => anyhow!("refused: {error}; check the --genesis or --checkpoint, or ask another node"),
-            _ => anyhow!("refused: {error}{cause}; ask another node, or give the --checkpoint that `sundog light checkpoint` prints now for a node that you trust"),
+            AncestryError::OtherChain(_) => {
+                anyhow!("refused: {error}; check --genesis or --checkpoint, or try another node")
+            }
+            _ => anyhow!(
+                "refused: {error}{cause}; try another node, or pass a fresh --checkpoint from `sundog light \
+                 checkpoint` on a node that you trust"
+            ),
         })
     }
 
@@ -193,7 +199,7 @@ impl Wallet {
     /// An account as of the newest root that the node serves, by the sum of all.
     pub fn among_all(&mut self, address: &Pubkey) -> anyhow::Result<(Slot, Confirmed, Option<State>)> {
         let newest = self.roots.slots().context("the node does not list its roots")?.into_iter().max();
-        let slot = newest.context("the node serves no root yet; a new cluster does after some 250 slots")?;
+        let slot = newest.context("the node does not serve a root yet; a new cluster needs about 250 slots")?;
         let bytes = self.roots.offer(slot, OFFER_BYTES_MAX)?;
         let offer: Offer = wire::decode(&bytes).map_err(refused)?;
         for stakes in &offer.root.stakes {

@@ -41,13 +41,14 @@ pub fn find(words: &[String]) -> anyhow::Result<Vec<Found>> {
         if path.is_file() || path.exists() && (known.is_empty() || library_name(word) != word) {
             let before = found.len();
             in_files(&path, &mut found)?;
-            ensure!(found.len() > before, "{word} holds no .toml file; name a scenario file");
+            ensure!(found.len() > before, "{word} contains no .toml file; pass a scenario file");
         } else if known.is_empty() {
             let distance =
                 |name: &&str| strsim::levenshtein(word, name).saturating_sub(name.len().saturating_sub(word.len()));
             let nearest = LIBRARY.iter().map(|(name, _)| *name).min_by_key(distance).unwrap_or_default();
             bail!(
-                "{word} is no file and no scenario of the library, whose nearest is {nearest}; `sundog scenario list` shows all"
+                "{word} is neither a file nor a built-in scenario; the closest match is {nearest}, and `sundog \
+                 scenario list` shows them all"
             );
         } else {
             known.into_iter().try_for_each(|(name, text)| read(name, text).map(|one| found.push(one)))?;

@@ -8,7 +8,8 @@ use library::{Found, find};
 use serde_json::json;
 use sundog_terminal::{say, say_json};
 
-pub const EXAMPLES: &str = "A scenario is named by a file, a directory, or a name from the list. `apps`, `outages`, `agave`, `faults` and `all` name several.
+pub const EXAMPLES: &str = "Specify scenarios by file, directory or built-in name.
+`apps`, `outages`, `agave`, `faults` and `all` select groups.
 
 Examples:
   sundog scenario list
@@ -16,30 +17,30 @@ Examples:
   sundog scenario show fee-spike > mine.toml
   sundog scenario run mine.toml --seed 7 --report reports";
 
-/// The verbs of `sundog scenario`.
+/// The subcommands of `sundog scenario`.
 #[derive(Subcommand)]
 pub enum Command {
-    /// List the scenarios that come with this program.
+    /// List the built-in scenarios.
     List {
-        /// Which ones.
+        /// The scenarios to list.
         #[arg(default_value = "all")]
         scenarios: Vec<String>,
         /// Print JSON.
         #[arg(long)]
         json: bool,
     },
-    /// Print a scenario's file, to read or to begin one of your own.
+    /// Print a scenario's file, to read it or use it as a template.
     Show {
-        /// Which one.
+        /// The scenario to print.
         scenario: String,
     },
-    /// Look for mistakes in scenarios without playing them.
+    /// Validate scenarios without running them.
     Check {
-        /// Which ones.
+        /// The scenarios to validate.
         #[arg(required = true)]
         scenarios: Vec<String>,
     },
-    /// Play scenarios. The exit code is 1 if a rule is broken, or if the cluster halts and the file does not allow it.
+    /// Run scenarios. The exit code is 1 if a rule is violated, or if the cluster halts and the file does not allow it.
     #[command(after_help = EXAMPLES)]
     Run(run::RunArgs),
 }

@@ -22,9 +22,9 @@ use sundog_terminal::{invocation::meant, say, say_json, tell};
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum On {
-    /// In virtual time: quick, and the same for the same seed.
+    /// In virtual time: fast, and deterministic for a given seed.
     Sim,
-    /// On processes that are started for it, with RPC for your app.
+    /// On a localnet started for the run, with RPC for your app.
     Localnet,
 }
 
@@ -34,28 +34,28 @@ pub struct RunArgs {
     /// Files, directories, or names from `sundog scenario list`.
     #[arg(required = true)]
     scenarios: Vec<String>,
-    /// Where they are played.
+    /// Where to run the scenarios.
     #[arg(long, default_value = "sim")]
     on: On,
-    /// The simulator's seed, in place of the file's.
+    /// The simulator's seed. Overrides the file.
     #[arg(long)]
     seed: Option<u64>,
-    /// The length of a slot, in place of the file's. The public clusters have 400.
+    /// Slot duration, in milliseconds. Overrides the file. Public clusters use 400.
     #[arg(long, value_name = "MS")]
     slot_ms: Option<u64>,
-    /// Write junit.xml, report.json, and a page that replays each run, into this directory.
+    /// Write junit.xml, report.json and a dashboard recording of each run to this directory.
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
     /// Print the report as JSON.
     #[arg(long)]
     json: bool,
-    /// How many are played at once. Default: one on each processor, or one localnet.
+    /// Number of scenarios to run in parallel. Default: one per CPU, or one localnet at a time.
     #[arg(long, short, conflicts_with = "rpc_port", value_parser = clap::value_parser!(u8).range(1..))]
     jobs: Option<u8>,
-    /// The port of node 0's JSON-RPC on a localnet, such as 8899. Default: a free one.
+    /// JSON-RPC port of node 0 on a localnet, such as 8899. Default: a free port.
     #[arg(long)]
     rpc_port: Option<u16>,
-    /// Keep each localnet's directory beside the report, with its logs and with recordings for `sundog replay`.
+    /// Keep each localnet's directory next to the report, with its logs and recordings for `sundog replay`.
     #[arg(long, requires = "report")]
     record: bool,
 }
@@ -130,10 +130,10 @@ impl RunArgs {
     fn find(&self) -> anyhow::Result<Vec<Found>> {
         ensure!(
             self.on == On::Localnet || self.rpc_port.is_none() && !self.record,
-            "--rpc-port and --record are for a localnet; add --on localnet"
+            "--rpc-port and --record only apply to a localnet; add --on localnet"
         );
         if self.on == On::Localnet && self.seed.is_some() {
-            tell("--seed has no effect on a localnet, whose timing is the machine's");
+            tell("--seed has no effect on a localnet, which runs in real time");
         }
         let mut found = find(&self.scenarios)?;
         for Found { name, scenario, .. } in &mut found {
@@ -141,7 +141,7 @@ impl RunArgs {
             scenario.cluster.slot_ms = self.slot_ms.unwrap_or(scenario.cluster.slot_ms);
             scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
             if let Some(what) = scenario.simulated().filter(|_| self.on == On::Localnet) {
-                bail!("{name}: only the simulator can play `{what}`; give --on sim");
+                bail!("{name}: only the simulator supports `{what}`; pass --on sim");
             }
         }
         Ok(found)
@@ -168,7 +168,10 @@ impl Player<'_> {
             let mut stage = LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)?;
             tell(
                 0,
-                &format!("node-0 serves RPC at {}; the page is at {}", stage.cluster.nodes[0].rpc, stage.cluster.page),
+                &format!(
+                    "node-0 serves RPC at {}; the dashboard is at {}",
+                    stage.cluster.nodes[0].rpc, stage.cluster.page
+                ),
             );
             report = Report { on: "localnet", ..sundog_scenario::play(scenario, &mut stage, &tell) };
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");

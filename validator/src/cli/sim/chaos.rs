@@ -15,39 +15,39 @@ use sundog_terminal::{say, say_json};
 /// What goes wrong in the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Scenario {
-    /// Partitions, crashes, delays and lies, drawn from the seed, on nodes that run only consensus.
+    /// Partitions, crashes, delays and Byzantine validators, generated from the seed, on consensus-only nodes.
     Chaos,
 }
 
 /// Arguments of the scenario.
 #[derive(Args)]
 pub struct ChaosArgs {
-    /// Search for broken rules instead: exits with code 1 and the seed if one is found.
+    /// Search for rule violations instead. If one is found, print its seed and exit with code 1.
     #[arg(long, value_enum)]
     scenario: Option<Scenario>,
-    /// Range of seeds to run, as FROM..TO, without TO itself, on all processors. Default: only the one of --seed.
+    /// Range of seeds to run on all CPUs, as FROM..TO with TO excluded. Default: only --seed.
     #[arg(long, requires = "scenario", value_parser = range)]
     seeds: Option<Range<u64>>,
-    /// Run whole nodes, with banks, shreds and disks, which is far slower. Default for --nodes: 4 or 5, as the seed
-    /// says.
+    /// Run full validators, with banks, shreds and disks, which is much slower. --nodes defaults to 4 or 5, depending
+    /// on the seed.
     #[arg(long, requires = "scenario", conflicts_with = "without")]
     pub(super) whole: bool,
-    /// Leave out a check, to see that the search finds what it prevents.
+    /// Disable a consensus check, to confirm that the search finds the violations it prevents.
     #[arg(long, requires = "scenario", value_enum)]
     without: Option<Without>,
-    /// The scenario file to write. With --seeds: the smallest that breaks the same rule, by default seed-N.toml. With one
-    /// seed: its steps as they are.
+    /// The scenario file to write. With --seeds: the smallest scenario that violates the same rule, seed-N.toml by
+    /// default. With one seed: its steps, unshrunk.
     #[arg(long, requires = "scenario", value_name = "FILE")]
     pub(super) out: Option<PathBuf>,
-    /// How many runs may be spent on shrinking. Default: 5000, or 300 with --whole.
+    /// Maximum number of runs to spend on shrinking. Default: 5000, or 300 with --whole.
     #[arg(long, requires = "seeds", value_name = "RUNS")]
     pub(super) shrink: Option<usize>,
-    /// Go on after a broken rule, list each seed that breaks one, and shrink the first. Variations that break one
-    /// are written as they are.
+    /// Continue after a violation, list every failing seed, and shrink the first. Failing variations are written
+    /// unshrunk.
     #[arg(long, requires = "seeds")]
     pub(super) keep_going: bool,
-    /// Keep the progress of the search in this file, and continue from there if it exists. The end of --seeds may be
-    /// raised.
+    /// Save the search's progress to this file, and resume from it if it exists. The end of --seeds may be raised
+    /// between runs.
     #[arg(long, requires = "seeds", value_name = "FILE")]
     pub(super) progress: Option<PathBuf>,
 }
@@ -71,9 +71,9 @@ impl ChaosArgs {
 }
 
 fn range(text: &str) -> anyhow::Result<Range<u64>> {
-    let (from, to) = text.split_once("..").context("give seeds as FROM..TO, for example 0..2000")?;
+    let (from, to) = text.split_once("..").context("specify seeds as FROM..TO, for example 0..2000")?;
     let (from, to) = (from.parse()?, to.parse()?);
-    ensure!(from < to, "{from}..{to} contains no seed; the second number is the larger one");
+    ensure!(from < to, "{from}..{to} contains no seed; the second number must be larger than the first");
     Ok(from..to)
 }
 
@@ -150,7 +150,7 @@ fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Sta
     if let Some(why) = halt {
         say(format_args!("halted, as the protocol permits: {why}"));
     } else if let Some((slots, allowed)) = recovered_in.zip(allowed) {
-        say(format_args!("a new root everywhere {slots} slots after the faults, {allowed} allowed"));
+        say(format_args!("every node had a new root {slots} slots after the faults ended, {allowed} allowed"));
     }
 }
 
@@ -160,7 +160,7 @@ fn tell_whole(outcome: &ChaosOutcome, halt: Option<Standstill>) {
     }
     let ChaosOutcome { slots, blocks, votes, crashes, cuts, .. } = outcome;
     say(format_args!("{slots} slots  {blocks} blocks  {votes} votes  {crashes} crashes  {cuts} cuts"));
-    say(format_args!("a leader's lie: {}", outcome.lie.unwrap_or("none")));
+    say(format_args!("Byzantine leader fault: {}", outcome.lie.unwrap_or("none")));
     tell_ending(outcome.recovered_in, outcome.allowed, halt);
     say(format_args!("history {}", outcome.history));
 }
@@ -172,7 +172,8 @@ fn tell_alone(outcome: &VotesOutcome) {
     }
     let VotesOutcome { slots, blocks, votes, switches, crashes, duplicates, .. } = outcome;
     say(format_args!(
-        "{slots} slots  {blocks} blocks  {votes} votes  {switches} switches  {crashes} crashes  {duplicates} proofs of two versions"
+        "{slots} slots  {blocks} blocks  {votes} votes  {switches} switches  {crashes} crashes  {duplicates} \
+         duplicate proofs"
     ));
     tell_ending(outcome.recovered_in, outcome.allowed, outcome.standstill);
     say(format_args!("history {:016x}", outcome.history));

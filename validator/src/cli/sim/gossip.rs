@@ -19,24 +19,24 @@ const CALM_MAX: usize = 1_000;
 #[command(after_help = "\
 Examples:
   sundog sim gossip --nodes 100 --loss 0,30 --churn 20
-  sundog sim gossip --write docs/guides/gossip.md      the whole table, and the plot docs/guides/gossip.svg; takes an hour and 10 GB")]
+  sundog sim gossip --write docs/guides/gossip.md      full table and gossip.svg; takes over an hour and 10 GB")]
 pub struct GossipArgs {
-    /// How many nodes; several values give several rows. With up to 1,000, they keep the values of all nodes; with
-    /// more, those of 50.
+    /// Number of nodes; each value adds a row. Up to 1,000 nodes store every node's values; larger clusters store the
+    /// values of 50 nodes.
     #[arg(long, value_delimiter = ',', default_values_t = [100, 1_000, 5_000, 10_000], value_parser = clap::value_parser!(u16).range(10..=50_000))]
     nodes: Vec<u16>,
-    /// Percentage of datagrams lost; several values give several rows.
+    /// Percentage of datagrams lost; each value adds a row.
     #[arg(long, value_delimiter = ',', default_values_t = [0, 10, 30], value_parser = clap::value_parser!(u32).range(0..=90))]
     loss: Vec<u32>,
-    /// Percentage of nodes that leave and come back anew during the measurement; several values give several rows.
-    /// Default: 0 and 20 for up to 1,000 nodes, else 20.
+    /// Percentage of nodes that leave and rejoin from scratch during the measurement; each value adds a row. Default: 0
+    /// and 20 for up to 1,000 nodes, else 20.
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u8).range(0..=90))]
     churn: Vec<u8>,
-    /// Seconds of virtual time with votes before the measurement. Default: 26 for up to 200 nodes, 10 up to 1,000, else
-    /// 14.
+    /// Warm-up with votes before the measurement, in seconds of virtual time. Default: 26 for up to 200 nodes, 10 up to
+    /// 1,000, else 14.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     warm: Option<u64>,
-    /// Seconds of virtual time that the measurement takes. Default: 14 for up to 200 nodes, 8 up to 1,000, else 9.
+    /// Duration of the measurement, in seconds of virtual time. Default: 14 for up to 200 nodes, 8 up to 1,000, else 9.
     #[arg(long, value_parser = clap::value_parser!(u64).range(8..=3_600))]
     window: Option<u64>,
     #[command(flatten)]
@@ -79,7 +79,7 @@ pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
     let rows = args.output.make(&measurement, &args.plans())?;
     if let Some(path) = &args.output.write {
         let picture = path.with_extension("svg");
-        fs::write(&picture, gossip::plot(&rows)).with_context(|| format!("write {}", picture.display()))?;
+        fs::write(&picture, gossip::plot(&rows)).with_context(|| format!("cannot write {}", picture.display()))?;
     }
     Ok(())
 }

@@ -23,18 +23,18 @@ use sundog_types::Slot;
 pub struct SimArgs {
     #[command(subcommand)]
     what: Option<Sim>,
-    /// Seed for everything that is random.
+    /// Seed for all randomness.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How many validators. Default: 3, or in chaos 4 to 6 as the seed says. The first three have stakes 1000, 600 and
-    /// 400, further ones 100; in chaos stakes are random.
+    /// Number of validators. Default: 3, or 4 to 6 in chaos, depending on the seed. The first three have stakes of
+    /// 1000, 600 and 400 and the rest have 100; in chaos, stakes are random.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=200))]
     nodes: Option<u16>,
-    /// Run until every node has rooted this slot. Default: 40. In chaos: for how many slots things go wrong, 200, or 100
-    /// with --whole.
+    /// Run until every node has rooted this slot. Default: 40. In chaos, the number of slots with faults: 200 by
+    /// default, or 100 with --whole.
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=100_000_000))]
     slots: Option<u64>,
-    /// Write the run into this file, as a page that a browser opens from disk.
+    /// Save the run to this file, as a standalone dashboard that opens in a browser.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     page: Option<PathBuf>,
     #[command(flatten)]
@@ -42,7 +42,7 @@ pub struct SimArgs {
     /// Percentage of datagrams lost.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=90))]
     loss: u32,
-    /// Slots in an epoch.
+    /// Slots per epoch.
     #[arg(long, default_value_t = 8_192, value_parser = clap::value_parser!(u64).range(32..=1_000_000))]
     slots_per_epoch: u64,
     /// Print JSON.
@@ -55,12 +55,12 @@ const USUAL_MEMORY_BYTES: u64 = 8_000_000_000;
 /// So many whole nodes run on any machine: scripts may count on it.
 const ALWAYS_NODES: usize = 64;
 
-/// What to simulate instead of whole nodes.
+/// What to simulate instead of full validators.
 #[derive(Subcommand)]
 enum Sim {
-    /// Send blocks through up to ten thousand nodes with only Turbine and repair, and measure how they spread.
+    /// Run only Turbine and repair on up to 10,000 nodes, and measure block propagation.
     Turbine(turbine::TurbineArgs),
-    /// Run only gossip on up to ten thousand nodes, and measure it.
+    /// Run only gossip on up to 10,000 nodes, and measure propagation and traffic.
     Gossip(gossip::GossipArgs),
 }
 
@@ -70,8 +70,8 @@ fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
     let needed_mb = nodes as u64 * (15 + nodes as u64 / 2);
     anyhow::ensure!(
         nodes <= ALWAYS_NODES || needed_mb * 1_000_000 <= memory_bytes.unwrap_or(USUAL_MEMORY_BYTES) / 2,
-        "{nodes} whole nodes need about {needed_mb} MB, more than half of this machine's memory; run fewer, or \
-         consensus alone with --scenario chaos"
+        "{nodes} full validators need about {needed_mb} MB, more than half of this machine's memory; run fewer, or \
+         run consensus only with --scenario chaos"
     );
     Ok(())
 }
@@ -120,8 +120,8 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         say(format_args!("history {}", outcome.history));
     }
     let conflict = outcome.conflict.map(|conflict| format!("nodes rooted conflicting blocks: {conflict}"));
-    let late =
-        (!done).then(|| format!("slot {target} was not rooted everywhere in {} s of virtual time", limit.as_secs()));
+    let late = (!done)
+        .then(|| format!("slot {target} was not rooted on every node within {} s of virtual time", limit.as_secs()));
     let broken = conflict.or(outcome.violation).or(late);
     if let Some(path) = &args.page {
         page::write(path, &mut world, broken.clone())?;

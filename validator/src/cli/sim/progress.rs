@@ -41,14 +41,14 @@ impl Progress {
         };
         let file = path.display();
         let old = Self::decode(&bytes)
-            .with_context(|| format!("{file} is not the progress of a search; name another file, or remove it"))?;
+            .with_context(|| format!("{file} is not a search progress file; choose another file, or remove it"))?;
         ensure!(
             old.flags == new.flags,
-            "{file} is the progress of `{}`, not of `{}`; give those flags, or name another file",
+            "{file} tracks the progress of `{}`, not `{}`; pass those flags, or choose another file",
             old.flags,
             new.flags
         );
-        ensure!(old.next <= seeds.end, "{file} has reached seed {} already; let --seeds end there or later", old.next);
+        ensure!(old.next <= seeds.end, "{file} has already reached seed {}; --seeds must end there or later", old.next);
         Ok(old)
     }
 

@@ -32,10 +32,10 @@ pub(super) struct Measurement<P, R: 'static> {
     pub(super) columns: &'static [Column<R>],
 }
 
-/// What every measurement takes.
+/// Options shared by all measurements.
 #[derive(Args)]
 pub(super) struct Output {
-    /// Seed for everything that is random.
+    /// Seed for all randomness.
     #[arg(long, default_value_t = 1)]
     pub(super) seed: u64,
     /// Print JSON.
@@ -79,9 +79,10 @@ struct Page {
 impl Page {
     /// Opens the page and checks that it has a place for the table before the runs, which take long.
     fn open(path: &Path, place: Place) -> anyhow::Result<Self> {
-        let unreadable = || format!("{} cannot be read; give a document that is there", path.display());
+        let unreadable = || format!("cannot read {}; pass an existing document", path.display());
         let text = fs::read_to_string(path).with_context(unreadable)?;
-        let no_place = || format!("{} has no lines `{}` and `{}`; add them", path.display(), place.begin, place.end);
+        let no_place =
+            || format!("{} is missing the lines `{}` and `{}`; add them", path.display(), place.begin, place.end);
         place.insert(&text, "").with_context(no_place)?;
         Ok(Self { path: path.to_owned(), text, place })
     }
@@ -89,7 +90,7 @@ impl Page {
     /// Writes the page with this table.
     fn write(&self, table: &str) -> anyhow::Result<()> {
         let text = self.place.insert(&self.text, table).expect("it was opened with its place");
-        fs::write(&self.path, text).with_context(|| format!("write {}", self.path.display()))
+        fs::write(&self.path, text).with_context(|| format!("cannot write {}", self.path.display()))
     }
 }
 
@@ -103,7 +104,7 @@ mod tests {
         let path = directory.path().join("page.md");
         let place = Place { begin: "<!-- begin -->", end: "<!-- end -->" };
         let refused = |path: &Path| Page::open(path, place).err().expect("refused").to_string();
-        assert!(refused(&path).contains("cannot be read"), "it is not there");
+        assert!(refused(&path).contains("cannot read"), "it is not there");
         fs::write(&path, "# A page\n").expect("written");
         assert!(refused(&path).contains("add them"));
         fs::write(&path, "<!-- end -->\n<!-- begin -->\n").expect("written");

@@ -79,7 +79,7 @@ pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scen
         found.say()
     }
     first.map_or(Ok(()), |first| first.keep(args))?;
-    ensure!(broken == 0, "{broken} runs broke a rule and were too many to keep; search again with a new file");
+    ensure!(broken == 0, "{broken} runs broke a rule, too many to keep; search again with a new file");
     Ok(())
 }
 
@@ -107,7 +107,7 @@ fn keep_variation(args: &SimArgs, seed: u64, scenario: &Scenario) {
     let name = format!("seed-{seed}-{}.toml", scenario.sim.seed);
     let path = args.chaos.out.as_ref().map_or_else(|| PathBuf::from(&name), |out| out.with_file_name(&name));
     match write(&path, scenario) {
-        Ok(()) => tell(format_args!("`sundog scenario run {}` plays it", quoted(&path.to_string_lossy()))),
+        Ok(()) => tell(format_args!("`sundog scenario run {}` reproduces it", quoted(&path.to_string_lossy()))),
         Err(error) => tell(format_args!("{error:#}; here is the scenario:\n{scenario}")),
     }
 }
@@ -165,7 +165,7 @@ impl Failure {
         let path = args.chaos.out.clone().unwrap_or_else(|| PathBuf::from(format!("seed-{seed}.toml")));
         match write(&path, &shrunk) {
             Ok(()) => tell(format_args!(
-                "shrunk to {}: `sundog scenario run {}` plays it",
+                "shrunk to {}: `sundog scenario run {}` reproduces it",
                 size(&shrunk, slot),
                 quoted(&path.to_string_lossy())
             )),

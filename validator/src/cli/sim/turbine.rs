@@ -15,24 +15,24 @@ const RUNS_MAX: usize = 4;
 #[command(after_help = "\
 Examples:
   sundog sim turbine --nodes 20,200 --fanout 2 --loss 15
-  sundog sim turbine --write docs/guides/turbine.md      the whole table; takes some ten minutes")]
+  sundog sim turbine --write docs/guides/turbine.md      full table; takes about ten minutes")]
 pub struct TurbineArgs {
-    /// How many nodes; several values give several rows.
+    /// Number of nodes; each value adds a row.
     #[arg(long, value_delimiter = ',', default_values_t = [20, 200, 2_000, 10_000], value_parser = clap::value_parser!(u16).range(2..=50_000))]
     nodes: Vec<u16>,
-    /// Children of a node in the tree; several values give several rows.
+    /// Turbine fanout; each value adds a row.
     #[arg(long, value_delimiter = ',', default_values_t = [200, 2], value_parser = clap::value_parser!(u16).range(1..=2_000))]
     fanout: Vec<u16>,
-    /// Percentage of datagrams lost; several values give several rows.
+    /// Percentage of datagrams lost; each value adds a row.
     #[arg(long, value_delimiter = ',', default_values_t = [0, 5, 15], value_parser = clap::value_parser!(u32).range(0..=90))]
     loss: Vec<u32>,
-    /// Percentage of nodes that do not run.
+    /// Percentage of nodes that are offline.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(0..=90))]
     dead: u8,
-    /// Blocks in each run. Default: 20 for up to 100 nodes, 8 up to 1,000, 2 up to 4,000, else 1.
+    /// Blocks per run. Default: 20 for up to 100 nodes, 8 up to 1,000, 2 up to 4,000, else 1.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000))]
     slots: Option<u64>,
-    /// FEC sets in a block. Default: 2 for up to 4,000 nodes, else 1.
+    /// FEC sets per block. Default: 2 for up to 4,000 nodes, else 1.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
     sets: Option<u16>,
     #[command(flatten)]

@@ -24,22 +24,22 @@ const FOLDED_MIN: usize = 3;
 /// Arguments of `sundog forks`.
 #[derive(Args)]
 #[command(after_help = "\
-Every line is a block: o, or x while two versions of it or of an ancestor are known and none is confirmed; where nothing
-happens, one line stands for many. The stake is that of voters whose newest vote in a block is this block or one built
-on it.
+Each line is a block, marked o, or x if it or an ancestor is a duplicate block that is not yet duplicate-confirmed.
+Uneventful runs of blocks are collapsed into one line. A block's stake counts the validators whose latest landed vote
+is for that block or a descendant.
 
 Examples:
   sundog forks                                  (node 0 of the running localnet)
   sundog forks --node 2 --watch
   sundog forks --dot | dot -Tsvg > forks.svg
-  sundog forks --ledger localnet/node-0/ledger  (of a stopped node)")]
+  sundog forks --ledger localnet/node-0/ledger  (a stopped node)")]
 pub struct ForksArgs {
     #[command(flatten)]
     view: View,
     /// Print the tree in Graphviz's DOT language.
     #[arg(long, conflicts_with_all = ["json", "watch"])]
     dot: bool,
-    /// Give every block its own line, even where nothing happens.
+    /// Print every block on its own line, without collapsing uneventful runs.
     #[arg(long, conflicts_with_all = ["json", "dot"])]
     all: bool,
 }
@@ -145,8 +145,8 @@ fn marks(block: &ForkBlock, facts: &ForksFacts) -> Vec<&'static str> {
         (block.slot == facts.root, "root"),
         (block.slot == facts.confirmed, "confirmed"),
         (block.slot == facts.heaviest, "heaviest"),
-        (Some(block.slot) == facts.own_vote, "own vote"),
-        (!block.valid, "two versions: not chosen"),
+        (Some(block.slot) == facts.own_vote, "our vote"),
+        (!block.valid, "duplicate: not confirmed"),
     ];
     marks.into_iter().filter(|(is, _)| *is).map(|(_, mark)| mark).collect()
 }
@@ -195,7 +195,7 @@ fn notes(block: &ForkBlock, facts: &ForksFacts, known: &BTreeMap<u64, u64>, name
         let _ = write!(notes, "  votes: {}", voters(block, names));
     }
     if let Some(parent) = block.parent.filter(|parent| !known.contains_key(parent)) {
-        let _ = write!(notes, "  on {parent}, which is left out");
+        let _ = write!(notes, "  on {parent}, which is not shown");
     }
     notes
 }
@@ -221,9 +221,9 @@ fn page(facts: &ForksFacts, names: &Names<'_>, look: Look) -> String {
     let own = facts.own_vote.map_or_else(|| "none".to_owned(), |slot| slot.to_string());
     let ForksFacts { root, finalized, confirmed, heaviest, .. } = facts;
     let mut text =
-        format!("finalized {finalized}  root {root}  confirmed {confirmed}  heaviest {heaviest}  own vote {own}\n\n");
+        format!("finalized {finalized}  root {root}  confirmed {confirmed}  heaviest {heaviest}  our vote {own}\n\n");
     if let Some(why) = &facts.tower_unreadable {
-        let _ = writeln!(text, "own votes are unknown: {why}");
+        let _ = writeln!(text, "our votes are unknown: {why}");
     }
     let Room { lines, columns } = look.room;
     let rows = rows(facts, names, columns);
@@ -240,7 +240,7 @@ fn page(facts: &ForksFacts, names: &Names<'_>, look: Look) -> String {
     let room = lines.saturating_sub(text.lines().count() + 1);
     let (shown, hidden) = newest(&runs, room, facts.left_out);
     if hidden > 0 {
-        let _ = writeln!(text, "{hidden} older blocks are left out");
+        let _ = writeln!(text, "{hidden} older blocks are not shown");
     }
     let leader = if columns >= LEADERS_FROM { format!("{:<LEADER_WIDTH$}  ", "leader") } else { String::new() };
     let _ = writeln!(text, "{:<fork$}  {:>slot$}  {leader}{:>7}", "fork", "slot", "stake");
@@ -305,7 +305,7 @@ fn voters(block: &ForkBlock, names: &Names<'_>) -> String {
 fn dot(facts: &ForksFacts, names: &Names<'_>) -> String {
     let mut text = String::from("digraph forks {\n  rankdir=LR;\n  node [shape=box, fontname=\"monospace\"];\n");
     if let Some(why) = &facts.tower_unreadable {
-        let _ = writeln!(text, "  label=\"own votes are unknown: {}\";", quoted(why));
+        let _ = writeln!(text, "  label=\"our votes are unknown: {}\";", quoted(why));
     }
     for block in &facts.blocks {
         let mut label = vec![block.slot.to_string()];
@@ -370,15 +370,15 @@ mod tests {
     #[test]
     fn a_fork_has_a_column_of_its_own_from_where_it_leaves() {
         let expected = "\
-finalized 2  root 4  confirmed 4  heaviest 8  own vote 8
+finalized 2  root 4  confirmed 4  heaviest 8  our vote 8
 
 fork        slot  leader      stake
 o              4            100.0 %  ####################  [root]  [confirmed]
 +-.
 | o            5             40.0 %  ########
 o |            6             60.0 %  ############          votes: a
-| x            7             40.0 %  ########              [two versions: not chosen]  votes: b c
-o              8  somebody   50.0 %  ##########            [heaviest]  [own vote]  votes: d
+| x            7             40.0 %  ########              [duplicate: not confirmed]  votes: b c
+o              8  somebody   50.0 %  ##########            [heaviest]  [our vote]  votes: d
 ";
         let text = page(&facts(), &Names(None), FOLDED);
         assert_eq!(text, expected, "\n{text}");
@@ -442,7 +442,7 @@ o 4
         blocks.extend([block(12, 10, 5, &["b"]), block(13, 11, 4, &["c"])]);
         let facts = ForksFacts { root: 1, total_stake: 10, blocks, ..ForksFacts::default() };
         let expected = "\
-finalized 0  root 1  confirmed 0  heaviest 0  own vote none
+finalized 0  root 1  confirmed 0  heaviest 0  our vote none
 
 fork        slot  leader      stake
 o              1             90.0 %  ##################    [root]
@@ -467,24 +467,24 @@ o |           12             50.0 %  ##########            votes: b
         let blocks = vec![block(9, 8, 1, &[])];
         let facts = ForksFacts { blocks, left_out: 3, total_stake: 1, ..ForksFacts::default() };
         let text = page(&facts, &Names(None), FOLDED);
-        assert!(text.contains("3 older blocks") && text.contains("on 8, which is left out"), "{text}");
+        assert!(text.contains("3 older blocks") && text.contains("on 8, which is not shown"), "{text}");
     }
 
     #[test]
     fn a_narrow_screen_leaves_out_bars_and_then_leaders_but_never_votes_and_marks() {
         let at =
             |columns: usize| page(&facts(), &Names(None), Look { room: Room { columns, ..Room::WHOLE }, ..FOLDED });
-        assert!(at(79).ends_with("\no        8  somebody   50.0 %  [heaviest]  [own vote]  votes: d\n"), "{}", at(79));
+        assert!(at(79).ends_with("\no        8  somebody   50.0 %  [heaviest]  [our vote]  votes: d\n"), "{}", at(79));
         let expected = "\
-finalized 2  root 4  confirmed 4  heaviest 8  own vote 8
+finalized 2  root 4  confirmed 4  heaviest 8  our vote 8
 
 fork  slot    stake
 o        4  100.0 %  [root]  [confirmed]
 +-.
 | o      5   40.0 %
 o |      6   60.0 %  votes: a
-| x      7   40.0 %  [two versions: not chosen]  votes: b c
-o        8   50.0 %  [heaviest]  [own vote]  votes: d
+| x      7   40.0 %  [duplicate: not confirmed]  votes: b c
+o        8   50.0 %  [heaviest]  [our vote]  votes: d
 ";
         assert_eq!(at(59), expected, "\n{}", at(59));
     }
@@ -495,24 +495,24 @@ o        8   50.0 %  [heaviest]  [own vote]  votes: d
         let whole = page(&facts(), &Names(None), FOLDED);
         assert_eq!(at(whole.lines().count()), whole);
         let expected = "\
-finalized 2  root 4  confirmed 4  heaviest 8  own vote 8
+finalized 2  root 4  confirmed 4  heaviest 8  our vote 8
 
-2 older blocks are left out
+2 older blocks are not shown
 fork        slot  leader      stake
 o |            6             60.0 %  ############          votes: a
-| x            7             40.0 %  ########              [two versions: not chosen]  votes: b c
-o              8  somebody   50.0 %  ##########            [heaviest]  [own vote]  votes: d
+| x            7             40.0 %  ########              [duplicate: not confirmed]  votes: b c
+o              8  somebody   50.0 %  ##########            [heaviest]  [our vote]  votes: d
 ";
         let text = at(7);
         assert_eq!(text, expected, "\n{text}");
         assert!((5..9).all(|lines| at(lines).lines().count() <= lines), "{}", at(8));
-        assert!(at(0).ends_with("[heaviest]  [own vote]  votes: d\n"), "the newest is always there");
+        assert!(at(0).ends_with("[heaviest]  [our vote]  votes: d\n"), "the newest is always there");
         // Blocks that share a line are left out together, in addition to those that are missing anyway.
         let mut blocks = vec![block(1, 1, 9, &[])];
         blocks.extend((2..8).map(|slot| block(slot, slot - 1, 9, &[])));
         let facts = ForksFacts { root: 1, blocks, left_out: 100, total_stake: 10, ..ForksFacts::default() };
         let text = page(&facts, &Names(None), low(5));
-        assert!(text.contains("106 older blocks are left out"), "{text}");
+        assert!(text.contains("106 older blocks are not shown"), "{text}");
         assert!(page(&facts, &Names(None), low(6)).contains("101 older"), "{text}");
     }
 
@@ -520,9 +520,9 @@ o              8  somebody   50.0 %  ##########            [heaviest]  [own vote
     fn why_the_own_votes_are_not_known_is_said_on_the_page_and_in_the_picture() {
         let facts = ForksFacts { tower_unreadable: Some("the \"file\" is torn".into()), own_vote: None, ..facts() };
         let text = page(&facts, &Names(None), FOLDED);
-        assert!(text.contains("own vote none\n\nown votes are unknown: the \"file\" is torn\nfork  "), "{text}");
+        assert!(text.contains("our vote none\n\nour votes are unknown: the \"file\" is torn\nfork  "), "{text}");
         let dot = dot(&facts, &Names(None));
-        assert!(dot.contains("  label=\"own votes are unknown: the \\\"file\\\" is torn\";\n"), "{dot}");
+        assert!(dot.contains("  label=\"our votes are unknown: the \\\"file\\\" is torn\";\n"), "{dot}");
     }
 
     #[test]
@@ -543,9 +543,9 @@ o              8  somebody   50.0 %  ##########            [heaviest]  [own vote
   b4 -> b5;
   b6 [label="6\n60.0 %\nvotes: a", style=solid];
   b4 -> b6;
-  b7 [label="7\n40.0 %\ntwo versions: not chosen\nvotes: b c", style=dashed];
+  b7 [label="7\n40.0 %\nduplicate: not confirmed\nvotes: b c", style=dashed];
   b5 -> b7;
-  b8 [label="8\nsomebody\n50.0 %\nheaviest\nown vote\nvotes: d", style=solid];
+  b8 [label="8\nsomebody\n50.0 %\nheaviest\nour vote\nvotes: d", style=solid];
   b6 -> b8;
 }
 "#;

@@ -28,7 +28,7 @@ use sundog_terminal::{
 /// How often a live view is redrawn.
 const DRAW_EVERY: Duration = Duration::from_millis(400);
 
-/// What both commands take.
+/// Options shared by both commands.
 #[derive(Args)]
 struct View {
     #[command(flatten)]
@@ -71,18 +71,17 @@ fn ask<T: DeserializeOwned>(member: &Member, method: &str) -> anyhow::Result<T> 
     let answer = Client::new(&member.url(|node| &node.rpc)?).call(method, &serde_json::json!([])).map_err(|error| {
         match error {
             CallError::Unreachable { url, message } => anyhow!(
-                "no JSON-RPC at {url} ({message}); --url is where a Sundog node serves it, http://127.0.0.1:8899 by \
-             default; for a node that is not running, give --ledger DIR"
+                "no JSON-RPC at {url} ({message}); --url must be a Sundog node's JSON-RPC URL, http://127.0.0.1:8899 \
+                 by default; for a stopped node, pass --ledger DIR"
             ),
             CallError::Refused { method, message } => {
-                anyhow!(
-                    "the server there does not know {method} ({message}); --url is for the JSON-RPC of a Sundog node"
-                )
+                anyhow!("the server does not support {method} ({message}); --url must be a Sundog node's JSON-RPC URL")
             }
         }
     })?;
-    serde_json::from_value(answer)
-        .with_context(|| format!("{method} gives an unexpected answer; --url is for the JSON-RPC of a Sundog node"))
+    serde_json::from_value(answer).with_context(|| {
+        format!("{method} returned an unexpected response; --url must be a Sundog node's JSON-RPC URL")
+    })
 }
 
 /// Names of identities and vote accounts, if a localnet knows them; other addresses are shortened.
@@ -117,7 +116,7 @@ fn watch<T: Serialize>(
         let silent = answer.is_err();
         let page = match answer {
             Err(error) if shown.is_empty() => return Err(error),
-            Err(error) => format!("{error:#}; it is asked again until it answers"),
+            Err(error) => format!("{error:#}; retrying until the node responds"),
             Ok(facts) if json => json::line(&json::renamed(&facts)),
             Ok(facts) => screen.fit(|room| page(&facts, room)),
         };

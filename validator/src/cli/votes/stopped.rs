@@ -28,7 +28,7 @@ pub fn tower(path: &Path) -> anyhow::Result<TowerFacts> {
     let bank = if FjallStore::is_at(path) { opened(path)?.1 } else { None };
     let Some((identity, tower)) = tower_of(path)? else {
         bail!(
-            "{} has no tower file, tower-1_9-IDENTITY.bin; a node that votes leaves one in its ledger directory",
+            "{} has no tower file, tower-1_9-IDENTITY.bin; a voting node writes one to its ledger directory",
             path.display()
         )
     };
@@ -43,7 +43,7 @@ pub fn tower(path: &Path) -> anyhow::Result<TowerFacts> {
 
 /// The tower in a directory's tower file, and the identity it belongs to. A node that does not vote leaves none.
 fn tower_of(path: &Path) -> anyhow::Result<Option<(Pubkey, Tower)>> {
-    let unreadable = || format!("{} cannot be read; name the ledger directory of a node", path.display());
+    let unreadable = || format!("cannot read {}; pass a node's ledger directory", path.display());
     let found = TowerFile::in_directory(path).with_context(unreadable)?.into_iter();
     let found: Vec<(Pubkey, _)> = found.filter_map(|(name, file)| Some((name.parse().ok()?, file))).collect();
     match found.as_slice() {
@@ -55,7 +55,7 @@ fn tower_of(path: &Path) -> anyhow::Result<Option<(Pubkey, Tower)>> {
             Ok(Some((*identity, saved.tower(Pubkey::default()))))
         }
         several => {
-            bail!("{} has the tower files of {} identities; leave only one there", path.display(), several.len())
+            bail!("{} has tower files for {} identities; keep only one", path.display(), several.len())
         }
     }
 }
@@ -65,8 +65,7 @@ fn opened(path: &Path) -> anyhow::Result<(Ledger, Option<Arc<Bank>>)> {
     let store: Arc<dyn Store> = match FjallStore::open(path) {
         Ok(store) => Arc::new(store),
         Err(OpenError::InUse(path)) => bail!(
-            "the ledger directory {} is in use by a running node; to ask it, leave out --ledger and give --node or \
-             --url",
+            "the ledger directory {} is in use by a running node; to query it, use --node or --url instead of --ledger",
             path.display()
         ),
         Err(error) => return Err(error.into()),
@@ -80,7 +79,7 @@ fn opened(path: &Path) -> anyhow::Result<(Ledger, Option<Arc<Bank>>)> {
 pub fn forks(path: &Path) -> anyhow::Result<ForksFacts> {
     // Opening would create a missing directory.
     if !FjallStore::is_at(path) {
-        bail!("{} is not a ledger directory; name that of a node, such as localnet/node-0/ledger", path.display());
+        bail!("{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger", path.display());
     }
     let (ledger, Some(bank)) = opened(path)? else {
         bail!("the ledger in {} has no root yet; start its node once", path.display())

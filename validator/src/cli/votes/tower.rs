@@ -24,13 +24,13 @@ const STACK_LINES_MIN: usize = 5;
 /// Arguments of `sundog tower`.
 #[derive(Args)]
 #[command(after_help = "\
-A vote of depth n forbids votes on other forks until its slot plus its lockout, 2^n slots. A vote on top makes those
-below one deeper where the stack allows; the oldest of 31 becomes the root.
+A vote of depth n has a lockout of 2^n slots: the validator cannot vote on another fork until the vote's slot plus its
+lockout. A new vote deepens the votes below it by one where the stack allows; the oldest of 31 becomes the root.
 
 Examples:
   sundog tower                                        (node 0 of the running localnet)
   sundog tower --node node-2 --watch
-  sundog tower --ledger localnet/node-0/ledger --json (of a stopped node)")]
+  sundog tower --ledger localnet/node-0/ledger --json (a stopped node)")]
 pub struct TowerArgs {
     #[command(flatten)]
     view: View,
@@ -63,7 +63,7 @@ fn page(facts: &TowerFacts, names: &Names<'_>, now: i64, room: Room) -> String {
 
 fn whose(facts: &TowerFacts, names: &Names<'_>) -> String {
     let account = facts.vote_account.as_deref();
-    let follows = if facts.votes.is_empty() { "none: it follows and does not vote" } else { "unknown" };
+    let follows = if facts.votes.is_empty() { "none: this is a non-voting node" } else { "unknown" };
     format!("node          {}\nvote account  {}", names.full(&facts.identity), account.unwrap_or(follows))
 }
 
@@ -75,7 +75,7 @@ fn stack(facts: &TowerFacts, lines: usize, columns: usize) -> Vec<String> {
     let table = |votes_a_mark: usize| {
         let votes =
             facts.votes.iter().enumerate().rev().map(|(place, vote)| cells(vote, note(facts, place), votes_a_mark));
-        let root = facts.root.map(|root| [&root.to_string(), "root", "", "for ever", "", ""].map(str::to_owned));
+        let root = facts.root.map(|root| [&root.to_string(), "root", "", "never", "", ""].map(str::to_owned));
         Table::new(HEAD, votes.chain(root).collect())
     };
     let mut table = [table(1), table(2)]
@@ -98,7 +98,7 @@ const HEAD: [Column; 6] = [
     Column::right("slot", 0),
     Column::right("depth", 3),
     Column::right("lockout", 4),
-    Column::right("binds until", 1),
+    Column::right("expiry slot", 1),
     Column::left("", 5),
     Column::left("", 2).at_least(NOT_LANDED.len()),
 ];
@@ -133,23 +133,23 @@ fn decided(facts: &TowerFacts, now: i64) -> String {
     let mut text = String::new();
     if let (Some(hash), Some(newest)) = (&facts.voted_hash, facts.votes.last()) {
         let cast = if facts.voted_at > 0 { format!(", cast {} ago", age(now - facts.voted_at)) } else { String::new() };
-        let _ = writeln!(text, "newest vote   {}, bank hash {hash}{cast}", newest.slot);
+        let _ = writeln!(text, "latest vote   {}, bank hash {hash}{cast}", newest.slot);
     }
     let Some(decision) = &facts.decision else { return text };
     let verdict = match decision.verdict.as_str() {
         "vote" | "not_newer" | "saving" | "nothing" => decision.why.clone(),
-        reason => format!("does not vote ({reason}): {}", decision.why),
+        reason => format!("not voting ({reason}): {}", decision.why),
     };
     let _ = writeln!(text, "heaviest      {}: {verdict}", decision.heaviest);
     let because = match decision.builds_because.as_str() {
         "heaviest" => "the heaviest block",
-        "switched" => "the heaviest block; the fork of the last vote may be left for it",
-        "own_fork" => "the heaviest block on the fork of the last vote, which may not be left yet",
-        "deepest" => "the longest chain on the fork of the last vote, which is built on a slot with two versions",
-        "rollback" => "an earlier block, as the last vote is built on a slot with two versions",
-        "other_version" => "the version of the last voted slot that the cluster chose",
-        "purged" => "the heaviest block; that of the last vote was discarded",
-        "stray" => "the heaviest block; that of the last vote is not known here",
+        "switched" => "the heaviest block; the switch threshold is met",
+        "own_fork" => "the heaviest block on the last voted fork, as the node cannot switch forks yet",
+        "deepest" => "the longest chain on the last voted fork, which descends from a duplicate block",
+        "rollback" => "an earlier block, as the last vote descends from a duplicate block",
+        "other_version" => "the duplicate-confirmed block of the last voted slot",
+        "purged" => "the heaviest block; the last voted block was discarded",
+        "stray" => "the heaviest block; the last voted block is unknown to this node",
         other => other,
     };
     let _ = writeln!(text, "builds on     {}: {because}", decision.builds_on);
@@ -206,15 +206,15 @@ mod tests {
 node          Node
 vote account  Account
 
-slot  depth  lockout  binds until
+slot  depth  lockout  expiry slot
    8      1        2           10  #     not in a block yet
    6      3        8           14  ###
    5      4       16           21  ####
-   4   root              for ever
+   4   root                 never
 
-newest vote   8, bank hash Hash, cast 7 s ago
-heaviest      9: does not vote (switch): it is on another fork
-builds on     8: the heaviest block on the fork of the last vote, which may not be left yet
+latest vote   8, bank hash Hash, cast 7 s ago
+heaviest      9: not voting (switch): it is on another fork
+builds on     8: the heaviest block on the last voted fork, as the node cannot switch forks yet
 ";
         assert_eq!(page(&facts(), &Names(None), 1_007, Room::WHOLE), expected);
     }
@@ -250,12 +250,12 @@ builds on     8: the heaviest block on the fork of the last vote, which may not 
             assert!(text.lines().count() <= lines, "{lines} x {columns}:\n{text}");
             assert!(text.lines().all(|line| line.chars().count() <= columns), "{lines} x {columns}:\n{text}");
             let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
-            let why = "does not vote (switch): only 50.0 % of the stake voted for 306, and a vote on top would lock";
+            let why = "not voting (switch): only 50.0 % of the stake voted for 306, and a vote on top would lock";
             assert!(words.contains(why), "{lines} x {columns}:\n{text}");
         }
         let narrow = page(&full(), &Names(None), 1_000, Room { lines: 23, columns: 59 });
         let expected = "\
-slot  depth     lockout  binds until
+slot  depth     lockout  expiry slot
  130      1           2          132  not in a block yet
  129      2           4          133
 ";
@@ -271,10 +271,10 @@ slot  depth     lockout  binds until
         let facts = TowerFacts { identity: "Node".into(), root: Some(0), ..TowerFacts::default() };
         let expected = "\
 node          Node
-vote account  none: it follows and does not vote
+vote account  none: this is a non-voting node
 
-slot  depth  lockout  binds until
-   0   root              for ever
+slot  depth  lockout  expiry slot
+   0   root                 never
 ";
         assert_eq!(page(&facts, &Names(None), 0, Room::WHOLE), expected);
     }

@@ -274,7 +274,9 @@ pub fn unnamed_dependencies(manifests: &[Manifest], files: &[File]) -> Vec<Strin
     let mut wrong = Vec::new();
     for manifest in manifests {
         let own = |file: &&File| tree::owner(&file.path) == Some(&manifest.folder);
-        for name in manifest.dependencies.union(&manifest.dev_dependencies) {
+        // These only select a feature of an indirect dependency for WebAssembly.
+        let is_code = |name: &&String| !(manifest.folder == "chain/light" && name.starts_with("getrandom"));
+        for name in manifest.dependencies.union(&manifest.dev_dependencies).filter(is_code) {
             let word = name.replace('-', "_");
             if !files.iter().filter(own).any(|file| source::find_words(&file.code, &word).next().is_some()) {
                 wrong.push(format!("{}/Cargo.toml: no file names `{name}`; remove it", manifest.folder));
@@ -343,7 +345,7 @@ pub fn named_files(pages: &[(String, String)], files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for (page, text) in pages {
         for word in text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_./".contains(c)) {
-            let is_path = word.contains("/src/") || tree::owner(word).is_some();
+            let is_path = !word.starts_with('.') && (word.contains("/src/") || tree::owner(word).is_some());
             if is_path && word.ends_with(".rs") && !files.iter().any(|file| file.path == word) {
                 wrong.push(format!("{page} names {word}, which is not there; name the file that does it now"));
             }

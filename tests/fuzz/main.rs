@@ -1,4 +1,5 @@
-//! Feeds every decoder of untrusted bytes, or of an old ledger, at least a million nearly valid inputs. None may make
+//! Feeds every decoder of untrusted bytes, or of an old ledger, a million nearly valid inputs (a tenth without
+//! the `full` feature). None may make
 //! it panic, and none may make it allocate memory that the input only claims to need.
 //!
 //! `SUNDOG_FUZZ_CASES` sets the number of inputs for each decoder, `SUNDOG_FUZZ_SEED` the first seed.
@@ -33,7 +34,7 @@ use sundog_types::{
 static MEMORY: Cap<System> = Cap::new(System, 1 << 30);
 
 /// The number of inputs for each decoder, unless the environment sets another.
-const CASES: u64 = 1_000_000;
+const CASES: u64 = if cfg!(feature = "full") { 1_000_000 } else { 100_000 };
 /// What a decoder may allocate for any input: errors, small tables, and what the test's own threads allocate in the
 /// meantime.
 const FREE: usize = 4_096;

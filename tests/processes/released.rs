@@ -239,6 +239,8 @@ fn reads_every_setting(release: &str) {
     let written: toml::Table = text.parse().expect("TOML");
     let read = toml::Table::try_from(Settings::read(&file).expect("every key is known")).expect("a table");
     let help = run(&["validator", "--help"].map(str::to_owned)).stdout;
+    // Help is wrapped, so a line may end at any space.
+    let help = help.split_whitespace().collect::<Vec<_>>().join(" ");
     for (key, value) in &written {
         let same = match (value.as_str(), read[key].as_str()) {
             // Paths are relative to the file.

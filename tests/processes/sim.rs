@@ -90,7 +90,7 @@ fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
     let wrong = [
         (format!("{part} 0..32"), "has already reached seed 48"),
         (format!("{part} 1..64"), "tracks the progress of `--slots 60 --without lockout --seeds 0..`"),
-        (format!("--progress {file} --seeds 0..64"), "not of `--seeds 0..`"),
+        (format!("--progress {file} --seeds 0..64"), "not `--seeds 0..`"),
         (format!("--progress {out} --seeds 0..64"), "is not a search progress file"),
     ];
     for (flags, why) in wrong {

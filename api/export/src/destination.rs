@@ -27,7 +27,7 @@ impl FromStr for Destination {
                 "" => wrong("it is empty".to_owned()),
                 _ if ["/", "./", "../"].iter().any(|start| text.starts_with(start)) => Ok(Self::Directory(text.into())),
                 _ if looks_like_settings(text) => postgres(text.to_owned()),
-                _ if looks_like_server(text) => wrong("it looks like a server address, but has no scheme".to_owned()),
+                _ if looks_like_server(text) => wrong("it looks like a server, but names no kind".to_owned()),
                 _ => Ok(Self::Directory(text.into())),
             };
         };
@@ -44,7 +44,7 @@ impl FromStr for Destination {
                 Err(error) => wrong(error.to_string()),
             },
             "file" if !rest.is_empty() => Ok(Self::Directory(rest.into())),
-            _ => wrong(format!("`{scheme}` is not a supported scheme")),
+            _ => wrong(format!("`{scheme}` is of no known kind")),
         }
     }
 }

@@ -104,8 +104,7 @@ impl Calls {
     }
 
     pub(crate) fn open(&self, requests: Messages<proto::SubscribeRequest>) -> Result<Subscription, Status> {
-        let full =
-            |_| Status::resource_exhausted(format!("this node is already serving {STREAMS_MAX} streams; close one"));
+        let full = |_| Status::resource_exhausted(format!("this node serves {STREAMS_MAX} streams already; close one"));
         let permit = Arc::clone(&self.places).try_acquire_owned().map_err(full)?;
         let reader = Reader::new(self.journal.clone(), Arc::clone(&self.source));
         Ok(Subscription { reader, requests, overflow: Arc::clone(&self.overflow), permit })
@@ -141,7 +140,7 @@ impl Geyser for Calls {
     }
 
     async fn subscribe_gossip(&self, _: Request<proto::SubscribeGossipRequest>) -> Answer<Self::SubscribeGossipStream> {
-        Err(Status::unimplemented("gossip is not streamed; use the JSON-RPC method getClusterNodes"))
+        Err(Status::unimplemented("gossip is not streamed; use getClusterNodes of JSON-RPC"))
     }
 
     async fn subscribe_replay_info(

@@ -107,7 +107,7 @@ mod tests {
             ["--geyser-plugin-config", "a.json", "b.json", "--gossip-host", "a", "--faucet-port", "9900", "--log"];
         let lines: Vec<_> = parsed(&line).expect("they are taken").without_effect.lines().collect();
         assert_eq!(lines.len(), 4, "{lines:?}");
-        assert!(lines[0].starts_with("--faucet-port has no effect here: airdrops come"), "{lines:?}");
+        assert!(lines[0].starts_with("--faucet-port has no effect here: every node serves airdrops"), "{lines:?}");
         assert_eq!(parsed(&["--accountsdb-plugin-config", "a"]).expect("an alias").without_effect.lines().count(), 1);
         assert_eq!(parsed(&["--fast"]).expect("it has an effect").without_effect.lines().count(), 0);
     }

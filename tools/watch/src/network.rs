@@ -50,7 +50,7 @@ impl Network {
         let mut changes = Vec::new();
         match (before.partition(), self.partition()) {
             (_, Some(groups)) if self.groups != before.groups => {
-                changes.push(format!("the network is partitioned: {groups}"))
+                changes.push(format!("the network is parted: {groups}"))
             }
             (Some(_), None) => changes.push("the partition is healed".to_owned()),
             _ => {}

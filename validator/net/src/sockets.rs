@@ -115,11 +115,9 @@ fn refused(error: std::io::Error, at: SocketAddr, key: &str) -> anyhow::Error {
     let (ip, port) = (at.ip(), at.port());
     let message = match error.kind() {
         std::io::ErrorKind::AddrNotAvailable => {
-            format!("{ip} is not an address of this machine; set --bind-address to a local address")
+            format!("{ip} is not an address of this machine; give one that is as --bind-address")
         }
-        _ => {
-            format!("port {port} is in use or not permitted; stop the program using it, or choose a different --{key}")
-        }
+        _ => format!("port {port} is taken or not allowed; stop the program that uses it, or give another --{key}"),
     };
     anyhow::Error::new(error).context(message)
 }
@@ -172,7 +170,7 @@ fn twins(at: SocketAddr, key: &str) -> anyhow::Result<(UdpSocket, TcpListener)> 
             return Ok((chosen, twin));
         }
     }
-    bail!("the OS found no port that is free for both UDP and TCP; choose a free one with --{key}")
+    bail!("the system offers no port that is free for both UDP and TCP; give a free one with --{key}")
 }
 
 #[cfg(test)]

@@ -171,9 +171,9 @@ sundog_types::metrics! {
         votes { votes }
         /// Slots without a block on the finalized chain
         skipped_slots { skipped }
-        /// Blocks marked dead
+        /// Blocks found dead
         dead_blocks { dead }
-        /// Replayed duplicate blocks for which the cluster chose a different version, by outcome
+        /// Executed blocks of which the cluster chose another version, by what became of them
         lost_blocks by outcome {
             lost = swapped,
             // The slot was already rooted here.
@@ -183,12 +183,13 @@ sundog_types::metrics! {
             // No peer had the block id that voters or a later block named.
             versions_given_up = version_given_up,
         }
-        /// Leader slots skipped because our last block had not propagated
+        /// Own slots left out because too few nodes had the last own block
         own_slots_unpropagated { unpropagated }
-        /// Rebroadcasts of our blocks that had not propagated
+        /// How often an own block was sent again for that reason
         own_blocks_spread_again { spread_again }
-        /// Inputs dropped by the node, by reason: gossip not verified in time, unsigned, unauthorized or stale votes,
-        /// invalid duplicate proofs, and transactions rejected from our block
+        /// What the node dropped: gossip that the pool had no time to check, votes without valid signatures or of
+        /// accounts that may not vote, proofs of two versions of a slot that prove nothing, transactions that its own
+        /// block could not take
         node_dropped by reason {
             // The pool was behind, or their host had its share of it.
             unchecked = gossip_unchecked,
@@ -201,9 +202,9 @@ sundog_types::metrics! {
             // Own votes not sent, because the cluster is far beyond their slots.
             stale_votes = stale_vote,
         }
-        /// Total time from the first shred of a block until it is replayed, in milliseconds
+        /// Time from the first shred of a block until it is executed, milliseconds, added up
         block_propagation_ms_sum { propagation_ms }
-        /// Blocks whose time from first shred to replay was measured
+        /// Blocks in that sum
         block_propagation_count { propagated }
         /// Votes not cast, by reason
         abstained by reason { abstained: BTreeMap<&'static str, u64> }

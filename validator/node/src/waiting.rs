@@ -106,7 +106,7 @@ impl fmt::Display for Attendance {
             write!(f, " and {} more", self.missing.len() - NAMED_MAX)?;
         }
         for (place, (address, version)) in self.elsewhere.iter().take(NAMED_MAX).enumerate() {
-            let lead = if place == 0 { "; on a different shred version: " } else { ", " };
+            let lead = if place == 0 { "; on another shred version: " } else { ", " };
             write!(f, "{lead}{address} ({version})")?;
         }
         Ok(())

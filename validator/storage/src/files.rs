@@ -29,10 +29,10 @@ pub enum FileError {
         source: io::Error,
     },
     /// It already exists and must not be overwritten.
-    #[error("{0} already exists; remove it first, or choose another name")]
+    #[error("{0} already exists; remove it first, or give another name")]
     Exists(PathBuf),
     /// It is too large to be what it should be.
-    #[error("{path} is larger than {max} bytes, too large for this kind of file; check the path")]
+    #[error("{path} has more than {max} bytes and is not a file of this kind; give another")]
     Large {
         /// The file.
         path: PathBuf,
@@ -48,7 +48,7 @@ pub enum FileError {
         cause: NoKeypair,
     },
     /// It is not a genesis.
-    #[error("{path} is not a genesis file: {message}")]
+    #[error("{path} is not a genesis: {message}")]
     Genesis {
         /// The file.
         path: PathBuf,
@@ -60,19 +60,19 @@ pub enum FileError {
 /// What the system's error means, and what to do about it.
 const fn refused(kind: ErrorKind) -> &'static str {
     match kind {
-        ErrorKind::NotFound => "does not exist; check the name, and the directory it is relative to",
+        ErrorKind::NotFound => "does not exist; check the name, and the folder that it is relative to",
         ErrorKind::PermissionDenied => {
-            "cannot be accessed by this user; change its permissions or owner, or run as another user"
+            "cannot be accessed by this user; change its permissions or its owner, or be another user"
         }
-        ErrorKind::IsADirectory => "is a directory; specify a file in it",
+        ErrorKind::IsADirectory => "is a directory; name a file in it",
         ErrorKind::NotADirectory | ErrorKind::AlreadyExists => {
-            "has a file where a directory is needed; choose another path, or move the file"
+            "needs a directory where there is a file; name another place, or move the file away"
         }
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
-            "is on a full disk; free some space, or choose another path"
+            "has no room on its disk; free some, or name another place"
         }
-        ErrorKind::ReadOnlyFilesystem => "is on a read-only disk; choose another path",
-        _ => "cannot be used; check its disk",
+        ErrorKind::ReadOnlyFilesystem => "is on a read-only disk; name another place",
+        _ => "cannot be used; check the disk that it is on",
     }
 }
 
@@ -167,15 +167,15 @@ pub fn read_genesis(path: &Path) -> Result<GenesisConfig, FileError> {
     if bytes.starts_with(b"BZh") {
         let broken = |error| FileError::Genesis {
             path: path.into(),
-            message: format!("it is an archive that cannot be unpacked ({error}); download it again"),
+            message: format!("it is an archive that cannot be unpacked ({error}); fetch it again"),
         };
         bytes = unpack_genesis(&bytes).map_err(broken)?;
     }
     GenesisConfig::decode(&bytes).map_err(|error| {
         let message = match bytes.as_slice() {
-            [] => "it is empty; create one with `sundog genesis`".to_owned(),
-            [0x1F, 0x8B, ..] => "it is compressed; unpack it, and use the genesis.bin inside".to_owned(),
-            text if text.is_ascii() => "it is a text file, but a genesis is binary; use genesis.bin".to_owned(),
+            [] => "it is empty; make one with `sundog genesis`".to_owned(),
+            [0x1F, 0x8B, ..] => "it is compressed; unpack it, and give the genesis.bin in it".to_owned(),
+            text if text.is_ascii() => "it is text, and a genesis is not; give the genesis.bin".to_owned(),
             _ => error.to_string(),
         };
         FileError::Genesis { path: path.into(), message }

@@ -71,7 +71,7 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
         let found = keys.named(&key, &value).map_err(|message| Mistake { at, message })?;
         if let Some(first) = given.insert(found.get_id().clone(), at) {
             let message =
-                format!("`{}` is set twice; it first appears on line {}", name(found), text.place(first).line);
+                format!("`{}` is given a second time; the first is in line {}", name(found), text.place(first).line);
             return Err(Mistake { at, message });
         }
         settings = setting(found, value, &text.text)?.over(settings);
@@ -80,7 +80,7 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
 }
 
 fn unreadable(unread: &Unread) -> Mistake {
-    let message = format!("{unread} cannot be decoded because the file is not UTF-8; save it as UTF-8 in your editor");
+    let message = format!("{unread} could be any letter, as the file is not in UTF-8; save it as UTF-8 in your editor");
     Mistake { at: unread.at, message }
 }
 
@@ -89,7 +89,7 @@ fn stray_character(text: &str, at: usize) -> String {
     let begin = text[..at].rfind('\n').map_or(0, |end| end + 1);
     let line = text[begin..].lines().next().unwrap_or_default();
     if line.starts_with("```") {
-        return "; the ``` lines are Markdown code fences, not part of the file: remove them".to_owned();
+        return "; the ``` only frame the text in the page that it was copied from: leave these lines out".to_owned();
     }
     let looks_plain = |letter: &char| !letter.is_ascii() && !letter.is_alphanumeric();
     let is_blank =
@@ -97,7 +97,7 @@ fn stray_character(text: &str, at: usize) -> String {
     let found = text[at..].chars().next().filter(looks_plain);
     match found.or_else(|| line.chars().find(|letter| looks_plain(letter) && is_blank(letter))) {
         Some(letter) => format!(
-            "; this line contains the character U+{:04X}, probably pasted from a word processor or a web page",
+            "; in this line is the character U+{:04X}, which a word processor or a web page leaves",
             u32::from(letter)
         ),
         None => String::new(),
@@ -121,9 +121,7 @@ impl Keys {
             return Ok(found);
         }
         if value.get_ref().is_table() {
-            return Err(format!(
-                "`{written}` starts a section, but this file has no sections; put its keys at the top level"
-            ));
+            return Err(format!("`{written}` begins a section, and this file has none; write its keys without it"));
         }
         let similarity = |arg: &&Arg| strsim::jaro_winkler(&name(arg), &plain);
         let nearest = self
@@ -132,7 +130,7 @@ impl Keys {
             .max_by(|a, b| similarity(a).total_cmp(&similarity(b)))
             .filter(|arg| similarity(arg) >= SIMILARITY_MIN);
         let suggestion = nearest.map_or_else(String::new, |arg| format!("did you mean `{}`? ", name(arg)));
-        Err(format!("unknown key `{written}`; {suggestion}`sundog validator --print-config` explains every key"))
+        Err(format!("there is no key `{written}`; {suggestion}`sundog validator --print-config` explains every key"))
     }
 }
 
@@ -150,7 +148,7 @@ fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<Setting
     };
     let value = Value::deserialize(ValueDeserializer::from(value)).map_err(|_| wrong(""))?;
     if value.as_str().is_some_and(|text| text.trim().is_empty()) {
-        return Err(wrong("; remove the line to use the default"));
+        return Err(wrong("; leave the line out for the default"));
     }
     lenient(key, &value).ok_or_else(|| wrong(""))
 }
@@ -227,8 +225,8 @@ pub fn documented(settings: &Settings) -> Result<String, toml::ser::Error> {
     }
     let values = Table::try_from(settings)?;
     let mut text = String::from(
-        "# Configuration for `sundog validator`. Each key is also a flag and an environment variable, shown above it.\n\
-         # Flags override the environment, which overrides this file. Relative paths are relative to this file.\n",
+        "# Configuration of `sundog validator`. Each key is also a flag and an environment variable, which stand above it.\n\
+         # A flag beats the environment, and the environment this file. Relative paths are relative to this file.\n",
     );
     for key in Keys::all().0 {
         let (help, flag) = (key.get_help().cloned().unwrap_or_default(), key.get_long().unwrap_or_default());

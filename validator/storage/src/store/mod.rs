@@ -70,7 +70,7 @@ const TRY_EVERY: Duration = Duration::from_millis(100);
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Another process has it open.
-    #[error("the ledger directory {0} is in use by another process; stop that process, or use another directory")]
+    #[error("the ledger directory {0} is in use by another process; stop that one, or name another directory")]
     InUse(PathBuf),
     /// It cannot be read or written, or is not a ledger directory.
     #[error("the ledger directory {path} cannot be opened ({}); {}", why(.cause), advice(.cause, .path))]
@@ -89,7 +89,7 @@ pub enum OpenError {
         damage: Damage,
     },
     /// It contains something that the database would fail on.
-    #[error("{0} is among the ledger's files but does not belong to the ledger; move it elsewhere")]
+    #[error("{0} is among the files of a ledger but is not one of them; move it to another place")]
     Stranger(PathBuf),
 }
 
@@ -123,10 +123,10 @@ fn advice(cause: &fjall::Error, path: &Path) -> String {
         return remedy(path);
     };
     let advice = match error.kind() {
-        PermissionDenied | ReadOnlyFilesystem => "give the current user access to it and everything in it",
-        StorageFull | QuotaExceeded => "free some space on its disk, and restart",
-        NotADirectory | AlreadyExists => "specify a directory",
-        _ => "check its disk, and restart",
+        PermissionDenied | ReadOnlyFilesystem => "give the user that runs this access to it and everything in it",
+        StorageFull | QuotaExceeded => "free some room on its disk, and start again",
+        NotADirectory | AlreadyExists => "name a directory",
+        _ => "check its disk, and start again",
     };
     advice.to_owned()
 }
@@ -134,8 +134,8 @@ fn advice(cause: &fjall::Error, path: &Path) -> String {
 /// How to restore a damaged ledger.
 fn remedy(path: &Path) -> String {
     format!(
-        "`sundog ledger renew {}` moves it aside; on restart, the node fetches everything from its peers, and keeps \
-         its identity and its tower",
+        "`sundog ledger renew {}` sets it aside; started again, the node fetches everything from its peers, and keeps its \
+         identity and its tower",
         path.display()
     )
 }

@@ -3,6 +3,7 @@
 mod agave;
 mod bench;
 mod brought;
+#[cfg(feature = "full")]
 mod catching_up;
 mod epochs;
 mod foreign_genesis;
@@ -11,8 +12,11 @@ mod halts;
 mod hands;
 mod joining;
 mod kept;
+#[cfg(feature = "full")]
 mod kills;
+#[cfg(feature = "full")]
 mod leaders;
+#[cfg(feature = "full")]
 mod ledgers;
 mod light;
 mod partitions;

@@ -78,11 +78,13 @@ fn every_fault_of_node_0_ends() {
     every_fault_ends("0", "1,2");
 }
 
+#[cfg(feature = "full")]
 #[test]
 fn every_fault_of_node_1_ends() {
     every_fault_ends("1", "0,2");
 }
 
+#[cfg(feature = "full")]
 #[test]
 fn every_fault_of_node_2_ends() {
     every_fault_ends("2", "0,1");

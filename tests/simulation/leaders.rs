@@ -317,6 +317,7 @@ fn leaders_killed_in_their_own_slots_never_sign_them_twice_and_the_cluster_goes_
     kill_at_all_moments(500..510);
 }
 
+#[cfg(feature = "full")]
 #[test]
 fn nor_do_leaders_killed_at_other_moments() {
     kill_at_all_moments(510..516);

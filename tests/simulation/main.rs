@@ -14,6 +14,7 @@ mod films;
 mod first_slot;
 mod found_out;
 mod gaps;
+#[cfg(feature = "full")]
 mod gossip;
 mod hearsay;
 mod hostile;
@@ -33,6 +34,7 @@ mod scenarios;
 mod storms;
 mod timelines;
 mod transfers;
+#[cfg(feature = "full")]
 mod trees;
 mod verdicts;
 mod whole;

@@ -39,6 +39,7 @@ fn whatever_moment_the_power_fails_no_vote_breaks_a_lockout_and_no_slot_is_made_
     (100..110).for_each(cut_the_power);
 }
 
+#[cfg(feature = "full")]
 #[test]
 fn nor_at_ten_times_eight_other_moments() {
     (110..120).for_each(cut_the_power);

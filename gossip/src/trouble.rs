@@ -75,30 +75,37 @@ impl fmt::Display for Trouble {
                 let direction = if *by_ms > 0 { "ahead of" } else { "behind" };
                 write!(
                     f,
-                    "this machine's clock is {}.{} s {direction} the clocks of {agreeing} of {known} peers, which reject its messages; set it with NTP",
+                    "this machine's clock is {}.{} s {direction} the clocks of {agreeing} of {known} peers, which \
+                     reject its messages; sync it with NTP",
                     tenths / 10,
                     tenths % 10
                 )
             }
             Self::ClockSetBack { by } => write!(
                 f,
-                "this machine's clock was set back by {} s; peers rejected what this node published before, so it publishes everything again",
+                "this machine's clock was set back by {} s; peers rejected this node's earlier values, so it is \
+                 republishing them",
                 by.as_secs()
             ),
             Self::Late { by } => write!(
                 f,
-                "this node handles messages {} s late: its process was suspended, or the machine is overloaded; peers may think that the node is gone; give it more processor time, or run fewer nodes; its clock may well be right",
+                "this node is handling messages {} s late: its process was suspended, or the machine is overloaded; \
+                 peers may consider it offline; give it more CPU time, or run fewer nodes; its clock is probably \
+                 correct",
                 by.as_secs()
             ),
             Self::OtherShredVersion { address, theirs, ours } => write!(
                 f,
-                "the node at {address} has shred version {theirs}, this one {ours}: most likely one of the two missed a restart of the cluster with a hard fork; start the one on the old version with --hard-fork and the slot that the operators agreed on; or it has another genesis: give this node the genesis and the settings of the cluster that it is to join, or another entrypoint"
+                "the node at {address} has shred version {theirs}, but this node has {ours}: most likely one of them \
+                 missed a cluster restart with a hard fork; start the node on the old version with --hard-fork and the \
+                 slot that the operators agreed on; if the genesis differs instead, give this node the genesis and \
+                 settings of the cluster you want to join, or use another entrypoint"
             ),
             Self::EntrypointsSilent { entrypoints, silent, known } => {
                 let seconds = silent.as_secs();
-                write!(f, "none of {entrypoints} entrypoints has answered for {seconds} s, and no peer is known; ")?;
+                write!(f, "none of {entrypoints} entrypoints has responded for {seconds} s, and no peer is known; ")?;
                 if *known > 0 {
-                    write!(f, "{known} peers of an earlier run are asked instead; ")?;
+                    write!(f, "trying {known} peers from an earlier run instead; ")?;
                 }
                 write!(f, "check their addresses, and that UDP packets get through in both directions")
             }

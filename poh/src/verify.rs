@@ -22,7 +22,7 @@ pub enum EntryFault {
         index: usize,
     },
     /// The entries claim more hashes than allowed; none was computed.
-    #[error("{claimed} hashes are claimed where {allowed} can be; the block is invalid")]
+    #[error("{claimed} hashes are claimed but only {allowed} are allowed; the block is invalid")]
     TooManyHashes {
         /// The sum over the entries.
         claimed: u64,
@@ -47,7 +47,7 @@ pub enum TickFault {
     #[error("the last tick came before the last shred; the block is invalid")]
     InvalidLastTick,
     /// The hashes between two ticks are not as many as the cluster's configuration says.
-    #[error("a tick does not take the number of hashes it must; the block is invalid")]
+    #[error("a tick has the wrong number of hashes; the block is invalid")]
     InvalidTickHashCount,
 }
 

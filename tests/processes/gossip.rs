@@ -186,7 +186,7 @@ fn a_node_of_another_chain_ends_with_both_shred_versions_and_what_to_do() {
     let ended = stranger.start_in_vain();
     assert_eq!(ended.status.code(), Some(1), "{}", ended.stderr);
     let place = home.bound.gossip.to_string();
-    for part in ["error: shred version mismatch", &place, "another genesis", "hard fork", "--entrypoint"] {
+    for part in ["error: shred version mismatch", &place, "a different genesis", "hard fork", "--entrypoint"] {
         assert!(ended.stderr.contains(part), "{part} is missing in {}", ended.stderr);
     }
     for (flag, value, told) in [
@@ -216,7 +216,7 @@ fn of_two_instances_of_one_node_the_newer_runs_and_the_older_ends_saying_where_t
     assert_eq!(older.ends(), Some(1), "{}", older.log());
     let last = older.log();
     let last = last.lines().rfind(|line| line.starts_with("error: ")).unwrap_or_default();
-    assert!(last.contains("another instance") && last.contains(&newer.bound.gossip.to_string()), "{last}");
+    assert!(last.contains("duplicate instance") && last.contains(&newer.bound.gossip.to_string()), "{last}");
     all_meet(&[&between, &newer]);
     newer.stop();
 }

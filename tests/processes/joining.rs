@@ -71,5 +71,5 @@ fn a_node_runs_although_it_cannot_write_beside_its_ledger() {
     let genesis = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/bank/genesis-rewards.bin");
     let command = ["validator", "--stop-with-stdin", "--genesis", genesis].map(str::to_owned);
     let ended = run(&[&command[..], &flags(directory.path(), "")[..4], &any_ports()].concat());
-    assert!(ended.status.success() && ended.stderr.contains("in this log only"), "{}", ended.stderr);
+    assert!(ended.status.success() && ended.stderr.contains("only available in this log"), "{}", ended.stderr);
 }

@@ -52,7 +52,7 @@ fn roots_agree(localnet: &Localnet) {
             let known = hashes.entry(slot).or_insert_with(|| hash.clone());
             assert_eq!(known, hash, "node {node} rooted another block of slot {slot}");
         }
-        for said in ["does not vote", "signed two versions", "contradict", "panicked"] {
+        for said in ["does not vote", "leader signed", "conflicting", "contradict", "panicked"] {
             let found = lines(localnet, node, said);
             assert!(found.is_empty(), "node {node}: {found:?}");
         }

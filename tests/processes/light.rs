@@ -38,7 +38,7 @@ fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused() {
         for trust in [["--genesis", &other], ["--checkpoint", &foreign]] {
             let ended = run(&localnet.beside(&[&["light", "--wait", "120"], command, &trust].concat()));
             assert!(!ended.status.success() && ended.stdout.is_empty(), "{command:?} {trust:?}");
-            assert!(ended.stderr.contains("on another chain"), "{}", ended.stderr);
+            assert!(ended.stderr.contains("on a different chain"), "{}", ended.stderr);
         }
     }
     for (flag, value, anchored) in
@@ -48,7 +48,7 @@ fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused() {
     }
 
     let log = Validator::new(&path("joiner"), newcomer(&localnet, &path("joiner"), Some(&foreign))).log().join("\n");
-    assert!(log.contains("on another chain") && !log.contains("proven state"), "{log}");
+    assert!(log.contains("on a different chain") && !log.contains("proven state"), "{log}");
 }
 
 #[test]

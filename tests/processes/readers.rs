@@ -117,7 +117,7 @@ fn what_clients_ask_for_and_do_not_read_takes_bounded_memory_and_locks_nobody_ou
 
     let (large, config) = (node.large.to_string(), json!({"encoding": "base64"}));
     let refused = node.client.call("getMultipleAccounts", &json!([vec![&large; 40], config])).expect_err("too much");
-    assert!(refused.to_string().contains("ask for less at once"), "{refused}");
+    assert!(refused.to_string().contains("request less data"), "{refused}");
     node.is_well("the account 40 times in one answer");
 
     let mut socket = subscriber(&localnet);

@@ -100,7 +100,7 @@ fn an_entrypoint_where_nobody_is_ends_with_the_cause_and_what_to_do() {
     assert_eq!(ended.status.code(), Some(1), "{}", ended.stdout);
     assert!(ended.stdout.is_empty(), "{}", ended.stdout);
     assert!(ended.stderr.contains(&format!("no nodes were seen through {address} within 2 s")), "{}", ended.stderr);
-    assert!(ended.stderr.contains("check that a node runs there"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("check that a node is running there"), "{}", ended.stderr);
 
     let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().to_str().expect("UTF-8");

@@ -16,7 +16,7 @@ fn a_localnet_finalizes_on_a_stalled_disk_and_logs_the_stall() {
     localnet.wait_until_ready();
 
     fs::write(&marker, "").expect("a file");
-    let warned = |node| localnet.log(node).iter().any(|line| line.contains("a power cut now would lose"));
+    let warned = |node| localnet.log(node).iter().any(|line| line.contains("a power failure now would lose"));
     until("every node notices the stall", || (0..3).all(warned));
     let tip = localnet.slot(0, "processed");
     until("blocks made during the stall are finalized", || (0..3).all(|node| localnet.slot(node, "finalized") > tip));

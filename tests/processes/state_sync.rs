@@ -73,7 +73,7 @@ fn a_newcomer_needs_a_checkpoint_names_a_liar_resumes_after_a_kill_and_serves_th
         .stderr(log)
         .spawn()
         .expect("it starts");
-    let liar = format!("peer={} why=\"it lied", localnet.bound(1).rpc);
+    let liar = format!("peer={} why=\"it sent invalid data", localnet.bound(1).rpc);
     until("it names the liar", || fs::read_to_string(place("broken.log")).is_ok_and(|log| log.contains(&liar)));
     let staged = || fs::read_dir(place("first/ledger/joining")).into_iter().flatten().flatten();
     until("it has a part", || staged().any(|file| file.path().extension().is_none()));

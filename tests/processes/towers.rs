@@ -180,10 +180,13 @@ fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to
     let foreign = start(&[]);
     let [other, own] =
         [1, 2].map(|node| localnet.cluster()["nodes"][node]["identity"].as_str().expect("a key").to_owned());
-    assert!(foreign.contains(&format!("belongs to {other}, this node is {own}")), "{foreign}");
+    assert!(foreign.contains(&format!("belongs to {other}, but this node is {own}")), "{foreign}");
     fs::remove_file(&file).expect("removed");
     let missing = start(&["--require-tower", "true"]);
-    assert!(missing.contains("--require-tower forbids") && missing.contains("put the newest one there"), "{missing}");
+    assert!(
+        missing.contains("--require-tower is set") && missing.contains("restore the latest tower file"),
+        "{missing}"
+    );
 
     // With a tower older than its votes on the chain, it starts and follows, but does not vote.
     fs::write(&file, &outdated).expect("written");
@@ -207,7 +210,7 @@ fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to
     until("it votes again", || landed(&localnet, 2) > before);
     let log = returned.log();
     // On a busy machine they have run out before it is back, and it need not wait.
-    assert!(log.iter().any(|line| line.contains("there is no tower file: votes of an earlier run")), "{log:?}");
+    assert!(log.iter().any(|line| line.contains("there is no tower file: checking for votes")), "{log:?}");
     assert!(spent < before);
     let tower = look("tower", &["--url", &format!("http://{}", returned.bound().rpc)]);
     assert!(depths(&tower).range(before..).next().is_some(), "{tower}");
@@ -223,7 +226,7 @@ fn refuses_to_vote(localnet: &mut Localnet, cast: u64) {
     let told = || localnet.log(2).split_off(lines).into_iter().find(|line| line.contains("this node does not vote"));
     until("it says that it does not vote", || told().is_some());
     let told = told().expect("it was there");
-    for what in ["the file was lost or is an older one", "put the newest tower file", "--vote-without-tower true"] {
+    for what in ["the file is missing or stale", "restore the latest tower file", "--vote-without-tower true"] {
         assert!(told.contains(what), "{told}");
     }
     let from = localnet.slot(0, "processed");

@@ -20,9 +20,12 @@ fn a_fork_and_its_end_are_told_in_words_and_watching_changes_no_history() {
     let mut glance = Glance::default();
     glance.take(world.end_film(None));
     let mut events = glance.events.iter().map(|(_, words)| words);
-    for words in
-        ["the network is parted: 0,2 | 1", "skipping", "the partition is healed", "node-1 left the fork of slot"]
-    {
+    for words in [
+        "the network is partitioned: 0,2 | 1",
+        "skipping",
+        "the partition is healed",
+        "node-1 switched away from the fork",
+    ] {
         assert!(events.any(|event| event.contains(words)), "{words}: {:#?}", glance.events);
     }
     for (place, host) in world.hosts.iter().enumerate() {

@@ -134,7 +134,7 @@ fn bulk_sync_brings_the_version_that_won_to_those_who_come_back_long_after() {
             let view = world.hosts[loser].view.as_ref().expect("it runs");
             assert!(view.sync.blocks_released > 0, "seed {seed}: node {loser} fetched blocks in bulk");
             let why = &world.hosts[loser].duplicates[&slot];
-            assert!(why.contains("on their final chain"), "seed {seed}: node {loser}: {why}");
+            assert!(why.contains("finalized a different version"), "seed {seed}: node {loser}: {why}");
         }
         all_go_on(&mut world, &[slot]);
     }

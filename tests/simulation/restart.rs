@@ -138,7 +138,7 @@ fn what_contradicts_the_ledger_is_refused_with_what_would_fit_and_changes_nothin
     let fork = |slot| RestartOrder { hard_forks: vec![Slot::new(slot)], ..RestartOrder::default() };
     let said = refused(fork(3));
     assert!(
-        said.contains("--hard-fork 3 contradicts the ledger") && said.contains(&format!("rooted at {root}")),
+        said.contains("--hard-fork 3 conflicts with the ledger") && said.contains(&format!("rooted at {root}")),
         "{said}"
     );
     let said = refused(order(Slot::new(90_000)));

@@ -32,7 +32,7 @@ const KINDS: [(VoteKind, u32); 4] = [
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SavedError {
     /// Longer than any tower.
-    #[error("the tower file has {0} bytes, more than any tower; restore it from a backup or remove it")]
+    #[error("the tower file is {0} bytes, too large for a tower; restore it from a backup or remove it")]
     TooLong(usize),
     /// It does not have the expected format.
     #[error("the tower file is damaged ({0}); restore it from a backup or remove it")]
@@ -41,7 +41,7 @@ pub enum SavedError {
     #[error("the tower file is not signed by {0}; it is damaged or was forged: restore or remove it")]
     BadSignature(Pubkey),
     /// It belongs to another identity.
-    #[error("the tower file belongs to {found}, this node is {expected}; start with that identity")]
+    #[error("the tower file belongs to {found}, but this node is {expected}; start with the tower's identity")]
     OtherIdentity { found: Pubkey, expected: Pubkey },
 }
 

@@ -110,7 +110,7 @@ impl TurbineConfig {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum ConfigError {
     /// A limit of zero.
-    #[error("a limit, the fanout or the ticks of a slot are zero; all must be at least 1")]
+    #[error("a limit, the fanout or the ticks per slot is zero; all must be at least 1")]
     Zero,
     /// No time between ticks.
     #[error("ticks {0:?} apart are too close; use 1 microsecond or more")]

@@ -182,16 +182,16 @@ pub enum RepairKind {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum DeadReason {
     /// Its leader signed two versions of an FEC set.
-    #[error("its leader signed two versions of an FEC set")]
+    #[error("its leader signed conflicting FEC sets")]
     ForkedSet,
     /// A shred is marked as the last, but later ones are there.
-    #[error("its leader ended it before its last shred")]
+    #[error("its leader sent shreds beyond the one marked last")]
     LastTooEarly,
     /// An FEC set decodes to shreds that are never valid.
-    #[error("its leader signed an FEC set with invalid shreds in it")]
+    #[error("its leader signed an FEC set that contains invalid shreds")]
     CorruptSet,
     /// The shreds of one FEC set name different parents.
-    #[error("its leader named two parents for it")]
+    #[error("its leader signed shreds with conflicting parents")]
     Parent,
 }
 
@@ -199,22 +199,22 @@ pub enum DeadReason {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DuplicateReason {
     /// One FEC set with two Merkle roots.
-    #[error("two versions of an FEC set")]
+    #[error("conflicting Merkle roots for an FEC set")]
     ForkedSet,
     /// One shred signed twice: same slot, index and kind, different bytes.
-    #[error("a shred signed twice")]
+    #[error("conflicting shreds at the same index")]
     SameIndex,
     /// One FEC set with two erasure codes.
-    #[error("two erasure codes of an FEC set")]
+    #[error("conflicting erasure configs for an FEC set")]
     ErasureLayout,
     /// One is marked as the last of the slot, the other lies beyond it.
-    #[error("a shred beyond the last")]
+    #[error("a shred beyond the last index")]
     BeyondLast,
     /// They name different parents for the slot.
-    #[error("two parents")]
+    #[error("conflicting parents")]
     Parent,
     /// Two neighbouring FEC sets of which the second does not chain to the root of the first.
-    #[error("an FEC set that does not continue the one before")]
+    #[error("an FEC set that does not chain to the previous one")]
     ChainedRoot,
 }
 

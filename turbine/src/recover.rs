@@ -15,20 +15,20 @@ use sundog_types::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoverError {
     /// Fewer than 32 different shreds.
-    #[error("{0} shreds of a set are not enough, 32 are; wait for more or ask for them")]
+    #[error("only {0} shreds of the FEC set are present, and 32 are needed; wait for more or repair them")]
     TooFew(usize),
     /// Without a code shred the first code index is not known.
-    #[error("no code shred of the set is known; wait for one")]
+    #[error("the FEC set has no coding shred yet; wait for one")]
     NoCode,
     /// The shreds belong to different sets, or to different versions of one.
-    #[error("shred {0:?} {1} is of another set than the first; gather sets by their root")]
+    #[error("shred {0:?} {1} is from a different FEC set than the first; group shreds by Merkle root")]
     Mixed(Kind, ShredIndex),
     /// Not a set of 32 data and 32 code shreds.
-    #[error("the set does not have 32 data and 32 code shreds; ask for the missing ones")]
+    #[error("the FEC set does not have 32 data and 32 coding shreds; repair the missing ones")]
     Config,
     /// The parity does not match the shreds under the signed root: whatever honest nodes recover, it is not what the
     /// leader signed.
-    #[error("the parity is not that of the signed tree; the leader is at fault, mark its slot")]
+    #[error("the parity does not match the signed Merkle tree; the leader is at fault, mark its slot")]
     NotOfTree(#[source] SealError),
 }
 

@@ -27,7 +27,7 @@ impl FromStr for Destination {
                 "" => wrong("it is empty".to_owned()),
                 _ if ["/", "./", "../"].iter().any(|start| text.starts_with(start)) => Ok(Self::Directory(text.into())),
                 _ if looks_like_settings(text) => postgres(text.to_owned()),
-                _ if looks_like_server(text) => wrong("it looks like a server, but names no kind".to_owned()),
+                _ if looks_like_server(text) => wrong("it looks like a server address, but has no scheme".to_owned()),
                 _ => Ok(Self::Directory(text.into())),
             };
         };
@@ -44,7 +44,7 @@ impl FromStr for Destination {
                 Err(error) => wrong(error.to_string()),
             },
             "file" if !rest.is_empty() => Ok(Self::Directory(rest.into())),
-            _ => wrong(format!("`{scheme}` is of no known kind")),
+            _ => wrong(format!("`{scheme}` is not a supported scheme")),
         }
     }
 }
@@ -106,7 +106,7 @@ mod tests {
             "nats://secret/token@db",
         ] {
             let error = text.parse::<Destination>().err().expect(text).to_string();
-            assert!(error.contains("give postgres://") && !error.contains("secret"), "{error}");
+            assert!(error.contains("use postgres://") && !error.contains("secret"), "{error}");
         }
     }
 }

@@ -6,19 +6,21 @@ use std::error::Error;
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
     /// The node or the destination does not answer. An export that has begun waits for it.
-    #[error("{what} is not available: {why}; check that it runs, and its address")]
+    #[error("{what} is not available: {why}; check that it is running and that the address is correct")]
     Unavailable { what: &'static str, why: String },
     /// Trying again would not help.
-    #[error("{what} refuses: {why}")]
+    #[error("{what} returned an error: {why}")]
     Refused { what: &'static str, why: String },
     /// The destination cannot be read.
-    #[error("the destination is wrong: {0}; give postgres://…, nats://… or ./DIRECTORY for Parquet files")]
+    #[error("invalid destination: {0}; use postgres://…, nats://… or ./DIRECTORY for Parquet files")]
     Destination(String),
     /// The node has removed the next block.
     #[error("the node no longer keeps slot {0}; export from a node that does, or into a new destination")]
     Gone(u64),
     /// The node's blocks do not continue those in the destination.
-    #[error("the destination ends at slot {0} of another chain than the node's; after a reset, export into a new one")]
+    #[error(
+        "the destination ends at slot {0} of a different chain from the node's; after a reset, export into a new one"
+    )]
     OtherChain(u64),
 }
 

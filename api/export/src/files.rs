@@ -41,12 +41,12 @@ fn refused(directory: &Path, error: &io::Error) -> ExportError {
 pub(crate) fn open(directory: &Path) -> Result<Opened, ExportError> {
     let open = || {
         if directory.is_file() {
-            return Err(io::Error::other("it is a file; name a directory"));
+            return Err(io::Error::other("it is a file; specify a directory"));
         }
         fs::create_dir_all(directory)?;
         let lock = File::create(directory.join(".lock"))?;
         lock.try_lock()
-            .map_err(|_| io::Error::other("another export writes there; stop it, or name another directory"))?;
+            .map_err(|_| io::Error::other("another export is writing there; stop it, or use another directory"))?;
         let files = Files { directory: directory.into(), held: Vec::new(), since: Instant::now(), _lock: lock };
         Ok((Box::new(files) as Box<dyn Sink>, cursor(directory)?))
     };

@@ -24,7 +24,7 @@ const TELL_EVERY: Duration = Duration::from_secs(10);
 /// Blocks that have arrived are written together, up to so many bytes.
 const BATCH_BYTES: usize = 16 << 20;
 const BLOCK_BYTES_MAX: usize = 1 << 30;
-const NODE: &str = "the node's gRPC (port 8903 of a localnet, not that of JSON-RPC)";
+const NODE: &str = "the node's gRPC (port 8903 on a localnet, not the JSON-RPC port)";
 const DESTINATION: &str = "the destination";
 
 /// What to export, and where to.
@@ -94,7 +94,7 @@ impl Export {
 }
 
 pub(crate) async fn within<T>(what: &'static str, work: impl Future<Output = T>) -> Result<T, ExportError> {
-    let late = |_| ExportError::Unavailable { what, why: format!("no answer within {} s", PATIENCE.as_secs()) };
+    let late = |_| ExportError::Unavailable { what, why: format!("no response within {} s", PATIENCE.as_secs()) };
     tokio::time::timeout(PATIENCE, work).await.map_err(late)
 }
 

@@ -53,7 +53,7 @@ struct CallState {
 }
 
 fn over_budget() -> Status {
-    Status::resource_exhausted("the node's memory for clients is used up; try again, or send a smaller request")
+    Status::resource_exhausted("the node is out of memory for clients; try again, or send a smaller request")
 }
 
 impl CallState {

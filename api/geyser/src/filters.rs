@@ -57,7 +57,7 @@ impl Filters {
         };
         let slices: Vec<_> = request.accounts_data_slice.iter().map(range).collect();
         if slices.len() > FILTERS_MAX || !slices.is_sorted_by(|one, next| one.end <= next.start) {
-            return Err(format!("give at most {FILTERS_MAX} data slices, in ascending order and without overlap"));
+            return Err(format!("use at most {FILTERS_MAX} data slices, in ascending order and without overlap"));
         }
         Ok(Self {
             level: level(request.commitment)?,
@@ -86,7 +86,7 @@ fn named<A, T>(
     for (name, filter) in asked {
         if name.len() > NAME_BYTES_MAX || all.len() == FILTERS_MAX {
             return Err(format!(
-                "give at most {FILTERS_MAX} filters of a kind, with names of up to {NAME_BYTES_MAX} bytes"
+                "use at most {FILTERS_MAX} filters of each kind, with names of up to {NAME_BYTES_MAX} bytes"
             ));
         }
         let filter = read(filter).map_err(|why| format!("filter {name:?}: {why}"))?;
@@ -107,9 +107,9 @@ impl Addresses {
             (filter.hash_algorithm, filter.entries_per_bucket, filter.fingerprint_bits) != (0, 4, 16)
         };
         if cuckoo.is_some_and(|filter| is_other(filter) || !filter.data.len().is_power_of_two()) {
-            return Err(
-                "a cuckoo filter needs SipHash, and a power of two of buckets with 4 entries of 16 bits".to_owned()
-            );
+            return Err("a cuckoo filter needs SipHash and a power-of-two number of buckets, each with 4 entries of \
+                 16 bits"
+                .to_owned());
         }
         Ok(Self { listed: addresses(listed)?, cuckoo: cuckoo.map(Into::into) })
     }
@@ -173,7 +173,7 @@ pub(crate) struct AccountFilter {
 impl AccountFilter {
     fn new(asked: proto::SubscribeRequestFilterAccounts) -> Result<Self, String> {
         if asked.filters.len() > CONDITIONS_MAX {
-            return Err(format!("give at most {CONDITIONS_MAX} conditions"));
+            return Err(format!("use at most {CONDITIONS_MAX} conditions"));
         }
         let conditions = asked.filters.into_iter().map(Condition::new).collect::<Option<_>>();
         let wrong = || {
@@ -212,7 +212,7 @@ impl TransactionFilter {
         Ok(Self {
             vote: asked.vote,
             failed: asked.failed,
-            signature: signature.map_err(|_| "its signature is not one in base58")?,
+            signature: signature.map_err(|_| "its signature is not a valid base58 signature")?,
             included: Addresses::new(&asked.account_include, asked.cuckoo_account_include.as_ref())?,
             excluded: addresses(&asked.account_exclude)?,
             required: addresses(&asked.account_required)?,

@@ -104,7 +104,8 @@ impl Calls {
     }
 
     pub(crate) fn open(&self, requests: Messages<proto::SubscribeRequest>) -> Result<Subscription, Status> {
-        let full = |_| Status::resource_exhausted(format!("this node serves {STREAMS_MAX} streams already; close one"));
+        let full =
+            |_| Status::resource_exhausted(format!("this node is already serving {STREAMS_MAX} streams; close one"));
         let permit = Arc::clone(&self.places).try_acquire_owned().map_err(full)?;
         let reader = Reader::new(self.journal.clone(), Arc::clone(&self.source));
         Ok(Subscription { reader, requests, overflow: Arc::clone(&self.overflow), permit })
@@ -140,7 +141,7 @@ impl Geyser for Calls {
     }
 
     async fn subscribe_gossip(&self, _: Request<proto::SubscribeGossipRequest>) -> Answer<Self::SubscribeGossipStream> {
-        Err(Status::unimplemented("gossip is not streamed; use getClusterNodes of JSON-RPC"))
+        Err(Status::unimplemented("gossip is not streamed; use the JSON-RPC method getClusterNodes"))
     }
 
     async fn subscribe_replay_info(

@@ -87,7 +87,7 @@ pub struct Submission {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitRefusal {
     /// As many transactions are waiting as can land before their blockhashes expire.
-    #[error("Node has taken as many transactions as can land in time; send it again in a second")]
+    #[error("Node has accepted as many transactions as can land in time; retry in a second")]
     Full,
 }
 

@@ -81,9 +81,7 @@ impl RpcError {
     /// The node has no memory left for this answer.
     #[must_use]
     pub fn over_budget() -> Self {
-        Self::internal(
-            "The answer takes more memory than this node has left for answers; ask for less at once, or again later",
-        )
+        Self::internal("The response needs more memory than this node has available; request less data, or retry later")
     }
 
     /// The node failed; the request was fine.
@@ -123,7 +121,7 @@ impl RpcError {
     /// The cluster is being restarted at a slot, and this many percent of the stake have joined.
     #[must_use]
     pub fn waiting(slot: u64, percent: u64) -> Self {
-        let message = format!("Node waits at slot {slot} for a supermajority of the stake: {percent}% is there");
+        let message = format!("Node is waiting at slot {slot} for a supermajority of the stake: {percent}% is online");
         Self::new(NODE_UNHEALTHY, message).with_data(json!({ "numSlotsBehind": null }))
     }
 

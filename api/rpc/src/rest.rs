@@ -34,10 +34,10 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         "/api/v1/node/peers" => peers(chain).to_string(),
         "/api/v1/blocks/latest" => match latest_block(chain) {
             Some(block) => block.to_string(),
-            None => return refusal(503, "this node has no confirmed block yet; ask again in a moment"),
+            None => return refusal(503, "this node has no confirmed block yet; try again in a moment"),
         },
         path if path.starts_with("/api") => {
-            return refusal(404, "there is no such path; /api/v1/openapi.json lists them");
+            return refusal(404, "unknown path; /api/v1/openapi.json lists the available paths");
         }
         "/v0/circulating-supply" => lamports_as_sol(circulating_supply(&*chain.bank(Commitment::Finalized))),
         "/v0/total-supply" => lamports_as_sol(chain.bank(Commitment::Finalized).capitalization()),

@@ -10,7 +10,8 @@ pub enum LedgerError {
     Store(#[from] StoreError),
     /// Stored bytes do not decode.
     #[error(
-        "the ledger holds {what} that does not decode; set it aside with `sundog ledger renew`, and start the node again: it catches up"
+        "the ledger contains {what} that cannot be decoded; move it aside with `sundog ledger renew`, and restart the \
+         node to catch up"
     )]
     Corrupt {
         /// What the bytes should have been.
@@ -18,8 +19,8 @@ pub enum LedgerError {
     },
     /// The directory was made for another chain.
     #[error(
-        "the ledger belongs to the chain with genesis hash {stored}, the node was started for {wanted}; \
-         use another ledger directory, or remove this one"
+        "the ledger belongs to the chain with genesis hash {stored}, but the node was started with {wanted}; use \
+         another ledger directory, or remove this one"
     )]
     OtherGenesis {
         /// The genesis hash in the directory.
@@ -28,7 +29,9 @@ pub enum LedgerError {
         wanted: Hash,
     },
     /// The directory was written by a version that uses another layout.
-    #[error("the ledger has format {stored}, this version writes {wanted}; use another directory, or remove this one")]
+    #[error(
+        "the ledger has format {stored}, but this version writes {wanted}; use another directory, or remove this one"
+    )]
     OtherFormat {
         /// The format in the directory.
         stored: u64,

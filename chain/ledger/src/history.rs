@@ -119,7 +119,7 @@ fn decode_row<'a>(key: &'a [u8], value: &'a [u8]) -> Result<(Slot, &'a [[u8; 4]]
     let (key, index) = key.split_at(key.len().min(40));
     match if index.is_empty() { value } else { index }.as_chunks() {
         (indexes @ [_, ..], []) => Ok((keys::slot_at_end(key, 40)?, indexes)),
-        _ => Err(LedgerError::Corrupt { what: "a line of an address's history" }),
+        _ => Err(LedgerError::Corrupt { what: "an address history entry" }),
     }
 }
 

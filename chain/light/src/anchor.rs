@@ -26,10 +26,10 @@ pub struct Anchor {
 #[non_exhaustive]
 pub enum AncestryError {
     /// The headers do not connect the block with the anchor at this slot.
-    #[error("the block is on another chain than the trusted block of slot {0}")]
+    #[error("the block is on a different chain from the trusted block at slot {0}")]
     OtherChain(Slot),
     /// The node did not send all headers between the block and the anchor at this slot.
-    #[error("the node does not serve the headers that connect the block with the trusted block of slot {0}")]
+    #[error("the node does not serve the headers that link the block to the trusted block at slot {0}")]
     Unavailable(Slot),
     /// The caller trusts no block.
     #[error("no block is trusted")]

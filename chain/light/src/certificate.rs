@@ -55,7 +55,7 @@ impl Certificate {
         let mut tally = Tally::new(trust.at(self.voted)?, voted);
         for bytes in &self.votes {
             let transaction = signed(bytes).ok_or(Refusal::Vote("it is not signed"))?;
-            tally.count(&parse_vote(&transaction).ok_or(Refusal::Vote("it is no vote"))?)?;
+            tally.count(&parse_vote(&transaction).ok_or(Refusal::Vote("it is not a vote"))?)?;
         }
         let percent = tally.percent();
         let root = tally.supermajority().ok_or(Refusal::Minority { percent })?;

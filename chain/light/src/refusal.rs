@@ -16,12 +16,13 @@ pub enum Refusal {
     Stakes(Checkpoint),
     /// The votes may be good, but cannot be weighed.
     #[error(
-        "the stakes of epoch {0} are not known; give the --checkpoint that `sundog light checkpoint --epoch {0}` prints for a node that you trust"
+        "the stakes of epoch {0} are not known; pass the --checkpoint that `sundog light checkpoint --epoch {0}` \
+         prints for a node you trust"
     )]
     Epoch(u64),
     /// Not even the length of epochs is known.
     #[error(
-        "no stakes are known; give a newer --checkpoint, which `sundog light checkpoint` prints for a node that you trust"
+        "no stakes are known; pass a newer --checkpoint, which `sundog light checkpoint` prints for a node you trust"
     )]
     NoStakes,
     /// A header is not the parent of the next.
@@ -31,7 +32,7 @@ pub enum Refusal {
     #[error("a vote does not count: {0}")]
     Vote(&'static str),
     /// Too little stake has voted.
-    #[error("only {percent} % of the stake voted for the block, and more than two thirds must")]
+    #[error("only {percent} % of the stake voted for the block; more than two thirds is required")]
     Minority { percent: u64 },
     /// The voters have not rooted the block.
     #[error("the votes do not show that the block is finalized")]

@@ -33,7 +33,7 @@ impl Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EntryError {
     /// The bytes end inside the entry at this place of the batch.
-    #[error("entry {0}: the bytes end inside it; the block is invalid")]
+    #[error("entry {0} is truncated; the block is invalid")]
     Cut(u64),
     /// In the entry at this place of the batch, the transaction at this place does not decode.
     #[error("entry {0}, transaction {1}: {2}; the block is invalid")]

@@ -26,8 +26,8 @@ pub enum Health {
 /// takes more blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "No leader is known from slot {from} on, because nothing was rooted after slot {root}; restart the cluster together \
-     (`sundog localnet restart --hard-fork`, docs/guides/restart.md), or start over with --reset"
+    "No leader is known from slot {from} on, because nothing was rooted after slot {root}; do a coordinated cluster \
+     restart (`sundog localnet restart --hard-fork`, docs/guides/restart.md), or start over with --reset"
 )]
 pub struct Leaderless {
     /// The first slot without a known leader.

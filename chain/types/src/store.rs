@@ -66,7 +66,8 @@ impl Batch {
 /// A failure of the storage below the contract.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "storage failed: {0}; see to the free room and the permissions on its disk, and start the node again: what is damaged is named then"
+    "storage failed: {0}; check the disk's free space and permissions, and restart the node, which will report any \
+     damage"
 )]
 pub struct StoreError(pub String);
 

@@ -14,7 +14,7 @@ pub enum DecodeError {
     #[error("{0}; drop the datagram")]
     Read(#[from] ReadError),
     /// A tag does not belong to any variant.
-    #[error("tag {0} names no variant; drop the datagram")]
+    #[error("unknown variant tag {0}; drop the datagram")]
     Tag(u32),
     /// The parts of a bit vector contradict each other.
     #[error("a bit vector claims bits that it does not hold; drop the datagram")]

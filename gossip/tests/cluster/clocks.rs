@@ -56,7 +56,7 @@ fn a_node_whose_clock_was_ten_minutes_ahead_is_heard_again_within_seconds_of_its
     }
     assert_eq!(troubles(&world, 1), BTreeSet::from(["clock", "clock_set_back"]));
     let said = world.nodes[1].troubles.last().expect("two").to_string();
-    assert!(said.contains("set back by 59") && said.contains("publishes everything again"), "{said}");
+    assert!(said.contains("set back by 59") && said.contains("republishing"), "{said}");
     assert!(world.nodes.iter().all(|node| node.other_instances == 0));
     world.run(seconds(60));
     assert!((0..10_000).contains(&heard_before_ms(&world, 0, 1)), "and it stays so");

@@ -104,7 +104,7 @@ fn silent_entrypoints_are_told_once_a_minute_with_what_is_done_about_it() {
     world.run(seconds(100));
     assert_eq!(troubles(&world, 0), [TroubleKind::Entrypoints; 2]);
     let text = world.nodes[0].troubles[0].to_string();
-    assert!(text.contains("none of 2 entrypoints") && text.contains("1 peers of an earlier run"), "{text}");
+    assert!(text.contains("none of 2 entrypoints") && text.contains("1 peers from an earlier run"), "{text}");
     assert_eq!(world.nodes[0].gossip.metrics().troubles[TroubleKind::Entrypoints], 2);
 }
 

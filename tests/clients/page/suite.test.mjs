@@ -135,7 +135,7 @@ describe('the page', () => {
     await localnet.fund(payer.publicKey);
     const signature = await sendMemo(payer);
     await paste(` https://explorer.example/tx/${signature}?cluster=custom `);
-    const steps = [/node-1 received it by RPC/, /executed it in slot/, /left in data shred/, /% of the stake so far/];
+    const steps = [/node-1 received it over RPC/, /executed it in slot/, /broadcast in data shred/, /% of the stake so far/];
     for (const step of [...steps, /slot \d+ is confirmed/, /slot \d+ is finalized/, /finalized. It succeeded/, MARKUP]) await shows(step);
     assert.equal(await page.locator('#markup').count(), 0);
     await lookPaused('Transaction');
@@ -146,12 +146,12 @@ describe('the page', () => {
 
   test('says why a transaction did not land', async () => {
     await paste(await sendMemo(Keypair.generate()));
-    await shows(/It has not landed: node-\d could not put it into its block: .*no record of a prior credit/);
+    await shows(/It has not landed: node-\d could not include it in its block: .*no record of a prior credit/);
     await shows(/node-1 forwarded it to the leader node-/);
     await paste(localnet.nodes[0].identity);
-    await shows('That is no signature');
+    await shows('That is not a signature');
     await paste('1'.repeat(64));
-    await shows('No node knows it');
+    await shows('No node has a record of it');
   });
 
   test('parts the network by a click, shows the fork, heals it by another, and shows the end of the fork', async () => {
@@ -174,14 +174,14 @@ describe('the page', () => {
     assert.equal(cluster().network, undefined);
     const began = await timeOf(/^the network is parted/, 0);
     await page.goto(`${cluster().page}/#at=${await timeOf(/^left the fork/, began)}`);
-    await shows(/node-2 left the fork of slot \d+: \d+ % voted for \d+/);
+    await shows(/node-2 switched away from the fork of slot \d+: \d+ % voted for \d+/);
     for (const name of ['Time', 'Numbers']) await look(name);
     await click('Previous block');
     await look('Towers');
     await page.goto(`${cluster().page}/#at=${began}`);
     await page.getByRole('heading', { name: 'Time' }).waitFor();
     for (const name of ['Network', 'Gossip']) await look(name);
-    assert.equal((await rows('Who hears whom'))[2][1], 'nobody');
+    assert.equal((await rows('Gossip connectivity'))[2][1], 'nobody');
   });
 
   test('links to a moment, without the token', async () => {

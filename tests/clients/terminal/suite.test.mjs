@@ -89,5 +89,5 @@ test('monitor shows a localnet by its directory and by JSON-RPC, and leaves it r
   assert.match(run(env.SUNDOG_PROGRAM, 'monitor'), /node-2 .* down/);
   run(env.SUNDOG_PROGRAM, 'localnet', 'down');
   await localnet.shows(/exit 0/, / icanon/);
-  await stock.shows(/does not answer/);
+  await stock.shows(/is not responding/);
 });

@@ -116,6 +116,6 @@ fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option
     };
     let bytes: f64 = values(PROVEN, "bytes=").first().context("the new node did not fetch any state")?.parse()?;
     let memory_mb = nodes[node].pid.and_then(memory_bytes).map(|bytes| bytes / 1_000_000);
-    let [left_out, liars] = ["is left out", " lied"].map(|words| values(words, "peer=").len());
+    let [left_out, liars] = ["dropped a peer", "sent invalid data"].map(|words| values(words, "peer=").len());
     Ok(Joined { peers, state_seconds, caught_up_seconds, fetched_mb: bytes / 1e6, memory_mb, left_out, liars })
 }

@@ -5,7 +5,7 @@ use crate::{
     client::Client,
     picture::{Picture, Seen},
     rule::{Fact, Fate},
-    scan,
+    scan, wording,
 };
 use sundog_faults::notation::word;
 
@@ -192,8 +192,10 @@ impl Facts<'_> {
                     .range(since.event..)
                     .filter(|(_, (who, _))| *who == node)
                     .map(|(_, (_, said))| said);
-                let said =
-                    events.chain(&seen.state.trouble).chain(&seen.state.why).map(|said| (said.contains(words), said));
+                let said = events
+                    .chain(&seen.state.trouble)
+                    .chain(&seen.state.why)
+                    .map(|said| (wording::matches(said, words), said));
                 let found = said.max_by_key(|(is_true, _)| *is_true);
                 found.map_or((false, "says nothing".to_owned()), |(is_true, said)| (is_true, format!("says: {said}")))
             }

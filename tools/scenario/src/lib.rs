@@ -33,6 +33,7 @@ mod rule;
 mod scan;
 mod shrink;
 mod stage;
+mod wording;
 
 pub use consensus::{Consensus, Without};
 pub use deed::Deed;

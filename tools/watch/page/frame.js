@@ -30,7 +30,7 @@ function summary({ past, moment }) {
 function diagnosisCard({ past, moment }) {
   const { state = 'healthy', since_slot: since, causes, fix } = past.diagnoses.last(moment.at) ?? {};
   return state !== 'healthy' && h('section', { id: 'diagnosis', class: state === 'halted' ? 'card alarm' : 'card' },
-    h('h2', {}, `The cluster is ${state} since slot ${since}`),
+    h('h2', {}, `The cluster has been ${state} since slot ${since}`),
     causes.slice(0, NODES_SHOWN).map(({ cause, text }) => h('p', {}, h('b', {}, `${cause.replaceAll('_', ' ')}: `), text)),
     fix.length > 0 && h('p', {}, 'Fix: ', h('code', {}, fix.join(' && '))),
     !fix.length && state === 'halted' && guide('It may still recover by itself.'));

@@ -14,16 +14,16 @@ function gossipView(context) {
     names((other) => pushes(node, other) && !arrives(node, other)),
     node.gossip.last(moment.at).knows.length,
   ];
-  const facts = table('Who hears whom', ['node', 'hears', 'pushes to', 'cannot reach', 'peers known'], known.map(row));
+  const facts = table('Gossip connectivity', ['node', 'receives from', 'pushes to', 'cannot reach', 'peers known'], known.map(row));
   const others = names((node) => !node.gossip.last(moment.at));
-  const unknown = known.length < nodes.length && h('p', {}, `The pushes of ${others} are not known, and are left out.`);
+  const unknown = known.length < nodes.length && h('p', {}, `Pushes from ${others} are unknown and not shown.`);
   return {
     main: [
-      guide('Gossip carries addresses and votes. Each node pushes what is new to a few peers, chosen by stake, and they',
-        'pass it on. A grey arrow is such a push. A red, dashed one does not arrive.'),
+      guide('Gossip carries addresses and votes. Each node pushes new values to a few peers, chosen by stake, which',
+        'relay them. A gray arrow is a push. A red, dashed arrow is a push that does not arrive.'),
       known.length
-        ? h('div', { class: 'tiles' }, ringPicture('Who pushes to whom', context, arrow), h('div', {}, facts, unknown))
-        : h('p', {}, 'Nothing is known of gossip at this moment.', !source.isLive && ' Chaos has it only with --whole.'),
+        ? h('div', { class: 'tiles' }, ringPicture('Gossip push graph', context, arrow), h('div', {}, facts, unknown))
+        : h('p', {}, 'No gossip data at this moment.', !source.isLive && ' Chaos runs need --whole.'),
     ],
   };
 }

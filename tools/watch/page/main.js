@@ -67,7 +67,7 @@ async function follow(next) {
     past.forget(past.last - KEPT_MS);
     ui.trouble = undefined;
   } catch {
-    ui.trouble = 'The cluster does not answer. This page shows what it last knew, and keeps asking.';
+    ui.trouble = 'The cluster is not responding. The dashboard shows the last known state and keeps retrying.';
   }
   if (!batch?.more) redraw();
   setTimeout(() => follow(batch?.next ?? next), batch ? (batch.more ? 0 : TICK_MS) : 10 * TICK_MS);

@@ -10,7 +10,7 @@ const TREATMENTS = [
 /** Why no orders can be given, if they cannot. */
 function hindrance({ past, source }) {
   if (!source.isLive) return 'This is a recording, so nothing can be changed.';
-  if (!past.about.acts) return 'This page shows what one node sees. `sundog localnet page` opens the one that knows and sets faults.';
+  if (!past.about.acts) return 'This is a single node’s view. Run `sundog localnet page` to see and inject faults.';
   if (!source.token) return 'The buttons need the link with the token: `sundog localnet page` prints it.';
   return undefined;
 }
@@ -43,7 +43,7 @@ function networkView(context) {
   const { past, moment, source, nodes, ui, set } = context;
   const hindered = hindrance(context);
   const act = async (request) => {
-    set({ at: undefined, plays: true, done: { ok: true, message: 'Under way…' } });
+    set({ at: undefined, plays: true, done: { ok: true, message: 'In progress…' } });
     set({ done: await source.act(request) });
   };
   const order = (words, request, name) => button(words, () => act(request), { disabled: Boolean(hindered), 'aria-label': name });
@@ -64,8 +64,8 @@ function networkView(context) {
   const rows = nodes.map((from) => [from.name, ...nodes.map((to) => cell(from, to))]);
   return {
     main: [
-      guide('A link is whole (grey), slow or lossy (orange, dotted), or cut (red, dashed). Choose one here or in the table.',
-        'Part a node from the others for some seconds, heal the network, and see under Time how the fork ends.'),
+      guide('A link is healthy (gray), slow or lossy (orange, dotted), or cut (red, dashed). Pick one here or in the table.',
+        'Partition a node for a few seconds, heal the network, and watch the fork resolve under Time.'),
       h('div', { class: 'tiles' }, ringPicture('The links between nodes', context, link), h('div', {},
         nodeOrders(context, order),
         h('div', { class: 'row' }, order('Heal the network', { verb: 'heal' })),

@@ -5,10 +5,10 @@ const CHART_MS = 120_000;
 const GAP_MS = 5000;
 const DASHES = ['solid', 'dashed', 'dotted'];
 const CHARTS = [
-  ['Transactions a second, with votes', 'TPS', 'pace', ({ tps }) => tps],
-  ['From the start of a slot to confirmed, ms', 'latency ms', 'pace', (pace) => pace.latency_ms],
+  ['Transactions per second, including votes', 'TPS', 'pace', ({ tps }) => tps],
+  ['Time from slot start to confirmation, ms', 'latency ms', 'pace', (pace) => pace.latency_ms],
   ['Skipped slots, %', 'skipped %', 'pace', (pace) => pace.skipped_percent],
-  ['Processor, % of a core', 'processor %', 'usage', (usage) => usage.cpu_percent],
+  ['CPU, % of a core', 'CPU %', 'usage', (usage) => usage.cpu_percent],
   ['Memory, MiB', 'memory MiB', 'usage', (usage) => usage.memory_bytes / 2 ** 20],
   ['Disk, MiB', 'disk MiB', 'usage', (usage) => usage.disk_bytes / 2 ** 20],
 ];
@@ -49,6 +49,6 @@ function numbersView(context) {
   const key = (node) => h('span', { class: node.colour }, `${node.name} is ${node.colour}, ${dashOf(node)}. `);
   return {
     main: [h('p', {}, nodes.map(key)), h('div', { class: 'tiles' }, CHARTS.map((measure) => chart(context, measure)))],
-    tables: table('Now (and at most)', ['node', ...CHARTS.map(([, head]) => head)], nodes.map(row)),
+    tables: table('Current (and peak)', ['node', ...CHARTS.map(([, head]) => head)], nodes.map(row)),
   };
 }

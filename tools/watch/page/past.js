@@ -80,7 +80,7 @@ class Past {
     if (kind === 'state') this.first = Math.min(this.first, at);
     this.last = Math.max(this.last, at);
     if (kind === 'event') this.events.add({ at, words: node ? `${node.name} ${facts}` : facts });
-    else if (kind === 'broken') this.events.add((this.broken = { at, words: `A rule is broken: ${facts}` }));
+    else if (kind === 'broken') this.events.add((this.broken = { at, words: `Invariant violated: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));
     else if (kind === 'block') this.#block({ at, ...facts });
     else if (kind === 'network') this.networks.add({ at, ...facts });

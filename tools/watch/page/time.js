@@ -20,7 +20,7 @@ function timeView({ moment, nodes, width }) {
   const lanes = layLanes(moment, first);
   const top = 62 + lanes * LANE;
   const height = top + 54 + nodes.length * 24;
-  const drawn = picture('Slots, forks and votes. The tables below have the same facts.', width, height,
+  const drawn = picture('Slots, forks and votes. The tables below show the same data.', width, height,
     box([x(moment.clock) - COLUMN / 2, 0], COLUMN, height, 'faint'),
     h('g', {}, leaderBand(moment, slots, x)),
     h('g', {}, range(lanes).map((lane) => label(0, laneY(lane), `fork ${forkName(lane)}`, 'grey'))),
@@ -29,7 +29,7 @@ function timeView({ moment, nodes, width }) {
     nodes.map((node, row) => h('g', { class: node.colour }, voteRow(moment, node, x, top + 62 + row * 24))));
   return {
     main: [
-      guide('A leader makes the blocks of four slots in a row. Validators vote for blocks; the letter in a vote is its',
+      guide('A leader produces blocks for four consecutive slots. Validators vote for blocks; the letter in a vote is its',
         'fork. A block is open (hollow) until two thirds of the stake vote for it. Then it is confirmed (blue ✓), and 31',
         'votes later finalized (green F). A block on a fork that lost is abandoned (red ×). A dash is a skipped slot.'),
       drawn,
@@ -90,7 +90,7 @@ function branches(moment, slots, x) {
 
 function brokenMark({ past, at, clock }, x) {
   const right = x(clock) + COLUMN / 2;
-  const words = label(right - 4, 56, 'rule broken', 'red end');
+  const words = label(right - 4, 56, 'invariant violated', 'red end');
   return past.broken?.at <= at && [line([[right, 0], [right, 1000]], 'line red'), words];
 }
 
@@ -104,7 +104,7 @@ function voteRow(moment, node, x, y) {
   const arrived = new Map(node.arrival.latest(moment.at, 80).map(({ block, at }) => [block[0], at]));
   const dot = ({ block: key }) => {
     const block = moment.block(key);
-    const late = arrived.has(key[0]) && block ? `, heard ${Math.max(0, arrived.get(key[0]) - block.at)} ms after the block` : '';
+    const late = arrived.has(key[0]) && block ? `, seen ${Math.max(0, arrived.get(key[0]) - block.at)} ms after the block` : '';
     return h('g', {},
       h('title', {}, `${node.name} voted for ${key[0]}${late}`),
       h('circle', { cx: x(key[0]), cy: y, r: 8, class: block?.lane ? 'hollow' : '' }),
@@ -122,7 +122,7 @@ function validatorTable(moment, nodes) {
     const colour = h('span', { class: node.colour }, node.colour);
     return [node.name, moment.condition(node), `${figure(node.share)} %`, state?.tip, vote?.block[0], late, vote?.root, colour];
   };
-  const heads = ['validator', 'state', 'stake', 'slot', 'last vote', 'heard after', 'root', 'colour'];
+  const heads = ['validator', 'state', 'stake', 'slot', 'last vote', 'vote latency', 'root', 'color'];
   return table('Validators', heads, nodes.map(row));
 }
 
@@ -136,8 +136,8 @@ function slotTable(moment, slots) {
       const votes = names.length > 8 ? `${names.length} validators` : names.join(', ');
       return [slot, leader, block.fate, forkName(block.lane), block.parent[0], votes, figure(block.transactions)];
     };
-    const empty = isSkipped(moment, slot) ? 'skipped' : slot > moment.clock ? 'to come' : 'no block';
+    const empty = isSkipped(moment, slot) ? 'skipped' : slot > moment.clock ? 'upcoming' : 'no block';
     return moment.versions(slot).length ? moment.versions(slot).map(row) : [[slot, leader, empty, '', '', '', '']];
   });
-  return table('Slots', ['slot', 'leader', 'block', 'fork', 'built on', 'voters', 'transactions'], rows);
+  return table('Slots', ['slot', 'leader', 'block', 'fork', 'parent', 'voters', 'transactions'], rows);
 }

@@ -12,7 +12,7 @@ function floorsOf(moment, node) {
     isExpired &&= until < moment.clock;
     const versions = moment.versions(slot);
     const isLost = versions.length > 0 && versions.every(({ fate }) => fate === 'abandoned');
-    return { slot, confirmations, until, status: isExpired ? 'expired' : isLost ? 'on a lost fork' : 'binds' };
+    return { slot, confirmations, until, status: isExpired ? 'expired' : isLost ? 'on a lost fork' : 'locked out' };
   };
   const runs = votesOf(node).last(moment.at)?.tower ?? [];
   return runs.flatMap(([slot, count, length]) => range(length).map((at) => [slot + at, count - at])).reverse().map(floor);
@@ -24,7 +24,7 @@ function votingWords(moment, node) {
   if (!node.stake && !vote) return 'It does not vote: it has no stake.';
   if (state?.why) return `It ${state.why.replaceAll('\n', '. It ')}.`;
   if (!vote) return 'It has not voted yet.';
-  return state ? `It voted for ${vote.block[0]} and waits for a newer block.` : `Its last known vote is for ${vote.block[0]}.`;
+  return state ? `It voted for ${vote.block[0]} and is waiting for a newer block.` : `Its last known vote is for ${vote.block[0]}.`;
 }
 
 function towerPicture(moment, node, width) {
@@ -33,7 +33,7 @@ function towerPicture(moment, node, width) {
   const x = (confirmations) => left + (confirmations * (width - left - 14)) / TOWER_VOTES;
   const bar = ({ slot, confirmations, until, status }, depth) => {
     const y = bottom - (floors.length - depth - 0.5) * FLOOR;
-    const words = status === 'binds' ? `until ${figure(until)}` : `until ${figure(until)}: ${status}`;
+    const words = status === 'locked out' ? `until ${figure(until)}` : `until ${figure(until)}: ${status}`;
     return h('g', { class: { expired: 'grey', binds: node.colour }[status] ?? 'red' },
       label(left - 6, y, slot, 'grey end small'),
       box([left, y - 5], x(confirmations) - left, FLOOR - 1),
@@ -60,9 +60,9 @@ function towersView({ moment, nodes, width, ui, set }) {
   const row = ({ slot, confirmations, until, status }) => [slot, confirmations, figure(2 ** confirmations), figure(until), status];
   return {
     main: [
-      guide('A vote is a promise not to vote for another fork until its lockout ends. A new vote (at the top) binds for',
-        '2 slots, and each vote on top of it doubles that. With 31 on top it becomes the root, which is never left.',
-        'Expired votes (grey) go with the next vote. Votes on a lost fork (red) must be waited out.'),
+      guide('A vote locks a validator out of other forks until its lockout expires. A new vote (top) has a lockout of',
+        '2 slots, and each vote on top of it doubles that. With 31 on top it becomes the root and is never rolled back.',
+        'Expired votes (gray) are popped by the next vote. Votes on a lost fork (red) must be waited out.'),
       h('div', { class: 'tiles' }, nodes.map(tile)),
     ],
     tables: chosen && [

@@ -29,7 +29,7 @@ function confirmingVotes(past, block) {
 /** What happened to a block that holds the transaction. */
 function blockSteps(past, { slot, shred, left_at: left, fate }) {
   const block = past.blocks.items.findLast(({ key }) => key[0] === slot);
-  const sent = left ? [{ at: left, words: `it left in data shred ${shred} of slot ${slot}` }] : [];
+  const sent = left ? [{ at: left, words: `it was broadcast in data shred ${shred} of slot ${slot}` }] : [];
   if (!block) return sent;
   const level = (name, words) => ({ at: reachedAt(past, name, block), colour: FATES[name].kind, words });
   const ends = fate === 'abandoned'
@@ -49,7 +49,7 @@ function verdict(blocks, steps) {
   const dropped = steps.filter(({ blame }) => blame).sort((a, b) => a.blame - b.blame).at(-1);
   if (dropped) return `It has not landed: ${dropped.words}.`;
   if (steps.length) return 'It is on its way.';
-  return 'No node knows it. It was not sent here, RPC refused it and told the sender why, or it is no longer kept.';
+  return 'No node has a record of it. It was not sent here, RPC rejected it with an error, or it has been purged.';
 }
 
 function transactionWay({ past, set }, answers) {
@@ -80,19 +80,19 @@ function transactionView(context) {
   const { past, moment, source, ui, set } = context;
   const signature = signatureIn(ui.signature);
   const answers = signature && source.ask(`transaction/${signature}`);
-  const wrong = ui.signature && 'That is no signature. A signature has about 88 letters and digits; an address has about 44.';
+  const wrong = ui.signature && 'That is not a signature. A signature has about 88 letters and digits; an address has about 44.';
   const row = ({ key, last, transactions }) =>
     [key[0], figure(transactions), button(`${last.slice(0, 16)}…`, () => set({ signature: last }))];
   const recent = past.blocks.between(0, moment.at).filter(({ last }) => last).slice(-10).reverse();
   return {
     main: [
-      guide('There is no pool of waiting transactions: a node forwards each to the next leaders. Paste a signature to see',
-        'where it went. A recording knows the last transaction of each block.'),
+      guide('There is no mempool: a node forwards each transaction to the upcoming leaders. Paste a signature to see',
+        'where it went. A recording keeps only the last transaction of each block.'),
       question('Signature', ui.signature ?? '', (text) => set({ signature: signatureIn(text) ?? text })),
-      answers ? transactionWay(context, answers) : h('p', {}, signature ? 'Asking the nodes…' : wrong),
+      answers ? transactionWay(context, answers) : h('p', {}, signature ? 'Querying the nodes…' : wrong),
     ],
     tables: recent.length
       ? table('Recent blocks with transactions', ['slot', 'transactions', 'the last one'], recent.map(row))
-      : h('p', {}, 'No block has held anything but votes so far.'),
+      : h('p', {}, 'All blocks so far contain only votes.'),
   };
 }

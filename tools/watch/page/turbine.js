@@ -82,7 +82,7 @@ function turbineTables({ routes }, rows, hops, set) {
   };
   const routeRow = ([words, shreds]) => [shreds.length, words, button(shreds[0][0], () => set({ shred: shreds[0][0] }))];
   return [
-    table('Arrivals, in ms', ['node', 'first', 'half', 'whole', 'shreds'], rows.map(arrivalRow)),
+    table('Arrivals, in ms', ['node', 'first', 'half', 'complete', 'shreds'], rows.map(arrivalRow)),
     table('The most common paths', ['shreds', 'hops', 'example'], routes.slice(0, ROUTES_MAX).map(routeRow)),
     table('This shred', ['node', 'how', 'from', 'ms'], hops.map(({ to, how, from, ms }) => [to, WAYS[how][1], from, ms])),
   ];
@@ -94,18 +94,18 @@ function turbineView({ past, moment, source, nodes, width, ui, set }) {
   if (!ui.slot && newest) show(newest);
   const slot = ui.slot ?? '0';
   const head = [
-    guide('A leader cuts its block into data shreds, adds as many code shreds, and sends each to one node, which passes it',
-      'on. The tree is drawn anew for each shred. Shreds come by Turbine (blue), are recovered from any 32 of their set',
-      'of 64 (green), or are asked of a peer by repair (orange).'),
+    guide('A leader splits its block into data shreds, adds as many coding shreds, and sends each to one node, which',
+      'retransmits it. Each shred has its own tree. Shreds arrive through Turbine (blue), are recovered from any 32',
+      'of the 64 in their FEC set (green), or are repaired from a peer (orange).'),
     question('Slot', slot, show, button('Newest', () => show(newest ?? 0))),
   ];
   const say = (words) => ({ main: [head, h('p', {}, words)] });
-  if (!/^\d{1,15}$/.test(slot)) return say('A slot is a whole number, such as 40.');
+  if (!/^\d{1,15}$/.test(slot)) return say('The slot must be a whole number, such as 40.');
   const answers = source.ask(`shreds/${Number(slot)}`);
-  if (!answers) return say('Asking the nodes…');
+  if (!answers) return say('Querying the nodes…');
   if (!answers.length) {
-    return say(source.isLive ? `No node that runs has shreds of slot ${slot}. It was skipped, is still to come, or is no longer kept.`
-      : `This file has no shreds of slot ${slot}. It keeps those of the newest blocks; chaos has shreds only with --whole.`);
+    return say(source.isLive ? `No running node has shreds for slot ${slot}. It was skipped, is in the future, or was purged.`
+      : `This file has no shreds for slot ${slot}. It keeps only the newest blocks; chaos runs need --whole.`);
   }
   const spread = spreadOf(past, answers);
   const [rows, all] = [spread.nodes.filter(({ node }) => nodes.includes(node)), [...spread.shreds.keys()]];

@@ -50,7 +50,7 @@ impl Network {
         let mut changes = Vec::new();
         match (before.partition(), self.partition()) {
             (_, Some(groups)) if self.groups != before.groups => {
-                changes.push(format!("the network is parted: {groups}"))
+                changes.push(format!("the network is partitioned: {groups}"))
             }
             (Some(_), None) => changes.push("the partition is healed".to_owned()),
             _ => {}
@@ -83,7 +83,7 @@ mod tests {
         let broken = Network { groups: vec![0, 0, 1], links, paused: vec![1, 2], down: vec![0], ..Network::default() };
         assert_eq!(
             broken.changes(&Network::default()).join("; "),
-            "the network is parted: 0,1 | 2; the link from node-0 to node-1: 50 ms late; node-0 is down; node-1 is paused; node-2 is paused"
+            "the network is partitioned: 0,1 | 2; the link from node-0 to node-1: 50 ms late; node-0 is down; node-1 is paused; node-2 is paused"
         );
         assert_eq!(broken.changes(&broken), [""; 0]);
         assert_eq!(

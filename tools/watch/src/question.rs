@@ -32,9 +32,11 @@ impl FromStr for Question {
 
     fn from_str(path: &str) -> Result<Self, Self::Err> {
         match path.split_once('/') {
-            Some(("shreds", slot)) => slot.parse().map(Slot::new).map(Self::Shreds).or(Err("a slot is a whole number")),
+            Some(("shreds", slot)) => {
+                slot.parse().map(Slot::new).map(Self::Shreds).or(Err("the slot must be a whole number"))
+            }
             Some(("transaction", text)) => {
-                text.parse().map(Self::Transaction).or(Err("a signature is 64 bytes in base58"))
+                text.parse().map(Self::Transaction).or(Err("the signature must be 64 bytes in base58"))
             }
             _ => Err("ask for diagnosis, notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
         }

@@ -28,16 +28,16 @@ pub enum ProofKind {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum NoProof {
     /// They belong to different slots.
-    #[error("the shreds are of different slots; a proof is about one")]
+    #[error("the shreds are from different slots; a duplicate proof covers one slot")]
     OtherSlot,
     /// One belongs to another chain.
-    #[error("a shred is of another chain; only this chain's leaders are judged")]
+    #[error("a shred has a different shred version; only this chain's shreds count as proof")]
     OtherVersion,
     /// The slot's leader did not sign one of them.
-    #[error("the slot's leader did not sign both shreds; anybody can have made them")]
+    #[error("the slot's leader did not sign both shreds; anyone could have created them")]
     Unsigned,
     /// One is a data shred and one a code shred, and their sets do not contradict each other.
-    #[error("a data and a code shred contradict each other only within one set")]
+    #[error("a data shred and a coding shred can conflict only within one FEC set")]
     OtherKind,
     /// Both are the same shred.
     #[error("both are the same shred")]
@@ -46,7 +46,7 @@ pub enum NoProof {
     #[error("no data shred lies beyond the one that is marked as the last")]
     NotBeyondLast,
     /// Two code shreds of the same erasure code, or of different sets.
-    #[error("the code shreds belong to one erasure code, or to two sets")]
+    #[error("the coding shreds have the same erasure config, or belong to different FEC sets")]
     SameLayout,
 }
 
@@ -54,7 +54,7 @@ pub enum NoProof {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum ProofError {
     /// Longer than any proof.
-    #[error("{0} bytes are more than a proof has; drop it")]
+    #[error("{0} bytes is too large for a duplicate proof; drop it")]
     TooLong(usize),
     /// Not two shreds with their lengths.
     #[error("the bytes are not two shreds with their lengths; drop them")]

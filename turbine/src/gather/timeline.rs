@@ -74,13 +74,13 @@ pub struct Timeline {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TimelineError {
     /// The bytes cannot be read.
-    #[error("the timeline is damaged: {0}; it cannot be shown, a later slot's can")]
+    #[error("the timeline is damaged: {0}; try a later slot")]
     Read(#[from] ReadError),
     /// The version of the encoding is not known.
-    #[error("timeline encoding {0} is not known; read it with the program that wrote it")]
+    #[error("unknown timeline encoding {0}; read it with the version that wrote it")]
     Version(u8),
     /// It contains a number, tag or reference that no timeline has.
-    #[error("the timeline is damaged; it cannot be shown, a later slot's can")]
+    #[error("the timeline is damaged; try a later slot")]
     Malformed,
 }
 

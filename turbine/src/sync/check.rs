@@ -67,34 +67,34 @@ pub struct CheckedBlock {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum Fault {
     /// A block of a slot that was not requested, or that is out of order.
-    #[error("a block of slot {0} is not what was asked for, or comes out of order")]
+    #[error("the block for slot {0} was not requested, or arrived out of order")]
     Place(Slot),
     /// The peer claims the slot as its root, but has no block there.
     #[error("the peer's root is slot {0}, and it serves no block there")]
     NoRoot(Slot),
     /// The single block has a different id.
-    #[error("the block of slot {0} is not the one with the id that was asked for")]
+    #[error("the block for slot {0} does not have the requested block ID")]
     OtherBlock(Slot),
     /// The slot's leader is not known.
     #[error("the leader of slot {0} is not known")]
     Leader(Slot),
     /// Bytes that are not a shred, or a shred that its leader did not sign.
-    #[error("a shred of slot {0} is wrong: {1}")]
+    #[error("a shred of slot {0} is invalid: {1}")]
     Shred(Slot, #[source] DropReason),
     /// A shred whose slot, chain, kind or parent is not the block's.
-    #[error("a shred in the block of slot {0} is not of this block")]
+    #[error("the block for slot {0} contains a shred from a different block")]
     Stray(Slot),
     /// A shred is missing, or one comes after the last.
-    #[error("the block of slot {0} is not whole")]
+    #[error("the block for slot {0} is incomplete")]
     NotWhole(Slot),
     /// The shreds are not in aligned FEC sets of 32 data shreds.
-    #[error("the block of slot {0} does not consist of sets of 32")]
+    #[error("the block for slot {0} does not consist of FEC sets of 32")]
     OddSet(Slot),
     /// An FEC set does not name the root of the one before, or has two versions.
-    #[error("the sets of the block of slot {0} are not chained")]
+    #[error("the FEC sets of slot {0} are not chained")]
     Sets(Slot),
     /// A block does not build on the one before.
-    #[error("the block of slot {0} does not build on the one before")]
+    #[error("the block for slot {0} does not build on the previous one")]
     Link(Slot),
 }
 

@@ -136,16 +136,16 @@ impl SyncConfig {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum SyncConfigError {
     /// A limit or a time of zero.
-    #[error("a limit or a time of bulk sync is zero; all must be more")]
+    #[error("a bulk sync limit or timeout is zero; all must be positive")]
     Zero,
     /// Frames too short for what is sent.
     #[error("frames of at most {0} bytes are too short; use 5,000,000 or more")]
     Frame(usize),
     /// The fetch would stop before it starts.
-    #[error("a node that fetches from {behind} slots behind cannot stop at {near}; stop nearer")]
+    #[error("bulk sync starts at {behind} slots behind, so it cannot stop at {near}; lower the stop distance")]
     Near { near: u64, behind: u64 },
     /// Healthy links would be closed.
-    #[error("signs of life every {ping:?} are too few for links given up after {silence:?}; use half of that or less")]
+    #[error("a keepalive every {ping:?} is too slow for an idle timeout of {silence:?}; use at most half the timeout")]
     Silence { ping: Duration, silence: Duration },
 }
 

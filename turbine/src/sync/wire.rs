@@ -124,16 +124,16 @@ pub enum WireError {
     #[error("{0}; refuse the link")]
     Read(#[from] ReadError),
     /// A tag with no meaning.
-    #[error("tag {0} means nothing; refuse the link")]
+    #[error("unknown tag {0}; refuse the link")]
     Tag(u32),
     /// More items than a message may have.
-    #[error("{0} items are more than a message may have; refuse the link")]
+    #[error("{0} items exceed the limit for a message; refuse the link")]
     Count(u64),
     /// A shred with another length than data shreds have.
-    #[error("{0} bytes are no data shred; refuse the link")]
+    #[error("{0} bytes are not a data shred; refuse the link")]
     Shred(u64),
     /// The explanation of a refusal is not valid UTF-8.
-    #[error("the words of a refusal are no text; refuse the link")]
+    #[error("the refusal text is not UTF-8; refuse the link")]
     Text,
 }
 

@@ -45,7 +45,10 @@ impl fmt::Display for CatchingUp {
                 (slots_to_go, slots_per_second, seconds_left)
             }
             Self::Stranded { oldest_slot } => {
-                return write!(f, "no peer has blocks before slot {oldest_slot}; its log says what to do");
+                return write!(
+                    f,
+                    "no peer has blocks before slot {oldest_slot}; see the node's log for how to recover"
+                );
             }
         };
         write!(f, "{slots_to_go} slots to go, {slots_per_second:.1} slots/s")?;

@@ -11,7 +11,7 @@ const ANSWER_BYTES_MAX: u64 = 256 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
     /// The node does not answer.
-    #[error("{url} does not answer: {message}; is the node running?")]
+    #[error("{url} is not responding: {message}; is the node running?")]
     Unreachable {
         /// The address.
         url: String,
@@ -100,7 +100,7 @@ impl Client {
         let null = || T::deserialize(Value::Null).ok().filter(|_| id.is_some() && error.is_none());
         result.or_else(null).ok_or_else(|| {
             let message =
-                error.as_ref().and_then(|error| error["message"].as_str()).unwrap_or("an answer without result");
+                error.as_ref().and_then(|error| error["message"].as_str()).unwrap_or("the response has no result");
             CallError::Refused { method: method.to_owned(), message: message.to_owned() }
         })
     }
@@ -168,7 +168,7 @@ mod tests {
     fn an_error_names_the_host_and_no_key() {
         for url in ["http://me:KEY@host:1", "https://host:1/KEY", "host:1?api-key=KEY"] {
             let message = CallError::unreachable(url, &ureq::Error::BadUri(url.to_owned())).to_string();
-            assert!(message.contains("host:1 does not answer") && !message.contains("KEY"), "{message}");
+            assert!(message.contains("host:1 is not responding") && !message.contains("KEY"), "{message}");
         }
     }
 }

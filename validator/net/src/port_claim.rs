@@ -78,7 +78,7 @@ impl PortClaim {
             }
         }
         bail!(
-            "no {STRETCH} ports in a row, of {} to {}, are free for UDP and TCP; stop the programs that use them",
+            "no {STRETCH} consecutive ports between {} and {} are free for UDP and TCP; stop the programs using them",
             range.start,
             range.end
         )

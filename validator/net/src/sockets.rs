@@ -115,9 +115,11 @@ fn refused(error: std::io::Error, at: SocketAddr, key: &str) -> anyhow::Error {
     let (ip, port) = (at.ip(), at.port());
     let message = match error.kind() {
         std::io::ErrorKind::AddrNotAvailable => {
-            format!("{ip} is not an address of this machine; give one that is as --bind-address")
+            format!("{ip} is not an address of this machine; set --bind-address to a local address")
         }
-        _ => format!("port {port} is taken or not allowed; stop the program that uses it, or give another --{key}"),
+        _ => {
+            format!("port {port} is in use or not permitted; stop the program using it, or choose a different --{key}")
+        }
     };
     anyhow::Error::new(error).context(message)
 }
@@ -170,7 +172,7 @@ fn twins(at: SocketAddr, key: &str) -> anyhow::Result<(UdpSocket, TcpListener)> 
             return Ok((chosen, twin));
         }
     }
-    bail!("the system offers no port that is free for both UDP and TCP; give a free one with --{key}")
+    bail!("the OS found no port that is free for both UDP and TCP; choose a free one with --{key}")
 }
 
 #[cfg(test)]

@@ -26,10 +26,10 @@ const PKCS8_PREFIX: [u8; 16] =
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// The certificate could not be made.
-    #[error("the identity's certificate could not be made: {0}")]
+    #[error("cannot create the identity certificate: {0}")]
     Certificate(#[from] rcgen::Error),
     /// TLS refused the configuration.
-    #[error("TLS refused the identity's certificate: {0}")]
+    #[error("TLS rejected the identity certificate: {0}")]
     Tls(#[from] rustls::Error),
     /// QUIC needs a cipher suite that the provider does not have.
     #[error("no TLS 1.3 cipher suite that QUIC can start with: {0}")]
@@ -212,7 +212,7 @@ macro_rules! signatures {
             _certificate: &CertificateDer<'_>,
             _signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            Err(rustls::Error::General("only TLS 1.3 is spoken here".into()))
+            Err(rustls::Error::General("only TLS 1.3 is supported".into()))
         }
 
         fn verify_tls13_signature(

@@ -56,9 +56,9 @@ const MESSAGE_BYTES_MAX: usize = 50 * 1024;
 /// memory counts towards the budget.
 const UNSENT_MAX: usize = 65_536;
 /// Why a WebSocket is closed, as its client is told.
-const UNREAD: &str = "too many notifications wait for this client; read faster or subscribe to less";
-pub const NO_ROOM: &str = "the node has no room for this client or its notifications; try again";
-const NEEDED: &str = "others need the memory of notifications that this client does not read";
+const UNREAD: &str = "too many notifications are queued for this client; read faster or use fewer subscriptions";
+pub const NO_ROOM: &str = "the node has no capacity for this client or its notifications; try again";
+const NEEDED: &str = "this client's unread notifications use memory that other clients need";
 /// A longer message is split into frames of this many bytes, each made when the socket has taken the one before.
 const FRAME_BYTES: usize = 32 * 1024;
 /// The read buffer of every WebSocket, in bytes: requests are short.
@@ -135,7 +135,7 @@ impl Sockets {
         let behind = |open: &Open| open.state.behind_ms.load(Ordering::Relaxed);
         let slowest = self.open.iter().map(|open| (behind(&open), *open.key())).filter(|(since, _)| *since > 0).min();
         if let Some((_, slowest)) = slowest.filter(|(since, _)| since + BEHIND_MS <= self.now_ms()) {
-            tracing::info!("closed a WebSocket that does not read: others need the memory of its unread messages");
+            tracing::info!("closed a slow WebSocket client to free the memory held by its unread messages");
             self.cut(slowest, NEEDED);
         }
     }
@@ -197,7 +197,8 @@ async fn listen(mut news: broadcast::Receiver<impl Clone + Into<Notice>>, socket
             Ok(Notice::Events(events)) => events,
             Ok(Notice::HangUp) => {
                 let open: Vec<u64> = sockets.open.iter().map(|open| *open.key()).collect();
-                open.into_iter().for_each(|connection| sockets.cut(connection, "this node has the fault hang-up"));
+                open.into_iter()
+                    .for_each(|connection| sockets.cut(connection, "the hang-up fault is active on this node"));
                 continue;
             }
             Err(broadcast::error::RecvError::Lagged(_)) => continue,
@@ -238,7 +239,7 @@ async fn upgrade(
     mut request: Request,
 ) -> Response {
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
-        let why = "this port speaks WebSocket; JSON-RPC over HTTP is one port below";
+        let why = "this is the WebSocket port; JSON-RPC over HTTP is one port lower";
         return (StatusCode::UPGRADE_REQUIRED, why).into_response();
     };
     let upgraded = hyper::upgrade::on(&mut request);

@@ -140,7 +140,8 @@ pub enum BootError {
     Tower(#[from] SavedError),
     /// There is no tower file, and one is required.
     #[error(
-        "there is no tower file of {0} in the ledger directory, and --require-tower forbids to start without; put the newest one there, or, if this node has never voted, start it once without --require-tower"
+        "--require-tower is set, but the ledger directory has no tower file for {0}; restore the latest tower file, \
+         or, if this node has never voted, start it once without --require-tower"
     )]
     NoTower(Pubkey),
     /// The cluster is restarting, and this ledger cannot follow.

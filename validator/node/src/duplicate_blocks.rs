@@ -63,8 +63,8 @@ impl Node {
     /// More than 52 % of the stake voted for another version of a slot than the one that is here, or that is dead here.
     pub(super) fn other_version(&mut self, slot: Slot, hash: Hash) {
         let order = self.decide(|versions, now, known| versions.other_version(now, slot, hash, known));
-        let remedy = if order.is_some() { "; it is fetched afresh" } else { "" };
-        let why = format!("the cluster voted for another version, {hash}, than this node has{remedy}");
+        let remedy = if order.is_some() { "; dumping and repairing the slot" } else { "" };
+        let why = format!("the cluster voted for a different version of this duplicate block, {hash}{remedy}");
         self.out.push(Effect::Event(Event::Duplicate { slot, why }));
         if let Some(order) = order {
             self.obey(order);
@@ -100,7 +100,8 @@ impl Node {
         let Some(order) = self.decide(|versions, now, known| versions.ancestors(now, hashes, known)) else { return };
         let (Order::Replace(Replace { slot, .. }) | Order::FetchAgain(slot)) = order;
         self.counters.lost_by_ancestors += 1;
-        let why = "peers agree that the cluster confirmed another version; it is fetched afresh".to_owned();
+        let why =
+            "peers agree that a different version is duplicate-confirmed; dumping and repairing the slot".to_owned();
         self.out.push(Effect::Event(Event::Duplicate { slot, why }));
         self.obey(order);
     }
@@ -115,18 +116,15 @@ impl Node {
             }
             Synced::Replace(order) => {
                 self.obey(order);
-                (
-                    "the peers of bulk sync have another version on their final chain: it takes the place of the one here",
-                    true,
-                )
+                ("bulk sync peers finalized a different version of this block; replacing ours", true)
             }
             Synced::PeerIsWrong => {
                 self.sync_dead(slot);
-                ("a peer of bulk sync calls another version final than the one that the cluster voted for", false)
+                ("a bulk sync peer reports a finalized block that differs from the one the cluster voted for", false)
             }
             Synced::TooLate => {
                 self.counters.lost_too_late += 1;
-                ("the peers of bulk sync call another version final than the one that this node rooted", false)
+                ("bulk sync peers report a finalized block that differs from the one this node rooted", false)
             }
         };
         self.out.push(Effect::Event(Event::Duplicate { slot, why: why.to_owned() }));
@@ -209,7 +207,7 @@ impl Node {
         }
         match self.disk.ledger.forget(slot, shreds) {
             Ok(batch) => self.out.push(Effect::Write { batch, durable: None }),
-            Err(error) => tracing::error!(%error, %slot, "a block that lost cannot be removed"),
+            Err(error) => tracing::error!(%error, %slot, "cannot remove the losing duplicate block"),
         }
     }
 }
@@ -244,7 +242,7 @@ mod tests {
         rig.vote(5, OTHER, OTHER);
         let (lost, reported) = rig.events();
         assert_eq!(lost, [5, 6]);
-        assert!(reported[0].contains("voted for another version"), "{reported:?}");
+        assert!(reported[0].contains("voted for a different version"), "{reported:?}");
         assert!(rig.hash(4).is_some() && rig.hash(5).is_none() && rig.node.turbine.is_chosen(Slot::new(5)));
         assert_eq!(rig.node.disk.ledger.data_shreds(Slot::new(6)).expect("memory").len(), 0);
     }
@@ -307,11 +305,11 @@ mod tests {
         assert!(!rig.node.make_room_for(Slot::new(3), Some(OTHER)), "the votes are signed");
         rig.settle();
         let (lost, reported) = rig.events();
-        assert!(lost.is_empty() && reported[0].contains("than the one that the cluster voted for"), "{reported:?}");
+        assert!(lost.is_empty() && reported[0].contains("from the one the cluster voted for"), "{reported:?}");
         assert!(rig.node.make_room_for(Slot::new(5), Some(OTHER)));
         rig.settle();
         let (lost, reported) = rig.events();
-        assert!(lost == [5, 6] && reported[0].contains("takes the place"), "{lost:?} {reported:?}");
+        assert!(lost == [5, 6] && reported[0].contains("replacing ours"), "{lost:?} {reported:?}");
         assert!(!rig.node.make_room_for(Slot::ZERO, Some(OTHER)));
         assert_eq!(rig.node.counters.lost_too_late, 1);
     }

@@ -97,7 +97,7 @@ impl Node {
             return;
         };
         if self.duplicate_proven(slot, proof) {
-            let why = "a node in gossip proves that its leader made two versions".to_owned();
+            let why = "a duplicate proof arrived through gossip".to_owned();
             self.out.push(Effect::Event(Event::Duplicate { slot, why }));
         }
     }
@@ -115,7 +115,10 @@ impl Node {
     /// Takes the proof of two versions that an earlier run has kept for a slot, if there is one.
     pub(super) fn recall_proof(&mut self, slot: Slot) {
         if self.disk.ledger.duplicate(slot).ok().flatten().is_some_and(|proof| self.duplicate_proven(slot, proof)) {
-            self.out.push(Effect::Event(Event::Duplicate { slot, why: "the ledger has a proof of it".to_owned() }));
+            self.out.push(Effect::Event(Event::Duplicate {
+                slot,
+                why: "the ledger contains a duplicate proof".to_owned(),
+            }));
         }
     }
 

@@ -49,9 +49,9 @@ impl Node {
         } else if let Some(slots) = self.slots_behind() {
             hold(Cause::Behind, &format!("it is {slots} slots behind the cluster's votes"))
         } else if self.slots.is_nearly_full() {
-            hold(Cause::NoProgress, "it has no room for more unrooted blocks")
+            hold(Cause::NoProgress, "it has reached the limit on unrooted blocks")
         } else if !self.consensus.may_build(parent, slot) {
-            hold(Cause::Propagation, "its last block has not reached more than a third of the stake")
+            hold(Cause::Propagation, "its last block has not propagated to more than a third of the stake")
         } else if self.leading.begun.is_none() && self.startup.first_vote.waits(self.now, self.config.slot) {
             hold(Cause::Starting, "none of its votes has landed since it started")
         } else {
@@ -69,12 +69,14 @@ impl Node {
             holds.extend(self.absent_stake_hold());
         }
         if let Some(slot) = self.consensus.diverged() {
-            let text = format!("has another bank hash for slot {slot} than over a third of the stake");
+            let text = format!("disagrees with over a third of the stake on the bank hash of slot {slot}");
             holds.push(Hold { cause: Cause::BankHashMismatch, text });
         }
         if let Some(leaderless) = self.leading.leaderless {
-            let text =
-                format!("knows no leader from slot {} on: its root is stuck at {}", leaderless.from, leaderless.root);
+            let text = format!(
+                "has no leader schedule from slot {} on: its root is stuck at {}",
+                leaderless.from, leaderless.root
+            );
             holds.push(Hold { cause: Cause::NoLeaderSchedule, text });
         }
         holds.extend(self.vote_account_hold());
@@ -103,7 +105,7 @@ impl Node {
         let decision = self.consensus.decision()?;
         let why = match (self.account(), self.startup.missing_voter) {
             (None, _) if self.is_staked() => "it has stake, but was started without a vote account".to_owned(),
-            (_, Some(voter)) => format!("it lacks the key of the authorized voter {voter}"),
+            (_, Some(voter)) => format!("it does not have the keypair for the authorized voter {voter}"),
             (Some(account), _) if decision.vote == Verdict::Nothing && decision.best.0 > self.consensus.root() => {
                 format!("no stake is delegated to its vote account {account}")
             }
@@ -127,7 +129,7 @@ impl Node {
         let mut unconfirmed = self.slots.from(self.roots.confirmed.next());
         let (slot, record) = unconfirmed.find(|(_, record)| record.has_two_versions || record.dispute.is_some())?;
         let is_duplicate = record.has_two_versions || record.dispute == Some(Cause::DuplicateBlock);
-        let text = format!("knows of two blocks for slot {slot}, and neither is confirmed");
+        let text = format!("has seen duplicate blocks for slot {slot}, and neither is duplicate-confirmed");
         is_duplicate.then_some(Hold { cause: Cause::DuplicateBlock, text })
     }
 
@@ -146,7 +148,7 @@ impl Node {
         let absent = silent.filter(|(_, vote)| vote.node != self.config.identity && !in_gossip(&vote.node));
         let absent: u128 = absent.map(|(_, vote)| u128::from(vote.stake)).sum();
         let total = u128::from(stakes.total().max(1));
-        let text = format!("sees no validator for {} % of the stake", absent * 100 / total);
+        let text = format!("sees {} % of the stake offline", absent * 100 / total);
         (absent * 3 >= total).then_some(Hold { cause: Cause::StakeOffline, text })
     }
 }

@@ -340,7 +340,7 @@ impl Node {
         } else {
             return true;
         };
-        tracing::info!(%slot, "own slot left out: this node {why}");
+        tracing::info!(%slot, "skipped our leader slot: this node {why}");
         false
     }
 

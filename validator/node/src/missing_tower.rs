@@ -53,13 +53,16 @@ impl Node {
         match why {
             Abstain::Forgotten { last } => tracing::error!(
                 %last,
-                "this node does not vote: its vote account voted for a slot that its tower file knows nothing of, so the file was lost or is an older one, or another instance votes; put the newest tower file into the ledger directory and start again, or, if it is lost for good and no other instance runs, start with --vote-without-tower true, which waits until the votes that can be seen have run out"
+                "this node does not vote: its vote account has a vote that is not in its tower file, so the file is \
+                 missing or stale, or another instance is voting; restore the latest tower file to the ledger \
+                 directory and restart, or, if it is permanently lost and no other instance is running, start with \
+                 --vote-without-tower true, which waits for all known lockouts to expire"
             ),
             Abstain::Waiting { until } => {
-                tracing::warn!(%slot, %until, "this node votes without its tower file once the lockouts that can be seen have run out");
+                tracing::warn!(%slot, %until, "this node will vote without its tower file once all known lockouts have expired");
             }
             Abstain::Listening => {
-                tracing::info!(%slot, "there is no tower file: votes of an earlier run are looked for before the first vote");
+                tracing::info!(%slot, "there is no tower file: checking for votes from an earlier run before voting");
             }
             _ => {}
         }

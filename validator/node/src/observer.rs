@@ -129,20 +129,20 @@ fn trouble(view: &View) -> Option<&'static str> {
 /// What a person is told of an event that is not routine.
 fn words(event: &Event) -> Option<String> {
     Some(match event {
-        Event::Lost { slot, .. } => format!("threw its block of slot {slot} away: another version won"),
-        Event::Dead { slot, why } => format!("found slot {slot} dead: {why}"),
-        Event::Duplicate { slot, why } => format!("saw two versions of slot {slot}: {why}"),
-        Event::CaughtUp { slot } => format!("caught up, at slot {slot}"),
+        Event::Lost { slot, .. } => format!("dumped its block for slot {slot}: the cluster chose a different version"),
+        Event::Dead { slot, why } => format!("marked slot {slot} dead: {why}"),
+        Event::Duplicate { slot, why } => format!("detected a duplicate block in slot {slot}: {why}"),
+        Event::CaughtUp { slot } => format!("caught up at slot {slot}"),
         Event::Stranded { lowest, .. } => format!("cannot catch up: no peer has blocks before slot {lowest}"),
         // Once for a turn of four.
         Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => {
-            format!("left out its slot {slot}: too few nodes have its block {last}")
+            format!("skipped its leader slot {slot}: its block {last} has not propagated")
         }
-        Event::Diverged(found) => format!("stopped voting: it executes slot {} differently", found.slot),
-        Event::Abandoned { slot, root, .. } => format!("rooted {root}, which leaves the confirmed slot {slot} behind"),
-        Event::GoesOn(who) => format!("goes on from slot {}: {} % of the stake is online", who.slot, who.percent()),
-        Event::Leaderless(leaderless) => format!("says: {leaderless}"),
-        Event::Gossip(trouble) => format!("says: {trouble}"),
+        Event::Diverged(found) => format!("stopped voting: bank hash mismatch at slot {}", found.slot),
+        Event::Abandoned { slot, root, .. } => format!("rooted {root}, which abandons the confirmed slot {slot}"),
+        Event::GoesOn(who) => format!("resumed from slot {}: {} % of the stake is online", who.slot, who.percent()),
+        Event::Leaderless(leaderless) => format!("reports: {leaderless}"),
+        Event::Gossip(trouble) => format!("reports: {trouble}"),
         _ => return None,
     })
 }

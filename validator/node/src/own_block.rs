@@ -151,7 +151,7 @@ impl Node {
         block.left.extend(left);
         for (transaction, error) in transactions.iter().zip(executed.rejections()) {
             let Some(error) = error else { continue };
-            tracing::debug!(slot = %block.slot, %error, "a transaction cannot be in this block");
+            tracing::debug!(slot = %block.slot, %error, "a transaction cannot be included in this block");
             self.counters.rejected += 1;
             let step = match error {
                 _ if transaction.is_vote() => continue,
@@ -259,7 +259,7 @@ impl Node {
         }
         self.leading.broadcast.interrupt(self.config.ticks_per_slot);
         self.slots.renew(block.slot);
-        let why = format!("this node gave it up: it builds on {}, and another fork was rooted", block.parent);
+        let why = format!("this node abandoned it: it builds on {}, and a different fork was rooted", block.parent);
         self.mark_dead(block.slot, why);
         self.gulf(sundog_gulfstream::Input::Leading { slot: None });
         self.leading.planned = None;

@@ -160,7 +160,7 @@ impl Event {
                 tracing::info!(%slot, %parent, shreds, recovered, repaired, txs, ms, %bank_hash, "block complete");
             }
             Self::Skipped { slot, leader } => tracing::info!(%slot, %leader, "skipped"),
-            Self::Lost { slot, hash } => tracing::warn!(%slot, %hash, "lost to another version"),
+            Self::Lost { slot, hash } => tracing::warn!(%slot, %hash, "duplicate block dumped"),
             Self::Dead { slot, why } => tracing::warn!(%slot, why, "dead"),
             Self::Voted { slot, root, .. } => tracing::info!(%slot, %root, "vote"),
             Self::VoteSeen { vote, .. } => {
@@ -180,24 +180,31 @@ impl Event {
             Self::CaughtUp { slot } => tracing::info!(%slot, "caught up"),
             Self::Stranded { lowest, applied } => tracing::error!(
                 %applied,
-                "no peer has the next block any more, the oldest kept anywhere is of slot {lowest}; stop this node, move its ledger aside with `sundog ledger renew`, and start it again: it fetches a recent state; or copy the ledger of a stopped node that has caught up, with --from"
+                "no peer still has the next block, and the oldest available is slot {lowest}; stop this node, move its \
+                 ledger aside with `sundog ledger renew`, and restart it to fetch a recent snapshot; or use --from to \
+                 copy the ledger of a stopped node that has caught up"
             ),
             Self::Unpropagated { slot, last } => tracing::warn!(
                 %slot,
                 %last,
-                "own slot left out: too few nodes have the last own block; if this goes on, look whether this node's shreds reach the others"
+                "skipped our leader slot: our last block has not propagated; if this continues, check that this node's \
+                 shreds reach its peers"
             ),
             Self::Diverged(found) => {
                 let voters: Vec<String> = found.voters.iter().map(ToString::to_string).collect();
                 tracing::error!(
                     slot = %found.slot, ours = %found.ours, theirs = %found.theirs, stake = found.stake, total = found.total,
                     voters = voters.join(" "),
-                    "this node executes the block differently from the others and votes no more until they agree with it; compare its version and its genesis with theirs, and restart the faulty side; if this node still differs, move its ledger aside with `sundog ledger renew`, and start it with --fetch-snapshot true"
+                    "bank hash mismatch: this node has stopped voting until the cluster agrees with its result; \
+                     compare its version and genesis with the other nodes, and restart the faulty side; if this node \
+                     still diverges, move its ledger aside with `sundog ledger renew`, and start it with \
+                     --fetch-snapshot true"
                 );
             }
             Self::Abandoned { slot, hash, root } => tracing::error!(
                 %slot, %hash, %root,
-                "a confirmed block was left behind by the root: more than a third of the stake broke its promises"
+                "an optimistically confirmed block was not rooted: more than a third of the stake violated the voting \
+                 rules"
             ),
             Self::Waiting(who) => {
                 tracing::info!(slot = %who.slot, percent = who.percent(), "waiting for supermajority: {who}")

@@ -82,7 +82,7 @@ impl Node {
         if self.startup.reexecuting.is_some_and(|progress| self.now.since(progress) >= PATIENCE) {
             let left = self.slots.blocks_to_reexecute();
             let (first, blocks) = (left.first().copied().unwrap_or_default(), left.len());
-            tracing::warn!(%first, blocks, "blocks of an earlier run were not executed again; the node goes on without them");
+            tracing::warn!(%first, blocks, "blocks from an earlier run were not replayed; continuing without them");
             left.into_iter().for_each(|slot| self.slots.record_mut(slot).reexecute_on = None);
             self.check_reexecution();
         }

@@ -87,7 +87,7 @@ impl Replay {
     pub fn run(self, verifier: &Verifier) -> Replayed {
         let (slot, attempt, last) = (self.slot, self.attempt, self.last);
         let run = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.execute(verifier)));
-        let panicked = "executing it panicked; the log says where; please report it with the ledger directory";
+        let panicked = "replay panicked; see the log for the location, and please report it with the ledger directory";
         match run.unwrap_or_else(|_| Err(panicked.to_owned())) {
             Ok(Stretch { bank, chain, committed, entries, .. }) => {
                 Replayed { slot, attempt, outcome: Ok((bank, chain)), committed, entries, frozen: last }
@@ -125,9 +125,9 @@ struct Stretch<'a> {
 
 impl Stretch<'_> {
     fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
-        let entries = entry::decode_batch(batch).map_err(|error| format!("an entry batch does not decode: {error}"))?;
+        let entries = entry::decode_batch(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
         let hashes_per_tick = self.bank.hashes_per_tick();
-        let poh = |error: &dyn std::fmt::Display| format!("proof of history is wrong: {error}");
+        let poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
         let ticks = entries.iter().filter(|entry| entry.is_tick()).count() as u64;
         sundog_poh::verify_ticks(&mut self.chain.ticks, &entries, hashes_per_tick, last).map_err(|e| poh(&e))?;
         let budget = sundog_poh::hash_budget(ticks + 1, hashes_per_tick);
@@ -163,14 +163,14 @@ impl Stretch<'_> {
             return invalid(&number(index), &format!("it is longer than {PACKET_BYTES_MAX} bytes"));
         }
         if let Err(index) = sundog_runtime::verify_signatures(pending, self.verifier) {
-            return invalid(&number(index), &"it is not signed by all its signers");
+            return invalid(&number(index), &"it failed signature verification");
         }
         let executed = self.bank.execute(std::mem::take(pending));
         if let Some((index, error)) = executed.first_rejected() {
             return invalid(&number(index), &error);
         }
         self.committed.extend(self.bank.commit(executed));
-        self.bank.overfull().map_or(Ok(()), |error| invalid("all together", &error))
+        self.bank.overfull().map_or(Ok(()), |error| invalid("the batch as a whole", &error))
     }
 }
 

@@ -63,32 +63,38 @@ impl RestartOrder {
 pub enum RestartError {
     /// The flags name a hard fork, and the ledger went past that slot without it.
     #[error(
-        "--hard-fork {slot} contradicts the ledger, which is rooted at {root} and has these hard forks: {kept}; give the list that the cluster agreed on, or, if this node missed a restart and went on alone, replace its ledger by a copy of another node's"
+        "--hard-fork {slot} conflicts with the ledger, which is rooted at {root} and has these hard forks: {kept}; \
+         pass the list that the cluster agreed on, or, if this node missed a restart and continued alone, replace its \
+         ledger with a copy from another node"
     )]
     Conflict { slot: Slot, root: Slot, kept: HardForks },
     /// The rooted chain has no whole block at the slot, but at others.
     #[error(
-        "this ledger cannot be restarted at slot {slot}: it has no whole block there on its rooted chain; it can be restarted at {possible}; give the slot that all operators agreed on, or replace the ledger by a copy of another node's"
+        "this ledger cannot be restarted at slot {slot}: its rooted chain has no complete block there; it can be \
+         restarted at {possible}; pass the slot that all operators agreed on, or replace the ledger with a copy from \
+         another node"
     )]
     NotHere { slot: Slot, possible: String },
     /// The block is there, but is not valid.
-    #[error(
-        "the block of slot {slot} cannot be executed again ({why}); replace the ledger by a copy of another node's"
-    )]
+    #[error("cannot replay slot {slot} ({why}); replace the ledger with a copy from another node")]
     Invalid { slot: Slot, why: String },
     /// The block is not the one that the other operators have.
     #[error(
-        "the block of slot {slot} has the bank hash {ours} here, and --expected-bank-hash is {expected}; compare slot, hard forks and genesis with the other operators, or replace the ledger by a copy of another node's; nothing was changed"
+        "slot {slot} has bank hash {ours} on this node, but --expected-bank-hash is {expected}; compare the slot, hard \
+         forks and genesis with the other operators, or replace the ledger with a copy from another node; nothing was \
+         changed"
     )]
     OtherBank { slot: Slot, ours: Hash, expected: Hash },
     /// The restart is at one slot, and the wait would be at another.
     #[error(
-        "--wait-for-supermajority {wait} is not the slot of the new hard fork, {slot}; give the same slot to both; nothing was changed"
+        "--wait-for-supermajority {wait} does not match the new hard fork at slot {slot}; pass the same slot to both; \
+         nothing was changed"
     )]
     WaitElsewhere { slot: Slot, wait: Slot },
     /// The ledger ends before the slot to wait at.
     #[error(
-        "--wait-for-supermajority {slot} is beyond the root of this ledger, {root}; give the --hard-fork that makes it the root too, or let the node catch up first without waiting"
+        "--wait-for-supermajority {slot} is beyond the root of this ledger, {root}; also pass the --hard-fork that \
+         makes it the root, or let the node catch up first without waiting"
     )]
     Early { slot: Slot, root: Slot },
 }
@@ -167,8 +173,7 @@ pub fn way_back(ledger: &Ledger, root: Arc<Bank>, forks: &HardForks, slot: Slot)
     way.chain.reverse();
     let mut leaders = Leaders::new(way.bank.epoch_schedule().clone());
     for slot in way.chain.clone() {
-        let leader =
-            leader_of(&mut leaders, &way.bank, slot).ok_or_else(|| invalid(slot, "its leader is not known"))?;
+        let leader = leader_of(&mut leaders, &way.bank, slot).ok_or_else(|| invalid(slot, "its leader is unknown"))?;
         way.execute(ledger, slot, leader)?;
     }
     if way.chain.is_empty() {
@@ -241,7 +246,7 @@ fn invalid(slot: Slot, why: impl Into<String>) -> BootError {
 /// The newest slots at which a ledger could be restarted.
 fn named(root: Slot, blocks: &BTreeMap<Slot, Slot>) -> String {
     let newest: Vec<String> = blocks.keys().rev().take(NAMED_MAX).map(ToString::to_string).collect();
-    let more = if blocks.len() > NAMED_MAX { ", and blocks before these," } else { "" };
+    let more = if blocks.len() > NAMED_MAX { ", and earlier blocks," } else { "" };
     match newest.as_slice() {
         [] => format!("{root}, its root"),
         newest => format!("{}{more} down to {root}, its root", newest.join(", ")),

@@ -246,7 +246,7 @@ impl Node {
         match counted.and_then(|()| disk.ledger.purge(below, PURGE_MAX)) {
             Ok(batch) if !batch.is_empty() => self.out.push(Effect::Write { batch, durable: None }),
             Ok(_) => {}
-            Err(error) => tracing::error!(%error, "old blocks cannot be removed"),
+            Err(error) => tracing::error!(%error, "cannot purge old blocks"),
         }
     }
 

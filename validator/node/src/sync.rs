@@ -85,7 +85,7 @@ pub fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
         LoadWhat::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
             Ok(stretch) => (stretch.blocks.into_iter().map(|b| stored(b.slot, b.shreds)).collect(), stretch.next),
             Err(error) => {
-                tracing::error!(%error, %from, "blocks that a peer asks for cannot be read");
+                tracing::error!(%error, %from, "cannot read the blocks that a peer requested");
                 (Vec::new(), from)
             }
         },
@@ -145,12 +145,12 @@ impl Node {
             }
             E::Refused { peer, address, why } => {
                 if let Some(left_out) = self.sync.refused.line(self.now) {
-                    tracing::warn!(%peer, %address, %why, left_out, "a peer was refused in bulk sync");
+                    tracing::warn!(%peer, %address, %why, left_out, "refused a bulk sync peer");
                 }
             }
             E::RefusedBy { peer, address, why, detail } => {
                 if let Some(left_out) = self.sync.refused_by.line(self.now) {
-                    tracing::warn!(%peer, %address, %why, ?detail, left_out, "a peer refuses bulk sync with this node");
+                    tracing::warn!(%peer, %address, %why, ?detail, left_out, "a peer refused bulk sync with this node");
                 }
             }
         }

@@ -171,9 +171,9 @@ sundog_types::metrics! {
         votes { votes }
         /// Slots without a block on the finalized chain
         skipped_slots { skipped }
-        /// Blocks found dead
+        /// Blocks marked dead
         dead_blocks { dead }
-        /// Executed blocks of which the cluster chose another version, by what became of them
+        /// Replayed duplicate blocks for which the cluster chose a different version, by outcome
         lost_blocks by outcome {
             lost = swapped,
             // The slot was already rooted here.
@@ -183,13 +183,12 @@ sundog_types::metrics! {
             // No peer had the block id that voters or a later block named.
             versions_given_up = version_given_up,
         }
-        /// Own slots left out because too few nodes had the last own block
+        /// Leader slots skipped because our last block had not propagated
         own_slots_unpropagated { unpropagated }
-        /// How often an own block was sent again for that reason
+        /// Rebroadcasts of our blocks that had not propagated
         own_blocks_spread_again { spread_again }
-        /// What the node dropped: gossip that the pool had no time to check, votes without valid signatures or of
-        /// accounts that may not vote, proofs of two versions of a slot that prove nothing, transactions that its own
-        /// block could not take
+        /// Inputs dropped by the node, by reason: gossip not verified in time, unsigned, unauthorized or stale votes,
+        /// invalid duplicate proofs, and transactions rejected from our block
         node_dropped by reason {
             // The pool was behind, or their host had its share of it.
             unchecked = gossip_unchecked,
@@ -202,9 +201,9 @@ sundog_types::metrics! {
             // Own votes not sent, because the cluster is far beyond their slots.
             stale_votes = stale_vote,
         }
-        /// Time from the first shred of a block until it is executed, milliseconds, added up
+        /// Total time from the first shred of a block until it is replayed, in milliseconds
         block_propagation_ms_sum { propagation_ms }
-        /// Blocks in that sum
+        /// Blocks whose time from first shred to replay was measured
         block_propagation_count { propagated }
         /// Votes not cast, by reason
         abstained by reason { abstained: BTreeMap<&'static str, u64> }

@@ -97,10 +97,10 @@ fn last_decision(decision: &Decision) -> LastDecision {
         Verdict::Nothing => {
             ("nothing", "there is no block above the root to vote for, or no stake to vote with".into())
         }
-        Verdict::Saving => ("saving", "the vote before is being written to disk".into()),
+        Verdict::Saving => ("saving", "the previous vote is being written to disk".into()),
         Verdict::Vote(slot) => ("vote", format!("voted for {slot}")),
         Verdict::Abstain(Abstain::NotNewer { last }) => {
-            ("not_newer", format!("voted for {last}, waits for a newer block"))
+            ("not_newer", format!("voted for {last}, waiting for a newer block"))
         }
         Verdict::Abstain(why) => (why.name(), reason(why)),
     };
@@ -119,35 +119,36 @@ pub(super) fn reason(why: &Abstain) -> String {
     match *why {
         Abstain::NotNewer { last } => format!("it is not newer than the last vote, {last}"),
         Abstain::LockedOut { by, until } => {
-            format!("the vote for {by} binds until {until}, and it is not built on {by}")
+            format!("the vote for {by} is locked out until {until}, and this block does not descend from {by}")
         }
         Abstain::Threshold { slot, stake, total } => {
             format!(
-                "only {:.1} % of the stake voted for {slot}, and a vote on top would lock that deep; two thirds are needed",
+                "it fails the vote threshold: only {:.1} % of the stake voted for {slot}, and two thirds are needed",
                 share(stake, total)
             )
         }
         Abstain::Switch { stake, total } => format!(
-            "it is on another fork than the last vote, and only {:.1} % of the stake is bound to other forks; to leave takes more than 38 %",
+            "it is on a different fork from the last vote, and only {:.1} % of the stake is locked out on other forks; \
+             the switch threshold is more than 38 %",
             share(stake, total)
         ),
         Abstain::Rollback { duplicate } => {
-            format!(
-                "it goes back before {duplicate}, of which there are two versions, and the last vote stands on that"
-            )
+            format!("it would roll back past the duplicate block {duplicate}, which the last vote builds on")
         }
         Abstain::Propagation { own, stake, total } => format!(
-            "only {:.1} % of the stake has the own block {own} that it is built on; a third is needed",
+            "it builds on our block {own}, which has propagated to only {:.1} % of the stake; a third is needed",
             share(stake, total)
         ),
-        Abstain::Listening => "there is no tower file, and votes of an earlier run are looked for".to_owned(),
-        Abstain::Reexecuting => "blocks from before the restart are executed again first".to_owned(),
+        Abstain::Listening => {
+            "there is no tower file, and the node is checking for votes from an earlier run".to_owned()
+        }
+        Abstain::Reexecuting => "blocks from before the restart are still being replayed".to_owned(),
         Abstain::Forgotten { last } => format!(
-            "the own vote for {last} is not in the tower: its file was lost or is an older one (see the log for what to do)"
+            "our vote for {last} is not in the tower: the tower file is missing or stale (see the log for what to do)"
         ),
-        Abstain::Waiting { until } => format!("votes of an earlier run may bind until {until}"),
+        Abstain::Waiting { until } => format!("votes from an earlier run may be locked out until {until}"),
         Abstain::Diverged { slot } => {
-            format!("more than a third of the stake has another bank hash for {slot} (see the log for both)")
+            format!("more than a third of the stake has a different bank hash for {slot} (see the log for both)")
         }
     }
 }
@@ -244,10 +245,10 @@ mod tests {
             assert!(PAGE.contains(&format!("`{}`", why.name())), "docs/guides/tower.md lacks {}", why.name());
         }
         let said = every_reason().map(|why| reason(&why));
-        assert_eq!(said[1], "the vote for 2 binds until 3, and it is not built on 2");
+        assert_eq!(said[1], "the vote for 2 is locked out until 3, and this block does not descend from 2");
         assert!(said[2].starts_with("only 38.1 % of the stake voted for 4"), "{}", said[2]);
-        assert!(said[3].contains("only 38.1 % of the stake is bound to other forks"), "{}", said[3]);
-        assert!(said[9].contains("the own vote for 1 is not in the tower"), "{}", said[9]);
+        assert!(said[3].contains("only 38.1 % of the stake is locked out on other forks"), "{}", said[3]);
+        assert!(said[9].contains("our vote for 1 is not in the tower"), "{}", said[9]);
     }
 
     #[test]

@@ -37,7 +37,8 @@ impl Node {
             Ok(key) => key,
             Err(named) => {
                 if self.startup.missing_voter.replace(named) != Some(named) {
-                    tracing::warn!(account = %voter.account, voter = %named, "not voting: the vote account names a voter whose key is not here; give its file with --authorized-voter");
+                    tracing::warn!(account = %voter.account, voter = %named, "not voting: the keypair for the vote \
+                        account's authorized voter is missing; pass it with --authorized-voter");
                 }
                 return;
             }

@@ -106,7 +106,7 @@ impl fmt::Display for Attendance {
             write!(f, " and {} more", self.missing.len() - NAMED_MAX)?;
         }
         for (place, (address, version)) in self.elsewhere.iter().take(NAMED_MAX).enumerate() {
-            let lead = if place == 0 { "; on another shred version: " } else { ", " };
+            let lead = if place == 0 { "; on a different shred version: " } else { ", " };
             write!(f, "{lead}{address} ({version})")?;
         }
         Ok(())
@@ -193,7 +193,7 @@ mod tests {
         let (three, five) = (node(3), node(5));
         assert!(said.starts_with("40% of the stake is in gossip at slot 40, 80% is needed"), "{said}");
         assert!(said.contains(&format!("missing: {three} (20.0%)")) && said.contains(&five.to_string()), "{said}");
-        assert!(said.ends_with("on another shred version: 127.0.0.1:8010 (99)"), "{said}");
+        assert!(said.ends_with("on a different shred version: 127.0.0.1:8010 (99)"), "{said}");
     }
 
     #[test]

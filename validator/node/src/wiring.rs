@@ -128,7 +128,8 @@ impl Node {
             E::AnotherInstance { gossip, .. } => {
                 let place = gossip.map_or_else(String::new, |address| format!(" at {address}"));
                 let why = format!(
-                    "another instance runs with this node's identity{place} and started later, so this one stops; give each node its own keypair, or run only one of them"
+                    "duplicate instance: a newer instance is running with this node's identity{place}, so this one is \
+                     stopping; give each node its own keypair, or run only one of them"
                 );
                 self.out.push(Effect::Stop { why });
             }

@@ -63,9 +63,11 @@ impl Witness {
             && let Some(((first, _), status)) = down_from(block).take_while(|(key, _)| !old_fork.contains(key)).last()
         {
             let percent = u128::from(status.stake_subtree) * 100 / u128::from(total_stake.max(1));
-            self.note(What::Event(format!("left the fork of slot {left}: {percent} % voted for {first} or above")));
+            self.note(What::Event(format!(
+                "switched away from the fork of slot {left}: {percent} % voted for {first} or above"
+            )));
         } else if abstained {
-            self.note(What::Event(format!("votes again, for {}", block.0)));
+            self.note(What::Event(format!("resumed voting at slot {}", block.0)));
         }
     }
 

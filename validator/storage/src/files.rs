@@ -29,10 +29,10 @@ pub enum FileError {
         source: io::Error,
     },
     /// It already exists and must not be overwritten.
-    #[error("{0} already exists; remove it first, or give another name")]
+    #[error("{0} already exists; remove it first, or choose another name")]
     Exists(PathBuf),
     /// It is too large to be what it should be.
-    #[error("{path} has more than {max} bytes and is not a file of this kind; give another")]
+    #[error("{path} is larger than {max} bytes, too large for this kind of file; check the path")]
     Large {
         /// The file.
         path: PathBuf,
@@ -48,7 +48,7 @@ pub enum FileError {
         cause: NoKeypair,
     },
     /// It is not a genesis.
-    #[error("{path} is not a genesis: {message}")]
+    #[error("{path} is not a genesis file: {message}")]
     Genesis {
         /// The file.
         path: PathBuf,
@@ -60,19 +60,19 @@ pub enum FileError {
 /// What the system's error means, and what to do about it.
 const fn refused(kind: ErrorKind) -> &'static str {
     match kind {
-        ErrorKind::NotFound => "does not exist; check the name, and the folder that it is relative to",
+        ErrorKind::NotFound => "does not exist; check the name, and the directory it is relative to",
         ErrorKind::PermissionDenied => {
-            "cannot be accessed by this user; change its permissions or its owner, or be another user"
+            "cannot be accessed by this user; change its permissions or owner, or run as another user"
         }
-        ErrorKind::IsADirectory => "is a directory; name a file in it",
+        ErrorKind::IsADirectory => "is a directory; specify a file in it",
         ErrorKind::NotADirectory | ErrorKind::AlreadyExists => {
-            "needs a directory where there is a file; name another place, or move the file away"
+            "has a file where a directory is needed; choose another path, or move the file"
         }
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
-            "has no room on its disk; free some, or name another place"
+            "is on a full disk; free some space, or choose another path"
         }
-        ErrorKind::ReadOnlyFilesystem => "is on a read-only disk; name another place",
-        _ => "cannot be used; check the disk that it is on",
+        ErrorKind::ReadOnlyFilesystem => "is on a read-only disk; choose another path",
+        _ => "cannot be used; check its disk",
     }
 }
 
@@ -167,15 +167,15 @@ pub fn read_genesis(path: &Path) -> Result<GenesisConfig, FileError> {
     if bytes.starts_with(b"BZh") {
         let broken = |error| FileError::Genesis {
             path: path.into(),
-            message: format!("it is an archive that cannot be unpacked ({error}); fetch it again"),
+            message: format!("it is an archive that cannot be unpacked ({error}); download it again"),
         };
         bytes = unpack_genesis(&bytes).map_err(broken)?;
     }
     GenesisConfig::decode(&bytes).map_err(|error| {
         let message = match bytes.as_slice() {
-            [] => "it is empty; make one with `sundog genesis`".to_owned(),
-            [0x1F, 0x8B, ..] => "it is compressed; unpack it, and give the genesis.bin in it".to_owned(),
-            text if text.is_ascii() => "it is text, and a genesis is not; give the genesis.bin".to_owned(),
+            [] => "it is empty; create one with `sundog genesis`".to_owned(),
+            [0x1F, 0x8B, ..] => "it is compressed; unpack it, and use the genesis.bin inside".to_owned(),
+            text if text.is_ascii() => "it is a text file, but a genesis is binary; use genesis.bin".to_owned(),
             _ => error.to_string(),
         };
         FileError::Genesis { path: path.into(), message }
@@ -239,19 +239,19 @@ mod tests {
         };
         let key = |path: &Path| read_keypair(path).map(|_| ()).expect_err("no keypair");
         said(key(&directory.path().join("absent.json")), ["absent.json does not exist", "check the name"]);
-        said(key(directory.path()), ["is a directory", "name a file in it"]);
+        said(key(directory.path()), ["is a directory", "specify a file in it"]);
         said(
             key(&write("short.json", b"[1, 2, 3]")),
             ["short.json does not contain a keypair: it has 3 numbers", "copy"],
         );
-        said(key(&write("long.json", &vec![b'1'; (1 << 20) + 1])), ["more than 1048576 bytes", "give another"]);
+        said(key(&write("long.json", &vec![b'1'; (1 << 20) + 1])), ["larger than 1048576 bytes", "check the path"]);
         let below = write("file", b"").join("below");
-        said(make_directory(&below).expect_err("a file is there"), ["needs a directory where there is a file", "move"]);
+        said(make_directory(&below).expect_err("a file is there"), ["has a file where a directory is needed", "move"]);
         let genesis = |bytes: &[u8]| read_genesis(&write("genesis.bin", bytes)).map(|_| ()).expect_err("no genesis");
         said(genesis(b""), ["it is empty", "sundog genesis"]);
-        said(genesis(b"BZh91AY&SY"), ["cannot be unpacked", "fetch it again"]);
-        said(genesis(&[0x1F, 0x8B, 8]), ["it is compressed", "genesis.bin in it"]);
-        said(genesis(b"[1, 2, 3]"), ["it is text", "give the genesis.bin"]);
+        said(genesis(b"BZh91AY&SY"), ["cannot be unpacked", "download it again"]);
+        said(genesis(&[0x1F, 0x8B, 8]), ["it is compressed", "genesis.bin inside"]);
+        said(genesis(b"[1, 2, 3]"), ["it is a text file", "use genesis.bin"]);
         said(genesis(&[0xFF; 99]), ["is not a genesis", "fetch genesis.bin again"]);
     }
 }

@@ -15,7 +15,7 @@ const BASE58_MAX: usize = 88;
 /// How many words a seed phrase has.
 const PHRASE_WORDS: std::ops::RangeInclusive<usize> = 12..=24;
 /// The remedy where nothing in the file can be saved.
-const MAKE: &str = "give another file, or make a keypair with `sundog keygen`";
+const MAKE: &str = "use another file, or create a keypair with `sundog keygen`";
 
 /// Why a text is not a keypair, and what to do about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,34 +27,34 @@ pub enum NoKeypair {
     #[error("it is not text: some of its bytes are not UTF-8; {MAKE}")]
     Binary,
     /// The list of numbers is cut off.
-    #[error("its list of numbers has no end, so a part is missing; copy the whole file again")]
+    #[error("its array of numbers is truncated; copy the whole file again")]
     CutOff,
     /// An entry of the list, counted from 1, is not a byte.
-    #[error("entry {0} of its list is not a whole number from 0 to 255; copy the file again, without changes")]
+    #[error("entry {0} of its array is not an integer from 0 to 255; copy the file again, unmodified")]
     NoByte(usize),
     /// The list has neither the length of a seed nor that of a pair.
-    #[error("it has {0} numbers, and a keypair has 64, a seed 32; copy the whole file again")]
+    #[error("it has {0} numbers, but a keypair has 64 and a seed has 32; copy the whole file again")]
     Count(usize),
     /// The public key belongs to another secret.
     #[error(
-        "its last 32 bytes are not the public key that belongs to the first 32, as if two files were mixed; copy the file \
-         again, or keep only the first 32 if you know that they are right"
+        "its public key (the last 32 bytes) does not match its secret key (the first 32); copy the file again, or keep \
+         only the first 32 if you know they are correct"
     )]
     Halves,
     /// It is 32 bytes in base58, which is a public key.
     #[error(
-        "it is a public key alone, and to sign takes the secret; give the keypair's file, or the private key that the wallet \
-         exports (64 bytes in base58)"
+        "it is only a public key, and signing needs the secret key; use the keypair file, or the private key that the \
+         wallet exports (64 bytes in base58)"
     )]
     Public,
     /// It is a seed phrase.
     #[error(
-        "it is a seed phrase, which gives other keys in every wallet; export the private key from the wallet, or write a \
-         keypair file with `solana-keygen recover`"
+        "it is a seed phrase, from which different wallets derive different keys; export the private key from the \
+         wallet, or write a keypair file with `solana-keygen recover`"
     )]
     Phrase,
     /// It has no known format.
-    #[error("it is neither a list of 64 numbers, as Solana's tools write it, nor a private key in base58; {MAKE}")]
+    #[error("it is neither an array of 64 numbers, as written by Solana's tools, nor a private key in base58; {MAKE}")]
     Unknown,
 }
 

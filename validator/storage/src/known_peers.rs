@@ -62,7 +62,7 @@ impl KnownPeers {
     pub fn open(directory: &Path, unix_ms: u64, remember: bool) -> Result<Self, FileError> {
         let path = directory.join("known-peers.json");
         let content = read(&path).unwrap_or_else(|error| {
-            tracing::warn!("{error:#}; it is ignored, and written anew");
+            tracing::warn!("{error:#}; ignoring and overwriting it");
             Content::default()
         });
         let outset_us = outset_after(content.outset_us, unix_ms);

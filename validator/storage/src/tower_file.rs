@@ -53,7 +53,7 @@ impl TowerFile {
         let path = self.path.display();
         let named = |error: io::Error| {
             let advice = match error.kind() {
-                io::ErrorKind::PermissionDenied => "give the user that runs this read access",
+                io::ErrorKind::PermissionDenied => "give the current user read access",
                 _ => "check its disk, or restore the newest copy",
             };
             io::Error::new(error.kind(), format!("the tower file {path} cannot be read ({error}); {advice}"))

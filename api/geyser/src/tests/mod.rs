@@ -318,7 +318,7 @@ fn a_wrong_request_is_refused_with_its_cause() {
     let of = |filter| SubscribeRequest { accounts: [("mine".to_owned(), filter)].into(), ..Default::default() };
     let slice = proto::SubscribeRequestAccountsDataSlice { offset: 1, length: u64::MAX };
     for (request, cause) in [
-        (of(with(vec![Filter::Datasize(1); 5])), r#"filter "mine": give at most 4"#),
+        (of(with(vec![Filter::Datasize(1); 5])), r#"filter "mine": use at most 4"#),
         (of(with(vec![holds(0, Data::Bytes(vec![0; 129]))])), "128 bytes"),
         (
             of(proto::SubscribeRequestFilterAccounts {

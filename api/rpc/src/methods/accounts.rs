@@ -234,7 +234,7 @@ pub(super) fn scan(
     if bytes > SCAN_BYTES_MAX {
         return Err(RpcError::new(
             error::SCAN_ERROR,
-            "The accounts are too many for one answer; use filters or a data slice",
+            "Too many accounts for one response; use filters or a data slice",
         ));
     }
     if room { Ok(found) } else { Err(RpcError::over_budget()) }

@@ -25,7 +25,7 @@ fn encoded(proof: &impl Serialize) -> String {
 }
 
 fn no_block(slot: Slot) -> RpcError {
-    RpcError::new(BLOCK_NOT_AVAILABLE, format!("This node has no block of slot {slot} that it can prove"))
+    RpcError::new(BLOCK_NOT_AVAILABLE, format!("This node has no provable block for slot {slot}"))
 }
 
 /// `sundog_getCheckpoint`
@@ -60,7 +60,7 @@ pub(super) fn get_headers(chain: &dyn Chain, mut params: Params, text: &mut Writ
 pub(super) fn get_stakes(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 1)?;
     let epoch: Epoch = params.take(0)?;
-    let unknown = || RpcError::invalid_params(format!("Epoch {epoch} has no finalized block yet, or is too long ago"));
+    let unknown = || RpcError::invalid_params(format!("Epoch {epoch} has no finalized block yet, or is too old"));
     text.json(&encoded(&evidence(chain)?.stakes(epoch).ok_or_else(unknown)?))
 }
 

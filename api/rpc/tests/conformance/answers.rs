@@ -50,7 +50,7 @@ fn a_node_that_is_behind_says_by_how_much() {
     let expect = json!({ "code": -32005, "message": "Node is unhealthy", "data": { "numSlotsBehind": null } });
     assert_eq!(unknown.error("getHealth", json!([])), expect);
     let waiting = Fake { health: Health::Waiting { slot: 57, percent: 60 }, ..Fake::default() };
-    let message = "Node waits at slot 57 for a supermajority of the stake: 60% is there";
+    let message = "Node is waiting at slot 57 for a supermajority of the stake: 60% is online";
     let expect = json!({ "code": -32005, "message": message, "data": { "numSlotsBehind": null } });
     assert_eq!(waiting.error("getHealth", json!([])), expect);
 }
@@ -410,7 +410,7 @@ fn a_full_node_refuses_to_send_so_that_stock_clients_ask_again() {
     let fake = Fake { room: 0, ..Fake::default() };
     let params = json!([base64(&transfer(hash(8))), { "encoding": "base64" }]);
     let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "sendTransaction", "params": params });
-    let message = "Node has taken as many transactions as can land in time; send it again in a second";
+    let message = "Node has accepted as many transactions as can land in time; retry in a second";
     let error = json!({ "code": -32005, "message": message, "data": { "numSlotsBehind": null } });
     let answer = json!({ "jsonrpc": "2.0", "id": 1, "error": error });
     // In a batch, other calls may have been done: none is to be sent again unasked.

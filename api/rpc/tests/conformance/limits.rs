@@ -153,7 +153,7 @@ fn a_batch_whose_replies_grow_too_long_is_answered_with_refusals_from_there_on()
 fn an_answer_takes_no_more_memory_than_there_is_for_answers() {
     let (fake, params) = large(40);
     let error = fake.error("getMultipleAccounts", params);
-    assert!(error["message"].as_str().is_some_and(|why| why.contains("ask for less at once")), "{error}");
+    assert!(error["message"].as_str().is_some_and(|why| why.contains("request less data")), "{error}");
     let (fake, params) = large(5);
     let answer = fake.result("getMultipleAccounts", params);
     assert_eq!(answer["value"].as_array().map(Vec::len), Some(5));

@@ -21,7 +21,7 @@ pub enum Cpu {
 pub enum CpuError {
     /// The text names no class.
     #[error(
-        "`{0}` is no class of processors; say `avx512` (no limit), `avx2` (no AVX-512) or `portable` (no special instructions)"
+        "`{0}` is not a CPU class; use `avx512` (no limit), `avx2` (no AVX-512) or `portable` (no special instructions)"
     )]
     Unknown(String),
     /// Another limit holds already.

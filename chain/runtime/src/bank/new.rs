@@ -25,7 +25,7 @@ use sundog_types::{Hash, Pubkey, Slot};
 pub enum BankError {
     /// Another protocol than this one.
     #[error(
-        "the genesis activates Alpenglow, which is not supported; make one without the gate {}",
+        "the genesis activates Alpenglow, which is not supported; create one without the feature gate {}",
         gates::alpenglow::ID
     )]
     Alpenglow,

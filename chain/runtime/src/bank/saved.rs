@@ -74,7 +74,7 @@ fn decode(mut bytes: &[u8]) -> Result<(Saved, Added), RestoreError> {
             Added { rewards, ..Added::default() }
         }
         FORMAT => bincode::deserialize_from(&mut bytes).map_err(malformed)?,
-        _ => return Err(RestoreError::Malformed("its format is of another version")),
+        _ => return Err(RestoreError::Malformed("its format is from a different version")),
     };
     Ok((saved, added))
 }
@@ -105,13 +105,13 @@ pub enum RestoreError {
     Nothing,
     /// A value does not decode, or has another format.
     #[error(
-        "the rooted bank does not decode ({0}); set the ledger aside with `sundog ledger renew`, and start the node again"
+        "cannot decode the rooted bank ({0}); move the ledger aside with `sundog ledger renew`, and restart the node"
     )]
     Malformed(&'static str),
     /// The accounts are not those that the bank had.
     #[error(
-        "the accounts in the ledger do not add up to those of the rooted bank, so that some are lost or changed; set the \
-         ledger aside with `sundog ledger renew`, and start the node again"
+        "the accounts in the ledger do not match the rooted bank, so some are missing or modified; move the ledger \
+         aside with `sundog ledger renew`, and restart the node"
     )]
     Accounts,
     /// The store failed.
@@ -290,6 +290,6 @@ mod tests {
         assert_eq!((added.rewards, added.inflation), (Some(expected), Inflation::default()));
         let unknown = Saved { format: 3, ..saved() };
         let refused = decode(&bincode::serialize(&unknown).expect("it encodes")).err();
-        assert_eq!(refused, Some(RestoreError::Malformed("its format is of another version")));
+        assert_eq!(refused, Some(RestoreError::Malformed("its format is from a different version")));
     }
 }

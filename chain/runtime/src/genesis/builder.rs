@@ -97,16 +97,16 @@ pub struct LocalnetGenesis {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BuildError {
     /// There is no validator, so no node could make a block.
-    #[error("a genesis needs at least one validator; name one")]
+    #[error("a genesis needs at least one validator; add one")]
     NoValidator,
     /// A validator without stake, which could never lead.
     #[error("validator {0} delegates no stake; give it at least one lamport")]
     NoStake(Pubkey),
     /// Two accounts have the same address.
-    #[error("the genesis names {0} twice; give every account a key of its own")]
+    #[error("the genesis lists {0} twice; give every account its own key")]
     SameKey(Pubkey),
     /// The balances add up to more than 2^64 lamports.
-    #[error("the balances of the genesis exceed 2^64 lamports together; lower the faucet's or the stakes")]
+    #[error("the genesis balances add up to more than 2^64 lamports; lower the faucet balance or the stakes")]
     TooMuch,
     /// A setting with which no chain can run.
     #[error(transparent)]

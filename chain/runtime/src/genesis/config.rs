@@ -120,13 +120,13 @@ pub enum GenesisError {
     #[error("the genesis has {0} bytes, the limit is {MAX_GENESIS_BYTES}; check that the file is genesis.bin")]
     TooLong(usize),
     /// The bytes end early, or a value in them is invalid for its type.
-    #[error("the genesis does not decode ({0}); fetch genesis.bin again or check that the file is one")]
+    #[error("cannot decode the genesis ({0}); fetch genesis.bin again or check that this is the right file")]
     Malformed(String),
     /// There are bytes after the end, keys out of order, or a value in an unusual form. The hash would be ambiguous.
     #[error("the genesis decodes, but is not in its canonical form; fetch genesis.bin again")]
     NotCanonical,
     /// A value with which no chain can run.
-    #[error("the genesis sets {field} to {value}, which no chain can run with; make a new genesis")]
+    #[error("the genesis sets {field} to the unusable value {value}; create a new genesis")]
     Unusable {
         /// The name of the setting.
         field: &'static str,

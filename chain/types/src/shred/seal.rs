@@ -29,13 +29,13 @@ pub enum Part<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
     /// There are fewer or more than the 64 shreds of a set.
-    #[error("{0} shreds are not a whole set of 64; gather more")]
+    #[error("{0} shreds are not a complete FEC set of 64; wait for more")]
     Incomplete(usize),
     /// A new shred has fields that are impossible at its position in the set.
-    #[error("shred {0} of the set does not fit its place; give the set up, its leader is at fault")]
+    #[error("shred {0} does not match its position in the FEC set; discard the set, its leader is at fault")]
     Misplaced(usize),
     /// The tree over all shreds has a different root from the signed one.
-    #[error("the set hashes to {found}, but {signed} was signed; give the set up, its leader is at fault")]
+    #[error("the FEC set hashes to {found}, but {signed} was signed; discard the set, its leader is at fault")]
     Root { signed: Hash, found: Hash },
 }
 

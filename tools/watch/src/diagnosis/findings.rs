@@ -87,7 +87,7 @@ impl Glance {
             match row.state {
                 _ if self.network.down.contains(&node) => Some((node, "is down")),
                 _ if self.network.paused.contains(&node) => Some((node, "is paused")),
-                Some(_) if !self.responds(node) => Some((node, "does not respond")),
+                Some(_) if !self.responds(node) => Some((node, "is not responding")),
                 None if is_delinquent => Some((node, "is delinquent")),
                 _ => None,
             }
@@ -105,11 +105,11 @@ impl Glance {
     fn problems(&self, node: usize, is_halted: bool) -> Vec<Hold> {
         let mut holds: Vec<Hold> = self.row(node).state.iter().flat_map(|state| state.holds()).collect();
         let (cause, text) = match self.trouble(node) {
-            Some("stranded") => (Cause::Stranded, "needs blocks that no peer has any more"),
+            Some("stranded") => (Cause::Stranded, "needs blocks that no peer still has"),
             Some("catching up") => (Cause::Behind, "is catching up"),
             // In a halt, votes run ahead of confirmations, so every node looks behind.
-            Some("behind" | "unhealthy") if !is_halted => (Cause::Behind, "trails the cluster's votes"),
-            Some("starting") if !is_halted => (Cause::Starting, "has seen no confirmed block yet"),
+            Some("behind" | "unhealthy") if !is_halted => (Cause::Behind, "is behind the cluster's votes"),
+            Some("starting") if !is_halted => (Cause::Starting, "has not seen a confirmed block yet"),
             _ => return holds,
         };
         if holds.iter().all(|hold| hold.cause != cause) {

@@ -26,7 +26,7 @@ pub fn follow(faults: &Faults, mut orders: impl BufRead) -> io::Result<()> {
         }
         match Rules::read(line.trim_end()).and_then(|rules| faults.set(&rules)) {
             Ok(()) => tracing::info!(order = faults.order(), "fault rules replaced"),
-            Err(error) => tracing::error!("fault rules are not applied: {error}"),
+            Err(error) => tracing::error!("fault rules were not applied: {error}"),
         }
     }
 }

@@ -12,31 +12,32 @@ use std::{
 pub enum EchoError {
     /// Nothing accepts the connection.
     #[error(
-        "nobody answers at {address} over TCP ({source}); check that a node's gossip listens there and that TCP to this port is let through"
+        "cannot connect to {address} over TCP ({source}); check that it is a node's gossip address and that the \
+         firewall allows TCP to this port"
     )]
     Silent { address: SocketAddr, source: io::Error },
     /// The node accepted the connection and ended it without an answer. It could not connect to a TCP port that it was
     /// to try, or is busy with another question from here.
-    #[error("{address} gave no answer{}", tried(tcp))]
+    #[error("{address} did not respond{}", tried(tcp))]
     NoAnswer {
         address: SocketAddr,
         /// The TCP ports that it was to try.
         tcp: Vec<u16>,
     },
     /// A web server listens there.
-    #[error("{address} speaks HTTP; give a node's gossip address, not that of its JSON-RPC")]
+    #[error("{address} speaks HTTP; use the node's gossip address, not its JSON-RPC address")]
     Http { address: SocketAddr },
     /// It answered something else.
-    #[error("{address} answers something that is no IP echo; give a node's gossip address")]
+    #[error("{address} did not send a valid IP echo response; use a node's gossip address")]
     Foreign { address: SocketAddr },
     /// There are too many ports: a request has places for four of each kind.
-    #[error("{0} ports of a kind do not fit a request; ask for at most {PORTS_MAX} at a time")]
+    #[error("{0} ports of one protocol do not fit in a request; check at most {PORTS_MAX} at a time")]
     TooManyPorts(usize),
 }
 
 fn tried(tcp: &[u16]) -> String {
     match tcp {
-        [] => "; it may be busy with another question from this address, so ask again later".into(),
+        [] => "; it may be busy with another request from this address, so try again later".into(),
         ports => format!("; it could not connect to one of this node's TCP ports {ports:?}, or is busy"),
     }
 }

@@ -135,11 +135,13 @@ async fn answer(
     if !is_own(&head.headers, address) {
         return Err((
             StatusCode::FORBIDDEN,
-            "Open this page as 127.0.0.1 or localhost, with the port that it listens on.",
+            "Open the dashboard at 127.0.0.1 or localhost, on the port it listens on.",
         ));
     }
     let body = tokio::time::timeout(SILENCE, axum::body::to_bytes(body, ORDER_BYTES_MAX)).await;
-    let Ok(Ok(body)) = body else { return Err((StatusCode::PAYLOAD_TOO_LARGE, "An order has at most 2,048 bytes.")) };
+    let Ok(Ok(body)) = body else {
+        return Err((StatusCode::PAYLOAD_TOO_LARGE, "A command can be at most 2,048 bytes."));
+    };
     let work = move || match (&head.method, head.uri.path().strip_prefix("/watch/")) {
         (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
@@ -148,18 +150,19 @@ async fn answer(
             Some(next) => Ok(json(&site.notes(next))),
             None => Ok(json(&site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
         },
-        _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Read with GET, and give orders with POST to /watch/act.")),
+        _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
     };
     tokio::task::spawn_blocking(work).await.or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
 }
 
 fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, Refusal> {
-    let control = site.control().ok_or((StatusCode::FORBIDDEN, "A node takes no orders; its localnet does."))?;
+    let control =
+        site.control().ok_or((StatusCode::FORBIDDEN, "A node does not accept commands; send them to its localnet."))?;
     // Hashes are compared, so that the time that it takes tells nothing of the token.
     if headers.get(TOKEN_HEADER).map(Sha256::digest) != Some(Sha256::digest(control.token())) {
         return Err((
             StatusCode::FORBIDDEN,
-            "The token is missing or of another run; `sundog localnet page` prints the link.",
+            "The token is missing or from a different run; `sundog localnet page` prints the link.",
         ));
     }
     Ok(json(&control.act(order)))

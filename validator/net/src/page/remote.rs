@@ -39,7 +39,7 @@ impl Remote {
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
         let text = self.client.get(&format!("{}/watch/{path}", self.url))?;
         serde_json::from_str(&text)
-            .or(Err(CallError::Refused { method: self.url.clone(), message: "it has no page".into() }))
+            .or(Err(CallError::Refused { method: self.url.clone(), message: "it does not serve a dashboard".into() }))
     }
 
     /// The notes since the last call.
@@ -72,7 +72,7 @@ impl Remote {
         let request =
             request.config().timeout_global(Some(ORDER_PATIENCE)).http_status_as_error(false).proxy(None).build();
         let text = request.send_json(order).and_then(|mut answer| answer.body_mut().read_to_string());
-        let message = text.unwrap_or_else(|error| format!("the localnet does not answer: {error}"));
+        let message = text.unwrap_or_else(|error| format!("the localnet is not responding: {error}"));
         serde_json::from_str(&message).unwrap_or(Outcome { ok: false, message })
     }
 }

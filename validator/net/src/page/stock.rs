@@ -103,7 +103,7 @@ impl Stock {
             return notes;
         }
         let before = std::mem::take(&mut self.delinquent);
-        for (kind, words) in [("current", "votes again"), ("delinquent", "is delinquent: its votes do not land")] {
+        for (kind, words) in [("current", "votes again"), ("delinquent", "is delinquent: its votes are not landing")] {
             for account in list(&accounts[kind]) {
                 let node = identity(&account["nodePubkey"]);
                 let (voter, stake, is_delinquent) =

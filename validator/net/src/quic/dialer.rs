@@ -272,7 +272,7 @@ async fn connect(port: &Port, key: &Key) -> Option<Connection> {
     let connection = tokio::time::timeout(HANDSHAKE, connecting).await.ok()?.ok()?;
     let peer = tls::peer_identity(&connection);
     if peer.is_none() || key.expect.is_some_and(|expected| Some(expected) != peer) {
-        tracing::warn!(to = %key.to, ?peer, "another identity answers at a peer's address");
+        tracing::warn!(to = %key.to, ?peer, "unexpected identity at a peer's address");
         port.traffic.end(Ended::Identity);
         Closing::Identity.close(port.protocol, &connection);
         return None;

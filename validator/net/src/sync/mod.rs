@@ -162,7 +162,7 @@ impl SyncNet {
         let mut links = lock(&self.links);
         let Some(handle) = links.get(&link) else { return };
         let fault = if frame.len() > self.limits.frame_bytes_max {
-            tracing::error!(bytes = frame.len(), "a frame of bulk sync is larger than the limit");
+            tracing::error!(bytes = frame.len(), "a bulk sync frame exceeds the size limit");
             Some(Fault::Oversized)
         } else {
             (!handle.queue(frame, &self.owner.traffic.sync.queued)).then_some(Fault::Slow)
@@ -234,7 +234,7 @@ impl SyncNet {
         match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {
             Some(peer) if peer == expect => Ok((stream.into(), place)),
             Some(peer) => {
-                tracing::warn!(%address, %peer, %expect, "another identity answers at a peer's address");
+                tracing::warn!(%address, %peer, %expect, "unexpected identity at a peer's address");
                 Err(Fault::OtherIdentity)
             }
             None => Err(Fault::NotIdentified),

@@ -11,22 +11,21 @@ pub enum FetchError {
     Gossip(#[from] SpyError),
     /// No node serves JSON-RPC.
     #[error(
-        "none of the nodes at {entrypoints} and their peers serves JSON-RPC, from which a genesis could be fetched \
-         ({silence}); name another --entrypoint, or give the --genesis"
+        "cannot fetch the genesis: neither the nodes at {entrypoints} nor their peers serve JSON-RPC ({silence}); use \
+         a different --entrypoint, or pass --genesis"
     )]
     Nobody { entrypoints: String, silence: String },
     /// Nobody has a usable one.
-    #[error("no node has a genesis to start from: {0}; give the --genesis")]
+    #[error("no node has a usable genesis: {0}; pass --genesis")]
     NoGenesis(String),
     /// The state cannot be checked.
     #[error(
-        "the peers offer a state of epoch {0}, which this node cannot verify; give the --checkpoint that `sundog light checkpoint --url URL` prints now for a node that you trust"
+        "the peers offer a state from epoch {0}, which this node cannot verify; run `sundog light checkpoint --url \
+         URL` against a node you trust, and pass the result as --checkpoint"
     )]
     Checkpoint(u64),
     /// Neither the state nor the blocks can be had.
-    #[error(
-        "no peer has delivered a state; the lines above say why; start again to go on, or name another --entrypoint"
-    )]
+    #[error("no peer delivered a state; the lines above say why; restart to resume, or use a different --entrypoint")]
     NoState,
     /// The cluster is on another chain.
     #[error(transparent)]

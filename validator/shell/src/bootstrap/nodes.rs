@@ -28,13 +28,13 @@ const PATIENCE: Duration = Duration::from_secs(10);
 enum Useless {
     #[error("{0}")]
     Unreachable(#[from] ureq::Error),
-    #[error("it answers with status {0}")]
+    #[error("it responded with status {0}")]
     Status(u16),
     #[error("{0}")]
     Io(#[from] std::io::Error),
     #[error(transparent)]
     Genesis(#[from] GenesisError),
-    #[error("its genesis has the hash {0}, which is not the expected one")]
+    #[error("its genesis hash is {0}, which is not the expected one")]
     Foreign(sundog_types::Hash),
 }
 
@@ -148,12 +148,12 @@ impl Nodes {
             });
             match made {
                 Ok(()) => {
-                    return tracing::warn!(%node, slot, "starting from a snapshot; no peer runs Sundog, so no votes prove it");
+                    return tracing::warn!(%node, slot, "starting from a snapshot; no peer runs Sundog, so it cannot be verified against votes");
                 }
                 Err(error) => tracing::warn!(%node, %error, "this node's snapshot cannot be used"),
             }
         }
-        tracing::info!("no node has a snapshot that can be used; starting from genesis");
+        tracing::info!("no node has a usable snapshot; starting from genesis");
     }
 }
 

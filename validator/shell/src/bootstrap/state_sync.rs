@@ -108,8 +108,8 @@ impl<'a> StateSync<'a> {
         }
         if is_history_gone() {
             tracing::warn!(
-                "no peer keeps the first blocks, so a state from another chain with the same validator keys could be \
-                 accepted; to rule that out, give the --checkpoint that `sundog light checkpoint` prints"
+                "no peer still has the first blocks, so a state from another chain with the same validator keys could \
+                 be accepted; to rule that out, pass the --checkpoint that `sundog light checkpoint` prints"
             );
         } else {
             self.anchors.push(Anchor::new(self.genesis.slot(), self.genesis.hash()));
@@ -156,7 +156,7 @@ impl<'a> StateSync<'a> {
                     Effect::AskOffer { peer, slot } => self.ask_offer(&peers, peer, slot),
                     Effect::AskPart { peer, offer, index } => self.ask_part(&peers, peer, offer, index),
                     Effect::Lied { peer, index } => {
-                        tracing::warn!(peer = %peers.addresses[peer], part = index, "a peer lied: its subtotal is false")
+                        tracing::warn!(peer = %peers.addresses[peer], part = index, "a peer sent invalid data: a false subtotal")
                     }
                 }
             }
@@ -177,12 +177,12 @@ impl<'a> StateSync<'a> {
             let offer = match offer.check(&genesis, &checkpoints) {
                 Ok(checked) => checked,
                 Err(Refusal::Epoch(epoch)) => return Ok(Answer::Unprovable(epoch)),
-                Err(refusal) => bail!("it lied: {refusal}"),
+                Err(refusal) => bail!("it sent invalid data: {refusal}"),
             };
             if !anchors.is_empty()
                 && let Err(why) = ancestry::verify(&offer, &anchors, &addresses, peer)
             {
-                tracing::warn!(peer = %addresses[peer], %slot, %why, "an offered state is refused");
+                tracing::warn!(peer = %addresses[peer], %slot, %why, "rejected an offered state");
                 return Ok(Answer::Unprovable(genesis.epoch_schedule().get_epoch(offer.slot().get())));
             }
             Ok(Answer::Offer(Arc::new(offer)))
@@ -201,7 +201,7 @@ impl<'a> StateSync<'a> {
                 return Ok(Answer::Part(id, None));
             }
             let packed = client.part(offer.slot(), index)?;
-            ensure!(fits(&packed), "it lied: part {index} does not add up to its own subtotal");
+            ensure!(fits(&packed), "it sent invalid data: part {index} does not match its subtotal");
             Ok(Answer::Part(id, Some(packed)))
         });
     }
@@ -224,7 +224,7 @@ impl<'a> StateSync<'a> {
             }
             Err(error) => error.to_string(),
         };
-        tracing::warn!(%peer, why, "a peer is left out");
+        tracing::warn!(%peer, why, "dropped a peer");
         Ok(Input::Failed)
     }
 
@@ -245,10 +245,10 @@ impl<'a> StateSync<'a> {
                 (_, Some(SnapshotError::Claim(_) | SnapshotError::Paying | SnapshotError::Malformed(_))) => {}
                 _ => return Err(error),
             }
-            tracing::warn!(%peer, why = %error, "a peer is left out");
+            tracing::warn!(%peer, why = %error, "dropped a peer");
             return Ok(false);
         }
-        self.serve(offer).context("the state cannot be kept for other nodes")?;
+        self.serve(offer).context("cannot save the state to serve to other nodes")?;
         let (parts, fetched) = (offer.ids.len(), self.fetched.len());
         tracing::info!(slot = %offer.slot(), parts, fetched, bytes = self.bytes, "starting from a proven state");
         Ok(true)

@@ -71,7 +71,7 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
         let found = keys.named(&key, &value).map_err(|message| Mistake { at, message })?;
         if let Some(first) = given.insert(found.get_id().clone(), at) {
             let message =
-                format!("`{}` is given a second time; the first is in line {}", name(found), text.place(first).line);
+                format!("`{}` is set twice; it first appears on line {}", name(found), text.place(first).line);
             return Err(Mistake { at, message });
         }
         settings = setting(found, value, &text.text)?.over(settings);
@@ -80,7 +80,7 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
 }
 
 fn unreadable(unread: &Unread) -> Mistake {
-    let message = format!("{unread} could be any letter, as the file is not in UTF-8; save it as UTF-8 in your editor");
+    let message = format!("{unread} cannot be decoded because the file is not UTF-8; save it as UTF-8 in your editor");
     Mistake { at: unread.at, message }
 }
 
@@ -89,7 +89,7 @@ fn stray_character(text: &str, at: usize) -> String {
     let begin = text[..at].rfind('\n').map_or(0, |end| end + 1);
     let line = text[begin..].lines().next().unwrap_or_default();
     if line.starts_with("```") {
-        return "; the ``` only frame the text in the page that it was copied from: leave these lines out".to_owned();
+        return "; the ``` lines are Markdown code fences, not part of the file: remove them".to_owned();
     }
     let looks_plain = |letter: &char| !letter.is_ascii() && !letter.is_alphanumeric();
     let is_blank =
@@ -97,7 +97,7 @@ fn stray_character(text: &str, at: usize) -> String {
     let found = text[at..].chars().next().filter(looks_plain);
     match found.or_else(|| line.chars().find(|letter| looks_plain(letter) && is_blank(letter))) {
         Some(letter) => format!(
-            "; in this line is the character U+{:04X}, which a word processor or a web page leaves",
+            "; this line contains the character U+{:04X}, probably pasted from a word processor or a web page",
             u32::from(letter)
         ),
         None => String::new(),
@@ -121,7 +121,9 @@ impl Keys {
             return Ok(found);
         }
         if value.get_ref().is_table() {
-            return Err(format!("`{written}` begins a section, and this file has none; write its keys without it"));
+            return Err(format!(
+                "`{written}` starts a section, but this file has no sections; put its keys at the top level"
+            ));
         }
         let similarity = |arg: &&Arg| strsim::jaro_winkler(&name(arg), &plain);
         let nearest = self
@@ -130,7 +132,7 @@ impl Keys {
             .max_by(|a, b| similarity(a).total_cmp(&similarity(b)))
             .filter(|arg| similarity(arg) >= SIMILARITY_MIN);
         let suggestion = nearest.map_or_else(String::new, |arg| format!("did you mean `{}`? ", name(arg)));
-        Err(format!("there is no key `{written}`; {suggestion}`sundog validator --print-config` explains every key"))
+        Err(format!("unknown key `{written}`; {suggestion}`sundog validator --print-config` explains every key"))
     }
 }
 
@@ -148,7 +150,7 @@ fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<Setting
     };
     let value = Value::deserialize(ValueDeserializer::from(value)).map_err(|_| wrong(""))?;
     if value.as_str().is_some_and(|text| text.trim().is_empty()) {
-        return Err(wrong("; leave the line out for the default"));
+        return Err(wrong("; remove the line to use the default"));
     }
     lenient(key, &value).ok_or_else(|| wrong(""))
 }
@@ -225,8 +227,8 @@ pub fn documented(settings: &Settings) -> Result<String, toml::ser::Error> {
     }
     let values = Table::try_from(settings)?;
     let mut text = String::from(
-        "# Configuration of `sundog validator`. Each key is also a flag and an environment variable, which stand above it.\n\
-         # A flag beats the environment, and the environment this file. Relative paths are relative to this file.\n",
+        "# Configuration for `sundog validator`. Each key is also a flag and an environment variable, shown above it.\n\
+         # Flags override the environment, which overrides this file. Relative paths are relative to this file.\n",
     );
     for key in Keys::all().0 {
         let (help, flag) = (key.get_help().cloned().unwrap_or_default(), key.get_long().unwrap_or_default());
@@ -335,8 +337,8 @@ mod tests {
     #[test]
     fn what_is_wrong_is_named_with_its_place_and_a_remedy() {
         let cases: [(&[u8], &str); 14] = [
-            (b"\nrpc_prot = 1", "v.toml, line 2, column 1: there is no key `rpc_prot`; did you mean `rpc-port`? "),
-            (b"zebra = 1", "there is no key `zebra`; `sundog validator --print-config` explains every key"),
+            (b"\nrpc_prot = 1", "v.toml, line 2, column 1: unknown key `rpc_prot`; did you mean `rpc-port`? "),
+            (b"zebra = 1", "unknown key `zebra`; `sundog validator --print-config` explains every key"),
             (
                 b"workers = 1\n  rpc-port = 99999\n",
                 "line 2, column 14: `rpc-port` is 99999, but takes a whole number up to 65535",
@@ -347,22 +349,22 @@ mod tests {
             (b"bind-address = 'localhost'", "takes an IP address in quotes, such as \"127.0.0.1\""),
             (b"entrypoints = ['127.0.0.1']", "takes addresses with ports, such as [\"127.0.0.1:8000\"]"),
             (b"faults = 'maybe'", "`faults` is 'maybe', but takes true or false"),
-            (b"identity = ''", "leave the line out for the default"),
+            (b"identity = ''", "remove the line to use the default"),
             (
                 b"rpc-port = 1\nworkers = 1\nrpc_port = 2",
-                "line 3, column 1: `rpc-port` is given a second time; the first is in line 1",
+                "line 3, column 1: `rpc-port` is set twice; it first appears on line 1",
             ),
-            (b"[validator]\nrpc-port = 1", "line 1, column 2: `validator` begins a section"),
-            (b"ledger = 'caf\xE9'", "line 1, column 14: the byte E9 could be any letter"),
+            (b"[validator]\nrpc-port = 1", "line 1, column 2: `validator` starts a section"),
+            (b"ledger = 'caf\xE9'", "line 1, column 14: the byte E9 cannot be decoded"),
             ("workers = 1\nledger = “here”".as_bytes(), "line 2, column 10: "),
         ];
         for (text, expected) in cases {
             let error = read(text).expect_err(expected);
             assert!(error.contains(expected), "{error}");
         }
-        assert!(read("ledger = “here”").expect_err("curly").contains("U+201C, which a word processor"));
-        assert!(read("ledger\u{A0}= 'here'").expect_err("a blank").contains("U+00A0, which a word processor"));
-        assert!(read("```toml\nrpc-port = 1\n```").expect_err("a frame").contains("leave these lines out"));
+        assert!(read("ledger = “here”").expect_err("curly").contains("U+201C, probably pasted"));
+        assert!(read("ledger\u{A0}= 'here'").expect_err("a blank").contains("U+00A0, probably pasted"));
+        assert!(read("```toml\nrpc-port = 1\n```").expect_err("a frame").contains("Markdown code fences"));
     }
 
     #[test]

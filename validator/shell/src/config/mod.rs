@@ -29,7 +29,7 @@ pub enum ConfigError {
         message: String,
     },
     /// A setting that has no default is missing.
-    #[error("no {0} is given; set it in the file, as --{0}, or as {env}", env = env_name(.0))]
+    #[error("{0} is required; set it in the file, as --{0}, or as {env}", env = env_name(.0))]
     Missing(&'static str),
     /// Two settings contradict each other.
     #[error("{0}")]
@@ -84,25 +84,27 @@ impl Settings {
         let problems = [
             when(
                 self.vote_account.is_some() && self.vote_account == self.identity,
-                "identity and vote-account are the same file; make a second key with `sundog keygen`",
+                "identity and vote-account are the same file; create a second keypair with `sundog keygen`",
             ),
-            self.shared_port().map(|port| format!("port {port} is given twice; every service needs its own")),
+            self.shared_port().map(|port| format!("port {port} is used twice; every service needs its own")),
             when(
                 self.turbine_fanout == Some(0),
-                "turbine-fanout is 0, so that no shred would be passed on; give at least 1, or leave it out",
+                "turbine-fanout is 0, so no shreds would be retransmitted; set it to at least 1, or omit it",
             ),
             when(
                 self.sync_frame_bytes_max.is_some_and(|bytes| !SYNC_FRAME_BYTES.contains(&bytes)),
-                &format!("sync-frame-bytes-max is not between {least} and {most}; leave it out, or choose one"),
+                &format!(
+                    "sync-frame-bytes-max is not between {least} and {most}; choose a value in that range, or omit it"
+                ),
             ),
             when(
                 self.sync_connections_per_address == Some(0) || self.sync_messages_per_second == Some(0),
-                "sync-connections-per-address or sync-messages-per-second is 0, so that nobody could catch up from \
-                 this node; give at least 1, or leave it out",
+                "sync-connections-per-address or sync-messages-per-second is 0, so no peer could catch up from this \
+                 node; set it to at least 1, or omit it",
             ),
             when(
                 self.workers.is_some_and(|workers| workers > WORKERS_MAX),
-                &format!("workers is more than {WORKERS_MAX}; leave it out for one per core"),
+                &format!("workers is more than {WORKERS_MAX}; omit it to use one per core"),
             ),
             when(
                 self.ledger_slots.is_some_and(|slots| slots < LEDGER_SLOTS_MIN),
@@ -110,19 +112,20 @@ impl Settings {
             ),
             when(
                 self.expected_genesis_hash.as_ref().is_some_and(|hash| hash.parse::<sundog_types::Hash>().is_err()),
-                "expected-genesis-hash is no hash in base58; `getGenesisHash` of a node of the cluster tells it",
+                "expected-genesis-hash is not a base58 hash; get it by calling `getGenesisHash` on a node in the \
+                 cluster",
             ),
             when(
                 self.public_address.is_some_and(|ip| ip.is_unspecified() || ip.is_multicast()),
-                "public-address is no address that others can reach; give one, or leave it out",
+                "public-address is not reachable by other nodes; set a reachable address, or omit it",
             ),
             self.unreachable_entrypoint(),
             when(
                 self.gossip_pull_items_min == Some(0),
-                "gossip-pull-items-min is 0, so that filters would be of no use; give at least 1, or leave it out",
+                "gossip-pull-items-min is 0, so pull filters would be useless; set it to at least 1, or omit it",
             ),
             limits::zero(self)
-                .map(|key| format!("{key} is 0, so that nothing would get through; give at least 1, or leave it out")),
+                .map(|key| format!("{key} is 0, so nothing would get through; set it to at least 1, or omit it")),
         ];
         problems.into_iter().flatten().next()
     }
@@ -151,8 +154,8 @@ impl Settings {
         let private = self.entrypoints.iter().flatten().find(|entrypoint| is_local(entrypoint.ip()))?;
         (self.allow_private_addresses == Some(false)).then(|| {
             format!(
-                "the entrypoint {private} is a private address, and allow-private-addresses is false, so that it would \
-                 never be asked; allow them, or name a public entrypoint"
+                "the entrypoint {private} is a private address and allow-private-addresses is false, so it would never \
+                 be contacted; allow private addresses, or use a public entrypoint"
             )
         })
     }

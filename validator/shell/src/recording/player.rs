@@ -83,7 +83,7 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
                 player.store.commit(&Batch { writes: vec![Write::Put(space, key, value)] }, true)?
             }
             Some(Record::Start(start)) => break start,
-            Some(Record::Full) => bail!("the ledger alone has filled it; record with a higher limit"),
+            Some(Record::Full) => bail!("the ledger alone filled it; record with a higher limit"),
             _ => return Ok(player.played),
         }
     };

@@ -49,7 +49,7 @@ impl Writer {
         if mib == 0 {
             return Ok(Self::default());
         }
-        let file = create(ledger).with_context(|| format!("no recording can be made in {}", ledger.display()))?;
+        let file = create(ledger).with_context(|| format!("cannot create a recording in {}", ledger.display()))?;
         let mut writer = Self { file: Some(file), bytes_max: u64::from(mib) << 20, jobs: 0 };
         for space in Space::ALL {
             boot.store.scan(space, &mut |key, value| {
@@ -71,11 +71,11 @@ impl Writer {
             if is_full || matches!(record, Record::Round { .. }) {
                 file.flush()?;
             }
-            anyhow::ensure!(!is_full, "it is full; a restart of the node begins a new one");
+            anyhow::ensure!(!is_full, "it is full; restart the node to begin a new one");
             Ok(())
         };
         if let Err(why) = write() {
-            tracing::warn!(%why, "the recording ends here");
+            tracing::warn!(%why, "recording stopped");
             self.file = None;
         }
     }

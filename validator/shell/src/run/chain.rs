@@ -351,7 +351,7 @@ pub fn events(event: Event) -> Vec<ChainEvent> {
         Event::BlockComplete { slot, block, .. } => vec![ChainEvent::Completed(slot), ChainEvent::Frozen(block)],
         Event::Dead { slot, why } => vec![ChainEvent::Dead { slot, why }],
         Event::Lost { slot, hash } => {
-            let why = format!("the block with bank hash {hash} lost to another version");
+            let why = format!("the duplicate block with bank hash {hash} was dumped");
             vec![ChainEvent::Dead { slot, why }]
         }
         Event::VoteSeen { vote, signature } => vec![ChainEvent::Vote { vote, signature }],

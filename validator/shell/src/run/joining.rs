@@ -32,22 +32,31 @@ const PUBLIC_TRIES: usize = 5;
 pub enum JoinError {
     /// The genesis differs from the one that the operator expects.
     #[error(
-        "genesis mismatch: the genesis given has the hash {ours}, and expected-genesis-hash is {expected}; give --genesis the file of the cluster that this node is to join, or correct expected-genesis-hash"
+        "genesis mismatch: the genesis has hash {ours}, but expected-genesis-hash is {expected}; point --genesis at \
+         the file for the cluster you want to join, or correct expected-genesis-hash"
     )]
     Genesis { ours: Hash, expected: String },
     /// The shred version differs from the one that the operator expects.
     #[error(
-        "shred version mismatch: the genesis given, {genesis}, makes shred version {ours} with the hard forks known, and expected-shred-version is {expected}; either the cluster was restarted with a hard fork, which changes the version: give its slot as --hard-fork; or it is the genesis of another cluster: give the right --genesis; or correct expected-shred-version"
+        "shred version mismatch: genesis {genesis} and the known hard forks give shred version {ours}, but \
+         expected-shred-version is {expected}; if the cluster was restarted with a hard fork, which changes the \
+         version, pass its slot as --hard-fork; if this genesis belongs to another cluster, pass the right --genesis; \
+         otherwise correct expected-shred-version"
     )]
     Expected { genesis: Hash, ours: u16, expected: u16 },
     /// An entrypoint is on another chain.
     #[error(
-        "shred version mismatch: the entrypoint {entrypoint} has shred version {theirs}, this node {ours} from the genesis {genesis}; most likely one of the two missed a restart of the cluster with a hard fork, which changes the version: ask the cluster's operators for its slot, and start this node with --hard-fork SLOT; or the entrypoint's cluster has another genesis: give this node the --genesis of that cluster and an empty --ledger, or an --entrypoint of its own cluster"
+        "shred version mismatch: the entrypoint {entrypoint} has shred version {theirs}, but this node has {ours} from \
+         genesis {genesis}; most likely one of them missed a cluster restart with a hard fork, which changes the \
+         version: ask the cluster's operators for the slot, and start this node with --hard-fork SLOT; if the \
+         entrypoint's cluster has a different genesis, use that cluster's --genesis and an empty --ledger, or an \
+         --entrypoint in this node's cluster"
     )]
     Entrypoint { entrypoint: SocketAddr, theirs: u16, ours: u16, genesis: Hash },
     /// Ports cannot be reached from outside.
     #[error(
-        "{ports} cannot be reached from outside: {entrypoint} tried, and nothing arrived; let them through the firewall or forward them to this machine, or start with --port-check false if nobody needs to reach them"
+        "{ports} cannot be reached from outside: nothing arrived from {entrypoint}; open them in the firewall or \
+         forward them to this machine, or start with --port-check false if they do not need to be reachable"
     )]
     Unreachable {
         entrypoint: SocketAddr,
@@ -56,7 +65,8 @@ pub enum JoinError {
     },
     /// No entrypoint says which address this machine has.
     #[error(
-        "bind-address is {bind}, which nobody can be told to reach, and no entrypoint says how it sees this machine ({why}); give the address that others reach it by as --public-address"
+        "bind-address is {bind}, which cannot be advertised, and no entrypoint reported this machine's public address \
+         ({why}); set it with --public-address"
     )]
     NoPublicAddress {
         bind: IpAddr,
@@ -107,7 +117,7 @@ pub fn public_address(settings: &Settings, bind: IpAddr) -> Result<IpAddr, JoinE
     if !bind.is_unspecified() {
         return Ok(bind);
     }
-    let mut why = "none is given".to_owned();
+    let mut why = "none is configured".to_owned();
     for _ in 0..PUBLIC_TRIES {
         for entrypoint in settings.entrypoints.iter().flatten() {
             match ip_echo::ask(*entrypoint, &[], &[]) {
@@ -146,13 +156,13 @@ pub fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Resu
     for entrypoint in settings.entrypoints.iter().flatten().filter(|address| Some(**address) != own) {
         match ip_echo::unreachable(*entrypoint, &Ports { tcp: &tcp, udp: &udp }) {
             Ok(unreached) if unreached.is_empty() => {
-                tracing::info!(%entrypoint, "every port can be reached");
+                tracing::info!(%entrypoint, "all ports are reachable");
                 return Ok(());
             }
             Ok(unreached) => {
                 return Err(JoinError::Unreachable { entrypoint: *entrypoint, ports: named(&unreached) });
             }
-            Err(error) => tracing::warn!(%entrypoint, "ports are not checked: {error}"),
+            Err(error) => tracing::warn!(%entrypoint, "skipped the port check: {error}"),
         }
     }
     Ok(())
@@ -183,7 +193,7 @@ pub fn compare_chains(entrypoints: &[SocketAddr], chain: Chain, fail: &Sender<an
                 let answer = ask_until_answered(entrypoint, &faults).await;
                 match judge(entrypoint, answer, chain) {
                     Err(error) if chain.restarting => {
-                        tracing::warn!("{error}; it may not have been restarted yet, and is asked again");
+                        tracing::warn!("{error}; it may not have been restarted yet, retrying");
                         tokio::time::sleep(ASK_RESTARTING).await;
                     }
                     judged => break judged,
@@ -266,7 +276,9 @@ mod tests {
         assert!(matches!(told(Some(7)), Ok(true)));
         assert!(matches!(told(None), Ok(false)) && matches!(told(Some(0)), Ok(false)));
         let error = told(Some(8)).unwrap_err().to_string();
-        for part in ["10.0.0.1:8000", "8, this node 7", "another genesis", "hard fork", "--genesis", "--entrypoint"] {
+        for part in
+            ["10.0.0.1:8000", "8, but this node has 7", "a different genesis", "hard fork", "--genesis", "--entrypoint"]
+        {
             assert!(error.contains(part), "{part} is missing in {error}");
         }
     }

@@ -148,7 +148,7 @@ impl Page<'_, '_> {
             metric.encode_histogram::<NoLabelSet>(times.sum.as_secs_f64(), times.counts.iter().sum(), &buckets, None)
         };
         let (kind, blocks) = (MetricType::Histogram, &view.block_times);
-        let help = "Time from the first shred of another leader's block until it is executed";
+        let help = "Time from the first shred of another leader's block until it is replayed";
         self.write("block_replay_seconds", help, kind, |metric| encode(metric, &blocks.replay))?;
         let help = "Time from the end of a block until two thirds of the stake have voted for it";
         self.write("block_confirmation_seconds", help, kind, |metric| encode(metric, &blocks.confirmation))?;
@@ -188,8 +188,8 @@ impl Collector for Sources {
         self.encode_faults(&mut page)?;
         self.encode_disk(&mut page)?;
         self.encode_process(&mut page)?;
-        page.gauge("answer_bytes", "Memory that answers to readers take", self.budget.taken() as u64)?;
-        let help = "Answers, parts of them and notifications that there was no memory for";
+        page.gauge("answer_bytes", "Memory held by responses to RPC clients", self.budget.taken() as u64)?;
+        let help = "Responses, response chunks and notifications refused for lack of memory";
         page.counters(one("answers_refused", help, self.budget.refused()))?;
         let Some(view) = self.view.load_full() else { return Ok(()) };
         encode_chain(&view, &mut page)?;
@@ -246,55 +246,54 @@ impl Sources {
         for name in ["transport_bytes", "bytes"] {
             page.counters(Family { name, help, values: counted(|(_, bytes)| bytes) })?;
         }
-        let help = "Inputs dropped because their lane into the node was full";
+        let help = "Inputs dropped because their input queue was full";
         let dropped = Lane::ALL.iter().map(|lane| (lane.name(), self.lanes.dropped(*lane)));
         page.counters(by("lane_dropped", help, "lane", dropped))?;
-        let help = "Connections, streams, datagrams and transactions by RPC refused, by what it was";
+        let help = "Connections, streams, datagrams and RPC transactions refused, by kind";
         page.counters(why("transport_refused", help, "what", |why| traffic.refused(why)))?;
-        let help = "Messages not sent, by reason; nothing waits for slow peers";
+        let help = "Messages dropped before sending, by reason; the node never waits for slow peers";
         page.counters(why("transport_unsent", help, "why", |why| traffic.unsent(why)))?;
-        let help = "Connections opened by this node that ended, by reason";
+        let help = "Outbound connections that ended, by reason";
         page.counters(why("transport_ended", help, "why", |why| traffic.ended(why)))?;
         let sync = &traffic.sync;
         let (help, links) =
-            ("Open links of bulk sync", [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)]);
+            ("Open bulk sync connections", [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)]);
         page.gauges(by("sync_open_links", help, "kind", links))?;
         links.into_iter().try_for_each(|(kind, count)| page.gauge(&format!("sync_links_{kind}"), help, count))?;
-        page.gauge("sync_queued_bytes", "Bytes of bulk sync that wait to be written", sync.queued() as u64)?;
-        let help = "Connections of bulk sync refused, failed or given up, by reason";
+        page.gauge("sync_queued_bytes", "Bulk sync bytes queued for sending", sync.queued() as u64)?;
+        let help = "Bulk sync connections refused, failed or abandoned, by reason";
         page.counters(why("sync_faults", help, "why", |fault| sync.faults(fault)))
     }
 
     /// Writes nothing while fault injection is off.
     fn encode_faults(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let Some(order) = self.faults.order() else { return Ok(()) };
-        page.gauge("fault_order", "Number of the fault rules in force", order)?;
-        let help = "Packets and connections that fault rules acted on, by what was done";
+        page.gauge("fault_order", "Sequence number of the active fault rules", order)?;
+        let help = "Packets and connections affected by fault rules, by action";
         page.counters(why("faults", help, "what", |done| self.faults.done(done)))
     }
 
     /// Writes only what the system tells.
     fn encode_process(&self, page: &mut Page<'_, '_>) -> fmt::Result {
-        page.gauge("ledger_bytes", "Space that the ledger directory takes", usage::disk_bytes(&self.directory))?;
+        page.gauge("ledger_bytes", "Disk space used by the ledger directory", usage::disk_bytes(&self.directory))?;
         let pid = std::process::id();
         let Some((seconds, bytes)) = usage::cpu_seconds(pid).zip(usage::memory_bytes(pid)) else { return Ok(()) };
-        page.gauge("process_resident_memory_bytes", "Memory that the process takes", bytes)?;
-        let help = "Processor time that the process has used";
+        page.gauge("process_resident_memory_bytes", "Resident memory of the process", bytes)?;
+        let help = "CPU time used by the process";
         page.write("process_cpu_seconds", help, MetricType::Counter, |metric| ConstCounter::new(seconds).encode(metric))
     }
 
     fn encode_disk(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         let slowest = u64::try_from(self.disk.slowest().as_millis()).unwrap_or(u64::MAX);
-        let help = "Longest that the disk took within a minute, a wait under way included; 0 if never over a second";
+        let help = "Longest disk wait in the last minute, including one in progress; 0 if none exceeded a second";
         page.gauge("disk_slowest_seconds", help, self.disk.slowest().as_secs_f64())?;
         page.gauge("disk_slowest_ms", help, slowest)?;
-        page.counters(one("disk_slow", "Times that the disk took over a second", self.disk.slow_answers()))
+        page.counters(one("disk_slow", "Disk operations that took over a second", self.disk.slow_answers()))
     }
 }
 
 fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
-    let help =
-        "The newest slot at each level, from that of the clock to that which two thirds of the stake have rooted";
+    let help = "Latest slot at each level: clock, processed, confirmed, rooted and finalized";
     let slots = [
         ("clock", view.clock_slot),
         ("processed", view.processed.slot()),
@@ -306,26 +305,26 @@ fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
     slots.into_iter().try_for_each(|(level, slot)| page.gauge(&format!("slot_{level}"), help, slot.get()))?;
     page.gauge(
         "healthy",
-        "1 if the node keeps up with its cluster, otherwise 0",
+        "1 if the node is keeping up with the cluster, otherwise 0",
         u64::from(view.health() == Health::Ok),
     )?;
-    page.gauge("gossip_table_bytes", "Memory that gossip's table takes", view.gossip_now.table_bytes as u64)?;
-    page.gauge("gulfstream_waiting", "Transactions that RPC took and that wait to land", view.backlog.waiting)?;
-    page.gauge("peers", "Other nodes in the registry", view.peers.len().saturating_sub(1) as u64)
+    page.gauge("gossip_table_bytes", "Memory used by the gossip table (CRDS)", view.gossip_now.table_bytes as u64)?;
+    page.gauge("gulfstream_waiting", "Transactions accepted over RPC that are waiting to land", view.backlog.waiting)?;
+    page.gauge("peers", "Other nodes known through gossip", view.peers.len().saturating_sub(1) as u64)
 }
 
 /// How far the node has got, while it catches up.
 fn catching_up(view: &View) -> Vec<Family> {
     let mut families = Vec::new();
     if let Some(lowest) = view.stranded {
-        let help = "The lowest slot that any peer has, while this node needs an older one";
+        let help = "Lowest slot available from any peer, reported while this node needs an older one";
         families.push(one("sync_stranded_below", help, lowest.get()));
     }
     if let Some(progress) = view.catching_up {
-        families.push(one("sync_slots_to_go", "Slots to go while the node catches up", progress.slots_left()));
-        let (name, help) = ("sync_milli_slots_per_second", "Its rate, thousandths of a slot");
+        families.push(one("sync_slots_to_go", "Slots remaining while the node catches up", progress.slots_left()));
+        let (name, help) = ("sync_milli_slots_per_second", "Catch-up rate, in thousandths of a slot per second");
         families.push(one(name, help, progress.milli_slots_per_second));
-        let help = "Time until the node has caught up at its present rate";
+        let help = "Time until the node catches up at its current rate";
         families.extend(progress.left.map(|left| one("sync_seconds_left", help, left.as_secs())));
     }
     families
@@ -342,7 +341,8 @@ pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
         ("waiting", now.waiting),
         ("peers_pushed_to", pushed_to.len()),
     ];
-    let help = "What gossip holds now: the table, contact infos whose address is pinged, and the active set";
+    let help =
+        "Current size of the gossip table, of the contact infos awaiting a ping check, and of the push active set";
     let mut families = view.gossip.families();
     families.push(by("gossip_held", help, "what", held.map(|(what, count)| (what, count as u64))));
     families
@@ -527,7 +527,7 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn a_starting_node_tells_nobody_whom_it_pushes_to() {
         let (status, text) = get(served().await + "/gossip").await;
-        assert!(status == 503 && text.contains("ask again"), "{status} {text}");
+        assert!(status == 503 && text.contains("try again"), "{status} {text}");
     }
 
     #[tokio::test]
@@ -535,13 +535,13 @@ pub(crate) mod tests {
         let base = served().await;
         let wanted = [
             ("0", 404, "genesis"),
-            ("3", 404, "older than what this node keeps; ask for a slot from 5 to 9"),
-            ("5", 404, "did not write down how it came"),
+            ("3", 404, "purged from this node's ledger; try a slot from 5 to 9"),
+            ("5", 404, "did not record how its shreds arrived"),
             ("7", 404, "skipped"),
             ("11", 404, "this node's root is 9"),
-            ("10", 500, "does not decode"),
-            ("-1", 400, "-1 is no slot"),
-            ("18446744073709551616", 400, "is no slot"),
+            ("10", 500, "cannot decode"),
+            ("-1", 400, "-1 is not a slot"),
+            ("18446744073709551616", 400, "is not a slot"),
         ];
         for (slot, status, why) in wanted {
             let (answered, text) = get(format!("{base}/shreds/{slot}")).await;
@@ -568,6 +568,6 @@ pub(crate) mod tests {
         let moves = View { catching_up, ..(*view).clone() };
         assert_eq!(told(moves), "1200 slots to go, 52.5 slots/s, 22 s left");
         let stranded = View { stranded: Some(Slot::new(900)), ..waits };
-        assert_eq!(told(stranded), "no peer has blocks before slot 900; its log says what to do");
+        assert_eq!(told(stranded), "no peer has blocks before slot 900; see the node's log for how to recover");
     }
 }

@@ -57,7 +57,7 @@ async fn metrics(State(sources): State<Sources>, headers: HeaderMap) -> Response
 /// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.
 async fn shreds(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
     let Ok(slot) = slot.parse().map(Slot::new) else {
-        return (StatusCode::BAD_REQUEST, format!("{slot} is no slot; ask for /shreds/NUMBER\n")).into_response();
+        return (StatusCode::BAD_REQUEST, format!("{slot} is not a slot; request /shreds/NUMBER\n")).into_response();
     };
     // Reading the disk may take a while.
     let read = tokio::task::spawn_blocking(move || SlotShreds::read(&sources.ledger, slot)).await;
@@ -75,10 +75,10 @@ async fn accounts(State(sources): State<Sources>, Path(slot): Path<String>) -> R
         Some(written) => page::json(&written),
         None => {
             let known = sources.written.range().map_or_else(
-                || "no block yet; ask again in a moment".to_owned(),
-                |(first, last)| format!("the blocks from slot {first} to {last} that are on its fork"),
+                || "no block yet; try again in a moment".to_owned(),
+                |(first, last)| format!("the blocks on its fork from slot {first} to {last}"),
             );
-            (StatusCode::NOT_FOUND, format!("slot {slot}: this node remembers the accounts of {known}\n"))
+            (StatusCode::NOT_FOUND, format!("slot {slot}: this node only keeps the accounts of {known}\n"))
                 .into_response()
         }
     }
@@ -88,7 +88,7 @@ async fn accounts(State(sources): State<Sources>, Path(slot): Path<String>) -> R
 async fn gossip(State(sources): State<Sources>) -> Response {
     match sources.view.load_full() {
         Some(view) => page::json(&PushPage::new(&view)),
-        None => (StatusCode::SERVICE_UNAVAILABLE, "the node is starting; ask again\n").into_response(),
+        None => (StatusCode::SERVICE_UNAVAILABLE, "the node is starting; try again\n").into_response(),
     }
 }
 

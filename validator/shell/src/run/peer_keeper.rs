@@ -33,7 +33,7 @@ impl Keeper {
                 }
                 let written = if running { known.write_if_due() } else { known.write_if_changed() };
                 if let Err(error) = written {
-                    tracing::warn!("known peers are not kept: {error}");
+                    tracing::warn!("cannot save known peers: {error}");
                 }
             }
         });

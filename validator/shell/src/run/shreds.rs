@@ -105,9 +105,7 @@ pub enum ShredsError {
     #[error(transparent)]
     Ledger(#[from] LedgerError),
     /// What is recorded does not decode.
-    #[error(
-        "slot {slot}: what the ledger holds of its shreds' arrival does not decode ({cause}); ask for another slot"
-    )]
+    #[error("slot {slot}: cannot decode the shred arrival times in the ledger ({cause}); try another slot")]
     Corrupt { slot: Slot, cause: TimelineError },
 }
 
@@ -130,15 +128,15 @@ fn missing(ledger: &Ledger, slot: Slot) -> Result<String, LedgerError> {
     let root = ledger.root()?.unwrap_or_default();
     let lowest = ledger.slots(Slot::new(1), root, 1)?.first().map_or(Slot::ZERO, |(slot, _)| *slot);
     Ok(if slot == Slot::ZERO {
-        "genesis is no block of shreds; ask for a later slot".to_owned()
+        "the genesis block has no shreds; try a later slot".to_owned()
     } else if slot < lowest {
-        format!("it is older than what this node keeps; ask for a slot from {lowest} to {root}")
+        format!("it has been purged from this node's ledger; try a slot from {lowest} to {root}")
     } else if slot > root {
-        format!("it is not complete here, or still to come; this node's root is {root}, ask again in a moment")
+        format!("it is incomplete on this node, or in the future; this node's root is {root}, try again in a moment")
     } else if ledger.slot_meta(slot)?.is_some() {
-        "this node has the block, but did not write down how it came; ask another node".to_owned()
+        "this node has the block, but did not record how its shreds arrived; try another node".to_owned()
     } else {
-        format!("it was skipped: no block of it is part of the chain; ask for another slot up to {root}")
+        format!("it was skipped, so the chain has no block for it; try another slot up to {root}")
     })
 }
 

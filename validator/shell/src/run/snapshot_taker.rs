@@ -90,7 +90,7 @@ impl Taker {
         };
         if let Err(error) = looked.and_then(|()| self.certify(&view.finalized)) {
             let directory = self.directory.display();
-            tracing::warn!(%error, %directory, "no snapshot; check the disk, or turn them off with --snapshot-interval-slots 0");
+            tracing::warn!(%error, %directory, "snapshot failed; check the disk, or disable snapshots with --snapshot-interval-slots 0");
         }
     }
 

@@ -41,10 +41,10 @@ const PUBLIC_PULL_ITEMS_MIN: usize = 65_536;
 #[derive(Debug, thiserror::Error)]
 pub enum SpyError {
     /// No entrypoint is given.
-    #[error("no entrypoint is given; name the gossip address of a node")]
+    #[error("no entrypoint was given; pass the gossip address of a node")]
     NoEntrypoint,
     /// The system refuses a socket.
-    #[error("no UDP socket on {ip}: {source}; free some sockets or allow more of them")]
+    #[error("cannot open a UDP socket on {ip}: {source}; close some sockets or raise the limit")]
     Socket {
         /// The address that the socket was to be bound to.
         ip: IpAddr,
@@ -261,17 +261,16 @@ impl Spy {
         let most = DropReason::ALL.iter().map(|why| (metrics.dropped[*why], why.name())).max();
         match (metrics.packets, most) {
             (0, Some((0, _)) | None) if self.echoed => {
-                "its TCP port answers but nothing came over UDP; let UDP through between this machine and it".to_owned()
+                "its TCP port responds but nothing arrived over UDP; allow UDP between it and this machine".to_owned()
             }
             (0, Some((0, _)) | None) => {
-                "check that a node runs there, that this is its gossip address, and that UDP gets through".to_owned()
+                "check that a node is running there, that this is its gossip address, and that UDP is not blocked"
+                    .into()
             }
             (_, Some((count, why))) if count > 0 => {
-                format!(
-                    "datagrams came but nothing of use in them, most of them dropped as {why}; try another entrypoint"
-                )
+                format!("packets arrived but none was usable, and most were dropped as {why}; try another entrypoint")
             }
-            _ => "it answers but knows nobody else yet; give it more time".to_owned(),
+            _ => "it responds but has no peers yet; give it more time".to_owned(),
         }
     }
 }
@@ -335,7 +334,7 @@ mod tests {
         let (_nobody, silent) = somewhere();
         let mut spy = Spy::join(&[silent]).expect("a free port");
         spy.listen(Duration::from_millis(300));
-        assert!(spy.sightings().is_empty() && spy.silence().contains("UDP gets through"), "{}", spy.silence());
+        assert!(spy.sightings().is_empty() && spy.silence().contains("UDP is not blocked"), "{}", spy.silence());
         assert!(matches!(Spy::join(&[]), Err(SpyError::NoEntrypoint)));
     }
 

@@ -55,9 +55,7 @@ pub fn start(
     let thread = std::thread::Builder::new().name("storage".into()).spawn(move || {
         if let Err(error) = run(&store, &tower, &disk, &shell, &orders) {
             tracing::error!(%error, "a write failed");
-            watch.fail(&format!(
-                "a write failed ({error}); check the ledger directory's disk, and start the node again"
-            ));
+            watch.fail(&format!("a write failed ({error}); check the ledger directory's disk, and restart the node"));
         }
     })?;
     Ok((sender, thread))
@@ -110,7 +108,7 @@ fn keep_synced(store: &Weak<FjallStore>, disk: &Disk) {
         match disk.wait(|| store.sync()) {
             Ok(()) => failed = false,
             Err(error) if !failed => {
-                tracing::warn!(%error, "the ledger cannot be synced to disk; a power cut would lose what is not there yet");
+                tracing::warn!(%error, "cannot sync the ledger to disk; a power failure would lose unsynced data");
                 failed = true;
             }
             Err(_) => {}

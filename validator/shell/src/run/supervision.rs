@@ -33,7 +33,7 @@ impl Supervision {
                 if ends {
                     let _ = sender.send(());
                     thread::sleep(END_MAX);
-                    tracing::error!("standard input is closed, and the node has not ended in time; it is ended now");
+                    tracing::error!("standard input was closed and the node did not shut down in time; exiting now");
                     process::exit(1);
                 }
             })?;

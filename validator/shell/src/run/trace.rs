@@ -68,13 +68,13 @@ impl Trace {
 
 fn step(mark: &Mark) -> TracedStep {
     let (words, peer, blame) = match &mark.step {
-        Step::Submitted => ("received it by RPC".into(), None, 0),
+        Step::Submitted => ("received it over RPC".into(), None, 0),
         Step::Received(Source::Forwarded(peer)) => ("received it from".into(), Some(peer), 0),
         Step::Received(_) => ("received it from a client".into(), None, 0),
         Step::Forwarded(leader) => ("forwarded it to the leader".into(), Some(leader), 0),
         Step::Held => ("queued it for its own block".into(), None, 0),
         Step::Executed(slot) => (format!("executed it in slot {slot}"), None, 0),
-        Step::Rejected(why) => (format!("could not put it into its block: {}", why.trim_end_matches('.')), None, 3),
+        Step::Rejected(why) => (format!("could not include it in its block: {}", why.trim_end_matches('.')), None, 3),
         Step::Dropped(DropReason::Duplicate) => ("ignored a copy of it".into(), None, 0),
         Step::Dropped(why) => {
             let is_incidental = matches!(why, DropReason::Expired | DropReason::Stale | DropReason::NotLeadingSoon);

@@ -155,7 +155,7 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
     let parts = Parts { node, genesis, store, disk, identity, faucet, chain, known_peers, recorder, tower_file };
     let (mut running, failed) = parts.start(shell, settings, sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| files::write_json(&at.join("addresses.json"), &bound)) {
-        tracing::warn!(%error, "the addresses are in this log only");
+        tracing::warn!(%error, "the addresses are only available in this log");
     }
     let ended = wait_for_end(supervisor, &mut running.stop, failed).await;
     running.end().await;
@@ -170,7 +170,8 @@ fn tower_of(ledger: &Path, identity: &Pubkey, votes: bool) -> anyhow::Result<(To
     if tower.is_none() && votes && !neighbours.is_empty() {
         tracing::warn!(
             %identity, others = %neighbours.join(" "),
-            "the ledger directory has no tower file of this identity, but one of another; if this node voted as that one, start it with that --identity"
+            "the ledger directory has a tower file for a different identity, and none for this one; if this node voted \
+             as that identity, start it with that --identity"
         );
     }
     Ok((file, tower))
@@ -179,11 +180,11 @@ fn tower_of(ledger: &Path, identity: &Pubkey, votes: bool) -> anyhow::Result<(To
 /// The node's store, and its disk. The settings decide whether promises wait for the disk.
 fn store_of(settings: &Settings, ledger: &Path) -> Result<(Arc<FjallStore>, Disk), OpenError> {
     let (store, meanwhile) = if settings.wait_for_disk() {
-        (FjallStore::open(ledger)?, "votes and own blocks wait for it")
+        (FjallStore::open(ledger)?, "our votes and blocks are waiting for it")
     } else {
         (
             FjallStore::open_left_to_system(ledger)?,
-            "nothing waits for it, but a power cut now would lose what is not written yet",
+            "nothing is blocked, but a power failure now would lose unwritten data",
         )
     };
     let disk = Disk::default();
@@ -195,7 +196,7 @@ fn store_of(settings: &Settings, ledger: &Path) -> Result<(Arc<FjallStore>, Disk
 fn faults_of(settings: &Settings, supervision: &Supervision) -> anyhow::Result<Faults> {
     match (&supervision.fault_rules, settings.faults()) {
         (None, false) => Ok(Faults::off()),
-        (Some(_), false) => bail!("fault rules are given and fault injection is off; give --faults true too"),
+        (Some(_), false) => bail!("fault rules were given but fault injection is off; also pass --faults true"),
         (None, true) => Ok(Faults::on(&Rules::default())?),
         (Some(rules), true) => Ok(Faults::on(&Rules::read(rules)?)?),
     }
@@ -419,16 +420,14 @@ fn sync_limits(settings: &Settings) -> SyncLimits {
 /// What the operator's settings say about coordinated restarts.
 fn restart_order(settings: &Settings) -> anyhow::Result<RestartOrder> {
     if settings.expected_bank_hash.is_some() && settings.wait_for_supermajority.is_none() {
-        bail!(
-            "expected-bank-hash is given without wait-for-supermajority, whose block it is of; give both, or neither"
-        );
+        bail!("expected-bank-hash requires wait-for-supermajority, which selects the block; set both, or neither");
     }
     let hash = settings.expected_bank_hash.as_deref().map(str::parse).transpose();
     Ok(RestartOrder {
         hard_forks: settings.hard_forks.iter().flatten().map(|slot| Slot::new(*slot)).collect(),
         wait_at: settings.wait_for_supermajority.map(Slot::new),
         bank_hash: hash
-            .context("expected-bank-hash is not a hash; give it in base58, as the other operators print it")?,
+            .context("expected-bank-hash is not a hash; use the base58 value that the other operators report")?,
     })
 }
 

@@ -26,7 +26,10 @@ impl Watch {
 impl Drop for Watch {
     fn drop(&mut self) {
         if !self.feed.closed() {
-            self.fail("its thread ended because of a bug in this program; the end of the log says more. Start the node again: it continues from its ledger");
+            self.fail(
+                "its thread crashed because of a bug in Sundog; see the end of the log for details. Restart the \
+                 node to resume from its ledger",
+            );
         }
     }
 }

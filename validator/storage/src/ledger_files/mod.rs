@@ -39,16 +39,16 @@ pub enum Damage {
     #[error("{0} is missing")]
     Missing(PathBuf),
     /// A file does not hold what was written.
-    #[error("{0} is not what was written")]
+    #[error("{0} is corrupt")]
     Changed(PathBuf),
     /// There is no journal.
     #[error("its journal is missing")]
     NoJournal,
     /// Batches are missing from a journal.
-    #[error("the journal {0} has lost a part of its content")]
+    #[error("the journal {0} has lost data")]
     Journal(PathBuf),
     /// The spaces are not from the same moment.
-    #[error("its parts are from different moments, so some of it is lost")]
+    #[error("its files are from different points in time, so some data is lost")]
     Mixed,
     /// A space is missing.
     #[error("its part {0} is missing")]
@@ -57,7 +57,7 @@ pub enum Damage {
     #[error("{0}")]
     Unreadable(String),
     /// The ledger is older than what was recorded as being on disk.
-    #[error("its newest part is lost: {0} changes that were on disk are not in it")]
+    #[error("its newest part is lost: {0} changes that had reached the disk are missing")]
     Older(u64),
 }
 
@@ -186,7 +186,7 @@ fn check_journals(files: &[JournalFile], synced: &Synced) -> Result<(), Problem>
 fn cut_torn_end(journal: &JournalFile) -> Result<(), Problem> {
     let JournalFile { path, holds, .. } = journal;
     if holds.is_torn {
-        tracing::warn!(journal = %path.display(), "the journal's end was torn, as by a power cut; it is cut off");
+        tracing::warn!(journal = %path.display(), "truncated a torn write at the end of the journal, probably from a power failure");
         let file = File::options().write(true).open(path);
         file.and_then(|file| file.set_len(holds.whole as u64)).map_err(Problem::at(path))?;
     }

@@ -11,13 +11,13 @@ use std::{
 #[derive(Debug, thiserror::Error)]
 pub enum RenewError {
     /// There is nothing to renew.
-    #[error("{0} contains no ledger; name the ledger directory of a node, such as localnet/node-0/ledger")]
+    #[error("{0} contains no ledger; specify a node's ledger directory, such as localnet/node-0/ledger")]
     Nothing(PathBuf),
     /// A node is using it.
-    #[error("{0} is in use by a node that runs; stop that one first")]
+    #[error("{0} is in use by a running node; stop that node first")]
     InUse(PathBuf),
     /// The other ledger cannot be used.
-    #[error("{path} cannot be copied: {problem}; name the ledger directory of another node that is stopped")]
+    #[error("{path} cannot be copied: {problem}; specify the ledger directory of another stopped node")]
     Other { path: PathBuf, problem: Problem },
     /// The system refuses access.
     #[error("{path}: {source}; check its permissions and the free space, and try again")]

@@ -70,7 +70,7 @@ const TRY_EVERY: Duration = Duration::from_millis(100);
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// Another process has it open.
-    #[error("the ledger directory {0} is in use by another process; stop that one, or name another directory")]
+    #[error("the ledger directory {0} is in use by another process; stop that process, or use another directory")]
     InUse(PathBuf),
     /// It cannot be read or written, or is not a ledger directory.
     #[error("the ledger directory {path} cannot be opened ({}); {}", why(.cause), advice(.cause, .path))]
@@ -89,7 +89,7 @@ pub enum OpenError {
         damage: Damage,
     },
     /// It contains something that the database would fail on.
-    #[error("{0} is among the files of a ledger but is not one of them; move it to another place")]
+    #[error("{0} is among the ledger's files but does not belong to the ledger; move it elsewhere")]
     Stranger(PathBuf),
 }
 
@@ -123,10 +123,10 @@ fn advice(cause: &fjall::Error, path: &Path) -> String {
         return remedy(path);
     };
     let advice = match error.kind() {
-        PermissionDenied | ReadOnlyFilesystem => "give the user that runs this access to it and everything in it",
-        StorageFull | QuotaExceeded => "free some room on its disk, and start again",
-        NotADirectory | AlreadyExists => "name a directory",
-        _ => "check its disk, and start again",
+        PermissionDenied | ReadOnlyFilesystem => "give the current user access to it and everything in it",
+        StorageFull | QuotaExceeded => "free some space on its disk, and restart",
+        NotADirectory | AlreadyExists => "specify a directory",
+        _ => "check its disk, and restart",
     };
     advice.to_owned()
 }
@@ -134,8 +134,8 @@ fn advice(cause: &fjall::Error, path: &Path) -> String {
 /// How to restore a damaged ledger.
 fn remedy(path: &Path) -> String {
     format!(
-        "`sundog ledger renew {}` sets it aside; started again, the node fetches everything from its peers, and keeps its \
-         identity and its tower",
+        "`sundog ledger renew {}` moves it aside; on restart, the node fetches everything from its peers, and keeps \
+         its identity and its tower",
         path.display()
     )
 }
@@ -562,9 +562,9 @@ mod tests {
             OpenError::new(Path::new("here"), Problem::Io { path: "here/0.jnl".into(), source }).to_string()
         };
         let denied = told(io::ErrorKind::PermissionDenied);
-        assert!(denied.contains("here/0.jnl") && denied.contains("give the user that runs this"), "{denied}");
+        assert!(denied.contains("here/0.jnl") && denied.contains("give the current user access"), "{denied}");
         let full = told(io::ErrorKind::StorageFull);
-        assert!(full.contains("free some room"), "{full}");
+        assert!(full.contains("free some space"), "{full}");
         assert!([denied, full].iter().all(|told| !told.contains("renew") && !told.contains("remove")));
     }
 

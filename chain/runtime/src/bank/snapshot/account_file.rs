@@ -58,7 +58,7 @@ impl Accounts<'_> {
         }
         let (rent_epoch, owner, executable) = (fields.u64()?, fields.pubkey()?, fields.u8()? != 0);
         if length > DATA_BYTES_MAX || length > self.left {
-            return Err(SnapshotError::Malformed("an account is larger than any can be"));
+            return Err(SnapshotError::Malformed("an account exceeds the maximum size"));
         }
         let mut data = vec![0; length as usize];
         self.file.read_exact(&mut data)?;

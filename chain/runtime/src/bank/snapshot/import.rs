@@ -61,7 +61,7 @@ impl Import {
     pub fn file(&mut self, name: &str, content: &mut dyn Read, length: u64) -> Result<(), SnapshotError> {
         let bounded = |content: &mut dyn Read| {
             if length > FILE_BYTES_MAX {
-                return Err(SnapshotError::Malformed("a file is larger than any can be"));
+                return Err(SnapshotError::Malformed("a file exceeds the maximum size"));
             }
             let mut bytes = Vec::new();
             content.take(length).read_to_end(&mut bytes)?;
@@ -79,7 +79,7 @@ impl Import {
             }
             ["accounts", file] => {
                 let slot = file.split_once('.').and_then(|(slot, _)| number(slot));
-                let slot = slot.ok_or(SnapshotError::Malformed("an account file names no slot"))?;
+                let slot = slot.ok_or(SnapshotError::Malformed("an account file has no slot in its name"))?;
                 self.accounts(slot, Accounts { file: content, left: length })?;
             }
             _ => {}
@@ -112,7 +112,7 @@ impl Import {
     /// If a file is missing or malformed, or the bank is not the one that its hash promises.
     pub fn finish(self) -> Result<Imported, SnapshotError> {
         if !self.version {
-            return Err(SnapshotError::Malformed("its version is missing or another one"));
+            return Err(SnapshotError::Malformed("its version is missing or unsupported"));
         }
         self.remove_deleted()?;
         let bank = self.bank.ok_or(SnapshotError::Malformed("it has no bank file"))?;
@@ -130,7 +130,7 @@ impl Import {
             return Err(SnapshotError::Hash { stated, found });
         }
         if !own.knows_its_blocks() {
-            return Err(SnapshotError::Malformed("its status file lists other blocks than its chain has"));
+            return Err(SnapshotError::Malformed("its status file lists blocks that do not match its chain"));
         }
         if own.is_paying_rewards() {
             return Err(SnapshotError::Paying);
@@ -176,7 +176,7 @@ fn rooted(bank: BankFile, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, 
         transaction_count: bank.transaction_count,
         signature_count: bank.signature_count,
     };
-    let too_slow = SnapshotError::Malformed("its slots take longer than any can");
+    let too_slow = SnapshotError::Malformed("its slot duration is out of range");
     let parameters = Parameters {
         genesis_hash,
         creation_time: bank.creation_time,

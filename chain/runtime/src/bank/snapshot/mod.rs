@@ -47,19 +47,19 @@ pub enum SnapshotError {
     #[error("the accounts changed while they were copied; a later snapshot may succeed")]
     Changed,
     /// It has another format, or is damaged.
-    #[error("the snapshot is none of version {VERSION}, or damaged: {0}; fetch it again, or from another node")]
+    #[error("the snapshot is damaged or not version {VERSION}: {0}; fetch it again, or from another node")]
     Malformed(&'static str),
     /// The rewards of an epoch are still being paid.
-    #[error("the snapshot is from the few blocks in which the rewards of an epoch are paid; take a later one")]
+    #[error("the snapshot was taken during the epoch rewards period; use a later one")]
     Paying,
     /// It does not contain what its hash promises.
-    #[error("the snapshot has the bank hash {stated}, and its content gives {found}; fetch it from another node")]
+    #[error("the snapshot claims bank hash {stated}, but its contents hash to {found}; fetch it from another node")]
     Hash { stated: Hash, found: Hash },
     /// What came with the accounts contradicts them.
-    #[error("{0} does not fit the accounts")]
+    #[error("{0} does not match the accounts")]
     Claim(&'static str),
     /// The chain has a hard fork that the operator did not name.
-    #[error("the cluster was last restarted at slot {0}; give each of its restarts as --hard-fork")]
+    #[error("the cluster was last restarted at slot {0}; pass each of its restart slots as --hard-fork")]
     HardFork(u64),
     /// The store cannot take it, or its accounts do not add up.
     #[error(transparent)]
@@ -71,7 +71,7 @@ pub enum SnapshotError {
 
 impl From<ReadError> for SnapshotError {
     fn from(_: ReadError) -> Self {
-        Self::Malformed("a file ends too early")
+        Self::Malformed("a file is truncated")
     }
 }
 

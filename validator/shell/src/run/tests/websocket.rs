@@ -94,5 +94,5 @@ async fn whoever_speaks_plain_http_is_told_where_to_go() {
     client.write_all(b"GET / HTTP/1.1\r\nconnection: close\r\n\r\n").await.expect("sent");
     let mut answer = String::new();
     client.read_to_string(&mut answer).await.expect("no reset");
-    assert!(answer.starts_with("HTTP/1.1 426") && answer.ends_with("one port below"), "{answer}");
+    assert!(answer.starts_with("HTTP/1.1 426") && answer.ends_with("one port lower"), "{answer}");
 }

@@ -4,7 +4,7 @@
 export const DIFFERENCES = [
   {
     what: "the SPL token program's owner, size and logs",
-    why: 'genesis has its newer version, as the main network does',
+    why: 'genesis has the newer version, as mainnet does',
     where: [
       { call: /"getAccountInfo","TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA"/, field: /^result.value/ },
       { field: /Balances/, reference: 929_020_800, sundog: 1_141_440 },
@@ -16,13 +16,13 @@ export const DIFFERENCES = [
   },
   {
     what: 'lamports of vote accounts, rewards of blocks',
-    why: 'several validators vote; each pays for its own',
+    why: 'several validators vote, and each pays its own fees',
     where: [{ reference: 1_000_000_000_000_000, sundog: 27_074_400 }],
   },
   {
     what: 'epoch schedule and inflation',
     why:
-      'epochs have 8,192 slots, so that they pass while you watch, and nothing is issued; ' +
+      'epochs have 8,192 slots, so that you can watch them pass, and inflation is off; ' +
       '`--slots-per-epoch` and `--inflation` change that',
     where: [
       { reference: 432_000, sundog: 8_192 },
@@ -32,29 +32,29 @@ export const DIFFERENCES = [
   },
   {
     what: '`rentEpoch` of builtin programs',
-    why: 'that of all accounts that are exempt from rent',
+    why: 'it is the same as for every rent-exempt account',
     where: [{ field: /rentEpoch$/, reference: 0, sundog: '18446744073709551615' }],
   },
   {
     what: '`nonCirculatingAccounts` in `getSupply`',
-    why: 'the reference names accounts of the main network, which a localnet does not have',
+    why: 'Agave lists mainnet accounts, which a localnet does not have',
     where: [{ field: /nonCirculatingAccounts/, sundog: 'absent' }],
   },
   {
     what: '`clientId` in `getClusterNodes`',
-    why: "99: Sundog has no number of its own in Solana's list",
+    why: "99, because Sundog has no assigned client id",
     where: [{ field: /clientId$/, reference: 'absent', sundog: '99' }],
   },
   {
     what: 'the error for a call without `jsonrpc`',
-    why: 'it has a `jsonrpc` itself, as the specification asks',
+    why: 'it includes `jsonrpc`, as the specification requires',
     where: [{ field: 'jsonrpc', reference: 'absent', sundog: '2.0' }],
   },
   {
     what: '`receivedSignature` from `signatureSubscribe`',
     why:
-      'sent for every transaction; the reference sends none for blocks that it makes itself, and ' +
-      '`solana-test-validator` makes them all',
+      'sent for every transaction; Agave sends none for its own blocks, and ' +
+      '`solana-test-validator` produces every block',
     where: [{ sundog: 'receivedSignature' }],
   },
 ];

@@ -221,3 +221,24 @@ fn a_seed_gives_one_history() {
     assert_eq!(outcome(5), outcome(5));
     assert_ne!(outcome(5).history, outcome(6).history);
 }
+
+/// A Byzantine twin takes two versions of a block past 52 %, and some nodes cannot fetch the winner at first.
+#[test]
+fn nodes_that_gave_up_on_a_duplicate_confirmed_block_recover() {
+    let outcome = votes::run(&VotesConfig { seed: 16_004, ..VotesConfig::default() });
+    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    let files =
+        [include_str!("../scenarios/both-versions-dumped.toml"), include_str!("../scenarios/winner-given-up.toml")];
+    for file in files {
+        let outcome = votes::play(&file.parse().expect("a scenario")).0;
+        assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+    }
+}
+
+/// Two voters are stuck on different duplicate blocks. Each builds on its deepest descendant, which the other cannot
+/// replay, so neither ever sees the other's vote as switch evidence.
+#[test]
+fn voters_that_build_on_duplicates_which_the_other_cannot_replay_are_halted() {
+    let outcome = outcome(18_063);
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
+}

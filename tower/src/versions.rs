@@ -164,6 +164,9 @@ impl Versions {
     /// Traces a block that was voted for back to its first ancestor of which another version is here, or parts of
     /// several.
     pub fn trace(&mut self, now: Now, voted: Slot, facts: &impl Facts) -> Option<Order> {
+        if facts.chosen(voted).is_some() {
+            self.retry_below(now, voted);
+        }
         let (slot, block_id) = self.first_difference(voted, facts)?;
         if self.stays(slot, voted, facts) {
             return None;
@@ -172,6 +175,19 @@ impl Versions {
             attempts.traced = Some((block_id, voted));
         }
         self.replace(now, Replace { slot, block_id: Some(block_id), proven: true }, facts)
+    }
+
+    /// Gives versions that no peer had another chance when the cluster has chosen a newer block since. The version here
+    /// may be dead, or Byzantine votes may back it too, and neither shows that the other one does not exist.
+    fn retry_below(&mut self, now: Now, chosen: Slot) {
+        self.slots.retain(|slot, attempts| {
+            let is_newer = attempts.traced.map_or(*slot, |(_, from)| from) < chosen;
+            let is_due = attempts.fetched.is_none() && attempts.gave_up.is_some_and(|at| now.since(at) >= TRY_AGAIN);
+            if is_newer && is_due {
+                attempts.given_up.clear();
+            }
+            true
+        });
     }
 
     /// Where the trace from a chosen block ends, and the block id that it names there.
@@ -597,5 +613,24 @@ mod tests {
         assert_eq!(versions.trace(at(39), slot(5), &world), None);
         versions.give_up(at(40), &world);
         assert_eq!(versions.trace(at(40), slot(5), &world), replace(4, Some(id(4, 1)), true));
+    }
+
+    #[test]
+    fn a_version_that_was_given_up_is_traced_again_from_a_newer_block_even_if_votes_back_the_loser() {
+        let mut versions = Versions::default();
+        let mut world = World::new(4, 6);
+        let loser = world.here(slot(4));
+        world.here.get_mut(&slot(5)).expect("it is whole").parent = Some((slot(4), id(4, 1)));
+        world.choose(4, 0);
+        world.choose(5, 0);
+        assert_eq!(versions.trace(START, slot(5), &world), replace(4, Some(id(4, 1)), true));
+        world.here.remove(&slot(4));
+        assert_eq!(versions.give_up(at(10), &world), [slot(4)]);
+        world.here.insert(slot(4), loser);
+        world.choose(6, 0);
+        assert_eq!(versions.trace(at(39), slot(6), &world), None, "it is too early");
+        versions.give_up(at(40), &world);
+        assert_eq!(versions.trace(at(40), slot(5), &world), None, "these votes were already followed");
+        assert_eq!(versions.trace(at(40), slot(6), &world), replace(4, Some(id(4, 1)), true));
     }
 }

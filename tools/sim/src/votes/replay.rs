@@ -238,6 +238,7 @@ impl VotesWorld {
         }
         for slot in self.decide(host, |versions, now, known| versions.give_up(now, known)) {
             self.fetch_any(host, slot, None);
+            self.repair_voted(host);
         }
         let dead = self.hosts[host].dead.clone();
         if let Some(slot) = self.decide(host, |versions, now, _| versions.ask(now, dead)) {
@@ -245,6 +246,13 @@ impl VotesWorld {
             let order = self.decide(host, |versions, now, known| versions.ancestors(now, &hashes, known));
             self.obey(host, order);
         }
+    }
+
+    /// A node keeps repairing the blocks that the latest votes are for, including those that it dumped.
+    fn repair_voted(&mut self, host: usize) {
+        let this = &mut self.hosts[host];
+        let voted = this.received.iter().filter_map(|votes| Some(votes.last()?.block));
+        this.wanted.extend(voted.filter(|block| !this.have.contains(block)));
     }
 
     fn obey(&mut self, host: usize, order: Option<Order>) {

@@ -174,7 +174,30 @@ impl Forecast {
     fn reset_block(&self, view: &View) -> BlockId {
         let best = self.heaviest(view, view.root);
         let last = self.last_vote(view);
-        if self.may_move_to(view, best) || !view.replayed.contains(&last) { best } else { self.heaviest(view, last) }
+        if self.may_move_to(view, best) || !view.replayed.contains(&last) {
+            best
+        } else if self.chain.tree.line(last).any(|block| view.excluded.contains(&block)) {
+            self.deepest(view, last)
+        } else {
+            self.heaviest(view, last)
+        }
+    }
+
+    /// The tip of the longest fork above `from`, duplicate or not. Agave builds there when its last vote is on an
+    /// unconfirmed duplicate (`HeaviestSubtreeForkChoice::heaviest_slot_on_same_voted_fork`).
+    fn deepest(&self, view: &View, from: BlockId) -> BlockId {
+        let tree = &self.chain.tree;
+        let weights = self.weights(view);
+        let mut heights = vec![0_usize; weights.len()];
+        for &block in view.replayed.iter().rev().filter(|block| **block != view.root) {
+            let parent = tree[block].parent;
+            heights[parent] = heights[parent].max(heights[block] + 1);
+        }
+        let next = |block: &BlockId| {
+            let children = tree.children(*block).filter(|child| view.replayed.contains(child));
+            children.max_by_key(|child| (heights[*child], weights[*child], Reverse(tree.key(*child))))
+        };
+        std::iter::successors(Some(from), next).last().unwrap_or(from)
     }
 
     /// Makes a fresh block, in which all votes for its fork land. The propagation check stops leaders on a fork that at

@@ -348,7 +348,7 @@ node-2   1000  stranded         54321      54320      54289      2       104.2  
 node-3   1000  behind               -      54320      54289      2       104.2   12.0      33.0      0.0
 node-0 has diverged from the stake majority since slot 118: a duplicate block, or a different execution result
 node-1 is catching up: 1200 slots to go, 52.5 slots/s, 22 s left
-node-2 cannot catch up: no peer has blocks before slot 900; its log says what to do
+node-2 cannot catch up: no peer has blocks before slot 900; see the node's log for how to recover
 node-3: Node is behind by 42 slots
 partitioned: 0,1 | 2,3";
         let network = Network { groups: vec![vec![0, 1]], ..Network::default() };

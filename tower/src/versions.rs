@@ -35,7 +35,8 @@ pub const SLOTS_MAX: usize = 512;
 const TRACE_MAX: usize = 512;
 /// A version that is fetched in place of another is given up after this long. A real one comes within a second or two.
 const FETCH_FOR: Duration = Duration::from_secs(10);
-/// A version that was given up is tried again after this long, if the one that came instead is not executed or lacks votes.
+/// A version that was given up is tried again after this long, if the one that came instead is still not executed,
+/// or if the cluster has chosen a newer block.
 const TRY_AGAIN: Duration = Duration::from_secs(30);
 /// The most block ids of a slot that are remembered because no peer had them. Full: the oldest may be tried again.
 const GIVEN_UP_MAX: usize = 4;
@@ -268,15 +269,13 @@ impl Versions {
     /// it fetches any version, executes it, compares the bank hash, and if that is wrong throws it away and starts over.
     ///
     /// A partition looks the same from here. What comes instead may then stand on a fork that is gone, so that it is
-    /// neither executed nor dead and never loses. It may also be the losing version again, whose votes are gone by now.
-    /// The versions that were given up therefore get another chance, unless votes back the one that is here.
+    /// neither executed nor dead and never loses. In that case the versions that were given up get another chance.
     pub fn give_up(&mut self, now: Now, facts: &impl Facts) -> Vec<Slot> {
         let mut late = Vec::new();
         self.slots.retain(|slot, attempts| {
             let here = facts.here(*slot);
             let Some((block_id, since)) = attempts.fetched else {
-                let is_doubtful = here.executed.is_none_or(|executed| !is_backed(*slot, executed, facts));
-                let waits = here.block_id.is_some() && is_doubtful && !here.dead;
+                let waits = here.block_id.is_some() && here.executed.is_none() && !here.dead;
                 if waits && attempts.gave_up.is_some_and(|at| now.since(at) >= TRY_AGAIN) {
                     attempts.given_up.clear();
                 }
@@ -565,7 +564,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_was_given_up_is_tried_again_only_while_its_rival_waits_for_a_parent() {
+    fn the_same_votes_try_a_given_up_version_again_only_while_its_rival_waits_for_a_parent() {
         for (executed, again) in [(3, replace(4, Some(id(4, 1)), true)), (4, None)] {
             let (mut versions, mut world) = (Versions::default(), World::new(3, 4));
             world.choose(4, 1);
@@ -596,23 +595,6 @@ mod tests {
             assert_eq!(versions.give_up(at(10), &world), [slot(3)]);
         }
         assert_eq!(versions.slots[&slot(3)].given_up.len(), GIVEN_UP_MAX);
-    }
-
-    #[test]
-    fn a_version_that_was_given_up_is_traced_again_if_the_loser_came_back_and_was_executed() {
-        let mut versions = Versions::default();
-        let mut world = World::new(4, 5);
-        let loser = world.here(slot(4));
-        world.here.get_mut(&slot(5)).expect("it is whole").parent = Some((slot(4), id(4, 1)));
-        world.choose(5, 0);
-        assert_eq!(versions.trace(START, slot(5), &world), replace(4, Some(id(4, 1)), true));
-        world.here.remove(&slot(4));
-        assert_eq!(versions.give_up(at(10), &world), [slot(4)], "a partition keeps the winner away");
-        world.here.insert(slot(4), loser);
-        versions.give_up(at(39), &world);
-        assert_eq!(versions.trace(at(39), slot(5), &world), None);
-        versions.give_up(at(40), &world);
-        assert_eq!(versions.trace(at(40), slot(5), &world), replace(4, Some(id(4, 1)), true));
     }
 
     #[test]

@@ -119,7 +119,10 @@ impl Verb {
     #[must_use]
     pub fn nodes(&self) -> Vec<usize> {
         let mut nodes = Vec::new();
-        let _ = self.clone().renumbered(|node| Some(*nodes.push_mut(node)));
+        let _ = self.clone().renumbered(|node| {
+            nodes.push(node);
+            Some(node)
+        });
         nodes
     }
 

@@ -15,6 +15,8 @@ pub const PACKET_BYTES_MAX: usize = 1_232;
 const BASE58_CHARS_MAX: usize = 1_683;
 /// The longest transaction in base64, in characters.
 const BASE64_CHARS_MAX: usize = 1_644;
+/// The first byte of a version 1 message.
+const VERSION_1: u8 = 0x81;
 
 /// A transaction and the bytes that it was decoded from.
 #[derive(Debug)]
@@ -60,6 +62,11 @@ fn decode_text(text: &str, encoding: TransactionBinaryEncoding, what: &str) -> R
         TransactionBinaryEncoding::Base58 => ("base58", BASE58_CHARS_MAX),
         TransactionBinaryEncoding::Base64 => ("base64", BASE64_CHARS_MAX),
     };
+    // Before the length is checked, because version 1 may be longer than a packet.
+    let head = text.as_bytes().first_chunk::<4>().filter(|_| encoding == TransactionBinaryEncoding::Base64);
+    if let Some(Ok(bytes)) = head.map(|head| BASE64_STANDARD.decode(head)) {
+        refuse_version_1(&bytes, what)?;
+    }
     if text.len() > chars_max {
         let chars = text.len();
         return Err(RpcError::invalid_params(format!(
@@ -71,6 +78,7 @@ fn decode_text(text: &str, encoding: TransactionBinaryEncoding, what: &str) -> R
         TransactionBinaryEncoding::Base64 => BASE64_STANDARD.decode(text).map_err(|e| format!("{e:?}")),
     };
     let bytes = bytes.map_err(|e| RpcError::invalid_params(format!("invalid {name} encoding: {e}")))?;
+    refuse_version_1(&bytes, what)?;
     if bytes.len() > PACKET_BYTES_MAX {
         let len = bytes.len();
         return Err(RpcError::invalid_params(format!(
@@ -93,8 +101,18 @@ fn decode_bytes<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, RpcE
 fn check_version(message: &VersionedMessage, what: &str) -> Result<(), RpcError> {
     match message {
         VersionedMessage::Legacy(_) | VersionedMessage::V0(_) => Ok(()),
-        VersionedMessage::V1(_) => {
-            Err(RpcError::invalid_params(format!("failed to deserialize {what}: version 1 is not in use")))
-        }
+        VersionedMessage::V1(_) => Err(version_1(what)),
     }
+}
+
+/// A version 1 transaction starts with its message. In older versions, that byte would announce 129 signatures.
+fn refuse_version_1(bytes: &[u8], what: &str) -> Result<(), RpcError> {
+    if bytes.first() == Some(&VERSION_1) { Err(version_1(what)) } else { Ok(()) }
+}
+
+fn version_1(what: &str) -> RpcError {
+    RpcError::invalid_params(format!(
+        "failed to deserialize {what}: version 1 transactions are not supported on this chain, which follows the \
+         rules of Agave 3.1; use version 0 or legacy"
+    ))
 }

@@ -470,6 +470,24 @@ fn without_preflight_nothing_is_simulated() {
 }
 
 #[test]
+fn a_version_1_transaction_is_refused_by_name_whatever_its_size() {
+    use base64::{Engine as _, prelude::BASE64_STANDARD};
+    let version_1 = |size: usize| [vec![0x81, 1, 0, 1], vec![0; size]].concat();
+    let calls = [
+        ("sendTransaction", BASE64_STANDARD.encode(version_1(200)), "base64"),
+        ("sendTransaction", BASE64_STANDARD.encode(version_1(4_000)), "base64"),
+        ("simulateTransaction", bs58::encode(version_1(200)).into_string(), "base58"),
+        ("getFeeForMessage", BASE64_STANDARD.encode(version_1(200)), "base64"),
+    ];
+    for (method, text, encoding) in calls {
+        let error = Fake::default().error(method, json!([text, { "encoding": encoding }]));
+        let message = error["message"].as_str().expect("text");
+        assert!(message.contains("version 1 transactions are not supported"), "{method}: {message}");
+        assert_eq!(error["code"], -32602);
+    }
+}
+
+#[test]
 fn what_is_no_transaction_is_not_sent() {
     let send =
         |text: &str, encoding: &str| Fake::default().error("sendTransaction", json!([text, { "encoding": encoding }]));

@@ -104,6 +104,10 @@ fn programs_and_accounts_are_there_on_every_node_from_the_start_and_after_a_rest
     holds(&localnet, &program, (&someone, mint));
     localnet.down();
 
+    let whole = std::fs::read(&elf).expect("a file");
+    std::fs::write(&elf, &whole[..whole.len() / 2]).expect("a file");
+    let refused = run(&localnet.arguments(&["--reset", "--bpf-program", &keypair, &elf]));
+    assert!(!refused.status.success() && refused.stderr.contains("memo.so cannot be loaded"), "{}", refused.stderr);
     let refused = run(&localnet.arguments(&["--reset", "--bpf-program", &mint_text, &dump]));
     assert!(
         !refused.status.success() && refused.stderr.contains("is not a compiled Solana program"),

@@ -6,6 +6,7 @@ mod features;
 mod programs;
 mod settings;
 
+pub use crate::svm::{LoadError, check_program};
 pub use builder::{BuildError, DEFAULT_FAUCET_LAMPORTS, DEFAULT_SLOTS_PER_EPOCH, GenesisValidator, LocalnetGenesis};
 pub use config::{
     ClusterType, FeeRateGovernor, GenesisConfig, GenesisError, Inflation, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, PohConfig,

@@ -106,6 +106,10 @@ impl AccountArgs {
     /// The same with what is copied from another cluster.
     pub fn read_and_clone(&self, progress: &dyn Progress) -> anyhow::Result<Brought> {
         let mut brought = self.read()?;
+        // Only for a new genesis: an existing localnet resumes whatever its programs are.
+        for arguments in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
+            program::check_loads(&arguments[1])?;
+        }
         let (accounts, deactivated) = self.cloned.fetch(progress)?;
         // Accounts from files were made for this chain, and go before copies.
         for (address, account) in accounts {

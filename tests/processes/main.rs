@@ -24,6 +24,7 @@ mod program;
 mod readers;
 mod released;
 mod restart;
+mod resumed;
 mod scenarios;
 mod sim;
 mod spy;

@@ -19,6 +19,7 @@ mod advisories;
 mod agave;
 mod agave_node;
 mod chain_settings;
+mod clock_wait;
 mod cluster;
 mod control;
 mod damage;

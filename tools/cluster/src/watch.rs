@@ -1,10 +1,11 @@
 //! Watches a running localnet: says when it is ready, and prints a line per slot.
 
-use super::{Cluster, Layout, terminal::Terminal};
+use super::{Cluster, Layout, clock_wait::ClockWait, terminal::Terminal};
 use serde_json::json;
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
 use sundog_net::client::Client;
+use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;
 
 /// How often to ask the nodes while the cluster starts and runs.
@@ -21,6 +22,8 @@ pub struct Watch {
     faucet: String,
     /// The slot at which the chain begins.
     first_slot: u64,
+    /// `None` under Solana's drift rule, which may take hours to catch up.
+    clock: Option<ClockWait>,
     asked: Option<Instant>,
     /// Whether a node has confirmed a block since the start.
     pub confirmed: bool,
@@ -35,13 +38,26 @@ impl Watch {
     /// A watch of the localnet in a directory.
     pub fn of(layout: &Layout, started: Instant) -> anyhow::Result<Self> {
         let faucet = files::read_keypair(&layout.faucet())?.pubkey().to_string();
-        Ok(Self::new(started, faucet, files::read_genesis(&layout.genesis())?.first_slot))
+        let genesis = files::read_genesis(&layout.genesis())?;
+        let clock = ChainSettings::of(&genesis)?.clock_catches_up.then(|| ClockWait::new(genesis.slot_duration()));
+        Ok(Self { clock, ..Self::new(started, faucet, genesis.first_slot) })
     }
 
     /// A watch that has seen nothing yet.
     fn new(started: Instant, faucet: String, first_slot: u64) -> Self {
-        let (asked, clients, printed) = Default::default();
-        Self { started, faucet, first_slot, asked, confirmed: false, ready: false, rooted: false, printed, clients }
+        let (clock, asked, clients, printed) = Default::default();
+        Self {
+            started,
+            faucet,
+            first_slot,
+            clock,
+            asked,
+            confirmed: false,
+            ready: false,
+            rooted: false,
+            printed,
+            clients,
+        }
     }
 
     /// Tells it that the cluster restarts from an older block, so that later slots come again.
@@ -74,7 +90,9 @@ impl Watch {
         let began = |client: &Client, commitment| client.slot(commitment).is_ok_and(|slot| slot > self.first_slot);
         if !self.ready {
             self.confirmed |= clients.iter().any(|client| began(client, "confirmed"));
-            self.ready = self.confirmed && clients.iter().all(|client| client.is_ready(&self.faucet));
+            self.ready = self.confirmed
+                && clients.iter().all(|client| client.is_ready(&self.faucet))
+                && self.clock.as_mut().is_none_or(|clock| clock.is_over(&clients));
             if self.ready {
                 for node in &cluster.nodes {
                     let (name, stake, identity, rpc) = (&node.name, node.stake, &node.identity, &node.rpc);

@@ -2,17 +2,17 @@
 
 /** How a localnet is started. */
 export interface LocalnetOptions {
-  /** Where it lives and stays. Default: a temporary directory that is removed at the end. */
+  /** A data directory to keep. Default: a temporary directory that is removed at the end. */
   directory?: string;
   /** How many validators. Default: 3. */
   validators?: number;
-  /** Slots of 100 ms in place of 400 ms. Default: false. */
+  /** Slots of 100 ms instead of 400 ms. Default: false. */
   fast?: boolean;
-  /** Whether the network can be parted, as `partition` and `heal` need it. Default: false. */
+  /** Enables fault injection, which `partition` and `heal` need. Default: false. */
   faults?: boolean;
   /** Port of node 0's JSON-RPC; node i has this + 10 i. Default: 0, which means free ports. */
   rpcPort?: number;
-  /** Further flags of `sundog localnet`, such as `['--slots-per-epoch', '128']`. */
+  /** Extra flags for `sundog localnet`, such as `['--slots-per-epoch', '128']`. */
   flags?: readonly string[];
   /** How long the start, and later each `fund`, may take. Default: 120,000. */
   timeoutMs?: number;
@@ -32,20 +32,20 @@ export interface LocalnetNode {
   grpc: string;
 }
 
-/** The localnet cannot do what it was asked to. The message says why, mostly in the words of the `sundog` program. */
+/** A localnet operation failed. The message says why, mostly in the words of the `sundog` program. */
 export class LocalnetError extends Error {}
 
-/** A cluster of validators on this machine. It ends with this process at the latest, however that ends. */
+/** A cluster of validators on this machine. It stops when this process exits, even on a crash. */
 export class Localnet {
   private constructor();
 
   /** Starts a localnet, and waits until every node is ready. */
   static start(options?: LocalnetOptions): Promise<Localnet>;
 
-  /** Where it lives: logs are in `node-0/validator.log` and so on. */
+  /** The data directory. Logs are in `node-0/validator.log` and so on. */
   readonly directory: string;
 
-  /** Its nodes, also those that do not run at the moment. */
+  /** All nodes, including stopped ones. */
   readonly nodes: LocalnetNode[];
 
   /**
@@ -54,16 +54,16 @@ export class Localnet {
    */
   fund(address: string | { toBase58(): string }, lamports?: number | bigint): Promise<string>;
 
-  /** Kills a node at once, as a power cut does. */
+  /** Kills a node at once, as in a power failure. */
   kill(node: number): Promise<void>;
 
   /** Starts a node that was killed, or restarts a running one. It catches up by itself, which may take seconds. */
   restart(node: number): Promise<void>;
 
-  /** Halts a node's process: it sends nothing, while the clock runs on. */
+  /** Suspends a node's process. */
   pause(node: number): Promise<void>;
 
-  /** Lets a paused node continue. */
+  /** Resumes a paused node. */
   resume(node: number): Promise<void>;
 
   /**
@@ -72,10 +72,10 @@ export class Localnet {
    */
   partition(...groups: (readonly number[])[]): Promise<void>;
 
-  /** Mends the network. */
+  /** Ends the partition and all other faults. */
   heal(): Promise<void>;
 
-  /** Any verb of `sundog localnet`, such as `order('link', 0, 1, '--loss', 10)`. Returns what the program prints. */
+  /** Runs any `sundog localnet` command, such as `order('link', 0, 1, '--loss', 10)`. Returns its output. */
   order(verb: string, ...words: (string | number)[]): Promise<string>;
 
   /** Stops all nodes, and waits until they have ended. */

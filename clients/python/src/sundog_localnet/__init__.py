@@ -31,7 +31,7 @@ LAST_LINES = 20
 
 
 class LocalnetError(Exception):
-    """The localnet cannot do what it was asked to.
+    """A localnet operation failed.
 
     The message says why, mostly in the words of the `sundog` program.
     """
@@ -54,10 +54,10 @@ class Node:
 
 
 class Localnet:
-    """A cluster of validators on this machine. It ends with this process at the latest, however that ends."""
+    """A cluster of validators on this machine. It stops when this process exits, even on a crash."""
 
     directory: Path
-    """Where it lives: logs are in `node-0/validator.log` and so on."""
+    """The data directory. Logs are in `node-0/validator.log` and so on."""
 
     def __init__(
         self,
@@ -72,12 +72,12 @@ class Localnet:
     ) -> None:
         """Starts a localnet, and waits until every node is ready.
 
-        directory: where it lives and stays; by default a temporary directory that is removed at the end.
+        directory: a data directory to keep; by default a temporary directory that is removed at the end.
         validators: how many; by default 3.
-        fast: slots of 100 ms in place of 400 ms.
-        faults: whether the network can be parted, as `partition` and `heal` need it.
+        fast: slots of 100 ms instead of 400 ms.
+        faults: enables fault injection, which `partition` and `heal` need.
         rpc_port: port of node 0's JSON-RPC; node i has this + 10 i. 0 means free ports.
-        flags: further flags of `sundog localnet`, such as `["--slots-per-epoch", "128"]`.
+        flags: extra flags for `sundog localnet`, such as `["--slots-per-epoch", "128"]`.
         timeout_s: how long the start, and later each `fund`, may take.
         """
         self._program = _find_program()
@@ -121,12 +121,12 @@ class Localnet:
 
     @property
     def nodes(self) -> list[Node]:
-        """Its nodes, also those that do not run at the moment."""
+        """All nodes, including stopped ones."""
         nodes = self._cluster()["nodes"]
         return [Node(node["name"], node["identity"], node["rpc"], node["websocket"], node.get("grpc", "")) for node in nodes]
 
     def fund(self, address: object, lamports: int = LAMPORTS_PER_SOL) -> str:
-        """Pays lamports to an address, and waits until that is confirmed. Gives the transaction's signature.
+        """Pays lamports to an address, and waits until that is confirmed. Returns the transaction's signature.
 
         The address is its base58 text, or an object that prints as that, such as a `Pubkey` of `solders`.
         """
@@ -149,7 +149,7 @@ class Localnet:
             time.sleep(ASK_EVERY_S)
 
     def kill(self, node: int) -> None:
-        """Kills a node at once, as a power cut does."""
+        """Kills a node at once, as in a power failure."""
         self.order("kill", node)
 
     def restart(self, node: int) -> None:
@@ -157,11 +157,11 @@ class Localnet:
         self.order("restart", node)
 
     def pause(self, node: int) -> None:
-        """Halts a node's process: it sends nothing, while the clock runs on."""
+        """Suspends a node's process."""
         self.order("pause", node)
 
     def resume(self, node: int) -> None:
-        """Lets a paused node continue."""
+        """Resumes a paused node."""
         self.order("resume", node)
 
     def partition(self, *groups: Sequence[int]) -> None:
@@ -172,11 +172,11 @@ class Localnet:
         self.order("partition", *(",".join(map(str, group)) for group in groups))
 
     def heal(self) -> None:
-        """Mends the network."""
+        """Ends the partition and all other faults."""
         self.order("heal")
 
     def order(self, verb: str, *words: str | int) -> str:
-        """Any verb of `sundog localnet`, such as `order("link", 0, 1, "--loss", 10)`. Gives what the program prints."""
+        """Runs any `sundog localnet` command, such as `order("link", 0, 1, "--loss", 10)`. Returns its output."""
         command = [self._program, "localnet", verb, *map(str, words), "--dir", str(self.directory)]
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
         if done.returncode != 0:

@@ -264,7 +264,7 @@ def released_exports_resume_and_then_refuse_another_chain(folder, localnet, othe
     last = RELEASED_SLOT + 8
     parquet = Parquet(folder)
     for destination in (postgres, server, parquet):
-        export(other, destination.url, last, error="another chain")
+        export(other, destination.url, last, error="a different chain")
         export(localnet, destination.url, last)
         export(other, destination.url, 1, error=f"destination={localnet.call('getGenesisHash')}")
     blocks = localnet.call("getBlocks", 0, last)

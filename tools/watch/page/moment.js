@@ -37,7 +37,7 @@ class Moment {
   /** The fault on the way from one node to another, if there is one. */
   fault(one, other) {
     const { groups, links } = this.network;
-    if (groups[one.place] !== groups[other.place]) return { blocked: true, fault: 'parted' };
+    if (groups[one.place] !== groups[other.place]) return { blocked: true, fault: 'partitioned' };
     const faults = links.filter(({ from, to }) => from === one.place && to === other.place);
     const fault = faults.map((link) => link.fault).join('; ');
     return fault ? { blocked: faults.some((link) => link.blocked), fault } : undefined;

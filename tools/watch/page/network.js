@@ -20,7 +20,7 @@ function nodeOrders({ moment, nodes }, order) {
     const [node, halted] = [member.place, moment.halted(member)];
     const give = (words, request) => order(words, request, `${words} ${member.name}`);
     return [member.name, moment.condition(member), [
-      give('Part', { verb: 'partition', groups: [[node]] }),
+      give('Partition', { verb: 'partition', groups: [[node]] }),
       halted === 'paused' ? give('Resume', { verb: 'resume', node }) : give('Pause', { verb: 'pause', node }),
       give('Kill', { verb: 'kill', node }),
       give('Restart', { verb: 'restart', node }),

@@ -34,7 +34,7 @@ function towerPicture(moment, node, width) {
   const bar = ({ slot, confirmations, until, status }, depth) => {
     const y = bottom - (floors.length - depth - 0.5) * FLOOR;
     const words = status === 'locked out' ? `until ${figure(until)}` : `until ${figure(until)}: ${status}`;
-    return h('g', { class: { expired: 'grey', binds: node.colour }[status] ?? 'red' },
+    return h('g', { class: { expired: 'grey', 'locked out': node.colour }[status] ?? 'red' },
       label(left - 6, y, slot, 'grey end small'),
       box([left, y - 5], x(confirmations) - left, FLOOR - 1),
       confirmations > 16 ? label(left + 4, y, words, 'small inverse') : label(x(confirmations) + 4, y, words, 'small'));

@@ -224,6 +224,7 @@ impl Boot {
                 leaders: Leaders::new(root.epoch_schedule().clone()),
                 peers: Arc::default(),
                 newest_votes: BTreeMap::new(),
+                distant_towers: BTreeMap::new(),
                 highest_seen: Slot::ZERO,
                 saw_supermajority: false,
                 catch_up: Default::default(),

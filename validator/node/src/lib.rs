@@ -145,6 +145,8 @@ struct Cluster {
     peers: Arc<Vec<Peer>>,
     /// The newest verified vote of every staked vote account.
     newest_votes: BTreeMap<Pubkey, Slot>,
+    /// The tower of each of those votes whose last slot had no known leader. It shows the way to that slot.
+    distant_towers: BTreeMap<Pubkey, Vec<Slot>>,
     /// The highest slot for which a shred or a vote has been seen.
     highest_seen: Slot,
     /// Whether nodes with two thirds of the stake were online at once since the start.

@@ -287,6 +287,9 @@ impl Node {
             self.consensus(sundog_tower::Input::Epoch { first: first_slot, stakes: Arc::clone(&stakes) });
             self.send_epoch_info(bank, epoch, leaders, stakes);
             self.roots.entered = Some(epoch);
+            if !self.cluster.distant_towers.is_empty() {
+                self.turbine(sundog_turbine::Input::Wanted(self.wanted()));
+            }
         }
         let stakes = Arc::new(bank.current_epoch_stakes().by_node());
         self.gossip(sundog_gossip::Input::Stakes(stakes));

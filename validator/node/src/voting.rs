@@ -22,6 +22,9 @@ const STALE_VOTE_SLOTS: u64 = 256;
 /// The most voted-for slots that are requested at a time.
 const WANTED_MAX: usize = 64;
 
+/// The most slots that are kept of another validator's tower: all of a valid one.
+const TOWER_SLOTS_MAX: usize = 32;
+
 impl Node {
     /// Signs and sends a vote that is durably saved in the tower, unless it is stale.
     pub(super) fn cast(&mut self, vote: &VoteOnWire, (blockhash_of, last_slot): (Slot, Slot)) {
@@ -81,6 +84,12 @@ impl Node {
         let newest = self.cluster.newest_votes.entry(parsed.vote_account).or_default();
         if slot > *newest {
             *newest = slot;
+            if slot >= self.cluster.leaders.known_end() {
+                let tower = parsed.voted.slots.iter().rev().take(TOWER_SLOTS_MAX).map(|(slot, _)| Slot::new(*slot));
+                self.cluster.distant_towers.insert(parsed.vote_account, tower.collect());
+            } else {
+                self.cluster.distant_towers.remove(&parsed.vote_account);
+            }
             let signature = transaction.signatures.first().copied().unwrap_or_default();
             self.out.push(Effect::Event(Event::VoteSeen { vote: Arc::new(parsed.voted.clone()), signature }));
         }
@@ -116,6 +125,10 @@ impl Node {
     /// The newest slots voted for that this node lacks, the lowest first, so that it gets the blocks on the way there
     /// first.
     ///
+    /// Shreds of a slot beyond the leader schedule cannot be verified. For such a vote, the highest scheduled slot of its
+    /// tower is wanted too: replaying it moves the root, which extends the schedule. On a halted cluster, no later vote
+    /// or shred would lead there.
+    ///
     /// Older votes are ignored. Missing blocks are searched for from whatever is built on them. For a block that is
     /// dead, or of which parts of several versions are here, peers are asked for ancestor hashes, whatever the votes
     /// say. And a node that is far behind gets the version that its peers call final, by bulk sync. The reference also
@@ -125,7 +138,16 @@ impl Node {
         let stakes = self.slots.root_bank().current_epoch_stakes();
         let staked = |(account, _): &(&Pubkey, &Slot)| stakes.of_vote_account(account) > 0;
         let newest = self.cluster.newest_votes.iter().filter(staked).map(|(_, slot)| *slot);
-        newest.filter(|slot| self.lacks(*slot)).collect::<BTreeSet<_>>().into_iter().take(WANTED_MAX).collect()
+        let end = self.cluster.leaders.known_end();
+        let towers = self.cluster.distant_towers.values();
+        let on_the_way = towers.filter_map(|tower| tower.iter().copied().filter(|slot| *slot < end).max());
+        newest
+            .chain(on_the_way)
+            .filter(|slot| self.lacks(*slot))
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .take(WANTED_MAX)
+            .collect()
     }
 
     /// Whether a slot is above the root, and its block neither executed nor dead here.
@@ -199,5 +221,33 @@ fn state(account: VoteAccount) -> VoterState {
         lockouts: account.lockouts,
         root: account.root,
         last_timestamp: account.last_timestamp.1,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_signer::Signer as _;
+
+    #[test]
+    fn a_vote_beyond_the_leader_schedule_leads_to_the_highest_scheduled_slot_of_its_tower() {
+        let mut rig = crate::rig::Rig::with_genesis(&[1_000, 1], |genesis| genesis.slots_per_epoch = 32);
+        assert_eq!(rig.node.cluster.leaders.known_end(), Slot::new(64));
+        let voter = rig.keys[0].1.insecure_clone();
+        let mut wanted_after = |slots: &[(u64, u32)]| {
+            let vote = VoteOnWire {
+                vote_account: voter.pubkey(),
+                slots: slots.to_vec(),
+                root: None,
+                hash: Default::default(),
+                block_id: Default::default(),
+                timestamp: None,
+                switch: false,
+            };
+            rig.node.vote_seen(&vote::tower_sync_transaction(&vote, Default::default(), &voter, &voter));
+            rig.node.wanted().into_iter().map(Slot::get).collect::<Vec<_>>()
+        };
+        assert_eq!(wanted_after(&[(40, 3), (41, 2), (42, 1)]), [42]);
+        assert_eq!(wanted_after(&[(40, 8), (41, 7), (70, 6), (90, 1)]), [41, 90]);
     }
 }

@@ -27,6 +27,9 @@ const FILTERS_MIN: usize = 8;
 /// The smallest filter has room for this many hashes. A nearly empty table asks with a small datagram.
 const ITEMS_MIN: usize = 100;
 
+/// Agave 4 and Firedancer refuse filters that are sized for fewer hashes than this.
+pub const STRICT_ITEMS_MIN: usize = 65_536;
+
 /// What decides the size of filters, besides the table.
 #[derive(Clone, Copy, Debug)]
 pub struct FilterSize {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction, v0::MessageAddressTableLookup};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, sync::Arc};
-use sundog_types::transaction::{DecodeError, DecodedTransaction, TRANSACTION_BYTES_MAX, decode_whole_transaction};
+use sundog_types::transaction::{DecodeError, DecodedTransaction, decode_whole_transaction, size_limit};
 use sundog_types::{Hash, Now, Pubkey, Signature};
 use sundog_types::{kernel::ed25519::Check, sign::Verifier, vote::is_simple_vote};
 
@@ -110,7 +110,7 @@ impl VerifiedTransaction {
 /// # Errors
 /// Those of [`check_packet`].
 pub fn check(bytes: &[u8]) -> Result<VerifiedTransaction, DropReason> {
-    if bytes.len() > TRANSACTION_BYTES_MAX {
+    if bytes.len() > size_limit(bytes) {
         return Err(DropReason::TooLarge);
     }
     check_packet(&Bytes::copy_from_slice(bytes), &Verifier::without_memory())
@@ -150,7 +150,7 @@ pub fn check_packets(packets: &[Bytes], verifier: &Verifier) -> Vec<Result<Verif
 
 /// Checks everything but the signatures.
 fn check_shape(packet: &[u8]) -> Result<DecodedTransaction, DropReason> {
-    if packet.len() > TRANSACTION_BYTES_MAX {
+    if packet.len() > size_limit(packet) {
         return Err(DropReason::TooLarge);
     }
     let decoded = decode_whole_transaction(packet).map_err(|error| match error {
@@ -185,12 +185,13 @@ fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
         (1..keys.len()).contains(&usize::from(instruction.program_id_index))
             && instruction.accounts.iter().all(|index| usize::from(*index) < accounts)
     };
+    let is_v1 = matches!(message, VersionedMessage::V1(_));
     let rules = [
         ((1..=SIGNATURES_MAX).contains(&signatures) && signatures == signers, DropReason::SignatureCount),
         // The payer is the first signer and must be writable.
         (header.num_readonly_signed_accounts < header.num_required_signatures, DropReason::SignatureCount),
         (signers + usize::from(header.num_readonly_unsigned_accounts) <= keys.len(), DropReason::Unsanitary),
-        (keys.len() <= STATIC_KEYS_MAX, DropReason::Unsanitary),
+        (is_v1 || keys.len() <= STATIC_KEYS_MAX, DropReason::Unsanitary),
         (!instructions.is_empty() || !matches!(message, VersionedMessage::Legacy(_)), DropReason::NoInstructions),
         (instructions.len() <= INSTRUCTIONS_MAX, DropReason::TooManyInstructions),
         (lookups.iter().all(|lookup| loads(lookup) > 0) && accounts <= ACCOUNTS_MAX, DropReason::Unsanitary),
@@ -198,6 +199,8 @@ fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
         // Keys from lookup tables are not known here; the bank checks those.
         (keys.len() <= LOCKS_MAX, DropReason::TooManyLocks),
         (keys.iter().collect::<BTreeSet<_>>().len() == keys.len(), DropReason::AccountTwice),
+        // Its own limits: the number of addresses, and the heap size.
+        (!is_v1 || message.sanitize().is_ok(), DropReason::Unsanitary),
     ];
     rules.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)
 }
@@ -209,6 +212,23 @@ mod tests {
     use proptest::prelude::*;
     use rand::{Rng as _, RngCore as _, SeedableRng as _};
     use rand_chacha::ChaCha8Rng;
+
+    #[test]
+    fn a_version_1_transaction_may_have_4096_bytes_and_is_priced_by_its_config() {
+        let config = solana_message::v1::TransactionConfig::empty().with_priority_fee(900).with_compute_unit_limit(70);
+        let packet = samples::version_1(config, 4_096);
+        let verified = check(&packet).expect("it is valid");
+        assert_eq!(verified.message_hash(), verified.transaction().message.hash());
+        assert_eq!(crate::submissions::signature_of(&packet), Some(verified.signature()));
+        // Its compute budget instructions ask for a million units, and count for nothing.
+        assert_eq!(verified.price().reward_lamports, 2_500 + 900);
+        assert!(verified.price().cost_units < 3_000);
+        assert_eq!(check(&samples::version_1(config, 4_097)), Err(DropReason::TooLarge));
+        assert_eq!(check(&samples::version_1(config.with_heap_size(1), 500)), Err(DropReason::Unsanitary));
+        let mut forged = packet.to_vec();
+        forged[2_000] ^= 1;
+        assert_eq!(check(&forged), Err(DropReason::BadSignature));
+    }
 
     #[test]
     fn a_good_transaction_keeps_its_bytes_and_its_id() {

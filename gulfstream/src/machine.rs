@@ -17,7 +17,7 @@ use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 use sundog_types::machine::earliest;
 use sundog_types::stages::{Stage, Stages};
-use sundog_types::transaction::TRANSACTION_BYTES_MAX;
+use sundog_types::transaction::size_limit;
 use sundog_types::{Effects, Machine, Now, Pubkey, Signature, Slot};
 
 /// How many leftover transactions are forwarded when this node stops leading.
@@ -161,7 +161,7 @@ impl Gulfstream {
     fn submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
         self.metrics.submitted += 1;
         let last_valid = last_valid.unwrap_or(self.block_height.saturating_add(VALID_BLOCKS));
-        let signature = signature_of(&packet).filter(|_| packet.len() <= TRANSACTION_BYTES_MAX);
+        let signature = signature_of(&packet).filter(|_| packet.len() <= size_limit(&packet));
         let Some(signature) = signature else { return self.lose(None, DropReason::Malformed) };
         self.trail.mark(signature, Step::Submitted);
         if let Err(why) = self.submissions.keep(signature, last_valid, retries_max) {
@@ -175,7 +175,7 @@ impl Gulfstream {
 
     /// The cheap checks that come before signatures.
     fn admit(&mut self, now: Now, source: Source, packet: Bytes) -> Result<(), DropReason> {
-        if packet.len() > TRANSACTION_BYTES_MAX {
+        if packet.len() > size_limit(&packet) {
             return Err(DropReason::TooLarge);
         }
         if self.buffer.holds(&packet) {
@@ -721,7 +721,7 @@ mod tests {
         let good = |lamports| samples::transfer(Sample { lamports, ..Sample::default() });
         let mut forged = good(1).to_vec();
         forged[9] ^= 1;
-        let long = vec![1; TRANSACTION_BYTES_MAX + 1];
+        let long = vec![1; sundog_types::transaction::TRANSACTION_BYTES_MAX + 1];
         let packets = [good(1), good(1), good(2), good(3), forged.into(), long.into(), Bytes::from_static(b"short")];
         for packet in packets {
             cluster.give(T0, Input::Submit { packet, last_valid_block_height: Some(5), retries_max: None });

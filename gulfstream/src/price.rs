@@ -1,12 +1,12 @@
 //! What a transaction pays the leader, and what it costs the block.
 
-use solana_message::compiled_instruction::CompiledInstruction;
+use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{
     bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable, compute_budget, ed25519_program, loader_v4,
     secp256k1_program, system_program, vote,
 };
 use solana_transaction::versioned::VersionedTransaction;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, transaction::Requested};
 
 /// Maximum compute units of one transaction (protocol/banks.md#fees).
 const UNITS_MAX: u64 = 1_400_000;
@@ -47,12 +47,30 @@ impl Price {
 #[must_use]
 pub fn price(transaction: &VersionedTransaction) -> Price {
     let message = &transaction.message;
+    let (units, priority_fee) = match message {
+        VersionedMessage::V1(message) => {
+            let requested = Requested::of(&message.config);
+            (requested.units.into(), requested.priority_fee)
+        }
+        _ => budget(message),
+    };
+    let signatures = transaction.signatures.len() as u64;
+    let data_bytes: u64 = message.instructions().iter().map(|instruction| instruction.data.len() as u64).sum();
+    let overhead =
+        SIGNATURE_UNITS * signatures + WRITE_LOCK_UNITS * write_locks(transaction) + data_bytes / DATA_BYTES_PER_UNIT;
+    Price {
+        reward_lamports: (SIGNATURE_LAMPORTS / 2 * signatures).saturating_add(priority_fee),
+        cost_units: units + overhead,
+    }
+}
+
+/// The compute unit limit and the priority fee that compute budget instructions set.
+fn budget(message: &VersionedMessage) -> (u64, u64) {
     let keys = message.static_account_keys();
     let program = |i: &CompiledInstruction| keys.get(usize::from(i.program_id_index)).copied();
-    let (mut limit, mut unit_price, mut default, mut data_bytes) = (None, 0, 0, 0);
+    let (mut limit, mut unit_price, mut default) = (None, 0, 0);
     for instruction in message.instructions() {
         let Some(program) = program(instruction) else { continue };
-        data_bytes += instruction.data.len() as u64;
         default += if is_builtin(&program) { UNITS_DEFAULT_BUILTIN } else { UNITS_DEFAULT };
         if program == compute_budget::ID {
             match instruction.data.as_slice() {
@@ -67,15 +85,8 @@ pub fn price(transaction: &VersionedTransaction) -> Price {
         }
     }
     let units = limit.unwrap_or(default).min(UNITS_MAX);
-    let signatures = transaction.signatures.len() as u64;
     let priority_fee = (u128::from(unit_price) * u128::from(units)).div_ceil(1_000_000);
-    let priority_fee = u64::try_from(priority_fee).unwrap_or(u64::MAX);
-    let overhead =
-        SIGNATURE_UNITS * signatures + WRITE_LOCK_UNITS * write_locks(transaction) + data_bytes / DATA_BYTES_PER_UNIT;
-    Price {
-        reward_lamports: (SIGNATURE_LAMPORTS / 2 * signatures).saturating_add(priority_fee),
-        cost_units: units + overhead,
-    }
+    (units, u64::try_from(priority_fee).unwrap_or(u64::MAX))
 }
 
 /// Number of accounts that the header or a lookup marks as writable.

@@ -3,7 +3,7 @@
 use crate::VerifiedTransaction;
 use bytes::Bytes;
 use solana_keypair::Keypair;
-use solana_message::{Message, MessageHeader, VersionedMessage, compiled_instruction::CompiledInstruction};
+use solana_message::{Message, MessageHeader, VersionedMessage, compiled_instruction::CompiledInstruction, v1};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::transaction::encode_transaction;
@@ -61,6 +61,18 @@ fn message(payer: Pubkey, sample: Sample) -> Message {
 pub(crate) fn transfer(sample: Sample) -> Bytes {
     let payer = keypair(7);
     let message = VersionedMessage::Legacy(message(payer.pubkey(), sample));
+    let signatures = vec![payer.sign_message(&message.serialize())];
+    encode_transaction(&VersionedTransaction { signatures, message }).into()
+}
+
+/// A signed version 1 transfer with this config, padded to `bytes`.
+pub(crate) fn version_1(config: v1::TransactionConfig, bytes: usize) -> Bytes {
+    let payer = keypair(7);
+    let Message { header, account_keys, recent_blockhash, instructions } = message(payer.pubkey(), Sample::default());
+    let mut message = v1::Message { header, config, lifetime_specifier: recent_blockhash, account_keys, instructions };
+    let padding = bytes - (1 + message.size() + 64);
+    message.instructions[0].data.extend(vec![0; padding]);
+    let message = VersionedMessage::V1(message);
     let signatures = vec![payer.sign_message(&message.serialize())];
     encode_transaction(&VersionedTransaction { signatures, message }).into()
 }

@@ -23,8 +23,7 @@ const REPEATS_PER_SLOT_MIN: u64 = 256;
 /// The id of a transaction, read from its packet: its first signature. `None` if the packet is too short for one.
 #[must_use]
 pub fn signature_of(packet: &[u8]) -> Option<Signature> {
-    // The signature count before it takes one byte.
-    packet.get(1..65).and_then(|bytes| Signature::try_from(bytes).ok())
+    sundog_types::transaction::first_signature(packet)
 }
 
 struct Waiting {

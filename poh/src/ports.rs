@@ -1,5 +1,6 @@
 //! The inputs and effects of a recorder.
 
+use crate::RecorderConfig;
 use sundog_types::{Hash, Now, Slot, TickHeight};
 
 /// An input of a recorder.
@@ -31,6 +32,8 @@ pub enum RecorderInput {
         /// At most [`MIXINS_PER_RECORD_MAX`](crate::MIXINS_PER_RECORD_MAX).
         mixins: Vec<Hash>,
     },
+    /// Stop ticking, and use this pace from the next start on.
+    Pace(RecorderConfig),
 }
 
 /// An effect of a recorder.

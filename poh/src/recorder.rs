@@ -199,6 +199,9 @@ impl Machine for Recorder {
     fn handle(&mut self, now: Now, input: RecorderInput, out: &mut Effects<RecorderEffect>) {
         match input {
             RecorderInput::Sleep => self.run = None,
+            RecorderInput::Pace(config) => {
+                *self = Self { metrics: std::mem::take(&mut self.metrics), ..Self::new(config) }
+            }
             RecorderInput::Start { generation, tick_height, hash, since, until } => {
                 let chain = Chain::new(hash, self.config.hashes_per_tick);
                 let (height, origin) = (tick_height, tick_height);

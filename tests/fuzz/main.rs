@@ -26,6 +26,7 @@ use sundog_turbine::{
 use sundog_types::{
     Epoch, Pubkey, Slot,
     shred::{FilterContext, Gates, Shred, View, filter},
+    transaction,
 };
 
 /// Counts allocations, and refuses more than any test needs: a decoder that believes a claim of 2^40 bytes fails at
@@ -144,6 +145,18 @@ fn mutated_duplicate_proofs_are_survived() {
             return false;
         };
         black_box(proof::conflicts(&first, &second, first.version(), |_| true).is_ok());
+        true
+    });
+}
+
+#[test]
+fn mutated_transactions_of_every_version_are_survived() {
+    // An instruction takes at least 3 bytes on the wire, and 56 in a vector that grows by doubling.
+    survives(samples::transactions, PerByte(96), |bytes| {
+        black_box((transaction::first_signature(bytes), transaction::size_limit(bytes)));
+        let Ok(decoded) = transaction::decode_transaction(bytes) else { return false };
+        assert_eq!(transaction::encode_transaction(&decoded.transaction), bytes[..decoded.length]);
+        black_box(sundog_gulfstream::price(&decoded.transaction));
         true
     });
 }

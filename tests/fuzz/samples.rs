@@ -15,6 +15,7 @@ use sundog_gossip::{
         slots::{Bitmap, CompressedSlots, EpochSlots},
     },
 };
+use sundog_tests::programs::{Deployment, sbpf_v3, version_1};
 use sundog_turbine::{
     Shredder,
     gather::proof,
@@ -79,6 +80,19 @@ pub fn shreds() -> Vec<Vec<u8>> {
     let own = own.into_iter().flat_map(|set| set.data.into_iter().chain(set.code));
     shreds.extend(own.map(|shred| shred.payload().to_vec()));
     shreds.into_iter().step_by(7).collect()
+}
+
+/// A legacy transfer, and version 1 transactions with one and with three signatures.
+pub fn transactions() -> Vec<Vec<u8>> {
+    let keys = [1, 2, 3].map(|byte| Keypair::new_from_array([byte; 32]));
+    let [payer, program, buffer] = keys.each_ref().map(solana_signer::Signer::pubkey);
+    let deploy = Deployment { payer, program, buffer }.deploy(&sbpf_v3(0));
+    let all = [
+        sundog_types::payments::transfer(&keys[0], &program, 1, Hash::default()),
+        version_1(&[], &[&keys[0]], Hash::default()),
+        version_1(&deploy, &keys.each_ref(), Hash::default()),
+    ];
+    all.iter().map(sundog_types::transaction::encode_transaction).collect()
 }
 
 /// Requests to the repair server, and pongs.

@@ -5,6 +5,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _};
 
 /// Writes what Agave logs where the system does not allow enough open files, and fails like it.
 const REFUSED: &str = "#!/bin/sh
+[ \"$1\" = --version ] && exec echo agave-validator 4.4.0
 while [ \"$1\" != --log ]; do shift; done
 echo 'ERROR unable to increase the nofile limit to 1000000 from 1024; setrlimit() error: -1' >> \"$2\"
 exit 1

@@ -25,6 +25,7 @@ mod readers;
 mod released;
 mod restart;
 mod resumed;
+mod rules;
 mod scenarios;
 mod sim;
 mod spy;

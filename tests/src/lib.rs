@@ -21,6 +21,7 @@
 //! # What this crate does not know
 //! Private parts: everything it asserts is seen from outside, as by an operator or a client.
 
+pub mod programs;
 pub mod run;
 
 use std::path::{Path, PathBuf};

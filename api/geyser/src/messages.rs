@@ -46,8 +46,18 @@ fn message(message: &VersionedMessage) -> proto::Message {
         instructions: instructions.collect(),
         versioned: !matches!(message, VersionedMessage::Legacy(_)),
         address_table_lookups: lookups.collect(),
-        config: None,
+        config: config(message),
     }
+}
+
+fn config(message: &VersionedMessage) -> Option<proto::TransactionConfig> {
+    let VersionedMessage::V1(message) = message else { return None };
+    Some(proto::TransactionConfig {
+        priority_fee: message.config.priority_fee,
+        compute_unit_limit: message.config.compute_unit_limit,
+        loaded_accounts_data_size_limit: message.config.loaded_accounts_data_size_limit,
+        heap_size: message.config.heap_size,
+    })
 }
 
 pub(crate) fn error(meta: &StatusMeta) -> Option<proto::TransactionError> {
@@ -112,6 +122,7 @@ pub(crate) fn reward(reward: &Reward) -> proto::Reward {
         RewardKind::Rent => proto::RewardType::Rent,
         RewardKind::Staking => proto::RewardType::Staking,
         RewardKind::Voting => proto::RewardType::Voting,
+        RewardKind::DeactivatedStake => proto::RewardType::DeactivatedStake,
     };
     proto::Reward {
         pubkey: reward.pubkey.to_string(),

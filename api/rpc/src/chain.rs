@@ -13,7 +13,9 @@ use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::{AddressLoaderError, TransactionError};
 use std::{ops::RangeInclusive, sync::Arc};
 use sundog_ledger::{AddressRecord, Block, Located};
-use sundog_types::{Hash, Pubkey, Signature, Slot, executed::StatusMeta, peer::Peer, schedule::Leaders};
+use sundog_types::{
+    Epoch, Hash, Pubkey, Signature, Slot, executed::StatusMeta, peer::Peer, schedule::Leaders, stakes::EpochStakes,
+};
 
 pub use sundog_types::health::{Health, Leaderless};
 
@@ -30,6 +32,14 @@ pub struct NodeFacts {
     pub genesis_hash: Hash,
     /// Peers on another shred version are on another chain (protocol/shreds.md#version).
     pub shred_version: u16,
+}
+
+impl NodeFacts {
+    /// Whether its chain has the rules of Agave 3.1. It then answers as that release does.
+    #[must_use]
+    pub fn follows_3_1(&self) -> bool {
+        self.version.starts_with("3.")
+    }
 }
 
 /// The highest slots of which the node has passed on or stored shreds.
@@ -274,6 +284,18 @@ pub trait BankView: Send + Sync {
     fn inflation(&self) -> Inflation;
     /// Every vote account, with or without stake.
     fn vote_accounts(&self) -> Vec<VoteAccountFacts>;
+    /// A vote account's commission on inflation rewards, in basis points.
+    fn commission_bps(&self, _vote_account: &Pubkey) -> Option<u16> {
+        None
+    }
+    /// The stakes of an epoch, if they are fixed and still kept.
+    fn epoch_stakes(&self, _epoch: Epoch) -> Option<Arc<EpochStakes>> {
+        None
+    }
+    /// The same as [`NodeFacts::follows_3_1`].
+    fn follows_3_1(&self) -> bool {
+        true
+    }
     /// The addresses that a message loads from lookup tables.
     ///
     /// # Errors

@@ -48,6 +48,10 @@ pub const UNSUPPORTED_TRANSACTION_VERSION: i64 = -32_015;
 pub const MIN_CONTEXT_SLOT_NOT_REACHED: i64 = -32_016;
 /// The epoch's stake rewards are still being paid.
 pub const EPOCH_REWARDS_PERIOD_ACTIVE: i64 = -32_017;
+/// The `before` or `until` signature of an address's history is not known.
+pub const FILTER_TRANSACTION_NOT_FOUND: i64 = -32_020;
+/// The identity has no leader slot in the epoch.
+pub const IDENTITY_NOT_SCHEDULED: i64 = -32_022;
 
 impl RpcError {
     /// An error with nothing beyond its code and sentence.

@@ -85,6 +85,12 @@ impl Params {
         parse_address(&self.take::<String>(index)?)
     }
 
+    /// One optional field of the configuration at `index`, which stays in place.
+    pub(crate) fn field<T: DeserializeOwned>(&self, index: usize, name: &str) -> Result<Option<T>, RpcError> {
+        let value = self.0.get(index).and_then(|config| config.get(name)).cloned().unwrap_or_default();
+        Self(vec![value]).take(0)
+    }
+
     /// Whether the parameter at `index` is an object.
     #[must_use]
     pub fn is_object(&self, index: usize) -> bool {

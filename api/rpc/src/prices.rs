@@ -10,6 +10,7 @@ use sundog_types::{
     Pubkey, Slot,
     bounded::{BoundedMap, Evict},
     executed::ExecutedTransaction,
+    transaction::Requested,
     vote::is_simple_vote,
 };
 
@@ -84,6 +85,9 @@ impl BlockPrices {
 /// What the transaction offered for a compute unit, in micro-lamports.
 fn unit_price(executed: &ExecutedTransaction) -> u64 {
     let message = &executed.transaction.message;
+    if let solana_message::VersionedMessage::V1(message) = message {
+        return Requested::of(&message.config).unit_price();
+    }
     let keys = message.static_account_keys();
     let mut budget = message.instructions().iter().filter(|instruction| {
         keys.get(usize::from(instruction.program_id_index)).is_some_and(compute_budget::check_id)

@@ -1,6 +1,7 @@
 //! The chain's clock: a stake-weighted median of the voters' timestamps, bounded by the pace of slots
 //! (protocol/banks.md#clock).
 
+use crate::rules::SlotTimes;
 use std::{collections::BTreeMap, time::Duration};
 
 /// How far the clock may fall behind the time that the epoch's slots so far should have taken, in percent of that time.
@@ -24,18 +25,18 @@ pub(crate) struct Sample {
     pub(crate) stake: u64,
 }
 
-/// Where and when the epoch began, and how long a slot lasts.
+/// Where and when the epoch began, and how long slots last.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct EpochStart {
+pub(crate) struct EpochStart<'a> {
     pub(crate) slot: u64,
     pub(crate) timestamp: i64,
-    pub(crate) slot_duration: Duration,
+    pub(crate) times: &'a SlotTimes,
 }
 
 /// Estimates the Unix time at `slot`, in seconds. `None` if no voter with stake gave a timestamp.
-pub(crate) fn estimate(slot: u64, samples: impl Iterator<Item = Sample>, start: EpochStart) -> Option<i64> {
+pub(crate) fn estimate(slot: u64, samples: impl Iterator<Item = Sample>, start: EpochStart<'_>) -> Option<i64> {
     let by_time = stake_by_time(samples, |sample| {
-        let since = times(start.slot_duration, slot.saturating_sub(sample.slot));
+        let since = start.times.elapsed(sample.slot, slot);
         sample.timestamp.saturating_add(seconds(since))
     });
     let total: u128 = by_time.values().sum();
@@ -47,7 +48,7 @@ pub(crate) fn estimate(slot: u64, samples: impl Iterator<Item = Sample>, start: 
 pub(crate) fn estimate_catching_up(
     slot: u64,
     samples: impl Iterator<Item = Sample> + Clone,
-    start: EpochStart,
+    start: EpochStart<'_>,
 ) -> Option<i64> {
     let drifting = estimate(slot, samples.clone(), start)?;
     let by_time = stake_by_time(samples, |sample| sample.timestamp);
@@ -79,8 +80,8 @@ fn first_above(mut stakes: impl Iterator<Item = (i64, u128)>, threshold: u128) -
     })
 }
 
-fn bounded(estimate: i64, slot: u64, start: EpochStart) -> i64 {
-    let by_slots = times(start.slot_duration, slot.saturating_sub(start.slot));
+fn bounded(estimate: i64, slot: u64, start: EpochStart<'_>) -> i64 {
+    let by_slots = start.times.elapsed(start.slot, slot);
     let by_votes = Duration::from_secs(estimate.cast_unsigned().saturating_sub(start.timestamp.cast_unsigned()));
     let fast = by_slots.saturating_mul(DRIFT_FAST_PERCENT) / 100;
     let slow = by_slots.saturating_mul(DRIFT_SLOW_PERCENT) / 100;
@@ -93,11 +94,6 @@ fn bounded(estimate: i64, slot: u64, start: EpochStart) -> i64 {
     }
 }
 
-fn times(duration: Duration, count: u64) -> Duration {
-    // The reference truncates the count to 32 bits. That many slots take decades.
-    duration.saturating_mul(u32::try_from(count & u64::from(u32::MAX)).unwrap_or(u32::MAX))
-}
-
 fn seconds(duration: Duration) -> i64 {
     i64::try_from(duration.as_secs()).unwrap_or(i64::MAX)
 }
@@ -106,11 +102,18 @@ fn seconds(duration: Duration) -> i64 {
 mod tests {
     use super::*;
 
-    const START: EpochStart = EpochStart { slot: 0, timestamp: 1_000, slot_duration: Duration::from_millis(400) };
+    use crate::rules::SlotTime;
+    use std::sync::LazyLock;
+
+    fn start() -> EpochStart<'static> {
+        static TIMES: LazyLock<SlotTimes> =
+            LazyLock::new(|| SlotTimes::constant(SlotTime::of_genesis(Duration::from_millis(400), None, 1.0)));
+        EpochStart { slot: 0, timestamp: 1_000, times: &TIMES }
+    }
 
     fn at(slot: u64, samples: &[(u64, i64, u64)]) -> Option<i64> {
         let samples = samples.iter().map(|&(slot, timestamp, stake)| Sample { slot, timestamp, stake });
-        estimate(slot, samples, START)
+        estimate(slot, samples, start())
     }
 
     #[test]
@@ -128,7 +131,7 @@ mod tests {
     fn catching_up_takes_a_real_lag_and_more_than_two_thirds_of_the_stake() {
         let caught_up = |timestamps: [i64; 3]| {
             let voters = timestamps.into_iter().zip([1_000, 600, 400]);
-            estimate_catching_up(100, voters.map(|(timestamp, stake)| Sample { slot: 100, timestamp, stake }), START)
+            estimate_catching_up(100, voters.map(|(timestamp, stake)| Sample { slot: 100, timestamp, stake }), start())
         };
         assert_eq!(caught_up([9_999, 1_040, 9_998]), Some(9_998));
         assert_eq!(caught_up([9_999, 1_040, 1_040]), Some(1_100), "one skewed node stays within the drift bound");
@@ -139,7 +142,7 @@ mod tests {
     #[test]
     fn a_pause_that_skipped_slots_is_not_counted_twice() {
         let after_vote_for =
-            |slot| estimate_catching_up(100, [Sample { slot, timestamp: 1_040, stake: 1 }].into_iter(), START);
+            |slot| estimate_catching_up(100, [Sample { slot, timestamp: 1_040, stake: 1 }].into_iter(), start());
         assert_eq!(at(100, &[(0, 1_040, 1)]), Some(1_080), "Solana's rule overshoots");
         assert_eq!(after_vote_for(0), Some(1_040));
         assert_eq!(after_vote_for(95), Some(1_042), "a short gap is extrapolated as usual");

@@ -24,8 +24,9 @@
 //! - Freezing a bank hashes what the block changed, sixteen accounts at a time: `kernel`.
 //! - Account data is shared and never copied for reading. Compiled programs are shared by all banks.
 //!
-//! The SVM, its builtin programs and its feature gates stay behind the private module `svm`; no other
-//! module names their types.
+//! A chain follows the [`Rules`] of the Agave release that its genesis names. One bank serves all of them, and asks
+//! feature gates where they differ. Each release's SVM stays behind the private module `svm`; no other module names its
+//! types.
 //!
 //! # Invariants
 //! - The hash of a bank depends only on its parent, its ticks and its transactions: not on threads, nor on how the
@@ -49,6 +50,7 @@ pub mod lattice;
 mod layers;
 mod owners;
 mod precompiles;
+pub mod rules;
 mod runs;
 mod slot_history;
 pub mod stakes;
@@ -60,6 +62,7 @@ pub use accounts::RootedAccounts;
 pub use bank::{Bank, BankError, Executed, Fees, RestoreError, Simulation, VoteAccount, snapshot};
 pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
+pub use rules::{FEATURE_SET, Rules};
 pub use status_cache::Status;
-pub use svm::{Cost, FEATURE_SET, LAMPORTS_PER_SIGNATURE, Quote};
+pub use svm::{Cost, LAMPORTS_PER_SIGNATURE, Quote};
 pub use transaction::verify_signatures;

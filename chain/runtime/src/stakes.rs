@@ -1,8 +1,10 @@
 //! Who has delegated how much to whom, updated with every account that is written (protocol/epochs.md#stakes,
 //! protocol/banks.md#stake-accounts).
 
+use serde::{Deserialize, Serialize};
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_sdk_ids::{stake, vote};
+use solana_stake_interface::{stake_history as integer_history, state as integer_state};
 use solana_vote_interface::state::{VoteStateV4, VoteStateVersions};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_types::{
@@ -40,6 +42,51 @@ pub(crate) const STAKE_HISTORY_BYTES: usize = 8 + MAX_ENTRIES * 32;
 pub(crate) const CREDITS_OBSERVED_AT: usize = 188;
 /// Where a stake account's data has its delegated lamports.
 pub(crate) const DELEGATED_AT: usize = 156;
+/// The offset of `deactivation_epoch` in a stake account's data.
+pub(crate) const DEACTIVATION_EPOCH_AT: usize = 172;
+
+/// The parts of a vote account that apply as of an epoch's stakes, and not as of now.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Terms {
+    /// Its commission on inflation rewards.
+    pub(crate) commission_bps: u16,
+    /// The account that receives the fees of its blocks.
+    pub(crate) fee_collector: Pubkey,
+    /// Its compressed BLS key. Tower BFT does not use it, but Agave expects it in a snapshot.
+    pub(crate) bls_key: Vec<u8>,
+}
+
+/// The terms of an epoch's vote accounts.
+pub(crate) type EpochTerms = BTreeMap<Pubkey, Terms>;
+
+impl Terms {
+    pub(crate) fn of(state: &VoteStateV4) -> Self {
+        Self {
+            commission_bps: state.inflation_rewards_commission_bps,
+            fee_collector: state.block_revenue_collector,
+            bls_key: state.bls_pubkey_compressed.map(Vec::from).unwrap_or_default(),
+        }
+    }
+}
+
+/// How stake warms up and cools down, which feature gates decide.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Warmup {
+    /// The epoch from which the lower rate applies.
+    pub(crate) slower_from: Option<u64>,
+    /// Whether it is computed in integers, which round differently from floating point.
+    pub(crate) in_integers: bool,
+}
+
+/// The stake history, as the newer stake interface reads it.
+struct History<'a>(&'a StakeHistory);
+
+impl integer_history::StakeHistoryGetEntry for History<'_> {
+    fn get_entry(&self, epoch: u64) -> Option<integer_history::StakeHistoryEntry> {
+        let StakeHistoryEntry { effective, activating, deactivating } = *self.0.get(epoch)?;
+        Some(integer_history::StakeHistoryEntry { effective, activating, deactivating })
+    }
+}
 
 /// The vote and stake accounts of a fork, updated with every change. Copies share what they have in common.
 #[derive(Clone, Debug, Default)]
@@ -50,14 +97,13 @@ pub(crate) struct Stakes {
     pub(crate) delegations: Arc<BTreeMap<Pubkey, Stake>>,
     by_voter: Arc<BTreeMap<Pubkey, u64>>,
     pub(crate) history: Arc<StakeHistory>,
-    /// The epoch from which stake warms up and cools down at the lower rate, which a feature gate sets. It may change
-    /// only before a new epoch is entered.
-    pub(crate) slower_from: Option<u64>,
+    /// It may change only before a new epoch is entered.
+    pub(crate) warmup: Warmup,
 }
 
 impl Stakes {
-    pub(crate) fn new(epoch: u64, history: StakeHistory, slower_from: Option<u64>) -> Self {
-        Self { epoch, history: Arc::new(history), slower_from, ..Self::default() }
+    pub(crate) fn new(epoch: u64, history: StakeHistory, warmup: Warmup) -> Self {
+        Self { epoch, history: Arc::new(history), warmup, ..Self::default() }
     }
 
     /// Updates the stakes for an account that was written.
@@ -86,7 +132,21 @@ impl Stakes {
 
     /// The effective, activating and deactivating parts of a delegation in an epoch.
     pub(crate) fn status(&self, delegation: &Delegation, epoch: u64) -> StakeHistoryEntry {
-        delegation.stake_activating_and_deactivating(epoch, &*self.history, self.slower_from)
+        let Warmup { slower_from, in_integers } = self.warmup;
+        if !in_integers {
+            return delegation.stake_activating_and_deactivating(epoch, &*self.history, slower_from);
+        }
+        let Delegation { voter_pubkey, stake, activation_epoch, deactivation_epoch, .. } = *delegation;
+        let delegation = integer_state::Delegation {
+            voter_pubkey,
+            stake,
+            activation_epoch,
+            deactivation_epoch,
+            ..Default::default()
+        };
+        let integer_history::StakeHistoryEntry { effective, activating, deactivating } =
+            delegation.stake_activating_and_deactivating_v2(epoch, &History(&self.history), slower_from);
+        StakeHistoryEntry { effective, activating, deactivating }
     }
 
     /// Effective stake of a vote account in this epoch.
@@ -149,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_large_delegation_warms_up_nine_percent_of_the_cluster_an_epoch_and_a_bootstrap_one_counts_at_once() {
-        let mut stakes = Stakes::new(3, StakeHistory::default(), Some(0));
+        let mut stakes = Stakes::new(3, StakeHistory::default(), Warmup { slower_from: Some(0), in_integers: false });
         let delegation = |stake, activation_epoch| Delegation::new(&Pubkey::default(), stake, activation_epoch);
         let all = [delegation(2_000, u64::MAX), delegation(500, 3)];
         let stake = |delegation| Stake { delegation, credits_observed: 0 };

@@ -3,14 +3,17 @@
 use crate::{
     Hash,
     read::{ReadError, Reader},
-    transaction::{DecodeError, decode_transaction},
+    transaction::{DecodeError, append_transaction, decode_transaction, encoded_length},
 };
 use serde::Serialize;
 use solana_transaction::versioned::VersionedTransaction;
 
+/// The bytes of an entry before its transactions: the number of hashes, the hash and a count.
+const HEADER_BYTES: usize = 48;
+
 /// A record of Proof of History (protocol/poh.md#entries): how far the hash chain ran, and what was mixed in.
 ///
-/// It serialises in bincode's layout. There is no `Deserialize`: use [`decode_batch`].
+/// Use [`encode_batch`] and [`decode_batch`] for the wire: bincode gives other bytes for version 1 transactions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Entry {
     /// Hashes since the previous entry.
@@ -26,6 +29,12 @@ impl Entry {
     #[must_use]
     pub fn is_tick(&self) -> bool {
         self.transactions.is_empty()
+    }
+
+    /// The bytes that it adds to a batch.
+    #[must_use]
+    pub fn encoded_length(&self) -> usize {
+        HEADER_BYTES + self.transactions.iter().map(encoded_length).sum::<usize>()
     }
 }
 
@@ -46,14 +55,22 @@ pub enum EntryError {
 /// If a transaction holds a list longer than 65,535, which no decoded transaction does.
 #[must_use]
 pub fn encode_batch(entries: &[Entry]) -> Vec<u8> {
-    bincode::serialize(entries).expect("lists of a transaction are short")
+    let mut bytes = Vec::with_capacity(size_of::<u64>() + entries.iter().map(Entry::encoded_length).sum::<usize>());
+    bytes.extend((entries.len() as u64).to_le_bytes());
+    for entry in entries {
+        bytes.extend(entry.num_hashes.to_le_bytes());
+        bytes.extend(entry.hash.to_bytes());
+        bytes.extend((entry.transactions.len() as u64).to_le_bytes());
+        entry.transactions.iter().for_each(|transaction| append_transaction(&mut bytes, transaction));
+    }
+    bytes
 }
 
 /// Decodes a batch. Bytes after it are ignored, and empty input gives zero entries, as the reference reads a completed
 /// range of shreds (protocol/poh.md#entries). Memory grows with what is really read.
 ///
 /// # Errors
-/// When the bytes are not a batch, or when a transaction in it is neither legacy nor version 0.
+/// When the bytes are not a batch, or when a transaction in it does not decode.
 pub fn decode_batch(bytes: &[u8]) -> Result<Vec<Entry>, EntryError> {
     if bytes.is_empty() {
         return Ok(Vec::new());
@@ -122,7 +139,8 @@ mod tests {
     }
 
     fn entries() -> impl Strategy<Value = Vec<Entry>> {
-        let signatures = vec(any::<u8>().prop_map(|byte| Signature::from([byte; 64])), 0..130);
+        // The count of 129 starts with the byte that marks version 1.
+        let signatures = vec(any::<u8>().prop_map(|byte| Signature::from([byte; 64])), 0..129);
         let transaction =
             (signatures, message()).prop_map(|(signatures, message)| VersionedTransaction { signatures, message });
         let entry =

@@ -62,6 +62,8 @@ pub enum RewardKind {
     Staking,
     /// A vote account's commission on staking rewards.
     Voting,
+    /// The last staking reward of a stake account, which has no effective stake left. Not under the 3.1 rules.
+    DeactivatedStake,
 }
 
 /// What an account received in a block.

@@ -39,6 +39,13 @@ impl LeaderSchedule {
         Self::draw(epoch, slots_in_epoch, items)
     }
 
+    /// The same draw as [`Self::new`], naming each slot's vote account in place of its node.
+    #[must_use]
+    pub fn of_vote_accounts(epoch: Epoch, slots_in_epoch: u64, stakes: &EpochStakes) -> Self {
+        let items = stakes.by_vote_account.iter().map(|(account, vote)| (vote.stake, *account, *account)).collect();
+        Self::draw(epoch, slots_in_epoch, items)
+    }
+
     /// Draws the schedule among nodes, each weighted by the stake of all its vote accounts.
     #[must_use]
     pub fn identity_keyed(epoch: Epoch, slots_in_epoch: u64, stakes: &EpochStakes) -> Self {

@@ -14,7 +14,7 @@ use crate::{
     config::{ConfigError, GossipConfig, YOUNG_FOR},
     duplicates::Duplicates,
     entrypoints::Entrypoints,
-    filters::{self, FilterSize},
+    filters::{self, FilterSize, STRICT_ITEMS_MIN},
     limits::Intake,
     metrics::Metrics,
     peer_slots::PeerSlots,
@@ -242,13 +242,22 @@ impl Gossip {
 
     /// Sends one address a single pull request, with one of the filters.
     pub(crate) fn send_pull(&mut self, now: Now, to: SocketAddr, out: &mut Effects<Effect>) {
-        if let Some(request) = self.pull_requests(now).into_iter().next() {
-            self.send_request(now, to, request, out);
+        // Its client is not known yet. Ours answers the small filter with all that it has, and Agave 4 answers only the
+        // large one.
+        let usual = self.config.pull_items_min;
+        let strict = Some(STRICT_ITEMS_MIN).filter(|strict| self.may_meet_strict_peers() && usual < *strict);
+        for items_min in [usual].into_iter().chain(strict) {
+            if let Some(request) = self.pull_requests(now, items_min).into_iter().next() {
+                self.send_request(now, to, request, out);
+            }
         }
     }
 
     fn ask_peers(&mut self, now: Now, out: &mut Effects<Effect>) {
-        for bytes in self.pull_requests(now) {
+        let is_foreign = |peer: &Peer| peer.version.client != self.config.contact.version.client;
+        let is_strict = self.may_meet_strict_peers() && self.registry.peers().iter().any(is_foreign);
+        let items_min = self.config.pull_items_min.max(if is_strict { STRICT_ITEMS_MIN } else { 0 });
+        for bytes in self.pull_requests(now, items_min) {
             let peers = self.registry.peers().clone();
             let Some(peer) = choose_peer(now, &self.me, &peers, &mut self.rng) else { return };
             let Some(address) = peer.addresses.gossip else { continue };
@@ -256,6 +265,11 @@ impl Gossip {
                 self.send_request(now, address, bytes, out);
             }
         }
+    }
+
+    /// Whether other clients on this chain refuse small pull filters.
+    fn may_meet_strict_peers(&self) -> bool {
+        self.config.contact.version.number[0] >= 4
     }
 
     fn send_request(&mut self, now: Now, to: SocketAddr, request: Bytes, out: &mut Effects<Effect>) {
@@ -266,7 +280,7 @@ impl Gossip {
 
     /// The pull requests of one round. Shortly after the start our contact info is signed anew for them, because an
     /// answer holds nothing newer than it.
-    fn pull_requests(&mut self, now: Now) -> Vec<Bytes> {
+    fn pull_requests(&mut self, now: Now, items_min: usize) -> Vec<Bytes> {
         let young = now.since(self.started) < YOUNG_FOR && self.config.roster.is_none();
         let caller = match self.own_contact().or_else(|| self.untracked.clone()) {
             Some(value) if !young => value,
@@ -276,7 +290,7 @@ impl Gossip {
                 signed.expect("others accept our contact info")
             }
         };
-        let size = FilterSize { items_min: self.config.pull_items_min, caller_bytes: caller.bytes().len() };
+        let size = FilterSize { items_min, caller_bytes: caller.bytes().len() };
         let filters = filters::build(&self.table, size, &mut self.rng);
         let request = |filter| Protocol::PullRequest(filter, Box::new(caller.clone()));
         filters.into_iter().map(|filter| request(filter).encode().into()).collect()

@@ -86,6 +86,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// The version that the last node, which is Agave's, reports.
+    pub fn version(&self) -> anyhow::Result<String> {
+        let answer = self.nodes.last().context("there are nodes")?.client.call("getVersion", &json!([]))?;
+        Ok(answer["solana-core"].as_str().context("a version")?.to_owned())
+    }
+
     /// Fails if the localnet has ended.
     pub fn alive(&mut self) -> anyhow::Result<()> {
         match self.process.try_wait()? {
@@ -222,7 +228,7 @@ impl fmt::Display for Report {
 
 impl Report {
     /// The chain with Agave's hashes, from the ledger that the first node has left.
-    pub fn run(&self, dir: &Path) -> anyhow::Result<Run> {
+    pub fn run(&self, dir: &Path, version: &str) -> anyhow::Result<Run> {
         let agave = self.nodes.iter().position(|(.., is_agave)| *is_agave).context("no node was Agave's")?;
         let ledger = Ledger::new(Arc::new(FjallStore::open(&dir.join("node-0/ledger"))?) as Arc<dyn Store>);
         let mut blocks = Vec::new();
@@ -237,6 +243,6 @@ impl Report {
                 bank_hash: hash.parse::<Hash>()?,
             });
         }
-        Ok(Run { reference: "Agave 3.1.12".to_owned(), genesis: fs::read(dir.join("genesis.bin"))?, blocks })
+        Ok(Run { reference: format!("Agave {version}"), genesis: fs::read(dir.join("genesis.bin"))?, blocks })
     }
 }

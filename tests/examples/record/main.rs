@@ -9,6 +9,7 @@
 //! that Agave logged, for `tests/runs.rs` to replay.
 
 mod cluster;
+mod current;
 mod work;
 
 use anyhow::{Context as _, bail};
@@ -80,6 +81,7 @@ fn main() -> anyhow::Result<()> {
     let first = wanted.first_slot;
     let mut cluster = Cluster::start(&wanted.dir, &wanted.agave, wanted.nodes, first)?;
     cluster.wait(START, "a confirmed block", |cluster| cluster.lowest("confirmed") > first)?;
+    let version = cluster.version()?;
     let mut work = Work::new(&cluster)?;
     let (end, mut told) = (first + wanted.epochs * EPOCH + EPOCH / 4, Instant::now());
     while cluster.lowest("finalized") < end {
@@ -93,7 +95,7 @@ fn main() -> anyhow::Result<()> {
     let report = cluster.stop()?;
     say(format_args!("{report}\n{work}"));
     if let Some(out) = wanted.out {
-        let run = report.run(&wanted.dir)?;
+        let run = report.run(&wanted.dir, &version)?;
         std::fs::create_dir_all(out.parent().unwrap_or(&out))?;
         std::fs::write(&out, run.encode()?)?;
         say(format_args!("{} blocks are in {}", run.blocks.len(), out.display()));

@@ -1,7 +1,7 @@
 //! Load of every kind that changes state: transfers, tokens, stakes that move, a program that is deployed and called, and
 //! blocks that are full.
 
-use super::{EPOCH, cluster::Cluster};
+use super::{EPOCH, cluster::Cluster, current::Current};
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -22,7 +22,8 @@ use std::{
 };
 use sundog_net::client::Client;
 use sundog_storage::files::read_keypair;
-use sundog_types::{Hash, Pubkey};
+use sundog_tests::programs::version_1;
+use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 
 const SOL: u64 = 1_000_000_000;
 const TOKEN: Pubkey = Pubkey::from_str_const("TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA");
@@ -45,6 +46,8 @@ pub struct Work {
     mint: Keypair,
     tokens: [Keypair; 2],
     program: Pubkey,
+    /// `None` under the 3.1 rules.
+    current: Option<Current>,
     stakes: VecDeque<Keypair>,
     epoch: u64,
     sent: u64,
@@ -60,6 +63,7 @@ impl Work {
             mint: Keypair::new(),
             tokens: [Keypair::new(), Keypair::new()],
             program: Pubkey::default(),
+            current: None,
             stakes: VecDeque::new(),
             epoch: 0,
             sent: 0,
@@ -69,7 +73,14 @@ impl Work {
         let client = &cluster.nodes[0].client;
         work.make_token(client)?;
         work.program = work.deploy(client)?;
+        if !cluster.version()?.starts_with("3.") {
+            work.current = Some(Current::new(&work, cluster)?);
+        }
         Ok(work)
+    }
+
+    pub fn payer(&self) -> Pubkey {
+        self.faucet.pubkey()
     }
 
     fn make_token(&self, client: &Client) -> anyhow::Result<()> {
@@ -157,10 +168,16 @@ impl Work {
         for (place, instructions) in (number..).zip(&round) {
             self.tell(client(place), instructions, &[]);
         }
+        if let Some(current) = &self.current {
+            self.count(current.call(self, client(number / 4), number / 4));
+        }
         let epoch = cluster.nodes[0].client.slot("processed").unwrap_or_default() / EPOCH;
         if epoch > self.epoch {
             self.epoch = epoch;
             self.move_stakes(cluster, client(epoch));
+            if let Some(current) = &self.current {
+                self.count(current.upgrade(self, client(epoch), epoch));
+            }
             if epoch.is_multiple_of(4) {
                 self.fill_block(client(0));
             }
@@ -199,15 +216,19 @@ impl Work {
 
     /// Sends without looking what comes of it.
     fn tell(&mut self, client: &Client, instructions: &[Instruction], signers: &[&Keypair]) {
-        match self.send(client, instructions, signers) {
-            Ok(_) => self.sent += 1,
-            Err(_) => self.refused += 1,
-        }
+        self.count(self.send(client, instructions, signers).is_ok());
+    }
+
+    fn count(&mut self, is_sent: bool) {
+        *(if is_sent { &mut self.sent } else { &mut self.refused }) += 1;
+    }
+
+    pub fn send_v1(&self, client: &Client, instructions: &[Instruction], others: &[&Keypair]) -> anyhow::Result<Value> {
+        submit(client, &version_1(instructions, &[&[&self.faucet], others].concat(), blockhash(client)?))
     }
 
     fn send(&self, client: &Client, instructions: &[Instruction], signers: &[&Keypair]) -> anyhow::Result<Value> {
-        let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
-        let blockhash: Hash = latest["value"]["blockhash"].as_str().context("a blockhash")?.parse()?;
+        let blockhash = blockhash(client)?;
         let message = Message::new_with_blockhash(instructions, Some(&self.faucet.pubkey()), &blockhash);
         let bytes = message.serialize();
         let mut signatures = Vec::new();
@@ -215,9 +236,7 @@ impl Work {
             let signer = signers.iter().copied().chain([&self.faucet]).find(|signer| signer.pubkey() == *key);
             signatures.push(signer.context("every signer is here")?.sign_message(&bytes));
         }
-        let transaction = VersionedTransaction { signatures, message: VersionedMessage::Legacy(message) };
-        let encoded = BASE64_STANDARD.encode(bincode::serialize(&transaction)?);
-        Ok(client.call("sendTransaction", &json!([encoded, {"encoding": "base64", "skipPreflight": true}]))?)
+        submit(client, &VersionedTransaction { signatures, message: VersionedMessage::Legacy(message) })
     }
 
     /// Sends, and waits until it has succeeded.
@@ -226,7 +245,7 @@ impl Work {
         self.landed(client, &signature)
     }
 
-    fn landed(&self, client: &Client, signature: &Value) -> anyhow::Result<()> {
+    pub fn landed(&self, client: &Client, signature: &Value) -> anyhow::Result<()> {
         let deadline = Instant::now() + Duration::from_secs(90);
         while Instant::now() < deadline {
             let status = client.call("getSignatureStatuses", &json!([[signature]]))?["value"][0].clone();
@@ -240,6 +259,16 @@ impl Work {
         }
         bail!("{signature} did not land")
     }
+}
+
+fn blockhash(client: &Client) -> anyhow::Result<Hash> {
+    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
+    Ok(latest["value"]["blockhash"].as_str().context("a blockhash")?.parse()?)
+}
+
+fn submit(client: &Client, transaction: &VersionedTransaction) -> anyhow::Result<Value> {
+    let encoded = BASE64_STANDARD.encode(encode_transaction(transaction));
+    Ok(client.call("sendTransaction", &json!([encoded, {"encoding": "base64", "skipPreflight": true}]))?)
 }
 
 impl fmt::Display for Work {

@@ -16,7 +16,7 @@ use std::{
 use sundog_ledger::MemoryStore;
 use sundog_runtime::{
     Bank, RootedAccounts,
-    genesis::{GenesisValidator, Inflation, LocalnetGenesis},
+    genesis::{GenesisRules, GenesisValidator, Inflation, LocalnetGenesis, bls_key},
 };
 use sundog_types::{Hash, Pubkey, Signature, payments::transfer};
 
@@ -79,7 +79,9 @@ impl Scene {
             brought: BTreeMap::new(),
         };
         let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
-        let root = Bank::genesis_block(&genesis.build()?, Arc::clone(&accounts))?;
+        let mut rules = GenesisRules::default();
+        rules.bls_keys.extend(voters.iter().enumerate().map(|(number, voter)| (pubkey(5, number), bls_key(voter))));
+        let root = Bank::genesis_block(&genesis.build_under(&rules)?, Arc::clone(&accounts))?;
         accounts.store().commit(&root.root_batch(), true)?;
         root.squash();
         root.written();

@@ -4,15 +4,17 @@
 //! of its own beside that of a Sundog node, so that a node may change its client between two starts.
 
 use super::parted::Hashes;
+use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use std::{
     fs::File,
     io::{Read as _, Seek as _, SeekFrom},
     path::{Path, PathBuf},
+    process::{Command, Stdio},
     sync::Arc,
 };
 use sundog_ledger::MemoryStore;
-use sundog_runtime::{Bank, RootedAccounts, genesis::GenesisConfig};
+use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_storage::{files, snapshots};
 
 /// The name of the client in `cluster.json`.
@@ -65,10 +67,28 @@ pub fn parse(text: &str) -> Result<Agave, String> {
 }
 
 impl Agave {
+    /// The rules of the program's release.
+    pub fn rules(&self) -> anyhow::Result<Rules> {
+        let program = self.program.display();
+        let output = Command::new(&self.program).arg("--version").stdin(Stdio::null()).output();
+        let output = output.with_context(|| format!("cannot run {program}; pass the path of agave-validator"))?;
+        rules_of(&String::from_utf8_lossy(&output.stdout)).with_context(|| {
+            format!("`{program} --version` names neither Agave 3.1 nor 4.4; use one of those, or choose with --rules")
+        })
+    }
+
     /// Whether one of this many validators is Agave's.
     pub const fn runs(&self, node: usize, validators: usize) -> bool {
         node < validators && node + self.nodes >= validators
     }
+}
+
+/// Reads a line such as `agave-validator 4.4.0 (src:00000000; feat:3722100051, client:Agave)`. Older releases, and
+/// wrapper scripts that print no version, get the 3.1 rules.
+fn rules_of(line: &str) -> Option<Rules> {
+    let version = line.split_whitespace().nth(1).unwrap_or_default();
+    let major = version.split('.').next().and_then(|major| major.parse::<u16>().ok());
+    if major >= Some(4) { version.parse().ok() } else { Some(Rules::V3_1) }
 }
 
 /// The ports of an Agave node: gossip, JSON-RPC, and a range for all others.
@@ -140,6 +160,13 @@ mod tests {
         assert_eq!(parse(&inside).map(|agave| agave.nodes), Ok(1));
         assert!(parse("/nowhere=2").is_err_and(|why| why.contains("agave-validator")));
         assert!(parse(&format!("{whole}=0")).is_err_and(|why| why.contains("at least 1")));
+    }
+
+    #[test]
+    fn the_rules_are_those_of_the_version_that_agave_prints() {
+        assert_eq!(rules_of("agave-validator 4.4.0 (src:00000000; feat:3722100051, client:Agave)"), Some(Rules::V4_4));
+        assert_eq!(rules_of("agave-validator 3.1.12 (src:00000000)\n"), Some(Rules::V3_1));
+        assert_eq!([rules_of("agave-validator 4.5.0"), rules_of("")], [None, Some(Rules::V3_1)]);
     }
 
     #[test]

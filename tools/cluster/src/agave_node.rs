@@ -9,7 +9,7 @@ use serde_json::json;
 use std::{process::Command, time::Duration};
 use sundog_net::client::Client;
 use sundog_platform::kernel::parent;
-use sundog_runtime::genesis::MAX_GENESIS_BYTES;
+use sundog_runtime::{Rules, genesis::MAX_GENESIS_BYTES};
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -47,6 +47,10 @@ impl Localnet<'_> {
         command.args(["--no-genesis-fetch", "--no-snapshot-fetch", "--no-wait-for-vote-to-start-leader"]);
         command.args(["--no-poh-speed-test", "--no-os-network-limits-test"]);
         command.args(["--full-snapshot-interval-slots", "5000", "--snapshot-interval-slots", "500"]);
+        if self.plan.features.rules != Rules::V3_1 {
+            // XDP needs a network card.
+            command.arg("--no-xdp");
+        }
         // All nodes share one address.
         command.args(["--tpu-max-connections-per-ipaddr-per-minute", "10000"]);
         command.args(self.settings.log_messages_bytes_limit.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));

@@ -129,7 +129,7 @@ pub fn asked(args: &LocalnetArgs, layout: &Layout, progress: &dyn Progress) -> a
     if found.plan().is_some() {
         return Ok((plan, None));
     }
-    let mut brought = args.accounts.read_and_clone(progress)?;
+    let mut brought = args.accounts.read_and_clone(&plan.features, progress)?;
     if !args.accounts.has_mint() {
         brought.fund(wallet);
     }

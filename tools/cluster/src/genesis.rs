@@ -3,6 +3,7 @@
 use super::accounts::{AccountArgs, Brought, Console};
 use crate::{
     chain_settings::{self, ClockRule, SettingsArgs},
+    feature_choice::{FeatureArgs, FeatureChoice},
     outside_stake, pace,
 };
 use anyhow::{Context as _, anyhow, bail};
@@ -16,8 +17,9 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
+use sundog_runtime::Rules;
 use sundog_runtime::genesis::{
-    FEATURE_GATES, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, leaders_ahead,
+    BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, leaders_ahead,
 };
 use sundog_storage::files;
 use sundog_terminal::{say, say_json, tell};
@@ -49,18 +51,14 @@ pub struct GenesisArgs {
     /// Replace an existing genesis. Ledgers created from the old genesis cannot be used with the new one.
     #[arg(long)]
     force: bool,
-    /// Slot duration, in milliseconds.
-    #[arg(long, default_value_t = 400, value_parser = clap::value_parser!(u64).range(20..=10_000))]
-    slot_ms: u64,
+    /// Slot duration, in milliseconds. Default: 400, or 200 with --like mainnet.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(20..=10_000))]
+    slot_ms: Option<u64>,
     #[arg(long, default_value_t = 8_192, value_parser = epoch_slots)]
     slots_per_epoch: u64,
     /// Inflation, paid to stakers and validators at the end of each epoch.
     #[arg(long, value_enum, default_value_t)]
     inflation: InflationKind,
-    /// Deactivate a feature gate at genesis, by address or by its name in chain/runtime/src/genesis/features.rs. Can be
-    /// repeated.
-    #[arg(long = "deactivate-feature", value_name = "GATE", value_parser = feature_gate)]
-    deactivated: Vec<Address>,
     /// Hashes per tick; 0 hashes once and sleeps. Default: calibrated so that a leader uses 1/50 of a core on this
     /// machine.
     #[arg(long)]
@@ -70,6 +68,8 @@ pub struct GenesisArgs {
     json: bool,
     #[command(flatten)]
     accounts: AccountArgs,
+    #[command(flatten)]
+    features: FeatureArgs,
     #[command(flatten)]
     settings: SettingsArgs,
 }
@@ -114,19 +114,6 @@ pub fn epoch_slots(text: &str) -> Result<u64, String> {
     }
 }
 
-/// Parses a feature gate's address or name. An address that no gate has is one of another version, which is not active
-/// here anyway.
-pub fn feature_gate(text: &str) -> Result<Address, String> {
-    let text = text.trim();
-    let known = FEATURE_GATES.iter().find(|gate| gate.name == text).map(|gate| gate.id);
-    known.or_else(|| text.parse().ok()).ok_or_else(|| {
-        let near = FEATURE_GATES
-            .iter()
-            .max_by(|a, b| strsim::jaro_winkler(a.name, text).total_cmp(&strsim::jaro_winkler(b.name, text)));
-        format!("`{text}` is not a feature gate; did you mean {}?", near.map_or("none", |gate| gate.name))
-    })
-}
-
 /// Parses an amount of SOL as people write it: `1000`, `1_000`, `1.5`.
 pub fn lamports(text: &str) -> Result<u64, String> {
     let wrong = || format!("`{text}` is not an amount of SOL; use a number such as 1000 or 1.5");
@@ -155,8 +142,7 @@ pub struct GenesisPlan {
     pub slot: Duration,
     pub slots_per_epoch: u64,
     pub inflation: InflationKind,
-    /// Feature gates that are not active at genesis.
-    pub deactivated: Vec<Address>,
+    pub features: FeatureChoice,
     /// Hashes in a tick; `None` to sleep instead.
     pub hashes_per_tick: Option<u64>,
     /// What is there beside what every localnet has.
@@ -172,7 +158,7 @@ impl GenesisPlan {
     /// The same, given the stake account of each vote account.
     pub(crate) fn build_with(&self, stake: impl Fn(&Address) -> Address) -> anyhow::Result<GenesisConfig> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the system clock is set before 1970")?;
-        let genesis = self.at(i64::try_from(now.as_secs())?, stake).build()?;
+        let genesis = self.under_rules(self.at(i64::try_from(now.as_secs())?, stake))?;
         let bytes = bincode::serialized_size(&genesis)?;
         let max = MAX_GENESIS_BYTES as u64;
         if bytes > max {
@@ -195,7 +181,13 @@ impl GenesisPlan {
         if !asked {
             again.hashes_per_tick = genesis.poh_config.hashes_per_tick;
         }
-        again.build().is_ok_and(|again| again == *genesis)
+        self.under_rules(again).is_ok_and(|again| again == *genesis)
+    }
+
+    fn under_rules(&self, mut genesis: LocalnetGenesis) -> Result<GenesisConfig, BuildError> {
+        let (rules, deactivated) = self.features.for_genesis(self.slot, &self.brought);
+        genesis.deactivated = deactivated;
+        genesis.build_under(&rules.with_voters(self.founders.iter().map(|founder| &founder.vote)))
     }
 
     /// The settings for a genesis created at some time, given the stake account of each vote account.
@@ -216,7 +208,6 @@ impl GenesisPlan {
         genesis.leaders_ahead = Some(leaders_ahead(self.slots_per_epoch, self.slot));
         genesis.hashes_per_tick = self.hashes_per_tick;
         genesis.inflation = self.inflation.rates();
-        genesis.deactivated = self.deactivated.iter().chain(&self.brought.deactivated).copied().collect();
         genesis.brought.clone_from(&self.brought.accounts);
         genesis.first_slot = self.brought.first_slot;
         genesis.faucet_lamports = self.brought.faucet_lamports.unwrap_or(genesis.faucet_lamports);
@@ -233,12 +224,16 @@ struct Facts {
 }
 
 pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
-    let slot = Duration::from_millis(args.slot_ms);
+    // A script that is run again keeps its genesis, whatever the default rules have become.
+    let existing = || files::read_genesis(&args.out).ok().filter(|_| !args.force).map(|genesis| Rules::of(&genesis));
+    let features = args.features.choice(args.features.rules.or_else(existing).unwrap_or_default(), None)?;
+    args.features.without_effect(features.rules).for_each(tell);
+    let slot = Duration::from_millis(args.slot_ms.unwrap_or(features.default_slot_ms()));
     let hashes_per_tick = match args.hashes_per_tick {
         Some(0) => None,
         Some(1) => bail!("one hash per tick cannot keep time; use at least 2, or 0 to pace by sleeping"),
         Some(hashes) => Some(hashes),
-        None => Some(pace::hashes_per_tick(slot / 64)),
+        None => (!features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64)),
     };
     let mut plan = GenesisPlan {
         founders: args.validators.iter().map(|text| founder(text)).collect::<anyhow::Result<_>>()?,
@@ -246,9 +241,9 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         slot,
         slots_per_epoch: args.slots_per_epoch,
         inflation: args.inflation,
-        deactivated: args.deactivated.clone(),
         hashes_per_tick,
-        brought: args.accounts.read_and_clone(&Console::default())?,
+        brought: args.accounts.read_and_clone(&features, &Console::default())?,
+        features,
     };
     // Any client may join a cluster that is assembled by hand.
     chain_settings::store(args.settings.settings(ClockRule::Solana), &mut plan.brought);
@@ -358,8 +353,9 @@ mod tests {
             let refused = make(directory.path(), stake, more).expect_err("another").to_string();
             assert!(refused.contains(&first) && refused.contains("--force"), "{refused}");
         }
-        let second = make(directory.path(), "1000", &["--force"]).expect("forced");
+        let second = make(directory.path(), "1000", &["--force", "--rules", "3.1"]).expect("forced");
         assert_ne!(second, first, "it is made anew");
+        assert_eq!(make(directory.path(), "1000", &[]).expect("its rules are kept"), second);
         std::fs::write(&out, "a shopping list").expect("a file");
         let refused = make(directory.path(), "1000", &[]).expect_err("something else").to_string();
         assert!(refused.contains("is not a genesis") && refused.contains("--force"), "{refused}");

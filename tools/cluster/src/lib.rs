@@ -26,6 +26,8 @@ mod damage;
 mod diagnosis;
 mod directory;
 mod faults;
+mod feature_choice;
+pub mod features;
 pub mod genesis;
 mod hard_fork;
 mod hub;
@@ -69,7 +71,6 @@ use crate::{accounts::AccountArgs, member::USUAL_DIR};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use control::Request;
-use solana_address::Address;
 use std::{collections::VecDeque, net::IpAddr, path::PathBuf};
 use sundog_faults::Order;
 use sundog_storage::log_file::LogFile;
@@ -123,7 +124,7 @@ pub struct LocalnetArgs {
     /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
     #[arg(long, value_name = "IP", value_parser = notation::host)]
     bind_address: Option<IpAddr>,
-    /// Slot duration, in milliseconds. Default: 400.
+    /// Slot duration, in milliseconds. Default: 400, or 200 with --like mainnet.
     #[arg(long, value_parser = clap::value_parser!(u64).range(20..=10_000), conflicts_with = "fast")]
     slot_ms: Option<u64>,
     /// Use 100 ms slots, so that blocks are finalized within seconds.
@@ -139,10 +140,6 @@ pub struct LocalnetArgs {
     /// Inflation, paid to stakers and validators at the end of each epoch. Default: none.
     #[arg(long, value_enum)]
     inflation: Option<crate::genesis::InflationKind>,
-    /// Deactivate a feature gate at genesis, by address or by its name in chain/runtime/src/genesis/features.rs. Can be
-    /// repeated.
-    #[arg(long = "deactivate-feature", num_args = 1.., value_name = "GATE", value_parser = crate::genesis::feature_gate)]
-    deactivated: Vec<Address>,
     /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     fanout: Option<u16>,
@@ -150,6 +147,9 @@ pub struct LocalnetArgs {
     /// last 512 slots are always kept. With no value: 10,000. Default: keep the last 20,000 slots.
     #[arg(long, value_name = "SHREDS", num_args = 0..=1, default_missing_value = "10000", value_parser = notation::shreds)]
     limit_ledger_size: Option<u64>,
+    /// The same limit in data and coding shreds together, as Agave 4 counts them.
+    #[arg(long, value_name = "SHREDS", value_parser = notation::shreds, conflicts_with = "limit_ledger_size")]
+    limit_blockstore_size: Option<u64>,
     /// Run the last N validators with Agave. PATH is the `agave-validator` binary or its directory. N defaults to 1.
     #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
     agave: Option<agave::Agave>,
@@ -184,6 +184,8 @@ pub struct LocalnetArgs {
     solana_settings: Option<PathBuf>,
     #[command(flatten)]
     accounts: AccountArgs,
+    #[command(flatten)]
+    features: feature_choice::FeatureArgs,
     #[command(flatten)]
     settings: chain_settings::SettingsArgs,
     #[arg(skip = is_called_as_test_validator())]

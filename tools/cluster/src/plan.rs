@@ -3,6 +3,7 @@
 use super::{Layout, LocalnetArgs, agave::Agave, notation};
 use crate::{
     accounts::Brought,
+    feature_choice::FeatureChoice,
     genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL},
     outside_stake, pace, test_validator,
 };
@@ -33,9 +34,8 @@ pub struct Plan {
     pub slots_per_epoch: u64,
     #[serde(default)]
     pub inflation: InflationKind,
-    /// Feature gates that are not active at genesis.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub deactivated: Vec<String>,
+    #[serde(flatten)]
+    pub features: FeatureChoice,
     /// Children of a node in a Turbine tree. It is not part of the genesis: every node is told, and a later start may
     /// change it.
     #[serde(default)]
@@ -64,10 +64,7 @@ impl fmt::Display for Plan {
             InflationKind::Pico => f.write_str(", pico inflation")?,
             InflationKind::Full => f.write_str(", full inflation")?,
         }
-        match self.deactivated.as_slice() {
-            [] => Ok(()),
-            gates => write!(f, ", deactivated feature gates {}", gates.join(", ")),
-        }
+        write!(f, ", {}", self.features)
     }
 }
 
@@ -97,20 +94,24 @@ impl Plan {
         // A slot has 64 ticks whatever its length, so that only its length depends on how many were asked for.
         let ticks = args.ticks_per_slot.map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));
         let slot_ms = if args.fast { Some(100) } else { args.slot_ms.or(ticks) };
-        let mut deactivated: Vec<String> = args.deactivated.iter().map(ToString::to_string).collect();
-        deactivated.sort_unstable();
-        if let Some(kept) = kept.filter(|_| deactivated.is_empty()) {
-            deactivated.clone_from(&kept.deactivated);
-        }
+        let kept_features = kept.map(|kept| &kept.features);
+        let rules = match (args.features.rules, &args.agave) {
+            (Some(rules), _) => rules,
+            (None, Some(agave)) => agave.rules()?,
+            (None, None) => kept_features.map(|kept| kept.rules).unwrap_or_default(),
+        };
+        let features = args.features.choice(rules, kept_features)?;
+        // A block has as many coding shreds as data shreds.
+        let data_shreds = args.limit_ledger_size.or(args.limit_blockstore_size.map(|shreds| shreds.div_ceil(2)));
         Ok(Self {
             stakes,
             stake_scale,
-            slot_ms: slot_ms.unwrap_or_else(|| kept.map_or(400, |kept| kept.slot_ms)),
+            slot_ms: slot_ms.unwrap_or_else(|| kept.map_or(features.default_slot_ms(), |kept| kept.slot_ms)),
             slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
             inflation: args.inflation.or_else(|| kept.map(|kept| kept.inflation)).unwrap_or_default(),
-            deactivated,
+            features,
             fanout: args.fanout.or_else(|| kept.and_then(|kept| kept.fanout)),
-            limit_ledger_size: args.limit_ledger_size.or_else(|| kept.and_then(|kept| kept.limit_ledger_size)),
+            limit_ledger_size: data_shreds.or_else(|| kept.and_then(|kept| kept.limit_ledger_size)),
             agave,
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
             untried: kept.is_none_or(|kept| kept.untried),
@@ -148,7 +149,7 @@ impl Plan {
     /// Whether both plans give the same genesis.
     pub fn has_genesis_of(&self, other: &Self) -> bool {
         let paces = |plan: &Self| (plan.slot_ms, plan.slots_per_epoch, plan.inflation);
-        paces(self) == paces(other) && self.stakes == other.stakes && self.deactivated == other.deactivated
+        paces(self) == paces(other) && self.stakes == other.stakes && self.features == other.features
     }
 }
 
@@ -183,8 +184,8 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         slot,
         slots_per_epoch: plan.slots_per_epoch,
         inflation: plan.inflation,
-        deactivated: plan.deactivated.iter().filter_map(|gate| gate.parse().ok()).collect(),
-        hashes_per_tick: Some(pace::hashes_per_tick(slot / 64)),
+        features: plan.features.clone(),
+        hashes_per_tick: (!plan.features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64)),
         brought,
     }
     .build_with(|vote| stake_accounts[vote])?;
@@ -230,8 +231,8 @@ pub mod tests {
         assert_eq!(plan(&["--slots-per-epoch", "32"], None).slots_per_epoch, 32);
         let gate = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
         let without = plan(&["--deactivate-feature", "raise_account_cu_limit"], None);
-        assert_eq!(without.deactivated, [gate]);
-        assert_eq!(plan(&[], Some(&without)).deactivated, [gate], "it stays as it was made");
+        assert!(without.to_string().ends_with(&format!("deactivated feature gates {gate}")));
+        assert_eq!(plan(&[], Some(&without)).features, without.features, "it stays as it was made");
         assert!(!without.has_genesis_of(&plan(&[], None)));
         let paid = plan(&["--inflation", "full"], None);
         assert!(!paid.has_genesis_of(&plan(&[], None)) && paid.has_genesis_of(&plan(&[], Some(&paid))));

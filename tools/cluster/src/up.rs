@@ -22,7 +22,6 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::page::{Outcome, Source};
-use sundog_runtime::genesis::FEATURE_GATES;
 use sundog_terminal::{invocation::Invocation, live, tell};
 
 /// How long to wait for a request before checking on the nodes.
@@ -40,11 +39,9 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     })?;
     let mut ports = Ports::new(args.rpc_port, &layout.dir);
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
-    for gate in args.deactivated.iter().filter(|id| !FEATURE_GATES.iter().any(|gate| gate.id == **id)) {
-        tell(format_args!("--deactivate-feature {gate} has no effect: this version has no such feature gate"));
-    }
     // Wrong arguments are reported before anything is changed.
     let (asked, brought) = directory::asked(args, layout, &Console { quiet, interrupt: interrupt.clone() })?;
+    args.features.without_effect(asked.features.rules).for_each(tell);
     for node in 0..asked.stakes.len() {
         ports.of(node)?;
     }

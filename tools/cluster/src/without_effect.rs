@@ -28,6 +28,7 @@ const FLAGS: &[Flag] = &[
     flag("dynamic-port-range", (1, 1), PORTS),
     flag("enable-bigtable-ledger-upload", (0, 0), BIGTABLE),
     flag("enable-rpc-bigtable-ledger-storage", (0, 0), BIGTABLE),
+    flag("enable-scheduler-bindings", (0, 0), "external schedulers are not supported"),
     flag("faucet-per-request-sol-cap", (0, 1), AIRDROPS),
     flag("faucet-per-time-sol-cap", (0, 1), AIRDROPS),
     flag("faucet-port", (1, 1), AIRDROPS),

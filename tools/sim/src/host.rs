@@ -14,7 +14,7 @@ use sundog_gossip::KnownPeer;
 use sundog_ledger::MemoryStore;
 use sundog_node::{Effect, Event, Input, Lie, Node, RestartOrder, Saboteur, TowerPolicy, View};
 use sundog_poh::{Recorder, RecorderInput};
-use sundog_runtime::genesis::{GenesisConfig, GenesisValidator, LocalnetGenesis};
+use sundog_runtime::genesis::{GenesisConfig, GenesisRules, GenesisValidator, LocalnetGenesis};
 use sundog_types::{
     Effects, Hash, Machine, Now, Pubkey, Slot,
     machine::earliest,
@@ -123,7 +123,8 @@ pub(super) fn genesis(config: &WorldConfig, hosts: &[Host]) -> GenesisConfig {
     genesis.slots_per_epoch = config.slots_per_epoch;
     genesis.first_slot = config.first_slot;
     genesis.hashes_per_tick = Some(HASHES_PER_TICK);
-    genesis.build().expect("a world's genesis is consistent")
+    let rules = GenesisRules::default().with_voters(hosts.iter().map(|host| &*host.vote));
+    genesis.build_under(&rules).expect("a world's genesis is consistent")
 }
 
 /// The machines of a world, not yet started.

@@ -22,7 +22,7 @@ use sundog_gossip::{Contact, Gossip, GossipConfig, KnownPeer, PacketLimits, tabl
 use sundog_gulfstream::{Gulfstream, GulfstreamConfig};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
 use sundog_poh::RecorderConfig;
-use sundog_runtime::{Bank, FEATURE_SET, RootedAccounts, genesis::GenesisConfig};
+use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedError, SavedTower};
 use sundog_turbine::{
     ShredSource, Turbine, TurbineConfig, Versions,
@@ -37,8 +37,14 @@ use sundog_types::{
     store::{Store, StoreError},
 };
 
+/// The [`version`] of a node on a chain with the 3.1 rules.
+pub const VERSION: Version = version(Rules::V3_1);
+
 /// The version that nodes announce: the release whose behaviour they match, and which client they are (unlisted).
-pub const VERSION: Version = Version { number: [3, 1, 12], commit: 0, feature_set: FEATURE_SET, client: 99 };
+#[must_use]
+pub const fn version(rules: Rules) -> Version {
+    Version { number: rules.version(), commit: 0, feature_set: rules.feature_set(), client: 99 }
+}
 
 /// What a node starts from.
 pub struct Boot {
@@ -207,6 +213,7 @@ impl Boot {
         let root_fork = root_fork(&root, tower.as_ref(), &restarts.forks);
         // Genesis has no shreds, nor has a block that came without them.
         let block_id = super::sync::last_shred(&ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
+        let block_id = block_id.or_else(|| root.block_id().filter(|id| *id != Hash::default()));
         let mut node = Node {
             now,
             out: Vec::new(),
@@ -257,6 +264,7 @@ impl Boot {
             voter: self.voter.clone(),
             slot: self.genesis.slot_duration(),
             ticks_per_slot: self.genesis.ticks_per_slot(),
+            pace: self.recorder(),
             shred_version,
             first_slot: Slot::new(self.genesis.first_slot),
             health_distance_slots: self.health_distance_slots,
@@ -308,7 +316,8 @@ impl Boot {
 
     fn gossip(&self, version: u16, now: Now) -> GossipConfig {
         let outset_us = self.gossip.outset_us.unwrap_or_else(|| now.unix_ms.saturating_mul(1_000));
-        let contact = Contact { addresses: self.addresses, version: VERSION, outset_us };
+        let contact =
+            Contact { addresses: self.addresses, version: self::version(Rules::of(&self.genesis)), outset_us };
         let usual = GossipConfig::new(version, contact);
         // How long an epoch takes once the first, shorter ones are over.
         let slots = u32::try_from(self.genesis.epoch_schedule.slots_per_epoch).unwrap_or(u32::MAX);

@@ -117,7 +117,7 @@ impl Broadcast {
 
     /// Adds an entry to the open batch. `over`: it is the slot's last tick.
     pub(super) fn push(&mut self, now: Now, entry: Entry, ticks: u64, over: bool) {
-        let bytes = entry_bytes(&entry);
+        let bytes = entry.encoded_length();
         if self.open.as_ref().is_some_and(|open| open.bytes + bytes > BATCH_BYTES_MAX) {
             self.close_open();
         }
@@ -136,14 +136,16 @@ impl Broadcast {
         }
     }
 
-    /// Whether an entry of at most `bytes`, and `ticks` more ticks, surely fit in the open block.
-    pub(super) fn has_room(&self, bytes: usize, ticks: u64) -> bool {
+    /// Whether an entry of at most `bytes`, and `ticks` more ticks, surely fit in the open block, which may have
+    /// `shreds_max` data shreds.
+    pub(super) fn has_room(&self, bytes: usize, ticks: u64, shreds_max: u64) -> bool {
         let Some(open) = &self.open else { return false };
         let ticks = usize::try_from(ticks).unwrap_or(usize::MAX);
         let to_come = ticks.saturating_mul(TICK_BYTES).saturating_add(open.bytes).saturating_add(bytes);
         // A batch that is closed because it is nearly full holds at least this much per set.
         let sets = to_come.div_ceil(SET_BYTES - NEARLY_BYTES - COUNT_BYTES);
-        open.sets.saturating_add(sets).saturating_add(PADDED_SETS) <= SLOT_SETS_MAX
+        open.sets.saturating_add(sets).saturating_add(PADDED_SETS)
+            <= SLOT_SETS_MAX.min(shreds_max as usize / SHREDS_PER_KIND)
     }
 
     /// The slots of all sets and batches that are on their way, in the order in which they were led.
@@ -272,15 +274,6 @@ fn slot_of(set: &FecSet) -> Option<Slot> {
     set.data.first().map(|shred| shred.slot())
 }
 
-/// Bytes that an entry adds to its batch.
-fn entry_bytes(entry: &Entry) -> usize {
-    if entry.is_tick() {
-        return TICK_BYTES;
-    }
-    let bytes = bincode::serialized_size(entry).expect("lists of a transaction are short");
-    usize::try_from(bytes).expect("it is in memory")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -319,7 +312,7 @@ mod tests {
             let transaction = VersionedTransaction { signatures: vec![Signature::default()], message };
             Entry { transactions: vec![transaction], ..tick() }
         };
-        entry(bytes.saturating_sub(entry_bytes(&entry(0))))
+        entry(bytes.saturating_sub(Entry::encoded_length(&entry(0))))
     }
 
     /// Shreds all that is queued, and returns the sets of each batch.
@@ -373,7 +366,7 @@ mod tests {
     #[test]
     fn the_size_of_a_batch_is_the_one_it_has_on_the_wire() {
         let entries = vec![tick(), loaded(1), loaded(5_000), tick(), loaded(28_000)];
-        let counted: usize = entries.iter().map(entry_bytes).sum();
+        let counted: usize = entries.iter().map(Entry::encoded_length).sum();
         assert_eq!(COUNT_BYTES + counted, entry::encode_batch(&entries).len());
         assert_eq!([SET_BYTES, SET_BYTES + 1].map(|bytes| Shredder::sets_for(bytes, false)), [1, 2]);
     }
@@ -490,8 +483,8 @@ mod tests {
         for size in sizes.iter().cycle() {
             let entry = loaded(*size);
             let most = size + 2;
-            assert!(entry_bytes(&entry) <= most);
-            if !broadcast.has_room(most, to_come) {
+            assert!(entry.encoded_length() <= most);
+            if !broadcast.has_room(most, to_come, MAX_SHREDS_PER_SLOT.into()) {
                 break;
             }
             now = now.after(Duration::from_micros(step_us));
@@ -510,7 +503,10 @@ mod tests {
 
     fn drain(broadcast: &mut Broadcast) -> usize {
         let sets = |batch: Batch| {
-            Shredder::sets_for(COUNT_BYTES + batch.entries.iter().map(entry_bytes).sum::<usize>(), batch.last_in_slot)
+            Shredder::sets_for(
+                COUNT_BYTES + batch.entries.iter().map(Entry::encoded_length).sum::<usize>(),
+                batch.last_in_slot,
+            )
         };
         broadcast.queue.drain(..).map(sets).sum()
     }

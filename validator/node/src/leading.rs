@@ -22,9 +22,9 @@ use super::{
     own_block::{OwnBlock, Tick},
     windows,
 };
-use std::{collections::VecDeque, time::Duration};
-use sundog_poh::{RecorderEffect, RecorderInput};
-use sundog_runtime::Bank;
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+use sundog_poh::{RecorderConfig, RecorderEffect, RecorderInput};
+use sundog_runtime::{Bank, rules::SlotTime};
 use sundog_types::{Effects, Now, Slot, TickHeight, health::Leaderless, schedule::LEADER_WINDOW_SLOTS};
 
 /// How far ahead the schedule is searched for the next own slot.
@@ -166,7 +166,9 @@ impl Node {
             self.leading.later = Some(slot);
             return;
         }
-        let Some(mine) = self.slots.get(slot).map(|frozen| frozen.mine) else { return };
+        let Some(frozen) = self.slots.get(slot) else { return };
+        let mine = frozen.mine;
+        let slot_time = frozen.bank.slot_time(slot.next()).duration;
         let continues = mine && self.leading.ticking.is_some() && self.leading.carried == Some(slot);
         self.leading.later = None;
         let at = if continues {
@@ -177,6 +179,7 @@ impl Node {
             self.sleep_recorder();
             self.now
         };
+        self.config.slot = slot_time;
         self.leading.reset = Some(Reset { slot, at, mine });
         self.plan(slot.next());
         self.tell_upcoming();
@@ -286,9 +289,14 @@ impl Node {
             return;
         };
         let hash = frozen.bank.last_blockhash();
+        let bank = Arc::clone(&frozen.bank);
+        let time = bank.slot_time(planned.slot);
+        self.pace_recorder(time);
         // The recorder runs on through the own slots that follow, two windows at most.
         let next = (1..=2 * LEADER_WINDOW_SLOTS).map(|next| planned.slot.saturating_add(next));
-        let is_own = |slot: &Slot| self.cluster.leaders.leader(*slot) == Some(self.config.identity);
+        let is_own = |slot: &Slot| {
+            self.cluster.leaders.leader(*slot) == Some(self.config.identity) && bank.slot_time(*slot) == time
+        };
         let last = next.take_while(is_own).last().unwrap_or(planned.slot);
         self.mark_led(last);
         self.leading.reset = Some(Reset { at: planned.since, ..reset });
@@ -300,6 +308,16 @@ impl Node {
             since: planned.since,
             until: TickHeight::end_of(last, self.config.ticks_per_slot),
         }));
+    }
+
+    /// Tells the recorder if a feature gate has changed the slot time.
+    fn pace_recorder(&mut self, time: SlotTime) {
+        let ticks_per_slot = self.config.ticks_per_slot;
+        let tick = time.duration / u32::try_from(ticks_per_slot).expect("a genesis has a few thousand at most");
+        let pace = RecorderConfig { ticks_per_slot, tick, hashes_per_tick: time.hashes_per_tick };
+        if std::mem::replace(&mut self.config.pace, pace) != pace {
+            self.out.push(Effect::Poh(RecorderInput::Pace(pace)));
+        }
     }
 
     /// Marks the slots up to `last` as led, durably, before any shred of them leaves.

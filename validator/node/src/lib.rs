@@ -55,7 +55,7 @@ mod windows;
 mod wiring;
 mod witness;
 
-pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored};
+pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
 pub use from_gossip::ProofCheck;
 pub use job::{Done, Job, ShredJob};
 pub use observer::Observer;
@@ -106,6 +106,8 @@ struct Config {
     slot: Duration,
     /// Ticks in a slot, from genesis.
     ticks_per_slot: u64,
+    /// The pace that the recorder has now.
+    pace: sundog_poh::RecorderConfig,
     /// Which chain this is (protocol/shreds.md#version).
     shred_version: u16,
     /// The slot at which the chain begins, from genesis.

@@ -115,7 +115,7 @@ impl Node {
         let Some(block) = &mut self.leading.block else { return };
         let Some(bank) = block.ready(self.gulfstream.held()) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
-        if !self.leading.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come) {
+        if !self.leading.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max()) {
             return;
         }
         let transactions = if windows::is_vote_only(bank.slot(), self.roots.tower) {

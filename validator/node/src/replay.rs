@@ -5,7 +5,9 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_poh::TickPosition;
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Slot, block::EntryOutline, entry, executed::ExecutedTransaction, sign::Verifier};
+use sundog_types::{
+    Hash, Slot, block::EntryOutline, entry, executed::ExecutedTransaction, sign::Verifier, transaction::fits_size_limit,
+};
 
 /// How a block arrived, for the log line of its completion.
 #[derive(Clone, Copy, Debug, Default)]
@@ -159,8 +161,8 @@ impl Stretch<'_> {
             Err(format!("a transaction is not valid in this block: {which}: {why}"))
         };
         let number = |index: usize| format!("number {index}");
-        if let Some(index) = pending.iter().position(|transaction| !fits_into_packet(transaction)) {
-            return invalid(&number(index), &format!("it is longer than {PACKET_BYTES_MAX} bytes"));
+        if let Some(index) = pending.iter().position(|transaction| !fits_size_limit(transaction)) {
+            return invalid(&number(index), &"it is longer than its version allows");
         }
         if let Err(index) = sundog_runtime::verify_signatures(pending, self.verifier) {
             return invalid(&number(index), &"it failed signature verification");
@@ -172,13 +174,6 @@ impl Stretch<'_> {
         self.committed.extend(self.bank.commit(executed));
         self.bank.overfull().map_or(Ok(()), |error| invalid("the batch as a whole", &error))
     }
-}
-
-/// The most bytes of a transaction: what reaches a leader in one packet.
-const PACKET_BYTES_MAX: u64 = 1_232;
-
-fn fits_into_packet(transaction: &VersionedTransaction) -> bool {
-    bincode::serialized_size(transaction).is_ok_and(|size| size <= PACKET_BYTES_MAX)
 }
 
 #[cfg(test)]
@@ -195,11 +190,11 @@ mod tests {
         let length = bincode::serialized_size(&transaction).expect("it encodes");
         let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
         // From 128 bytes on, the length of the data takes one byte more.
-        let (data, room) = (&mut message.instructions[0].data, (PACKET_BYTES_MAX - length) as usize - 1);
+        let (data, room) = (&mut message.instructions[0].data, (1_232 - length) as usize - 1);
         data.resize(data.len() + room, 0);
-        assert!(fits_into_packet(&transaction));
+        assert!(fits_size_limit(&transaction));
         let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
         message.instructions[0].data.push(0);
-        assert!(!fits_into_packet(&transaction));
+        assert!(!fits_size_limit(&transaction));
     }
 }

@@ -172,9 +172,19 @@ impl Node {
             // The last 32 data shreds must be one set (protocol/shreds.md#last-set).
             return self.mark_dead(slot, "the last FEC set is incomplete".to_owned());
         }
+        if bank.validates_chained_block_id() && !self.chains_to_parent(slot, bank.parent_slot()) {
+            return self.mark_dead(slot, "it does not chain to its parent's block id".to_owned());
+        }
         let ms = u64::try_from(self.now.since(first_seen).as_millis()).unwrap_or(u64::MAX);
         let frozen = Frozen { bank: (*bank).into(), mine: false, block_id, transactions };
         self.on_frozen(frozen, Tally { ms, ..tally });
+    }
+
+    /// Whether a block's first FEC set names the parent that was replayed (protocol/shreds.md#chaining). A parent that
+    /// came without shreds passes, as in Agave.
+    fn chains_to_parent(&self, slot: Slot, parent: Slot) -> bool {
+        let replayed = self.slots.get(parent).and_then(|frozen| frozen.block_id);
+        replayed.zip(self.turbine.parent_id(slot)).is_none_or(|(replayed, named)| replayed == named)
     }
 
     /// Goes on with the blocks that waited for `parent`.
@@ -258,5 +268,16 @@ mod tests {
         node.replay_put_off();
         rig.settle();
         assert!(rig.hash(1).is_some());
+    }
+
+    #[test]
+    fn a_block_that_chains_to_another_block_id_than_its_parents_is_dead() {
+        let mut rig = crate::rig::Rig::new(&[1_000, 1]);
+        rig.execute(0, [1]);
+        let chained = rig.block(2, 1);
+        rig.node.slots.set_block_id(Slot::new(1), Hash::new_from_array([9; 32]));
+        rig.give(crate::Input::Stored { shreds: chained.iter().map(|shred| shred.payload().clone()).collect() });
+        assert!(rig.node.slots.is_dead(Slot::new(2)));
+        rig.execute(1, [3]);
     }
 }

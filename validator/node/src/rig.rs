@@ -7,7 +7,7 @@ use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::MemoryStore;
 use sundog_poh::Recorder;
-use sundog_runtime::genesis::{GenesisValidator, LocalnetGenesis};
+use sundog_runtime::genesis::{GenesisRules, GenesisValidator, LocalnetGenesis};
 use sundog_turbine::Shredder;
 use sundog_types::{
     Effects, Hash, Machine as _, Now, Slot,
@@ -60,7 +60,11 @@ impl Rig {
         let (identity, vote) = keys.last().expect("there is one");
         let store = Arc::new(MemoryStore::new());
         let boot = Boot {
-            genesis: Arc::new(genesis.build().expect("it is consistent")),
+            genesis: Arc::new(
+                genesis
+                    .build_under(&GenesisRules::default().with_voters(keys.iter().map(|(_, vote)| vote)))
+                    .expect("it is consistent"),
+            ),
             identity: Arc::new(identity.insecure_clone()),
             voter: Some(Voter { account: vote.pubkey(), keys: vec![Arc::new(vote.insecure_clone())] }),
             store: Arc::<MemoryStore>::clone(&store),

@@ -55,6 +55,7 @@ impl Node {
     pub(super) fn on_frozen(&mut self, frozen: Frozen, tally: Tally) {
         let (bank, mine, transactions) = (Arc::clone(&frozen.bank), frozen.mine, frozen.transactions);
         let (slot, block_id) = (bank.slot(), frozen.block_id.unwrap_or_default());
+        frozen.block_id.inspect(|block_id| bank.set_block_id(*block_id));
         if !self.slots.insert(frozen) {
             if slot > self.slots.root() && !mine {
                 // There is no room: the block is replayed again when the root has moved.

@@ -133,6 +133,7 @@ impl Slots {
     pub(super) fn set_block_id(&mut self, slot: Slot, block_id: Hash) {
         if let Some(Record { block: Block::Frozen(frozen), .. }) = self.records.get_mut(&slot) {
             frozen.block_id = Some(block_id);
+            frozen.bank.set_block_id(block_id);
         }
     }
 

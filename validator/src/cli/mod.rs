@@ -38,6 +38,8 @@ enum Command {
     Validator(Box<validator::ValidatorArgs>),
     /// Create a genesis file.
     Genesis(Box<genesis::GenesisArgs>),
+    /// List the feature gates, and whether a new localnet and mainnet have them.
+    Features(sundog_cluster::features::FeaturesArgs),
     /// Generate or show a keypair in Solana's JSON format.
     Keygen(keygen::KeygenArgs),
     /// Inspect, verify or repair a node's ledger.
@@ -92,6 +94,7 @@ pub fn main() -> ExitCode {
         Command::Monitor(args) => monitor::run(&args),
         Command::Validator(args) => validator::run(*args),
         Command::Genesis(args) => genesis::run(&args),
+        Command::Features(args) => sundog_cluster::features::run(&args),
         Command::Keygen(args) => keygen::run(&args),
         Command::Ledger(args) => ledger::run(&args),
         Command::Light(args) => light::run(&args),

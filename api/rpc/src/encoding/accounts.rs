@@ -115,7 +115,9 @@ fn parsed(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) ->
     let token = is_known_spl_token_id(owner).then(|| Token::held(bank, account.data())).flatten();
     let additional = AccountAdditionalDataV3 { spl_token_additional_data: token.map(|token| token.shown) };
     let mut parsed = parse_account_data_v3(address, owner, account.data(), Some(additional)).ok()?;
-    older::complete(&mut parsed, account.data());
+    if bank.follows_3_1() {
+        older::complete(&mut parsed, account.data());
+    }
     Some(parsed)
 }
 

@@ -1,4 +1,4 @@
-//! Fields that the reference's release shows, and that the published decoder, which is newer, leaves out.
+//! Fields of parsed accounts that Agave 3.1 shows, and that later releases have dropped.
 
 use serde_json::{Value, json};
 use solana_account_decoder::parse_account_data::ParsedAccount;

@@ -1,7 +1,7 @@
 //! Transactions and their outcomes as text: the reference's own encoder, given what the ledger keeps.
 
 use super::tokens::plain_amount;
-use crate::error::RpcError;
+use crate::{chain::Chain, error::RpcError};
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_transaction_context::transaction::TransactionReturnData;
 use solana_transaction_status::{
@@ -23,6 +23,19 @@ pub(crate) struct Shape {
     pub(crate) max_version: Option<u8>,
     /// Whether to include rewards.
     pub(crate) rewards: bool,
+}
+
+impl Shape {
+    /// Refuses base58 for a caller that accepts version 1, as Agave 4 does: encoding 4,096 bytes in it is too slow.
+    pub(crate) fn check(self, chain: &dyn Chain) -> Result<Self, RpcError> {
+        let is_base58 = matches!(self.encoding, UiTransactionEncoding::Binary | UiTransactionEncoding::Base58);
+        if is_base58 && self.max_version >= Some(1) && !chain.node().follows_3_1() {
+            return Err(RpcError::invalid_params(
+                "base58 encoding is not supported with maxSupportedTransactionVersion >= 1",
+            ));
+        }
+        Ok(self)
+    }
 }
 
 /// A transaction and its outcome.
@@ -124,6 +137,7 @@ pub(crate) fn encode_rewards(rewards: &[Reward]) -> Vec<solana_transaction_statu
             RewardKind::Rent => RewardType::Rent,
             RewardKind::Staking => RewardType::Staking,
             RewardKind::Voting => RewardType::Voting,
+            RewardKind::DeactivatedStake => RewardType::DeactivatedStake,
         }),
         commission: reward.commission,
         commission_bps: None,

@@ -64,7 +64,7 @@ pub(super) fn is_blockhash_valid(chain: &dyn Chain, mut params: Params) -> Resul
 /// `getFeeForMessage`
 pub(super) fn get_fee_for_message(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(1, 2)?;
-    let message = decode_message(&params.take::<String>(0)?)?;
+    let message = decode_message(chain.node(), &params.take::<String>(0)?)?;
     let config: RpcContextConfig = params.config(1)?;
     let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
     with_context(chain, bank.slot().get(), bank.fee_for_message(&message))

@@ -29,15 +29,16 @@ pub(super) fn get_block(chain: &dyn Chain, mut params: Params, text: &mut Writer
     let slot = Slot::new(params.take(0)?);
     let wrapper = params.take::<Option<RpcEncodingConfigWrapper<RpcBlockConfig>>>(1)?;
     let config = wrapper.map(|wrapper| wrapper.convert_to_current()).unwrap_or_default();
-    let commitment = at_least_confirmed(config.commitment)?;
-    let block = block_at(chain, slot, commitment)?;
-    let _held = text.borrow(TRANSACTION_BYTES * block.transactions.len())?;
     let shape = Shape {
         encoding: config.encoding.unwrap_or(UiTransactionEncoding::Json),
         details: config.transaction_details.unwrap_or_default(),
         max_version: config.max_supported_transaction_version,
         rewards: config.rewards.unwrap_or(true),
-    };
+    }
+    .check(chain)?;
+    let commitment = at_least_confirmed(config.commitment)?;
+    let block = block_at(chain, slot, commitment)?;
+    let _held = text.borrow(TRANSACTION_BYTES * block.transactions.len())?;
     write_block(text, &block.meta, &block.transactions.iter().collect::<Vec<_>>(), &shape)
 }
 

@@ -14,6 +14,23 @@ use sundog_types::peer::Peer;
 const PERFORMANCE_SAMPLES_MAX: usize = 720;
 /// The most accounts in one request for fees.
 const FEE_ACCOUNTS_MAX: usize = 128;
+/// The clients that have an assigned id, in the order of their ids.
+const CLIENTS: [&str; 14] = [
+    "SolanaLabs",
+    "JitoLabs",
+    "Frankendancer",
+    "Agave",
+    "AgavePaladin",
+    "Firedancer",
+    "AgaveBam",
+    "Sig",
+    "Rakurai",
+    "HarmonicFiredancer",
+    "HarmonicAgave",
+    "HarmonicFrankendancer",
+    "FireBAM",
+    "Raiku",
+];
 
 /// `getHealth`
 pub(super) fn get_health(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
@@ -40,6 +57,12 @@ pub(crate) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value
     to_json(RpcVersionInfo { solana_core: node.version.clone(), feature_set: Some(node.feature_set) })
 }
 
+/// `getAgGenesisCert`: clients detect Alpenglow by this certificate, and a Tower BFT chain has none.
+pub(super) fn get_ag_genesis_cert(_: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    params.arity(0, 0)?;
+    Ok(Value::Null)
+}
+
 /// `getIdentity`
 pub(super) fn get_identity(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
@@ -57,27 +80,34 @@ pub(super) fn get_cluster_nodes(chain: &dyn Chain, mut params: Params) -> Result
     params.arity(0, 0)?;
     let ours = chain.node().shred_version;
     let peers = chain.peers();
-    let nodes = peers.iter().filter(|peer| peer.shred_version == ours).map(contact_info);
+    let nodes = peers.iter().filter(|peer| peer.shred_version == ours).map(|peer| contact_info(peer, chain));
     to_json(nodes.collect::<Vec<_>>())
 }
 
-fn contact_info(peer: &Peer) -> RpcContactInfo {
+/// The name that Agave 4 gives a client id.
+fn client_name(id: u16) -> String {
+    CLIENTS.get(usize::from(id)).map_or_else(|| format!("Unknown({id})"), |name| (*name).to_owned())
+}
+
+fn contact_info(peer: &Peer, chain: &dyn Chain) -> RpcContactInfo {
+    // Agave 4 takes transactions only over QUIC, and advertises a dummy port for UDP.
+    let is_3_1 = chain.node().follows_3_1();
     let at = &peer.addresses;
     let [major, minor, patch] = peer.version.number;
     RpcContactInfo {
         pubkey: peer.identity.to_string(),
         gossip: at.gossip,
         tvu: at.tvu,
-        tpu: at.tpu,
+        tpu: at.tpu.filter(|_| is_3_1),
         tpu_quic: at.tpu_quic,
-        tpu_forwards: at.tpu_forwards,
+        tpu_forwards: at.tpu_forwards.filter(|_| is_3_1),
         tpu_forwards_quic: at.tpu_forwards_quic,
         tpu_vote: at.tpu_vote,
         serve_repair: at.serve_repair,
         rpc: at.rpc,
         pubsub: at.rpc_pubsub,
         version: Some(format!("{major}.{minor}.{patch}")),
-        client_id: Some(peer.version.client.to_string()),
+        client_id: Some(if is_3_1 { peer.version.client.to_string() } else { client_name(peer.version.client) }),
         feature_set: Some(peer.version.feature_set),
         shred_version: Some(peer.shred_version),
     }

@@ -4,19 +4,29 @@ use super::{to_json, with_context};
 use crate::{
     chain::Chain,
     commitment::Commitment,
-    error::RpcError,
+    error::{IDENTITY_NOT_SCHEDULED, RpcError},
     params::{Params, bank_of, parse_address},
     text::Writer,
 };
 use serde_json::{Value, json};
-use solana_rpc_client_types::config::{RpcBlockProductionConfig, RpcContextConfig, RpcLeaderScheduleConfig};
-use std::collections::BTreeMap;
+use solana_rpc_client_types::config::{CommitmentConfig, RpcBlockProductionConfig, RpcContextConfig};
+use std::{collections::BTreeMap, sync::Arc};
 use sundog_types::{Epoch, Slot, schedule::LeaderSchedule};
 
 /// The most slots in one request for leaders.
 const SLOT_LEADERS_MAX: usize = 5_000;
 /// The most slots in one request for block production: more than an epoch of the public clusters.
 const PRODUCTION_SLOTS_MAX: u64 = 500_000;
+
+/// The options of `getLeaderSchedule`. The published client types predate `keyByVoteAccount`.
+#[derive(Default, serde::Deserialize)]
+#[serde(rename_all = "camelCase", expecting = "struct RpcLeaderScheduleConfig")]
+struct ScheduleConfig {
+    identity: Option<String>,
+    key_by_vote_account: Option<bool>,
+    #[serde(flatten)]
+    commitment: Option<CommitmentConfig>,
+}
 
 /// `getEpochInfo`
 pub(super) fn get_epoch_info(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
@@ -84,24 +94,32 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params) -> Result<
 /// `getLeaderSchedule`
 pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(0, 2)?;
-    let (slot, config) = if params.is_object(0) {
-        (None, params.config::<RpcLeaderScheduleConfig>(0)?)
-    } else {
-        (params.take::<Option<u64>>(0)?, params.config::<RpcLeaderScheduleConfig>(1)?)
-    };
+    let (slot, config): (Option<u64>, ScheduleConfig) =
+        if params.is_object(0) { (None, params.config(0)?) } else { (params.take(0)?, params.config(1)?) };
     let only = config.identity.as_deref().map(parse_address).transpose()?;
     let slot = slot.map_or_else(|| chain.bank(Commitment::of(config.commitment)).slot(), Slot::new);
     let leaders = chain.leaders();
-    let Some(schedule) = leaders.schedule(leaders.epoch(slot)) else {
+    let epoch = leaders.epoch(slot);
+    let Some(schedule) = leaders.schedule(epoch) else {
         return text.raw("null");
     };
-    let mut by_identity = BTreeMap::<String, Vec<u64>>::new();
-    for (index, leader) in (0u64..).zip(schedule.iter()) {
+    let mut keys = Arc::clone(schedule);
+    if config.key_by_vote_account == Some(true) {
+        let stakes = [Commitment::Processed, Commitment::Finalized].map(|level| chain.bank(level).epoch_stakes(epoch));
+        let Some(stakes) = stakes.into_iter().flatten().next() else { return text.raw("null") };
+        keys = Arc::new(LeaderSchedule::of_vote_accounts(epoch, schedule.len(), &stakes));
+    }
+    let mut by_key = BTreeMap::<String, Vec<u64>>::new();
+    for (index, (leader, key)) in (0u64..).zip(schedule.iter().zip(keys.iter())) {
         if only.is_none_or(|only| only == leader) {
-            by_identity.entry(leader.to_string()).or_default().push(index);
+            by_key.entry(key.to_string()).or_default().push(index);
         }
     }
-    text.json(&by_identity)
+    if let Some(identity) = only.filter(|_| by_key.is_empty() && !chain.node().follows_3_1()) {
+        let message = format!("Node {identity} was not in the leader schedule for specified epoch");
+        return Err(RpcError::new(IDENTITY_NOT_SCHEDULED, message));
+    }
+    text.json(&by_key)
 }
 
 /// `getBlockProduction`

@@ -110,7 +110,9 @@ fn paid_for(
         let Some(block) = chain.history().block(slot) else { break };
         let rewards = block.meta.rewards.iter();
         let before = paid.len();
-        for reward in rewards.filter(|reward| matches!(reward.kind, RewardKind::Staking | RewardKind::Voting)) {
+        for reward in rewards.filter(|reward| {
+            matches!(reward.kind, RewardKind::Staking | RewardKind::Voting | RewardKind::DeactivatedStake)
+        }) {
             paid.entry(reward.pubkey).or_insert_with(|| RpcInflationReward {
                 epoch,
                 effective_slot: slot.get(),

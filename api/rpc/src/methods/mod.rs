@@ -40,6 +40,7 @@ pub(crate) enum Method {
 /// Every method, sorted by name.
 pub(crate) const METHODS: &[(&str, Method)] = &[
     ("getAccountInfo", Long(accounts::get_account_info)),
+    ("getAgGenesisCert", Short(cluster::get_ag_genesis_cert)),
     ("getBalance", Short(accounts::get_balance)),
     ("getBlock", Long(blocks::get_block)),
     ("getBlockCommitment", Short(bank::get_block_commitment)),

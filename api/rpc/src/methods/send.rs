@@ -36,7 +36,7 @@ pub(super) fn send_transaction(chain: &dyn Chain, mut params: Params) -> Result<
     params.arity(1, 2)?;
     let text: String = params.take(0)?;
     let config: RpcSendTransactionConfig = params.config(1)?;
-    let decoded = decode_transaction(&text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
+    let decoded = decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
     let commitment = match config.preflight_commitment {
         _ if config.skip_preflight => Commitment::Processed,
         Some(level) => level.into(),
@@ -131,7 +131,8 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
     if config.sig_verify && config.replace_recent_blockhash {
         return Err(RpcError::invalid_params("sigVerify may not be used with replaceRecentBlockhash"));
     }
-    let mut decoded = decode_transaction(&text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
+    let mut decoded =
+        decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
     let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
     let mut replacement = None;
     if config.replace_recent_blockhash {

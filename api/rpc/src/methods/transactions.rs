@@ -5,13 +5,13 @@ use crate::{
     chain::{AddressWindow, Chain},
     commitment::Commitment,
     encoding::transactions::{Shape, encode_transaction},
-    error::RpcError,
+    error::{FILTER_TRANSACTION_NOT_FOUND, RpcError},
     params::{Params, at_least_confirmed, bank_at, parse_signature},
     text::Writer,
 };
 use solana_rpc_client_types::{
     config::{
-        RpcEncodingConfigWrapper, RpcSignatureStatusConfig, RpcSignaturesForAddressConfig, RpcTransactionConfig,
+        CommitmentConfig, RpcEncodingConfigWrapper, RpcSignaturesForAddressConfig, RpcTransactionConfig,
         UiTransactionEncoding,
     },
     response::RpcConfirmedTransactionStatusWithSignature,
@@ -23,18 +23,32 @@ const SIGNATURE_STATUSES_MAX: usize = 256;
 /// The most entries returned of an address's history.
 const SIGNATURES_FOR_ADDRESS_MAX: usize = 1_000;
 
+/// The options of `getSignatureStatuses`. The published client types have only the first.
+#[derive(Default, serde::Deserialize)]
+#[serde(rename_all = "camelCase", expecting = "struct RpcSignatureStatusConfig")]
+struct StatusConfig {
+    #[serde(default)]
+    search_transaction_history: bool,
+    #[serde(flatten)]
+    commitment: Option<CommitmentConfig>,
+    min_context_slot: Option<u64>,
+}
+
 /// `getSignatureStatuses`
 pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let texts: Vec<String> = params.take(0)?;
-    let config = params.take::<Option<RpcSignatureStatusConfig>>(1)?;
+    let config: StatusConfig = params.config(1)?;
     if texts.len() > SIGNATURE_STATUSES_MAX {
         return Err(RpcError::too_many(SIGNATURE_STATUSES_MAX));
     }
-    let search_history = config.is_some_and(|config| config.search_transaction_history);
     let signatures = texts.iter().map(|text| parse_signature(text)).collect::<Result<Vec<_>, _>>()?;
+    let is_asked = config.commitment.is_some() && !chain.node().follows_3_1();
+    let at_least = if is_asked { Commitment::of(config.commitment) } else { Commitment::Processed };
+    bank_at(chain, at_least, config.min_context_slot)?;
     let statuses = signatures.iter().map(|signature| {
-        let found = chain.signature_status(signature, search_history)?;
+        let found = chain.signature_status(signature, config.search_transaction_history)?;
+        (found.commitment >= at_least).then_some(())?;
         Some(TransactionStatus {
             slot: found.slot.get(),
             confirmations: (found.commitment != Commitment::Finalized).then_some(found.confirmations as usize),
@@ -44,16 +58,26 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
         })
     });
     let statuses: Vec<_> = statuses.collect();
-    write_with_context(chain, chain.bank(Commitment::Processed).slot().get(), text, |text| text.json(&statuses))
+    write_with_context(chain, chain.bank(at_least).slot().get(), text, |text| text.json(&statuses))
 }
 
 /// `getTransaction`
 pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut Writer) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let signature = parse_signature(&params.take::<String>(0)?)?;
+    // The published client types predate this option.
+    let min_context_slot = params.field(1, "minContextSlot")?;
     let wrapper = params.take::<Option<RpcEncodingConfigWrapper<RpcTransactionConfig>>>(1)?;
     let config = wrapper.map(|wrapper| wrapper.convert_to_current()).unwrap_or_default();
+    let shape = Shape {
+        encoding: config.encoding.unwrap_or(UiTransactionEncoding::Json),
+        details: TransactionDetails::Full,
+        max_version: config.max_supported_transaction_version,
+        rewards: true,
+    }
+    .check(chain)?;
     let commitment = at_least_confirmed(config.commitment)?;
+    bank_at(chain, commitment, min_context_slot)?;
     let history = chain.history();
     let Some(found) = history.transaction(&signature) else {
         return text.raw("null");
@@ -61,17 +85,11 @@ pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut 
     if history.commitment(found.slot).is_none_or(|reached| reached < commitment) {
         return text.raw("null");
     }
-    let shape = Shape {
-        encoding: config.encoding.unwrap_or(UiTransactionEncoding::Json),
-        details: TransactionDetails::Full,
-        max_version: config.max_supported_transaction_version,
-        rewards: true,
-    };
     text.json(&EncodedConfirmedTransactionWithStatusMeta {
         slot: found.slot.get(),
         transaction: encode_transaction(&found.record, &shape)?,
         block_time: history.block_time(found.slot),
-        transaction_index: None,
+        transaction_index: Some(found.index).filter(|_| !chain.node().follows_3_1()),
     })
 }
 
@@ -97,8 +115,17 @@ pub(super) fn get_signatures_for_address(
         limit,
     };
     let history = chain.history();
-    let lines = history.signatures_of(&address, &window).into_iter().take(limit);
-    text.list(lines, |text, line| {
+    let is_3_1 = chain.node().follows_3_1();
+    let lines = history.signatures_of(&address, &window);
+    let is_unknown = |signature: &_| {
+        history.transaction(signature).is_none_or(|found| history.commitment(found.slot) < Some(at_least))
+    };
+    if let Some(signature) =
+        [window.before, window.until].into_iter().flatten().find(|bound| !is_3_1 && is_unknown(bound))
+    {
+        return Err(RpcError::new(FILTER_TRANSACTION_NOT_FOUND, format!("Transaction {signature} not found")));
+    }
+    text.list(lines.into_iter().take(limit), |text, line| {
         text.json(&RpcConfirmedTransactionStatusWithSignature {
             signature: line.signature.to_string(),
             slot: line.slot.get(),
@@ -106,7 +133,7 @@ pub(super) fn get_signatures_for_address(
             memo: line.memo,
             block_time: line.block_time,
             confirmation_status: history.commitment(line.slot).map(Into::into),
-            transaction_index: None,
+            transaction_index: Some(line.index).filter(|_| !is_3_1),
         })
     })
 }

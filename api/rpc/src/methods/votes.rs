@@ -30,20 +30,21 @@ pub(super) fn get_vote_accounts(chain: &dyn Chain, mut params: Params) -> Result
     // Before slot `distance` no vote can be too old, so any vote will do.
     let oldest = bank.slot().get().saturating_sub(distance);
     let wanted = bank.vote_accounts().into_iter().filter(|vote| only.is_none_or(|only| vote.vote_account == only));
+    let bps = |vote: &VoteAccountFacts| bank.commission_bps(&vote.vote_account).filter(|_| !bank.follows_3_1());
     let (current, mut delinquent): (Vec<_>, Vec<_>) =
-        wanted.map(|vote| vote_account_info(&vote)).partition(|vote| vote.last_vote > oldest);
+        wanted.map(|vote| vote_account_info(&vote, bps(&vote))).partition(|vote| vote.last_vote > oldest);
     delinquent.retain(|vote| keep_unstaked || vote.activated_stake > 0);
     to_json(RpcVoteAccountStatus { current, delinquent })
 }
 
-fn vote_account_info(vote: &VoteAccountFacts) -> RpcVoteAccountInfo {
+fn vote_account_info(vote: &VoteAccountFacts, commission_bps: Option<u16>) -> RpcVoteAccountInfo {
     let credits = &vote.epoch_credits;
     RpcVoteAccountInfo {
         vote_pubkey: vote.vote_account.to_string(),
         node_pubkey: vote.node.to_string(),
         activated_stake: vote.stake,
         commission: vote.commission,
-        inflation_rewards_commission_bps: None,
+        inflation_rewards_commission_bps: commission_bps,
         epoch_vote_account: vote.in_epoch,
         epoch_credits: credits[credits.len().saturating_sub(EPOCH_CREDITS_MAX)..].to_vec(),
         last_vote: vote.votes.last().map_or(0, |(slot, _)| slot.get()),

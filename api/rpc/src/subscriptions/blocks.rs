@@ -2,6 +2,7 @@
 
 use super::FrozenBlock;
 use crate::{
+    chain::Chain,
     commitment::Commitment,
     encoding::transactions::Shape,
     error::RpcError,
@@ -26,7 +27,7 @@ pub(super) struct BlockFilter {
 
 impl BlockFilter {
     /// Reads the parameters. The defaults are not those of `getBlock`.
-    pub(super) fn parse(params: &mut Params) -> Result<(Self, Commitment), RpcError> {
+    pub(super) fn parse(params: &mut Params, chain: &dyn Chain) -> Result<(Self, Commitment), RpcError> {
         params.arity(1, 2)?;
         let filter: RpcBlockSubscribeFilter = params.take(0)?;
         let config: RpcBlockSubscribeConfig = params.config(1)?;
@@ -41,7 +42,7 @@ impl BlockFilter {
             max_version: config.max_supported_transaction_version,
             rewards: config.show_rewards.unwrap_or(false),
         };
-        Ok((Self { mentions, shape }, commitment))
+        Ok((Self { mentions, shape: shape.check(chain)? }, commitment))
     }
 
     /// Whether the subscriber hears of this block.

@@ -108,9 +108,9 @@ impl Topic {
     pub(super) fn parse(name: &str, params: &mut Params, chain: &dyn Chain) -> Result<Self, RpcError> {
         match name {
             "account" => Self::parse_account(params, chain),
-            "block" => BlockFilter::parse(params).map(|(filter, commitment)| Self::Block { filter, commitment }),
+            "block" => BlockFilter::parse(params, chain).map(|(filter, commitment)| Self::Block { filter, commitment }),
             "logs" => Self::parse_logs(params),
-            "program" => Self::parse_program(params),
+            "program" => Self::parse_program(params, chain),
             "signature" => Self::parse_signature(params),
             "root" => params.arity(0, 0).map(|()| Self::Root),
             "slot" => params.arity(0, 0).map(|()| Self::Slot),
@@ -127,7 +127,7 @@ impl Topic {
         let commitment = Commitment::of(config.commitment);
         let bank = chain.bank(commitment);
         let seen = Seen { slot: bank.slot(), state: state(bank.account(&address).as_ref()), late: false };
-        Ok(Self::Account { address, view: whole(config), commitment, seen })
+        Ok(Self::Account { address, view: view(config, chain), commitment, seen })
     }
 
     fn parse_logs(params: &mut Params) -> Result<Self, RpcError> {
@@ -147,14 +147,14 @@ impl Topic {
         Ok(Self::Logs { filter, commitment: Commitment::of(config.and_then(|config| config.commitment)) })
     }
 
-    fn parse_program(params: &mut Params) -> Result<Self, RpcError> {
+    fn parse_program(params: &mut Params, chain: &dyn Chain) -> Result<Self, RpcError> {
         params.arity(1, 2)?;
         let program = params.take::<String>(0)?;
         let config: RpcProgramAccountsConfig = params.config(1)?;
         let filters = config.filters.unwrap_or_default();
         check_filters(&filters).map_err(|e| RpcError::invalid_params(format!("Invalid params: {}", e.message)))?;
         let (program, commitment) = (named(&program, "pubkey")?, Commitment::of(config.account_config.commitment));
-        Ok(Self::Program { program, filters, view: whole(config.account_config), commitment })
+        Ok(Self::Program { program, filters, view: view(config.account_config, chain), commitment })
     }
 
     fn parse_signature(params: &mut Params) -> Result<Self, RpcError> {
@@ -228,9 +228,10 @@ impl Topic {
     }
 }
 
-/// How an account is shown. Subscribers get all of its data, as from the reference, whatever part they ask for.
-fn whole(config: RpcAccountInfoConfig) -> View {
-    View::new(&RpcAccountInfoConfig { data_slice: None, ..config }, UiAccountEncoding::Binary)
+/// How an account is shown. Agave 3.1 sends subscribers all of its data, whatever part they ask for.
+fn view(config: RpcAccountInfoConfig, chain: &dyn Chain) -> View {
+    let data_slice = config.data_slice.filter(|_| !chain.node().follows_3_1());
+    View::new(&RpcAccountInfoConfig { data_slice, ..config }, UiAccountEncoding::Binary)
 }
 
 impl Seen {

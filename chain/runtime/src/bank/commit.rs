@@ -39,7 +39,7 @@ impl Bank {
             outcome.writes.into_iter().for_each(|(key, account)| self.store(key, account));
         }
         self.committing = None;
-        self.svm.learn(&outcome.programs, &self.features);
+        self.svm.learn(outcome.programs);
         Some(ExecutedTransaction { transaction, meta })
     }
 }

@@ -7,7 +7,8 @@ use super::{Bank, groups::LIGHT_CHUNK_MIN};
 use crate::{
     blockhash_queue::PROCESSING_AGE_MAX,
     layers::Seeded,
-    svm::{self, Checked, Cost, Outcome, Plain, Source, gates},
+    rules::gates,
+    svm::{self, Checked, Cost, Outcome, Plain, Source},
     transaction,
 };
 use indexmap::IndexSet;
@@ -15,6 +16,7 @@ use rayon::prelude::*;
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_message::{
     AddressLoader, VersionedMessage,
+    compiled_instruction::CompiledInstruction,
     v0::{LoadedAddresses, MessageAddressTableLookup},
 };
 use solana_nonce::{state::DurableNonce, versions::Versions as NonceVersions};
@@ -33,6 +35,8 @@ const ACCOUNT_LOCKS_MAX: usize = 128;
 const ACCOUNT_LOCKS_BEFORE: usize = 64;
 /// The most instructions in a transaction, with the gate static_instruction_limit.
 const INSTRUCTIONS_MAX: usize = 64;
+/// The most accounts of an instruction, with the gate limit_instruction_accounts.
+const INSTRUCTION_ACCOUNTS_MAX: usize = 255;
 
 /// Executed transactions, in order, not yet committed. The bank has not changed, so this can simply be dropped.
 pub struct Executed {
@@ -106,8 +110,8 @@ pub(super) struct ExecuteOptions {
 
 /// A transaction that passed its checks.
 pub(super) enum Ready {
-    /// It looks like a plain transfer. The number is the lamports per signature of its blockhash.
-    Plain(Plain, u64),
+    /// It looks like a plain transfer. The flag says that its blockhash waives the fee.
+    Plain(Plain, bool),
     /// It needs the SVM.
     Svm(Box<(SanitizedTransaction, Checked)>),
 }
@@ -157,7 +161,7 @@ impl Bank {
         if let Some(plain) = plain {
             let message_hash = transaction.message.hash();
             if let Some(price) = self.recent_price(transaction.message.recent_blockhash(), &message_hash) {
-                return (message_hash, Ok(Ready::Plain(plain, price)));
+                return (message_hash, Ok(Ready::Plain(plain, self.features.is_free(price))));
             }
         }
         match self.prepare(transaction.clone()) {
@@ -198,15 +202,19 @@ impl Bank {
     /// # Errors
     /// If it is malformed, uses too many accounts, or a lookup fails.
     pub(super) fn prepare(&self, transaction: VersionedTransaction) -> Result<SanitizedTransaction, TransactionError> {
-        let active = |gate| self.features.activated(gate).is_some();
+        let active = |gate| self.features.has(gate);
         let message = &transaction.message;
-        if active(&gates::static_instruction_limit::ID) && message.instructions().len() > INSTRUCTIONS_MAX {
+        let is_wide = |called: &CompiledInstruction| called.accounts.len() > INSTRUCTION_ACCOUNTS_MAX;
+        if (message.instructions().len() > INSTRUCTIONS_MAX && active(&gates::static_instruction_limit::ID))
+            || (message.instructions().iter().any(is_wide) && active(&gates::limit_instruction_accounts::ID))
+        {
             return Err(TransactionError::SanitizeFailure);
         }
-        if !matches!(message, VersionedMessage::Legacy(_) | VersionedMessage::V0(_)) {
+        if matches!(message, VersionedMessage::V1(_)) && !active(&gates::enable_tx_v1::ID) {
             return Err(TransactionError::UnsupportedVersion);
         }
-        let (hash, is_vote) = (message.hash(), Cost::of_vote(&transaction).is_some());
+        let hash = message.hash();
+        let is_vote = Cost::is_simple_vote(&transaction);
         let sanitized = SanitizedVersionedTransaction::try_from(transaction);
         let sanitized = sanitized.map_err(|_| TransactionError::SanitizeFailure)?;
         let reserved = &self.features.reserved.active;
@@ -241,7 +249,7 @@ impl Bank {
     /// (protocol/transactions.md#age). Whether its authority has signed is checked when the transaction is executed:
     /// one before it in the same batch may change the authority.
     fn nonce(&self, tx: &SanitizedTransaction) -> Option<(Pubkey, u64)> {
-        let address = svm::durable_nonce(tx, &self.features)?;
+        let address = self.features.engine.durable_nonce(tx)?;
         let blockhash = tx.message().recent_blockhash();
         if *blockhash == *DurableNonce::from_blockhash(&self.queue.last()).as_hash() {
             return None;

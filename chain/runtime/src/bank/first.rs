@@ -27,8 +27,9 @@ impl Bank {
     fn fix_epochs_at_once(&mut self) {
         let last = self.parameters.epoch_schedule.get_leader_schedule_epoch(self.position.slot);
         for epoch in self.position.epoch..=last {
-            let stakes = &self.stakes;
-            self.epoch_stakes.entry(epoch).or_insert_with(|| Arc::new(stakes.snapshot(epoch)));
+            if !self.epoch_stakes.contains_key(&epoch) {
+                self.fix_stakes_of(epoch);
+            }
         }
     }
 
@@ -37,7 +38,7 @@ impl Bank {
     fn keep_time(&mut self, zero: &Self) {
         let (slot, epoch) = (self.position.slot, self.position.epoch);
         let since = u128::from(slot - self.parameters.epoch_schedule.get_first_slot_in_epoch(epoch));
-        let seconds = since * u128::from(self.parameters.nanoseconds_per_slot) / 1_000_000_000;
+        let seconds = since * u128::from(self.nanoseconds_per_slot()) / 1_000_000_000;
         let mut clock = self.clock();
         clock.unix_timestamp = zero.clock().unix_timestamp;
         clock.epoch_start_timestamp = clock.unix_timestamp.saturating_sub(i64::try_from(seconds).unwrap_or(i64::MAX));

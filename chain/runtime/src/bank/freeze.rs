@@ -1,18 +1,13 @@
 //! Ticks, and the end of a block: fees, history, hashes (protocol/banks.md#fees, protocol/banks.md#bank-hash).
 
 use super::{Bank, Parameters};
-use solana_account::{ReadableAccount, WritableAccount};
-use solana_sdk_ids::{incinerator, system_program};
+use solana_sdk_ids::incinerator;
 use std::sync::Arc;
 use sundog_types::{
     HardForks, Hash,
     block::{AccountWrite, BlockDetails, EntryOutline},
-    executed::{Reward, RewardKind},
     header::Header,
 };
-
-/// The share of the base fees that is burnt, in percent.
-const BURN_PERCENT: u64 = 50;
 
 impl Bank {
     /// Registers a tick. The last one gives the block its blockhash.
@@ -49,46 +44,6 @@ impl Bank {
         let mut above = (*self.below).clone();
         above.push(&self.changed);
         self.above = Arc::new(above);
-    }
-
-    fn distribute_fees(&mut self) {
-        let (base, priority) = (self.fees.base, self.fees.priority);
-        if base + priority == 0 {
-            return;
-        }
-        let mut burnt = base * BURN_PERCENT / 100;
-        let deposit = priority + (base - burnt);
-        if self.pay_leader(deposit) {
-            self.fees.deposited = deposit;
-        } else {
-            burnt += deposit;
-        }
-        self.fees.burnt = burnt;
-        self.position.capitalization -= burnt;
-    }
-
-    /// Pays the leader. Returns whether its account can take the payment.
-    fn pay_leader(&mut self, lamports: u64) -> bool {
-        let leader = self.position.collector;
-        let mut account = self.account(&leader).unwrap_or_default();
-        if !system_program::check_id(account.owner()) {
-            return false;
-        }
-        let Some(sum) = account.lamports().checked_add(lamports) else {
-            return false;
-        };
-        let minimum = self.parameters.rent.minimum_balance(account.data().len());
-        if sum < minimum {
-            // The account would still pay rent. One that pays rent already may not receive more, and no other may start
-            // to.
-            return false;
-        }
-        account.set_lamports(sum);
-        self.store(leader, account);
-        let lamports = i64::try_from(lamports).unwrap_or(i64::MAX);
-        let fee = Reward { pubkey: leader, lamports, post_balance: sum, kind: RewardKind::Fee, commission: None };
-        self.paid.push(fee);
-        true
     }
 
     fn sum_accounts(&mut self) {

@@ -1,8 +1,12 @@
 //! Feature gates that become active later than genesis (protocol/epochs.md#gates).
 
-use super::{Bank, Parameters, new};
-use crate::svm::{Features, Svm, gates, native_accounts};
+use super::{Bank, new};
+use crate::{
+    rules::{Active, Features, Rules, Support, gates},
+    svm::Svm,
+};
 use solana_account::{AccountSharedData, ReadableAccount, WritableAccount};
+use solana_rent::Rent;
 use solana_sdk_ids::{feature, native_loader, sysvar};
 use std::sync::Arc;
 use sundog_types::{
@@ -13,10 +17,13 @@ use sundog_types::{
 /// The length of an activation slot in a gate's account: a tag and the slot.
 const ACTIVATION_BYTES: usize = 9;
 
-const fn feature_of(gate: Gate) -> Pubkey {
+const fn feature_of(gate: Gate, rules: Rules) -> Pubkey {
     match gate {
         Gate::ChaCha8 => gates::switch_to_chacha8_turbine::ID,
         Gate::FixedFecSet => gates::enforce_fixed_fec_set::ID,
+        Gate::DataCompleteAtEnd if matches!(rules, Rules::V3_1) => {
+            gates::discard_unexpected_data_complete_shreds_3_1::ID
+        }
         Gate::DataCompleteAtEnd => gates::discard_unexpected_data_complete_shreds::ID,
         Gate::RetransmitterSignature => gates::verify_retransmitter_signature::ID,
         Gate::ChainedConflicts => gates::chained_merkle_conflict_duplicate_proofs::ID,
@@ -30,15 +37,19 @@ impl Bank {
     /// descendant may activate more for later ones.
     #[must_use]
     pub fn shred_gates(&self, epoch: Epoch) -> Gates {
-        Gates::at(epoch, |gate| {
-            let slot = self.features.activated(&feature_of(gate))?;
+        let rules = self.features.rules;
+        let activated = Gates::at(epoch, |gate| {
+            let slot = self.features.activated(&feature_of(gate, rules))?;
             Some(Epoch::new(self.parameters.epoch_schedule.get_epoch(slot)))
-        })
+        });
+        // A gate applies from the epoch after its activation, but a permanent one applies in epoch 0 too.
+        let support = |gate: Gate| rules.gate(&feature_of(gate, rules)).map(|known| known.support);
+        Gate::ALL.into_iter().filter(|gate| support(*gate) == Some(Support::Permanent)).fold(activated, Gates::with)
     }
 
     /// Activates the gates that somebody has asked for, and changes what they change.
     pub(super) fn activate_gates(&mut self) {
-        let mut new: Vec<Pubkey> = gates::FEATURE_NAMES.keys().filter(|id| self.is_pending(id)).copied().collect();
+        let mut new: Vec<Pubkey> = self.pending_gates().collect();
         if new.is_empty() {
             return;
         }
@@ -51,10 +62,13 @@ impl Bank {
             account.data_as_mut_slice()[..ACTIVATION_BYTES].copy_from_slice(&activation);
             self.store(*gate, account);
         }
-        self.features = Arc::new(Features::read(&|id| self.feature_activation(id)));
-        self.stakes.slower_from = new::slower_from(&self.features, &self.parameters);
+        let rules = self.features.rules;
+        self.features = Arc::new(Features::new(rules, Features::active(rules, &|id| self.feature_activation(id))));
+        self.slot_times = self.parameters.slot_times(&self.features);
+        self.limits = self.slot_times.at(self.position.slot).limits(&self.features.active);
+        self.stakes.warmup = new::warmup(&self.features, &self.parameters);
         self.change_parameters(&new);
-        for (key, account) in native_accounts(&|gate| new.contains(gate)) {
+        for (key, account) in self.features.native_accounts() {
             self.add_native(key, account);
         }
         self.replace_programs(&new);
@@ -62,34 +76,41 @@ impl Bank {
         self.svm = Svm::new(self.position.slot, self.position.epoch, &self.features);
     }
 
+    fn pending_gates(&self) -> impl Iterator<Item = Pubkey> {
+        self.features.rules.gates().iter().map(|gate| gate.id).filter(|id| self.is_pending(id))
+    }
+
     fn is_pending(&self, gate: &Pubkey) -> bool {
         let account = self.account(gate).filter(|account| feature::check_id(account.owner()));
         account.is_some_and(|account| account.data().len() >= ACTIVATION_BYTES && account.data()[0] == 0)
     }
 
-    /// In the last block of an epoch, the features of the next one, if any gate becomes active then.
-    pub(super) fn upcoming_features(&self) -> Option<Features> {
+    /// In the last block of an epoch, the gates of the next one, if any becomes active then.
+    pub(super) fn upcoming_gates(&self) -> Option<Active> {
         let next = self.position.slot + 1;
         let is_last = self.parameters.epoch_schedule.get_epoch(next) > self.position.epoch;
-        let any = is_last && gates::FEATURE_NAMES.keys().any(|id| self.is_pending(id));
+        let any = is_last && self.pending_gates().next().is_some();
         let activated = |id: &Pubkey| if self.is_pending(id) { Some(next) } else { self.feature_activation(id) };
-        any.then(|| Features::read(&activated))
+        any.then(|| Features::active(self.features.rules, &activated))
     }
 
     fn change_parameters(&mut self, new: &[Pubkey]) {
-        let mut parameters = Parameters::clone(&self.parameters);
         if let Some(inflation) = self.features.inflation_of(new) {
-            parameters.inflation = inflation;
+            Arc::make_mut(&mut self.parameters).inflation = inflation;
         }
-        let rent_changes = new.contains(&gates::deprecate_rent_exemption_threshold::ID);
-        if rent_changes {
-            parameters.rent = new::folded(&parameters.rent);
+        if new.contains(&gates::deprecate_rent_exemption_threshold::ID) {
+            self.set_rent(new::folded(&self.parameters.rent));
         }
-        self.parameters = Arc::new(parameters);
-        if rent_changes {
-            let rent = self.parameters.rent.clone();
-            self.write_sysvar(sysvar::rent::ID, &rent, 0);
+        for (_, lamports_per_byte) in gates::RENT.into_iter().filter(|(gate, _)| new.contains(gate)) {
+            let mut rent = self.parameters.rent.clone();
+            rent.lamports_per_byte = lamports_per_byte;
+            self.set_rent(rent);
         }
+    }
+
+    fn set_rent(&mut self, rent: Rent) {
+        Arc::make_mut(&mut self.parameters).rent = rent.clone();
+        self.write_sysvar(sysvar::rent::ID, &rent, 0);
     }
 
     /// Adds the account of a native program. What somebody else put at its address is burnt.

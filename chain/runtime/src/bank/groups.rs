@@ -79,7 +79,7 @@ impl Bank {
         let blockhash = self.queue.last();
         Environment {
             features: &self.features,
-            deployment: self.upcoming_features(),
+            deployment: self.upcoming_gates(),
             blockhash: (blockhash, self.queue.lamports_per_signature(&blockhash).unwrap_or(0)),
             epoch_total_stake: self.epoch_stake(None),
             rent: &self.parameters.rent,
@@ -125,15 +125,15 @@ impl<'a> Group<'a> {
     }
 
     fn take(&mut self, index: usize, ready: Ready) {
-        let (plain, price) = match ready {
+        let (plain, is_free) = match ready {
             Ready::Svm(ready) => return self.waiting.push((index, *ready)),
-            Ready::Plain(plain, price) => (plain, price),
+            Ready::Plain(plain, is_free) => (plain, is_free),
         };
         self.flush();
         let transaction = &self.batch.transactions[index];
         let read = |key: &Pubkey| self.account(key).map(|(account, _)| account);
         let transfers = self.batch.transfers.as_ref();
-        match transfers.and_then(|transfers| transfers.execute(transaction, plain, price, &read)) {
+        match transfers.and_then(|transfers| transfers.execute(transaction, plain, is_free, &read)) {
             Some(outcome) => self.done(index, Ok(outcome)),
             None => self.postpone(index),
         }
@@ -153,10 +153,10 @@ impl<'a> Group<'a> {
             return;
         }
         self.flushes += 1;
-        let (indexes, (transactions, checks)): (Vec<_>, (Vec<_>, Vec<_>)) = self.waiting.drain(..).unzip();
+        let (indexes, (transactions, checks)): (Vec<_>, (Vec<_>, Vec<Checked>)) = self.waiting.drain(..).unzip();
         let bank = self.batch.bank;
         let environment = self.batch.environment.get_or_init(|| bank.environment());
-        let results = bank.svm.execute(&*self, environment, &transactions, checks);
+        let results = bank.svm.execute(&*self, environment, &transactions, &checks);
         for (index, result) in indexes.into_iter().zip(results) {
             self.done(index, result);
         }

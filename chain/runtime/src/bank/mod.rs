@@ -1,13 +1,16 @@
 //! A bank: the state of one fork after (or during) one block.
 
+mod commission;
 mod commit;
 mod epoch;
 mod execute;
+mod fees;
 mod first;
 mod freeze;
 mod gates;
 mod groups;
 mod new;
+mod points;
 mod reads;
 mod rewards;
 mod room;
@@ -27,11 +30,13 @@ use crate::{
     accounts::{RootedAccounts, Stored},
     blockhash_queue::BlockhashQueue,
     genesis::{ChainSettings, GenesisConfig, Inflation},
+    inflation::slots_per_year,
     lattice::Lattice,
     layers::{Layer, Layers},
-    stakes::Stakes,
+    rules::{Features, SlotLimits, SlotTime, SlotTimes},
+    stakes::{EpochTerms, Stakes},
     status_cache::{BlockStatuses, StatusCache},
-    svm::{Features, Svm},
+    svm::Svm,
 };
 use rewards::PendingRewards;
 use room::Room;
@@ -43,6 +48,7 @@ use solana_transaction_error::TransactionError;
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock, RwLock, atomic::AtomicBool},
+    time::Duration,
 };
 use sundog_types::{HardForks, Hash, Pubkey, executed::Reward, stakes::EpochStakes};
 
@@ -86,6 +92,14 @@ impl Parameters {
             // Building or decoding a genesis has already refused unknown settings.
             settings: ChainSettings::of(config).unwrap_or_default(),
         }
+    }
+
+    /// The slot times of the chain: that of the genesis, and the shorter ones that gates have brought.
+    fn slot_times(&self, features: &Features) -> SlotTimes {
+        let duration = Duration::from_nanos(self.nanoseconds_per_slot);
+        let slots_per_year = slots_per_year(self.nanoseconds_per_slot, self.ticks_per_slot);
+        let genesis = SlotTime::of_genesis(duration, self.hashes_per_tick, slots_per_year);
+        SlotTimes::new(genesis, &features.active, &self.epoch_schedule)
     }
 }
 
@@ -135,6 +149,9 @@ pub struct Bank {
     position: Position,
     parameters: Arc<Parameters>,
     features: Arc<Features>,
+    slot_times: SlotTimes,
+    /// What fits into this block.
+    limits: SlotLimits,
     parent: RwLock<Option<Arc<Bank>>>,
     rooted_accounts: Arc<RootedAccounts>,
     /// Whether this bank's accounts are in the rooted accounts.
@@ -155,6 +172,8 @@ pub struct Bank {
     own_statuses: BlockStatuses,
     stakes: Stakes,
     epoch_stakes: BTreeMap<u64, Arc<EpochStakes>>,
+    /// For the same epochs, what each vote account charged when its stake was fixed. Empty under the 3.1 rules.
+    epoch_terms: BTreeMap<u64, Arc<EpochTerms>>,
     /// Rewards of the last epoch that later blocks pay.
     rewards: Option<Arc<PendingRewards>>,
     /// The rewards that this block pays.
@@ -166,6 +185,8 @@ pub struct Bank {
     fees: Fees,
     /// Set when the bank is frozen.
     hash: Option<Hash>,
+    /// The Merkle root of the block's last FEC set, once it is known.
+    block_id: OnceLock<Hash>,
     /// Counts commits, so that a batch cannot be committed if the bank has changed since it was executed.
     generation: u64,
     svm: Svm,

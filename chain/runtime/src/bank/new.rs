@@ -7,16 +7,17 @@ use crate::{
     genesis::GenesisConfig,
     lattice::Lattice,
     layers::{Layer, Seeded},
-    stakes::{StakeHistory, Stakes},
+    rules::{Features, Rules, Support, activation, gates},
+    stakes::{StakeHistory, Stakes, Warmup},
     status_cache::{BlockStatuses, StatusCache},
-    svm::{Features, LAMPORTS_PER_SIGNATURE, Svm, gates, native_accounts},
+    svm::{LAMPORTS_PER_SIGNATURE, Svm},
 };
-use solana_account::{AccountSharedData, ReadableAccount};
+use solana_account::AccountSharedData;
 use solana_rent::Rent;
 use solana_sdk_ids::feature;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, RwLock, atomic::AtomicBool},
+    sync::{Arc, OnceLock, RwLock, atomic::AtomicBool},
 };
 use sundog_types::{Hash, Pubkey, Slot};
 
@@ -26,9 +27,15 @@ pub enum BankError {
     /// Another protocol than this one.
     #[error(
         "the genesis activates Alpenglow, which is not supported; create one without the feature gate {}",
-        gates::alpenglow::ID
+        gates::alpenglow_3_1::ID
     )]
     Alpenglow,
+    /// A gate, by name, that would make Sundog's bank hashes differ from Agave's.
+    #[error(
+        "the genesis activates the feature gate {0}, which is not supported; create one without it (`sundog features` \
+         lists what is supported)"
+    )]
+    Unsupported(&'static str),
 }
 
 impl Bank {
@@ -37,12 +44,9 @@ impl Bank {
     /// # Errors
     /// If the genesis asks for something that is not supported.
     pub fn from_genesis(config: &GenesisConfig, accounts: Arc<RootedAccounts>) -> Result<Self, BankError> {
-        let gate = |id: &Pubkey| config.accounts.get(id).and_then(|account| activation(&account.clone().into()));
-        if gate(&gates::alpenglow::ID).is_some() {
-            return Err(BankError::Alpenglow);
-        }
-        let features = Arc::new(Features::read(&gate));
-        let is_folded = gate(&gates::deprecate_rent_exemption_threshold::ID).is_some();
+        refuse_unsupported(config)?;
+        let features = Arc::new(Features::read(&|id| activation(config.accounts.get(id)?)));
+        let is_folded = features.has(&gates::deprecate_rent_exemption_threshold::ID);
         let rent = if is_folded { folded(&config.rent) } else { config.rent.clone() };
         let parameters = Arc::new(Parameters::new(config, rent));
         let position = Position {
@@ -62,11 +66,11 @@ impl Bank {
         };
         let svm = Svm::new(0, 0, &features);
         let mut bank = Self::new(position, parameters, features, accounts, svm);
-        bank.stakes = Stakes::new(0, StakeHistory::default(), slower_from(&bank.features, &bank.parameters));
+        bank.stakes = Stakes::new(0, StakeHistory::default(), warmup(&bank.features, &bank.parameters));
         for (key, account) in &config.accounts {
             bank.store(*key, AccountSharedData::from(account.clone()));
         }
-        for (key, account) in native_accounts(&|id| gate(id).is_some()) {
+        for (key, account) in bank.features.native_accounts() {
             bank.add_native(key, account);
         }
         bank.fix_first_stakes();
@@ -101,7 +105,10 @@ impl Bank {
         rooted_accounts: Arc<RootedAccounts>,
         svm: Svm,
     ) -> Self {
+        let slot_times = parameters.slot_times(&features);
         Self {
+            limits: slot_times.at(position.slot).limits(&features.active),
+            slot_times,
             queue: BlockhashQueue::new(parameters.genesis_hash, 0),
             position,
             parameters,
@@ -119,6 +126,7 @@ impl Bank {
             own_statuses: BlockStatuses::default(),
             stakes: Stakes::default(),
             epoch_stakes: BTreeMap::new(),
+            epoch_terms: BTreeMap::new(),
             rewards: None,
             paid: Vec::new(),
             room: Room::default(),
@@ -126,6 +134,7 @@ impl Bank {
             lattice: Lattice::default(),
             fees: Fees::default(),
             hash: None,
+            block_id: OnceLock::new(),
             generation: 0,
         }
     }
@@ -135,7 +144,7 @@ impl Bank {
     fn fix_first_stakes(&mut self) {
         let last = self.parameters.epoch_schedule.get_leader_schedule_epoch(0);
         for epoch in 0..=last {
-            self.epoch_stakes.insert(epoch, Arc::new(self.stakes.snapshot(epoch)));
+            self.fix_stakes_of(epoch);
         }
         let nodes = self.epoch_stakes[&0].by_node();
         let most = nodes.iter().max_by_key(|(node, stake)| (**stake, **node));
@@ -178,6 +187,7 @@ impl Bank {
         bank.statuses = parent.statuses.clone();
         bank.stakes = parent.stakes.clone();
         bank.epoch_stakes = parent.epoch_stakes.clone();
+        bank.epoch_terms = parent.epoch_terms.clone();
         bank.rewards = parent.rewards.clone();
         bank.lattice = parent.lattice.clone();
         bank.begin(parent.position.epoch);
@@ -201,18 +211,29 @@ impl Bank {
     }
 }
 
-/// The slot in which a feature was activated, according to its account (protocol/banks.md#gates).
-pub(super) fn activation(account: &AccountSharedData) -> Option<u64> {
-    if !feature::check_id(account.owner()) {
-        return None;
+/// Refuses an unsupported gate, whether it is active or would activate at the first epoch boundary.
+fn refuse_unsupported(config: &GenesisConfig) -> Result<(), BankError> {
+    let rules = Rules::of(config);
+    let mut unsupported = rules.gates().iter().filter(|gate| gate.support == Support::Unsupported);
+    let account = |id| config.accounts.get(id).filter(|account| feature::check_id(&account.owner));
+    match rules {
+        Rules::V3_1 if unsupported.any(|gate| account(&gate.id).and_then(activation).is_some()) => {
+            Err(BankError::Alpenglow)
+        }
+        Rules::V3_1 => Ok(()),
+        Rules::V4_4 => unsupported
+            .find(|gate| account(&gate.id).is_some())
+            .map_or(Ok(()), |gate| Err(BankError::Unsupported(gate.name))),
     }
-    bincode::deserialize::<Option<u64>>(account.data()).ok().flatten()
 }
 
-/// The epoch from which stake warms up and cools down at the lower rate.
-pub(super) fn slower_from(features: &Features, parameters: &Parameters) -> Option<u64> {
-    let slot = features.activated(&gates::reduce_stake_warmup_cooldown::ID);
-    slot.map(|slot| parameters.epoch_schedule.get_epoch(slot))
+/// How stake warms up and cools down under these gates.
+pub(super) fn warmup(features: &Features, parameters: &Parameters) -> Warmup {
+    let slower = features.activated(&gates::reduce_stake_warmup_cooldown::ID);
+    Warmup {
+        slower_from: slower.map(|slot| parameters.epoch_schedule.get_epoch(slot)),
+        in_integers: features.has(&gates::upgrade_bpf_stake_program_to_v5_1::ID),
+    }
 }
 
 /// The rent parameters with the same minimum balances and a threshold of one.

@@ -2,8 +2,13 @@
 
 use super::{Bank, Fees};
 use crate::{
-    accounts::RootedAccounts, blockhash_queue::PROCESSING_AGE_MAX, genesis::Inflation, lattice::Lattice,
-    stakes::VoteAccount, status_cache::Status, svm::gates,
+    accounts::RootedAccounts,
+    blockhash_queue::PROCESSING_AGE_MAX,
+    genesis::Inflation,
+    lattice::Lattice,
+    rules::{Rules, SlotTime, activation, gates},
+    stakes::VoteAccount,
+    status_cache::Status,
 };
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_epoch_schedule::EpochSchedule;
@@ -212,13 +217,48 @@ impl Bank {
     /// Hashes between two ticks, or `None` if time passes by sleeping.
     #[must_use]
     pub fn hashes_per_tick(&self) -> Option<u64> {
-        self.parameters.hashes_per_tick
+        self.slot_time(self.slot()).hashes_per_tick
     }
 
     /// Length of a slot, in nanoseconds.
     #[must_use]
     pub fn nanoseconds_per_slot(&self) -> u64 {
-        self.parameters.nanoseconds_per_slot
+        u64::try_from(self.slot_time(self.slot()).duration.as_nanos()).unwrap_or(u64::MAX)
+    }
+
+    /// How fast the chain runs at a slot. The result is final up to the epoch after this bank's.
+    #[must_use]
+    pub fn slot_time(&self, slot: Slot) -> SlotTime {
+        self.slot_times.at(slot.get())
+    }
+
+    /// The most data shreds that its block may have.
+    #[must_use]
+    pub fn data_shreds_max(&self) -> u64 {
+        self.limits.data_shreds
+    }
+
+    /// The rules of its chain.
+    #[must_use]
+    pub fn rules(&self) -> Rules {
+        self.features.rules
+    }
+
+    /// Whether a block's first FEC set must chain to its parent's block id (SIMD-0340).
+    #[must_use]
+    pub fn validates_chained_block_id(&self) -> bool {
+        self.features.has(&gates::validate_chained_block_id::ID)
+    }
+
+    /// The Merkle root of its block's last FEC set, once the node has set it. The first block has none.
+    #[must_use]
+    pub fn block_id(&self) -> Option<Hash> {
+        self.block_id.get().copied()
+    }
+
+    /// Notes the block id, so that snapshots carry it. Later calls have no effect.
+    pub fn set_block_id(&self, block_id: Hash) {
+        self.block_id.get_or_init(|| block_id);
     }
 
     /// The genesis hash, which identifies the chain.
@@ -311,8 +351,11 @@ impl Bank {
     /// The least stake that may be delegated, in lamports.
     #[must_use]
     pub fn stake_minimum_delegation(&self) -> u64 {
-        let raised = self.feature_activation(&gates::stake_raise_minimum_delegation_to_1_sol::ID).is_some();
-        if raised { 1_000_000_000 } else { 1 }
+        let gate = match self.features.rules {
+            Rules::V3_1 => gates::stake_raise_minimum_delegation_to_1_sol::ID,
+            Rules::V4_4 => gates::upgrade_bpf_stake_program_to_v5::ID,
+        };
+        if self.features.has(&gate) { 1_000_000_000 } else { 1 }
     }
 
     /// The key that may vote for a vote account in this bank's epoch.
@@ -324,6 +367,6 @@ impl Bank {
     /// The slot in which a feature gate became active, or `None` if it is not active.
     #[must_use]
     pub fn feature_activation(&self, gate: &Pubkey) -> Option<u64> {
-        self.account(gate).as_ref().and_then(super::new::activation)
+        self.account(gate).as_ref().and_then(activation)
     }
 }

@@ -4,14 +4,17 @@
 //! cost, and a block that exceeds a limit then is invalid.
 
 use super::Bank;
-use crate::svm::{Cost, Limits, Plain, written};
+use crate::{
+    rules::SlotLimits,
+    svm::{Cost, Plain, written},
+};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::collections::BTreeMap;
 use sundog_types::Pubkey;
 
-/// The most bytes that a block may allocate for new accounts.
-const ALLOCATED_BYTES_MAX: u64 = 100_000_000;
+/// The most compute units of simple votes in a block, under the 3.1 rules.
+const VOTE_UNITS_MAX: u64 = 36_000_000;
 
 /// What the transactions of a block have cost.
 #[derive(Clone, Debug, Default)]
@@ -30,11 +33,11 @@ impl Room {
     fn add<'a>(
         &mut self,
         cost: &Cost,
-        limits: &Limits,
+        limits: &SlotLimits,
         accounts: impl Iterator<Item = &'a Pubkey> + Clone,
     ) -> Result<(), TransactionError> {
         let units = cost.units();
-        if cost.is_vote && self.votes + units > limits.votes {
+        if cost.is_vote && self.votes + units > VOTE_UNITS_MAX {
             return Err(TransactionError::WouldExceedMaxVoteCostLimit);
         }
         if self.units + units > limits.block {
@@ -43,7 +46,7 @@ impl Room {
         if units > limits.account {
             return Err(TransactionError::WouldExceedMaxAccountCostLimit);
         }
-        if self.allocated_bytes + cost.allocated_bytes > ALLOCATED_BYTES_MAX {
+        if self.allocated_bytes + cost.allocated_bytes > limits.allocated_bytes {
             return Err(TransactionError::WouldExceedAccountDataBlockLimit);
         }
         if self.units + units > limits.account {
@@ -66,7 +69,7 @@ impl Room {
 impl Bank {
     /// Counts a committed transaction.
     pub(super) fn count_cost<'a>(&mut self, cost: &Cost, accounts: impl Iterator<Item = &'a Pubkey> + Clone) {
-        let added = self.room.add(cost, &self.features.limits, accounts);
+        let added = self.room.add(cost, &self.limits, accounts);
         self.overfull = self.overfull.take().or(added.err());
     }
 
@@ -81,15 +84,15 @@ impl Bank {
         // While all transactions together stay below the limit of one account, no account can exceed it.
         let totals = Room { booked: Vec::new(), by_account: BTreeMap::new(), ..self.room };
         match fill(totals) {
-            (fits, units) if units <= self.features.limits.account => fits,
+            (fits, units) if units <= self.limits.account => fits,
             _ => fill(self.room.clone()).0,
         }
     }
 
     fn reserve(&self, room: &mut Room, transaction: &VersionedTransaction) -> Result<(), TransactionError> {
-        let limits = &self.features.limits;
+        let limits = &self.limits;
         let keys = transaction.message.static_account_keys();
-        if let Some(vote) = Cost::of_vote(transaction) {
+        if let Some(vote) = Cost::is_simple_vote(transaction).then(|| Cost::of_votes(&self.features)).flatten() {
             // The accounts that it writes are among these. Nobody writes the others.
             return room.add(&vote, limits, keys.iter());
         }
@@ -114,7 +117,13 @@ impl Bank {
 mod tests {
     use super::*;
 
-    const LIMITS: Limits = Limits { block: 100_000_000, account: 40_000_000, votes: 36_000_000 };
+    const LIMITS: SlotLimits = SlotLimits {
+        block: 100_000_000,
+        account: 40_000_000,
+        allocated_bytes: 100_000_000,
+        data_shreds: 0,
+        stake_rewards: 0,
+    };
 
     fn cost(units: u64) -> Cost {
         Cost { programs: units, ..Cost::default() }
@@ -134,7 +143,7 @@ mod tests {
             assert_eq!(add(cost(1_000_000), account), Ok(()));
             assert_eq!(add(cost(1), account), Err(TransactionError::WouldExceedMaxAccountCostLimit));
         }
-        let large = Cost { allocated_bytes: ALLOCATED_BYTES_MAX, ..cost(19_000_000) };
+        let large = Cost { allocated_bytes: LIMITS.allocated_bytes, ..cost(19_000_000) };
         assert_eq!(add(large, 3), Ok(()));
         let one = Cost { allocated_bytes: 1, ..cost(1) };
         assert_eq!(add(one, 3), Err(TransactionError::WouldExceedAccountDataBlockLimit));
@@ -150,7 +159,7 @@ mod tests {
             account[..4].copy_from_slice(&number.to_le_bytes());
             room.add(&vote, &LIMITS, [Pubkey::new_from_array(account)].iter()).is_ok()
         });
-        assert_eq!(added.count() as u64, LIMITS.votes / vote.units());
+        assert_eq!(added.count() as u64, VOTE_UNITS_MAX / vote.units());
         assert_eq!(room.add(&cost(1), &LIMITS, [key(1)].iter()), Ok(()));
     }
 }

@@ -7,9 +7,10 @@ use crate::{
     genesis::{ChainSettings, Inflation},
     lattice::{Lattice, Paged},
     layers::Seeded,
-    stakes::Stakes,
+    rules::{Features, activation},
+    stakes::{EpochTerms, Stakes},
     status_cache::{BlockStatuses, StatusCache},
-    svm::{Features, Svm},
+    svm::Svm,
 };
 use serde::{Deserialize, Serialize};
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -30,8 +31,8 @@ const BANK_KEY: &[u8] = b"rooted bank";
 const STATUS_KEY: &[u8] = b"statuses/";
 /// The key of [`Earlier`]. It is written once, and not read any more when it is over.
 pub(super) const EARLIER_KEY: &[u8] = b"statuses before the snapshot";
-/// The format version of [`Saved`]. In format 1, [`Added`] does not follow.
-pub(super) const FORMAT: u32 = 2;
+/// The format version of [`Saved`]. In format 1, [`Added`] does not follow, and before format 3, [`Latest`] does not.
+pub(super) const FORMAT: u32 = 3;
 
 /// The state of the rooted bank, except for its accounts.
 #[derive(Serialize, Deserialize)]
@@ -64,8 +65,15 @@ struct Added {
     inflation: Inflation,
 }
 
+/// What format 3 adds after [`Added`].
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Latest {
+    pub(super) epoch_terms: BTreeMap<u64, EpochTerms>,
+    pub(super) block_id: Option<Hash>,
+}
+
 /// Reads the fields of the rooted bank, whatever their format.
-fn decode(mut bytes: &[u8]) -> Result<(Saved, Added), RestoreError> {
+fn decode(mut bytes: &[u8]) -> Result<(Saved, Added, Latest), RestoreError> {
     let malformed = |_| RestoreError::Malformed("its fields");
     let mut saved: Saved = bincode::deserialize_from(&mut bytes).map_err(malformed)?;
     let added = match saved.format {
@@ -73,10 +81,14 @@ fn decode(mut bytes: &[u8]) -> Result<(Saved, Added), RestoreError> {
             let rewards = saved.credits.take().map(|old| PendingRewards::of_credits(old.at_block_height, old.credits));
             Added { rewards, ..Added::default() }
         }
-        FORMAT => bincode::deserialize_from(&mut bytes).map_err(malformed)?,
+        2 | FORMAT => bincode::deserialize_from(&mut bytes).map_err(malformed)?,
         _ => return Err(RestoreError::Malformed("its format is from a different version")),
     };
-    Ok((saved, added))
+    let latest = match saved.format {
+        FORMAT => bincode::deserialize_from(&mut bytes).map_err(malformed)?,
+        _ => Latest::default(),
+    };
+    Ok((saved, added, latest))
 }
 
 impl Saved {
@@ -84,6 +96,7 @@ impl Saved {
     pub(super) fn batch<'a>(
         &self,
         rewards: Option<PendingRewards>,
+        latest: &Latest,
         blocks: impl Iterator<Item = &'a BlockStatuses>,
     ) -> Batch {
         let mut batch = Batch::default();
@@ -91,7 +104,7 @@ impl Saved {
             batch.put(Space::Singles, status_key(block.slot), block.encode());
         }
         let added = Added { rewards, inflation: self.parameters.inflation.clone() };
-        let saved = bincode::serialize(&(self, added)).expect("a bank's fields always encode");
+        let saved = bincode::serialize(&(self, added, latest)).expect("a bank's fields always encode");
         batch.put(Space::Singles, BANK_KEY, saved);
         batch
     }
@@ -142,7 +155,9 @@ impl Bank {
             credits: None,
             status_slots: self.status_slots().collect(),
         };
-        let mut batch = saved.batch(self.rewards.as_deref().cloned(), new.map(|block| &**block));
+        let epoch_terms = self.epoch_terms.iter().map(|(epoch, terms)| (*epoch, EpochTerms::clone(terms))).collect();
+        let latest = Latest { epoch_terms, block_id: self.block_id() };
+        let mut batch = saved.batch(self.rewards.as_deref().cloned(), &latest, new.map(|block| &**block));
         let mut changes = (*unwritten).clone();
         changes.extend(self.since_root());
         for (key, stored) in &changes {
@@ -200,7 +215,7 @@ impl Bank {
     pub fn restore(accounts: Arc<RootedAccounts>) -> Result<Arc<Self>, RestoreError> {
         let stored = |key: &[u8]| accounts.store().get(Space::Singles, key).map_err(failed);
         let bytes = stored(BANK_KEY)?.ok_or(RestoreError::Nothing)?;
-        let (saved, added) = decode(&bytes)?;
+        let (saved, added, latest) = decode(&bytes)?;
         let mut statuses = Vec::with_capacity(saved.status_slots.len());
         for slot in &saved.status_slots {
             let bytes =
@@ -216,10 +231,10 @@ impl Bank {
         let settings = ChainSettings::decode(read(&ChainSettings::ADDRESS).as_ref());
         let settings = settings.ok_or(RestoreError::Malformed("its chain settings"))?;
         let parameters = Parameters { inflation: added.inflation, settings, ..saved.parameters };
-        let features = Arc::new(Features::read(&|id| new::activation(&read(id)?)));
+        let features = Arc::new(Features::read(&|id| activation(&read(id)?)));
         let history = read(&sysvar::stake_history::ID);
         let history = history.and_then(|history| bincode::deserialize(history.data()).ok()).unwrap_or_default();
-        let mut stakes = Stakes::new(saved.position.epoch, history, new::slower_from(&features, &parameters));
+        let mut stakes = Stakes::new(saved.position.epoch, history, new::warmup(&features, &parameters));
         staking.iter().for_each(|(key, account)| stakes.follow(key, account));
         let svm = Svm::new(saved.position.slot, saved.position.epoch, &features);
         let mut bank = Self::new(saved.position, Arc::new(parameters), features, accounts, svm);
@@ -228,6 +243,8 @@ impl Bank {
         bank.statuses = StatusCache::restore(statuses, earlier);
         bank.stakes = stakes;
         bank.epoch_stakes = saved.epoch_stakes.into_iter().map(|(epoch, stakes)| (epoch, Arc::new(stakes))).collect();
+        bank.epoch_terms = latest.epoch_terms.into_iter().map(|(epoch, terms)| (epoch, Arc::new(terms))).collect();
+        bank.block_id = latest.block_id.map(Into::into).unwrap_or_default();
         bank.rewards = added.rewards.map(Arc::new);
         bank.lattice = lattice;
         bank.hash = Some(saved.hash);
@@ -285,10 +302,10 @@ mod tests {
             credits: vec![(Pubkey::new_from_array([3; 32]), 11)],
         };
         let first = Saved { format: 1, credits: Some(credits), ..saved() };
-        let (_, added) = decode(&bincode::serialize(&first).expect("it encodes")).expect("it is read");
+        let (_, added, _) = decode(&bincode::serialize(&first).expect("it encodes")).expect("it is read");
         let expected = PendingRewards::of_credits(7, vec![(Pubkey::new_from_array([3; 32]), 11)]);
         assert_eq!((added.rewards, added.inflation), (Some(expected), Inflation::default()));
-        let unknown = Saved { format: 3, ..saved() };
+        let unknown = Saved { format: FORMAT + 1, ..saved() };
         let refused = decode(&bincode::serialize(&unknown).expect("it encodes")).err();
         assert_eq!(refused, Some(RestoreError::Malformed("its format is from a different version")));
     }

@@ -41,10 +41,8 @@ impl Bank {
     pub fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
         let tx = self.around(message).ok()?;
         let quote = svm::quote(&tx, &self.features).ok()?;
-        match self.price(&tx)? {
-            (_, 0) => Some(0),
-            _ => Some(quote.base_fee + quote.priority_fee),
-        }
+        let (_, price) = self.price(&tx)?;
+        Some(if self.features.is_free(price) { 0 } else { quote.base_fee.saturating_add(quote.priority_fee) })
     }
 
     /// What a message requests and pays, assuming that its blockhash is not free of charge.

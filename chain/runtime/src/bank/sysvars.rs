@@ -13,7 +13,7 @@ use solana_account::{Account, AccountSharedData, ReadableAccount, WritableAccoun
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 use sundog_types::{Hash, Pubkey, Slot};
 
 /// Entries of the SlotHashes sysvar.
@@ -95,7 +95,7 @@ impl Bank {
         let start = EpochStart {
             slot: schedule.get_first_slot_in_epoch(parent_epoch),
             timestamp: before.epoch_start_timestamp,
-            slot_duration: Duration::from_nanos(self.parameters.nanoseconds_per_slot),
+            times: &self.slot_times,
         };
         if self.parameters.settings.clock_catches_up {
             clock::estimate_catching_up(slot, samples, start)

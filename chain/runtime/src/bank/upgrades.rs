@@ -3,8 +3,8 @@
 //! If anything is not as it should be, the program stays as it is, and the gate is active all the same.
 
 use super::Bank;
-use crate::svm::{
-    self,
+use crate::rules::{
+    Rules,
     gates::{self, replace_spl_token_with_p_token as p_token},
 };
 use sha2::{Digest, Sha256};
@@ -31,8 +31,11 @@ impl Bank {
         if gates.contains(&gates::create_slashing_program::ID) {
             self.add_slashing();
         }
-        if gates.contains(&gates::vote_state_v4::ID) {
-            self.upgrade_stake();
+        if gates.contains(&gates::vote_state_v4::ID) && self.features.rules == Rules::V3_1 {
+            self.upgrade_stake(gates::vote_state_v4::stake_program_buffer::ID);
+        }
+        if gates.contains(&gates::upgrade_bpf_stake_program_to_v5::ID) {
+            self.upgrade_stake(gates::upgrade_bpf_stake_program_to_v5::buffer::ID);
         }
         if gates.contains(&p_token::ID) {
             self.replace_token();
@@ -52,16 +55,16 @@ impl Bank {
     }
 
     /// The stake program keeps its account and its upgrade authority, which must be the buffer's.
-    fn upgrade_stake(&mut self) -> Option<()> {
+    fn upgrade_stake(&mut self, buffer: Pubkey) -> Option<()> {
         let program = self.account(&stake::ID)?;
         let (tag, data): (u32, Pubkey) = bincode::deserialize(program.data()).ok()?;
         let is_upgradeable = bpf_loader_upgradeable::check_id(program.owner()) && program.executable();
         (is_upgradeable && tag == 2 && data == data_address(&stake::ID)).then_some(())?;
         let data = self.account(&data).filter(|data| bpf_loader_upgradeable::check_id(data.owner()))?;
         let (tag, _, authority): (u32, u64, Option<Pubkey>) = bincode::deserialize(data.data()).ok()?;
-        let (buffer_authority, code) = self.buffer(&gates::vote_state_v4::stake_program_buffer::ID)?;
+        let (buffer_authority, code) = self.buffer(&buffer)?;
         (tag == 3 && (authority.is_none() || authority == buffer_authority)).then_some(())?;
-        self.install(&stake::ID, gates::vote_state_v4::stake_program_buffer::ID, &code, authority)
+        self.install(&stake::ID, buffer, &code, authority)
     }
 
     /// The token program moves from an older loader to the upgradeable one. Nobody may upgrade it.
@@ -92,7 +95,7 @@ impl Bank {
 
     /// Moves the program from its buffer to where it can be called from the next block on.
     fn install(&mut self, program: &Pubkey, from: Pubkey, code: &[u8], authority: Option<Pubkey>) -> Option<()> {
-        svm::is_deployable(code, self.position.slot, &self.features).then_some(())?;
+        self.features.engine.is_deployable(code, self.position.slot).then_some(())?;
         let address = data_address(program);
         let mut data = encode(&(3_u32, self.position.slot, authority), PROGRAM_DATA_BYTES);
         data.extend_from_slice(code);

@@ -5,7 +5,8 @@
 //! address lookup tables, config and feature gates are no longer native (reference 11.5), and because wallets and SDKs
 //! expect the SPL programs everywhere.
 
-use super::{ClusterType, FEATURE_GATES, FeeRateGovernor, GenesisConfig, GenesisError, Inflation, PohConfig};
+use super::{BlsKey, ClusterType, FeeRateGovernor, GenesisConfig, GenesisError, GenesisRules, Inflation, PohConfig};
+use crate::rules::{Rules, Support};
 use solana_account::{Account, AccountSharedData};
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;
@@ -108,6 +109,15 @@ pub enum BuildError {
     /// The balances add up to more than 2^64 lamports.
     #[error("the genesis balances add up to more than 2^64 lamports; lower the faucet balance or the stakes")]
     TooMuch,
+    /// A vote account without a BLS key, which the 4.4 rules would give no epoch stake.
+    #[error("vote account {0} has no BLS key, which the 4.4 rules require; add it to `GenesisRules::bls_keys`")]
+    NoBlsKey(Pubkey),
+    /// A gate, by name, that Sundog cannot follow.
+    #[error("the feature gate {0} is not supported; leave it inactive (`sundog features` lists what is supported)")]
+    Unsupported(&'static str),
+    /// An account that was brought along would mark the chain as having other rules.
+    #[error("the account {} would change the chain's rules; leave it out, and use --rules", Rules::MARKER)]
+    OtherRules,
     /// A setting with which no chain can run.
     #[error(transparent)]
     Settings(#[from] GenesisError),
@@ -136,13 +146,21 @@ impl LocalnetGenesis {
         }
     }
 
-    /// Makes the genesis. The same arguments give the same bytes.
+    /// Makes a genesis with the 3.1 rules. The same arguments give the same bytes.
     ///
     /// # Errors
     /// If there are no validators, one has no stake, a key is named twice, or no chain can run with a setting.
     pub fn build(&self) -> Result<GenesisConfig, BuildError> {
+        self.build_under(&GenesisRules::new(Rules::V3_1))
+    }
+
+    /// Makes a genesis with the given rules. The same arguments give the same bytes.
+    ///
+    /// # Errors
+    /// As for [`Self::build`], and if a gate is not supported or a BLS key is missing.
+    pub fn build_under(&self, rules: &GenesisRules) -> Result<GenesisConfig, BuildError> {
         self.check()?;
-        let rent = genesis_rent();
+        let rent = rules.lamports_per_byte.map_or_else(genesis_rent, |lamports| rent(lamports, 1.0));
         let mut config = GenesisConfig {
             creation_time: self.creation_time,
             accounts: BTreeMap::new(),
@@ -169,9 +187,9 @@ impl LocalnetGenesis {
             },
             cluster_type: ClusterType::Development,
         };
-        let mut fixed = fixed_accounts(&rent, &self.deactivated);
+        let mut fixed = fixed_accounts(&rent, rules, &self.deactivated);
         fixed.extend(self.brought.iter().map(|(key, account)| (*key, account.clone())));
-        let accounts = fixed.into_iter().chain(self.own_accounts(&rent)?);
+        let accounts = fixed.into_iter().chain(self.own_accounts(&rent, rules)?);
         for (key, account) in accounts {
             if config.accounts.insert(key, account).is_some() {
                 return Err(BuildError::SameKey(key));
@@ -180,6 +198,14 @@ impl LocalnetGenesis {
         let mut lamports = config.accounts.values().map(|account| account.lamports);
         lamports.try_fold(0u64, u64::checked_add).ok_or(BuildError::TooMuch)?;
         config.validate()?;
+        if Rules::of(&config) != rules.rules {
+            return Err(BuildError::OtherRules);
+        }
+        let mut unsupported = rules.rules.gates().iter().filter(|gate| gate.support == Support::Unsupported);
+        let is_there = |id| config.accounts.get(id).is_some_and(|account| ids::feature::check_id(&account.owner));
+        if let Some(gate) = unsupported.find(|gate| is_there(&gate.id)) {
+            return Err(BuildError::Unsupported(gate.name));
+        }
         Ok(config)
     }
 
@@ -201,11 +227,15 @@ impl LocalnetGenesis {
     }
 
     /// The accounts that the settings ask for.
-    fn own_accounts(&self, rent: &Rent) -> Result<Vec<(Pubkey, Account)>, BuildError> {
+    fn own_accounts(&self, rent: &Rent, rules: &GenesisRules) -> Result<Vec<(Pubkey, Account)>, BuildError> {
         let mut accounts = vec![(self.faucet, funded(self.faucet_lamports))];
         for validator in &self.validators {
             accounts.push((validator.identity, funded(validator.identity_lamports)));
-            accounts.push((validator.vote, vote_account(validator, rent)));
+            let bls_key = match rules.rules {
+                Rules::V3_1 => None,
+                Rules::V4_4 => Some(*rules.bls_keys.get(&validator.vote).ok_or(BuildError::NoBlsKey(validator.vote))?),
+            };
+            accounts.push((validator.vote, vote_account(validator, rent, bls_key)));
             accounts.push((validator.stake, stake_account(validator, rent)?));
         }
         accounts.extend(self.more_accounts.iter().map(|(key, account)| (*key, account.clone())));
@@ -216,11 +246,13 @@ impl LocalnetGenesis {
 /// The rent parameters of Agave's genesis. A bank turns them into 6,960 lamports per byte without a threshold, which is
 /// the same minimum (protocol/banks.md#fees).
 pub(super) fn genesis_rent() -> Rent {
-    let mut bytes = Vec::with_capacity(17);
-    bytes.extend(3_480u64.to_le_bytes());
-    bytes.extend(2.0f64.to_le_bytes());
-    bytes.push(50);
-    bincode::deserialize(&bytes).expect("seventeen bytes are a rent")
+    rent(3_480, 2.0)
+}
+
+/// The SDK deprecates the threshold and the burn percentage, but a genesis still encodes them.
+fn rent(lamports_per_byte: u64, threshold: f64) -> Rent {
+    let bytes = bincode::serialize(&(lamports_per_byte, threshold, 50_u8)).expect("plain numbers always encode");
+    bincode::deserialize(&bytes).expect("rent has three numbers")
 }
 
 fn owned(lamports: u64, data: Vec<u8>, owner: Pubkey) -> Account {
@@ -232,11 +264,11 @@ fn funded(lamports: u64) -> Account {
 }
 
 /// The features, programs and few other accounts that every development genesis has.
-fn fixed_accounts(rent: &Rent, deactivated: &BTreeSet<Pubkey>) -> BTreeMap<Pubkey, Account> {
+fn fixed_accounts(rent: &Rent, rules: &GenesisRules, deactivated: &BTreeSet<Pubkey>) -> BTreeMap<Pubkey, Account> {
     let mut accounts = BTreeMap::new();
     // `Some(0)`: active since slot 0.
     let active = [1, 0, 0, 0, 0, 0, 0, 0, 0];
-    for gate in FEATURE_GATES.iter().filter(|gate| !deactivated.contains(&gate.id)) {
+    for gate in rules.rules.gates().iter().filter(|gate| rules.activates(&gate.id, deactivated)) {
         let lamports = rent.minimum_balance(active.len());
         accounts.insert(gate.id, owned(lamports, active.to_vec(), ids::feature::ID));
     }
@@ -266,13 +298,20 @@ fn native_mint() -> Account {
     Account { rent_epoch: 1, ..owned(1_000_000_000, data, TOKEN_PROGRAM) }
 }
 
-fn vote_account(validator: &GenesisValidator, rent: &Rent) -> Account {
-    let state = VoteStateV4 {
+fn vote_account(validator: &GenesisValidator, rent: &Rent, bls_key: Option<BlsKey>) -> Account {
+    let mut state = VoteStateV4 {
         node_pubkey: validator.identity,
         authorized_withdrawer: validator.vote_authority,
         authorized_voters: AuthorizedVoters::new(0, validator.vote_authority),
         ..VoteStateV4::default()
     };
+    if bls_key.is_some() {
+        // As `solana-genesis` sets them: the identity gets all fees, and the vote account the commission.
+        state.bls_pubkey_compressed = bls_key;
+        state.block_revenue_collector = validator.identity;
+        state.block_revenue_commission_bps = 10_000;
+        state.inflation_rewards_collector = validator.vote;
+    }
     let versioned = VoteStateVersions::V4(Box::new(state));
     let mut data = bincode::serialize(&versioned).expect("a vote state in memory always encodes");
     data.resize(VOTE_ACCOUNT_BYTES, 0);

@@ -1,4 +1,4 @@
-//! The feature gates that a development genesis activates at slot 0.
+//! The feature gates that a genesis with the 3.1 rules activates at slot 0.
 //!
 //! These are exactly the gates that Agave 3.1.12 knows, except Alpenglow's. With one missing or one too many, blocks
 //! would execute differently here and there, and the bank hashes would differ (protocol/banks.md#genesis).

@@ -4,9 +4,10 @@ mod builder;
 mod config;
 mod features;
 mod programs;
+mod release;
 mod settings;
 
-pub use crate::svm::{LoadError, check_program};
+pub use crate::svm::{LoadError, check_program, check_program_for};
 pub use builder::{BuildError, DEFAULT_FAUCET_LAMPORTS, DEFAULT_SLOTS_PER_EPOCH, GenesisValidator, LocalnetGenesis};
 pub use config::{
     ClusterType, FeeRateGovernor, GenesisConfig, GenesisError, Inflation, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, PohConfig,
@@ -14,4 +15,5 @@ pub use config::{
 };
 pub use features::{FEATURE_GATES, FeatureGate};
 pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, minimum_lamports, program_accounts};
+pub use release::{BlsKey, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, bls_key};
 pub use settings::ChainSettings;

@@ -1,22 +1,24 @@
 //! The limits and fees of a transaction, and the checks before it is executed.
 
-use super::{Features, adapter::Lent};
-use agave_feature_set::require_static_nonce_account;
-use solana_compute_budget::compute_budget_limits::ComputeBudgetLimits;
-use solana_compute_budget_instruction::instructions_processor::process_compute_budget_instructions;
-use solana_fee::{FeeFeatures, calculate_fee_details};
+use super::engine::Budget;
+use crate::rules::{Features, gates};
+use solana_fee::{SignatureCounts, calculate_signature_fee};
 use solana_fee_structure::FeeDetails;
-use solana_svm::account_loader::CheckedTransactionDetails;
-use solana_svm_transaction::svm_message::SVMMessage as _;
+use solana_message::SanitizedMessage;
 use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, transaction::Requested};
 
 /// The fee per signature, in lamports.
 pub const LAMPORTS_PER_SIGNATURE: u64 = 5_000;
 
 /// What the checks before execution found out about a transaction.
-pub(crate) type Checked = CheckedTransactionDetails;
+pub(crate) struct Checked {
+    /// The nonce account that replaces its blockhash.
+    pub(super) nonce: Option<Pubkey>,
+    pub(super) budget: Budget,
+    pub(super) fees: FeeDetails,
+}
 
 /// What a transaction requests and pays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,28 +36,39 @@ pub struct Quote {
     pub priority_fee: u64,
 }
 
-pub(super) fn limits(
-    transaction: &SanitizedTransaction,
-    features: &Features,
-) -> Result<ComputeBudgetLimits, TransactionError> {
-    process_compute_budget_instructions(Lent::new(transaction).program_instructions_iter(), &features.set)
+pub(super) fn budget(tx: &SanitizedTransaction, features: &Features) -> Result<Budget, TransactionError> {
+    match tx.message() {
+        SanitizedMessage::V1(message) => {
+            let requested = Requested::of(&message.message.config);
+            let Requested { units, priority_fee, heap_bytes, loaded_bytes, .. } = requested;
+            Ok(Budget { units, unit_price: requested.unit_price(), priority_fee, heap_bytes, loaded_bytes })
+        }
+        message => features.engine.budget(message.static_account_keys(), message.instructions()),
+    }
 }
 
-fn fees(tx: &SanitizedTransaction, limits: &ComputeBudgetLimits, features: &Features) -> FeeDetails {
-    let priority = limits.get_prioritization_fee();
-    let lent = Lent::new(tx);
-    calculate_fee_details(&lent, false, LAMPORTS_PER_SIGNATURE, priority, FeeFeatures::from(&features.set))
+/// The signatures that a transaction pays for: its own, and those that it has precompiles check.
+pub(super) fn signatures(tx: &SanitizedTransaction, features: &Features) -> SignatureCounts {
+    let mut counts = SignatureCounts::from(tx);
+    if counts.num_secp256r1_signatures > 0 && !features.has(&gates::enable_secp256r1_precompile::ID) {
+        counts.num_secp256r1_signatures = 0;
+    }
+    counts
+}
+
+fn fees(tx: &SanitizedTransaction, budget: &Budget, features: &Features) -> FeeDetails {
+    FeeDetails::new(calculate_signature_fee(signatures(tx, features), LAMPORTS_PER_SIGNATURE), budget.priority_fee)
 }
 
 /// What a transaction requests and pays, assuming that its blockhash is not free of charge.
 pub(crate) fn quote(tx: &SanitizedTransaction, features: &Features) -> Result<Quote, TransactionError> {
-    let limits = limits(tx, features)?;
-    let fees = fees(tx, &limits, features);
+    let budget = budget(tx, features)?;
+    let fees = fees(tx, &budget, features);
     Ok(Quote {
-        compute_unit_limit: limits.compute_unit_limit,
-        compute_unit_price: limits.compute_unit_price,
-        heap_bytes: limits.updated_heap_bytes,
-        loaded_bytes_max: limits.loaded_accounts_bytes.get(),
+        compute_unit_limit: budget.units,
+        compute_unit_price: budget.unit_price,
+        heap_bytes: budget.heap_bytes,
+        loaded_bytes_max: budget.loaded_bytes,
         base_fee: fees.transaction_fee(),
         priority_fee: fees.prioritization_fee(),
     })
@@ -70,20 +83,13 @@ pub(crate) fn check(
     compute_unit_limit: Option<u32>,
     age: impl FnOnce() -> Result<(Option<Pubkey>, u64), TransactionError>,
 ) -> Result<Checked, TransactionError> {
-    let limits = limits(tx, features)?;
+    let mut budget = budget(tx, features)?;
     let (nonce, lamports_per_signature) = age()?;
-    let fees = if lamports_per_signature == 0 { FeeDetails::default() } else { fees(tx, &limits, features) };
-    let bytes = limits.loaded_accounts_bytes;
-    let mut limits = limits.get_compute_budget_and_limits(bytes, fees, features.deep_calls);
+    let fees =
+        if features.is_free(lamports_per_signature) { FeeDetails::default() } else { fees(tx, &budget, features) };
     // Votes are exempt, or a low limit would halt the cluster.
     if let Some(units) = compute_unit_limit.filter(|_| !tx.is_simple_vote_transaction()) {
-        limits.budget.compute_unit_limit = units.into();
+        budget.units = units;
     }
-    Ok(Checked::new(nonce, limits))
-}
-
-/// The nonce account that a transaction uses in place of a recent blockhash.
-pub(crate) fn durable_nonce(tx: &SanitizedTransaction, features: &Features) -> Option<Pubkey> {
-    let only_static = features.set.is_active(&require_static_nonce_account::ID);
-    Lent::new(tx).get_durable_nonce(only_static).copied()
+    Ok(Checked { nonce, budget, fees })
 }

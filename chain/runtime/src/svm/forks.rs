@@ -1,7 +1,6 @@
 //! The parent relation between blocks, which the cache of compiled programs needs.
 
-use solana_program_runtime::loaded_programs::{BlockRelation, ForkGraph};
-use std::collections::BTreeMap;
+use std::{cmp::Ordering, collections::BTreeMap};
 
 /// The parent of each slot, for the program cache.
 #[derive(Default)]
@@ -10,18 +9,12 @@ pub(crate) struct Forks {
     pub(super) root: u64,
 }
 
-impl ForkGraph for Forks {
-    fn relationship(&self, a: u64, b: u64) -> BlockRelation {
-        match a.cmp(&b) {
-            std::cmp::Ordering::Equal => BlockRelation::Equal,
-            std::cmp::Ordering::Less if self.descends(b, a) => BlockRelation::Ancestor,
-            std::cmp::Ordering::Greater if self.descends(a, b) => BlockRelation::Descendant,
-            _ => BlockRelation::Unrelated,
-        }
-    }
-}
-
 impl Forks {
+    /// How two blocks are ordered, ancestors first. `None` if they are on different forks.
+    pub(super) fn order(&self, a: u64, b: u64) -> Option<Ordering> {
+        self.descends(a.max(b), a.min(b)).then(|| a.cmp(&b))
+    }
+
     fn descends(&self, slot: u64, from: u64) -> bool {
         let mut at = slot;
         while at > from {

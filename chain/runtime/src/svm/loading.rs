@@ -1,13 +1,13 @@
 //! Whether the SVM can load a compiled program.
 
-use super::Features;
-use solana_program_runtime::solana_sbpf::{elf::Executable, verifier::RequisiteVerifier};
+use crate::rules::{Features, Rules};
 use std::ops::Range;
+use sundog_types::Pubkey;
 
 /// Where an ELF header names the machine, and where its flags hold the SBPF version.
 const MACHINE: Range<usize> = 18..20;
 const FLAGS: Range<usize> = 48..52;
-/// `EM_BPF`. The final SBPF v3 uses it; the draft that this SVM implements uses `EM_SBPF`.
+/// `EM_BPF`. The final SBPF v3 uses it; the draft in Agave 3.1 uses `EM_SBPF`.
 const BPF: [u8; 2] = 247_u16.to_le_bytes();
 
 /// Why a program cannot be loaded.
@@ -15,25 +15,32 @@ const BPF: [u8; 2] = 247_u16.to_le_bytes();
 pub enum LoadError {
     /// It is in the default format of current toolchains, which Agave 3.1 predates.
     #[error(
-        "it is an SBPF v3 program, which needs Agave 4; rebuild it with `cargo build-sbf --arch v0`, or with \
-         ANCHOR_BUILD_SBF_ARCH=v0 for Anchor"
+        "it is an SBPF v3 program, which the 3.1 rules cannot run; omit `--rules 3.1`, or rebuild it with \
+         `cargo build-sbf --arch v0`"
     )]
     SbpfV3,
     /// The ELF loader or the bytecode verifier rejects it.
-    #[error("the SVM rejects it ({0}); rebuild it with `cargo build-sbf --arch v0`")]
+    #[error("the SVM rejects it ({0}); rebuild it with `cargo build-sbf`")]
     Rejected(String),
 }
 
-/// Loads and verifies a program as its first call would, with every feature gate active.
+/// Like [`check_program_for`], on a chain with the 3.1 rules and all of their gates.
 ///
 /// # Errors
 /// If calls to the program would fail with "Program is not deployed".
 pub fn check_program(elf: &[u8]) -> Result<(), LoadError> {
-    let environment = Features::read(&|_| Some(0)).environments.program_runtime_v1;
-    let loaded = Executable::load(elf, environment).map_err(|error| error.to_string());
-    let verified = loaded.and_then(|program| program.verify::<RequisiteVerifier>().map_err(|error| error.to_string()));
+    check_program_for(elf, &|id| *id != Rules::MARKER)
+}
+
+/// Loads and verifies a program as its first call would, on a chain whose genesis activates these gates.
+///
+/// # Errors
+/// If calls to the program would fail with "Program is not deployed".
+pub fn check_program_for(elf: &[u8], is_active: &dyn Fn(&Pubkey) -> bool) -> Result<(), LoadError> {
+    let features = Features::read(&|id| is_active(id).then_some(0));
     let is_v3 = elf.get(MACHINE) == Some(&BPF) && elf.get(FLAGS) == Some(&3_u32.to_le_bytes());
-    verified.map_err(|why| if is_v3 { LoadError::SbpfV3 } else { LoadError::Rejected(why) })
+    let is_too_new = is_v3 && features.rules == Rules::V3_1;
+    features.engine.load(elf).map_err(|why| if is_too_new { LoadError::SbpfV3 } else { LoadError::Rejected(why) })
 }
 
 #[cfg(test)]
@@ -49,6 +56,10 @@ mod tests {
         accounts.iter().filter_map(|(_, account)| elf(solana_account::ReadableAccount::data(account))).collect()
     }
 
+    fn is_default(id: &Pubkey) -> bool {
+        Rules::V4_4.gate(id).is_some_and(|gate| gate.is_default)
+    }
+
     fn smallest() -> Vec<u8> {
         bundled().into_iter().min_by_key(Vec::len).expect("a program")
     }
@@ -59,6 +70,7 @@ mod tests {
         assert!(programs.len() >= 4);
         for elf in programs {
             assert_eq!(check_program(&elf), Ok(()));
+            assert_eq!(check_program_for(&elf, &is_default), Ok(()));
         }
     }
 
@@ -85,7 +97,7 @@ mod tests {
         #[test]
         fn a_header_without_a_body_is_rejected(rest in proptest::collection::vec(any::<u8>(), 0..200)) {
             let elf = [b"\x7fELF\x02\x01\x01".as_slice(), &rest].concat();
-            prop_assert!(check_program(&elf).is_err());
+            prop_assert!(check_program(&elf).is_err() && check_program_for(&elf, &is_default).is_err());
         }
     }
 }

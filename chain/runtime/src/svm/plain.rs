@@ -15,14 +15,15 @@
 //!
 //! - each of them is owned by the system program and has no data, or does not exist;
 //! - it succeeds within its limits, and every account that is new or had at least the rent-exempt minimum before still
-//!   has it afterwards.
+//!   has it afterwards;
+//! - under the 4.4 rules, it changes the balance of each of them. The SVM stores only the accounts that were touched.
 //!
 //! Everything else is left to the SVM, in particular every failure, so that this module never produces an error. A test
 //! compares both ways over random transactions and whole blocks.
 
-use super::{Cost, Features, LAMPORTS_PER_SIGNATURE, Outcome, adapter};
+use super::{Cost, LAMPORTS_PER_SIGNATURE, Outcome};
+use crate::rules::{Features, Rules};
 use solana_account::{AccountSharedData, ReadableAccount, WritableAccount};
-use solana_compute_budget_instruction::instructions_processor::process_compute_budget_instructions;
 use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, native_loader, system_program};
 use solana_transaction::versioned::VersionedTransaction;
@@ -52,6 +53,8 @@ pub(crate) struct Plain {
     bytes_max: u32,
     /// Bytes charged per loaded account on top of its data, which depends on the feature set.
     account_bytes: u32,
+    /// Whether an account that keeps its balance is stored like the others.
+    stores_unchanged: bool,
 }
 
 /// The accounts and lamports of a transfer.
@@ -96,8 +99,9 @@ impl Plain {
                 instruction.accounts.is_empty().then_some(())?;
             }
         }
-        let account_bytes = if features.svm.formalize_loaded_transaction_data_size { ACCOUNT_BYTES } else { 0 };
-        let plain = Self { written, priority_fee: 0, bytes_max: u32::MAX, account_bytes };
+        let account_bytes = if features.counts_account_overhead { ACCOUNT_BYTES } else { 0 };
+        let stores_unchanged = features.rules == Rules::V3_1;
+        let plain = Self { written, priority_fee: 0, bytes_max: u32::MAX, account_bytes, stores_unchanged };
         if budgeted { plain.budgeted(message, features) } else { Some(plain) }
     }
 
@@ -109,15 +113,10 @@ impl Plain {
 
     /// Applies the compute budget instructions.
     fn budgeted(self, message: &VersionedMessage, features: &Features) -> Option<Self> {
-        let keys = message.static_account_keys();
-        let program = |instruction: &CompiledInstruction| &keys[usize::from(instruction.program_id_index)];
-        let instructions = message.instructions().iter();
-        let called = instructions.map(|instruction| (program(instruction), adapter::instruction(instruction)));
-        let limits = process_compute_budget_instructions(called, &features.set).ok()?;
+        let budget = features.engine.budget(message.static_account_keys(), message.instructions()).ok()?;
         let units = UNITS * message.instructions().len() as u64;
-        (units <= u64::from(limits.compute_unit_limit)).then_some(())?;
-        let (priority_fee, bytes_max) = (limits.get_prioritization_fee(), limits.loaded_accounts_bytes.get());
-        Some(Self { priority_fee, bytes_max, ..self })
+        (units <= u64::from(budget.units)).then_some(())?;
+        Some(Self { priority_fee: budget.priority_fee, bytes_max: budget.loaded_bytes, ..self })
     }
 }
 
@@ -153,13 +152,13 @@ impl Transfers {
         if system_program::check_id(key) { &self.system } else { &self.budget }
     }
 
-    /// Executes a transaction that looks plain. Returns `None` if only the SVM can do so. `price` is the lamports per
-    /// signature of its blockhash; if that is 0, the transaction pays nothing.
+    /// Executes a transaction that looks plain. Returns `None` if only the SVM can do so. `is_free` says that its
+    /// blockhash waives the fee.
     pub(crate) fn execute(
         &self,
         transaction: &VersionedTransaction,
         plain: Plain,
-        price: u64,
+        is_free: bool,
         read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>,
     ) -> Option<Outcome> {
         let keys = transaction.message.static_account_keys();
@@ -167,9 +166,10 @@ impl Transfers {
         let (mut accounts, replaced, loaded_bytes) = self.load(written, plain, read)?;
         let sizes = programs.iter().map(|key| plain.account_bytes + self.program(key).data().len() as u32);
         let loaded_bytes = loaded_bytes + sizes.sum::<u32>();
-        let (base_fee, priority_fee) = match price {
-            0 => (0, 0),
-            _ => (LAMPORTS_PER_SIGNATURE * transaction.signatures.len() as u64, plain.priority_fee),
+        let (base_fee, priority_fee) = if is_free {
+            (0, 0)
+        } else {
+            (LAMPORTS_PER_SIGNATURE * transaction.signatures.len() as u64, plain.priority_fee)
         };
         let pre_balances = self.lamports(&accounts, programs);
         let payer = &mut accounts[0].1;
@@ -178,7 +178,10 @@ impl Transfers {
         let fits = loaded_bytes <= plain.bytes_max && rest >= self.minimum;
         let instructions = transaction.message.instructions();
         fits.then(|| move_lamports(&mut accounts, instructions)).flatten()?;
-        if accounts.iter().any(|(_, account)| account.lamports() < self.minimum) {
+        let is_usual = |((_, account), before): (&(Pubkey, AccountSharedData), &u64)| {
+            account.lamports() >= self.minimum && (plain.stores_unchanged || account.lamports() != *before)
+        };
+        if !accounts.iter().zip(&pre_balances).all(is_usual) {
             return None;
         }
         let units = UNITS * instructions.len() as u64;

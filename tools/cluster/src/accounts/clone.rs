@@ -12,9 +12,8 @@ use serde_json::json;
 use solana_account::Account;
 use solana_address::Address;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_runtime::genesis::{
-    FEATURE_GATES, GenesisConfig, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, code_address, is_active_gate,
-};
+use sundog_runtime::Rules;
+use sundog_runtime::genesis::{GenesisConfig, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, code_address, is_active_gate};
 
 /// The names of public clusters, and their first letters, as in Solana's tools.
 const CLUSTERS: [(&str, &str, &str); 4] = [
@@ -44,7 +43,7 @@ pub struct CloneArgs {
     /// repeated.
     #[arg(long = "deep-clone-address-lookup-table", num_args = 1.., value_name = "ADDRESS", requires = "url")]
     tables: Vec<String>,
-    /// Deactivate the feature gates that are inactive on the --url cluster.
+    /// Use the feature gates that are active on the --url cluster, and name any that must be left out.
     #[arg(long, requires = "url")]
     clone_feature_set: bool,
     /// Start at this slot instead of 0. With no value, start at the current slot of the --url cluster.
@@ -58,15 +57,18 @@ fn slot(text: &str) -> Result<u64, String> {
     slot.ok_or_else(|| format!("the first slot must be between 0 and {MAX_FIRST_SLOT}"))
 }
 
+type Cloned = (BTreeMap<Address, Account>, Option<BTreeSet<Address>>);
+
 impl CloneArgs {
-    /// The copies, and the gates that are not active there.
-    pub fn fetch(&self, progress: &dyn Progress) -> anyhow::Result<(BTreeMap<Address, Account>, BTreeSet<Address>)> {
+    /// The copies, and with --clone-feature-set the gates that are active there.
+    pub fn fetch(&self, rules: Rules, progress: &dyn Progress) -> anyhow::Result<Cloned> {
         let Some(url) = &self.url else { return Ok(Default::default()) };
         let accounts = addresses(&self.accounts)?;
         let programs = addresses(&self.clone_upgradeable_program)?;
         let tables = addresses(&self.tables)?;
         let named = [&accounts[..], &programs, &tables, &addresses(&self.maybe_clone)?].concat();
-        let gates: Vec<Address> = FEATURE_GATES.iter().filter(|_| self.clone_feature_set).map(|gate| gate.id).collect();
+        let known = rules.gates().iter().chain(Rules::default().gates()).filter(|_| self.clone_feature_set);
+        let gates = Vec::from_iter(known.map(|gate| gate.id).collect::<BTreeSet<Address>>());
         if named.is_empty() && gates.is_empty() {
             return Ok(Default::default());
         }
@@ -99,9 +101,9 @@ impl CloneArgs {
         }
 
         let mut found = download.accounts;
-        let inactive = gates.into_iter().filter(|id| !found.get(id).is_some_and(is_active_gate)).collect();
+        let active = gates.into_iter().filter(|id| found.get(id).is_some_and(is_active_gate)).collect();
         let copies = named.iter().chain(&referenced).filter_map(|address| found.remove_entry(address)).collect();
-        Ok((copies, inactive))
+        Ok((copies, self.clone_feature_set.then_some(active)))
     }
 
     /// The slot at which the chain is to begin, if it was given. Without a number the cluster is asked.

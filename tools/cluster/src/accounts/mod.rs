@@ -16,6 +16,7 @@ pub use remote::{Console, Progress};
 pub use {download::Download, lookup_table::tests::table, remote::Remote};
 
 use super::genesis::lamports;
+use crate::feature_choice::FeatureChoice;
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use solana_account::Account;
@@ -23,8 +24,13 @@ use solana_address::Address;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
+    time::Duration,
 };
-use sundog_runtime::genesis::{GenesisConfig, deployed_in_slot_zero};
+use sundog_runtime::{
+    Rules,
+    genesis::{GenesisConfig, deployed_in_slot_zero},
+    rules::{Support, slot_time_gates},
+};
 use sundog_terminal::{invocation::meant, tell};
 
 /// What the mint has at the start: 500,000,000 SOL, as with `solana-test-validator`.
@@ -72,6 +78,8 @@ pub struct Brought {
     pub accounts: BTreeMap<Address, Account>,
     /// Feature gates that are not active on the cluster whose gates were asked for.
     pub deactivated: BTreeSet<Address>,
+    /// Those that are active there.
+    pub activated: BTreeSet<Address>,
     /// What the faucet starts with, if it was given.
     pub faucet_lamports: Option<u64>,
     /// The slot at which the chain begins.
@@ -104,18 +112,21 @@ impl AccountArgs {
     }
 
     /// The same with what is copied from another cluster.
-    pub fn read_and_clone(&self, progress: &dyn Progress) -> anyhow::Result<Brought> {
+    pub fn read_and_clone(&self, features: &FeatureChoice, progress: &dyn Progress) -> anyhow::Result<Brought> {
         let mut brought = self.read()?;
-        // Only for a new genesis: an existing localnet resumes whatever its programs are.
-        for arguments in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
-            program::check_loads(&arguments[1])?;
-        }
-        let (accounts, deactivated) = self.cloned.fetch(progress)?;
+        let (accounts, active) = self.cloned.fetch(features.rules, progress)?;
         // Accounts from files were made for this chain, and go before copies.
         for (address, account) in accounts {
             brought.accounts.entry(address).or_insert(account);
         }
-        brought.deactivated = deactivated;
+        if let Some(left_out) = active.and_then(|active| brought.take_feature_set(features.rules, &active)) {
+            tell(left_out);
+        }
+        // Only for a new genesis: an existing localnet resumes whatever its programs are.
+        let (rules, deactivated) = features.for_genesis(Duration::MAX, &brought);
+        for arguments in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
+            program::check_loads(&arguments[1], &|gate| rules.activates(gate, &deactivated))?;
+        }
         brought.first_slot = self.cloned.first_slot(progress)?.unwrap_or_default();
         brought.backdate_tables();
         brought.settle()?;
@@ -156,6 +167,26 @@ impl Brought {
         if let Some(mint) = mint {
             self.accounts.entry(mint).or_insert_with(account);
         }
+    }
+
+    /// Follows another cluster's active gates. Returns a line that names those that are left out.
+    fn take_feature_set(&mut self, rules: Rules, active: &BTreeSet<Address>) -> Option<String> {
+        let mut left_out = Vec::new();
+        for gate in rules.gates() {
+            if !active.contains(&gate.id) {
+                self.deactivated.insert(gate.id);
+            } else if gate.support == Support::Unsupported {
+                left_out.push(format!("{} (not supported)", gate.name));
+            } else if slot_time_gates().any(|(id, _)| id == gate.id) {
+                left_out.push(format!("{} (needs --like mainnet or --activate-feature)", gate.name));
+            } else {
+                self.activated.insert(gate.id);
+            }
+        }
+        let newer =
+            Rules::default().gates().iter().filter(|gate| active.contains(&gate.id) && rules.gate(&gate.id).is_none());
+        left_out.extend(newer.map(|gate| format!("{} (not in the {rules} rules)", gate.name)));
+        (!left_out.is_empty()).then(|| format!("--clone-feature-set leaves out {}", left_out.join(", ")))
     }
 
     fn backdate_tables(&mut self) {
@@ -235,7 +266,6 @@ mod tests {
     use super::*;
     use crate::genesis::{Founder, GenesisPlan, InflationKind};
     use solana_keypair::Keypair;
-    use std::time::Duration;
 
     const SOMEONE: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
 
@@ -250,7 +280,7 @@ mod tests {
             slot: Duration::from_millis(400),
             slots_per_epoch: 8_192,
             inflation: InflationKind::None,
-            deactivated: Vec::new(),
+            features: FeatureChoice::default(),
             hashes_per_tick: None,
             brought,
         };

@@ -4,7 +4,7 @@ use super::{address, named};
 use anyhow::{anyhow, bail};
 use solana_account::Account;
 use solana_address::Address;
-use sundog_runtime::genesis::{check_program, program_accounts};
+use sundog_runtime::genesis::{check_program_for, program_accounts};
 use sundog_storage::files::read_bytes;
 
 /// The largest program: its account also holds 45 bytes about its deployment.
@@ -26,10 +26,10 @@ pub fn read(at: &str, file: &str, authority: &str) -> anyhow::Result<[(Address, 
 }
 
 /// Fails if the SVM cannot load the program in a file, so that every call to it would fail.
-pub fn check_loads(file: &str) -> anyhow::Result<()> {
+pub fn check_loads(file: &str, is_active: &dyn Fn(&Address) -> bool) -> anyhow::Result<()> {
     let path = named(file);
     let elf = read_bytes(&path, PROGRAM_BYTES_MAX)?;
-    check_program(&elf).map_err(|why| anyhow!("{} cannot be loaded: {why}", path.display()))
+    check_program_for(&elf, is_active).map_err(|why| anyhow!("{} cannot be loaded: {why}", path.display()))
 }
 
 /// Whether a file is a program for Solana's machine.

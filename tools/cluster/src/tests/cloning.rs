@@ -35,7 +35,7 @@ impl Progress for Recorder {
 impl Recorder {
     fn clone_from_url(&self, url: &str, flags: &str) -> Result<Brought, String> {
         let line: Vec<&str> = ["--url", url].into_iter().chain(flags.split(' ')).collect();
-        parsed(&line)?.accounts.read_and_clone(self).map_err(|error| format!("{error:#}"))
+        parsed(&line)?.accounts.read_and_clone(&Default::default(), self).map_err(|error| format!("{error:#}"))
     }
 }
 

@@ -12,7 +12,7 @@ use quinn::{
 use std::{sync::Arc, time::Duration};
 
 /// The largest transaction (protocol/transactions.md#size).
-pub(super) const TRANSACTION_BYTES_MAX: usize = 1_232;
+pub(super) const TRANSACTION_BYTES_MAX: usize = sundog_types::transaction::V1_BYTES_MAX;
 /// Initial and minimum packet size. A 1,228-byte shred fits into one datagram from the first packet on. Path MTU
 /// discovery is off, because its black-hole detection could shrink the size (protocol/transport.md#datagrams).
 const MTU: u16 = 1_280;

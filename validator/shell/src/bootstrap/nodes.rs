@@ -140,7 +140,7 @@ impl Nodes {
         for Offer { node, full, newer, slot } in self.offers() {
             tracing::info!(%node, slot, path = full, "fetching a snapshot");
             let made = new_ledger::make(ledger, |store| {
-                let mut import = Import::new(store, genesis.hash());
+                let mut import = Import::of_genesis(store, genesis);
                 for path in [full].into_iter().chain(newer) {
                     archive::unpack(self.get(node, &path)?, &mut import)?;
                 }

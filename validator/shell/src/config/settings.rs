@@ -208,8 +208,8 @@ settings! {
     /// Mebibytes of the node's inputs to record from each start, for `sundog replay`; 0 disables recording. A recording
     /// contains the node's private keys.
     record_mib: u32 as "MIB" = 0;
-    /// Minimum number of values that gossip pull filters are sized for. Firedancer rejects filters sized for fewer than
-    /// 65,536; a small value lets one datagram cover a small cluster.
+    /// Minimum number of values that gossip pull filters are sized for. A small value lets one datagram cover a small
+    /// cluster. Under the 4.4 rules it rises to 65,536 beside other clients, which reject smaller filters.
     gossip_pull_items_min: usize as "COUNT" = 512;
     /// Maximum gossip packets verified per second, from all hosts; further ones are dropped.
     gossip_packets_per_second: u32 as "COUNT" limits of_all;

@@ -28,7 +28,7 @@ use sundog_geyser::Journal;
 use sundog_ledger::Ledger;
 use sundog_light::prove::Evidence;
 use sundog_net::traffic::Refused;
-use sundog_node::{Event, FEATURE_SET, Input, VERSION, View};
+use sundog_node::{Event, Input, View};
 use sundog_platform::lock;
 use sundog_rpc::{
     BankView, Chain, ChainEvent, Commitment, History, Prices,
@@ -38,9 +38,9 @@ use sundog_rpc::{
     },
     votes::{ForksFacts, TowerFacts},
 };
-use sundog_runtime::Bank;
+use sundog_runtime::{Bank, Rules};
 use sundog_storage::{rooted::Rooted, snapshots};
-use sundog_types::{Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders};
+use sundog_types::{Epoch, Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders, stakes::EpochStakes};
 
 /// What an airdrop pays at most: as devnet's faucets do, enough for any test.
 const AIRDROP_LAMPORTS_MAX: u64 = 1_000_000_000_000_000;
@@ -66,11 +66,11 @@ pub struct NodeChain {
 impl NodeChain {
     /// The chain of a node that has published its first view, or is about to.
     pub fn new(shell: Shell, chain: joining::Chain, identity: Pubkey, ledger: Ledger, faucet: Option<Keypair>) -> Self {
-        let [major, minor, patch] = VERSION.number;
+        let [major, minor, patch] = chain.rules.version();
         let facts = NodeFacts {
             identity,
             version: format!("{major}.{minor}.{patch}"),
-            feature_set: FEATURE_SET,
+            feature_set: chain.rules.feature_set(),
             genesis_hash: chain.genesis,
             shred_version: chain.shred_version,
         };
@@ -329,6 +329,18 @@ impl BankView for BankFacts {
         self.0.vote_accounts().into_iter().map(facts).collect()
     }
 
+    fn commission_bps(&self, vote_account: &Pubkey) -> Option<u16> {
+        self.0.commission_in_bps(vote_account)
+    }
+
+    fn epoch_stakes(&self, epoch: Epoch) -> Option<Arc<EpochStakes>> {
+        self.0.epoch_stakes(epoch)
+    }
+
+    fn follows_3_1(&self) -> bool {
+        self.0.rules() == Rules::V3_1
+    }
+
     fn load_addresses(&self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
         AddressLoader::load_addresses(&*self.0, lookups)
     }
@@ -385,7 +397,8 @@ pub(crate) mod tests {
 
     /// The chain of a node that knows only its own identity.
     pub fn idle(identity: Pubkey) -> NodeChain {
-        let chain = joining::Chain { genesis: Hash::default(), shred_version: 1, restarting: false };
+        let chain =
+            joining::Chain { genesis: Hash::default(), shred_version: 1, rules: Rules::V4_4, restarting: false };
         let shell = Shell::new(Clock::start(), Lanes::new().0, Faults::off());
         NodeChain::new(shell, chain, identity, Ledger::new(Arc::new(MemoryStore::new())), None)
     }

@@ -177,6 +177,7 @@ fn named(unreached: &[Unreached]) -> String {
 pub struct Chain {
     pub genesis: Hash,
     pub shred_version: u16,
+    pub rules: sundog_runtime::Rules,
     /// Whether the cluster is being restarted, so that other nodes may still be on the old version.
     pub restarting: bool,
 }
@@ -249,7 +250,12 @@ mod tests {
     use std::net::Ipv4Addr;
 
     const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    const CHAIN: Chain = Chain { genesis: Hash::new_from_array([3; 32]), shred_version: 7, restarting: false };
+    const CHAIN: Chain = Chain {
+        genesis: Hash::new_from_array([3; 32]),
+        shred_version: 7,
+        rules: sundog_runtime::Rules::V4_4,
+        restarting: false,
+    };
 
     fn settings() -> Settings {
         Settings { entrypoints: Some(Vec::new()), ..Settings::default() }

@@ -116,7 +116,9 @@ impl Taker {
             chain.take_while(|bank| bank.slot().get() >= boundary && !bank.is_rooted()).collect();
         let is_in_time = since.last()?.parent_slot().get() < boundary;
         let mut usable = since.into_iter().filter(|bank| !bank.rewards_pending());
-        if is_in_time { usable.next_back() } else { usable.next().filter(|_| boundary - last > stride) }
+        let due = if is_in_time { usable.next_back() } else { usable.next().filter(|_| boundary - last > stride) };
+        // Our own block gets its id a moment after it is frozen.
+        due.filter(|bank| bank.block_id().is_some())
     }
 
     fn take(&mut self, bank: &Bank) -> anyhow::Result<()> {
@@ -124,8 +126,8 @@ impl Taker {
         match archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory) {
             Ok((name, parts)) => {
                 self.parts = parts.len();
-                self.waiting =
-                    Some(Waiting { name, bank_hash: bank.hash(), draft: Draft::new(bank, parts, &*self.blocks) });
+                let draft = bank.can_be_rebuilt().then(|| Draft::new(bank, parts, &*self.blocks)).flatten();
+                self.waiting = Some(Waiting { name, bank_hash: bank.hash(), draft });
             }
             Err(error @ SnapshotError::Changed) => tracing::debug!(slot = %bank.slot(), %error, "no snapshot"),
             Err(error) => return Err(error.into()),

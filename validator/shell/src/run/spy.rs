@@ -18,8 +18,9 @@ use sundog_gossip::{
     registry::AddressSpace,
 };
 use sundog_net::ip_echo;
-use sundog_node::VERSION;
+use sundog_node::version;
 use sundog_platform::clock::Clock;
+use sundog_runtime::Rules;
 use sundog_types::{
     Machine as _, Now, Pubkey,
     peer::{Addresses, Version},
@@ -117,7 +118,7 @@ impl Spy {
         let addresses = Addresses { gossip: Some(address), ..Addresses::default() };
         let mut config = GossipConfig::new(
             shred_version,
-            Contact { addresses, version: VERSION, outset_us: now.unix_ms.saturating_mul(1_000) },
+            Contact { addresses, version: version(Rules::default()), outset_us: now.unix_ms.saturating_mul(1_000) },
         );
         config.entrypoints = entrypoints.to_vec();
         config.allow_private = local;

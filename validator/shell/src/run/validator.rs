@@ -113,7 +113,8 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
     let (store, disk) = store_of(settings, ledger_path)?;
     let restart = restart_order(settings)?;
     let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), genesis.hash())?;
-    let chain = Chain { genesis: genesis.hash(), shred_version, restarting: restart.wait_at.is_some() };
+    let rules = sundog_runtime::Rules::of(&genesis);
+    let chain = Chain { genesis: genesis.hash(), shred_version, rules, restarting: restart.wait_at.is_some() };
     joining::check_expected(settings, chain.genesis, chain.shred_version)?;
     let sockets = Sockets::bind(settings, settings.bind_address())?;
     let bound = sockets.bound()?;

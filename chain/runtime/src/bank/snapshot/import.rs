@@ -8,10 +8,12 @@ use crate::{
     accounts::{self, RootedAccounts},
     bank::{
         Bank, Parameters, Position,
-        saved::{EARLIER_KEY, FORMAT, Saved},
+        saved::{EARLIER_KEY, FORMAT, Latest, Saved},
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
+    genesis::GenesisConfig,
     layers::Seeded,
+    stakes::{EpochTerms, Terms},
     status_cache::{BlockStatuses, Earlier},
 };
 use bytes::Bytes;
@@ -42,6 +44,8 @@ pub struct Imported {
 pub struct Import {
     store: Arc<dyn Store>,
     genesis_hash: Hash,
+    /// The nanoseconds per slot and hashes per tick of the genesis, if it was given.
+    first_slot_time: Option<(u128, Option<u64>)>,
     version: bool,
     bank: Option<Vec<u8>>,
     statuses: Option<Vec<u8>>,
@@ -51,7 +55,15 @@ impl Import {
     /// An import into an empty store, for the chain of this genesis.
     #[must_use]
     pub fn new(store: Arc<dyn Store>, genesis_hash: Hash) -> Self {
-        Self { store, genesis_hash, version: false, bank: None, statuses: None }
+        Self { store, genesis_hash, first_slot_time: None, version: false, bank: None, statuses: None }
+    }
+
+    /// The same, given the whole genesis. A chain whose slot time a gate has shortened needs this, because the snapshot
+    /// has only the present slot time, and inflation depends on the earlier one too.
+    #[must_use]
+    pub fn of_genesis(store: Arc<dyn Store>, genesis: &GenesisConfig) -> Self {
+        let first_slot_time = Some((genesis.nanoseconds_per_slot(), genesis.hashes_per_tick()));
+        Self { first_slot_time, ..Self::new(store, genesis.hash()) }
     }
 
     /// Takes in a file of this length. Files with other names than the format has are not touched.
@@ -116,13 +128,22 @@ impl Import {
         }
         self.remove_deleted()?;
         let bank = self.bank.ok_or(SnapshotError::Malformed("it has no bank file"))?;
-        let bank: BankFile = bincode::deserialize(&bank).map_err(|_| SnapshotError::Malformed("its bank file"))?;
+        // Agave 4 appends the block id.
+        let bank = bincode::deserialize(&bank).or_else(|_| bincode::deserialize(&bank).map(|fields| (fields, None)));
+        let (mut bank, block_id): (BankFile, Option<Hash>) =
+            bank.map_err(|_| SnapshotError::Malformed("its bank file"))?;
+        if let Some(first) = self.first_slot_time {
+            (bank.nanoseconds_per_slot, bank.hashes_per_tick) = first;
+        }
         let statuses = self.statuses.ok_or(SnapshotError::Malformed("it has no status file"))?;
         let hard_forks: HardForks = bank.hard_forks.iter().map(|(slot, count)| (Slot::new(*slot), *count)).collect();
         let stated = bank.hash;
-        self.store.commit(&rooted(bank, &statuses, self.genesis_hash)?, false)?;
+        self.store.commit(&rooted(bank, block_id, &statuses, self.genesis_hash)?, false)?;
         let mut bank = Bank::restore(Arc::new(RootedAccounts::new(self.store)))?;
         let own = Arc::get_mut(&mut bank).expect("nobody else has it yet");
+        if let Some(gate) = own.features.unsupported() {
+            return Err(SnapshotError::Unsupported(gate));
+        }
         // The hash is computed anew from what is there.
         own.set_hard_forks(hard_forks.clone());
         let found = own.hash();
@@ -155,27 +176,14 @@ impl Import {
 }
 
 /// The writes that make this bank the rooted one in a store that has its accounts.
-fn rooted(bank: BankFile, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, SnapshotError> {
+fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, SnapshotError> {
     let known = |&(lamports_per_signature, index, _): &(u64, u64, u64)| Registered { index, lamports_per_signature };
     let hashes = bank.queue.hashes.iter().map(|(hash, registered)| (*hash, known(registered))).collect();
     let queue = BlockhashQueue::restore(hashes, bank.queue.last_index);
     let queue = queue.ok_or(SnapshotError::Malformed("its newest blockhash is missing"))?;
     let parent_blockhash = queue.hashes.iter().find(|(_, known)| known.index + 1 == queue.last_index);
-    let position = Position {
-        slot: bank.slot,
-        epoch: bank.epoch,
-        parent_slot: bank.parent_slot,
-        parent_hash: bank.parent_hash,
-        parent_blockhash: parent_blockhash.map_or(genesis_hash, |(hash, _)| *hash),
-        block_height: bank.block_height,
-        collector: bank.leader,
-        tick_height: bank.tick_height,
-        max_tick_height: bank.max_tick_height,
-        lamports_per_signature: bank.lamports_per_signature,
-        capitalization: bank.capitalization,
-        transaction_count: bank.transaction_count,
-        signature_count: bank.signature_count,
-    };
+    let position = position(&bank, parent_blockhash.map_or(genesis_hash, |(hash, _)| *hash));
+    let epoch_terms = bank.epoch_stakes.iter().map(|(epoch, part)| (*epoch, epoch_terms(part))).collect();
     let too_slow = SnapshotError::Malformed("its slot duration is out of range");
     let parameters = Parameters {
         genesis_hash,
@@ -209,9 +217,27 @@ fn rooted(bank: BankFile, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, 
         parameters,
         queue,
     };
-    let mut batch = saved.batch(None, blocks.iter());
+    let mut batch = saved.batch(None, &Latest { epoch_terms, block_id }, blocks.iter());
     batch.put(Space::Singles, EARLIER_KEY, bincode::serialize(&earlier).expect("hashes always encode"));
     Ok(batch)
+}
+
+fn position(bank: &BankFile, parent_blockhash: Hash) -> Position {
+    Position {
+        slot: bank.slot,
+        epoch: bank.epoch,
+        parent_slot: bank.parent_slot,
+        parent_hash: bank.parent_hash,
+        parent_blockhash,
+        block_height: bank.block_height,
+        collector: bank.leader,
+        tick_height: bank.tick_height,
+        max_tick_height: bank.max_tick_height,
+        lamports_per_signature: bank.lamports_per_signature,
+        capitalization: bank.capitalization,
+        transaction_count: bank.transaction_count,
+        signature_count: bank.signature_count,
+    }
 }
 
 /// The last blocks, of which only the slots are known.
@@ -221,6 +247,15 @@ pub(super) fn blocks(slots: &[u64], height: u64) -> Vec<BlockStatuses> {
         BlockStatuses::new(*slot, height.saturating_sub(below(place)), Seeded::default())
     };
     slots.iter().enumerate().map(block).collect()
+}
+
+/// The terms of the vote accounts that have a BLS key. Only those are admitted under the rules that use terms.
+fn epoch_terms(part: &EpochStakesPart) -> EpochTerms {
+    let terms = |(key, (_, account)): &(Pubkey, (u64, Account))| {
+        let state = VoteStateV4::deserialize(&account.data, key).ok()?;
+        state.bls_pubkey_compressed.map(|_| (*key, Terms::of(&state)))
+    };
+    part.stakes.votes.iter().filter_map(terms).collect()
 }
 
 fn epoch_stakes(part: EpochStakesPart) -> EpochStakes {

@@ -55,6 +55,9 @@ pub enum SnapshotError {
     /// It does not contain what its hash promises.
     #[error("the snapshot claims bank hash {stated}, but its contents hash to {found}; fetch it from another node")]
     Hash { stated: Hash, found: Hash },
+    /// Its chain has activated a gate, by name, that Sundog cannot follow.
+    #[error("the cluster has activated the feature gate {0}, which is not supported; use Agave for this cluster")]
+    Unsupported(&'static str),
     /// What came with the accounts contradicts them.
     #[error("{0} does not match the accounts")]
     Claim(&'static str),

@@ -5,14 +5,14 @@ use super::{SnapshotError, import::blocks, read_part};
 use crate::{
     accounts::{self, RootedAccounts},
     bank::{
-        Bank, Parameters, Position, new,
+        Bank, Parameters, Position,
         rewards::EpochRewards,
-        saved::{FORMAT, Saved},
+        saved::{FORMAT, Latest, Saved},
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
     genesis::Inflation,
+    rules::{Features, activation},
     status_cache::STATUS_BLOCKS_MAX,
-    svm::{Features, gates},
 };
 use serde::de::DeserializeOwned;
 use solana_account::{AccountSharedData, ReadableAccount as _};
@@ -126,11 +126,16 @@ impl<'a> Rebuild<'a> {
             status_slots,
         };
         let store = Arc::clone(self.accounts.store());
-        store.commit(&saved.batch(None, blocks(&saved.status_slots, saved.position.block_height).iter()), false)?;
+        let blocks = blocks(&saved.status_slots, saved.position.block_height);
+        store.commit(&saved.batch(None, &Latest::default(), blocks.iter()), false)?;
         let mut bank = Bank::restore(self.accounts)?;
         let own = Arc::get_mut(&mut bank).expect("nobody else has it yet");
         own.set_hard_forks(forks);
         own.fix_epoch_stakes();
+        own.assume_present_terms();
+        if let Some(gate) = own.features.unsupported() {
+            return Err(SnapshotError::Unsupported(gate));
+        }
         if own.hash() != saved.hash {
             return Err(SnapshotError::HardFork(restarted));
         }
@@ -205,9 +210,9 @@ impl<'a> Rebuild<'a> {
 
     /// That of the genesis, unless a later gate has changed it.
     fn inflation(&self) -> Inflation {
-        let features = Features::read(&|gate| new::activation(&self.accounts.get(gate)?.0));
+        let features = Features::read(&|gate| activation(&self.accounts.get(gate)?.0));
         let mut later = BTreeMap::<Option<u64>, Vec<Pubkey>>::new();
-        for gate in gates::FEATURE_NAMES.keys().filter(|gate| self.genesis.features.activated(gate).is_none()) {
+        for gate in features.active.keys().filter(|gate| !self.genesis.features.has(gate)) {
             later.entry(features.activated(gate)).or_default().push(*gate);
         }
         let changed = later.range(Some(0)..).rev().find_map(|(_, together)| features.inflation_of(together));

@@ -5,7 +5,7 @@ use crate::{
     accounts::RootedAccounts,
     bank::{
         Bank,
-        tests::{FAUCET, Memory, NODE, finish, localnet, next, run, start, unsigned},
+        tests::{FAUCET, Memory, NODE, finish, keyed, localnet, next, run, start, start_under, unsigned},
     },
 };
 use solana_system_interface::instruction::transfer;
@@ -76,6 +76,16 @@ fn a_bank_goes_on_from_its_snapshot_as_if_it_had_never_stopped() {
     let read = import(&[&archive(&theirs)], &theirs).expect("it is whole").bank;
     let mut child = Bank::child(&read, read.slot().next(), NODE);
     assert_eq!(run(&mut child, last), Err(TransactionError::AlreadyProcessed));
+}
+
+#[test]
+fn a_snapshot_under_the_4_4_rules_carries_the_block_id_and_the_terms_of_each_epoch() {
+    let genesis = localnet(64);
+    let bank = finish(next(&start_under(&keyed(crate::Rules::V4_4, &genesis), &genesis)));
+    bank.set_block_id(Hash::new_from_array([6; 32]));
+    let read = import(&[&archive(&bank)], &bank).expect("it is whole").bank;
+    assert_eq!((read.rules(), read.block_id()), (crate::Rules::V4_4, bank.block_id()));
+    assert_eq!((read.epoch_terms.len(), &read.epoch_terms), (2, &bank.epoch_terms));
 }
 
 #[test]

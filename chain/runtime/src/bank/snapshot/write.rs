@@ -9,8 +9,8 @@ use crate::{
     bank::Bank,
     blockhash_queue::{BLOCKHASHES_MAX, PROCESSING_AGE_MAX},
     genesis::FeeRateGovernor,
-    inflation::slots_per_year,
-    stakes::StakeHistory,
+    rules::Rules,
+    stakes::{EpochTerms, StakeHistory},
 };
 use solana_account::Account;
 use solana_sdk_ids::vote;
@@ -18,7 +18,7 @@ use solana_vote_interface::{
     authorized_voters::AuthorizedVoters,
     state::{VoteStateV4, VoteStateVersions},
 };
-use std::{collections::BTreeMap, io::Write};
+use std::{collections::BTreeMap, io::Write, sync::Arc};
 use sundog_types::{
     Hash, Pubkey,
     stakes::{EpochStakes, VoteStake},
@@ -57,13 +57,18 @@ impl Bank {
     /// If the bank is not frozen.
     #[must_use]
     pub fn snapshot_parts(&self, accounts: &AccountsPart) -> Parts {
-        let bank = bincode::serialize(&self.bank_file(accounts)).expect("a bank's fields always encode");
+        let mut bank = bincode::serialize(&self.bank_file(accounts)).expect("a bank's fields always encode");
+        if self.rules() != Rules::V3_1 {
+            // An Agave leader panics on a parent without a block id. The first block has no shreds, and its children
+            // chain to zeros.
+            bincode::serialize_into(&mut bank, &Some(self.block_id().unwrap_or_default())).expect("a hash encodes");
+        }
         Parts { bank, statuses: self.status_file(), hash: Hash::new_from_array(self.lattice.checksum()) }
     }
 
     fn bank_file(&self, accounts: &AccountsPart) -> BankFile {
         let (position, parameters) = (&self.position, &self.parameters);
-        let slots_per_year = slots_per_year(parameters.nanoseconds_per_slot, parameters.ticks_per_slot);
+        let slots_per_year = self.slot_time(self.slot()).slots_per_year;
         let price = parameters.target_lamports_per_signature;
         let governor = FeeRateGovernor {
             target_lamports_per_signature: price,
@@ -73,7 +78,10 @@ impl Bank {
             burn_percent: 50,
         };
         let epoch_schedule = parameters.epoch_schedule.clone();
-        let epoch_stakes = self.epoch_stakes.iter().map(|(epoch, stakes)| (*epoch, epoch_stakes(*epoch, stakes)));
+        let epoch_stakes = self
+            .epoch_stakes
+            .iter()
+            .map(|(epoch, stakes)| (*epoch, epoch_stakes(*epoch, stakes, self.epoch_terms.get(epoch))));
         let lattice = self.lattice.to_bytes();
         let number = |at: usize| u16::from_le_bytes([lattice[2 * at], lattice[2 * at + 1]]);
         BankFile {
@@ -88,9 +96,9 @@ impl Bank {
             signature_count: position.signature_count,
             capitalization: position.capitalization,
             max_tick_height: position.max_tick_height,
-            hashes_per_tick: parameters.hashes_per_tick,
+            hashes_per_tick: self.hashes_per_tick(),
             ticks_per_slot: parameters.ticks_per_slot,
-            nanoseconds_per_slot: parameters.nanoseconds_per_slot.into(),
+            nanoseconds_per_slot: self.nanoseconds_per_slot().into(),
             creation_time: parameters.creation_time,
             slots_per_year,
             accounts_data_bytes: accounts.data_bytes,
@@ -164,14 +172,19 @@ impl Bank {
     }
 }
 
-/// The stakes of an epoch. Of its vote accounts, only who votes with them matters.
-fn epoch_stakes(epoch: u64, stakes: &EpochStakes) -> EpochStakesPart {
-    let account = |vote: &VoteStake| {
-        let state = VoteStateV4 {
+/// The stakes of an epoch. Of its vote accounts, only the voters and the terms matter.
+fn epoch_stakes(epoch: u64, stakes: &EpochStakes, terms: Option<&Arc<EpochTerms>>) -> EpochStakesPart {
+    let account = |key: &Pubkey, vote: &VoteStake| {
+        let mut state = VoteStateV4 {
             node_pubkey: vote.node,
             authorized_voters: AuthorizedVoters::new(epoch, vote.authorized_voter),
             ..VoteStateV4::default()
         };
+        if let Some(terms) = terms.and_then(|terms| terms.get(key)) {
+            state.inflation_rewards_commission_bps = terms.commission_bps;
+            state.block_revenue_collector = terms.fee_collector;
+            state.bls_pubkey_compressed = terms.bls_key.as_slice().try_into().ok();
+        }
         let mut data = bincode::serialize(&VoteStateVersions::V4(Box::new(state))).expect("a vote state encodes");
         data.resize(VoteStateV4::size_of(), 0);
         Account { lamports: 1, data, owner: vote::ID, executable: false, rent_epoch: u64::MAX }
@@ -186,7 +199,7 @@ fn epoch_stakes(epoch: u64, stakes: &EpochStakes) -> EpochStakesPart {
     EpochStakesPart {
         version: 0,
         stakes: StakesPart {
-            votes: by_account.iter().map(|(key, vote)| (*key, (vote.stake, account(vote)))).collect(),
+            votes: by_account.iter().map(|(key, vote)| (*key, (vote.stake, account(key, vote)))).collect(),
             delegations: Vec::new(),
             unused: 0,
             epoch,

@@ -46,7 +46,7 @@ fn no_time_has_passed_before_the_first_block_and_the_clock_does_not_jump_after_i
         let start = crate::clock::EpochStart {
             slot: first / EPOCH * EPOCH,
             timestamp: clock.epoch_start_timestamp,
-            slot_duration: std::time::Duration::from_millis(400),
+            times: &bank.slot_times,
         };
         let vote = crate::clock::Sample { slot: first + 1, timestamp: 1_700_000_001, stake: 1 };
         assert_eq!(crate::clock::estimate(first + 1, [vote].into_iter(), start), Some(1_700_000_001));

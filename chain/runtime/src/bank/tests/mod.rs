@@ -1,14 +1,17 @@
 //! Tests with banks made by hand, for cases that no ledger of the vectors contains.
 
 mod behaviour;
+mod collectors;
 mod first;
 mod misc;
 mod plain;
+mod rules;
 mod settings;
 mod vote_program;
 
 use super::*;
-use crate::genesis::{GenesisValidator, LocalnetGenesis};
+use crate::genesis::{GenesisRules, GenesisValidator, LocalnetGenesis};
+use crate::rules::Rules;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use solana_account::ReadableAccount;
@@ -108,6 +111,18 @@ pub(super) fn localnet(slots_per_epoch: u64) -> LocalnetGenesis {
 pub(super) fn start(genesis: &LocalnetGenesis) -> Arc<Bank> {
     let accounts = Arc::new(RootedAccounts::new(Arc::new(Memory::default())));
     Bank::genesis_block(&genesis.build().expect("a genesis"), accounts).expect("it can be run")
+}
+
+/// These rules, with a made-up BLS key for each validator. Tower BFT never verifies one.
+pub(super) fn keyed(rules: Rules, genesis: &LocalnetGenesis) -> GenesisRules {
+    let mut rules = GenesisRules::new(rules);
+    rules.bls_keys.extend(genesis.validators.iter().map(|validator| (validator.vote, [7; 48])));
+    rules
+}
+
+pub(super) fn start_under(rules: &GenesisRules, genesis: &LocalnetGenesis) -> Arc<Bank> {
+    let accounts = Arc::new(RootedAccounts::new(Arc::new(Memory::default())));
+    Bank::genesis_block(&genesis.build_under(rules).expect("a genesis"), accounts).expect("it can be run")
 }
 
 fn tick_all(bank: &mut Bank, seed: u8) {

@@ -213,10 +213,15 @@ impl Tally {
 
 /// Executes blocks of random transactions both ways.
 fn blocks(seed: u64, slots: usize, threads: usize) -> Tally {
+    blocks_under(Rules::V3_1, seed, slots, threads)
+}
+
+fn blocks_under(rules: Rules, seed: u64, slots: usize, threads: usize) -> Tally {
     let mut dice = Dice(seed);
     let mut genesis = localnet(64);
     genesis.more_accounts = users();
-    let (mut plain, mut svm) = (start(&genesis), start(&genesis));
+    let rules = keyed(rules, &genesis);
+    let (mut plain, mut svm) = (start_under(&rules, &genesis), start_under(&rules, &genesis));
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
     let mut tally = Tally::default();
     let mut blockhashes = vec![plain.last_blockhash()];
@@ -263,6 +268,14 @@ fn random_transactions_come_to_the_same_outcomes_and_bank_hashes_with_the_svm_an
 }
 
 #[test]
+fn the_fast_path_matches_svm_4_which_stores_only_touched_accounts() {
+    for (seed, threads) in [(11, 1), (12, 2)] {
+        let Tally([plain, succeeded, ..]) = blocks_under(Rules::V4_4, seed, 12, threads);
+        assert!(plain > 100 && plain < succeeded, "{plain} of {succeeded}");
+    }
+}
+
+#[test]
 fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all() {
     let mut genesis = localnet(64);
     genesis.more_accounts = users();
@@ -273,7 +286,7 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
     for off in all.chunks(1).chain([all]) {
         let mut bank = next(&parent);
         let activated = |id: &Pubkey| parent.features.activated(id).filter(|_| off.iter().all(|gate| gate.id != *id));
-        bank.features = Arc::new(crate::svm::Features::read(&activated));
+        bank.features = Arc::new(crate::rules::Features::read(&activated));
         let fast = bank.execute_with(batch.clone(), PLAIN);
         let slow = bank.execute_with(batch.clone(), SVM);
         for (fast, slow) in fast.items.iter().zip(&slow.items) {
@@ -287,7 +300,7 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
 
 #[test]
 fn a_transfer_loads_142_bytes_under_simd_0186_and_14_without() {
-    let feature = crate::svm::gates::formalize_loaded_transaction_data_size::ID;
+    let feature = crate::rules::gates::formalize_loaded_transaction_data_size::ID;
     for (off, bytes) in [(None, 142), (Some(feature), 14)] {
         let mut genesis = localnet(64);
         genesis.deactivated.extend(off);

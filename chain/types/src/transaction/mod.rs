@@ -1,9 +1,16 @@
 //! The wire format of transactions: the one place where their bytes become values.
 //!
-//! The SDK's own decoders also accept message version 1, which the reference refuses
-//! (protocol/transactions.md#versions), and reserve memory by counts that the sender claims. This decoder does neither.
+//! The SDK's own decoders reserve memory by counts that the sender claims, and do not say where the signed part is.
+//! Its serde form of a version 1 transaction is not the wire format, so use [`encode_transaction`], not bincode.
 
-use crate::read::{ReadError, Reader};
+mod v1;
+
+pub use v1::{Requested, V1_BYTES_MAX};
+
+use crate::{
+    Signature,
+    read::{ReadError, Reader},
+};
 use solana_message::{
     Message, MessageHeader, VersionedMessage,
     compiled_instruction::CompiledInstruction,
@@ -11,7 +18,7 @@ use solana_message::{
 };
 use solana_transaction::versioned::VersionedTransaction;
 
-/// A serialised transaction must fit one packet: IPv6 MTU minus headers (protocol/transactions.md#size).
+/// A legacy or version 0 transaction must fit one packet: IPv6 MTU minus headers (protocol/transactions.md#size).
 pub const TRANSACTION_BYTES_MAX: usize = 1_232;
 
 /// If this bit of the first message byte is set, the other seven hold a version number.
@@ -23,9 +30,12 @@ pub enum DecodeError {
     /// The bytes end early or late, or a count is not in its shortest form (protocol/transactions.md#compact-u16).
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// The message is neither legacy nor version 0 (protocol/transactions.md#versions).
-    #[error("message version {0} is not accepted; use a legacy or a version 0 message")]
+    /// The version is unknown, or it is version 1 with the signatures first (protocol/transactions.md#versions).
+    #[error("message version {0} is not accepted here; use a legacy, version 0 or version 1 transaction")]
     Version(u8),
+    /// The config mask of a version 1 message has an unknown bit, or only half of the priority fee.
+    #[error("invalid transaction config mask {0:#x}")]
+    ConfigMask(u32),
 }
 
 /// A transaction, and where its parts are in the bytes that it was decoded from.
@@ -42,17 +52,51 @@ impl DecodedTransaction {
     /// The signed part of `bytes`, which must be the bytes that this was decoded from.
     #[must_use]
     pub fn message_bytes<'a>(&self, bytes: &'a [u8]) -> &'a [u8] {
-        bytes.get(self.message_offset..self.length).unwrap_or_default()
+        let signatures_after = match self.transaction.message {
+            VersionedMessage::V1(_) => self.transaction.signatures.len() * v1::SIGNATURE_BYTES,
+            _ => 0,
+        };
+        bytes.get(self.message_offset..self.length.saturating_sub(signatures_after)).unwrap_or_default()
     }
+}
+
+/// The most bytes that the transaction at the front of `bytes` may have, which depends on its version.
+#[must_use]
+pub fn size_limit(bytes: &[u8]) -> usize {
+    if v1::is_at(bytes) { V1_BYTES_MAX } else { TRANSACTION_BYTES_MAX }
+}
+
+/// Whether a transaction is within the size limit of its version.
+#[must_use]
+pub fn fits_size_limit(transaction: &VersionedTransaction) -> bool {
+    let is_v1 = matches!(transaction.message, VersionedMessage::V1(_));
+    encoded_length(transaction) <= if is_v1 { V1_BYTES_MAX } else { TRANSACTION_BYTES_MAX }
+}
+
+/// The first signature of a packet that holds exactly one transaction, without decoding the rest.
+#[must_use]
+pub fn first_signature(packet: &[u8]) -> Option<Signature> {
+    let signatures = match packet {
+        [_, signers, ..] if v1::is_at(packet) => {
+            packet.get(packet.len().checked_sub(usize::from(*signers) * v1::SIGNATURE_BYTES)?..)?
+        }
+        // The signature count takes one byte.
+        _ => packet.get(1..)?,
+    };
+    Reader::new(signatures).signature().ok()
 }
 
 /// Decodes the transaction at the front of `bytes` (protocol/transactions.md#layout). Only its form is checked, not the
 /// indexes in it nor its signatures.
 ///
 /// # Errors
-/// When the bytes are not a legacy or version 0 transaction.
+/// When the bytes are not a transaction.
 pub fn decode_transaction(bytes: &[u8]) -> Result<DecodedTransaction, DecodeError> {
     let mut reader = Reader::new(bytes);
+    if v1::is_at(bytes) {
+        let transaction = v1::decode(&mut reader)?;
+        return Ok(DecodedTransaction { transaction, message_offset: 0, length: bytes.len() - reader.rest().len() });
+    }
     let signatures = list(&mut reader, Reader::signature)?;
     let message_offset = bytes.len() - reader.rest().len();
     let message = message(&mut reader)?;
@@ -78,7 +122,30 @@ pub fn decode_whole_transaction(bytes: &[u8]) -> Result<DecodedTransaction, Deco
 /// If a list in it is longer than 65,535, which no list in a decoded transaction is.
 #[must_use]
 pub fn encode_transaction(transaction: &VersionedTransaction) -> Vec<u8> {
-    bincode::serialize(transaction).expect("lists of a transaction are short")
+    let mut bytes = Vec::with_capacity(encoded_length(transaction));
+    append_transaction(&mut bytes, transaction);
+    bytes
+}
+
+pub(crate) fn append_transaction(bytes: &mut Vec<u8>, transaction: &VersionedTransaction) {
+    if let VersionedMessage::V1(_) = transaction.message {
+        bytes.extend(transaction.message.serialize());
+        transaction.signatures.iter().for_each(|signature| bytes.extend_from_slice(signature.as_ref()));
+    } else {
+        bincode::serialize_into(bytes, transaction).expect("lists of a transaction are short");
+    }
+}
+
+/// The length of a transaction's wire form.
+///
+/// # Panics
+/// As [`encode_transaction`].
+#[must_use]
+pub fn encoded_length(transaction: &VersionedTransaction) -> usize {
+    match &transaction.message {
+        VersionedMessage::V1(message) => 1 + message.size() + transaction.signatures.len() * v1::SIGNATURE_BYTES,
+        _ => bincode::serialized_size(transaction).expect("lists of a transaction are short") as usize,
+    }
 }
 
 fn message(reader: &mut Reader<'_>) -> Result<VersionedMessage, DecodeError> {

@@ -6,18 +6,18 @@
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_rent::Rent;
-use solana_svm_transaction::{
+use solana_transaction::sanitized::SanitizedTransaction;
+use sundog_types::{Hash, Pubkey, Signature};
+use v3_account::ReadableAccount as _;
+use v3_message::{AccountKeys, v0::LoadedAddresses};
+use v3_svm_transaction::{
     instruction::SVMInstruction, message_address_table_lookup::SVMMessageAddressTableLookup, svm_message::SVMMessage,
     svm_transaction::SVMTransaction,
 };
-use solana_transaction::sanitized::SanitizedTransaction;
-use sundog_types::{Hash, Pubkey, Signature};
-use svm_account::ReadableAccount as _;
-use svm_message::{AccountKeys, v0::LoadedAddresses};
 
 /// An account as the SVM takes it.
-pub(super) fn lend(account: &AccountSharedData) -> svm_account::AccountSharedData {
-    svm_account::AccountSharedData::create_from_existing_shared_data(
+pub(super) fn lend(account: &AccountSharedData) -> v3_account::AccountSharedData {
+    v3_account::AccountSharedData::create_from_existing_shared_data(
         account.lamports(),
         account.data_clone(),
         *account.owner(),
@@ -27,7 +27,7 @@ pub(super) fn lend(account: &AccountSharedData) -> svm_account::AccountSharedDat
 }
 
 /// An account that the SVM returns.
-pub(super) fn take_back(account: &svm_account::AccountSharedData) -> AccountSharedData {
+pub(super) fn take_back(account: &v3_account::AccountSharedData) -> AccountSharedData {
     AccountSharedData::create_from_existing_shared_data(
         account.lamports(),
         account.data_clone(),
@@ -38,7 +38,7 @@ pub(super) fn take_back(account: &svm_account::AccountSharedData) -> AccountShar
 }
 
 /// The rent parameters as the SVM takes them.
-pub(super) fn lend_rent(rent: &Rent) -> svm_rent::Rent {
+pub(super) fn lend_rent(rent: &Rent) -> v3_rent::Rent {
     let encoded = bincode::serialize(rent).expect("plain numbers always encode");
     bincode::deserialize(&encoded).expect("rent has three numbers in every version")
 }

@@ -1,0 +1,148 @@
+//! Calculates the inflation rewards of an epoch from the points that each delegation has earned
+//! (protocol/epochs.md#rewards).
+
+use super::{Bank, commission::Commissions, rewards::Due};
+use crate::{inflation::InflationRate, rules::gates};
+use solana_account::ReadableAccount as _;
+use solana_vote_interface::state::VoteStateV4;
+use sundog_types::Pubkey;
+use svm_stake::state::{Delegation, Stake};
+
+/// The least delegation that earns rewards, with the gate for it.
+const REWARDED_DELEGATION_MIN: u64 = 1_000_000_000;
+/// A commission of 100%, in basis points.
+const WHOLE_BPS: u16 = 10_000;
+
+/// What a delegation has earned since it was last rewarded.
+#[derive(Clone, Copy)]
+struct Earned {
+    /// Its stake times its validator's credits.
+    points: u128,
+    /// Its new observed credits.
+    credits: u64,
+    /// The validator has fewer credits than before, since its vote account was made anew. Then the observed credits go
+    /// back without a reward.
+    restarted: bool,
+}
+
+/// What all delegations together get, and their points.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Pot {
+    pub(super) lamports: u64,
+    pub(super) points: u128,
+}
+
+/// The rewards of an epoch, none of them paid yet.
+#[derive(Default)]
+pub(super) struct Calculated {
+    pub(super) pot: Pot,
+    pub(super) stakes: Vec<Due>,
+    pub(super) commissions: Commissions,
+}
+
+impl Bank {
+    pub(super) fn calculate_rewards(&self, ended: u64) -> Calculated {
+        let earned = self.earned();
+        let points = earned.iter().filter_map(|(.., earned)| Some(earned.as_ref()?.points)).sum();
+        if points == 0 {
+            return Calculated::default();
+        }
+        let mut rewards = Calculated { pot: Pot { lamports: self.minted(ended), points }, ..Calculated::default() };
+        for (key, stake, earned) in earned {
+            let voter = &stake.delegation.voter_pubkey;
+            let bps = self.commission_bps(voter, ended);
+            let commission = u8::try_from(bps / 100).unwrap_or(u8::MAX);
+            let shares = earned
+                .and_then(|earned| Some((share(&stake.delegation, earned, rewards.pot, bps, ended)?, earned.credits)));
+            let unpaid =
+                || self.is_short_of_rent(&key, &stake.delegation, ended).then_some(((0, 0), stake.credits_observed));
+            let Some(((staker, validator), credits)) = shares.or_else(unpaid) else { continue };
+            rewards.stakes.push(Due { to: key, lamports: staker, credits, commission });
+            if earned.is_some() {
+                rewards.commissions.add(*voter, self.commission_collector(voter), validator, commission);
+            }
+        }
+        rewards
+    }
+
+    /// Every delegation that rewards consider, with what it has earned. `None` if its vote account is not admitted.
+    fn earned(&self) -> Vec<(Pubkey, Stake, Option<Earned>)> {
+        let admitted = self.admitted();
+        let has_minimum = self.features.has(&gates::stake_minimum_delegation_for_rewards::ID);
+        let minimum = if has_minimum { REWARDED_DELEGATION_MIN } else { 0 };
+        let earned = |stake: &Stake| {
+            let voter = admitted.get(&stake.delegation.voter_pubkey)?;
+            Some(self.earned_by(stake, self.stakes.votes.get(voter)?))
+        };
+        let stakes = self.stakes.delegations.iter().filter(|(_, stake)| stake.delegation.stake >= minimum);
+        stakes.map(|(key, stake)| (*key, *stake, earned(stake))).collect()
+    }
+
+    fn earned_by(&self, stake: &Stake, vote: &VoteStateV4) -> Earned {
+        let before = stake.credits_observed;
+        if vote.credits() <= before {
+            return Earned { points: 0, credits: vote.credits(), restarted: vote.credits() < before };
+        }
+        let (mut points, mut observed) = (0, before);
+        for (epoch, credits, earlier) in &vote.epoch_credits {
+            let effective = self.stakes.status(&stake.delegation, *epoch).effective;
+            let earned = if before < *earlier {
+                credits.saturating_sub(*earlier)
+            } else if before < *credits {
+                credits.saturating_sub(observed)
+            } else {
+                0
+            };
+            observed = observed.max(*credits);
+            points += u128::from(effective) * u128::from(earned);
+        }
+        Earned { points, credits: observed, restarted: false }
+    }
+
+    /// Whether a delegation that earns nothing must still be cut to what its account holds above the rent.
+    fn is_short_of_rent(&self, key: &Pubkey, delegation: &Delegation, ended: u64) -> bool {
+        if !self.features.has(&gates::relax_post_exec_min_balance_check::ID) {
+            return false;
+        }
+        let status = self.stakes.status(delegation, ended);
+        let account = self.account(key).unwrap_or_default();
+        let available = account.lamports().saturating_sub(self.rent_minimum(account.data().len()));
+        (status.effective > 0 || status.activating > 0) && available < delegation.stake
+    }
+
+    /// Years since inflation began, at the start of this epoch.
+    fn inflation_years(&self) -> f64 {
+        let schedule = &self.parameters.epoch_schedule;
+        let began = schedule.get_epoch(self.features.inflation_since()).saturating_sub(1);
+        self.slot_times
+            .years(schedule.get_first_slot_in_epoch(began), schedule.get_first_slot_in_epoch(self.position.epoch))
+    }
+
+    /// The rates of inflation in this epoch.
+    #[must_use]
+    pub fn inflation_rate(&self) -> InflationRate {
+        self.parameters.inflation.rate(self.inflation_years())
+    }
+
+    /// What is minted for the epoch that ended.
+    fn minted(&self, ended: u64) -> u64 {
+        let schedule = &self.parameters.epoch_schedule;
+        let slots_per_year = self.slot_times.at(schedule.get_first_slot_in_epoch(ended)).slots_per_year;
+        let years = schedule.get_slots_in_epoch(ended) as f64 / slots_per_year;
+        (self.inflation_rate().validator * self.position.capitalization as f64 * years) as u64
+    }
+}
+
+/// What a staker and its validator get. `None` if the stake account is to be left as it is.
+fn share(delegation: &Delegation, earned: Earned, pot: Pot, bps: u16, ended: u64) -> Option<(u64, u64)> {
+    if earned.restarted || pot.lamports == 0 || delegation.activation_epoch == ended {
+        return Some((0, 0));
+    }
+    let whole = earned.points * u128::from(pot.lamports) / pot.points;
+    let part = |bps: u16| u64::try_from(whole * u128::from(bps) / u128::from(WHOLE_BPS)).unwrap_or(u64::MAX);
+    let bps = bps.min(WHOLE_BPS);
+    let (staker, voter) = (part(WHOLE_BPS - bps), part(bps));
+    // The credits stay for the next epoch if one of the two would lose a whole lamport by rounding.
+    let is_fair = (staker > 0 || bps == WHOLE_BPS) && (voter > 0 || bps == 0);
+    (whole > 0 && is_fair).then_some((staker, voter))
+}

@@ -1,18 +1,24 @@
 // What Sundog answers otherwise than solana-test-validator, and why. docs/reference/compatibility.md tells the same to users.
 
-/** Each difference is `where` all that is said of the call, the field or the two values is true. */
+/**
+ * Each difference is `where` all that is said of the call, the field or the two values is true. `onlyIn` lists further
+ * places by Agave version.
+ */
 export const DIFFERENCES = [
   {
-    what: "the SPL token program's owner, size and logs",
+    what: "the SPL token program's owner, size and logs, under the 3.1 rules",
     why: 'genesis has the newer version, as mainnet does',
-    where: [
-      { call: /"getAccountInfo","TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA"/, field: /^result.value/ },
-      { field: /Balances/, reference: 929_020_800, sundog: 1_141_440 },
-      {
-        call: /"\$(new mint|new token accounts|transfer of tokens|new multisig)"/,
-        field: /^result.meta.(computeUnitsConsumed|costUnits|logMessages)$/,
-      },
-    ],
+    where: [],
+    onlyIn: {
+      '3.1.12': [
+        { call: /"getAccountInfo","TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA"/, field: /^result.value/ },
+        { field: /Balances/, reference: 929_020_800, sundog: 1_141_440 },
+        {
+          call: /"\$(new mint|new token accounts|transfer of tokens|new multisig)"/,
+          field: /^result.meta.(computeUnitsConsumed|costUnits|logMessages)$/,
+        },
+      ],
+    },
   },
   {
     what: 'lamports of vote accounts, rewards of blocks',
@@ -43,7 +49,11 @@ export const DIFFERENCES = [
   {
     what: '`clientId` in `getClusterNodes`',
     why: "99, because Sundog has no assigned client id",
-    where: [{ field: /clientId$/, reference: 'absent', sundog: '99' }],
+    where: [],
+    onlyIn: {
+      '3.1.12': [{ field: /clientId$/, reference: 'absent', sundog: '99' }],
+      '4.4.0': [{ field: /clientId$/, reference: 'Agave', sundog: 'Unknown(99)' }],
+    },
   },
   {
     what: 'the error for a call without `jsonrpc`',

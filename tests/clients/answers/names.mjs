@@ -10,7 +10,7 @@ const VARYING = {
     'blockhash', 'previousBlockhash', 'replacementBlockhash', 'recentBlockhash', 'parentBlockhash', 'hash', 'bumpSeed',
     'blockTime', 'timestamp', 'unixTimestamp', 'epochStartTimestamp', 'initializationTimestamp', 'lastUpdateTimestamp',
     'newMultiplierEffectiveTimestamp', 'credits', 'creditsObserved', 'epochCredits', 'votes', 'bits',
-    'transactionCount',
+    'transactionCount', 'transactionIndex', 'blsPubkeyCompressed',
   ],
   // Their programs search the newest hashes, and the state of a vote account.
   '$new lookup table': ['computeUnitsConsumed', 'costUnits', 'logMessages'],
@@ -31,7 +31,7 @@ const VARYING = {
   getFirstAvailableBlock: ['result'],
   getHighestSnapshotSlot: ['full', 'incremental'],
   getLargestAccounts: ['address', 'lamports'],
-  getLeaderSchedule: ['$validator'],
+  getLeaderSchedule: ['$validator', '$vote account'],
   getMaxRetransmitSlot: ['result'],
   getMaxShredInsertSlot: ['result'],
   getRecentPerformanceSamples: ['numSlots', 'numTransactions', 'numNonVoteTransactions'],

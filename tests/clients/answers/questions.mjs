@@ -91,10 +91,16 @@ const transactions = [
   ['getTransaction', '$transfer through the table'],
   ['getTransaction', '$transfer through the table', { encoding: 'json', ...VERSIONED }],
   ['getTransaction', '$transfer', { commitment: 'processed' }],
+  ['getTransaction', '$transfer', { minContextSlot: FAR }],
+  ['getTransaction', '$transfer', { encoding: 'base58', maxSupportedTransactionVersion: 1 }],
   ['getTransaction', NONE],
   ['getSignatureStatuses', ['$transfer', '$transfer of too much', NONE]],
   ['getSignatureStatuses', ['$transfer', NONE], { searchTransactionHistory: true }],
+  ['getSignatureStatuses', ['$transfer'], { commitment: 'finalized' }],
+  ['getSignatureStatuses', ['$transfer'], { minContextSlot: FAR }],
   ['getSignaturesForAddress', '$bob'],
+  ['getSignaturesForAddress', '$bob', { before: NONE }],
+  ['getSignaturesForAddress', '$bob', { until: NONE }],
   ['getSignaturesForAddress', '$alice', { limit: 2, before: '$transfer with a price' }],
   ['getSignaturesForAddress', '$alice', { until: '$memo', commitment: 'confirmed' }],
   ['getSignaturesForAddress', '$nobody'],
@@ -123,6 +129,7 @@ const blocks = [
 ];
 
 const cluster = [
+  ['getAgGenesisCert'],
   ['getClusterNodes'],
   ['getEpochInfo'],
   ['getEpochSchedule'],
@@ -135,6 +142,8 @@ const cluster = [
   ['getLatestBlockhash'],
   ['getLeaderSchedule'],
   ['getLeaderSchedule', null, { identity: '$validator' }],
+  ['getLeaderSchedule', null, { identity: '$nobody' }],
+  ['getLeaderSchedule', null, { keyByVoteAccount: true }],
   ['getLeaderSchedule', FAR * 100],
   ['getMaxRetransmitSlot'],
   ['getMaxShredInsertSlot'],
@@ -164,6 +173,9 @@ const simulations = [
   ['sendTransaction', '$draft with an unknown blockhash', PLAIN],
   ['sendTransaction', 'no base64!', PLAIN],
   ['sendTransaction', 'AQID', PLAIN],
+  // The first byte of a version 1 transaction, with too little and with too much after it.
+  ['sendTransaction', 'gQEA', PLAIN],
+  ['sendTransaction', 'gQEA'.padEnd(5_468, 'A'), PLAIN],
   ['getFeeForMessage', '$message of the draft'],
   ['getFeeForMessage', 'AQID'],
   ['isBlockhashValid', '$blockhash'],

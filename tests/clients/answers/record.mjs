@@ -4,7 +4,7 @@
 //       --rpc-pubsub-enable-block-subscription --rpc-pubsub-enable-vote-subscription &
 //     node record.mjs
 //
-// Version 3.1.12 panics at the flag for blocks: build it with `enable_block_subscription` set in its `main`.
+// It writes answers-VERSION.json. `tests/agave/record` does all of this.
 // On another port: node record.mjs http://127.0.0.1:PORT
 
 import { writeFileSync } from 'node:fs';
@@ -13,9 +13,11 @@ import { Node } from './node.mjs';
 
 const rpc = new URL(process.argv[2] ?? 'http://127.0.0.1:8899');
 const websocket = `ws://${rpc.hostname}:${Number(rpc.port) + 1}`;
-const told = await answers(new Node({ rpc: rpc.href, websocket }));
+const node = new Node({ rpc: rpc.href, websocket });
+const told = await answers(node);
+const { 'solana-core': version } = await node.result('getVersion');
 
 // One answer a line, so that a change of an answer is a change of one line.
 const lines = (list) => list.map((item) => JSON.stringify(item)).join(',\n');
 const topics = Object.entries(told).map(([topic, list]) => `${JSON.stringify(topic)}: [\n${lines(list)}\n]`);
-writeFileSync(new URL('answers.json', import.meta.url), `{\n${topics.join(',\n')}\n}\n`);
+writeFileSync(new URL(`answers-${version}.json`, import.meta.url), `{\n${topics.join(',\n')}\n}\n`);

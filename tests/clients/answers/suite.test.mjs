@@ -10,12 +10,15 @@ import { DIFFERENCES, covers } from './differences.mjs';
 import { Node } from './node.mjs';
 
 const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8');
-const reference = JSON.parse(read('answers.json'));
-const listed = DIFFERENCES.flatMap(({ where }) => where);
+const node = new Node(cluster().nodes[0]);
+// A node reports the version of the release whose rules its chain follows.
+const { 'solana-core': version } = await node.result('getVersion');
+const reference = JSON.parse(read(`answers-${version}.json`));
+const listed = DIFFERENCES.flatMap(({ where, onlyIn = {} }) => [...where, ...(onlyIn[version] ?? [])]);
 const found = {};
 
 before(async () => {
-  const sundog = await answers(new Node(cluster().nodes[0]));
+  const sundog = await answers(node);
   assert.deepEqual(Object.keys(sundog), Object.keys(reference), 'record the answers anew');
   for (const topic of Object.keys(reference)) found[topic] = compare.differences(reference[topic], sundog[topic]);
 });

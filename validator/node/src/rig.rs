@@ -7,6 +7,7 @@ use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::MemoryStore;
 use sundog_poh::Recorder;
+use sundog_runtime::Rules;
 use sundog_runtime::genesis::{GenesisRules, GenesisValidator, LocalnetGenesis};
 use sundog_turbine::Shredder;
 use sundog_types::{
@@ -42,6 +43,11 @@ impl Rig {
 
     /// Like [`Self::new`], with changes to the genesis.
     pub(super) fn with_genesis(stakes: &[u64], change: impl FnOnce(&mut LocalnetGenesis)) -> Self {
+        Self::under(Rules::default(), stakes, change)
+    }
+
+    /// Like [`Self::with_genesis`], on a chain with these rules.
+    pub(super) fn under(rules: Rules, stakes: &[u64], change: impl FnOnce(&mut LocalnetGenesis)) -> Self {
         let key = |number: usize| Keypair::new_from_array([number as u8 + 1; 32]);
         let keys: Vec<_> = (0..stakes.len()).map(|number| (key(2 * number), key(2 * number + 1))).collect();
         let validator = |((identity, vote), stake): (&(Keypair, Keypair), &u64)| GenesisValidator {
@@ -62,7 +68,7 @@ impl Rig {
         let boot = Boot {
             genesis: Arc::new(
                 genesis
-                    .build_under(&GenesisRules::default().with_voters(keys.iter().map(|(_, vote)| vote)))
+                    .build_under(&GenesisRules::new(rules).with_voters(keys.iter().map(|(_, vote)| vote)))
                     .expect("it is consistent"),
             ),
             identity: Arc::new(identity.insecure_clone()),

@@ -395,7 +395,10 @@ mod tests {
             "enable_turbine_extended_fanout_experiments",
         ];
         for (off, name) in Gate::ALL.into_iter().zip(names) {
-            let rig = Rig::with_genesis(&[1_000], |genesis| genesis.deactivated.extend([feature(name)]));
+            // Under the 4.4 rules, some of these are permanent and others are off by default.
+            let rig = Rig::under(sundog_runtime::Rules::V3_1, &[1_000], |genesis| {
+                genesis.deactivated.extend([feature(name)])
+            });
             let others = Gate::ALL.into_iter().filter(|gate| *gate != off).fold(Gates::NONE, Gates::with);
             assert_eq!(rig.node.roots.shred_gates, others, "{name}");
         }

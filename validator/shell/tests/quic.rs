@@ -237,9 +237,9 @@ async fn an_oversized_transaction_closes_the_connection_and_the_next_one_is_take
     let (a, b) = (Keypair::new_from_array([1; 32]), Keypair::new_from_array([2; 32]));
     let (address, ends) = serve(Protocol::Tpu, &Credentials::new(&b).expect("a certificate"));
     let large = dial(Protocol::Tpu, &Credentials::new(&a).expect("a certificate"));
-    large.send(address, None, Bytes::from(vec![1; 1_233]));
+    large.send(address, None, Bytes::from(vec![1; 4_097]));
     let small = dial(Protocol::Tpu, &Credentials::new(&a).expect("a certificate"));
-    small.send(address, None, Bytes::from(vec![2; 1_232]));
+    small.send(address, None, Bytes::from(vec![2; 4_096]));
     let taken = receive(ends, |taken| !taken.is_empty()).await;
     let only_small = |input: &Input| matches!(input, Input::Transactions { packets, .. } if packets[0][0] == 2);
     assert!(taken.iter().all(only_small));

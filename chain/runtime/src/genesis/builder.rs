@@ -188,7 +188,11 @@ impl LocalnetGenesis {
             cluster_type: ClusterType::Development,
         };
         let mut fixed = fixed_accounts(&rent, rules, &self.deactivated);
-        fixed.extend(self.brought.iter().map(|(key, account)| (*key, account.clone())));
+        // Agave's test validator ignores a fixture of the stake config. Existing 3.1 chains may hold one.
+        let is_loaded = |key: &Pubkey| *key != STAKE_CONFIG || rules.rules == Rules::V3_1;
+        fixed.extend(
+            self.brought.iter().filter(|(key, _)| is_loaded(key)).map(|(key, account)| (*key, account.clone())),
+        );
         let accounts = fixed.into_iter().chain(self.own_accounts(&rent, rules)?);
         for (key, account) in accounts {
             if config.accounts.insert(key, account).is_some() {

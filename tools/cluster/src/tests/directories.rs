@@ -124,12 +124,12 @@ fn settings_go_into_the_genesis_unless_agave_would_diverge() -> anyhow::Result<(
 
     fs::write(project.file("agave-validator"), "")?;
     let agave = format!("--agave={}", project.file("agave-validator").display());
-    assert!(project.start(&[&agave]).is_err_and(|why| why.to_string().contains("Agave cannot replay")));
-    project.start(&["--reset", &agave, "--compute-unit-limit", "5"])?;
+    assert!(project.start(&[&agave, "--rules=4.4"]).is_err_and(|why| why.to_string().contains("Agave cannot replay")));
+    project.start(&["--reset", &agave, "--rules=4.4", "--compute-unit-limit", "5"])?;
     assert!(!project.genesis().accounts.contains_key(&ChainSettings::ADDRESS));
     assert!(project.notices.take().contains("drift rule"));
     project.start(&["--reset", "--clock", "solana"])?;
-    project.start(&[&agave]).map(drop)
+    project.start(&[&agave, "--rules=4.4"]).map(drop)
 }
 
 #[test]

@@ -287,6 +287,8 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
         let mut bank = next(&parent);
         let activated = |id: &Pubkey| parent.features.activated(id).filter(|_| off.iter().all(|gate| gate.id != *id));
         bank.features = Arc::new(crate::rules::Features::read(&activated));
+        bank.svm = Svm::new(bank.position.slot, bank.position.epoch, &bank.features);
+        bank.svm.read_sysvars(&bank);
         let fast = bank.execute_with(batch.clone(), PLAIN);
         let slow = bank.execute_with(batch.clone(), SVM);
         for (fast, slow) in fast.items.iter().zip(&slow.items) {

@@ -63,6 +63,14 @@ fn the_rules_come_from_the_genesis_and_survive_a_restart() {
 }
 
 #[test]
+fn a_fixture_replaces_the_stake_config_only_under_the_3_1_rules() {
+    let mut genesis = localnet(64);
+    let address = Pubkey::from_str_const("StakeConfig11111111111111111111111111111111");
+    genesis.brought.insert(address, Account { lamports: 5, ..Account::default() });
+    assert_eq!(BOTH.map(|rules| open(rules, &genesis).balance(&address)), [5, 960_480]);
+}
+
+#[test]
 fn an_unsupported_gate_is_refused_by_name_whether_active_or_pending() {
     let genesis = localnet(64);
     let mut rules = keyed(Rules::V4_4, &genesis);

@@ -12,7 +12,10 @@ use solana_stake_interface::{
 };
 use solana_system_interface::instruction::transfer;
 use solana_transaction::{Instruction, versioned::VersionedTransaction};
-use solana_vote_interface::{instruction as vote, state::VoteInit};
+use solana_vote_interface::{
+    instruction as vote,
+    state::{VoteAuthorize, VoteInit, VoterWithBLSArgs},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -252,6 +255,14 @@ fn make_voter(world: &mut World) {
     let rent = bank(world, 0).rent_minimum(VOTE_BYTES);
     let mut all = vec![transfer(&faucet.pubkey(), &node.pubkey(), SOL)];
     all.extend(vote::create_account_with_config(&faucet.pubkey(), &key, &init, rent, config));
+    // Only a vote account with a BLS key is admitted to the epoch stakes.
+    let bls = solana_bls_signatures::Keypair::derive(&[7; 32]).expect("a key");
+    let proof = bls.proof_of_possession(Some(&[b"ALPENGLOW", key.as_ref()].concat()));
+    let args = VoterWithBLSArgs {
+        bls_pubkey: bls.public.to_bytes_compressed(),
+        bls_proof_of_possession: proof.to_bytes_compressed(),
+    };
+    all.push(vote::authorize(&key, &key, &key, VoteAuthorize::VoterWithBLS(args)));
     submit(world, &[&faucet, &vote_key, &node], &all);
 }
 

@@ -214,7 +214,9 @@ impl Broadcast {
     fn worked(&mut self, shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool) {
         self.working = None;
         if last_in_slot {
-            self.last_root = Some((shredder.slot(), shredder.chained_root()));
+            // The root that peers see: a fault may have signed the last set again.
+            let root = sets.last().map_or(shredder.chained_root(), |set| set.root);
+            self.last_root = Some((shredder.slot(), root));
         } else {
             self.shredder = Some(shredder);
         }

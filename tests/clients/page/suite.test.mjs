@@ -6,20 +6,26 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { Connection, Keypair, PublicKey, Transaction } from '@solana/web3.js';
+import { gunzipSync } from 'node:zlib';
+import { Connection, Keypair, PublicKey, SystemProgram, Transaction } from '@solana/web3.js';
 import Ajv from 'ajv';
 import axe from 'axe-core';
 import { Localnet } from '../../../clients/npm/index.js';
 import { FINALIZED_MS, until } from '../cluster.mjs';
 import { VIEWS, WIDE, button, launch } from './browser.mjs';
+import { IDL, WITHDRAW, writeWorkspace } from './workspace.mjs';
 
 const MEMO = new PublicKey('MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr');
+const TOKEN = new PublicKey('TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA');
+const ASSOCIATED_TOKEN = new PublicKey('ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL');
 const MARKUP = '</script><b id=markup>this memo stays text</b>';
+const MARKUP_MEMO = { programId: MEMO, keys: [], data: Buffer.from(MARKUP) };
 const scratch = mkdtempSync(join(tmpdir(), 'sundog-page-'));
+const pictures = resolve(process.env.SUNDOG_PICTURES ?? scratch);
 const sundog = (...words) => promisify(execFile)(process.env.SUNDOG_PROGRAM, words);
 const errors = [];
 const payer = Keypair.generate();
@@ -32,6 +38,10 @@ const holds = (what, check) => until(what, FINALIZED_MS, async () => (await chec
 const slot = async (on = page) => Number(await on.locator('#slot').textContent());
 const rows = (name, on = page) => on.getByRole('table', { name }).locator('tbody tr')
   .evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent)));
+const items = (name, on = page) => on.getByRole('list', { name }).getByRole('listitem').allTextContents();
+const outcome = (title, on = page) => on.locator('#outcome').getByRole('heading', { name: title }).waitFor();
+const noErrors = () => assert.deepEqual(errors.splice(0), []);
+const colour = (locator) => locator.evaluate((element) => getComputedStyle(element).color);
 
 async function open(url) {
   const opened = await browser.newPage({ viewport: WIDE });
@@ -48,19 +58,28 @@ async function view(name, on = page) {
   await on.getByRole('heading', { name, exact: true }).waitFor();
 }
 
+/** Resizes the window, and checks that neither the page nor any table in it is cut off at the side. */
+async function fits(width, on = page) {
+  await on.setViewportSize({ ...WIDE, width });
+  // A resize is observed at the end of one frame, and drawn in the next.
+  for (let frame = 0; frame < 2; frame += 1) await on.evaluate(() => new Promise(requestAnimationFrame));
+  const clipped = await on.locator('html, .scrolls').evaluateAll((all) =>
+    all.filter((element) => element.scrollWidth > element.clientWidth).map((element) => element.ariaLabel ?? element.localName));
+  assert.deepEqual(clipped, [], `clipped at ${width} pixels`);
+}
+
 /** Takes a picture of a view on a phone in the dark and on a desk in the light, and checks that everybody can use it. */
 async function look(name) {
   await view(name);
   await page.evaluate(axe.source);
   for (const [width, colorScheme] of [[390, 'dark'], [1440, 'light']]) {
-    await page.setViewportSize({ ...WIDE, width });
     await page.emulateMedia({ colorScheme });
-    await holds(`${name} fits ${width} pixels`, () => page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+    await fits(width);
     const { violations } = await page.evaluate(() => globalThis.axe.run({ resultTypes: ['violations'] }));
     assert.deepEqual(violations.map(({ id, nodes }) => `${name}: ${id}: ${nodes[0].html}`), []);
     await page.evaluate(() => scrollTo(0, 0));
     await page.mouse.move(0, 0);
-    const path = join(process.env.SUNDOG_PICTURES ?? scratch, `${name.toLowerCase()}-${width}.png`);
+    const path = join(pictures, `${name.toLowerCase()}-${width}.png`);
     await page.screenshot({ path, caret: 'initial' });
   }
 }
@@ -96,12 +115,42 @@ async function betweenTurns(part) {
   await localnet.order('skip', 2, '--for', '1s');
 }
 
-async function sendMemo(from) {
+/** Signs a transaction, whose first signer pays. Returns a function that sends it, by default without preflight. */
+async function signed(instructions, ...signers) {
   const connection = new Connection(localnet.nodes[1].rpc, 'confirmed');
-  const transaction = new Transaction(await connection.getLatestBlockhash());
-  transaction.add({ programId: MEMO, keys: [], data: Buffer.from(MARKUP) }).sign(from);
-  return connection.sendRawTransaction(transaction.serialize(), { skipPreflight: true });
+  const transaction = new Transaction(await connection.getLatestBlockhash()).add(...instructions);
+  transaction.sign(...signers);
+  return (skipPreflight = true) => connection.sendRawTransaction(transaction.serialize(), { skipPreflight });
 }
+
+const send = async (instructions, ...signers) => (await signed(instructions, ...signers))();
+const sendMemo = (from) => send([MARKUP_MEMO], from);
+const transfer = (from, to, lamports) => SystemProgram.transfer({ fromPubkey: from.publicKey, toPubkey: to.publicKey, lamports });
+const writable = (pubkey, isSigner = false) => ({ pubkey, isSigner, isWritable: true });
+const readonly = (pubkey, isSigner = false) => ({ pubkey, isSigner, isWritable: false });
+
+/** A new wallet, once the node that runs preflight has seen its funds. */
+async function funded(lamports) {
+  const wallet = Keypair.generate();
+  await localnet.fund(wallet.publicKey, lamports);
+  await holds('the funds on node-1', () => new Connection(localnet.nodes[1].rpc, 'confirmed').getBalance(wallet.publicKey));
+  return wallet;
+}
+
+/** The instructions that create a mint with two decimals, and the wallet's associated token account. */
+function tokenSetup({ publicKey: wallet }, { publicKey: mint }) {
+  const [account] = PublicKey.findProgramAddressSync([wallet, TOKEN, mint].map((key) => key.toBuffer()), ASSOCIATED_TOKEN);
+  const others = [wallet, mint, SystemProgram.programId, TOKEN].map((key) => readonly(key));
+  const instructions = [
+    SystemProgram.createAccount({ fromPubkey: wallet, newAccountPubkey: mint, lamports: 1_461_600, space: 82, programId: TOKEN }),
+    { programId: TOKEN, keys: [writable(mint)], data: Buffer.from([20, 2, ...wallet.toBytes(), 0]) },
+    { programId: ASSOCIATED_TOKEN, keys: [writable(wallet, true), writable(account), ...others], data: Buffer.alloc(0) },
+  ];
+  return { account, instructions };
+}
+
+/** The row of the newest failure that has this text. */
+const failure = (text, on = page) => on.getByRole('table', { name: 'Recent failures' }).getByRole('row').filter({ hasText: text }).first();
 
 async function paste(text, on = page) {
   await view('Transaction', on);
@@ -110,7 +159,10 @@ async function paste(text, on = page) {
 }
 
 before(async () => {
-  [localnet, browser] = await Promise.all([Localnet.start({ faults: true }), launch()]);
+  const flags = writeWorkspace(scratch);
+  // A localnet reads the IDLs of the directory in which it starts.
+  process.chdir(scratch);
+  [localnet, browser] = await Promise.all([Localnet.start({ faults: true, flags }), launch()]);
   link = (await sundog('localnet', 'page', '--dir', localnet.directory)).stdout.trim();
   page = await open(link);
 });
@@ -121,7 +173,7 @@ after(async () => {
 });
 
 describe('the page', () => {
-  afterEach(() => assert.deepEqual(errors.splice(0), []));
+  afterEach(noErrors);
 
   test('shows the leader change, as the schedule says', async () => {
     const seen = new Set();
@@ -136,23 +188,83 @@ describe('the page', () => {
     const signature = await sendMemo(payer);
     await paste(` https://explorer.example/tx/${signature}?cluster=custom `);
     const steps = [/node-1 received it over RPC/, /executed it in slot/, /broadcast in data shred/, /% of the stake so far/];
-    for (const step of [...steps, /slot \d+ is confirmed/, /slot \d+ is finalized/, /finalized. It succeeded/, MARKUP]) await shows(step);
+    for (const step of [...steps, /slot \d+ is confirmed/, /slot \d+ is finalized/, /which is finalized/, MARKUP]) await shows(step);
+    await outcome('Succeeded');
     assert.equal(await page.locator('#markup').count(), 0);
-    await lookPaused('Transaction');
     await page.getByRole('button', { name: /^Follow shred/ }).first().click();
     await holds('the shred at every node', async () => (await rows('This shred')).length === 3);
     await lookPaused('Turbine');
   });
 
   test('says why a transaction did not land', async () => {
-    await paste(await sendMemo(Keypair.generate()));
+    const signature = await sendMemo(Keypair.generate());
+    await paste(signature);
     await shows(/It has not landed: node-\d could not include it in its block: .*no record of a prior credit/);
     await shows(/node-1 forwarded it to the leader node-/);
+    await outcome('Dropped');
+    await failure(signature.slice(0, 12)).getByText('dropped', { exact: true }).waitFor();
     await paste(localnet.nodes[0].identity);
     await shows('That is not a signature');
     await paste('1'.repeat(64));
     await shows('No node has a record of it');
   });
+});
+
+describe('a failed transaction', () => {
+  afterEach(noErrors);
+
+  test('names an error from the IDL, whose texts stay text', async () => {
+    const signature = await send([MARKUP_MEMO, WITHDRAW], payer);
+    await failure(signature.slice(0, 12)).getByRole('button').waitFor();
+    await page.getByTitle(signature).first().click();
+    const [{ name, msg }] = IDL.errors;
+    await outcome(`Failed: ${name}`);
+    for (const text of [`${msg} (error 6000, 0x1770)`, `${IDL.metadata.name}: ${IDL.instructions[0].name}`, MARKUP]) await shows(text);
+    assert.equal(await page.locator('#markup').count(), 0);
+    assert.equal((await rows('Recent failures')).filter(([text]) => signature.startsWith(text.slice(0, 12))).length, 1);
+  });
+
+  test('explains a preflight rejection, until the transaction lands after all', async () => {
+    const wallet = await funded(1e9);
+    const submit = await signed([transfer(wallet, payer, 1.5e9)], wallet);
+    await assert.rejects(submit(false), /Simulation failed/);
+    await failure('rejected').getByRole('button').click();
+    await outcome('Rejected by preflight: ResultWithNegativeLamports');
+    for (const text of ['fee, not charged', /insufficient lamports \d+, need 1500000000/]) await shows(text);
+    await localnet.fund(wallet.publicKey, 1e9);
+    await submit();
+    await outcome('Succeeded');
+    await holds('no rejection in the list', async () => (await rows('Recent failures')).every(([, kind]) => kind !== 'rejected'));
+  });
+
+  test('shows token balances before and after', async () => {
+    const [wallet, mint] = [await funded(1e9), Keypair.generate()];
+    const { account, instructions } = tokenSetup(wallet, mint);
+    const keys = [writable(mint.publicKey), writable(account), readonly(wallet.publicKey, true)];
+    const mintTo = { programId: TOKEN, keys, data: Buffer.from([7, 125, 0, 0, 0, 0, 0, 0, 0]) };
+    await paste(await send([...instructions, mintTo], wallet, mint));
+    await shows(account.toBase58());
+    assert.deepEqual(await rows('Token balances'), [[account.toBase58(), mint.publicKey.toBase58(), '0', '1.25', '+1.25']]);
+  });
+
+  test('marks the inner instruction that failed, with the logs, the costs and the balances', async () => {
+    // This pays for the mint, but not for the token account.
+    const [wallet, mint] = [await funded(3_000_000), Keypair.generate()];
+    await paste(await send([...tokenSetup(wallet, mint).instructions, transfer(wallet, payer, 1)], wallet, mint));
+    await outcome('Failed: ResultWithNegativeLamports');
+    await shows(/slot \d+ is confirmed, and so is the failure/);
+    const marks = (await items('Instructions')).map((text) => [text.match(/[\d.]+/)[0], text.match(/caller|failed here|not run|$/)[0]]);
+    assert.deepEqual(marks, [['1', ''], ['2', ''], ['3', 'caller'], ['3.1', ''], ['3.2', 'failed here'], ['4', 'not run']]);
+    assert.ok((await items('Logs')).includes('Transfer: insufficient lamports 1528400, need 2039280'));
+    assert.match(await page.locator('.costs').textContent(), /^compute units[1-9][\d,]+fee10,000 lamports$/);
+    assert.deepEqual((await rows('SOL balances'))[0], [wallet.publicKey.toBase58(), '0.003', '0.00299', '−0.00001']);
+    assert.equal(await page.locator('#outcome.good, .steps .good').count(), 0);
+    await lookPaused('Transaction');
+  });
+});
+
+describe('the page of a cluster with faults', () => {
+  afterEach(noErrors);
 
   test('parts the network by a click, shows the fork, heals it by another, and shows the end of the fork', async () => {
     let parted;
@@ -164,9 +276,9 @@ describe('the page', () => {
       await view('Time');
       parted = await slot();
     });
-    const isForked = ([number, leader, , fork, , voters]) => number >= parted && leader === 'node-2' && fork > 'A' && voters === '2';
+    const isForked = ([number, leader, , fork, , voters]) => number >= parted && leader === 'node-2' && fork > 'A' && voters === 'node-2';
     await holds('a fork', async () => (await rows('Slots')).some(isForked));
-    await shows(/The cluster has been (degraded|halted) since slot \d+/);
+    await shows(/Cluster (degraded|halted) since slot \d+/);
     await shows(/Fix: sundog localnet heal/);
     await view('Network');
     await click('Heal the network');
@@ -218,6 +330,10 @@ describe('the page', () => {
       await shows(event);
     }
   });
+});
+
+describe('the page from another source', () => {
+  afterEach(noErrors);
 
   test('is served by every node too', async () => {
     const own = await open(cluster().nodes[1].metrics.replace('metrics', ''));
@@ -243,6 +359,10 @@ describe('the page', () => {
     await sundog('sim', '--seed', '567', '--slots', '4', '--loss', '20', '--page', file);
     const replay = await open(`${pathToFileURL(file)}#view=turbine&slot=10`);
     await shows(/\d+ recovered/, replay);
+    // The slot is not rooted, so each node has recorded a different number of coding shreds.
+    const counts = (await rows('Arrivals', replay)).map(([, , , , count, sources]) =>
+      [Number(count), sources.split('; ').reduce((all, source) => all + parseInt(source), 0)]);
+    assert.deepEqual(counts, Array(3).fill([counts[0][0], counts[0][0]]));
     for (const name of VIEWS) await view(name, replay);
     await replay.close();
   });
@@ -259,6 +379,104 @@ describe('the page', () => {
     await holds('the last slot', () => click('Next block', replay).then(async () => (await slot(replay)) === end));
     for (const name of VIEWS) await view(name, replay);
     await replay.close();
+  });
+});
+
+/** The report of story.toml, which is simulated once. */
+let storyUrl, storyNotes, story;
+
+async function openStory() {
+  if (story) return;
+  await sundog('scenario', 'run', fileURLToPath(new URL('story.toml', import.meta.url)), '--report', scratch);
+  storyUrl = pathToFileURL(join(scratch, 'story.html'));
+  const [, packed] = readFileSync(storyUrl, 'utf8').match(/type="text\/plain">([^<]+)/);
+  storyNotes = JSON.parse(gunzipSync(Buffer.from(packed, 'base64'))).batch.notes;
+  story = await open(storyUrl.href);
+}
+
+const noted = (matches) => storyNotes.find(({ what }) => matches(what));
+const eventAt = (words) => noted(({ event }) => event?.startsWith(words)).at;
+
+async function visit(at) {
+  await story.goto(`${storyUrl}#at=${at}`);
+  await view('Time', story);
+}
+
+describe('the report of a scenario', () => {
+  before(openStory);
+  afterEach(noErrors);
+
+  test('lists its failed transaction, and explains it', async () => {
+    await view('Transaction', story);
+    await failure('failed', story).getByRole('button').click();
+    await outcome(/Failed: \w+/, story);
+    await shows('failed here', story);
+  });
+
+  test('shows the faults, the diagnosis and no clipped table in every view', async () => {
+    await visit(eventAt('the network is partitioned: 0 | 1,2') + 3000);
+    for (const name of VIEWS) {
+      await view(name, story);
+      await fits(390, story);
+      const banner = story.getByRole('region', { name: 'Diagnosis' });
+      assert.match(await banner.textContent(), /^Cluster halted since slot \d+partition 0 \| 1,2.*at most 50 % of the stake/);
+      const { y, height } = await banner.boundingBox();
+      assert.ok(y + height < WIDE.height / 2, `${name}: the diagnosis is out of sight`);
+    }
+    await fits(WIDE.width, story);
+  });
+
+  test('weighs the forks, and marks the vote whose lockout blocks a node', async () => {
+    const lockout = /the vote for (\d+) is locked out until (\d+)/;
+    const { at, what } = noted(({ state }) => lockout.test(state?.why));
+    const [, vote, end] = what.state.why.match(lockout);
+    await visit(at);
+    assert.deepEqual(await story.locator('.weight').allTextContents(), ['80 %', '20 %']);
+    assert.deepEqual((await rows('Forks', story)).map(([, stake]) => stake), ['80 %', '20 %']);
+    assert.equal((await rows('Validators', story))[2][1], `locked out until ${end} by its vote for ${vote}`);
+    assert.equal(await story.locator('.lockout circle').count(), 1);
+    await view('Towers', story);
+    await click('node-2', story);
+    const blocking = (await rows('The votes of node-2', story)).filter((row) => row[4] === 'blocks voting');
+    assert.deepEqual(blocking.map(([slot, , , until]) => [slot, until]), [[vote, end]]);
+  });
+
+  test('marks withheld votes, and counts them for no block', async () => {
+    await visit(eventAt('node-2 withholds votes') + 1500);
+    assert.match((await rows('Validators', story))[2].join('|'), /^node-2\|withholding votes\|.*\d+, withheld/);
+    const marked = await story.getByRole('img').locator('.withheld').count();
+    assert.ok(marked >= 10, `${marked} votes are marked`);
+    const [, , , , , voters, stake] = (await rows('Slots', story)).find((row) => row[2] === 'confirmed');
+    assert.deepEqual([voters, stake], ['node-0, node-1', '80 %']);
+    await view('Towers', story);
+    await click('node-2', story);
+    assert.equal((await rows('The votes of node-2', story)).filter((row) => row[4] === 'withheld').length, marked);
+  });
+});
+
+describe('the events and colors of a report', () => {
+  before(openStory);
+  afterEach(noErrors);
+
+  test('collapse repeats, and expand them on request', async () => {
+    await visit(eventAt('the network is partitioned: 0 | 1,2') + 5000);
+    const events = story.getByRole('region', { name: 'Events' }).getByRole('listitem');
+    const repeated = events.filter({ hasText: /node-0 does not vote for \d+: it fails the vote threshold/ });
+    const toggle = repeated.first().getByRole('button', { name: /^\d+ times since/ });
+    const [times, shown] = [parseInt(await toggle.textContent()), await repeated.count()];
+    assert.ok(times > shown, `${shown} rows for ${times} events`);
+    await click(await toggle.textContent(), story);
+    assert.equal(await repeated.count(), shown + times - 1);
+  });
+
+  test('give no node the color of a state', async () => {
+    await visit(eventAt('node-2 withholds votes'));
+    const names = await story.getByRole('table', { name: 'Validators' }).locator('th span').all();
+    const states = ['good', 'warn', 'bad', 'grey'].map((kind) => story.locator(`.legend .${kind}`).first());
+    for (const colorScheme of ['dark', 'light']) {
+      await story.emulateMedia({ colorScheme });
+      assert.equal(new Set(await Promise.all([...names, ...states].map(colour))).size, 7);
+    }
   });
 });
 

@@ -49,19 +49,29 @@ const sum = (numbers) => numbers.reduce((all, number) => all + number, 0);
 const figure = new Intl.NumberFormat('en', { maximumFractionDigits: 1 }).format;
 
 const button = (words, onclick, more) => h('button', { type: 'button', onclick, ...more }, words);
-const guide = (...words) => h('p', { class: 'grey' }, words.join(' '));
+const remark = (words) => h('p', { class: 'grey' }, words);
+const badge = (words, kind) => h('span', { class: `badge ${kind}` }, words);
 const picture = (about, width, height, ...parts) => h('svg', { role: 'img', 'aria-label': about, width, height }, parts);
 const label = (x, y, words, kind) => h('text', { x, y, class: kind }, words);
 const box = ([x, y], width, height, kind) => h('rect', { x, y, width: Math.max(0, width), height, rx: 2, class: kind });
 const line = (points, kind) => h('path', { d: `M${points.join('L')}`, class: kind });
 
+const lineKey = (kind) => line([[0, 10], [20, 10]], `line ${kind}`);
+const boxKey = (kind) => box([2, 4], 16, 12, kind);
+
+/** Each entry is a symbol, drawn in a square of 20 pixels, and its meaning. */
+function legend(...entries) {
+  const entry = ([symbol, words]) => h('span', {}, h('svg', { width: 20, height: 20, 'aria-hidden': 'true' }, symbol), words);
+  return h('div', { class: 'legend', role: 'group', 'aria-label': 'Legend' }, entries.map(entry));
+}
+
 /** The first cell of a row names it. */
 function table(caption, heads, rows) {
-  const row = ([name, ...cells]) =>
-    h('tr', {}, h('th', { scope: 'row' }, name), cells.map((cell) => h('td', {}, cell ?? '–')));
+  const cell = (content, column) => h('td', { 'data-head': heads[column + 1] }, content === '' ? [] : content ?? '–');
+  const row = ([name, ...cells]) => h('tr', {}, h('th', { scope: 'row' }, name), cells.map(cell));
   const head = h('thead', {}, h('tr', {}, heads.map((name) => h('th', { scope: 'col' }, name))));
-  const whole = h('table', {}, h('caption', {}, caption), head, h('tbody', {}, rows.map(row)));
-  return h('div', { class: 'scrolls', tabindex: 0, role: 'group', 'aria-label': caption }, whole);
+  const whole = h('table', { class: heads.length > 3 && 'wraps' }, h('caption', {}, caption), head, h('tbody', {}, rows.map(row)));
+  return h('div', { class: 'table scrolls', tabindex: 0, role: 'group', 'aria-label': caption }, whole);
 }
 
 /** A field with a button. */

@@ -12,6 +12,11 @@ const VIEWS = new Map([
 /** Nodes that are shown at a time. More could not be told apart. */
 const NODES_SHOWN = 8;
 const EVENTS_SHOWN = 50;
+/** The newest events that are searched for repeats, on every frame. */
+const EVENTS_SEARCHED = 2000;
+/** Faults beyond these are shown on request. */
+const FAULTS_SHOWN = 4;
+const CONDITION_COLOURS = { healthy: 'good', degraded: 'warn', halted: 'bad' };
 
 function timeWords({ about }, at) {
   const tenths = Math.max(0, Math.floor((at - about.began) / 100));
@@ -19,21 +24,41 @@ function timeWords({ about }, at) {
 }
 
 function summary({ past, moment }) {
-  const cluster = past.diagnoses.last(moment.at)?.state;
-  const facts = { cluster, slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: moment.confirmed, finalized: moment.finalized };
+  const facts = { slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: moment.confirmed, finalized: moment.finalized };
   return h('header', {},
     h('div', {}, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title)),
     h('dl', {}, Object.entries(facts).map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', { id: name }, value ?? '–')))));
 }
 
-/** The server's diagnosis (src/diagnosis). It stands below the controls, so that they do not move when it changes. */
-function diagnosisCard({ past, moment }) {
-  const { state = 'healthy', since_slot: since, causes, fix } = past.diagnoses.last(moment.at) ?? {};
-  return state !== 'healthy' && h('section', { id: 'diagnosis', class: state === 'halted' ? 'card alarm' : 'card' },
-    h('h2', {}, `The cluster has been ${state} since slot ${since}`),
-    causes.slice(0, NODES_SHOWN).map(({ cause, text }) => h('p', {}, h('b', {}, `${cause.replaceAll('_', ' ')}: `), text)),
-    fix.length > 0 && h('p', {}, 'Fix: ', h('code', {}, fix.join(' && '))),
-    !fix.length && state === 'halted' && guide('It may still recover by itself.'));
+/** The server's diagnosis (src/diagnosis). A live dashboard has none from before it was opened, or while it is cut off. */
+function diagnosisAt({ past, moment, ui }) {
+  const isStale = ui.trouble && moment.at >= past.last;
+  return (!isStale && past.diagnoses.last(moment.at)) || { causes: [], fix: [] };
+}
+
+/** The diagnosis and the active faults. Folded, it has two lines, so that the view stays put while causes come and go. */
+function statusBanner(context) {
+  const { past, moment, source, ui, set } = context;
+  const { state, since_slot: since, causes, fix } = diagnosisAt(context);
+  const faults = moment.faults();
+  // An injected fault already has its badge, unless there is nothing else to say.
+  const ranked = causes.toSorted((a, b) => (a.cause === 'injected_fault') - (b.cause === 'injected_fault'));
+  const lines = ranked.map(({ cause, text }) => [h('b', {}, `${cause.replaceAll('_', ' ')}: `), text]);
+  if (state === 'halted' && !fix.length) lines.push('It may still recover by itself.');
+  if (!lines.length) lines.push(state ? 'Blocks are being confirmed.' : 'There is no diagnosis for this moment.');
+  const hidden = lines.length - 1 + Math.max(0, faults.length - FAULTS_SHOWN);
+  const isOpen = Boolean(ui.isStatusOpen);
+  const more = { class: 'link', 'aria-expanded': String(isOpen) };
+  const toggle = hidden > 0 && button(isOpen ? 'less' : `${hidden} more`, () => set({ isStatusOpen: !isOpen }), more);
+  const noFaults = source.isLive && !past.about.acts ? 'injected faults are not visible from one node' : 'no active faults';
+  return h('section', { id: 'diagnosis', class: `banner ${CONDITION_COLOURS[state] ?? 'grey'}`, 'aria-label': 'Diagnosis' },
+    h('div', { class: 'row' },
+      h('h2', {}, `Cluster ${state ?? 'state unknown'}${Number.isInteger(since) ? ` since slot ${since}` : ''}`),
+      faults.slice(0, isOpen ? Infinity : FAULTS_SHOWN).map((fault) => badge(fault, 'fault warn')),
+      !faults.length && h('span', { class: 'grey' }, noFaults),
+      fix.length > 0 && h('span', { class: 'grey' }, 'Fix: ', h('code', {}, fix.join(' && ')))),
+    h('p', {}, lines[0], ' ', toggle),
+    isOpen && lines.slice(1).map((words) => h('p', {}, words)));
 }
 
 function timeControls({ past, moment, source, ui, set, go }) {
@@ -70,14 +95,36 @@ function pager({ past: { nodes }, ui, set }) {
     turn('Previous nodes', -1), turn('Next nodes', 1), `${nodes.length} nodes: page ${ui.page + 1} of ${pages}`);
 }
 
-function eventList({ past, moment, go }) {
-  const events = past.events.latest(moment.at, EVENTS_SHOWN).reverse();
-  const item = (event) =>
-    h('li', { class: event === past.broken && 'red' }, button(timeWords(past, event.at), () => go(event.at)), event.words);
+/** Events, newest first, with their repeats. A change of the faults starts new groups, since it changes what repeats mean. */
+function collapseRepeats(events) {
+  const groups = new Map();
+  let period = 0;
+  for (const event of events) {
+    if (!event.pattern) period = event.at;
+    const id = `${period} ${event.pattern ?? event.words}`;
+    const repeats = groups.get(id) ?? [];
+    repeats.push(event);
+    groups.delete(id);
+    groups.set(id, repeats);
+  }
+  return [...groups].reverse().map(([id, repeats]) => ({ id, repeats: repeats.reverse() }));
+}
+
+function eventList({ past, moment, ui, set, go }) {
+  const groups = collapseRepeats(past.events.latest(moment.at, EVENTS_SEARCHED)).slice(0, EVENTS_SHOWN);
+  const item = (event, kind, ...more) => h('li', { class: event === past.broken ? 'bad' : kind },
+    button(timeWords(past, event.at), () => go(event.at), { class: 'link' }), h('span', {}, event.words, more));
+  const group = ({ id, repeats: [newest, ...older] }) => {
+    if (!older.length) return item(newest);
+    const isOpen = ui.openEvents === id;
+    const words = `${older.length + 1} times since ${timeWords(past, older.at(-1).at)}`;
+    const toggle = button(words, () => set({ openEvents: isOpen ? undefined : id }), { class: 'link', 'aria-expanded': String(isOpen) });
+    return [item(newest, undefined, ' ', toggle), isOpen && older.map((event) => item(event, 'repeat'))];
+  };
   return h('section', { class: 'card', 'aria-label': 'Events' },
     h('h2', {}, 'Events'),
-    h('p', { class: 'unseen', 'aria-live': 'polite' }, events[0]?.words),
-    events.length ? h('ol', { class: 'scrolls' }, events.map(item)) : guide('Nothing unusual so far.'));
+    h('p', { class: 'unseen', 'aria-live': 'polite' }, groups[0]?.repeats[0].words),
+    groups.length ? h('ol', { class: 'scrolls' }, groups.map(group)) : remark('Nothing unusual so far.'));
 }
 
 function frame(context) {
@@ -86,7 +133,7 @@ function frame(context) {
   const alarms = h('div', {},
     ui.trouble && alarm(ui.trouble),
     past.broken && alarm(h('p', {}, past.broken.words), button('Go to that moment', () => go(past.broken.at))));
-  if (past.first > past.last) return [summary(context), alarms, h('main', {}, guide('Waiting for the first slot…'))];
+  if (past.first > past.last) return [summary(context), alarms, h('main', {}, remark('Waiting for the first slot…'))];
   const nodes = past.nodes.slice(ui.page * NODES_SHOWN, (ui.page + 1) * NODES_SHOWN);
   const [title, view] = VIEWS.get(ui.view);
   const { main, tables } = view({ ...context, nodes });
@@ -94,7 +141,8 @@ function frame(context) {
   return [summary(context), alarms, h('main', {},
     timeControls(context),
     h('nav', { 'aria-label': 'Views' }, [...VIEWS].map(tab)),
+    statusBanner(context),
     h('section', { class: 'card' }, h('h2', { class: 'unseen' }, title), main),
     h('div', {}, pager(context)),
-    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), h('div', {}, h('div', {}, diagnosisCard(context)), eventList(context))))];
+    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), eventList(context)))];
 }

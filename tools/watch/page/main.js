@@ -7,7 +7,7 @@ const KEPT_MS = 30 * 60_000;
 const LINKED = ['view', 'at', 'slot', 'shred', 'signature'];
 
 /** `at` is the moment that is shown; without it, the newest. */
-const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false };
+const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false, failures: 'all' };
 const root = document.getElementById('page');
 const packed = document.getElementById('recording').textContent;
 const source = packed ? await Recording.unpack(packed) : new Server(redraw);

@@ -30,8 +30,45 @@ class Moment {
     const state = node.state.last(this.at);
     const isHalted = this.past.diagnoses.last(this.at)?.state === 'halted';
     const trouble = isHalted && state?.trouble === 'behind' ? undefined : state?.trouble;
-    const held = state?.why && (state.why.includes('does not vote') ? 'not voting' : 'waiting');
-    return this.halted(node) ?? trouble ?? held ?? (state && (isHalted ? 'halted' : 'ok'));
+    const withheld = withholdsVotes(this.network, node) ? 'withholding votes' : undefined;
+    const refusal = this.lockout(node) ? 'locked out' : 'not voting';
+    const held = state?.why && (state.why.includes('does not vote') ? refusal : 'waiting');
+    const otherwise = isHalted ? 'halted' : this.#injected(node) ?? 'ok';
+    return this.halted(node) ?? withheld ?? trouble ?? held ?? (state && otherwise);
+  }
+
+  /** A node does not notice an injected fault at once, and some faults never. */
+  #injected(node) {
+    const { groups } = this.network;
+    const side = sum(this.past.nodes.filter(({ place }) => groups[place] === groups[node.place]).map(({ share }) => share));
+    if (groups.length && 3 * side <= 200) return 'partitioned';
+    return faultsOf(this.network, node).length ? 'faulty' : undefined;
+  }
+
+  /** The vote whose lockout keeps a node off the heaviest fork, as the node itself reports it. */
+  lockout(node) {
+    const [state, vote] = [node.state, votesOf(node)].map((series) => series.last(this.at));
+    const [, slot, until] = state?.why?.match(/the vote for (\d+) is locked out until (\d+)/)?.map(Number) ?? [];
+    // A node notes a vote just before the state that follows from it.
+    const isOver = slot === undefined || this.halted(node) || vote?.block[0] > until;
+    return isOver ? undefined : { slot, until };
+  }
+
+  /** Every injected fault, in words. */
+  faults() {
+    const { groups, links, paused, down, faults } = this.network;
+    const sides = [...Map.groupBy(groups.keys(), (place) => groups[place]).values()];
+    const side = (places) => (places.length > NODES_SHOWN ? `${places.length} nodes` : places.join(','));
+    return [
+      sides.length > 1 ? `partition ${sides.map(side).join(' | ')}` : [],
+      down.map((place) => `node-${place} is down`),
+      paused.map((place) => `node-${place} is paused`),
+      faults,
+      links.flatMap(({ from, to, fault }) => {
+        const isMutual = links.some((back) => back.from === to && back.to === from && back.fault === fault);
+        return isMutual && from > to ? [] : `node-${from} ${isMutual ? '↔' : '→'} node-${to}: ${fault}`;
+      }),
+    ].flat();
   }
 
   /** The fault on the way from one node to another, if there is one. */
@@ -56,22 +93,27 @@ class Moment {
     this.tree = [];
     for (const noted of this.past.blocks.latest(this.at, TREE_BLOCKS).sort((a, b) => a.key[0] - b.key[0])) {
       if (this.block(noted.key)) continue;
-      const block = { ...noted, slot: noted.key[0], below: this.block(noted.parent), share: 0 };
+      const block = { ...noted, slot: noted.key[0], below: this.block(noted.parent), share: 0, children: 0 };
       this.bySlot.set(block.slot, [...this.versions(block.slot), block]);
       this.tree.push(block);
     }
   }
 
-  /** Gives each block the stake whose last vote is for it or above it, and its heaviest child. */
+  #lastSent(node) {
+    return votesOf(node).latest(this.at, TREE_BLOCKS).findLast((vote) => !this.past.isWithheld(node, vote));
+  }
+
+  /** Gives each block the stake whose last sent vote is for it or above it, and its heaviest child. */
   #weigh() {
     for (const node of this.past.nodes) {
-      const voted = this.block(votesOf(node).last(this.at)?.block ?? []);
+      const voted = this.block(this.#lastSent(node)?.block ?? []);
       if (voted) voted.share += node.share;
     }
     for (const block of this.tree.toReversed()) {
       block.end = block.heir?.end ?? block.slot;
       if (!block.below) continue;
       block.below.share += block.share;
+      block.below.children += 1;
       if (!(block.below.heir?.share > block.share)) block.below.heir = block;
     }
   }

@@ -19,7 +19,7 @@ function nodeOrders({ moment, nodes }, order) {
   const row = (member) => {
     const [node, halted] = [member.place, moment.halted(member)];
     const give = (words, request) => order(words, request, `${words} ${member.name}`);
-    return [member.name, moment.condition(member), [
+    return [nodeName(member), nodeCondition(moment, member), [
       give('Partition', { verb: 'partition', groups: [[node]] }),
       halted === 'paused' ? give('Resume', { verb: 'resume', node }) : give('Pause', { verb: 'pause', node }),
       give('Kill', { verb: 'kill', node }),
@@ -51,7 +51,7 @@ function networkView(context) {
     const fault = moment.fault(from, to);
     return {
       words: fault?.fault ?? (source.isLive && !past.about.acts ? 'unknown' : 'ok'),
-      kind: fault ? (fault.blocked ? 'red dashed' : 'orange dotted') : 'grey',
+      kind: fault ? (fault.blocked ? 'bad dashed' : 'warn dotted') : 'grey',
       isChosen: String(ui.link) === String([from.place, to.place]),
       onclick: () => set({ link: [from.place, to.place] }),
     };
@@ -61,17 +61,15 @@ function networkView(context) {
     const more = { class: kind, 'aria-pressed': String(isChosen), 'aria-label': `${from.name} to ${to.name}: ${words}` };
     return from === to ? '' : button(words, onclick, more);
   };
-  const rows = nodes.map((from) => [from.name, ...nodes.map((to) => cell(from, to))]);
+  const rows = nodes.map((from) => [nodeName(from), ...nodes.map((to) => cell(from, to))]);
   return {
     main: [
-      guide('A link is healthy (gray), slow or lossy (orange, dotted), or cut (red, dashed). Pick one here or in the table.',
-        'Partition a node for a few seconds, heal the network, and watch the fork resolve under Time.'),
+      legend([lineKey('grey'), 'healthy link'], [lineKey('warn dotted'), 'slow or lossy'], [lineKey('bad dashed'), 'cut']),
       h('div', { class: 'tiles' }, ringPicture('The links between nodes', context, link), h('div', {},
         nodeOrders(context, order),
         h('div', { class: 'row' }, order('Heal the network', { verb: 'heal' })),
-        moment.network.faults.map((fault) => h('p', {}, `${fault}.`)),
         linkOrders(context, order),
-        h('p', { role: 'status', class: ui.done?.ok === false ? 'red' : '' }, hindered ?? ui.done?.message))),
+        h('p', { role: 'status', class: ui.done?.ok === false ? 'bad' : '' }, hindered ?? ui.done?.message))),
     ],
     tables: table('Links', ['from', ...nodes.map(({ name }) => `to ${name}`)], rows),
   };

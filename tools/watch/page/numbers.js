@@ -45,10 +45,10 @@ function numbersView(context) {
     const [at, last] = samples.at(-1);
     return `${moment.at - at < GAP_MS ? figure(last) : '–'} (${figure(Math.max(...samples.map(([, value]) => value)))})`;
   };
-  const row = (node) => [node.name, ...CHARTS.map((measure) => cell(samplesOf(moment, node, measure)))];
-  const key = (node) => h('span', { class: node.colour }, `${node.name} is ${node.colour}, ${dashOf(node)}. `);
+  const row = (node) => [nodeName(node), ...CHARTS.map((measure) => cell(samplesOf(moment, node, measure)))];
+  const key = (node) => [lineKey(`${node.colour} ${dashOf(node)}`), node.name];
   return {
-    main: [h('p', {}, nodes.map(key)), h('div', { class: 'tiles' }, CHARTS.map((measure) => chart(context, measure)))],
+    main: [legend(...nodes.map(key)), h('div', { class: 'tiles' }, CHARTS.map((measure) => chart(context, measure)))],
     tables: table('Current (and peak)', ['node', ...CHARTS.map(([, head]) => head)], nodes.map(row)),
   };
 }

@@ -1,9 +1,15 @@
 // All notes so far (src/note.rs), sorted so that any moment is found quickly.
 
-const COLOURS = ['blue', 'orange', 'green', 'purple', 'teal', 'pink'];
+const COLOURS = range(6).map((index) => `node-${index}`);
 const STRANGER = { name: 'another node', short: '?', colour: 'grey', share: 0 };
 /** The kinds of notes that each node has a series of. */
 const KINDS = ['state', 'vote', 'arrival', 'pace', 'usage', 'gossip'];
+/** How long after it was cast a vote is looked for at other nodes. */
+const ARRIVAL_MS = 2000;
+
+/** Faults are noted as sentences (`NodeFault::sentence`). */
+const faultsOf = (network, { place }) => network?.faults.filter((fault) => fault.startsWith(`node-${place} `)) ?? [];
+const withholdsVotes = (network, node) => faultsOf(network, node).some((fault) => fault.endsWith(' withholds votes'));
 
 /** Things with a time `at`, in its order. */
 class Series {
@@ -79,13 +85,31 @@ class Past {
     const node = this.#byId.get(id);
     if (kind === 'state') this.first = Math.min(this.first, at);
     this.last = Math.max(this.last, at);
-    if (kind === 'event') this.events.add({ at, words: node ? `${node.name} ${facts}` : facts });
+    if (kind === 'event') this.#event(at, node, facts);
     else if (kind === 'broken') this.events.add((this.broken = { at, words: `Invariant violated: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));
     else if (kind === 'block') this.#block({ at, ...facts });
     else if (kind === 'network') this.networks.add({ at, ...facts });
     else if (kind === 'vote') this.node(facts.voter)[facts.voter === id ? 'vote' : 'arrival']?.add({ at, ...facts });
     else node?.[kind]?.add({ at, ...facts });
+  }
+
+  /** Events of a node have the same `pattern` if they differ only in slots and other numbers. */
+  #event(at, node, words) {
+    const pattern = node && `${node.name} ${words.replace(/(?<!node-)\b\d+/g, '#')}`;
+    this.events.add({ at, words: node ? `${node.name} ${words}` : words, pattern });
+  }
+
+  /** Whether a vote entered the node's tower but was never sent. */
+  isWithheld(node, vote) {
+    if (!withholdsVotes(this.networks.last(vote.at), node)) return false;
+    // A fault is noted a moment before or after it takes effect, so a vote that a peer saw overrules it.
+    return !node.arrival.between(vote.at - 1, vote.at + ARRIVAL_MS).some(({ block }) => block[0] === vote.block[0]);
+  }
+
+  /** A node's newest votes up to a time, without those that it withheld. */
+  sentVotes(node, at, most) {
+    return votesOf(node).latest(at, most).filter((vote) => !this.isWithheld(node, vote));
   }
 
   /** A block is noted again if another node had it sooner. */

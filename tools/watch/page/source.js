@@ -3,10 +3,22 @@
 /** How long an answer of the server is shown before it is asked for again. */
 const FRESH_MS = 1500;
 const PATIENCE_MS = 70_000;
+/** Questions whose answers are kept: more than one view asks at once. The least recently asked is evicted. */
+const ASKED_MAX = 32;
+
+/** The entry for a path in a cache of questions, which `create` makes if it is missing. */
+function cached(cache, path, create) {
+  const entry = cache.get(path) ?? create();
+  cache.delete(path);
+  cache.set(path, entry);
+  if (cache.size > ASKED_MAX) cache.delete(cache.keys().next().value);
+  return entry;
+}
 
 class Server {
   isLive = true;
-  #asked = {};
+  #asked = new Map();
+  #pending = 0;
 
   constructor(changed) {
     this.changed = changed;
@@ -28,14 +40,23 @@ class Server {
 
   /** The answers to a question (src/question.rs), or nothing until they are here. */
   ask(path) {
-    if (this.#asked.path !== path) this.#asked = { path, due: 0 };
-    const asked = this.#asked;
-    if (asked.due <= Date.now()) {
-      asked.due = Infinity;
+    // Shreds are many, so they are asked for less often.
+    return this.#ask(path, ({ answers }) => (answers?.length && path.startsWith('shreds') ? 10 * FRESH_MS : FRESH_MS));
+  }
+
+  /** Like `ask`, for the rows of a list: one at a time and rarely, so that they leave the connections to the notes. */
+  askWhenIdle(path) {
+    return this.#pending ? this.#asked.get(path)?.answers : this.#ask(path, () => 10 * FRESH_MS);
+  }
+
+  #ask(path, freshMs) {
+    const asked = cached(this.#asked, path, () => ({ at: 0 }));
+    if (asked.at + freshMs(asked) <= Date.now()) {
+      asked.at = Infinity;
+      this.#pending += 1;
       this.#fetch(path).catch(() => asked.answers).then((answers) => {
-        // Shreds are many, so they are asked for less often.
-        const wait = answers?.length && path.startsWith('shreds') ? 10 * FRESH_MS : FRESH_MS;
-        Object.assign(asked, { answers, due: Date.now() + wait });
+        this.#pending -= 1;
+        Object.assign(asked, { answers, at: Date.now() });
         this.changed();
       });
     }
@@ -56,7 +77,7 @@ class Server {
 
 class Recording {
   isLive = false;
-  #asked = {};
+  #asked = new Map();
 
   static async unpack(base64) {
     const bytes = Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
@@ -65,7 +86,10 @@ class Recording {
   }
 
   ask(path) {
-    if (this.#asked.path !== path) this.#asked = { path, answers: JSON.parse(this.answers[path] ?? '[]') };
-    return this.#asked.answers;
+    return cached(this.#asked, path, () => JSON.parse(this.answers[path] ?? '[]'));
+  }
+
+  askWhenIdle(path) {
+    return this.ask(path);
   }
 }

@@ -2,17 +2,39 @@
 
 const TOWER_VOTES = 31;
 const FLOOR = 12;
+/** The colour and shape of a vote by its status. Any other vote has the colour of its node. */
+const VOTE_STYLES = {
+  'blocks voting': ['bad', ''],
+  'on an abandoned fork': ['bad', 'soft'],
+  withheld: ['warn', 'soft'],
+  expired: ['grey', 'soft'],
+};
+
+/** The votes that no peer knows of. A vote that is sent carries the whole tower, and so reveals those before it. */
+function withheldSlots({ past, at }, node) {
+  const votes = votesOf(node).latest(at, TREE_BLOCKS);
+  const sent = votes.findLastIndex((vote) => !past.isWithheld(node, vote));
+  return new Set(votes.slice(sent + 1).map(({ block }) => block[0]));
+}
 
 /** The votes of a tower, newest first. */
 function floorsOf(moment, node) {
-  // Votes leave from the top, so one stays for as long as any above it binds.
+  const blocking = moment.lockout(node)?.slot;
+  const withheld = withheldSlots(moment, node);
+  // Votes are popped from the top, so a vote stays while any above it is locked out. Expiry is judged by the slot of the
+  // next vote, which can be older than the clock, so the node's own report counts first.
   let isExpired = true;
   const floor = ([slot, confirmations]) => {
     const until = slot + 2 ** confirmations;
-    isExpired &&= until < moment.clock;
+    isExpired &&= until < moment.clock && slot !== blocking;
     const versions = moment.versions(slot);
-    const isLost = versions.length > 0 && versions.every(({ fate }) => fate === 'abandoned');
-    return { slot, confirmations, until, status: isExpired ? 'expired' : isLost ? 'on a lost fork' : 'locked out' };
+    const statuses = [
+      slot === blocking && 'blocks voting',
+      isExpired && 'expired',
+      versions.length > 0 && versions.every(({ fate }) => fate === 'abandoned') && 'on an abandoned fork',
+      withheld.has(slot) && 'withheld',
+    ];
+    return { slot, confirmations, until, status: statuses.find(Boolean) ?? 'locked out' };
   };
   const runs = votesOf(node).last(moment.at)?.tower ?? [];
   return runs.flatMap(([slot, count, length]) => range(length).map((at) => [slot + at, count - at])).reverse().map(floor);
@@ -22,6 +44,7 @@ function votingWords(moment, node) {
   const [state, vote] = [node.state, votesOf(node)].map((series) => series.last(moment.at));
   if (moment.halted(node)) return `It does not vote: it is ${moment.halted(node)}.`;
   if (!node.stake && !vote) return 'It does not vote: it has no stake.';
+  if (withholdsVotes(moment.network, node)) return 'It withholds its votes: they enter its tower, but no peer sees them.';
   if (state?.why) return `It ${state.why.replaceAll('\n', '. It ')}.`;
   if (!vote) return 'It has not voted yet.';
   return state ? `It voted for ${vote.block[0]} and is waiting for a newer block.` : `Its last known vote is for ${vote.block[0]}.`;
@@ -34,10 +57,13 @@ function towerPicture(moment, node, width) {
   const bar = ({ slot, confirmations, until, status }, depth) => {
     const y = bottom - (floors.length - depth - 0.5) * FLOOR;
     const words = status === 'locked out' ? `until ${figure(until)}` : `until ${figure(until)}: ${status}`;
-    return h('g', { class: { expired: 'grey', 'locked out': node.colour }[status] ?? 'red' },
-      label(left - 6, y, slot, 'grey end small'),
-      box([left, y - 5], x(confirmations) - left, FLOOR - 1),
-      confirmations > 16 ? label(left + 4, y, words, 'small inverse') : label(x(confirmations) + 4, y, words, 'small'));
+    const [colour, shape] = VOTE_STYLES[status] ?? [node.colour, ''];
+    const isInside = x(confirmations) + 6 * words.length > width - 4 || confirmations > 16;
+    const emphasis = status === 'blocks voting' ? 'small strong' : 'small';
+    return h('g', { class: colour },
+      label(left - 6, y, slot, status === 'blocks voting' ? 'end small strong' : 'grey end small'),
+      box([left, y - 5], x(confirmations) - left, FLOOR - 1, shape),
+      isInside ? label(left + 4, y, words, shape ? 'small' : 'small inverse') : label(x(confirmations) + 4, y, words, emphasis));
   };
   const tick = ([confirmations, words]) => [
     line([[x(confirmations), 0], [x(confirmations), bottom + 4]], 'grid'),
@@ -60,9 +86,9 @@ function towersView({ moment, nodes, width, ui, set }) {
   const row = ({ slot, confirmations, until, status }) => [slot, confirmations, figure(2 ** confirmations), figure(until), status];
   return {
     main: [
-      guide('A vote locks a validator out of other forks until its lockout expires. A new vote (top) has a lockout of',
-        '2 slots, and each vote on top of it doubles that. With 31 on top it becomes the root and is never rolled back.',
-        'Expired votes (gray) are popped by the next vote. Votes on a lost fork (red) must be waited out.'),
+      legend(
+        [nodes.slice(0, 3).map(({ colour }, row) => box([2, 3 + 5 * row], 8 + 4 * row, 4, colour)), 'vote and its lockout, newest on top'],
+        ...Object.entries(VOTE_STYLES).map(([status, kinds]) => [boxKey(kinds.join(' ')), status])),
       h('div', { class: 'tiles' }, nodes.map(tile)),
     ],
     tables: chosen && [

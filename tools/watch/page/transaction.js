@@ -1,4 +1,17 @@
-// A transaction: its way from the wallet to finality, or to where it was dropped.
+// A transaction: its outcome, why it failed, and its way from the wallet to finality or to where it was dropped.
+
+const FAILURES_SHOWN = 20;
+const SOL_DECIMALS = 9;
+const OUTCOMES = {
+  succeeded: { colour: 'good', title: '✓ Succeeded' },
+  processed: { colour: 'grey', title: 'Processed, not confirmed' },
+  failed: { colour: 'bad', title: '✕ Failed' },
+  rejected: { colour: 'bad', title: '✕ Rejected by preflight' },
+  dropped: { colour: 'bad', title: '✕ Dropped' },
+  abandoned: { colour: 'warn', title: 'Rolled back' },
+  pending: { colour: 'grey', title: 'Pending' },
+  unknown: { colour: 'grey', title: 'Unknown' },
+};
 
 /** The signature in what was pasted, which may be a link to an explorer or a line of a log. */
 const signatureIn = (text) => text?.match(/(?<!\w)[1-9A-HJ-NP-Za-km-z]{64,88}(?!\w)/)?.[0];
@@ -17,62 +30,199 @@ function confirmingVotes(past, block) {
     while (voted?.slot > block.key[0]) voted = voted.below;
     return voted?.key === block.key;
   };
-  const first = (node) => votesOf(node).latest(then.at, TREE_BLOCKS).find((vote) => isAbove(vote.block)) ?? [];
+  const first = (node) => past.sentVotes(node, then.at, TREE_BLOCKS).find((vote) => isAbove(vote.block)) ?? [];
   let share = 0;
   return past.nodes.flatMap(first).sort((a, b) => a.at - b.at).map(({ at, voter, block: [slot] }) => {
     const node = past.node(voter);
     share += node.share;
-    return { at, colour: node.colour, words: `${node.name} voted for ${slot}: ${figure(share)} % of the stake so far` };
+    return { at, words: `${node.name} voted for ${slot}: ${figure(share)} % of the stake so far` };
   });
 }
 
 /** What happened to a block that holds the transaction. */
-function blockSteps(past, { slot, shred, left_at: left, fate }) {
+function blockSteps(past, { slot, shred, left_at: left, fate, error }) {
   const block = past.blocks.items.findLast(({ key }) => key[0] === slot);
   const sent = left ? [{ at: left, words: `it was broadcast in data shred ${shred} of slot ${slot}` }] : [];
   if (!block) return sent;
-  const level = (name, words) => ({ at: reachedAt(past, name, block), colour: FATES[name].kind, words });
+  const level = (name, colour, words) => ({ at: reachedAt(past, name, block), colour, words });
+  const reached = (name) => level(name, error ? 'bad' : 'good', `slot ${slot} is ${name}${error ? ', and so is the failure' : ''}`);
   const ends = fate === 'abandoned'
-    ? [{ ...level('confirmed', `another fork was confirmed, and slot ${slot} abandoned`), colour: 'red' }]
-    : [level('confirmed', `slot ${slot} is confirmed`), level('finalized', `slot ${slot} is finalized`)];
+    ? [level('confirmed', 'bad', `another fork was confirmed, and slot ${slot} abandoned`)]
+    : ['confirmed', 'finalized'].map(reached);
   const steps = [...sent, { at: block.at, words: `the block of slot ${slot} is complete` }, ...confirmingVotes(past, block), ...ends];
   return steps.filter(({ at }) => at < Infinity);
 }
 
-function verdict(blocks, steps) {
-  const landed = blocks.find(({ fate }) => fate !== 'abandoned');
-  if (landed) {
-    const fate = landed.fate === 'open' ? 'not confirmed yet' : landed.fate;
-    return `It is in slot ${landed.slot}, which is ${fate}. It ${landed.error ? `failed: ${landed.error}` : 'succeeded'}.`;
-  }
-  if (blocks.length) return 'It has not landed: its block was abandoned.';
-  const dropped = steps.filter(({ blame }) => blame).sort((a, b) => a.blame - b.blame).at(-1);
-  if (dropped) return `It has not landed: ${dropped.words}.`;
-  if (steps.length) return 'It is on its way.';
-  return 'No node has a record of it. It was not sent here, RPC rejected it with an error, or it has been purged.';
-}
-
-function transactionWay({ past, set }, answers) {
+/** What all nodes know of a transaction, as one story. */
+function traceOf(past, answers) {
   const rank = ({ fate }) => ['finalized', 'confirmed', 'abandoned', 'open'].indexOf(fate);
   const told = Map.groupBy(answers.flatMap(({ facts }) => facts.blocks).sort((a, b) => rank(a) - rank(b)), ({ slot }) => slot);
   const blocks = [...told.values()].map((same) => ({ ...same[0], left_at: same.find((one) => one.left_at)?.left_at }));
   const steps = answers.flatMap(({ node: id, facts }) => facts.steps.map((step) => {
-    const words = `${past.node(id).name} ${step.words}${step.peer ? ` ${past.node(step.peer).name}` : ''}`;
-    return { ...step, words, colour: step.blame ? 'red' : past.node(id).colour };
+    const hasFailed = blocks.some(({ slot, error }) => error && step.words === `executed it in slot ${slot}`);
+    const ending = step.peer ? ` ${past.node(step.peer).name}` : hasFailed ? ', where it failed' : '';
+    return { ...step, words: `${past.node(id).name} ${step.words}${ending}`, colour: step.blame || hasFailed ? 'bad' : undefined };
   }));
-  steps.push(...blocks.flatMap((block) => blockSteps(past, block)));
+  const rejections = answers.filter(({ facts }) => facts.rejection)
+    .map(({ node, facts }) => ({ ...facts.rejection, colour: 'bad', words: `${past.node(node).name} rejected it in preflight` }));
+  return { blocks, steps, rejections: rejections.sort((a, b) => a.at - b.at) };
+}
+
+/** The `kind` of outcome, the same in `words`, and the execution that decided it, if there was one. */
+function outcomeOf({ blocks, steps, rejections }) {
+  const landed = blocks.find(({ fate }) => fate !== 'abandoned');
+  if (landed) {
+    const { slot, fate, error, explanation } = landed;
+    const place = `It is in slot ${slot}, which is ${fate === 'open' ? 'not confirmed yet' : fate}.`;
+    if (error) return { kind: 'failed', words: `${place} It paid its fee, and its instructions had no effect.`, explanation };
+    return { kind: fate === 'open' ? 'processed' : 'succeeded', words: place, explanation };
+  }
+  if (blocks.length) {
+    const [{ slot, explanation }] = blocks;
+    return { kind: 'abandoned', words: `It has not landed: its block, slot ${slot}, was abandoned.`, explanation };
+  }
+  // A client may send it again without preflight, or to a node with a different state.
+  const rejection = rejections.at(-1);
+  if (rejection && steps.every(({ at }) => at <= rejection.at)) {
+    return { kind: 'rejected', words: `${rejection.words}, so it was not forwarded and paid no fee.`, explanation: rejection.explanation };
+  }
+  const dropped = steps.filter(({ blame }) => blame).sort((a, b) => a.blame - b.blame).at(-1);
+  if (dropped) return { kind: 'dropped', words: `It has not landed: ${dropped.words}.` };
+  if (steps.length) return { kind: 'pending', words: 'It is on its way to a leader.' };
+  return { kind: 'unknown', words: 'No node has a record of it. It was not sent here, was malformed, or has been purged.' };
+}
+
+function outcomeBanner({ kind, words, explanation }) {
+  const { colour, title } = OUTCOMES[kind];
+  const error = explanation?.error;
+  const code = Number.isInteger(error?.code) && h('span', { class: 'grey' }, ` (error ${error.code}, 0x${error.code.toString(16)})`);
+  return h('div', { id: 'outcome', role: 'status', class: `banner ${colour}` },
+    h('h3', {}, title, error && `: ${error.name ?? error.text}`),
+    error?.name && h('p', {}, error.message ?? error.text, code),
+    h('p', {}, words));
+}
+
+/** The instructions in the order of execution. Callers of the failing instruction fail with it. */
+function instructionTree(instructions) {
+  const culprit = instructions.findLastIndex(({ failed }) => failed);
+  const item = ({ path, depth, program, program_name: programName, name, failed }, index) => {
+    const isSkipped = culprit >= 0 && index > culprit && depth === 0;
+    return h('li', { class: failed ? 'bad' : isSkipped && 'grey' },
+      h('code', { class: 'path' }, depth ? `${'  '.repeat(depth - 1)}└ ${path}` : path),
+      h('span', {}, h('b', {}, programName ?? 'Unknown program'), name && `: ${name}`, h('code', { class: 'program' }, program)),
+      failed && badge(index === culprit ? '✕ failed here' : 'caller', 'bad'),
+      isSkipped && badge('not run', 'grey'));
+  };
+  return h('ol', { class: 'calls', 'aria-label': 'Instructions' }, instructions.map(item));
+}
+
+/** An integer of the smallest unit as a decimal. Balances exceed what a float holds exactly. */
+function decimal(units, decimals) {
+  const [size, one] = [units < 0n ? -units : units, 10n ** BigInt(decimals)];
+  const fraction = String(size % one).padStart(decimals, '0').replace(/0+$/, '');
+  return `${units < 0n ? '−' : ''}${figure(size / one)}${fraction && `.${fraction}`}`;
+}
+
+/** Before, after and change, from integers of the smallest unit. */
+function amountCells([before, after], decimals) {
+  const change = after === before ? '' : h('b', {}, after > before && '+', decimal(after - before, decimals));
+  return [decimal(before, decimals), decimal(after, decimals), change];
+}
+
+function tokenCells({ before, after }) {
+  const parts = [before, after].map((amount) => /^(\d+)\.?(\d*)$/.exec(amount));
+  // The multiplier of a Token-2022 mint can make an amount infinite.
+  if (parts.includes(null)) return [before, after, ''];
+  const decimals = Math.max(...parts.map(([, , fraction]) => fraction.length));
+  return amountCells(parts.map(([, whole, fraction]) => BigInt(whole + fraction.padEnd(decimals, '0'))), decimals);
+}
+
+function balanceTables(balances, suffix) {
+  const address = (text) => h('code', {}, text);
+  const lamports = (one) => [address(one.address), ...amountCells([one.before, one.after].map(BigInt), SOL_DECIMALS)];
+  const tokens = balances.filter(({ token }) => token)
+    .map((one) => [address(one.address), address(one.token.mint), ...tokenCells(one.token)]);
+  return [
+    balances.length > 0 && table(`SOL balances${suffix}`, ['account', 'before', 'after', 'change'], balances.map(lamports)),
+    tokens.length > 0 && table(`Token balances${suffix}`, ['account', 'mint', 'before', 'after', 'change'], tokens),
+  ];
+}
+
+/** Two columns: what ran, and what it cost and changed. */
+function executionColumns({ kind, explanation: { instructions, logs, compute_units: units, fee, balances } }) {
+  const suffix = { rejected: ', simulated', abandoned: ', rolled back' }[kind] ?? '';
+  const cost = (name, value) => h('div', {}, h('dt', {}, name), h('dd', {}, value));
+  const log = (text) => h('li', { class: /^Program \w+ failed: /.test(text) && 'bad' }, text);
+  return [
+    [
+      h('h3', {}, 'Instructions'),
+      instructionTree(instructions),
+      h('h3', {}, 'Logs'),
+      logs.length
+        ? h('ol', { class: 'logs scrolls', tabindex: 0, 'aria-label': 'Logs' }, logs.map(log))
+        : remark('No program logged anything.'),
+    ],
+    [
+      h('dl', { class: 'costs' },
+        cost('compute units', units === null ? '–' : figure(units)),
+        cost(suffix ? 'fee, not charged' : 'fee', `${figure(fee)} lamports`)),
+      balanceTables(balances, suffix),
+    ],
+  ];
+}
+
+function transactionStory({ past, set }, answers) {
+  const trace = traceOf(past, answers);
+  const outcome = outcomeOf(trace);
+  const steps = [...trace.rejections, ...trace.steps, ...trace.blocks.flatMap((block) => blockSteps(past, block))];
   steps.sort((a, b) => a.at - b.at);
   const step = ({ at, words, colour }) =>
     h('li', { class: colour ?? 'grey' }, h('time', {}, `${figure(at - steps[0].at)} ms`), h('span', {}, words));
-  const details = ({ slot, shred, logs }) => [
-    shred !== null && h('div', { class: 'row' },
-      button(`Follow shred ${shred} of slot ${slot}`, () => set({ view: 'turbine', slot: String(slot), shred: `data ${shred}` }))),
-    h('h3', {}, `Its log in slot ${slot}`),
-    h('pre', {}, logs.join('\n')),
-  ];
+  const follow = ({ slot, shred }) => shred !== null
+    && button(`Follow shred ${shred} of slot ${slot}`, () => set({ view: 'turbine', slot: String(slot), shred: `data ${shred}` }));
+  const timeline = steps.length > 0
+    && [h('h3', {}, 'Timeline'), h('ol', { class: 'steps' }, steps.map(step)), h('div', { class: 'row' }, trace.blocks.map(follow))];
+  const [ran, changed] = outcome.explanation ? executionColumns(outcome) : [];
+  return [outcomeBanner(outcome), h('div', { class: 'tiles' }, ran && h('div', {}, ran), h('div', {}, changed, timeline))];
+}
+
+/** One report for each transaction, newest first. Failing in a block says more than any node's drop or rejection. */
+function failuresOf({ past, moment }, answers) {
+  const reports = answers.flatMap(({ facts }) => facts).filter(({ at }) => at <= moment.at || moment.at >= past.last);
+  const bySignature = Map.groupBy(reports.sort((a, b) => a.at - b.at), ({ signature }) => signature);
+  const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.at(-1);
+  return [...bySignature.values()].map(decisive).sort((a, b) => b.at - a.at);
+}
+
+function signatureButton({ set }, signature) {
+  const show = () => {
+    set({ signature });
+    scrollTo(0, 0);
+  };
+  return button(`${signature.slice(0, 12)}…`, show, { title: signature });
+}
+
+function failureList(context) {
+  const { past, source, ui, set } = context;
+  const answers = source.ask('failures');
+  if (!answers) return remark('Querying the nodes for failures…');
+  const all = failuresOf(context, answers);
+  if (!all.length) return remark('No recent transaction failed, was dropped or was rejected.');
+  const ofKind = (kind) => all.filter((failure) => kind === 'all' || failure.kind === kind);
+  const filter = (kind) =>
+    button(`${kind} ${ofKind(kind).length}`, () => set({ failures: kind }), { 'aria-pressed': String(kind === ui.failures) });
+  const row = ({ at, signature, kind, slot, why }) => {
+    // What one node dropped or rejected, or what failed on a losing fork, may have landed since.
+    const now = outcomeOf(traceOf(past, source.askWhenIdle(`transaction/${signature}`) ?? [])).kind;
+    const later = { succeeded: 'succeeded', processed: 'processed', abandoned: 'rolled back' }[now];
+    const outcome = later ? badge(`${kind}, then ${later}`, 'grey') : badge(kind, 'bad');
+    return [signatureButton(context, signature), outcome, h('time', {}, timeWords(past, at)), slot ?? '', h('span', { class: 'why' }, why)];
+  };
+  const chosen = ofKind(ui.failures);
+  const caption = `Recent failures${chosen.length > FAILURES_SHOWN ? `, the newest ${FAILURES_SHOWN}` : ''}`;
   return [
-    h('div', { role: 'status' }, h('h3', {}, verdict(blocks, steps))),
-    h('div', { class: 'tiles' }, h('div', {}, h('ol', { class: 'steps' }, steps.map(step))), h('div', {}, blocks.map(details))),
+    h('div', { class: 'row', role: 'group', 'aria-label': 'Filter failures' }, ['all', 'failed', 'dropped', 'rejected'].map(filter)),
+    table(caption, ['transaction', 'outcome', 'time', 'slot', 'reason'], chosen.slice(0, FAILURES_SHOWN).map(row)),
   ];
 }
 
@@ -81,18 +231,21 @@ function transactionView(context) {
   const signature = signatureIn(ui.signature);
   const answers = signature && source.ask(`transaction/${signature}`);
   const wrong = ui.signature && 'That is not a signature. A signature has about 88 letters and digits; an address has about 44.';
-  const row = ({ key, last, transactions }) =>
-    [key[0], figure(transactions), button(`${last.slice(0, 16)}…`, () => set({ signature: last }))];
+  const isLeftOut = !source.isLive && answers?.length === 0;
+  const notice = isLeftOut ? 'This recording does not have it. It keeps the failures below and the last transaction of each block.'
+    : signature ? 'Querying the nodes…' : wrong;
+  const row = ({ key, last, transactions }) => [key[0], figure(transactions), signatureButton(context, last)];
   const recent = past.blocks.between(0, moment.at).filter(({ last }) => last).slice(-10).reverse();
   return {
     main: [
-      guide('There is no mempool: a node forwards each transaction to the upcoming leaders. Paste a signature to see',
-        'where it went. A recording keeps only the last transaction of each block.'),
       question('Signature', ui.signature ?? '', (text) => set({ signature: signatureIn(text) ?? text })),
-      answers ? transactionWay(context, answers) : h('p', {}, signature ? 'Querying the nodes…' : wrong),
+      answers && !isLeftOut ? transactionStory(context, answers) : notice && h('p', {}, notice),
     ],
-    tables: recent.length
-      ? table('Recent blocks with transactions', ['slot', 'transactions', 'the last one'], recent.map(row))
-      : h('p', {}, 'All blocks so far contain only votes.'),
+    tables: [
+      h('div', {}, failureList(context)),
+      recent.length
+        ? table('Recent blocks with transactions', ['slot', 'transactions', 'the last one'], recent.map(row))
+        : remark('All blocks so far contain only votes.'),
+    ],
   };
 }

@@ -1,17 +1,22 @@
 // Turbine: how the shreds of one slot reached each node.
 
 const WAYS = {
-  own: ['grey', 'made'],
-  turbine: ['blue', 'by Turbine'],
-  recovered: ['green', 'recovered'],
-  repair: ['orange', 'repaired'],
-  synced: ['purple', 'by bulk sync'],
-  stored: ['teal', 'from disk'],
+  own: { colour: 'grey', shape: '', words: 'made' },
+  turbine: { colour: 'good', shape: '', words: 'by Turbine' },
+  recovered: { colour: 'good', shape: 'soft', words: 'recovered' },
+  repair: { colour: 'warn', shape: '', words: 'repaired' },
+  synced: { colour: 'warn', shape: 'soft', words: 'by bulk sync' },
+  stored: { colour: 'grey', shape: 'soft', words: 'from disk' },
 };
 const ROUTES_MAX = 40;
 const spreads = new WeakMap();
 
 const shredName = ({ kind, index }) => `${kind} ${index}`;
+/**
+ * Only data shreds can be compared between nodes. Until a slot is rooted, a node's record ends at its last data shred,
+ * so it lacks some coding shreds: on the leader, all those of the last FEC set.
+ */
+const dataOf = (arrivals) => arrivals.filter(({ kind }) => kind === 'data');
 
 /** What all nodes say of a slot, on one clock, and for each shred who got it from whom. */
 function spreadOf(past, answers) {
@@ -27,26 +32,28 @@ function spreadOf(past, answers) {
   const shreds = Map.groupBy(nodes.flatMap(({ arrivals }) => arrivals), shredName);
   const route = (hops) => hops.filter(({ how }) => how === 'turbine').sort((a, b) => a.layer - b.layer)
     .map(({ from, to }) => `${from} → ${to}`).join(', ');
-  const routes = [...Map.groupBy(shreds, ([, hops]) => route(hops))].filter(([words]) => words);
+  const dataShreds = [...shreds].filter(([, hops]) => dataOf(hops).length);
+  const routes = [...Map.groupBy(dataShreds, ([, hops]) => route(hops))].filter(([words]) => words);
   routes.sort(([, some], [, others]) => others.length - some.length);
   return spreads.set(answers, { nodes, shreds, routes, leader: names.get(nodes[0].leader) ?? 'the leader' }).get(answers);
 }
 
 function sharePicture(rows, width) {
-  const data = rows.map(({ arrivals }) => arrivals.filter(({ kind }) => kind === 'data'));
+  const data = rows.map(({ arrivals }) => dataOf(arrivals));
   const most = Math.max(1, ...data.map(({ length }) => length));
   const end = 1.15 * Math.max(10, ...data.map((arrivals) => arrivals.at(-1)?.ms ?? 0));
   const x = (ms) => MARGIN + (ms * (width - MARGIN)) / end;
-  const layers = (arrivals, floor) => Object.entries(WAYS).map(([how, [colour]], place) => {
+  const layers = (arrivals, floor) => Object.entries(WAYS).map(([how, { colour, shape }], place) => {
     if (!arrivals.some((arrival) => arrival.how === how)) return undefined;
     const below = arrivals.filter((arrival) => Object.keys(WAYS).indexOf(arrival.how) <= place);
     const steps = [...new Map(below.map(({ ms }, count) => [ms, count + 1]))];
     const path = steps.map(([ms, count]) => `H${x(ms)}V${floor - (56 * count) / most}`).join('');
-    return h('path', { d: `M${MARGIN},${floor}${path}H${width}V${floor}Z`, class: colour });
+    return h('path', { d: `M${MARGIN},${floor}${path}H${width}V${floor}Z`, class: `${colour} ${shape}` });
   }).reverse();
   const row = ({ node }, place) => {
     const floor = 66 * (place + 1);
-    return h('g', {}, label(0, floor - 28, node.name), box([MARGIN, floor - 56], width, 56, 'faint grey'), layers(data[place], floor));
+    return h('g', {},
+      label(0, floor - 28, node.name, node.colour), box([MARGIN, floor - 56], width, 56, 'faint grey'), layers(data[place], floor));
   };
   const tick = (part) => label(x((end * part) / 4), 66 * rows.length + 12, `${figure(Math.round((end * part) / 4))} ms`, 'grey');
   return picture('The share of the block that each node had over time', width, 66 * rows.length + 24, rows.map(row), range(4).map(tick));
@@ -65,26 +72,27 @@ function treePicture(leader, hops, width) {
   const node = (name) => {
     const [[x, y], hop] = [place(name), hops.find(({ to }) => to === name)];
     const room = Math.min(150, width / layers.get(depth(name)).length - 4);
-    const words = hop && (room > 120 ? `${WAYS[hop.how][1]}, ${figure(hop.ms)} ms` : room > 44 && `${hop.ms} ms`);
-    return h('g', { class: WAYS[hop?.how ?? 'own'][0] }, box([x - room / 2, y - 20], room, 40, 'hollow'),
+    const words = hop && (room > 120 ? `${WAYS[hop.how].words}, ${figure(hop.ms)} ms` : room > 44 && `${hop.ms} ms`);
+    return h('g', { class: WAYS[hop?.how ?? 'own'].colour }, box([x - room / 2, y - 20], room, 40, 'hollow'),
       label(x, y - 7, room > 56 ? name : name.replace('node-', ''), 'middle'), label(x, y + 9, words, 'middle small'));
   };
-  const edges = hops.filter((hop) => hop.from).map((hop) => line([place(hop.from), place(hop.to)], `line ${WAYS[hop.how][0]}`));
+  const edges = hops.filter((hop) => hop.from).map((hop) => line([place(hop.from), place(hop.to)], `line ${WAYS[hop.how].colour}`));
   return picture('The path of this shred', width, 46 + 78 * Math.max(...layers.keys()), edges, names.map(node));
 }
 
 function turbineTables({ routes }, rows, hops, set) {
   const arrivalRow = ({ node, arrivals, whole, left_out: more }) => {
-    const ways = Map.groupBy(arrivals, ({ how, from }) => WAYS[how][1] + (from ? ` from ${from}` : ''));
-    const words = [...ways].map(([way, { length }]) => `${length} ${way}`).join('; ') + (more ? `; ${more} more` : '');
-    const data = arrivals.filter(({ kind }) => kind === 'data');
-    return [node.name, arrivals[0]?.ms, data[(data.length - 1) >> 1]?.ms, whole ?? 'never', words];
+    const data = dataOf(arrivals);
+    const ways = Map.groupBy(data, ({ how, from }) => WAYS[how].words + (from ? ` from ${from}` : ''));
+    const words = [...ways].map(([way, { length }]) => `${length} ${way}`).join('; ');
+    const count = more ? `at least ${data.length}` : data.length;
+    return [nodeName(node), arrivals[0]?.ms, data[(data.length - 1) >> 1]?.ms, whole ?? 'never', count, words];
   };
-  const routeRow = ([words, shreds]) => [shreds.length, words, button(shreds[0][0], () => set({ shred: shreds[0][0] }))];
+  const routeRow = ([words, shreds]) => [shreds.length, words, button(shreds[0][0], () => set({ shred: shreds[0][0] }), { class: 'link' })];
   return [
-    table('Arrivals, in ms', ['node', 'first', 'half', 'complete', 'shreds'], rows.map(arrivalRow)),
-    table('The most common paths', ['shreds', 'hops', 'example'], routes.slice(0, ROUTES_MAX).map(routeRow)),
-    table('This shred', ['node', 'how', 'from', 'ms'], hops.map(({ to, how, from, ms }) => [to, WAYS[how][1], from, ms])),
+    table('Arrivals, in ms', ['node', 'first', 'half', 'complete', 'data shreds', 'source'], rows.map(arrivalRow)),
+    table('The most common paths', ['data shreds', 'hops', 'example'], routes.slice(0, ROUTES_MAX).map(routeRow)),
+    table('This shred', ['node', 'how', 'from', 'ms'], hops.map(({ to, how, from, ms }) => [to, WAYS[how].words, from, ms])),
   ];
 }
 
@@ -93,12 +101,7 @@ function turbineView({ past, moment, source, nodes, width, ui, set }) {
   const newest = moment.tree.findLast(({ slot }) => slot < moment.confirmed)?.slot;
   if (!ui.slot && newest) show(newest);
   const slot = ui.slot ?? '0';
-  const head = [
-    guide('A leader splits its block into data shreds, adds as many coding shreds, and sends each to one node, which',
-      'retransmits it. Each shred has its own tree. Shreds arrive through Turbine (blue), are recovered from any 32',
-      'of the 64 in their FEC set (green), or are repaired from a peer (orange).'),
-    question('Slot', slot, show, button('Newest', () => show(newest ?? 0))),
-  ];
+  const head = question('Slot', slot, show, button('Newest', () => show(newest ?? 0)));
   const say = (words) => ({ main: [head, h('p', {}, words)] });
   if (!/^\d{1,15}$/.test(slot)) return say('The slot must be a whole number, such as 40.');
   const answers = source.ask(`shreds/${Number(slot)}`);
@@ -112,11 +115,12 @@ function turbineView({ past, moment, source, nodes, width, ui, set }) {
   const shred = spread.shreds.has(ui.shred) ? ui.shred : all[0];
   const hops = spread.shreds.get(shred) ?? [];
   const step = (words, by) => button(words, () => set({ shred: all.at((all.indexOf(shred) + by) % all.length) }));
+  const key = legend(...Object.values(WAYS).map(({ colour, shape, words }) => [boxKey(`${colour} ${shape}`), words]));
   const half = tileWidth(width, 420, 2);
   const tiles = h('div', { class: 'tiles' },
-    h('section', {}, h('h3', {}, `The block of ${spread.leader}: each node's share over time`), sharePicture(rows, half)),
+    h('section', {}, h('h3', {}, `The block of ${spread.leader}: data shreds over time`), sharePicture(rows, half)),
     h('section', {},
       h('div', { class: 'row' }, h('h3', { class: 'wide' }, `The path of ${shred?.replace(' ', ' shred ')}`), step('Previous', -1), step('Next', 1)),
       treePicture(spread.leader, hops, half)));
-  return { main: [head, tiles], tables: turbineTables(spread, rows, hops, set) };
+  return { main: [head, key, tiles], tables: turbineTables(spread, rows, hops, set) };
 }

@@ -215,9 +215,8 @@ describe('a failed transaction', () => {
 
   test('names an error from the IDL, whose texts stay text', async () => {
     const signature = await send([MARKUP_MEMO, WITHDRAW], payer);
-    await failure(signature.slice(0, 12)).getByRole('button').waitFor();
-    await page.getByTitle(signature).first().click();
     const [{ name, msg }] = IDL.errors;
+    await failure(name).getByTitle(signature).click();
     await outcome(`Failed: ${name}`);
     for (const text of [`${msg} (error 6000, 0x1770)`, `${IDL.metadata.name}: ${IDL.instructions[0].name}`, MARKUP]) await shows(text);
     assert.equal(await page.locator('#markup').count(), 0);
@@ -287,9 +286,8 @@ describe('the page of a cluster with faults', () => {
     const began = await timeOf(/^the network is partitioned/, 0);
     await page.goto(`${cluster().page}/#at=${await timeOf(/^switched away from the fork/, began)}`);
     await shows(/node-2 switched away from the fork of slot \d+: \d+ % voted for \d+/);
-    for (const name of ['Time', 'Numbers']) await look(name);
     await click('Previous block');
-    await look('Towers');
+    for (const name of ['Time', 'Numbers', 'Towers']) await look(name);
     await page.goto(`${cluster().page}/#at=${began}`);
     await page.getByRole('heading', { name: 'Time' }).waitFor();
     for (const name of ['Network', 'Gossip']) await look(name);

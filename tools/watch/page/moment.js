@@ -57,8 +57,8 @@ class Moment {
   /** Every injected fault, in words. */
   faults() {
     const { groups, links, paused, down, faults } = this.network;
-    const sides = [...Map.groupBy(groups.keys(), (place) => groups[place]).values()];
-    const side = (places) => (places.length > NODES_SHOWN ? `${places.length} nodes` : places.join(','));
+    const sides = [...Map.groupBy(groups.keys(), (place) => groups[place])].sort(([a], [b]) => a - b);
+    const side = ([, places]) => (places.length > NODES_SHOWN ? `${places.length} nodes` : places.join(','));
     return [
       sides.length > 1 ? `partition ${sides.map(side).join(' | ')}` : [],
       down.map((place) => `node-${place} is down`),

@@ -19,7 +19,7 @@ function nodeOrders({ moment, nodes }, order) {
   const row = (member) => {
     const [node, halted] = [member.place, moment.halted(member)];
     const give = (words, request) => order(words, request, `${words} ${member.name}`);
-    return [nodeName(member), nodeCondition(moment, member), [
+    return [nodeName(member), h('span', { class: 'condition' }, nodeCondition(moment, member) ?? '–'), [
       give('Partition', { verb: 'partition', groups: [[node]] }),
       halted === 'paused' ? give('Resume', { verb: 'resume', node }) : give('Pause', { verb: 'pause', node }),
       give('Kill', { verb: 'kill', node }),

@@ -213,10 +213,12 @@ function failureList(context) {
     button(`${kind} ${ofKind(kind).length}`, () => set({ failures: kind }), { 'aria-pressed': String(kind === ui.failures) });
   const row = ({ at, signature, kind, slot, why }) => {
     // What one node dropped or rejected, or what failed on a losing fork, may have landed since.
-    const now = outcomeOf(traceOf(past, source.askWhenIdle(`transaction/${signature}`) ?? [])).kind;
-    const later = { succeeded: 'succeeded', processed: 'processed', abandoned: 'rolled back' }[now];
+    const now = outcomeOf(traceOf(past, source.askWhenIdle(`transaction/${signature}`) ?? []));
+    const later = { succeeded: 'succeeded', processed: 'processed', abandoned: 'rolled back' }[now.kind];
+    const name = now.kind === kind && now.explanation?.error?.name;
+    const reason = h('span', { class: 'why' }, name && [h('b', {}, name), ': '], why);
     const outcome = later ? badge(`${kind}, then ${later}`, 'grey') : badge(kind, 'bad');
-    return [signatureButton(context, signature), outcome, h('time', {}, timeWords(past, at)), slot ?? '', h('span', { class: 'why' }, why)];
+    return [signatureButton(context, signature), outcome, h('time', {}, timeWords(past, at)), slot ?? '', reason];
   };
   const chosen = ofKind(ui.failures);
   const caption = `Recent failures${chosen.length > FAILURES_SHOWN ? `, the newest ${FAILURES_SHOWN}` : ''}`;

@@ -1,12 +1,23 @@
-// Starts `sundog localnet` for a test suite, and passes orders on to it. What each function promises is in index.d.ts.
+// Starts `sundog localnet` for a test suite and controls it. index.d.ts documents the API.
 
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
+import { LocalnetError } from './error.js';
+import { FaultCommands, toFlags } from './faults.js';
+import { parse, stringify } from './json.js';
+import { findProgram, run } from './program.js';
+import { base58, hex, integer } from './values.js';
+
+export { LocalnetError };
+
+/** @typedef {import('./index.js').Localnet} Api */
+/** @typedef {import('./index.js').LocalnetNode} LocalnetNode */
+/** @typedef {import('./index.js').LocalnetOptions} LocalnetOptions */
 
 const KEEPER = fileURLToPath(new URL('keeper.js', import.meta.url));
 const LAMPORTS_PER_SOL = 1_000_000_000;
@@ -16,32 +27,30 @@ const EXIT_MS = 30_000;
 /** How many of the program's last lines an error quotes. */
 const LAST_LINES = 20;
 
-const run = promisify(execFile);
-
-export class LocalnetError extends Error {
-  name = 'LocalnetError';
-}
-
-export class Localnet {
+export class Localnet extends FaultCommands {
   directory;
   #program;
   #timeoutMs;
   /** Removed by the keeper, last of all. */
   #temporary;
   #keeper;
+  /** The keeper stops the localnet when this closes. */
+  #pipe;
   /** The file that the program prints to; it can be read until it is closed, even after it is removed. */
   #log;
   #printed = '';
   #isRunning = true;
+  /** @type {Promise<void>} */
   #ended;
   /** Stops the localnet without promises, which an exiting process does not wait for. */
   #atExit = () => {
-    this.#keeper.stdin.destroy();
+    this.#pipe.destroy();
     const deadline = Date.now() + EXIT_MS;
     const nothing = new Int32Array(new SharedArrayBuffer(4));
     while (existsSync(this.#temporary) && Date.now() < deadline) Atomics.wait(nothing, 0, 0, ASK_EVERY_MS);
   };
 
+  /** @param {LocalnetOptions} options */
   static async start(options = {}) {
     const localnet = new Localnet(await findProgram(), options);
     try {
@@ -53,16 +62,29 @@ export class Localnet {
     return localnet;
   }
 
-  constructor(program, { directory, validators, fast, faults, rpcPort = 0, flags = [], timeoutMs = 120_000 }) {
+  /**
+   * @param {string} program
+   * @param {LocalnetOptions} options
+   */
+  constructor(program, { directory, rpcPort = 0, flags = [], timeoutMs = 120_000, ...options }) {
+    super();
     const temporary = mkdtempSync(join(tmpdir(), 'sundog-localnet-'));
     this.#temporary = temporary;
     this.directory = directory === undefined ? join(temporary, 'localnet') : resolve(directory);
     this.#program = program;
     this.#timeoutMs = timeoutMs;
     const command = [program, 'localnet', '--dir', this.directory, '--rpc-port', String(rpcPort)];
-    if (validators !== undefined) command.push('--validators', String(validators));
-    if (fast) command.push('--fast');
-    if (faults) command.push('--faults');
+    command.push(
+      ...toFlags({
+        validators: options.validators,
+        fast: Boolean(options.fast),
+        faults: Boolean(options.faults),
+        cheatcodes: Boolean(options.cheatcodes),
+        fork: options.fork,
+        'fork-cache': options.forkCache,
+        snapshot: options.snapshot,
+      }),
+    );
     const log = join(temporary, 'localnet.log');
     const output = openSync(log, 'a');
     this.#log = openSync(log, 'r');
@@ -74,6 +96,7 @@ export class Localnet {
       env: { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' },
     });
     closeSync(output);
+    this.#pipe = /** @type {import('node:net').Socket} */ (this.#keeper.stdin);
     this.#ended = new Promise((ended) => {
       this.#keeper.once('exit', () => {
         this.#output();
@@ -86,20 +109,27 @@ export class Localnet {
     process.once('exit', this.#atExit);
     // A suite that forgets to stop the localnet can end all the same.
     this.#keeper.unref();
-    this.#keeper.stdin.unref();
-    this.#keeper.stdin.on('error', () => {});
+    this.#pipe.unref();
+    this.#pipe.on('error', () => {});
   }
 
   get nodes() {
     return this.#cluster().nodes.map(({ name, identity, rpc, websocket, grpc }) => ({ name, identity, rpc, websocket, grpc }));
   }
 
+  /** @type {Api['add']} */
+  async add() {
+    const index = this.nodes.length;
+    await this.order('add');
+    return this.nodes[index];
+  }
+
+  /** @type {Api['fund']} */
   async fund(address, lamports = LAMPORTS_PER_SOL) {
-    const { nodes, network } = this.#cluster();
-    const node = nodes.find(({ pid }, index) => pid && !network?.paused.includes(index));
-    if (!node) throw new LocalnetError('no node is running that could fund an address; restart or resume one');
+    const node = this.#runningNode('fund an address');
     const deadline = Date.now() + this.#timeoutMs;
-    const signature = await this.#request(node.rpc, 'requestAirdrop', [String(address), Number(lamports)]);
+    const amount = typeof lamports === 'bigint' ? lamports : Number(lamports);
+    const signature = await this.#request(node.rpc, 'requestAirdrop', [base58(address), amount]);
     for (;;) {
       const [status] = (await this.#request(node.rpc, 'getSignatureStatuses', [[signature]])).value;
       if (status?.err) throw new LocalnetError(`the airdrop failed: ${JSON.stringify(status.err)}`);
@@ -111,30 +141,86 @@ export class Localnet {
     }
   }
 
-  async kill(node) {
-    await this.order('kill', node);
+  /** @type {Api['setAccount']} */
+  async setAccount(address, { lamports, data, owner, executable, rentEpoch }) {
+    await this.#cheat('setAccount', base58(address), {
+      lamports: integer('lamports', lamports),
+      data: data === undefined ? undefined : hex('data', data),
+      owner: base58(owner),
+      executable,
+      rentEpoch: integer('rentEpoch', rentEpoch),
+    });
   }
 
-  async restart(node) {
-    await this.order('restart', node);
+  /** @type {Api['setTokenAccount']} */
+  async setTokenAccount(owner, mint, { amount, state, delegate, delegatedAmount, closeAuthority, tokenProgram } = {}) {
+    const update = {
+      amount: integer('amount', amount),
+      state,
+      delegate: base58(delegate),
+      delegatedAmount: integer('delegatedAmount', delegatedAmount),
+      closeAuthority: base58(closeAuthority),
+    };
+    await this.#cheat('setTokenAccount', base58(owner), base58(mint), update, base58(tokenProgram));
   }
 
-  async pause(node) {
-    await this.order('pause', node);
+  /** @type {Api['resetAccount']} */
+  async resetAccount(address, { includeOwnedAccounts } = {}) {
+    await this.#cheat('resetAccount', base58(address), { includeOwnedAccounts });
   }
 
-  async resume(node) {
-    await this.order('resume', node);
+  /** @type {Api['writeProgram']} */
+  async writeProgram(program, code, { offset = 0, authority } = {}) {
+    await this.#cheat('writeProgram', base58(program), hex('code', code), integer('offset', offset), base58(authority));
   }
 
-  async partition(...groups) {
-    await this.order('partition', ...groups.map((group) => group.join(',')));
+  /** @type {Api['setProgramAuthority']} */
+  async setProgramAuthority(program, authority) {
+    await this.#cheat('setProgramAuthority', base58(program), base58(authority ?? undefined));
   }
 
-  async heal() {
-    await this.order('heal');
+  /** @type {Api['timeTravel']} */
+  async timeTravel({ timestampMs, slot, epoch }) {
+    return this.#cheat('timeTravel', {
+      absoluteTimestamp: integer('timestampMs', timestampMs),
+      absoluteSlot: integer('slot', slot),
+      absoluteEpoch: integer('epoch', epoch),
+    });
   }
 
+  /** @type {Api['pauseClock']} */
+  async pauseClock() {
+    return this.#cheat('pauseClock');
+  }
+
+  /** @type {Api['resumeClock']} */
+  async resumeClock() {
+    return this.#cheat('resumeClock');
+  }
+
+  /** @type {Api['exportSnapshot']} */
+  async exportSnapshot({ file, includeAccounts, excludeAccounts, ...switches } = {}) {
+    const filter = { ...switches, includeAccounts: includeAccounts?.map(base58), excludeAccounts: excludeAccounts?.map(base58) };
+    const { value } = await this.#cheat('exportSnapshot', { scope: 'network', filter });
+    if (file !== undefined) await writeFile(file, stringify(value));
+    const accounts = Object.entries(value).map(([address, { lamports, data, owner, executable, rentEpoch }]) => [
+      address,
+      { lamports: BigInt(lamports), data: Buffer.from(data, 'base64'), owner, executable, rentEpoch: BigInt(rentEpoch) },
+    ]);
+    return Object.fromEntries(accounts);
+  }
+
+  /** @type {Api['save']} */
+  async save(name) {
+    await this.order('save', name);
+  }
+
+  /** @type {Api['restore']} */
+  async restore(name) {
+    await this.order('restore', name);
+  }
+
+  /** @type {Api['order']} */
   async order(verb, ...words) {
     const command = ['localnet', verb, ...words.map(String), '--dir', this.directory];
     try {
@@ -142,14 +228,15 @@ export class Localnet {
       const { stdout } = await run(this.#program, command, { maxBuffer: Infinity });
       return stdout.trimEnd();
     } catch (error) {
-      throw new LocalnetError(error.stderr?.trim().replace(/^error: /, '') || error.message);
+      const { stderr, message } = /** @type {Error & { stderr?: string }} */ (error);
+      throw new LocalnetError(stderr?.trim().replace(/^error: /, '') || message);
     }
   }
 
   async stop() {
     if (this.#isRunning) {
       this.#keeper.ref();
-      this.#keeper.stdin.end();
+      this.#pipe.end();
     }
     await this.#ended;
   }
@@ -173,12 +260,16 @@ export class Localnet {
     return this.#printed;
   }
 
+  /** @param {string} what */
   #failed(what) {
     const last = this.#output().trimEnd().split('\n').slice(-LAST_LINES).join('\n');
     return new LocalnetError(`${what}; the program's last lines:\n${last}`);
   }
 
-  /** What `cluster.json` says now: nodes come, go and move while the localnet runs. */
+  /**
+   * What `cluster.json` says now: nodes come, go and move while the localnet runs.
+   * @returns {{ nodes: (LocalnetNode & { pid: number | null })[], network?: { paused: number[] } }}
+   */
   #cluster() {
     try {
       return JSON.parse(readFileSync(join(this.directory, 'cluster.json'), 'utf8'));
@@ -187,28 +278,40 @@ export class Localnet {
     }
   }
 
+  /** @param {string} purpose */
+  #runningNode(purpose) {
+    const { nodes, network } = this.#cluster();
+    const node = nodes.find(({ pid }, index) => pid && !network?.paused.includes(index));
+    if (!node) throw new LocalnetError(`no node is running that could ${purpose}; restart or resume one`);
+    return node;
+  }
+
+  /**
+   * @param {string} name
+   * @param {unknown[]} params Only the last may be undefined, which leaves it out.
+   */
+  #cheat(name, ...params) {
+    if (params.at(-1) === undefined) params.pop();
+    return this.#request(this.#runningNode('apply a cheatcode').rpc, `surfnet_${name}`, params);
+  }
+
+  /**
+   * @param {string} url
+   * @param {string} method
+   * @param {unknown[]} params
+   */
   async #request(url, method, params) {
     const response = await fetch(url, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }),
+      body: stringify({ jsonrpc: '2.0', id: 1, method, params }),
       signal: AbortSignal.timeout(this.#timeoutMs),
     });
-    const { result, error } = await response.json();
-    if (error) throw new LocalnetError(`${method}: ${error.message}`);
-    return result;
+    const text = await response.text();
+    if (!response.ok) throw new LocalnetError(`${method}: HTTP ${response.status} ${text.trim() || response.statusText}`);
+    const { result, error } = parse(text);
+    if (!error) return result;
+    // Time travel reports "Internal error", with the cause in `data`.
+    throw new LocalnetError(`${method}: ${error.message}${typeof error.data === 'string' ? `: ${error.data}` : ''}`);
   }
-}
-
-async function findProgram() {
-  const named = process.env.SUNDOG_PROGRAM || 'sundog';
-  const program = named.includes('/') ? resolve(named) : named;
-  try {
-    await run(program, ['--version']);
-  } catch (error) {
-    const install = 'install it from a checkout of Sundog with `cargo install --locked --path validator`';
-    const message = `the program ${named} cannot be run; ${install}, or name it in the variable SUNDOG_PROGRAM`;
-    throw new LocalnetError(message, { cause: error });
-  }
-  return program;
 }

@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { Localnet, LocalnetError } from 'sundog-localnet';
 import { until } from '../cluster.mjs';
+import './cheats.test.mjs';
+import './faults.test.mjs';
 
 const SOL = 1_000_000_000;
 /** Nobody has its key. */

@@ -11,6 +11,9 @@ import urllib.request
 from pathlib import Path
 from unittest import mock
 
+# unittest finds the test cases of the other files by these names.
+from cheats import Cheats
+from faults import Faults
 from sundog_localnet import Localnet, LocalnetError
 
 SOL = 1_000_000_000

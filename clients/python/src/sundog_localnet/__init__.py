@@ -9,32 +9,30 @@ import contextlib
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
 import time
+import urllib.error
 import urllib.request
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-__all__ = ["Localnet", "LocalnetError", "Node"]
+from ._cheats import Account, Cheatcodes, EpochInfo
+from ._error import LocalnetError
+from ._faults import FaultCommands, to_flags
+from ._program import find_program
+
+__all__ = ["Account", "EpochInfo", "Localnet", "LocalnetError", "Node"]
 
 KEEPER = Path(__file__).with_name("keeper.py")
 LAMPORTS_PER_SOL = 1_000_000_000
 ASK_EVERY_S = 0.05
 # How many of the program's last lines an error quotes.
 LAST_LINES = 20
-
-
-class LocalnetError(Exception):
-    """A localnet operation failed.
-
-    The message says why, mostly in the words of the `sundog` program.
-    """
 
 
 @dataclass(frozen=True)
@@ -53,7 +51,7 @@ class Node:
     """URL of its Yellowstone gRPC."""
 
 
-class Localnet:
+class Localnet(Cheatcodes, FaultCommands):
     """A cluster of validators on this machine. It stops when this process exits, even on a crash."""
 
     directory: Path
@@ -66,6 +64,10 @@ class Localnet:
         validators: int | None = None,
         fast: bool = False,
         faults: bool = False,
+        cheatcodes: bool = False,
+        fork: str | None = None,
+        fork_cache: str | os.PathLike[str] | None = None,
+        snapshot: str | os.PathLike[str] | None = None,
         rpc_port: int = 0,
         flags: Iterable[str] = (),
         timeout_s: float = 120,
@@ -75,22 +77,23 @@ class Localnet:
         directory: a data directory to keep; by default a temporary directory that is removed at the end.
         validators: how many; by default 3.
         fast: slots of 100 ms instead of 400 ms.
-        faults: enables fault injection, which `partition` and `heal` need.
+        faults: enables fault injection, which `partition`, `lag` and the other network and node faults need.
+        cheatcodes: enables `set_account`, `time_travel` and the other cheatcodes.
+        fork: the RPC URL of a cluster to fetch accounts from when they are first needed. Implies `cheatcodes`.
+        fork_cache: a file that keeps the accounts fetched by `fork`, so that the next run works offline.
+        snapshot: a file from `export_snapshot`, whose accounts are loaded at genesis.
         rpc_port: port of node 0's JSON-RPC; node i has this + 10 i. 0 means free ports.
         flags: extra flags for `sundog localnet`, such as `["--slots-per-epoch", "128"]`.
-        timeout_s: how long the start, and later each `fund`, may take.
+        timeout_s: how long the start, and later each `fund` or cheatcode, may take.
         """
-        self._program = _find_program()
+        self._program = find_program()
         self._timeout_s = timeout_s
         temporary = tempfile.mkdtemp(prefix="sundog-localnet-")
         self.directory = Path(directory or Path(temporary, "localnet")).absolute()
         command = [self._program, "localnet", "--dir", str(self.directory), "--rpc-port", str(rpc_port)]
-        if validators is not None:
-            command += ["--validators", str(validators)]
-        if fast:
-            command.append("--fast")
-        if faults:
-            command.append("--faults")
+        command += to_flags(validators=validators, fast=bool(fast), faults=bool(faults), cheatcodes=bool(cheatcodes))
+        command += to_flags(fork=fork, fork_cache=fork_cache and os.fspath(fork_cache))
+        command += to_flags(snapshot=snapshot and os.fspath(snapshot))
         log = Path(temporary, "localnet.log")
         with log.open("wb") as output:
             # It can be read until it is closed, even after it is removed.
@@ -122,20 +125,23 @@ class Localnet:
     @property
     def nodes(self) -> list[Node]:
         """All nodes, including stopped ones."""
-        nodes = self._cluster()["nodes"]
-        return [Node(node["name"], node["identity"], node["rpc"], node["websocket"], node.get("grpc", "")) for node in nodes]
+        return [
+            Node(node["name"], node["identity"], node["rpc"], node["websocket"], node.get("grpc", ""))
+            for node in self._cluster()["nodes"]
+        ]
+
+    def add(self) -> Node:
+        """Adds an unstaked node, such as an RPC node, and returns it. It catches up by itself within seconds."""
+        index = len(self.nodes)
+        self.order("add")
+        return self.nodes[index]
 
     def fund(self, address: object, lamports: int = LAMPORTS_PER_SOL) -> str:
         """Pays lamports to an address, and waits until that is confirmed. Returns the transaction's signature.
 
         The address is its base58 text, or an object that prints as that, such as a `Pubkey` of `solders`.
         """
-        cluster = self._cluster()
-        paused = cluster.get("network", {}).get("paused", [])
-        running = [node for number, node in enumerate(cluster["nodes"]) if node["pid"] and number not in paused]
-        if not running:
-            raise LocalnetError("no node is running that could fund an address; restart or resume one")
-        node = running[0]
+        node = self._running_node("fund an address")
         deadline = time.monotonic() + self._timeout_s
         signature: str = self._request(node["rpc"], "requestAirdrop", [str(address), lamports])
         while True:
@@ -148,35 +154,16 @@ class Localnet:
                 raise LocalnetError(f"{node['name']} did not confirm the airdrop within {self._timeout_s:g} s")
             time.sleep(ASK_EVERY_S)
 
-    def kill(self, node: int) -> None:
-        """Kills a node at once, as in a power failure."""
-        self.order("kill", node)
+    def save(self, name: str) -> None:
+        """Saves the state of all nodes under a name."""
+        self.order("save", name)
 
-    def restart(self, node: int) -> None:
-        """Starts a node that was killed, or restarts a running one. It catches up by itself, which may take seconds."""
-        self.order("restart", node)
-
-    def pause(self, node: int) -> None:
-        """Suspends a node's process."""
-        self.order("pause", node)
-
-    def resume(self, node: int) -> None:
-        """Resumes a paused node."""
-        self.order("resume", node)
-
-    def partition(self, *groups: Sequence[int]) -> None:
-        """Splits the network into groups that cannot reach each other, such as `partition([0, 1], [2])`.
-
-        Nodes that are not named form one more group. Needs the option `faults`.
-        """
-        self.order("partition", *(",".join(map(str, group)) for group in groups))
-
-    def heal(self) -> None:
-        """Ends the partition and all other faults."""
-        self.order("heal")
+    def restore(self, name: str) -> None:
+        """Returns all nodes to a saved state, on the same ports."""
+        self.order("restore", name)
 
     def order(self, verb: str, *words: str | int) -> str:
-        """Runs any `sundog localnet` command, such as `order("link", 0, 1, "--loss", 10)`. Returns its output."""
+        """Runs any `sundog localnet` command, such as `order("logs", 2, "-n", 100)`. Returns its output."""
         command = [self._program, "localnet", verb, *map(str, words), "--dir", str(self.directory)]
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
         if done.returncode != 0:
@@ -223,24 +210,31 @@ class Localnet:
         except FileNotFoundError:
             raise self._failed("the localnet is not running any more") from None
 
+    def _running_node(self, purpose: str) -> Any:
+        cluster = self._cluster()
+        paused = cluster.get("network", {}).get("paused", [])
+        running = [node for number, node in enumerate(cluster["nodes"]) if node["pid"] and number not in paused]
+        if not running:
+            raise LocalnetError(f"no node is running that could {purpose}; restart or resume one")
+        return running[0]
+
+    def _cheat(self, name: str, *params: object) -> Any:
+        given = [param for param in params if param is not None]
+        return self._request(self._running_node("apply a cheatcode")["rpc"], f"surfnet_{name}", given)
+
     def _request(self, url: str, method: str, params: list[Any]) -> Any:
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode()
         request = urllib.request.Request(url, body, {"content-type": "application/json"})
         # No proxy can reach this machine's own addresses.
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(request, timeout=self._timeout_s) as response:
-            answer = json.load(response)
-        if "error" in answer:
-            raise LocalnetError(f"{method}: {answer['error']['message']}")
+        try:
+            with opener.open(request, timeout=self._timeout_s) as response:
+                answer = json.load(response)
+        except urllib.error.HTTPError as refusal:
+            text = refusal.read().decode(errors="replace").strip()
+            raise LocalnetError(f"{method}: HTTP {refusal.code} {text or refusal.reason}") from refusal
+        if error := answer.get("error"):
+            # Time travel reports "Internal error", with the cause in `data`.
+            cause = f": {error['data']}" if isinstance(error.get("data"), str) else ""
+            raise LocalnetError(f"{method}: {error['message']}{cause}")
         return answer["result"]
-
-
-def _find_program() -> str:
-    named = os.environ.get("SUNDOG_PROGRAM") or "sundog"
-    program = shutil.which(named)
-    if program is None:
-        raise LocalnetError(
-            f"the program {named} cannot be run; install it from a checkout of Sundog with"
-            " `cargo install --locked --path validator`, or name it in the variable SUNDOG_PROGRAM"
-        )
-    return os.path.abspath(program)

@@ -1,7 +1,7 @@
 """Runs a localnet until it ends by itself or the test process is gone.
 
-The test process holds the other end of this one's input. That closes however the process ends, also when it is killed and
-can clean up nothing itself.
+The test process holds the other end of this one's input. That closes however the process ends, also when it is killed
+and can clean up nothing itself.
 """
 
 import select

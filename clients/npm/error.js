@@ -1,0 +1,3 @@
+export class LocalnetError extends Error {
+  name = 'LocalnetError';
+}

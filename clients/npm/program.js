@@ -1,0 +1,29 @@
+// Finds the `sundog` binary.
+
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { LocalnetError } from './error.js';
+
+/** Only a platform package has this file. */
+const BUNDLED = fileURLToPath(new URL('bin/sundog', import.meta.url));
+
+export const run = promisify(execFile);
+
+/** The bundled binary comes before `PATH`, because its version matches this package. */
+export async function findProgram() {
+  const named = process.env.SUNDOG_PROGRAM || (existsSync(BUNDLED) ? BUNDLED : 'sundog');
+  const program = named.includes('/') ? resolve(named) : named;
+  try {
+    await run(program, ['--version']);
+  } catch (error) {
+    // npm cannot check the version of glibc, but the dynamic loader names the one that is missing.
+    const said = /** @type {{ stderr?: string }} */ (error).stderr?.trim();
+    const install = 'install it from a checkout of Sundog with `cargo install --locked --path validator`';
+    const message = `the program ${named} cannot be run; ${install}, or name it in the variable SUNDOG_PROGRAM`;
+    throw new LocalnetError(said ? `${message}\n${said}` : message, { cause: error });
+  }
+  return program;
+}

@@ -1,0 +1,56 @@
+// Where Sundog's cheatcodes respond differently from Surfpool 1.5.0, and why.
+
+const U64_MAX = '18446744073709551615n';
+
+/** A difference is explained if it matches everything that one entry of `where` says of its step, field and values. */
+export const DIFFERENCES = [
+  {
+    what: '`getEpochInfo` does not follow time travel',
+    why: 'slots belong to consensus, so only the Clock sysvar moves',
+    where: [{ call: /^"to .*: getEpochInfo"$/, field: /^(slot|epoch)$/, sundog: 0 }],
+  },
+  {
+    what: "after time travel, the Clock's slot is absolute",
+    why: 'Surfpool reports the index within the epoch',
+    where: [
+      { call: '"to a timestamp: Clock"', field: 'slot', sundog: 930_000 },
+      { call: '"to a slot: Clock"', field: 'slot', sundog: 1_080_000 },
+      { call: '"to an epoch: Clock"', field: 'slot', sundog: 4_320_000 },
+    ],
+  },
+  {
+    what: 'travel to a timestamp lands in the epoch of its slot',
+    why: 'Surfpool reports epoch 1, with a slot index beyond the end of the epoch',
+    where: [
+      { call: /^"to a timestamp(: Clock)?"$/, field: 'epoch', sundog: 2 },
+      { call: '"to a timestamp"', field: 'slotIndex', sundog: 70_000 },
+    ],
+  },
+  {
+    what: 'a transaction sets the `rentEpoch` of a rent-exempt account that it writes to the maximum',
+    why: 'Agave does so too; Surfpool leaves it at 0',
+    where: [{ call: '"balances"', field: /^\d\.rentEpoch$/, reference: 0, sundog: U64_MAX }],
+  },
+  {
+    what: 'program data keeps its size when the upgrade authority is removed',
+    why: 'the loader expects the code at byte 45, and Surfpool moves it to byte 13',
+    where: [
+      { field: '1.space', reference: 149, sundog: 181 },
+      { field: '1.data', reference: /^03(00){12}7f454c46/, sundog: /^03(00){44}7f454c46/ },
+    ],
+  },
+  {
+    what: '`exportSnapshot` accepts a filter without a scope',
+    why: '`network` is the only scope',
+    where: [{ call: '"a filter without a scope"', field: /^(error|has|first)$/ }],
+  },
+  {
+    what: 'some errors are worded differently, or have no `data`',
+    why: "that text comes from Surfpool's parsers; every error code is the same",
+    where: [
+      { field: 'error.message', reference: /^Invalid params: / },
+      { field: 'error.message', call: /^"(data as a list|authority of a wallet)"$/ },
+      { field: 'error.data', call: /^"(bad|authority of) /, sundog: 'absent' },
+    ],
+  },
+];

@@ -1,0 +1,153 @@
+"""What deploy/release builds, installed in an empty directory with neither cargo nor sundog on PATH.
+
+SUNDOG_RELEASE names a directory of packages that are already built. Without it, the suite packages SUNDOG_PROGRAM.
+"""
+
+import hashlib
+import json
+import os
+import re
+import shutil
+import struct
+import subprocess
+import sys
+import tarfile
+import tempfile
+import unittest
+import zipfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+PIP = ("venv/bin/python", "-m", "pip", "--quiet", "--disable-pip-version-check")
+
+
+def release(binary: Path | str, out: Path) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, str(ROOT / "deploy/release"), "--binary", str(binary), "--out", str(out)]
+    return subprocess.run(command, capture_output=True, text=True)
+
+
+def first_test(readme: str) -> str:
+    """The first code block under "In a test suite"."""
+    return re.findall(r"```\w+\n(.*?)```", readme.split("## In a test suite")[1], re.DOTALL)[0]
+
+
+def mach_o(version: tuple[int, int], library: str) -> bytes:
+    """The header and load commands of a program for Apple silicon."""
+    build_version = struct.pack("<6I", 0x32, 24, 1, version[0] << 16 | version[1] << 8, 0, 0)
+    load_dylib = struct.pack("<6I64s", 0x0C, 88, 24, 0, 0, 0, library.encode())
+    return struct.pack("<8I", 0xFEEDFACF, 0x0100000C, 0, 2, 2, 112, 0, 0) + build_version + load_dylib
+
+
+class InEmptyDirectory(unittest.TestCase):
+    def setUp(self) -> None:
+        self.scratch = Path(tempfile.mkdtemp(prefix="sundog-install-"))
+        self.addCleanup(shutil.rmtree, self.scratch)
+        self.project = self.scratch / "project"
+        self.project.mkdir()
+
+
+class Install(InEmptyDirectory):
+    packages: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        if built := os.environ.get("SUNDOG_RELEASE"):
+            cls.packages = Path(built)
+            return
+        cls.packages = Path(tempfile.mkdtemp(prefix="sundog-packages-"))
+        cls.addClassCleanup(shutil.rmtree, cls.packages)
+        done = release(os.environ["SUNDOG_PROGRAM"], cls.packages)
+        assert done.returncode == 0, done.stderr
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.path = self.scratch / "bin"
+        self.path.mkdir()
+        for tool in ("node", "npm", "sh"):
+            (self.path / tool).symlink_to(shutil.which(tool) or self.fail(f"{tool} is not on PATH"))
+
+    def package(self, pattern: str) -> Path:
+        [found] = self.packages.glob(pattern)
+        return found
+
+    def run_as_user(self, *command: Path | str) -> str:
+        environment = {"PATH": str(self.path), "HOME": str(self.scratch)}
+        done = subprocess.run(command, cwd=self.project, env=environment, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def check_command(self, sundog: Path) -> None:
+        """The command runs a cluster, and takes on the name of a link to it."""
+        self.run_as_user(sundog, "localnet", "--rpc-port", "0", "--validators", "1", "--fast", "--wait")
+        self.run_as_user(sundog, "localnet", "down")
+        (self.path / "solana-test-validator").symlink_to(sundog)
+        self.assertIn("--bpf-program", self.run_as_user("solana-test-validator", "--help"))
+
+    def test_the_wheel_passes_the_test_in_its_readme_and_installs_the_command(self) -> None:
+        self.run_as_user(sys.executable, "-m", "venv", "venv")
+        self.run_as_user(*PIP, "install", "--no-index", self.package("*.whl"))
+        [metadata] = self.project.glob("venv/lib/*/site-packages/sundog_localnet-*.dist-info/METADATA")
+        (self.project / "test_readme.py").write_text(first_test(metadata.read_text()))
+        self.assertIn("Ran 1 test", self.run_as_user("venv/bin/python", "-m", "unittest", "test_readme"))
+        self.check_command(self.project / "venv/bin/sundog")
+
+    def test_the_npm_package_passes_the_test_in_its_readme_and_installs_the_command(self) -> None:
+        (self.project / "package.json").write_text("{}")
+        self.run_as_user("npm", "install", "--save-dev", "--offline", "--ignore-scripts", self.package("*.tgz"))
+        readme = (self.project / "node_modules/sundog-localnet/README.md").read_text()
+        (self.project / "readme.test.mjs").write_text(first_test(readme))
+        self.assertIn("# pass 1\n", self.run_as_user("node", "--test", "--test-reporter=tap", "readme.test.mjs"))
+        self.check_command(self.project / "node_modules/.bin/sundog")
+
+    def test_the_archive_holds_the_command_of_the_version_in_its_name(self) -> None:
+        archive = self.package("*.tar.gz")
+        subprocess.run(["tar", "-xzf", archive], cwd=self.project, check=True)
+        [sundog] = self.project.glob("*/sundog")
+        self.assertEqual(self.run_as_user(sundog, "--version").split(), archive.name.split("-")[:2])
+        self.check_command(sundog)
+
+    def test_every_package_has_its_checksum(self) -> None:
+        packages = map(self.package, ("*.tar.gz", "*.whl", "*.tgz"))
+        expected = [f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}" for path in packages]
+        self.assertEqual(self.package("*.sha256").read_text().splitlines(), expected)
+
+    if sys.platform == "linux":
+
+        def test_the_wheel_is_tagged_with_the_newest_glibc_that_readelf_finds(self) -> None:
+            with zipfile.ZipFile(self.package("*.whl")) as wheel:
+                binary = wheel.extract("sundog_localnet/bin/sundog", self.project)
+            needed = subprocess.check_output(["readelf", "--version-info", binary], text=True)
+            minor = max(map(int, re.findall(r"GLIBC_2\.(\d+)", needed.replace("ABI_DT_RELR", "2.36"))))
+            self.assertIn(f"-manylinux_2_{minor}_{os.uname().machine}.", self.package("*.whl").name)
+
+
+class Tags(InEmptyDirectory):
+    def release(self, image: bytes) -> subprocess.CompletedProcess[str]:
+        (self.scratch / "sundog").write_bytes(image)
+        return release(self.scratch / "sundog", self.project)
+
+    def test_a_macos_binary_is_not_offered_to_an_older_system_or_another_platform(self) -> None:
+        done = self.release(mach_o((13, 3), "/usr/lib/libSystem.B.dylib"))
+        self.assertRegex(done.stdout, r"aarch64-apple-darwin.tar.gz\n.*-macosx_14_0_arm64.whl\n.*-darwin-arm64.tgz\n")
+        with tarfile.open(next(self.project.glob("*.tgz"))) as package:
+            manifest = json.load(package.extractfile("package/package.json") or self.fail("no manifest"))
+        self.assertEqual((manifest["os"], manifest["cpu"], manifest.get("libc")), (["darwin"], ["arm64"], None))
+
+    def test_a_binary_that_cannot_be_tagged_is_refused(self) -> None:
+        for image, cause in (
+            (mach_o((11, 0), "/opt/homebrew/lib/libzstd.1.dylib"), "needs /opt/homebrew/lib/libzstd.1.dylib"),
+            (b"\x7fELF\x02\x01".ljust(64, b"\0"), "not linked against glibc"),
+            (b"\x7fELF\x02\x01", "is not a Linux or macOS binary"),
+            (b"#!/bin/sh\n", "is not a Linux or macOS binary"),
+        ):
+            done = self.release(image)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(cause, done.stderr)
+        self.assertEqual(list(self.project.iterdir()), [])
+
+
+if __name__ == "__main__":
+    run = unittest.main(argv=sys.argv[:1], verbosity=2, exit=False).result
+    failed = len(run.failures) + len(run.errors)
+    print(f"{max(run.testsRun - failed, 0)} passed, {failed} failed")
+    sys.exit(0 if run.testsRun and not failed else 1)

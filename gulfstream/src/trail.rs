@@ -29,11 +29,31 @@ pub enum Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mark {
     tag: u64,
+    /// The whole signature, kept only for a step that ends the transaction's way.
+    lost: Option<Box<Signature>>,
     pub unix_ms: u64,
     pub step: Step,
 }
 
+impl Step {
+    /// Whether the node gave up on a transaction, other than as a copy or in favor of other leaders.
+    const fn is_loss(&self) -> bool {
+        match self {
+            Self::Dropped(why) => {
+                !matches!(why, DropReason::Duplicate | DropReason::Stale | DropReason::NotLeadingSoon)
+            }
+            step => matches!(step, Self::Rejected(_)),
+        }
+    }
+}
+
 impl Mark {
+    /// The transaction's signature, if this step lost it.
+    #[must_use]
+    pub fn lost(&self) -> Option<&Signature> {
+        self.lost.as_deref()
+    }
+
     /// Whether it is about the transaction with this signature.
     #[must_use]
     pub fn is_of(&self, signature: &Signature) -> bool {
@@ -63,7 +83,8 @@ impl Trail {
     /// Notes a step. A packet without a signature leaves no mark.
     pub fn mark(&mut self, signature: impl Into<Option<Signature>>, step: Step) {
         if let Some(signature) = signature.into().filter(|_| self.marks.len() < MARKS_MAX) {
-            self.marks.push(Mark { tag: tag(&signature), unix_ms: self.unix_ms, step });
+            let lost = step.is_loss().then(|| Box::new(signature));
+            self.marks.push(Mark { tag: tag(&signature), lost, unix_ms: self.unix_ms, step });
         }
     }
 

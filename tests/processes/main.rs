@@ -5,8 +5,10 @@ mod bench;
 mod brought;
 #[cfg(feature = "full")]
 mod catching_up;
+mod cheats;
 mod epochs;
 mod foreign_genesis;
+mod forking;
 mod gossip;
 mod halts;
 mod hands;

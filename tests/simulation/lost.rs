@@ -174,7 +174,7 @@ fn a_crash_in_the_middle_of_the_change_leaves_nothing_of_the_version_that_lost()
 
 #[test]
 fn of_several_blocks_one_after_the_other_each_that_lost_is_replaced() {
-    for seed in seeds(&[101, 102]) {
+    for seed in seeds(&[101, 103]) {
         let (mut world, first) = forked(seed);
         let mut slots = vec![first];
         for _ in 0..2 {

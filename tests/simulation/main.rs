@@ -6,6 +6,7 @@ mod agreement;
 mod busy;
 mod catching_up;
 mod chaos;
+mod cheats;
 mod clocks;
 mod crashes;
 mod diagnosis;

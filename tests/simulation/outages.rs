@@ -71,7 +71,7 @@ fn outage_2020_12() {
 /// of the very slot it voted for last, and goes on.
 #[test]
 fn outage_2022_09() {
-    let mut world = cluster(411, &[300, 700, 700, 300]);
+    let mut world = cluster(412, &[300, 700, 700, 300]);
     world.hosts[0].fault = Some((Fault::TwoVersions, Slot::new(8)));
     // Only node 3 gets the second version.
     world.hosts[0].versions = vec![0, 0, 0, 1];

@@ -234,7 +234,7 @@ fn far_beyond_the_root_blocks_hold_votes_alone_until_it_moves() {
 
 #[test]
 fn a_node_that_does_not_vote_makes_no_block_while_the_others_go_on() {
-    let mut world = quick(807);
+    let mut world = quick(808);
     run_to_root(&mut world, 8);
     // Without its tower it receives and executes everything, but refuses to vote.
     let (tip, votes) = away(&mut world, (20, false));

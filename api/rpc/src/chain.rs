@@ -135,6 +135,14 @@ pub trait Chain: Send + Sync {
     fn evidence(&self) -> Option<&dyn sundog_light::prove::Evidence> {
         None
     }
+    /// What sends cheats, if the chain has cheatcodes and this node has the authority's key.
+    fn cheater(&self) -> Option<&dyn crate::cheater::Cheater> {
+        None
+    }
+
+    /// Tells the node that preflight refused a transaction, so that it can explain that later.
+    fn rejected(&self, _transaction: &VersionedTransaction, _simulation: &Simulation) {}
+
     /// The slot of the newest snapshot that this node serves.
     fn newest_snapshot(&self) -> Option<Slot>;
     /// The outcome of a transaction. Searches the recent blocks of the processed fork, and the rooted history too if

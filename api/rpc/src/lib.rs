@@ -30,6 +30,7 @@
 
 pub mod budget;
 pub mod chain;
+pub mod cheater;
 pub mod commitment;
 mod encoding;
 pub mod error;
@@ -47,7 +48,7 @@ pub use chain::{BankView, Chain, History};
 pub use commitment::Commitment;
 pub use error::RpcError;
 pub use prices::Prices;
-pub use rpc::{Metrics, Reply, Rpc, Work};
+pub use rpc::{Caller, Metrics, Reply, Rpc, Work};
 pub use subscriptions::{ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions};
 pub use sundog_types::consensus_report as votes;
 pub use text::Text;

@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 
 /// The longest body that is parsed, in bytes (protocol/rpc.md#http).
 pub const BODY_BYTES_MAX: usize = 50 * 1024;
+/// The same for a body of cheatcodes, which may hold the largest account in hex.
+pub const CHEAT_BODY_BYTES_MAX: usize = 2 * sundog_cheats::ACCOUNT_BYTES_MAX + BODY_BYTES_MAX;
 
 /// What a body asks for.
 #[derive(Debug)]
@@ -47,6 +49,10 @@ pub fn parse(body: &[u8]) -> Result<Body, RpcError> {
     if body.len() > BODY_BYTES_MAX {
         return Err(RpcError::invalid_request(format!("Request is longer than {BODY_BYTES_MAX} bytes")));
     }
+    parse_any_length(body)
+}
+
+pub(crate) fn parse_any_length(body: &[u8]) -> Result<Body, RpcError> {
     let parsed = match serde_json::from_slice(body) {
         Ok(Value::Array(calls)) => calls.into_iter().map(Call::new).collect::<Option<_>>().map(Body::Batch),
         Ok(value) => Call::new(value).map(Body::Single),
@@ -56,6 +62,10 @@ pub fn parse(body: &[u8]) -> Result<Body, RpcError> {
 }
 
 impl Call {
+    pub(crate) fn is_cheat(&self) -> bool {
+        matches!(self, Self::Method { method, .. } if method.starts_with(crate::methods::cheats::PREFIX))
+    }
+
     /// The call that a value is. `None` if it has no fields, or an id that no call can have.
     fn new(value: Value) -> Option<Self> {
         let Value::Object(mut fields) = value else { return None };

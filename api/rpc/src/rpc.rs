@@ -4,9 +4,9 @@ use crate::{
     budget::{Charge, Purse},
     chain::Chain,
     error::RpcError,
-    methods::{self, METHODS, Method},
+    methods::{self, METHODS, Method, cheats::fork},
     params::Params,
-    request::{self, BODY_BYTES_MAX, Body, Call},
+    request::{self, BODY_BYTES_MAX, Body, CHEAT_BODY_BYTES_MAX, Call},
     text::{Text, Writer},
 };
 use serde_json::Value;
@@ -32,6 +32,15 @@ pub struct Reply {
     pub body: Text,
 }
 
+/// What the server knows about the sender of a body.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Caller {
+    /// Whether it is a web page from another machine. Such a page may read and send, but not cheat.
+    pub is_foreign: bool,
+    /// Whether it may send cheatcodes in a body beyond the usual limit.
+    pub may_send_large: bool,
+}
+
 /// A body that is being answered, call by call.
 #[derive(Debug)]
 pub struct Work {
@@ -47,6 +56,13 @@ pub struct Work {
 }
 
 impl Work {
+    /// Whether the next call waits for the cluster or for a fork's source, which takes seconds.
+    #[must_use]
+    pub fn will_wait(&self, chain: &dyn Chain) -> bool {
+        let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else { return false };
+        chain.cheater().is_some() && (call.is_cheat() || fork::missing(chain, method, params.as_ref()).is_some())
+    }
+
     /// The reply, with the answers written so far.
     #[must_use]
     pub fn finish(self) -> Reply {
@@ -112,17 +128,43 @@ impl Rpc {
     /// # Errors
     /// The whole reply, if it is too long.
     pub fn begin(&self, body: &[u8], purse: &Arc<Purse>, wanted: Weak<()>) -> Result<Work, Reply> {
+        self.begin_for(Caller::default(), body, purse, wanted)
+    }
+
+    /// The same for a known caller.
+    ///
+    /// # Errors
+    /// As [`Self::begin`].
+    pub fn begin_for(&self, caller: Caller, body: &[u8], purse: &Arc<Purse>, wanted: Weak<()>) -> Result<Work, Reply> {
         count(&self.bodies);
-        if body.len() > BODY_BYTES_MAX {
-            return Err(Reply { status: 413, body: Text::default() });
+        let too_large = || Reply { status: 413, body: Text::default() };
+        let is_large = body.len() > BODY_BYTES_MAX;
+        // A large body must be one within the usual limit, apart from its hex digits.
+        let is_hex = || body.iter().filter(|byte| !byte.is_ascii_hexdigit()).count() <= BODY_BYTES_MAX;
+        if is_large && !(caller.may_send_large && body.len() <= CHEAT_BODY_BYTES_MAX && is_hex()) {
+            return Err(too_large());
         }
-        let parsed = purse.take(TIMES_WHEN_PARSED * body.len());
-        let calls = if parsed.is_some() { request::parse(body) } else { Err(RpcError::over_budget()) };
-        let (calls, batch) = match calls {
+        let parsed = purse.take(if is_large {
+            2 * TIMES_WHEN_PARSED * BODY_BYTES_MAX + body.len()
+        } else {
+            TIMES_WHEN_PARSED * body.len()
+        });
+        let calls = if parsed.is_some() { request::parse_any_length(body) } else { Err(RpcError::over_budget()) };
+        let (mut calls, batch) = match calls {
             Ok(Body::Single(call)) => (vec![call], false),
             Ok(Body::Batch(calls)) => (calls, true),
             Err(error) => (vec![Call::Invalid { id: Value::Null, error }], false),
         };
+        if is_large && calls.iter().any(|call| matches!(call, Call::Method { .. }) && !call.is_cheat()) {
+            return Err(too_large());
+        }
+        for call in calls.iter_mut().filter(|call| caller.is_foreign && call.is_cheat()) {
+            let Call::Method { id, .. } = call else { continue };
+            let error = RpcError::invalid_request(
+                "Cheatcodes are refused from a foreign Origin; serve the page from localhost",
+            );
+            *call = Call::Invalid { id: id.take(), error };
+        }
         Ok(Work { calls: calls.into_iter(), batch, text: Writer::new(purse, wanted), status: 200, parsed })
     }
 
@@ -151,7 +193,8 @@ impl Rpc {
             Call::Notification => return,
             Call::Invalid { id, error } => (id, Err(error)),
             Call::Method { id, method, params } => {
-                let written = Params::new(params).and_then(|params| {
+                let prepared = fork::prepare(chain, &method, params.as_ref());
+                let written = prepared.and_then(|()| Params::new(params)).and_then(|params| {
                     text.raw(between)?;
                     text.raw(r#"{"jsonrpc":"2.0","result":"#)?;
                     self.run(chain, &method, params, text)?;

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use solana_account::ReadableAccount;
 use solana_sdk_ids::sysvar::clock;
+use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
 use sundog_types::{
     Pubkey, Slot,
     block::BlockDetails,
@@ -103,6 +104,8 @@ pub struct AllAccounts {
     sum: LatticeSum,
     last: Option<Pubkey>,
     slot: Option<Slot>,
+    /// After time travel, the block's slot is here and not in the Clock sysvar.
+    offset: Option<Offset>,
 }
 
 impl AllAccounts {
@@ -124,6 +127,9 @@ impl AllAccounts {
         if *address == clock::ID {
             self.slot = after.and_then(|clock| Reader::new(&clock.data).u64().ok()).map(Slot::new);
         }
+        if *address == LEDGER_CLOCK {
+            self.offset = after.and_then(|state| Offset::from_parts(&state.owner, &state.data));
+        }
         Ok(())
     }
 
@@ -132,6 +138,7 @@ impl AllAccounts {
     /// # Errors
     /// If one was missing or false.
     pub fn verify(self, block: &Confirmed) -> Result<Slot, Refusal> {
-        self.slot.filter(|_| self.sum == block.header.lattice).ok_or(Refusal::Sum)
+        let slot = self.offset.map(|offset| Slot::new(offset.ledger.slot)).or(self.slot);
+        slot.filter(|_| self.sum == block.header.lattice).ok_or(Refusal::Sum)
     }
 }

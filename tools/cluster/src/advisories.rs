@@ -3,7 +3,7 @@
 
 use crate::{Cluster, accounts, genesis::LAMPORTS_PER_SOL, outside_stake};
 use serde_json::{Value, json};
-use solana_sdk_ids::{stake, sysvar};
+use solana_sdk_ids::stake;
 use solana_stake_interface::state::Delegation;
 use std::{
     collections::BTreeMap,
@@ -59,11 +59,9 @@ impl Advisories {
         let votes = client.call("getVoteAccounts", &votes).ok()?;
         let stakes: Vec<Value> =
             client.call_as("getProgramAccounts", &json!([stake::ID.to_string(), config("base64")])).ok()?;
-        let clock =
-            client.call("getAccountInfo", &json!([sysvar::clock::ID.to_string(), config("jsonParsed")])).ok()?;
-        let clock = &clock["value"]["data"]["parsed"]["info"];
-        let slot = clock["slot"].as_u64()?;
-        let lag = (unix_ms() / 1_000).saturating_sub(clock["unixTimestamp"].as_u64()?);
+        let clock = crate::clock_wait::ledger_clock(client, "processed")?;
+        let slot = clock.slot;
+        let lag = (unix_ms() / 1_000).saturating_sub(clock.unix_timestamp.cast_unsigned());
 
         let stakes = stakes.iter().filter_map(|keyed| accounts::decode(keyed["account"].clone()).ok());
         let delegations: Vec<_> = stakes.filter_map(|account| outside_stake::delegation(&account)).collect();

@@ -3,7 +3,7 @@
 use crate::accounts::Brought;
 use anyhow::ensure;
 use clap::{Args, ValueEnum};
-use sundog_runtime::genesis::ChainSettings;
+use sundog_runtime::{Rules, genesis::ChainSettings};
 
 /// How the Clock sysvar behaves after a pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -29,6 +29,10 @@ pub struct SettingsArgs {
     /// Truncate a transaction's logs at this size. Default: 10,000.
     #[arg(long, value_name = "BYTES", value_parser = limit, overrides_with = "log_messages_bytes_limit")]
     log_messages_bytes_limit: Option<u32>,
+    /// Let tests set accounts and move the clock while the chain runs, with Surfpool's `surfnet_*` methods. The faucet's
+    /// key becomes the authority that signs these changes.
+    #[arg(long)]
+    pub(crate) cheatcodes: bool,
 }
 
 /// Parses a limit. Scripts pass huge numbers to mean "unlimited", so those saturate.
@@ -81,6 +85,16 @@ impl SettingsArgs {
 /// Adds the settings to the accounts of a new genesis.
 pub fn store(settings: ChainSettings, brought: &mut Brought) {
     brought.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
+}
+
+/// Refuses cheatcodes on a chain that cannot have them.
+pub fn check_cheatcodes(rules: Rules, has_agave: bool) -> anyhow::Result<()> {
+    ensure!(!has_agave, "Agave would not apply cheats, and would diverge; use --agave without --cheatcodes and --fork");
+    ensure!(
+        rules != Rules::V3_1,
+        "cheatcodes and --fork need a chain with the 4.4 rules; omit --rules 3.1, and pass --reset"
+    );
+    Ok(())
 }
 
 /// Refuses to add Agave nodes to an existing chain that they would diverge from.

@@ -4,8 +4,10 @@
 //! would otherwise run its first transactions at the time of the last stop.
 
 use serde_json::json;
+use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use std::time::{Duration, Instant};
+use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
 use sundog_net::client::Client;
 use sundog_platform::clock::unix_ms;
 
@@ -39,10 +41,21 @@ impl ClockWait {
 }
 
 fn lag(client: &Client) -> Option<Duration> {
-    let config = json!({"commitment": "confirmed", "encoding": "jsonParsed"});
-    let clock = client.call("getAccountInfo", &json!([sysvar::clock::ID.to_string(), config])).ok()?;
-    let seconds = clock["value"]["data"]["parsed"]["info"]["unixTimestamp"].as_u64()?;
+    let seconds = ledger_clock(client, "confirmed")?.unix_timestamp.cast_unsigned();
     Some(Duration::from_secs((unix_ms() / 1_000).saturating_sub(seconds)))
+}
+
+/// A node's Clock sysvar, as it would be without time travel.
+pub fn ledger_clock(client: &Client, commitment: &str) -> Option<Clock> {
+    let addresses = [LEDGER_CLOCK, sysvar::clock::ID].map(|address| address.to_string());
+    let config = json!({"commitment": commitment, "encoding": "base64"});
+    let found = client.call("getMultipleAccounts", &json!([addresses, config])).ok()?;
+    let [offset, clock] = [0, 1].map(|index| crate::accounts::decode(found["value"][index].clone()).ok());
+    offset
+        .as_ref()
+        .and_then(Offset::read)
+        .map(|offset| offset.ledger)
+        .or_else(|| bincode::deserialize(&clock?.data).ok())
 }
 
 #[cfg(test)]

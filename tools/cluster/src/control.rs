@@ -59,6 +59,10 @@ pub enum Request {
     Link(LinkOrder),
     /// Add a node without stake.
     Add,
+    /// Save the state of all nodes.
+    Save { name: String },
+    /// Roll all nodes back to a saved state.
+    Restore { name: String },
     /// Stop the whole localnet.
     Down,
 }
@@ -67,7 +71,7 @@ impl Request {
     /// The verb that it is about, if any.
     pub fn order(&self) -> anyhow::Result<Option<Order>> {
         let verb = match self.clone() {
-            Self::Hello | Self::Down => return Ok(None),
+            Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } => return Ok(None),
             Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
             Self::Kill { node } => Verb::Act(node, Act::Kill),
             Self::Stop { node } => Verb::Act(node, Act::Stop),

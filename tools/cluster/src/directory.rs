@@ -17,7 +17,7 @@ use std::{
     path::PathBuf,
     time::{Duration, Instant},
 };
-use sundog_runtime::genesis::ChainSettings;
+use sundog_runtime::{Rules, genesis::ChainSettings};
 use sundog_storage::files;
 
 /// How long the nodes of a killed localnet may take to notice that and end.
@@ -126,10 +126,15 @@ pub fn asked(args: &LocalnetArgs, layout: &Layout, progress: &dyn Progress) -> a
     let wallet = wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref())?;
     let found = if args.reset { Found::Untried } else { Found::look(layout) };
     let plan = Plan::of(args, found.plan())?;
+    args.fork.check()?;
+    if args.wants_cheatcodes() {
+        chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some())?;
+    }
     if found.plan().is_some() {
         return Ok((plan, None));
     }
     let mut brought = args.accounts.read_and_clone(&plan.features, progress)?;
+    brought.cheatcodes = args.wants_cheatcodes();
     if !args.accounts.has_mint() {
         brought.fund(wallet);
     }
@@ -141,6 +146,14 @@ fn check_genesis(args: &LocalnetArgs, layout: &Layout, notify: &dyn Fn(&str)) ->
     let faucet = files::read_keypair(&layout.faucet())?.pubkey();
     let genesis = files::read_genesis(&layout.genesis())?;
     let settings = ChainSettings::of(&genesis)?;
+    if genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
+        chain_settings::check_cheatcodes(Rules::of(&genesis), args.agave.is_some())?;
+    } else if args.wants_cheatcodes() {
+        bail!(
+            "{} was created without cheatcodes, which --fork needs too; pass --reset to start over",
+            layout.dir.display()
+        );
+    }
     if args.agave.is_some() {
         chain_settings::check_agave_can_join(settings)?;
     }
@@ -235,7 +248,7 @@ fn abandon(layout: &Layout) -> Vec<PathBuf> {
     let added = (founders..).take_while(|node| layout.node(*node).is_dir()).count();
     let nodes = (0..founders + added).rev().map(|node| layout.node(node)).filter(|path| path.is_dir());
     // The plan goes last: until then it says what the other files belong to.
-    [layout.cluster(), layout.genesis()].into_iter().chain(nodes).chain([layout.plan()]).collect()
+    [layout.cluster(), layout.genesis(), layout.saves()].into_iter().chain(nodes).chain([layout.plan()]).collect()
 }
 
 #[cfg(test)]

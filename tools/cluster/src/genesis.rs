@@ -209,6 +209,8 @@ impl GenesisPlan {
         genesis.hashes_per_tick = self.hashes_per_tick;
         genesis.inflation = self.inflation.rates();
         genesis.brought.clone_from(&self.brought.accounts);
+        let cheats = (sundog_cheats::PROGRAM, sundog_cheats::program_account(&self.faucet));
+        genesis.brought.extend(self.brought.cheatcodes.then_some(cheats));
         genesis.first_slot = self.brought.first_slot;
         genesis.faucet_lamports = self.brought.faucet_lamports.unwrap_or(genesis.faucet_lamports);
         genesis
@@ -245,6 +247,10 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         brought: args.accounts.read_and_clone(&features, &Console::default())?,
         features,
     };
+    if args.settings.cheatcodes {
+        chain_settings::check_cheatcodes(plan.features.rules, false)?;
+        plan.brought.cheatcodes = true;
+    }
     // Any client may join a cluster that is assembled by hand.
     chain_settings::store(args.settings.settings(ClockRule::Solana), &mut plan.brought);
     let own_sol = plan.founders.iter().map(|founder| founder.stake / LAMPORTS_PER_SOL).sum();

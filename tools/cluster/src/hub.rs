@@ -1,6 +1,6 @@
 //! Gathers the notes of all nodes of a localnet, and serves the page that shows them and gives orders.
 
-use super::{Cluster, Layout, control};
+use super::{Cluster, Layout, control, workspace};
 use std::{
     net::TcpListener,
     sync::{Arc, Mutex},
@@ -10,7 +10,7 @@ use std::{
 use sundog_net::page::{self, Control, Outcome, Remote, Site, Source, Stock};
 use sundog_platform::{clock::unix_ms, lock, usage::Gauge};
 use sundog_terminal::invocation::Invocation;
-use sundog_watch::{About, Answer, Batch, Journal, Member, Note, Question, State, What, Who};
+use sundog_watch::{About, Answer, Batch, Journal, Member, Note, Question, State, What, Who, explanation::Idls};
 
 /// Notes that are kept: ten minutes of three nodes, in 5 MB.
 const NOTES_MAX: usize = 32_768;
@@ -19,12 +19,17 @@ const WATCHED_EVERY: Duration = Duration::from_millis(200);
 /// How often they are asked otherwise, and how long after a reader's last question that begins.
 const UNWATCHED_EVERY: Duration = Duration::from_secs(3);
 
+/// How long IDLs are used before they are read again, since a build rewrites them.
+const IDLS_FRESH: Duration = Duration::from_secs(5);
+
 /// The notes of a localnet.
 pub struct Hub {
     layout: Layout,
     called: Invocation,
     token: String,
     gathered: Mutex<Gathered>,
+    /// The workspace's IDLs, and when they were read.
+    idls: Mutex<Option<(Instant, Idls)>>,
 }
 
 struct Gathered {
@@ -45,7 +50,8 @@ impl Hub {
         let about = About { title: "localnet".to_owned(), began: unix_ms(), members: Vec::new(), acts: true };
         let gathered =
             Mutex::new(Gathered { journal: Journal::new(about, NOTES_MAX), cluster: Cluster::default(), read: None });
-        let hub = Arc::new(Self { layout: layout.clone(), called: called.clone(), token, gathered });
+        let hub =
+            Arc::new(Self { layout: layout.clone(), called: called.clone(), token, gathered, idls: Mutex::default() });
         page::serve(listener, Arc::<Self>::clone(&hub))?;
         Ok(hub)
     }
@@ -134,7 +140,16 @@ impl Site for Hub {
 
     fn ask(&self, question: Question) -> Vec<Answer> {
         let cluster = lock(&self.gathered).cluster.clone();
-        cluster.own_awake().flat_map(|node| Remote::new(&node.metrics).ask(question)).collect()
+        let mut answers: Vec<Answer> =
+            cluster.own_awake().flat_map(|node| Remote::new(&node.metrics).ask(question)).collect();
+        // A recording asks about every block's last transaction, and IDLs can be large.
+        if matches!(question, Question::Transaction(_)) {
+            let mut idls = lock(&self.idls);
+            idls.take_if(|(read, _)| read.elapsed() > IDLS_FRESH);
+            let (_, idls) = idls.get_or_insert_with(|| (Instant::now(), workspace::idls(&workspace::root())));
+            answers.iter_mut().for_each(|answer| idls.annotate_answer(answer));
+        }
+        answers
     }
 
     fn control(&self) -> Option<&dyn Control> {

@@ -47,6 +47,11 @@ impl Layout {
         self.dir.join("genesis.bin")
     }
 
+    /// The directory of `sundog localnet save`.
+    pub fn saves(&self) -> PathBuf {
+        self.dir.join("saved-states")
+    }
+
     /// The faucet's keypair.
     pub fn faucet(&self) -> PathBuf {
         self.dir.join("faucet.json")

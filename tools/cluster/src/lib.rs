@@ -19,12 +19,14 @@ mod advisories;
 mod agave;
 mod agave_node;
 mod chain_settings;
+mod cheats;
 mod clock_wait;
 mod cluster;
 mod control;
 mod damage;
 mod diagnosis;
 mod directory;
+pub mod explain;
 mod faults;
 mod feature_choice;
 pub mod features;
@@ -47,8 +49,10 @@ mod parted;
 mod plan;
 mod ports;
 mod restart_block;
+mod saves;
 mod stage;
 mod status;
+pub mod surfpool;
 mod terminal;
 mod test_validator;
 #[cfg(test)]
@@ -57,6 +61,7 @@ mod up;
 mod wait;
 mod watch;
 mod without_effect;
+mod workspace;
 
 pub use cluster::{Cluster, ClusterNode};
 pub use directory::continues;
@@ -65,7 +70,7 @@ pub use interrupt::Interrupt;
 pub use layout::Layout;
 pub use own::OwnLocalnet;
 pub use stage::LocalStage;
-pub use test_validator::is_called_as_test_validator;
+pub use test_validator::{is_called_as, is_called_as_test_validator};
 
 use crate::{accounts::AccountArgs, member::USUAL_DIR};
 use anyhow::Context as _;
@@ -188,6 +193,8 @@ pub struct LocalnetArgs {
     features: feature_choice::FeatureArgs,
     #[command(flatten)]
     settings: chain_settings::SettingsArgs,
+    #[command(flatten)]
+    fork: accounts::ForkArgs,
     #[arg(skip = is_called_as_test_validator())]
     as_test_validator: bool,
     #[command(flatten)]
@@ -214,10 +221,30 @@ enum Verb {
         #[arg(long, short = 'n', default_value_t = 40)]
         lines: usize,
     },
+    /// Save the state of all nodes under a name, until the next --reset.
+    Save {
+        #[arg(value_parser = saves::name)]
+        name: String,
+    },
+    /// Roll all nodes back to a saved state, on the same ports.
+    Restore {
+        #[arg(value_parser = saves::name)]
+        name: String,
+    },
     /// Stop the whole cluster cleanly.
     Down,
     #[command(flatten)]
     Order(Order),
+    #[command(flatten)]
+    Cheat(sundog_scenario::Cheating),
+    /// Cheatcode: write the chain's accounts to a file that --snapshot loads.
+    ExportSnapshot(cheats::ExportArgs),
+}
+
+impl LocalnetArgs {
+    const fn wants_cheatcodes(&self) -> bool {
+        self.settings.cheatcodes || self.fork.fork.is_some()
+    }
 }
 
 /// Runs `sundog localnet`.
@@ -249,6 +276,10 @@ impl Verb {
                 }
                 Request::Order { line: order.to_string() }
             }
+            Self::Cheat(cheating) => return cheats::run(layout, cheating),
+            Self::ExportSnapshot(args) => return cheats::export(layout, args),
+            Self::Save { name } => Request::Save { name: name.clone() },
+            Self::Restore { name } => Request::Restore { name: name.clone() },
             Self::Down => Request::Down,
         };
         ask(layout, called, &request)

@@ -72,6 +72,8 @@ pub struct Localnet<'a> {
     pub timers: sundog_faults::Timers,
     /// How much of its inputs each node keeps.
     pub record_mib: Option<u32>,
+    /// Where the nodes get the accounts of a fork.
+    pub fork_source: Option<String>,
     /// The address on which the nodes listen, if it was given.
     pub bind: Option<IpAddr>,
     /// Number of the latest fault rules that nodes were given.
@@ -105,6 +107,7 @@ impl<'a> Localnet<'a> {
             faults,
             timers,
             record_mib,
+            fork_source: None,
             bind,
             order,
             cluster,
@@ -255,6 +258,8 @@ impl<'a> Localnet<'a> {
                 command.args(["--public-address", here, "--port-check", "false"]);
             }
         }
+        // The URL has a token, so it stays off the command line.
+        command.envs(self.fork_source.iter().map(|url| ("SUNDOG_FORK_SOURCE", url)));
         command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
         command
             .args(std::mem::take(&mut self.running[node].votes_without_tower).then_some("--vote-without-tower=true"));

@@ -44,7 +44,7 @@ pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
     // Nobody should learn only after an hour that the file cannot be written.
     let file = meant(&args.file);
     std::fs::File::options().append(true).create(true).open(&file).with_context(|| unwritable(&file))?;
-    write_replay(&args.file, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None)?)
+    write_replay(&args.file, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?)
 }
 
 /// What a localnet remembers and what happens for this time, with the rule that was broken just now if one was.
@@ -53,6 +53,7 @@ pub(crate) fn gather(
     time: Duration,
     interrupt: &Interrupt,
     broken: Option<String>,
+    named: &[sundog_types::Signature],
 ) -> anyhow::Result<Recording> {
     let (end, at) = (Instant::now() + time.max(ASK_EVERY), unix_ms());
     let mut batch = remote.notes()?;
@@ -73,7 +74,7 @@ pub(crate) fn gather(
     }
     journal.about.title = format!("recording of the {}", journal.about.title);
     broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
-    Ok(Recording::new(journal.into_batch(), |question| remote.ask(question)))
+    Ok(Recording::with_transactions(journal.into_batch(), named, |question| remote.ask(question)))
 }
 
 /// Writes a recording as a page, and says so.

@@ -49,7 +49,8 @@ impl LocalStage {
             "--reset --faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}",
             listed(stakes)
         );
-        let cluster = localnet.start(&flags.split(' ').chain(records.then_some("--record")).collect::<Vec<_>>())?;
+        let more = [records.then_some("--record"), scenario.cheats().then_some("--cheatcodes")];
+        let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
         let (faucet, (nodes, calls)) = (files::read_keypair(&localnet.layout.faucet())?, Default::default());
         let mut stage =
             Self { localnet, cluster, nodes, faucet, started: Instant::now(), calls, interrupt: interrupt.clone() };
@@ -59,7 +60,12 @@ impl LocalStage {
 
     /// The last minutes for the page, ending with the rule that was broken if one was.
     pub fn recording(&self, broken: Option<String>) -> anyhow::Result<Recording> {
-        page::gather(control::page(&self.localnet.layout)?, Duration::ZERO, &self.interrupt, broken)
+        self.recording_with(broken, &[])
+    }
+
+    /// The same, with what the nodes know about these transactions.
+    pub fn recording_with(&self, broken: Option<String>, named: &[Signature]) -> anyhow::Result<Recording> {
+        page::gather(control::page(&self.localnet.layout)?, Duration::ZERO, &self.interrupt, broken, named)
     }
 
     fn read_cluster(&mut self) -> anyhow::Result<()> {
@@ -171,7 +177,7 @@ impl Stage for LocalStage {
     }
 
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
-        let bytes = BASE64_STANDARD.encode(bincode::serialize(transaction).expect("a transaction serialises"));
+        let bytes = BASE64_STANDARD.encode(sundog_types::transaction::encode_transaction(transaction));
         let options = json!({
             "encoding": "base64", "preflightCommitment": "confirmed", "skipPreflight": how.skip_preflight, "maxRetries": how.retries
         });

@@ -3,7 +3,7 @@
 use crate::Layout;
 use std::{env, fs, io, path::Path};
 
-const NAME: &str = "solana-test-validator";
+pub const NAME: &str = "solana-test-validator";
 /// Its default ledger directory.
 pub const DIR: &str = "test-ledger";
 /// The stake of its one validator.
@@ -21,7 +21,12 @@ const LINKS: [(&str, &str); 5] = [
 
 /// Whether this program was started through a link or copy named `solana-test-validator`.
 pub fn is_called_as_test_validator() -> bool {
-    env::args_os().next().is_some_and(|program| Path::new(&program).file_stem().is_some_and(|name| name == NAME))
+    is_called_as(NAME)
+}
+
+/// Whether this program was started through a link or copy with this name.
+pub fn is_called_as(name: &str) -> bool {
+    env::args_os().next().is_some_and(|program| Path::new(&program).file_stem().is_some_and(|stem| stem == name))
 }
 
 /// Whether a directory holds a ledger that Agave's test validator wrote.

@@ -59,6 +59,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
         (localnet.faults, localnet.bind, localnet.cluster.page) = (args.faults || is_live, args.bind_address, page);
         localnet.record_mib = args.record;
+        localnet.fork_source = args.fork.serve(layout)?;
         let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
         let session = Session {
             requests,
@@ -163,6 +164,8 @@ impl Session<'_> {
 
     fn serve(&mut self, asked: PendingRequest, localnet: &mut Localnet<'_>) {
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
+            (None, Request::Save { name }) => localnet.save(name),
+            (None, Request::Restore { name }) => localnet.restore(name),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
             (Some(order), _) => localnet.obey(&order, self.ledgers),
@@ -170,7 +173,7 @@ impl Session<'_> {
         // A failed request may have changed something too.
         let written = localnet.write_cluster();
         let done = done.and_then(|message| written.map(|()| message));
-        if let (Request::HardFork { .. }, Ok(message)) = (&asked.request, &done) {
+        if let (Request::HardFork { .. } | Request::Restore { .. }, Ok(message)) = (&asked.request, &done) {
             self.watch.went_back();
             self.terminal.say(message);
         }

@@ -147,6 +147,10 @@ impl<'a> SoFar<'a> {
         let verb = match deed {
             Deed::Order(order) if order.span.is_some() => refuse!("the duration is set twice; remove --for or `for`"),
             Deed::Order(order) => &order.verb,
+            Deed::Cheat(cheating) => {
+                self.transfers.insert(crate::cheating::NAME);
+                return cheating.payload().map(drop);
+            }
             Deed::Sign(Signing { name, node, .. }) | Deed::Send { name, node, .. } => {
                 self.transfers.insert(name);
                 return self.exists(*node);

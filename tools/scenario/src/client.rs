@@ -1,6 +1,6 @@
 //! The app of a scenario: it sends the load, and the transfers that steps call by name.
 
-use crate::{Level, Sending, Stage, Transfers, deed::Signing, rule::Fate};
+use crate::{Cheating, Level, Sending, Stage, Transfers, cheating, deed::Signing, rule::Fate};
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -154,10 +154,30 @@ impl Client {
         }
         let named = self.named.get_mut(name).expect("it is signed");
         named.refusal = stage.send(node, &named.transaction, how).err();
+        let signature = named.transaction.signatures[0];
         Ok(named.refusal.as_ref().map_or_else(
-            || format!("{name} is {}", named.transaction.signatures[0]),
-            |why| format!("{name} is refused: {why}"),
+            || format!("{name} is {signature}"),
+            |why| format!("{name} is refused: {why}; its signature is {signature}"),
         ))
+    }
+
+    /// Signs and sends a cheat. `nonce` distinguishes it from an equal one.
+    pub fn cheat(
+        &mut self,
+        stage: &mut dyn Stage,
+        node: usize,
+        cheating: &Cheating,
+        nonce: u64,
+    ) -> Result<String, Refusal> {
+        let (blockhash, last_valid) = blockhash(stage, node)?;
+        let transaction = cheating.payload()?.sign(&self.payer, blockhash, nonce);
+        stage.send(node, &transaction, Sending::default()).map_err(|why| {
+            Refusal(format!("{why}; cheats cannot change accounts that consensus depends on, or a missing program"))
+        })?;
+        let signature = transaction.signatures[0];
+        let named = Named { payee: Pubkey::default(), transaction, last_valid, refusal: None };
+        self.named.insert(cheating::NAME.to_owned(), named);
+        Ok(format!("{} is {signature}", cheating::NAME))
     }
 
     /// Whether a transfer has met a fate on a node, and what was found.

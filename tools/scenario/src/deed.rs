@@ -1,5 +1,6 @@
 //! What a step does: something to the cluster, or something that an app would.
 
+use crate::Cheating;
 use std::{fmt, str::FromStr};
 use sundog_faults::{Order, Refusal, in_words, notation};
 
@@ -22,6 +23,9 @@ pub enum Deed {
         #[arg(long)]
         skip_preflight: bool,
     },
+    /// A cheatcode, sent as the transaction named `cheat`.
+    #[command(flatten)]
+    Cheat(Cheating),
 }
 
 /// How a transfer is signed.
@@ -49,6 +53,11 @@ impl FromStr for Deed {
     type Err = Refusal;
 
     fn from_str(line: &str) -> Result<Self, Refusal> {
+        // Addresses are case-sensitive.
+        let exact = line.trim().trim_start_matches("sundog localnet");
+        if exact.split_whitespace().next().is_some_and(<Cheating as clap::Subcommand>::has_subcommand) {
+            return Order::read(exact);
+        }
         Order::read(line.to_lowercase().trim().trim_start_matches("sundog localnet"))
     }
 }
@@ -58,6 +67,7 @@ impl fmt::Display for Deed {
         let flag = |is_set: &bool, flag| if *is_set { flag } else { "" };
         match self {
             Self::Order(order) => order.fmt(f),
+            Self::Cheat(cheating) => cheating.fmt(f),
             Self::Sign(Signing { name, node, price, nonce, failing, hot }) => {
                 write!(
                     f,

@@ -140,6 +140,12 @@ impl Scenario {
         self.steps.iter().filter_map(Step::verb)
     }
 
+    /// Whether its chain needs cheatcodes.
+    #[must_use]
+    pub fn cheats(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.deed, Some(Deed::Cheat(_))))
+    }
+
     /// Its nodes, with those that are added.
     #[must_use]
     pub fn nodes(&self) -> usize {

@@ -17,6 +17,7 @@
 //! Nodes, processes and clocks.
 
 mod always;
+mod cheating;
 mod check;
 mod client;
 mod consensus;
@@ -35,6 +36,7 @@ mod shrink;
 mod stage;
 mod wording;
 
+pub use cheating::Cheating;
 pub use consensus::{Consensus, Without};
 pub use deed::Deed;
 pub use file::{At, Cluster, Load, Rules, Scenario, Sim, Step};

@@ -76,6 +76,12 @@ pub struct Report {
 }
 
 impl Report {
+    /// The signatures of the transactions that steps sent.
+    #[must_use]
+    pub fn signatures(&self) -> Vec<sundog_types::Signature> {
+        self.log.iter().flat_map(|(_, line)| line.split([' ', ',']).filter_map(|word| word.parse().ok())).collect()
+    }
+
     /// Ends with this rule broken.
     pub fn fail(&mut self, broken: Broken) {
         self.note(&broken.rule, Verdict::Broken);

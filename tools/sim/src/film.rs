@@ -12,7 +12,7 @@ const NOTES_MAX: usize = 1 << 20;
 pub(super) struct Film<T> {
     pub(super) journal: Journal,
     pub(super) takers: Vec<T>,
-    marks: Marks,
+    pub(super) marks: Marks,
 }
 
 impl<T> Film<T> {
@@ -67,6 +67,7 @@ impl World {
         let Some(Film { journal, takers, marks }) = &mut self.film else { return };
         let (at, hosts) = (self.engine.now().unix_ms, &self.hosts);
         takers[host].see(at, effect).for_each(|note| journal.merge(note));
+        Observer::failures(at, effect).into_iter().for_each(|failure| marks.fail(host, failure));
         if let Effect::Publish(view) = effect {
             marks.record(host, &view.marks);
             let down = (0..hosts.len()).filter(|host| hosts[*host].node.is_none()).collect();

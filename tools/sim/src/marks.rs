@@ -1,15 +1,16 @@
 //! The steps of transactions on each node, kept so that a replay can explain them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use sundog_gulfstream::Mark;
 use sundog_types::Signature;
+use sundog_watch::{Failure, Failures};
 
 /// The most steps kept for all nodes together, about 16 MB. The oldest are evicted first.
 const MARKS_MAX: usize = 1 << 18;
 
-/// The newest transaction steps of a simulated cluster.
+/// The newest transaction steps of a simulated cluster, and each node's failures.
 #[derive(Default)]
-pub struct Marks(VecDeque<(usize, Mark)>);
+pub struct Marks(VecDeque<(usize, Mark)>, BTreeMap<usize, Failures>);
 
 impl Marks {
     pub(super) fn record(&mut self, host: usize, marks: &[Mark]) {
@@ -19,6 +20,16 @@ impl Marks {
             }
             self.0.push_back((host, mark.clone()));
         }
+    }
+
+    pub(super) fn fail(&mut self, host: usize, failure: Failure) {
+        self.1.entry(host).or_default().push(failure);
+    }
+
+    /// The transactions that went wrong on one node.
+    #[must_use]
+    pub fn failures(&self, host: usize) -> Failures {
+        self.1.get(&host).cloned().unwrap_or_default()
     }
 
     /// The steps of a transaction on one node, oldest first.

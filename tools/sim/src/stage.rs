@@ -7,8 +7,12 @@ use std::time::Duration;
 use sundog_faults::{Act, Refusal, Verb, refuse};
 use sundog_node::View;
 use sundog_scenario::{Broken, Level, Life, NO_TWO_ROOTS, Report, Scenario, Sending, Stage};
-use sundog_types::{Hash, Pubkey, Signature, Slot};
-use sundog_watch::Batch;
+use sundog_types::{
+    Hash, Pubkey, Signature, Slot,
+    executed::{ExecutedTransaction, StatusMeta},
+    transaction::encode_transaction,
+};
+use sundog_watch::{Batch, Failure};
 
 /// A world that plays a scenario.
 pub struct SimStage {
@@ -26,7 +30,8 @@ impl SimStage {
     pub fn new(scenario: &Scenario) -> Self {
         let (mut stakes, next_host) = (scenario.cluster.stakes.clone(), scenario.cluster.stakes.len());
         stakes.resize(scenario.nodes(), 0);
-        let mut world = World::new(WorldConfig {
+        let create = if scenario.cheats() { World::with_cheatcodes } else { World::new };
+        let mut world = create(WorldConfig {
             seed: scenario.sim.seed,
             stakes,
             slots_per_epoch: scenario.cluster.slots_per_epoch,
@@ -169,12 +174,19 @@ impl Stage for SimStage {
 
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
         let Some(view) = self.view(node) else { refuse!("node-{node} is not running") };
-        let simulate = || view.confirmed.simulate(transaction.clone(), None).outcome.and_then(|meta| meta.status);
-        if let Some(Err(error)) = (!how.skip_preflight).then(simulate) {
+        let refused = |error| StatusMeta { status: Err(error), ..StatusMeta::default() };
+        let simulate = || view.confirmed.simulate(transaction.clone(), None).outcome.unwrap_or_else(refused);
+        if let Some(meta) = (!how.skip_preflight).then(simulate).filter(|meta| meta.status.is_err()) {
+            let simulated = ExecutedTransaction { transaction: transaction.clone(), meta };
+            let failure = Failure::rejected(self.world.engine.now().unix_ms, simulated);
+            let error = failure.why.clone();
+            if let Some(film) = &mut self.world.film {
+                film.marks.fail(node, failure);
+            }
             refuse!("Transaction simulation failed: {error}");
         }
         let last_valid = view.confirmed.last_valid_block_height(transaction.message.recent_blockhash());
-        let packet = bincode::serialize(transaction).expect("a transaction serialises");
+        let packet = encode_transaction(transaction);
         if !self.world.offer(node, packet.into(), (last_valid, how.retries)) {
             refuse!("the node's transaction queue is full");
         }

@@ -63,10 +63,23 @@ impl World {
     /// A cluster at time zero: every node is started, and nothing has been delivered yet.
     #[must_use]
     pub fn new(config: WorldConfig) -> Self {
+        Self::create(config, false)
+    }
+
+    /// The same, on a chain where the [faucet](Self::faucet) may cheat.
+    #[must_use]
+    pub fn with_cheatcodes(config: WorldConfig) -> Self {
+        Self::create(config, true)
+    }
+
+    fn create(config: WorldConfig, has_cheatcodes: bool) -> Self {
         let start = Now { mono_us: 0, unix_ms: UNIX_START_MS };
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let hosts = super::host::hosts(&config, &mut rng);
-        let genesis = Arc::new(super::host::genesis(&config, &hosts));
+        let mut genesis = super::host::genesis(&config, &hosts);
+        let program = || sundog_cheats::program_account(&solana_signer::Signer::pubkey(&Self::faucet(config.seed)));
+        genesis.accounts.extend(has_cheatcodes.then(|| (sundog_cheats::PROGRAM, program())));
+        let genesis = Arc::new(genesis);
         let mut world = Self {
             engine: Engine::new(start, config.seed, config.network, Duration::ZERO),
             judge: super::judge::of(&hosts, &config.stakes, &genesis),

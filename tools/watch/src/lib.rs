@@ -18,6 +18,8 @@
 //! Nodes, sockets and clocks.
 
 mod diagnosis;
+pub mod explanation;
+mod failures;
 mod glance;
 mod hold;
 mod journal;
@@ -28,6 +30,7 @@ pub mod page;
 mod question;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};
+pub use failures::{Failure, FailureKind, Failures};
 pub use glance::{Glance, Row};
 pub use hold::{Cause, Hold};
 pub use journal::{About, Batch, Journal};

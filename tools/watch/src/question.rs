@@ -3,7 +3,11 @@
 use crate::{Batch, Diagnosis, Glance, What, Who};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{collections::BTreeMap, fmt, str::FromStr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
 use sundog_types::{Signature, Slot};
 
 /// The most bytes of answers in a recording, before it is packed. Transactions come before shreds, newer before older.
@@ -16,6 +20,8 @@ pub enum Question {
     Shreds(Slot),
     /// What became of a transaction.
     Transaction(Signature),
+    /// Which transactions went wrong lately.
+    Failures,
 }
 
 impl fmt::Display for Question {
@@ -23,6 +29,7 @@ impl fmt::Display for Question {
         match self {
             Self::Shreds(slot) => write!(f, "shreds/{slot}"),
             Self::Transaction(signature) => write!(f, "transaction/{signature}"),
+            Self::Failures => f.write_str("failures"),
         }
     }
 }
@@ -38,7 +45,8 @@ impl FromStr for Question {
             Some(("transaction", text)) => {
                 text.parse().map(Self::Transaction).or(Err("the signature must be 64 bytes in base58"))
             }
-            _ => Err("ask for diagnosis, notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
+            None if path == "failures" => Ok(Self::Failures),
+            _ => Err("ask for diagnosis, failures, notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
         }
     }
 }
@@ -61,8 +69,18 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// Notes, with what `ask` answers about their blocks and the last transaction of each.
-    pub fn new(batch: Batch, mut ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
+    /// Notes, with what `ask` answers about their blocks, the last transaction of each, and recent failures.
+    pub fn new(batch: Batch, ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
+        Self::with_transactions(batch, &[], ask)
+    }
+
+    /// The same, and the answers about these transactions.
+    pub fn with_transactions(batch: Batch, named: &[Signature], mut ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
+        let failures = ask(Question::Failures);
+        let failed = failures.iter().filter_map(|answer| answer.facts.as_array()).flatten();
+        let failed = failed.filter_map(|failure| failure["signature"].as_str()?.parse().ok());
+        let first: BTreeSet<Signature> = named.iter().copied().chain(failed).collect();
+        let first = [Question::Failures].into_iter().chain(first.into_iter().map(Question::Transaction));
         let (mut answers, mut bytes) = (BTreeMap::new(), 0);
         let blocks = batch.notes.iter().rev().filter_map(|note| match &note.what {
             What::Block { key, last, .. } => Some((Slot::new(key.0), last)),
@@ -70,7 +88,7 @@ impl Recording {
         });
         let transactions =
             blocks.clone().filter_map(|(_, last)| last.as_ref()?.parse().ok()).map(Question::Transaction);
-        for question in transactions.chain(blocks.map(|(slot, _)| Question::Shreds(slot))) {
+        for question in first.chain(transactions).chain(blocks.map(|(slot, _)| Question::Shreds(slot))) {
             let json = serde_json::to_string(&ask(question)).expect("facts serialise");
             bytes += json.len();
             answers.insert(question.to_string(), json);
@@ -87,7 +105,7 @@ fn diagnoses(batch: &Batch) -> Vec<(u64, Diagnosis)> {
     notes.sort_by_key(|note| note.at);
     let mut glance = Glance::default();
     let mut changes: Vec<(u64, Diagnosis)> = Vec::new();
-    for second in notes.chunk_by(|a, b| a.at / 1_000 == b.at / 1_000) {
+    for second in notes.chunk_by(|a, b| a.at / 1_000 == b.at / 1_000 && !matches!(a.what, What::Network(_))) {
         let notes = second.iter().copied().cloned().collect();
         glance.take(Batch { about: batch.about.clone(), notes, ..Batch::default() });
         let diagnosis = glance.diagnosis();
@@ -105,7 +123,7 @@ mod tests {
 
     #[test]
     fn a_question_is_read_from_its_path() {
-        for question in [Question::Shreds(Slot::new(7)), Question::Transaction([9; 64].into())] {
+        for question in [Question::Shreds(Slot::new(7)), Question::Transaction([9; 64].into()), Question::Failures] {
             assert_eq!(question.to_string().parse(), Ok(question));
         }
         assert!(["", "shreds/-1", "transaction/0", "other/1"].iter().all(|path| path.parse::<Question>().is_err()));
@@ -115,8 +133,11 @@ mod tests {
     fn a_full_recording_has_the_answers_about_the_newest_blocks() {
         let block = |slot| What::Block { key: BlockKey(slot, 1), parent: BlockKey(0, 1), transactions: 0, last: None };
         let notes = (1..=5).map(|slot| Note { at: slot, node: Who(1), what: block(slot) }).collect();
-        let half = |_| vec![Answer { node: Who(1), facts: "x".repeat(ANSWER_BYTES_MAX / 2).into() }];
+        let half = |question| match question {
+            Question::Failures => Vec::new(),
+            _ => vec![Answer { node: Who(1), facts: "x".repeat(ANSWER_BYTES_MAX / 2).into() }],
+        };
         let recording = Recording::new(Batch { notes, ..Batch::default() }, half);
-        assert_eq!(recording.answers.keys().collect::<Vec<_>>(), ["shreds/4", "shreds/5"]);
+        assert_eq!(recording.answers.keys().collect::<Vec<_>>(), ["failures", "shreds/4", "shreds/5"]);
     }
 }

@@ -101,7 +101,9 @@ impl Client {
         result.or_else(null).ok_or_else(|| {
             let message =
                 error.as_ref().and_then(|error| error["message"].as_str()).unwrap_or("the response has no result");
-            CallError::Refused { method: method.to_owned(), message: message.to_owned() }
+            let detail =
+                error.as_ref().and_then(|error| error["data"].as_str()).filter(|_| message == "Internal error");
+            CallError::Refused { method: method.to_owned(), message: detail.unwrap_or(message).to_owned() }
         })
     }
 

@@ -5,6 +5,7 @@ use crate::{
     host,
     served::{Found, Served},
     turns::{Client, Clients, TURN, Turn, Turns},
+    waiting::{self, LARGE_BODIES_MAX, WAITING_MAX},
 };
 use axum::{
     Extension, Router,
@@ -19,7 +20,8 @@ use std::{
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
-use sundog_rpc::{Budget, Chain, Reply, Rpc, Text, Work, rest};
+use sundog_rpc::{Budget, Caller, Chain, Reply, Rpc, Text, Work, request::CHEAT_BODY_BYTES_MAX, rest};
+use tokio::sync::Semaphore;
 
 /// The longest request body, in bytes.
 const BODY_BYTES_MAX: usize = 50 * 1024;
@@ -37,6 +39,8 @@ struct Shared {
     chain: Arc<dyn Chain>,
     files: Arc<Served>,
     turns: Arc<Turns>,
+    waiting: Arc<Semaphore>,
+    large_bodies: Arc<Semaphore>,
 }
 
 /// Serves JSON-RPC, the plain pages and the files that other nodes fetch, until the runtime ends. The memory of answers
@@ -47,7 +51,8 @@ pub async fn serve(
     files: Arc<Served>,
     budget: Arc<Budget>,
 ) -> std::io::Result<()> {
-    let shared = Shared { rpc, chain, files, turns: Turns::new(CALLS_MAX) };
+    let [waiting, large_bodies] = [WAITING_MAX, LARGE_BODIES_MAX].map(|max| Arc::new(Semaphore::new(max)));
+    let shared = Shared { rpc, chain, files, turns: Turns::new(CALLS_MAX), waiting, large_bodies };
     let router = Router::new().fallback(answer).with_state(shared);
     let clients = Clients::new(&budget);
     host::serve(listener, |from, _| router.clone().layer(Extension(clients.at(from)))).await
@@ -79,22 +84,36 @@ fn preflight(asked: &HeaderMap) -> Response {
 }
 
 async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Response {
+    let is_foreign = waiting::is_foreign(request.headers());
     let body = request.into_body();
     // What the client declared, before any of it is read.
-    if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
+    let declared = body.size_hint().lower();
+    let may_send_large = declared > BODY_BYTES_MAX as u64 && !is_foreign && shared.chain.cheater().is_some();
+    let limit = if may_send_large { CHEAT_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
+    if declared > limit as u64 {
         return StatusCode::PAYLOAD_TOO_LARGE.into_response();
     }
-    let body = match tokio::time::timeout(BODY_WAIT, axum::body::to_bytes(body, BODY_BYTES_MAX)).await {
+    let _room = if may_send_large { shared.large_bodies.acquire().await.ok() } else { None };
+    let body = match tokio::time::timeout(BODY_WAIT, axum::body::to_bytes(body, limit)).await {
         Ok(Ok(body)) => body,
         Ok(Err(_)) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         Err(_) => return StatusCode::REQUEST_TIMEOUT.into_response(),
     };
     // Dropped with this future when the client disconnects; the work then ends, too.
     let waits = Arc::new(());
-    let mut stage = Stage::Read(body, Arc::downgrade(&waits));
+    let mut stage = Stage::Read(body, Caller { is_foreign, may_send_large }, Arc::downgrade(&waits));
     loop {
         let (rpc, chain, paid_by) = (Arc::clone(&shared.rpc), Arc::clone(&shared.chain), Arc::clone(client));
-        match in_turn(shared, client, move || stage.go_on(&rpc, &*chain, &paid_by)).await {
+        let will_wait = matches!(stage, Stage::Waits(_));
+        let run = move || stage.go_on(&rpc, &*chain, &paid_by);
+        let next = if will_wait {
+            waiting::on_own_thread(&shared.waiting, run)
+                .await
+                .ok_or_else(|| StatusCode::SERVICE_UNAVAILABLE.into_response())
+        } else {
+            in_turn(shared, client, run).await
+        };
+        match next {
             Ok(Stage::Answered(reply)) => {
                 let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
                 let json = [(header::CONTENT_TYPE, "application/json; charset=utf-8")];
@@ -110,8 +129,10 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
 
 /// How far a request has got.
 enum Stage {
-    Read(Bytes, Weak<()>),
+    Read(Bytes, Caller, Weak<()>),
     Begun(Work),
+    /// Its next call waits for the cluster, so it must not take a turn.
+    Waits(Work),
     Answered(Reply),
 }
 
@@ -120,19 +141,26 @@ impl Stage {
     fn go_on(self, rpc: &Rpc, chain: &dyn Chain, client: &Client) -> Self {
         let until = Instant::now() + TURN;
         let mut work = match self {
-            Self::Read(body, wanted) => match rpc.begin(&body, &client.purse, wanted) {
+            Self::Read(body, caller, wanted) => match rpc.begin_for(caller, &body, &client.purse, wanted) {
                 Ok(work) => work,
                 Err(reply) => return Self::Answered(reply),
             },
             Self::Begun(work) => work,
+            Self::Waits(mut work) => {
+                rpc.step(chain, &mut work);
+                return Self::Begun(work);
+            }
             Self::Answered(_) => return self,
         };
-        while rpc.step(chain, &mut work) {
+        while !work.will_wait(chain) {
+            if !rpc.step(chain, &mut work) {
+                return Self::Answered(work.finish());
+            }
             if Instant::now() >= until {
                 return Self::Begun(work);
             }
         }
-        Self::Answered(work.finish())
+        Self::Waits(work)
     }
 }
 

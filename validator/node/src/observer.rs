@@ -2,17 +2,21 @@
 
 use super::{Effect, Event, View, Witness};
 use std::{collections::BTreeSet, sync::Arc};
+use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
 use sundog_types::{
     Hash, Pubkey, Slot,
     bounded::{BoundedMap, Evict},
+    executed::ExecutedTransaction,
     health::Health,
     vote::is_simple_vote,
 };
-use sundog_watch::{Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
+use sundog_watch::{Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
 
 /// Blocks whose bank hashes are kept, the newest. An older parent is named by its slot alone.
 const HASHES_MAX: usize = 256;
+/// The most failures that are taken from one block or view, the last ones. A flood must not slow the node.
+const FAILURES_MAX: usize = 16;
 /// How often gossip is noted, in milliseconds.
 const GOSSIP_EVERY_MS: u64 = 2_000;
 
@@ -43,6 +47,42 @@ impl Observer {
             _ => {}
         }
         self.witness.notes.drain(..)
+    }
+
+    /// The transactions that failed in an effect's block, or that the node has dropped since its last view.
+    #[must_use]
+    pub fn failures(unix_ms: u64, effect: &Effect) -> Vec<Failure> {
+        let failure = |signature, kind, slot, why| Failure { at: unix_ms, signature, kind, slot, why, simulated: None };
+        let mut failures: Vec<Failure> = match effect {
+            Effect::Event(Event::BlockComplete { block, .. }) => {
+                let failed = |executed: &ExecutedTransaction| {
+                    let error =
+                        executed.meta.status.as_ref().err().filter(|_| !is_simple_vote(&executed.transaction))?;
+                    Some(failure(
+                        executed.transaction.signatures[0],
+                        FailureKind::Failed,
+                        Some(block.slot.get()),
+                        error.to_string(),
+                    ))
+                };
+                block.transactions.iter().rev().filter_map(failed).take(FAILURES_MAX).collect()
+            }
+            Effect::Publish(view) => {
+                let dropped = |mark: &Mark| {
+                    let signature = *mark.lost()?;
+                    let why = match &mark.step {
+                        Step::Rejected(why) => why.to_string(),
+                        Step::Dropped(why) => why.words().to_owned(),
+                        _ => return None,
+                    };
+                    Some(failure(signature, FailureKind::Dropped, None, why))
+                };
+                view.marks.iter().rev().filter_map(dropped).take(FAILURES_MAX).collect()
+            }
+            _ => Vec::new(),
+        };
+        failures.reverse();
+        failures
     }
 
     fn published(&mut self, view: &Arc<View>) {

@@ -16,7 +16,7 @@ mod votes;
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
 use std::{ffi::OsString, process::ExitCode};
-use sundog_cluster::{LocalnetArgs, genesis, monitor};
+use sundog_cluster::{LocalnetArgs, explain, genesis, monitor, surfpool};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
 
@@ -34,6 +34,12 @@ enum Command {
     Localnet(Box<LocalnetArgs>),
     /// Watch a running cluster in the terminal: a localnet, or any cluster over JSON-RPC.
     Monitor(monitor::MonitorArgs),
+    /// Explain why a transaction failed, or list the recent failures.
+    Explain(explain::ExplainArgs),
+    /// Run an Anchor command, such as `sundog anchor test`, with Sundog as its validator.
+    Anchor(surfpool::AnchorArgs),
+    /// Start a localnet with Surfpool's flags. A link named `surfpool` does the same.
+    Surfpool(Box<surfpool::SurfpoolArgs>),
     /// Run one validator.
     Validator(Box<validator::ValidatorArgs>),
     /// Create a genesis file.
@@ -73,13 +79,15 @@ fn limit_cpu() -> anyhow::Result<()> {
     }
 }
 
-/// The command line. Under the name `solana-test-validator` the `localnet` subcommand is implied. Explicit subcommands
-/// still work, because a localnet may start its nodes under that name.
+/// The command line. The names `solana-test-validator` and `surfpool` each imply a subcommand. Explicit subcommands
+/// still work, because a localnet may start its nodes under such a name.
 fn arguments() -> Vec<OsString> {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let has_subcommand = arguments.get(1).and_then(|word| word.to_str()).is_some_and(Command::has_subcommand);
     if sundog_cluster::is_called_as_test_validator() && !has_subcommand {
         arguments.insert(1, "localnet".into());
+    } else if sundog_cluster::is_called_as(surfpool::NAME) && !has_subcommand {
+        arguments.insert(1, surfpool::NAME.into());
     }
     arguments
 }
@@ -92,6 +100,9 @@ pub fn main() -> ExitCode {
     let done = limit_cpu().and_then(|()| match cli.command {
         Command::Localnet(args) => sundog_cluster::run(&args, &ledger::restart::NodeLedgers),
         Command::Monitor(args) => monitor::run(&args),
+        Command::Explain(args) => explain::run(&args),
+        Command::Anchor(args) => surfpool::anchor(&args),
+        Command::Surfpool(args) => surfpool::run(&args, &ledger::restart::NodeLedgers),
         Command::Validator(args) => validator::run(*args),
         Command::Genesis(args) => genesis::run(&args),
         Command::Features(args) => sundog_cluster::features::run(&args),

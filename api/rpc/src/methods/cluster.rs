@@ -54,7 +54,13 @@ pub(super) fn healthy(chain: &dyn Chain) -> Result<(), RpcError> {
 pub(crate) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
     let node = chain.node();
-    to_json(RpcVersionInfo { solana_core: node.version.clone(), feature_set: Some(node.feature_set) })
+    let mut version =
+        to_json(RpcVersionInfo { solana_core: node.version.clone(), feature_set: Some(node.feature_set) })?;
+    if chain.cheater().is_some() {
+        // Test suites look for this key before they use cheatcodes.
+        version["surfnet-version"] = super::cheats::SURFNET_VERSION.into();
+    }
+    Ok(version)
 }
 
 /// `getAgGenesisCert`: clients detect Alpenglow by this certificate, and a Tower BFT chain has none.

@@ -5,6 +5,7 @@ pub(crate) use accounts::{View, check_filters, passes};
 mod bank;
 mod blocks;
 pub(crate) use blocks::write_block;
+pub(crate) mod cheats;
 mod cluster;
 pub(crate) use cluster::get_version;
 mod epoch;
@@ -101,6 +102,16 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("sundog_getStakes", Long(proofs::get_stakes)),
     ("sundog_getTower", Short(votes::get_tower)),
     ("sundog_getWriteSet", Long(proofs::get_write_set)),
+    ("surfnet_exportSnapshot", Long(cheats::export_snapshot)),
+    ("surfnet_getSurfnetInfo", Short(cheats::get_surfnet_info)),
+    ("surfnet_pauseClock", Short(cheats::pause_clock)),
+    ("surfnet_resetAccount", Short(cheats::reset_account)),
+    ("surfnet_resumeClock", Short(cheats::resume_clock)),
+    ("surfnet_setAccount", Short(cheats::set_account)),
+    ("surfnet_setProgramAuthority", Short(cheats::set_program_authority)),
+    ("surfnet_setTokenAccount", Short(cheats::set_token_account)),
+    ("surfnet_timeTravel", Short(cheats::time_travel)),
+    ("surfnet_writeProgram", Short(cheats::write_program)),
 ];
 
 /// The index of a method in [`METHODS`].

@@ -51,7 +51,7 @@ pub(super) fn send_transaction(chain: &dyn Chain, mut params: Params) -> Result<
         } else {
             Simulation::refused(TransactionError::SignatureFailure)
         };
-        preflight(&simulation, &decoded)?;
+        preflight(&simulation, &decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
     }
     let submission = Submission {
         last_valid_block_height: bank.last_valid_block_height(decoded.transaction.message.recent_blockhash()),

@@ -39,6 +39,9 @@ impl Bank {
             outcome.writes.into_iter().for_each(|(key, account)| self.store(key, account));
         }
         self.committing = None;
+        if meta.status.is_ok() {
+            self.cheats.commit(&transaction);
+        }
         self.svm.learn(outcome.programs);
         Some(ExecutedTransaction { transaction, meta })
     }

@@ -232,7 +232,7 @@ impl Bank {
         let blockhash = tx.message().recent_blockhash();
         let age = self.queue.age(blockhash).filter(|age| *age <= PROCESSING_AGE_MAX);
         let is_new = !self.has_landed(blockhash, tx.message_hash(), age);
-        if is_new { Ok(checked) } else { Err(TransactionError::AlreadyProcessed) }
+        if is_new { self.check_cheat(tx).map(|()| checked) } else { Err(TransactionError::AlreadyProcessed) }
     }
 
     /// The lamports per signature that apply to a transaction, if its blockhash or nonce is usable, and the nonce's
@@ -282,7 +282,7 @@ impl AddressLoader for &Bank {
                 return Err(AddressLoaderError::InvalidAccountOwner);
             }
             let known = |slot| self.slot_hashes().iter().any(|(known, _)| *known == slot);
-            let addresses = transaction::pick(table.data(), lookup, self.position.slot, &known)?;
+            let addresses = transaction::pick(table.data(), lookup, self.shown_slot(), &known)?;
             loaded.writable.extend(addresses.writable);
             loaded.readonly.extend(addresses.readonly);
         }

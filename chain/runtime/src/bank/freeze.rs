@@ -32,6 +32,7 @@ impl Bank {
             return;
         }
         assert!(self.is_complete(), "slot {} is frozen before its last tick", self.position.slot);
+        self.apply_cheats();
         self.distribute_fees();
         self.update_slot_history();
         self.destroy(incinerator::ID);

@@ -73,7 +73,7 @@ impl Bank {
         }
         self.replace_programs(&new);
         // Compiled programs may depend on the rules, so none is kept.
-        self.svm = Svm::new(self.position.slot, self.position.epoch, &self.features);
+        self.svm = Svm::new(self.shown_slot(), self.position.epoch, &self.features);
     }
 
     fn pending_gates(&self) -> impl Iterator<Item = Pubkey> {

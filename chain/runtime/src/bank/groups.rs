@@ -9,10 +9,11 @@
 use super::{
     Bank,
     execute::{ExecuteOptions, Ready},
+    travel::needs_ledger_clock,
 };
 use crate::{
     layers::{Accounts, Seeded},
-    svm::{Checked, Environment, Outcome, Source, Transfers},
+    svm::{Checked, Environment, Outcome, Source, Svm, Transfers},
 };
 use indexmap::IndexMap;
 use rayon::prelude::*;
@@ -153,12 +154,31 @@ impl<'a> Group<'a> {
             return;
         }
         self.flushes += 1;
-        let (indexes, (transactions, checks)): (Vec<_>, (Vec<_>, Vec<Checked>)) = self.waiting.drain(..).unzip();
+        let (indexes, (transactions, checks)): (Vec<usize>, (Vec<SanitizedTransaction>, Vec<Checked>)) =
+            self.waiting.drain(..).unzip();
         let bank = self.batch.bank;
-        let environment = self.batch.environment.get_or_init(|| bank.environment());
-        let results = bank.svm.execute(&*self, environment, &transactions, &checks);
-        for (index, result) in indexes.into_iter().zip(results) {
-            self.done(index, result);
+        if bank.cheats.slots_ahead == 0 {
+            return self.execute(&bank.svm, &indexes, &transactions, &checks);
+        }
+        let mut start = 0;
+        for run in transactions.chunk_by(|a, b| needs_ledger_clock(a) == needs_ledger_clock(b)) {
+            // A program that an earlier run changed must not come from the shared cache, nor get into it.
+            let own = if needs_ledger_clock(&run[0]) {
+                Some(bank.ledger_svm())
+            } else {
+                self.deployed.then(|| bank.fresh_svm())
+            };
+            let range = start..start + run.len();
+            start = range.end;
+            self.execute(own.as_ref().unwrap_or(&bank.svm), &indexes[range.clone()], run, &checks[range]);
+        }
+    }
+
+    fn execute(&mut self, svm: &Svm, indexes: &[usize], transactions: &[SanitizedTransaction], checks: &[Checked]) {
+        let environment = self.batch.environment.get_or_init(|| self.batch.bank.environment());
+        let results = svm.execute(&*self, environment, transactions, checks);
+        for (index, result) in indexes.iter().zip(results) {
+            self.done(*index, result);
         }
     }
 

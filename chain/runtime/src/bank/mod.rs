@@ -1,5 +1,6 @@
 //! A bank: the state of one fork after (or during) one block.
 
+mod cheats;
 mod commission;
 mod commit;
 mod epoch;
@@ -18,6 +19,7 @@ mod saved;
 mod simulate;
 pub mod snapshot;
 mod sysvars;
+mod travel;
 mod upgrades;
 
 pub use crate::stakes::VoteAccount;
@@ -190,6 +192,7 @@ pub struct Bank {
     /// Counts commits, so that a batch cannot be committed if the bank has changed since it was executed.
     generation: u64,
     svm: Svm,
+    cheats: cheats::Cheats,
 }
 
 impl Bank {

@@ -1,6 +1,6 @@
 //! Creates banks: from the genesis, and from their parents.
 
-use super::{Bank, Fees, Parameters, Position, room::Room};
+use super::{Bank, Fees, Parameters, Position, cheats::Cheats, room::Room};
 use crate::{
     accounts::RootedAccounts,
     blockhash_queue::BlockhashQueue,
@@ -73,6 +73,7 @@ impl Bank {
         for (key, account) in bank.features.native_accounts() {
             bank.add_native(key, account);
         }
+        bank.cheats = Cheats::read(&|key| bank.account(key));
         bank.fix_first_stakes();
         bank.update_stake_history();
         bank.update_clock(None);
@@ -136,6 +137,7 @@ impl Bank {
             hash: None,
             block_id: OnceLock::new(),
             generation: 0,
+            cheats: Cheats::default(),
         }
     }
 
@@ -178,7 +180,9 @@ impl Bank {
         let (seed, height) = (Seeded::new(&parent.hash()), position.block_height);
         let (parameters, features, accounts) =
             (Arc::clone(parameters), Arc::clone(&parent.features), Arc::clone(&parent.rooted_accounts));
-        let mut bank = Self::new(position, parameters, features, accounts, parent.svm.child(slot, epoch));
+        let svm = parent.svm.child(slot + parent.cheats.slots_ahead, epoch);
+        let mut bank = Self::new(position, parameters, features, accounts, svm);
+        bank.cheats = parent.cheats.for_child();
         bank.parent = RwLock::new(Some(Arc::clone(parent)));
         bank.own_statuses = BlockStatuses::new(slot, height, seed);
         bank.changed = Arc::new(Layer::new(slot, height, seed));
@@ -207,7 +211,7 @@ impl Bank {
         }
         self.update_clock(Some(parent_epoch));
         self.update_last_restart_slot();
-        self.svm.read_sysvars(self);
+        self.read_sysvars(&self.svm);
     }
 }
 

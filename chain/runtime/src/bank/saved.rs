@@ -236,9 +236,11 @@ impl Bank {
         let history = history.and_then(|history| bincode::deserialize(history.data()).ok()).unwrap_or_default();
         let mut stakes = Stakes::new(saved.position.epoch, history, new::warmup(&features, &parameters));
         staking.iter().for_each(|(key, account)| stakes.follow(key, account));
-        let svm = Svm::new(saved.position.slot, saved.position.epoch, &features);
+        let cheats = super::cheats::Cheats::read(&read);
+        let svm = Svm::new(saved.position.slot + cheats.slots_ahead, saved.position.epoch, &features);
         let mut bank = Self::new(saved.position, Arc::new(parameters), features, accounts, svm);
         bank.rooted = true.into();
+        bank.cheats = cheats;
         bank.queue = saved.queue;
         bank.statuses = StatusCache::restore(statuses, earlier);
         bank.stakes = stakes;
@@ -248,7 +250,7 @@ impl Bank {
         bank.rewards = added.rewards.map(Arc::new);
         bank.lattice = lattice;
         bank.hash = Some(saved.hash);
-        bank.svm.read_sysvars(&bank);
+        bank.read_sysvars(&bank.svm);
         bank.written();
         Ok(Arc::new(bank))
     }

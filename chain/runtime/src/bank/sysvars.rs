@@ -72,14 +72,13 @@ impl Bank {
         let (unix_timestamp, epoch_start_timestamp) = match parent_epoch {
             None => (self.parameters.creation_time, self.parameters.creation_time),
             Some(parent_epoch) => {
-                let before = self.clock();
+                let before = self.ledger_clock();
                 let now = self.estimate(parent_epoch, &before).unwrap_or(before.unix_timestamp);
                 let now = now.max(before.unix_timestamp);
                 (now, if parent_epoch == epoch { before.epoch_start_timestamp } else { now })
             }
         };
-        let clock = Clock { slot, epoch_start_timestamp, epoch, leader_schedule_epoch, unix_timestamp };
-        self.write_sysvar(sysvar::clock::ID, &clock, 0);
+        self.set_clock(Clock { slot, epoch_start_timestamp, epoch, leader_schedule_epoch, unix_timestamp });
     }
 
     fn estimate(&self, parent_epoch: u64, before: &Clock) -> Option<i64> {
@@ -177,7 +176,7 @@ impl Bank {
         self.hash = Some(self.header().hash());
         let change = BTreeMap::from([(key, (after, self.position.slot))]);
         self.rooted_accounts.rooted(Seeded::new(&self.hash()), change);
-        self.svm.read_sysvars(self);
+        self.read_sysvars(&self.svm);
     }
 
     pub(super) fn update_recent_blockhashes(&mut self) {

@@ -6,8 +6,6 @@ use solana_program_binaries::bpf_loader_upgradeable_program_accounts;
 use solana_sdk_ids::{bpf_loader_upgradeable, feature};
 use sundog_types::Pubkey;
 
-/// How the data of a program's account begins: the address of the account with its code follows.
-const PROGRAM: [u8; 4] = [2, 0, 0, 0];
 /// How the data of the account with the code begins: the slot of its deployment follows.
 const CODE: [u8; 4] = [3, 0, 0, 0];
 /// Where that slot is.
@@ -41,8 +39,7 @@ pub fn deployed_in_slot_zero(account: &mut Account) {
 /// The address of the account with a program's code, if the account is that of an upgradeable program.
 #[must_use]
 pub fn code_address(program: &Account) -> Option<Pubkey> {
-    let address = program.data.strip_prefix(&PROGRAM)?.first_chunk::<32>()?;
-    (program.owner == bpf_loader_upgradeable::ID).then(|| Pubkey::new_from_array(*address))
+    sundog_cheats::program::data_address(program)
 }
 
 /// Whether an account is a feature gate that is active: its data is the slot in which it became so.

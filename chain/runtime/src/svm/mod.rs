@@ -79,6 +79,11 @@ impl Svm {
         Self { processor: self.processor.child(slot, epoch), forks: Arc::clone(&self.forks), slot }
     }
 
+    /// Another SVM for the same bank, which can be given other sysvars.
+    pub(crate) fn sibling(&self, epoch: u64) -> Self {
+        Self { processor: self.processor.child(self.slot, epoch), forks: Arc::clone(&self.forks), slot: self.slot }
+    }
+
     /// Reads the sysvars that programs ask for, once per bank, before its first transaction.
     pub(crate) fn read_sysvars(&self, source: &dyn Source) {
         self.processor.read_sysvars(source);

@@ -149,7 +149,7 @@ fn addresses(given: &[String]) -> anyhow::Result<Vec<Address>> {
 }
 
 /// The URL that a name or an address without `http://` stands for.
-fn located(url: &str) -> String {
+pub(super) fn located(url: &str) -> String {
     let url = url.trim();
     let known = CLUSTERS.iter().find(|(name, letter, _)| url == *name || url == *letter);
     match known {

@@ -19,23 +19,24 @@ pub fn read(path: &Path) -> anyhow::Result<(Option<Address>, Account)> {
     parse(&bytes).map_err(|why| anyhow!("{} is not a valid account file: {why}", path.display()))
 }
 
-fn parse_json(bytes: &[u8]) -> Result<Value, String> {
+/// Parses a JSON file in any usual encoding. `remedy` says how to get a valid one.
+pub fn parse_json(bytes: &[u8], remedy: &str) -> Result<Value, String> {
     // Most files are plain UTF-8, and converting megabytes of text takes longer than parsing them.
     if let Ok(value) = serde_json::from_slice(bytes) {
         return Ok(value);
     }
     let Text { text, unread } = Text::decode(bytes);
     if !unread.is_empty() {
-        return Err(format!("it is not text; {WRITE}"));
+        return Err(format!("it is not text; {remedy}"));
     }
     if text.trim().is_empty() {
-        return Err(format!("it is empty; {WRITE}"));
+        return Err(format!("it is empty; {remedy}"));
     }
-    serde_json::from_str(&text).map_err(|why| format!("it is not JSON ({why}); {WRITE}"))
+    serde_json::from_str(&text).map_err(|why| format!("it is not JSON ({why}); {remedy}"))
 }
 
 fn parse(bytes: &[u8]) -> Result<(Option<Address>, Account), String> {
-    let mut value = parse_json(bytes)?;
+    let mut value = parse_json(bytes, WRITE)?;
     let address = match value.get("pubkey").and_then(Value::as_str) {
         Some(text) => Some(text.trim().parse().map_err(|_| format!("its `pubkey`, `{text}`, is not an address"))?),
         None => None,

@@ -5,12 +5,15 @@ mod clone;
 mod download;
 mod dump;
 mod endpoint;
+mod fork;
 mod lookup_table;
 mod program;
 mod remote;
+mod snapshot;
 
 pub use address::{address, wallet};
 pub use dump::decode;
+pub use fork::ForkArgs;
 pub use remote::{Console, Progress};
 #[cfg(test)]
 pub use {download::Download, lookup_table::tests::table, remote::Remote};
@@ -35,10 +38,13 @@ use sundog_terminal::{invocation::meant, tell};
 
 /// What the mint has at the start: 500,000,000 SOL, as with `solana-test-validator`.
 const MINT_LAMPORTS: u64 = 500_000_000_000_000_000;
+/// What `--airdrop` gives: 10,000 SOL, as with Surfpool.
+const AIRDROP_LAMPORTS: u64 = 10_000_000_000_000;
 /// The largest account that a chain can have, in bytes.
 const ACCOUNT_BYTES_MAX: usize = 10 << 20;
 /// Who owns the accounts that a chain writes by itself: its own state, and the programs that are part of the validator.
-const CHAINS_OWN: [Address; 2] = [
+const CHAINS_OWN: [Address; 3] = [
+    sundog_cheats::PROGRAM,
     Address::from_str_const("Sysvar1111111111111111111111111111111111111"),
     Address::from_str_const("NativeLoader1111111111111111111111111111111"),
 ];
@@ -62,6 +68,12 @@ pub struct AccountArgs {
     /// Load accounts from all .json files in a directory. Can be repeated.
     #[arg(long = "account-dir", num_args = 1.., value_name = "DIR")]
     directories: Vec<PathBuf>,
+    /// Load the accounts in a file from `sundog localnet export-snapshot` or `surfnet_exportSnapshot`. Can be repeated.
+    #[arg(long = "snapshot", value_name = "FILE")]
+    snapshots: Vec<PathBuf>,
+    /// Fund this address or keypair file with 10,000 SOL. Can be repeated.
+    #[arg(long = "airdrop", value_name = "ADDRESS")]
+    airdrops: Vec<String>,
     /// The address to fund with 500,000,000 SOL at genesis.
     #[arg(long, value_name = "ADDRESS")]
     mint: Option<String>,
@@ -84,12 +96,17 @@ pub struct Brought {
     pub faucet_lamports: Option<u64>,
     /// The slot at which the chain begins.
     pub first_slot: u64,
+    /// Whether the faucet may cheat.
+    pub cheatcodes: bool,
 }
 
 impl AccountArgs {
     /// The accounts from files, and those that need none. Nothing is asked of another cluster.
     pub fn read(&self) -> anyhow::Result<Brought> {
         let mut accounts = BTreeMap::new();
+        for file in &self.snapshots {
+            accounts.extend(snapshot::read(&meant(file)).context("--snapshot")?);
+        }
         for directory in &self.directories {
             accounts.extend(dumps_in(&meant(directory)).context("--account-dir")?);
         }
@@ -107,6 +124,10 @@ impl AccountArgs {
         let mint = self.mint.as_deref().map(address).transpose().context("--mint")?;
         let mut brought = Brought { accounts, faucet_lamports: self.faucet_sol, ..Brought::default() };
         brought.fund(mint);
+        for given in &self.airdrops {
+            let account = Account { lamports: AIRDROP_LAMPORTS, ..Account::default() };
+            brought.accounts.entry(address(given).context("--airdrop")?).or_insert(account);
+        }
         brought.settle()?;
         Ok(brought)
     }
@@ -151,6 +172,8 @@ impl AccountArgs {
             ("--upgradeable-program", Self { upgradeable: self.upgradeable.clone(), ..Self::default() }),
             ("--account", Self { files: self.files.clone(), ..Self::default() }),
             ("--account-dir", Self { directories: self.directories.clone(), ..Self::default() }),
+            ("--snapshot", Self { snapshots: self.snapshots.clone(), ..Self::default() }),
+            ("--airdrop", Self { airdrops: self.airdrops.clone(), ..Self::default() }),
             ("--mint", Self { mint: self.mint.clone(), ..Self::default() }),
         ];
         let parts = parts.into_iter().map(|(flag, args)| part(flag, args)).collect::<anyhow::Result<Vec<_>>>()?;

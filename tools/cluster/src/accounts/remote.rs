@@ -99,10 +99,15 @@ pub struct Remote<'a> {
 
 impl<'a> Remote<'a> {
     pub fn new(url: &str, progress: &'a dyn Progress) -> anyhow::Result<Self> {
+        Self::within(url, progress, TIMEOUT)
+    }
+
+    /// The same with another limit on the time of one response.
+    pub fn within(url: &str, progress: &'a dyn Progress, timeout: Duration) -> anyhow::Result<Self> {
         let endpoint = Endpoint::parse(url)?;
         let roots = if endpoint.is_https() { trusted_roots()? } else { RootCerts::WebPki };
         let config = ureq::Agent::config_builder()
-            .timeout_global(Some(TIMEOUT))
+            .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .max_redirects(0)
             .tls_config(TlsConfig::builder().root_certs(roots).build());

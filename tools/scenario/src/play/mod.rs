@@ -127,6 +127,11 @@ impl Run<'_> {
         let refused = |why: Refusal| Broken::new(deed, why);
         match deed {
             Deed::Order(order) => self.act(&order.verb, slots),
+            Deed::Cheat(cheating) => {
+                let node = self.facts.best();
+                let sent = self.facts.client.cheat(self.facts.stage, node, cheating, self.report.log.len() as u64);
+                sent.map(|answer| self.log(answer)).map_err(refused)
+            }
             Deed::Sign(how) => {
                 if how.nonce && self.facts.client.nonce.is_none() {
                     self.facts.client.open_nonce(self.facts.stage, how.node).map_err(refused)?;

@@ -1,7 +1,7 @@
 //! Signals to other processes.
 
 use super::{Backend as _, System};
-use rustix::process::{Pid, kill_process};
+use rustix::process::{Pid, WaitId, WaitIdOptions, kill_process, waitid};
 use std::io;
 
 pub use rustix::process::Signal;
@@ -14,6 +14,18 @@ pub fn signal(pid: u32, signal: Signal) -> io::Result<()> {
     // Zero and negative ids would address whole process groups.
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(io::ErrorKind::InvalidInput)?;
     Ok(kill_process(pid, signal)?)
+}
+
+/// Stops a child process, and returns once all of its threads have stopped or it has ended.
+///
+/// # Errors
+/// If it is no child of this process.
+pub fn suspend(pid: u32) -> io::Result<()> {
+    signal(pid, Signal::STOP)?;
+    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(io::ErrorKind::InvalidInput)?;
+    // NOWAIT leaves an exit status for whoever owns the child.
+    let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+    Ok(rustix::io::retry_on_intr(|| waitid(WaitId::Pid(pid), options)).map(drop)?)
 }
 
 /// Whether a process exists and has not ended.

@@ -205,6 +205,8 @@ settings! {
     /// Whether to enable fault injection: rules read as JSON lines from standard input can block, drop and delay
     /// packets between nodes, and make the node misbehave. For testing only, never in production.
     faults: bool as "BOOL" = false;
+    /// The URL at which a localnet serves the accounts of its --fork. Needs a genesis with cheatcodes, and `faucet`.
+    fork_source: String as "URL";
     /// Mebibytes of the node's inputs to record from each start, for `sundog replay`; 0 disables recording. A recording
     /// contains the node's private keys.
     record_mib: u32 as "MIB" = 0;

@@ -2,6 +2,7 @@
 
 use crate::run::{
     airdrops::{self, Airdrops},
+    cheats::Cheats,
     history::LedgerHistory,
     joining,
     lanes::Lane,
@@ -29,18 +30,26 @@ use sundog_ledger::Ledger;
 use sundog_light::prove::Evidence;
 use sundog_net::traffic::Refused;
 use sundog_node::{Event, Input, View};
-use sundog_platform::lock;
+use sundog_platform::{clock::unix_ms, lock};
 use sundog_rpc::{
     BankView, Chain, ChainEvent, Commitment, History, Prices,
     chain::{
         AirdropRefusal, Health, Heights, Inflation, InflationRate, LatestBlockhash, NodeFacts, PerformanceSample,
         SignatureStatus, Simulation, Submission, SubmitRefusal, VoteAccountFacts,
     },
+    cheater::Cheater,
     votes::{ForksFacts, TowerFacts},
 };
 use sundog_runtime::{Bank, Rules};
 use sundog_storage::{rooted::Rooted, snapshots};
-use sundog_types::{Epoch, Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders, stakes::EpochStakes};
+use sundog_types::{
+    Epoch, Hash, Pubkey, Signature, Slot,
+    executed::{ExecutedTransaction, StatusMeta},
+    peer::Peer,
+    schedule::Leaders,
+    stakes::EpochStakes,
+};
+use sundog_watch::Failure;
 
 /// What an airdrop pays at most: as devnet's faucets do, enough for any test.
 const AIRDROP_LAMPORTS_MAX: u64 = 1_000_000_000_000_000;
@@ -53,7 +62,8 @@ pub struct NodeChain {
     pub(super) history: LedgerHistory,
     /// What streams follow, and the recent blocks.
     pub(super) journal: tokio::sync::watch::Sender<Journal>,
-    faucet: Option<Keypair>,
+    pub(super) faucet: Option<Keypair>,
+    pub(super) cheats: Cheats,
     airdrops: Mutex<Airdrops>,
     /// Transactions handed to the node so far.
     handed_in: AtomicU64,
@@ -84,12 +94,18 @@ impl NodeChain {
         let airdrops = Mutex::new(Airdrops::new());
         let handed_in = AtomicU64::new(0);
         let prices = Prices::default();
-        Self { facts, history, journal, faucet, airdrops, handed_in, prices, snapshots: PathBuf::new(), shell }
+        let cheats = Cheats::new(None);
+        Self { facts, history, journal, faucet, cheats, airdrops, handed_in, prices, snapshots: PathBuf::new(), shell }
     }
 
     /// The same with snapshots in a directory.
     pub fn with_snapshots(self, snapshots: PathBuf) -> Self {
         Self { snapshots, ..self }
+    }
+
+    /// The same with the URL of a fork's accounts.
+    pub(super) fn with_fork(self, source: Option<String>) -> Self {
+        Self { cheats: Cheats::new(source), ..self }
     }
 
     pub(super) fn view(&self) -> Arc<View> {
@@ -137,6 +153,18 @@ impl Chain for NodeChain {
 
     fn evidence(&self) -> Option<&dyn Evidence> {
         Some(self)
+    }
+
+    fn cheater(&self) -> Option<&dyn Cheater> {
+        let authority = self.shell.view.load().as_ref()?.processed.cheat_authority()?;
+        (self.faucet.as_ref()?.pubkey() == authority).then_some(self)
+    }
+
+    fn rejected(&self, transaction: &VersionedTransaction, simulation: &Simulation) {
+        let refused = |error| StatusMeta { status: Err(error), ..StatusMeta::default() };
+        let meta = simulation.outcome.clone().unwrap_or_else(refused);
+        let failure = Failure::rejected(unix_ms(), ExecutedTransaction { transaction: transaction.clone(), meta });
+        lock(&self.shell.notes).failures.push(failure);
     }
 
     fn newest_snapshot(&self) -> Option<Slot> {

@@ -27,12 +27,13 @@ pub struct Feed {
     pub identity: Pubkey,
     news: broadcast::Sender<News>,
     closed: Arc<AtomicBool>,
+    closing: Arc<tokio::sync::Notify>,
 }
 
 impl Feed {
     /// A feed without subscribers.
     pub fn new(identity: Pubkey) -> Self {
-        Self { identity, news: broadcast::Sender::new(EVENTS_MAX), closed: Arc::default() }
+        Self { identity, news: broadcast::Sender::new(EVENTS_MAX), closed: Arc::default(), closing: Arc::default() }
     }
 
     /// A new subscriber: it hears what happens from now on.
@@ -43,6 +44,12 @@ impl Feed {
     /// Ends the node's thread at its next step.
     pub fn close(&self) {
         self.closed.store(true, Ordering::Release);
+        self.closing.notify_one();
+    }
+
+    /// Waits for [`Self::close`]. Only one task may.
+    pub(super) async fn closing(self) {
+        self.closing.notified().await;
     }
 
     /// Whether the node's thread is to end.

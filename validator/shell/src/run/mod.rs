@@ -2,8 +2,10 @@
 
 mod airdrops;
 pub mod chain;
+mod cheats;
 pub mod driver;
 pub mod evidence;
+pub mod explain;
 mod exposition;
 pub mod feed;
 pub mod history;

@@ -8,7 +8,7 @@ use sundog_gulfstream::Mark;
 use sundog_node::{Effect, Observer};
 use sundog_platform::{clock::unix_ms, usage::Gauge};
 use sundog_types::Pubkey;
-use sundog_watch::{About, Journal, Note};
+use sundog_watch::{About, Failures, Journal, Note};
 
 /// Notes that a node keeps: three minutes of three nodes, in half a megabyte. A localnet keeps them for longer.
 const NOTES_MAX: usize = 4_096;
@@ -19,6 +19,7 @@ const MARKS_MAX: usize = 1 << 17;
 pub struct Notes {
     pub journal: Journal,
     pub marks: VecDeque<Mark>,
+    pub failures: Failures,
     /// Measures the process while somebody reads.
     pub gauge: Gauge,
 }
@@ -26,7 +27,7 @@ pub struct Notes {
 impl Default for Notes {
     fn default() -> Self {
         let journal = Journal::new(About { began: unix_ms(), ..About::default() }, NOTES_MAX);
-        Self { journal, marks: VecDeque::new(), gauge: Gauge::default() }
+        Self { journal, marks: VecDeque::new(), failures: Failures::default(), gauge: Gauge::default() }
     }
 }
 
@@ -35,6 +36,7 @@ pub struct Scribe {
     observer: Observer,
     notes: Vec<Note>,
     marks: Vec<Mark>,
+    failures: Failures,
     kept: Arc<Mutex<Notes>>,
 }
 
@@ -42,15 +44,23 @@ impl Scribe {
     /// A scribe of the node with this identity.
     #[must_use]
     pub fn new(identity: &Pubkey, kept: Arc<Mutex<Notes>>) -> Self {
-        Self { observer: Observer::new(identity), notes: Vec::new(), marks: Vec::new(), kept }
+        Self {
+            observer: Observer::new(identity),
+            notes: Vec::new(),
+            marks: Vec::new(),
+            failures: Failures::default(),
+            kept,
+        }
     }
 
     /// Notes an effect. Readers get that together with the node's next view.
     pub fn see(&mut self, unix_ms: u64, effect: &Effect) {
         self.notes.extend(self.observer.see(unix_ms, effect).take(NOTES_MAX - self.notes.len()));
+        Observer::failures(unix_ms, effect).into_iter().for_each(|failure| self.failures.push(failure));
         let Effect::Publish(view) = effect else { return };
         self.marks.extend(view.marks.iter().take(MARKS_MAX - self.marks.len()).cloned());
         let Ok(mut kept) = self.kept.try_lock() else { return };
+        kept.failures.append(&mut self.failures);
         self.notes.drain(..).for_each(|note| kept.journal.push(note));
         for mark in std::mem::take(&mut self.marks) {
             if kept.marks.len() == MARKS_MAX {

@@ -4,7 +4,7 @@ use crate::run::{
     metrics::Sources,
     pushes::PushPage,
     shreds::{ShredsError, SlotShreds},
-    trace::Trace,
+    trace::{Trace, lasting_failures},
 };
 use axum::{
     Router,
@@ -108,7 +108,9 @@ impl Site for Sources {
 
     fn ask(&self, question: Question) -> Vec<Answer> {
         let Some(view) = self.view.load_full() else { return Vec::new() };
+        let failures = || lock(&self.notes).failures.clone();
         let facts = match question {
+            Question::Failures => Some(serde_json::to_value(lasting_failures(&failures(), &self.ledger))),
             Question::Shreds(slot) => SlotShreds::read(&self.ledger, slot).ok().map(serde_json::to_value),
             Question::Transaction(signature) => {
                 let marks: Vec<_> = lock(&self.notes)
@@ -118,7 +120,8 @@ impl Site for Sources {
                     .take(STEPS_MAX)
                     .cloned()
                     .collect();
-                readable(Trace::read(&signature, &marks, &self.ledger, &view)).map(serde_json::to_value)
+                let trace = readable(Trace::read(&signature, &marks, &self.ledger, &view));
+                trace.map(|trace| serde_json::to_value(trace.with_rejection(&signature, &failures())))
             }
         };
         facts.into_iter().flatten().map(|facts| Answer { node: Who::of(&view.gossip_now.me), facts }).collect()

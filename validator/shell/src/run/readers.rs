@@ -77,11 +77,16 @@ impl Readers {
         let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
-        guard(
-            fail,
-            "JSON-RPC",
-            http::serve(rpc, (Arc::new(Rpc::new()), Arc::clone(&chain)), files, Arc::clone(&budget)),
-        );
+        let serving = http::serve(rpc, (Arc::new(Rpc::new()), Arc::clone(&chain)), files, Arc::clone(&budget));
+        let closing = feed.clone().closing();
+        guard(fail, "JSON-RPC", async {
+            // The port closes first. A test runner that starts the next localnet at once would take a response of this
+            // node for a sign that the new one is ready.
+            tokio::select! {
+                ended = serving => ended,
+                () = closing => std::future::pending().await,
+            }
+        });
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
         guard(fail, "metrics", pages::serve(metrics, sources));
         Ok(())

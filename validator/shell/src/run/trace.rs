@@ -1,18 +1,29 @@
 //! What a node knows of the way of a transaction.
 
-use crate::run::shreds::{ArrivedBy, ShredKind, SlotShreds};
+use crate::run::{
+    explain::explain,
+    shreds::{ArrivedBy, ShredKind, SlotShreds},
+};
 use serde::Serialize;
 use sundog_gulfstream::{DropReason, Mark, Source, Step};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
 use sundog_types::{Signature, Slot, shred::Shred};
-use sundog_watch::Who;
+use sundog_watch::{Failure, FailureKind, Failures, Who, explanation::Explanation};
 
 /// What a node knows of a transaction.
 #[derive(Debug, Serialize)]
 pub struct Trace {
     steps: Vec<TracedStep>,
     blocks: Vec<TracedBlock>,
+    rejection: Option<Rejection>,
+}
+
+/// The simulation for which the RPC's preflight last refused it.
+#[derive(Debug, Serialize)]
+struct Rejection {
+    at: u64,
+    explanation: Explanation,
 }
 
 #[derive(Debug, Serialize)]
@@ -35,6 +46,7 @@ struct TracedBlock {
     left_at: Option<u64>,
     error: Option<String>,
     logs: Vec<String>,
+    explanation: Explanation,
 }
 
 impl Trace {
@@ -58,12 +70,32 @@ impl Trace {
                 fate: fate(ledger, view, slot)?,
                 shred,
                 left_at: shred.and_then(|shred| left_at(ledger, slot, shred)),
+                explanation: explain(&executed),
                 error: executed.meta.status.err().map(|error| error.to_string()),
                 logs: executed.meta.logs.unwrap_or_default(),
             });
         }
-        Ok(Self { steps: firsts.into_iter().map(step).collect(), blocks })
+        Ok(Self { steps: firsts.into_iter().map(step).collect(), blocks, rejection: None })
     }
+
+    /// The same trace with the transaction's preflight rejection, if it is among these failures.
+    #[must_use]
+    pub fn with_rejection(self, signature: &Signature, failures: &Failures) -> Self {
+        let rejection =
+            |failure: &Failure| Some(Rejection { at: failure.at, explanation: explain(failure.simulated.as_ref()?) });
+        Self {
+            rejection: failures.iter().filter(|failure| failure.signature == *signature).find_map(rejection),
+            ..self
+        }
+    }
+}
+
+/// The failures to list: a transaction that was dropped or rejected once, and landed anyway, is none.
+#[must_use]
+pub fn lasting_failures(failures: &Failures, ledger: &Ledger) -> Vec<Failure> {
+    let has_landed =
+        |failure: &Failure| ledger.positions(&failure.signature).is_ok_and(|positions| !positions.is_empty());
+    failures.iter().filter(|failure| failure.kind == FailureKind::Failed || !has_landed(failure)).cloned().collect()
 }
 
 fn step(mark: &Mark) -> TracedStep {

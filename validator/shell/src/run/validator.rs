@@ -332,7 +332,7 @@ impl Parts {
         end_on_failure(&self.store, fail.clone());
         let snapshots = settings.ledger.as_deref().map(snapshots::directory).unwrap_or_default();
         let chain = NodeChain::new(shell.clone(), self.chain, self.identity.pubkey(), ledger.clone(), self.faucet);
-        let chain = Arc::new(chain.with_snapshots(snapshots.clone()));
+        let chain = Arc::new(chain.with_snapshots(snapshots.clone()).with_fork(settings.fork_source.clone()));
         readers.spawn(streams::follow(Arc::clone(&chain), feed.subscribe()));
         let node_thread = self.node.run(world, watch("node"))?;
         let entrypoints = settings.entrypoints.as_deref().unwrap_or_default();

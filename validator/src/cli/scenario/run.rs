@@ -176,7 +176,10 @@ impl Player<'_> {
             report = Report { on: "localnet", ..sundog_scenario::play(scenario, &mut stage, &tell) };
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
             // A localnet that has ended has no page, and the report says why.
-            html.and_then(|html| Some(write_replay(&html, &stage.recording(why(&report)).ok()?))).transpose()?;
+            html.and_then(|html| {
+                Some(write_replay(&html, &stage.recording_with(why(&report), &report.signatures()).ok()?))
+            })
+            .transpose()?;
         } else if scenario.consensus.is_some() {
             report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
             report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
@@ -184,7 +187,8 @@ impl Player<'_> {
         } else {
             let mut stage = SimStage::new(scenario);
             report = stage.play(scenario, &tell);
-            html.map(|html| page::write(&html, &mut stage.world, why(&report))).transpose()?;
+            html.map(|html| page::write_with(&html, &mut stage.world, why(&report), &report.signatures()))
+                .transpose()?;
         }
         report.name.clone_from(name);
         match report.broken {

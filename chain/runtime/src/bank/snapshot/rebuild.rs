@@ -20,6 +20,7 @@ use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
 use std::{collections::BTreeMap, sync::Arc};
+use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
 use sundog_types::{
     Epoch, HardForks, Hash, Pubkey, Slot,
     header::Header,
@@ -91,7 +92,9 @@ impl<'a> Rebuild<'a> {
     /// If something that was given contradicts the accounts, or the store fails.
     pub fn finish(self) -> Result<Arc<Bank>, SnapshotError> {
         let (slot, header) = (self.proven.slot, self.proven.header);
-        if self.sysvar::<Clock>(&sysvar::clock::ID)?.slot != slot.get() {
+        let offset = self.accounts.get(&LEDGER_CLOCK).and_then(|(account, _)| Offset::read(&account));
+        let clock: Clock = offset.map_or_else(|| self.sysvar(&sysvar::clock::ID), |offset| Ok(offset.ledger))?;
+        if clock.slot != slot.get() {
             return Err(SnapshotError::Claim("the slot"));
         }
         let forks: HardForks = self.proven.hard_forks.iter().filter(|(fork, _)| *fork <= slot).collect();

@@ -1,6 +1,7 @@
 //! Tests with banks made by hand, for cases that no ledger of the vectors contains.
 
 mod behaviour;
+mod cheats;
 mod collectors;
 mod first;
 mod misc;

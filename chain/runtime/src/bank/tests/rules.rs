@@ -16,7 +16,7 @@ const BOTH: [Rules; 2] = [Rules::V3_1, Rules::V4_4];
 const PROGRAM: Pubkey = address(50);
 
 /// The smallest SBPF v3 program: `mov r0, code; exit`.
-fn v3_program(code: u8) -> Vec<u8> {
+pub(super) fn v3_program(code: u8) -> Vec<u8> {
     let start = 1_u64 << 32;
     let ident = *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0";
     let header = (ident, 3_u16, 247_u16, 1_u32, start, 64_u64, 0_u64, 3_u32, [64_u16, 56, 1, 64, 0, 0]);

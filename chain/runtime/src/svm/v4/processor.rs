@@ -186,6 +186,14 @@ struct Callback<'a> {
     features: Option<&'a Features>,
 }
 
+impl Callback<'_> {
+    /// The SVM treats the cheat program as a precompile that does nothing. The bank checks and applies its calls.
+    fn is_cheat_program(&self, program: &Pubkey) -> bool {
+        let authority = |(account, _): (AccountSharedData, u64)| sundog_cheats::authority(&account);
+        *program == sundog_cheats::PROGRAM && self.source.account(program).and_then(authority).is_some()
+    }
+}
+
 impl TransactionProcessingCallback for Callback<'_> {
     fn get_account_shared_data(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
         self.source.account(key)
@@ -202,10 +210,13 @@ impl InvokeContextCallback for Callback<'_> {
     }
 
     fn is_precompile(&self, program: &Pubkey) -> bool {
-        self.features.is_some_and(|features| features.is_precompile(program))
+        self.features.is_some_and(|features| features.is_precompile(program)) || self.is_cheat_program(program)
     }
 
     fn process_precompile(&self, program: &Pubkey, data: &[u8], all: Vec<&[u8]>) -> Result<(), PrecompileError> {
+        if self.is_cheat_program(program) {
+            return Ok(());
+        }
         self.features.ok_or(PrecompileError::InvalidPublicKey)?.run_precompile(program, data, &all)
     }
 }

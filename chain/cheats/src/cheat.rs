@@ -1,0 +1,106 @@
+//! What a cheat can ask for. Ledgers store these types in bincode, so add variants only at the end, and change none.
+
+use crate::{ACCOUNT_BYTES_MAX, CHEATS_BYTES_MAX};
+use serde::{Deserialize, Serialize};
+use serde_bytes as as_bytes;
+use solana_account::Account;
+use sundog_types::Pubkey;
+
+/// One change to a chain's state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Cheat {
+    /// Changes, creates or removes an account.
+    SetAccount { address: Pubkey, change: AccountChange },
+    /// Changes or creates an associated token account. `program` is the token program.
+    SetTokenAccount { owner: Pubkey, mint: Pubkey, program: Pubkey, change: TokenChange },
+    /// Moves the Clock sysvar forward. A destination that has passed changes nothing.
+    TimeTravel(Destination),
+    /// Freezes the Clock sysvar's timestamp.
+    PauseClock,
+    /// Lets the timestamp continue from where it stands.
+    ResumeClock,
+    /// Removes an account, with its program data, so that a fork imports it again.
+    ResetAccount(Pubkey),
+    /// Writes code into an upgradeable program, and creates the program if needed.
+    WriteProgram {
+        program: Pubkey,
+        offset: u64,
+        #[serde(with = "as_bytes")]
+        bytes: Vec<u8>,
+        authority: Option<Pubkey>,
+    },
+    /// Sets or removes a program's upgrade authority.
+    SetProgramAuthority { program: Pubkey, authority: Option<Pubkey> },
+    /// Creates an account from another cluster, unless it exists or was closed on this chain.
+    Import { address: Pubkey, account: AccountChange },
+}
+
+/// New values for an account. Fields that are `None` keep theirs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountChange {
+    /// Zero removes the account.
+    pub lamports: Option<u64>,
+    #[serde(with = "as_bytes")]
+    pub data: Option<Vec<u8>>,
+    pub owner: Option<Pubkey>,
+    pub executable: Option<bool>,
+    pub rent_epoch: Option<u64>,
+}
+
+impl From<Account> for AccountChange {
+    fn from(Account { lamports, data, owner, executable, rent_epoch }: Account) -> Self {
+        Self {
+            lamports: Some(lamports),
+            data: Some(data),
+            owner: Some(owner),
+            executable: Some(executable),
+            rent_epoch: Some(rent_epoch),
+        }
+    }
+}
+
+/// New values for a token account. Fields that are `None` keep theirs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenChange {
+    /// In base units.
+    pub amount: Option<u64>,
+    /// The token program's number for the state: see [`crate::token::STATES`].
+    pub state: Option<u8>,
+    pub delegate: Option<Option<Pubkey>>,
+    pub delegated_amount: Option<u64>,
+    pub close_authority: Option<Option<Pubkey>>,
+}
+
+/// Where the clock moves to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Destination {
+    /// In seconds since the Unix epoch.
+    Timestamp(i64),
+    Slot(u64),
+    /// The first slot of this epoch.
+    Epoch(u64),
+}
+
+/// Why cheats cannot be applied.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Refusal {
+    #[error(
+        "consensus depends on account {0}; cheats cannot change sysvars, builtins, feature gates, vote and stake \
+         accounts, validator identities or the faucet"
+    )]
+    Protected(Pubkey),
+    #[error("account {0} would exceed the maximum account size of {ACCOUNT_BYTES_MAX} bytes")]
+    AccountTooLarge(Pubkey),
+    #[error("these cheats take more than {CHEATS_BYTES_MAX} bytes; split them")]
+    TooLarge,
+    #[error("the total supply would overflow; set fewer lamports")]
+    Supply,
+    #[error("Invalid program account {0}")]
+    NotUpgradeable(Pubkey),
+    #[error("the clock cannot move beyond the year 9999")]
+    TooFar,
+    #[error("the parts of a large write are missing or damaged; send it again")]
+    Incomplete,
+}

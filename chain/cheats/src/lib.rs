@@ -1,0 +1,66 @@
+//! Cheatcodes: transactions that set accounts and move the clock, and what they do to a chain's state.
+//!
+//! # Design
+//!
+//! ```text
+//!   Cheat -- Payload::of --> transactions signed by the authority --> block --> plan --> account writes
+//! ```
+//!
+//! A cheat is an ordinary transaction in an ordinary block, so every node applies it and reaches the same bank hash.
+//! The SVM only charges its fee. The bank applies it when the block ends, which makes the result independent of how a
+//! node batches the block's transactions (protocol/cheats.md).
+//!
+//! # Invariants
+//! - All cheats of one payload take effect, or none does.
+//! - All state is in accounts, so restart, snapshots and state sync need no special case.
+//! - No cheat changes an account that consensus depends on.
+//!
+//! # What this crate does not know
+//! Banks, RPC, and where imported accounts come from.
+
+mod cheat;
+pub mod clock;
+mod payload;
+mod plan;
+pub mod program;
+#[cfg(test)]
+mod tests;
+pub mod token;
+
+pub use cheat::{AccountChange, Cheat, Destination, Refusal, TokenChange};
+/// Account data as Surfpool's methods take it.
+pub use hex::{decode as from_hex, encode as to_hex};
+pub use payload::{CHEATS_BYTES_MAX, Payload};
+pub use plan::{State, Writes, check, is_protected, plan, tombstone, was_closed};
+
+use sha2::{Digest as _, Sha256};
+use solana_account::{Account, ReadableAccount};
+use solana_sdk_ids::native_loader;
+use sundog_types::Pubkey;
+
+/// The program that cheat transactions call. Its account names the authority, and only a genesis can create it.
+pub const PROGRAM: Pubkey = Pubkey::from_str_const("SundogCheats1111111111111111111111111111111");
+/// The largest account, in bytes.
+pub const ACCOUNT_BYTES_MAX: usize = 10 << 20;
+
+/// The genesis account at [`PROGRAM`] that lets `authority` cheat.
+#[must_use]
+pub fn program_account(authority: &Pubkey) -> Account {
+    let data = authority.to_bytes().to_vec();
+    Account { lamports: 1, data, owner: native_loader::ID, executable: true, rent_epoch: u64::MAX }
+}
+
+/// The authority that the account at [`PROGRAM`] names. Lamports sent to that address create no authority.
+#[must_use]
+pub fn authority(program: &impl ReadableAccount) -> Option<Pubkey> {
+    Pubkey::try_from(program.data()).ok().filter(|_| native_loader::check_id(program.owner()))
+}
+
+/// The address of one of the program's own accounts. Nobody has its private key.
+fn own_address(kind: &str, name: &[u8]) -> Pubkey {
+    Pubkey::new_from_array(Sha256::new().chain_update(PROGRAM).chain_update(kind).chain_update(name).finalize().into())
+}
+
+fn own_account(data: Vec<u8>) -> Account {
+    Account { lamports: 1, data, owner: PROGRAM, executable: false, rent_epoch: u64::MAX }
+}

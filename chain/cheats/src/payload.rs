@@ -1,0 +1,102 @@
+//! Cheats as transactions. Those that exceed one transaction are staged in accounts, and then applied by a last one.
+
+use crate::{Cheat, PROGRAM, Refusal, State, own_address};
+use bincode::Options;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_bytes as as_bytes;
+use sha2::{Digest as _, Sha256};
+use solana_account::ReadableAccount as _;
+use solana_keypair::Keypair;
+use solana_message::{MessageHeader, VersionedMessage, compiled_instruction::CompiledInstruction, v1};
+use solana_signer::Signer as _;
+use solana_transaction::versioned::VersionedTransaction;
+use sundog_types::{Hash, Pubkey};
+
+/// The most bytes of cheats that take effect together: the largest account, with room for small ones beside it.
+pub const CHEATS_BYTES_MAX: usize = 11 << 20;
+/// The bytes of cheats in one transaction, which leaves room for the rest of a version 1 transaction.
+pub(crate) const PART_BYTES: usize = 3_840;
+/// The compute units and bytes of accounts that a cheat transaction requests. It runs no program.
+const UNITS: u32 = 1_000;
+const LOADED_BYTES: u32 = 32 << 10;
+
+/// What one cheat transaction carries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Payload {
+    /// Applies these cheats.
+    Apply(Vec<Cheat>),
+    /// Stores one part of encoded cheats. A sender's next upload overwrites the parts of one that it abandoned.
+    Stage {
+        sender: u64,
+        index: u16,
+        #[serde(with = "as_bytes")]
+        bytes: Vec<u8>,
+    },
+    /// Applies the cheats in a sender's first `parts` parts, which must have this SHA-256, and removes the parts.
+    Finish { sender: u64, parts: u16, digest: [u8; 32] },
+}
+
+fn options() -> impl Options {
+    bincode::options().with_fixint_encoding().with_limit(CHEATS_BYTES_MAX as u64)
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    options().deserialize(bytes).ok()
+}
+
+pub(crate) fn part_address(sender: u64, index: u16) -> Pubkey {
+    own_address("part", &[&sender.to_le_bytes()[..], &index.to_le_bytes()].concat())
+}
+
+impl Payload {
+    /// The payloads of these cheats: the parts, and the payload to send once they have all landed.
+    ///
+    /// # Errors
+    /// If the cheats exceed [`CHEATS_BYTES_MAX`].
+    pub fn of(cheats: Vec<Cheat>, sender: u64) -> Result<(Vec<Self>, Self), Refusal> {
+        let bytes = options().serialize(&cheats).or(Err(Refusal::TooLarge))?;
+        if bytes.len() <= PART_BYTES {
+            return Ok((Vec::new(), Self::Apply(cheats)));
+        }
+        let stage = |(index, bytes): (u16, &[u8])| Self::Stage { sender, index, bytes: bytes.to_vec() };
+        let parts: Vec<Self> = (0..).zip(bytes.chunks(PART_BYTES)).map(stage).collect();
+        let finish = Self::Finish { sender, parts: parts.len() as u16, digest: Sha256::digest(&bytes).into() };
+        Ok((parts, finish))
+    }
+
+    /// Whether this is a [`Self::Finish`] whose first part is staged. Applying it removes that part.
+    #[must_use]
+    pub fn is_staged(&self, state: &dyn State) -> bool {
+        let Self::Finish { sender, .. } = self else { return false };
+        state.account(&part_address(*sender, 0)).is_some_and(|part| *part.owner() == PROGRAM)
+    }
+
+    /// The payload in a cheat instruction's data.
+    #[must_use]
+    pub fn read(data: &[u8]) -> Option<Self> {
+        decode::<(u64, Self)>(data).map(|(_, payload)| payload)
+    }
+
+    /// The signed transaction. `nonce` distinguishes it from an equal cheat on the same blockhash.
+    ///
+    /// # Panics
+    /// If the payload is not from [`Self::of`] and exceeds [`CHEATS_BYTES_MAX`].
+    #[must_use]
+    pub fn sign(&self, authority: &Keypair, blockhash: Hash, nonce: u64) -> VersionedTransaction {
+        let data = options().serialize(&(nonce, self)).expect("a payload is within the limit");
+        let config = v1::TransactionConfig::empty().with_compute_unit_limit(UNITS);
+        let message = v1::Message {
+            header: MessageHeader {
+                num_required_signatures: 1,
+                num_readonly_signed_accounts: 0,
+                num_readonly_unsigned_accounts: 1,
+            },
+            config: config.with_loaded_accounts_data_size_limit(LOADED_BYTES),
+            lifetime_specifier: blockhash,
+            account_keys: vec![authority.pubkey(), PROGRAM],
+            instructions: vec![CompiledInstruction { program_id_index: 1, accounts: Vec::new(), data }],
+        };
+        VersionedTransaction::try_new(VersionedMessage::V1(message), &[authority]).expect("the authority is its signer")
+    }
+}

@@ -1,0 +1,198 @@
+//! Computes the account writes of a payload, without changing anything.
+
+use crate::{
+    ACCOUNT_BYTES_MAX, AccountChange, Cheat, PROGRAM, Payload, Refusal,
+    clock::{LEDGER_CLOCK, Pace},
+    own_account, own_address,
+    payload::{self, CHEATS_BYTES_MAX, PART_BYTES, part_address},
+    program,
+};
+use sha2::{Digest as _, Sha256};
+use solana_account::{Account, AccountSharedData, ReadableAccount};
+use solana_sdk_ids::{address_lookup_table, feature, native_loader, stake, sysvar, vote};
+use std::{collections::BTreeMap, ops::Range};
+use sundog_types::Pubkey;
+
+/// The owners of accounts that consensus depends on.
+const PROTECTED_OWNERS: [Pubkey; 6] = [sysvar::ID, native_loader::ID, feature::ID, vote::ID, stake::ID, PROGRAM];
+/// The highest total supply, in lamports. The rest of a `u64` is left for inflation.
+const SUPPLY_MAX: u64 = 17_000_000_000_000_000_000;
+/// Where a lookup table holds the slot of its last extension.
+const LAST_EXTENDED: Range<usize> = 12..20;
+
+/// The state that cheats apply to.
+pub trait State {
+    /// An account, if it has lamports.
+    fn account(&self, address: &Pubkey) -> Option<AccountSharedData>;
+    /// The rent-exempt minimum for so many bytes of data.
+    fn minimum_balance(&self, bytes: usize) -> u64;
+    /// The total supply, in lamports.
+    fn capitalization(&self) -> u64;
+    /// Whether consensus depends on an address whatever its owner is, as on a validator's identity.
+    fn is_reserved(&self, address: &Pubkey) -> bool;
+    fn pace(&self) -> Pace;
+}
+
+/// New accounts by address. One without lamports is removed.
+pub type Writes = BTreeMap<Pubkey, Account>;
+
+/// Whether cheats must leave an address alone, given the account that it has or would get.
+#[must_use]
+pub fn is_protected(state: &dyn State, address: &Pubkey, owner: Option<&Pubkey>) -> bool {
+    let has_protected_owner = owner.is_some_and(|owner| PROTECTED_OWNERS.contains(owner));
+    has_protected_owner || [PROGRAM, LEDGER_CLOCK].contains(address) || state.is_reserved(address)
+}
+
+/// The account that records that `address` was closed, so that a fork does not bring it back.
+#[must_use]
+pub fn tombstone(address: &Pubkey) -> (Pubkey, Account) {
+    (own_address("closed", address.as_ref()), own_account(Vec::new()))
+}
+
+/// Whether an account was ever closed on this chain.
+#[must_use]
+pub fn was_closed(state: &dyn State, address: &Pubkey) -> bool {
+    state.account(&tombstone(address).0).is_some_and(|account| *account.owner() == PROGRAM)
+}
+
+/// Whether a payload may be part of a block. Staged cheats are not read: a leader that cannot finish a check within its
+/// slot would repeat it in every slot, and include no vote meanwhile.
+///
+/// # Errors
+/// If it would not take effect.
+pub fn check(state: &dyn State, payload: &Payload) -> Result<(), Refusal> {
+    match payload {
+        Payload::Finish { .. } => payload.is_staged(state).then_some(()).ok_or(Refusal::Incomplete),
+        _ => plan(state, payload).map(drop),
+    }
+}
+
+/// The writes of a payload.
+///
+/// # Errors
+/// If any of its cheats cannot be applied.
+pub fn plan(state: &dyn State, payload: &Payload) -> Result<Writes, Refusal> {
+    let mut draft = Draft { state, writes: Writes::new() };
+    match payload {
+        Payload::Apply(cheats) => cheats.iter().try_for_each(|cheat| draft.apply(cheat))?,
+        Payload::Stage { index, bytes, .. } if usize::from(*index) * PART_BYTES + bytes.len() > CHEATS_BYTES_MAX => {
+            return Err(Refusal::TooLarge);
+        }
+        Payload::Stage { sender, index, bytes } => draft.put(part_address(*sender, *index), own_account(bytes.clone())),
+        Payload::Finish { sender, parts, digest } => {
+            draft.take_parts(*sender, *parts, digest)?.iter().try_for_each(|cheat| draft.apply(cheat))?;
+        }
+    }
+    let change = |(address, account): (&Pubkey, &Account)| {
+        i128::from(account.lamports) - i128::from(state.account(address).map_or(0, |before| before.lamports()))
+    };
+    let added: i128 = draft.writes.iter().map(change).sum();
+    if added > 0 && i128::from(state.capitalization()) + added > SUPPLY_MAX.into() {
+        return Err(Refusal::Supply);
+    }
+    Ok(draft.writes)
+}
+
+/// The state with the writes of the cheats so far.
+pub(crate) struct Draft<'a> {
+    pub(crate) state: &'a dyn State,
+    writes: Writes,
+}
+
+impl Draft<'_> {
+    pub(crate) fn get(&self, address: &Pubkey) -> Option<Account> {
+        let account = self.writes.get(address).cloned().or_else(|| self.state.account(address).map(Account::from));
+        account.filter(|account| account.lamports > 0)
+    }
+
+    /// Writes one of the program's own accounts, or the clock.
+    pub(crate) fn put(&mut self, address: Pubkey, account: Account) {
+        self.writes.insert(address, account);
+    }
+
+    /// Writes an account that a cheat names.
+    pub(crate) fn set(&mut self, address: Pubkey, mut account: Account) -> Result<(), Refusal> {
+        let before = self.get(&address).map(|before| before.owner);
+        if [before, Some(account.owner)].iter().any(|owner| is_protected(self.state, &address, owner.as_ref())) {
+            return Err(Refusal::Protected(address));
+        }
+        if account.data.len() > ACCOUNT_BYTES_MAX {
+            return Err(Refusal::AccountTooLarge(address));
+        }
+        self.backdate(&mut account);
+        if account.lamports > 0 {
+            self.put(address, account);
+        } else if before.is_some() {
+            self.put(address, Account::default());
+        }
+        Ok(())
+    }
+
+    /// Programs and lookup tables work only after the slot that they name. One from a longer chain gets slot 0.
+    fn backdate(&self, account: &mut Account) {
+        let field = match account.owner {
+            address_lookup_table::ID => LAST_EXTENDED,
+            _ if program::is_program_data(account) => program::DEPLOYED,
+            _ => return,
+        };
+        let Some(field) = account.data.get_mut(field).and_then(|field| field.first_chunk_mut()) else { return };
+        if u64::from_le_bytes(*field) >= self.shown_clock().slot {
+            field.fill(0);
+        }
+    }
+
+    fn take_parts(&mut self, sender: u64, parts: u16, digest: &[u8; 32]) -> Result<Vec<Cheat>, Refusal> {
+        let mut bytes = Vec::new();
+        for address in (0..parts).map(|index| part_address(sender, index)) {
+            bytes.extend(self.get(&address).filter(|part| part.owner == PROGRAM).ok_or(Refusal::Incomplete)?.data);
+            self.put(address, Account::default());
+        }
+        let is_whole = Sha256::digest(&bytes)[..] == digest[..];
+        is_whole.then(|| payload::decode(&bytes)).flatten().ok_or(Refusal::Incomplete)
+    }
+
+    fn apply(&mut self, cheat: &Cheat) -> Result<(), Refusal> {
+        match cheat {
+            Cheat::SetAccount { address, change } => self.set_account(*address, change),
+            Cheat::SetTokenAccount { owner, mint, program, change } => {
+                self.set_token_account(owner, mint, program, change)
+            }
+            Cheat::TimeTravel(destination) => self.travel(*destination),
+            Cheat::PauseClock => self.pause(true),
+            Cheat::ResumeClock => self.pause(false),
+            Cheat::ResetAccount(address) => {
+                let data = self.get(address).and_then(|account| program::data_address(&account));
+                [*address].into_iter().chain(data).try_for_each(|address| self.reset(address))
+            }
+            Cheat::WriteProgram { program, offset, bytes, authority } => {
+                self.write_program(*program, *offset, bytes, *authority)
+            }
+            Cheat::SetProgramAuthority { program, authority } => self.set_program_authority(*program, *authority),
+            Cheat::Import { address, .. } if self.get(address).is_some() || was_closed(self.state, address) => Ok(()),
+            Cheat::Import { address, account } => self.set_account(*address, account),
+        }
+    }
+
+    fn set_account(&mut self, address: Pubkey, change: &AccountChange) -> Result<(), Refusal> {
+        let before = self.get(&address).unwrap_or_default();
+        let account = Account {
+            lamports: change.lamports.unwrap_or(before.lamports),
+            data: change.data.clone().unwrap_or(before.data),
+            owner: change.owner.unwrap_or(before.owner),
+            executable: change.executable.unwrap_or(before.executable),
+            rent_epoch: change.rent_epoch.unwrap_or(before.rent_epoch),
+        };
+        self.set(address, account)?;
+        self.writes.extend((change.lamports == Some(0)).then(|| tombstone(&address)));
+        Ok(())
+    }
+
+    fn reset(&mut self, address: Pubkey) -> Result<(), Refusal> {
+        self.set(address, Account::default())?;
+        let (tombstone, _) = tombstone(&address);
+        if self.get(&tombstone).is_some() {
+            self.put(tombstone, Account::default());
+        }
+        Ok(())
+    }
+}

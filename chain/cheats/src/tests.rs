@@ -1,0 +1,266 @@
+//! Cheats on a map of accounts.
+
+use super::*;
+use crate::clock::{LEDGER_CLOCK, Offset, Pace};
+use proptest::prelude::*;
+use solana_account::AccountSharedData;
+use solana_clock::Clock;
+use solana_epoch_schedule::EpochSchedule;
+use solana_keypair::Keypair;
+use solana_sdk_ids::{address_lookup_table, stake, sysvar, vote};
+use std::time::Duration;
+use sundog_types::{Hash, transaction::fits_size_limit};
+
+const A: Pubkey = Pubkey::new_from_array([10; 32]);
+const B: Pubkey = Pubkey::new_from_array([11; 32]);
+const IDENTITY: Pubkey = Pubkey::new_from_array([12; 32]);
+const NOW: i64 = 1_800_000_000;
+
+struct Accounts(Writes);
+
+impl State for Accounts {
+    fn account(&self, address: &Pubkey) -> Option<AccountSharedData> {
+        self.0.get(address).cloned().map(Into::into)
+    }
+
+    fn minimum_balance(&self, bytes: usize) -> u64 {
+        (128 + bytes as u64) * 6_960
+    }
+
+    fn capitalization(&self) -> u64 {
+        self.0.values().map(|account| account.lamports).sum()
+    }
+
+    fn is_reserved(&self, address: &Pubkey) -> bool {
+        *address == IDENTITY
+    }
+
+    fn pace(&self) -> Pace {
+        Pace { slot: Duration::from_millis(400), schedule: EpochSchedule::custom(1_000, 1_000, false) }
+    }
+}
+
+impl Accounts {
+    fn new() -> Self {
+        let clock = Clock { slot: 50, unix_timestamp: NOW, epoch_start_timestamp: NOW - 20, ..Clock::default() };
+        let data = bincode::serialize(&clock).unwrap();
+        Self([(sysvar::clock::ID, Account { lamports: 1, data, owner: sysvar::ID, ..Account::default() })].into())
+    }
+
+    fn land(&mut self, payload: &Payload) -> Result<(), Refusal> {
+        self.0.extend(plan(self, payload)?);
+        self.0.retain(|_, account| account.lamports > 0);
+        Ok(())
+    }
+
+    fn apply(&mut self, cheat: Cheat) -> Result<(), Refusal> {
+        self.land(&Payload::Apply(vec![cheat]))
+    }
+
+    fn clock(&self) -> Clock {
+        bincode::deserialize(&self.0[&sysvar::clock::ID].data).unwrap()
+    }
+}
+
+fn set(address: Pubkey, lamports: Option<u64>, data: Option<&[u8]>, owner: Option<Pubkey>) -> Cheat {
+    let change = AccountChange { lamports, data: data.map(<[u8]>::to_vec), owner, ..AccountChange::default() };
+    Cheat::SetAccount { address, change }
+}
+
+fn import(address: Pubkey, lamports: u64) -> Cheat {
+    Cheat::Import { address, account: Account { lamports, ..Account::default() }.into() }
+}
+
+#[test]
+fn fields_that_are_left_out_stay_and_zero_lamports_remove_the_account() {
+    let mut state = Accounts::new();
+    state.apply(set(A, None, Some(b"unfunded"), None)).unwrap();
+    assert_eq!(state.0.len(), 1);
+    state.apply(set(A, Some(5), Some(b"data"), Some(B))).unwrap();
+    state.apply(set(A, Some(7), None, None)).unwrap();
+    assert_eq!(state.0[&A], Account { lamports: 7, data: b"data".to_vec(), owner: B, ..Account::default() });
+    state.apply(set(A, Some(0), None, None)).unwrap();
+    assert_eq!(state.account(&A), None);
+}
+
+#[test]
+fn a_refused_cheat_cancels_those_beside_it() {
+    let state = Accounts::new();
+    let large = vec![0; ACCOUNT_BYTES_MAX + 1];
+    for (cheat, refusal) in [
+        (set(IDENTITY, Some(1), None, None), Refusal::Protected(IDENTITY)),
+        (set(PROGRAM, Some(1), None, None), Refusal::Protected(PROGRAM)),
+        (set(LEDGER_CLOCK, Some(1), None, None), Refusal::Protected(LEDGER_CLOCK)),
+        (set(sysvar::clock::ID, None, None, Some(B)), Refusal::Protected(sysvar::clock::ID)),
+        (Cheat::ResetAccount(sysvar::clock::ID), Refusal::Protected(sysvar::clock::ID)),
+        (set(B, Some(1), None, Some(vote::ID)), Refusal::Protected(B)),
+        (set(B, Some(1), None, Some(stake::ID)), Refusal::Protected(B)),
+        (set(B, Some(u64::MAX), None, None), Refusal::Supply),
+        (set(B, Some(1), Some(&large), None), Refusal::AccountTooLarge(B)),
+        (Cheat::SetProgramAuthority { program: B, authority: None }, Refusal::NotUpgradeable(B)),
+        (Cheat::TimeTravel(Destination::Epoch(u64::MAX)), Refusal::TooFar),
+        (Cheat::TimeTravel(Destination::Timestamp(i64::MAX)), Refusal::TooFar),
+    ] {
+        assert_eq!(plan(&state, &Payload::Apply(vec![set(A, Some(1), None, None), cheat])), Err(refusal));
+    }
+}
+
+#[test]
+fn an_import_never_overwrites_a_local_or_closed_account_until_it_is_reset() {
+    let mut state = Accounts::new();
+    let mut lamports_after = |cheat| {
+        state.apply(cheat).unwrap();
+        state.apply(import(A, 9)).unwrap();
+        state.account(&A).map(|account| account.lamports())
+    };
+    assert_eq!(lamports_after(set(A, Some(5), None, None)), Some(5));
+    assert_eq!(lamports_after(set(A, Some(0), None, None)), None);
+    assert_eq!(lamports_after(Cheat::ResetAccount(A)), Some(9));
+}
+
+#[test]
+fn the_largest_account_is_staged_in_transactions_that_fit_and_appears_only_when_all_have_landed() {
+    let data: Vec<u8> = (0..ACCOUNT_BYTES_MAX).map(|at| (at % 251) as u8).collect();
+    let (parts, finish) = Payload::of(vec![set(A, Some(1), Some(&data), None)], 7).unwrap();
+    let authority = Keypair::new_from_array([1; 32]);
+    assert!([&parts[0], &finish].iter().all(|payload| fits_size_limit(&payload.sign(&authority, Hash::default(), 0))));
+    let mut state = Accounts::new();
+    state.0.extend(parts[1..].iter().flat_map(|part| plan(&Accounts::new(), part).unwrap()));
+    assert_eq!(state.land(&finish), Err(Refusal::Incomplete));
+    assert_eq!(check(&state, &finish), Err(Refusal::Incomplete));
+    state.land(&Payload::Stage { sender: 7, index: 0, bytes: vec![0; 3_840] }).unwrap();
+    assert_eq!(state.land(&finish), Err(Refusal::Incomplete));
+    state.land(&parts[0]).unwrap();
+    assert!(finish.is_staged(&state));
+    state.land(&finish).unwrap();
+    assert!(!finish.is_staged(&state));
+    assert!(state.0[&A].data == data && state.0.len() == 2);
+
+    assert_eq!(Payload::of(vec![set(A, None, Some(&data), None); 2], 7), Err(Refusal::TooLarge));
+    assert_eq!(state.land(&Payload::Stage { sender: 7, index: u16::MAX, bytes: vec![0] }), Err(Refusal::TooLarge));
+}
+
+#[test]
+fn slot_epoch_and_time_travel_together_and_never_back() {
+    let mut state = Accounts::new();
+    let mut after = |cheat| {
+        state.apply(cheat).unwrap();
+        let Clock { slot, epoch, unix_timestamp, epoch_start_timestamp, .. } = state.clock();
+        (slot, epoch, unix_timestamp - NOW, epoch_start_timestamp - NOW)
+    };
+    assert_eq!(after(Cheat::TimeTravel(Destination::Slot(150))), (150, 0, 40, -20));
+    assert_eq!(after(Cheat::TimeTravel(Destination::Epoch(2))), (2_000, 2, 780, 780));
+    assert_eq!(after(Cheat::TimeTravel(Destination::Timestamp(NOW + 1_380))), (3_500, 3, 1_380, 1_180));
+    assert_eq!(after(Cheat::TimeTravel(Destination::Slot(5))), (3_500, 3, 1_380, 1_180));
+}
+
+#[test]
+fn a_paused_clock_keeps_its_timestamp_and_resumes_from_it() {
+    let mut state = Accounts::new();
+    let pass = |state: &mut Accounts, seconds: i64| {
+        let mut offset = Offset::read(&state.0[&LEDGER_CLOCK]).unwrap();
+        offset.ledger.unix_timestamp += seconds;
+        state.0.insert(LEDGER_CLOCK, offset.to_account());
+        offset.show(&state.clock(), &state.pace()).unix_timestamp - NOW
+    };
+    state.apply(Cheat::PauseClock).unwrap();
+    assert_eq!(pass(&mut state, 100), 0);
+    state.apply(Cheat::TimeTravel(Destination::Timestamp(NOW + 7))).unwrap();
+    assert_eq!(pass(&mut state, 100), 7);
+    state.apply(Cheat::ResumeClock).unwrap();
+    assert_eq!(pass(&mut state, 3), 10);
+}
+
+#[test]
+fn a_program_is_written_in_parts_and_reset_with_its_data() {
+    let mut state = Accounts::new();
+    let write =
+        |offset, bytes: &[u8], authority| Cheat::WriteProgram { program: A, offset, bytes: bytes.to_vec(), authority };
+    state.apply(write(2, b"cd", Some(B))).unwrap();
+    state.apply(write(0, b"ab", None)).unwrap();
+    let address = program::data_address(&state.0[&A]).unwrap();
+    assert_eq!(state.0[&address].data[12..], [&[1][..], B.as_ref(), b"abcd"].concat());
+    state.apply(Cheat::SetProgramAuthority { program: A, authority: None }).unwrap();
+    assert_eq!(state.0[&address].data[12..45], [0; 33]);
+    assert_eq!(state.apply(write(u64::MAX, b"x", None)), Err(Refusal::AccountTooLarge(address)));
+    state.apply(Cheat::ResetAccount(A)).unwrap();
+    assert_eq!(state.0.len(), 1);
+}
+
+#[test]
+fn a_table_or_program_from_a_longer_chain_is_backdated() {
+    let mut state = Accounts::new();
+    let loader = solana_sdk_ids::bpf_loader_upgradeable::ID;
+    for (owner, tag, at) in [(address_lookup_table::ID, 1, 12), (loader, 3, 4)] {
+        for (slot, stored) in [(49_u64, 49_u64), (50, 0), (400_000_000, 0)] {
+            let mut data = [0; 56];
+            data[0] = tag;
+            data[at..at + 8].copy_from_slice(&slot.to_le_bytes());
+            state.apply(set(A, Some(1), Some(&data), Some(owner))).unwrap();
+            assert_eq!(state.0[&A].data[at..at + 8], stored.to_le_bytes());
+        }
+    }
+}
+
+#[test]
+fn a_token_account_gets_the_extensions_of_its_mint_and_wrapped_sol_its_lamports() {
+    let mut state = Accounts::new();
+    let with_fee_and_hook = [&[0; 165][..], &[1], &[1, 0, 2, 0, 9, 9], &[14, 0, 0, 0]].concat();
+    state.apply(set(B, Some(1), Some(&with_fee_and_hook), Some(token::TOKEN_2022))).unwrap();
+    let mut account = |mint, program, change| {
+        state.apply(Cheat::SetTokenAccount { owner: A, mint, program, change }).unwrap();
+        state.0[&token::associated_address(&A, &mint, &program)].clone()
+    };
+    let amount = TokenChange { amount: Some(5), ..TokenChange::default() };
+    let extended = account(B, token::TOKEN_2022, amount.clone());
+    assert_eq!(extended.data[165..], [2, 2, 0, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 15, 0, 1, 0, 0]);
+    assert_eq!(token::mint_of(&extended), Some(B));
+    let frozen = account(B, token::TOKEN_2022, TokenChange { state: Some(2), ..TokenChange::default() });
+    assert_eq!((frozen.data[64], frozen.data[108]), (5, 2));
+    let wrapped = account(Pubkey::from_str_const("So11111111111111111111111111111111111111112"), token::TOKEN, amount);
+    assert_eq!((wrapped.lamports, wrapped.data.len(), wrapped.data[109]), (2_039_285, 165, 1));
+}
+
+#[test]
+fn the_encoding_that_ledgers_hold_does_not_change() {
+    let token = TokenChange { amount: Some(1), delegate: Some(None), ..TokenChange::default() };
+    let cheats = vec![
+        set(A, Some(1), Some(b"x"), Some(B)),
+        Cheat::SetTokenAccount { owner: A, mint: B, program: A, change: token },
+        Cheat::TimeTravel(Destination::Epoch(3)),
+        Cheat::PauseClock,
+        Cheat::ResumeClock,
+        Cheat::ResetAccount(A),
+        Cheat::WriteProgram { program: A, offset: 2, bytes: vec![3], authority: Some(B) },
+        Cheat::SetProgramAuthority { program: A, authority: None },
+        import(A, 4),
+    ];
+    let transaction = Payload::Apply(cheats).sign(&Keypair::new_from_array([1; 32]), Hash::default(), 5);
+    assert_eq!(transaction.message.hash().to_string(), "BUdNGszztDJ2U7PZVXEUMcP189yt3D3sHibeMbhc8L7k");
+}
+
+proptest! {
+    #[test]
+    fn a_payload_survives_a_round_trip_and_no_damage_to_it_panics(
+        data in prop::collection::vec(any::<u8>(), 0..64),
+        damage in prop::collection::vec((0..400_usize, any::<u8>()), 1..4),
+    ) {
+        let payload = Payload::Apply(vec![
+            set(A, Some(1), Some(&data), Some(token::TOKEN_2022)),
+            Cheat::SetTokenAccount { owner: B, mint: A, program: token::TOKEN_2022, change: TokenChange::default() },
+            Cheat::WriteProgram { program: B, offset: 0, bytes: data, authority: None },
+            Cheat::TimeTravel(Destination::Slot(99)),
+        ]);
+        let signed = payload.sign(&Keypair::new_from_array([1; 32]), Hash::default(), 0);
+        let mut bytes = signed.message.instructions()[0].data.clone();
+        prop_assert_eq!(Payload::read(&bytes), Some(payload));
+        prop_assert_eq!(Payload::read(&bytes[..damage[0].0 % bytes.len()]), None);
+        for (at, byte) in damage {
+            let at = at % bytes.len();
+            bytes[at] = byte;
+        }
+        if let Some(Ok(writes)) = Payload::read(&bytes).map(|damaged| plan(&Accounts::new(), &damaged)) {
+            prop_assert!(!writes.contains_key(&IDENTITY));
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! Cheatcodes, saves and explanations on a localnet.
+
+use super::program::{Localnet, run, until};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use solana_instruction::Instruction;
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{path::Path, time::Duration};
+use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
+use sundog_net::client::Client;
+use sundog_storage::files::read_keypair;
+use sundog_tests::programs::sbpf_v3;
+use sundog_types::{Pubkey, payments, transaction::encode_transaction};
+
+pub const SOL: u64 = 1_000_000_000;
+const CLOCK: &str = "SysvarC1ock11111111111111111111111111111111";
+const YEAR: u64 = 365 * 86_400;
+
+pub fn address(number: u8) -> String {
+    Pubkey::new_from_array([number; 32]).to_string()
+}
+
+pub fn start(directory: &Path, flags: &[&str]) -> Localnet {
+    let mut localnet = Localnet::start(directory, &[&["--fast"], flags].concat());
+    localnet.wait_until_ready();
+    localnet
+}
+
+fn url(localnet: &Localnet, node: usize) -> String {
+    format!("http://{}", localnet.bound(node).rpc)
+}
+
+/// The result of a call, or its error's message.
+pub fn call(localnet: &Localnet, node: usize, method: &str, params: Value) -> Result<Value, String> {
+    Client::patient(&url(localnet, node), Duration::from_secs(300)).call(method, &params).map_err(|why| why.to_string())
+}
+
+pub fn account(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> Value {
+    let config = json!({"commitment": commitment, "encoding": "jsonParsed"});
+    call(localnet, node, "getAccountInfo", json!([address, config])).expect("a response")["value"].take()
+}
+
+pub fn faucet(localnet: &Localnet) -> Keypair {
+    read_keypair(&localnet.ledger(0).join("../../faucet.json")).expect("a faucet")
+}
+
+/// The parameters that send or simulate these instructions, and the signature.
+pub fn signed(localnet: &Localnet, payer: &Keypair, instructions: &[Instruction], skips: bool) -> (Value, String) {
+    let latest = call(localnet, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
+    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+    let transaction = payments::signed(payer, instructions, blockhash);
+    let config = json!({"encoding": "base64", "commitment": "confirmed", "preflightCommitment": "confirmed", "skipPreflight": skips});
+    (json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]), transaction.signatures[0].to_string())
+}
+
+/// The error of a call to a program.
+pub fn program_error(localnet: &Localnet, node: usize, program: &str) -> Value {
+    let instruction = Instruction::new_with_bytes(program.parse().expect("an address"), &[], Vec::new());
+    let (params, _) = signed(localnet, &faucet(localnet), &[instruction], false);
+    call(localnet, node, "simulateTransaction", params).expect("a simulation")["value"]["err"].take()
+}
+
+fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
+    let request = ureq::post(url(localnet, 0));
+    let request = origin.into_iter().fold(request, |request, origin| request.header("origin", origin));
+    let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
+    request.send_json(body).expect("a response").body_mut().read_json().expect("JSON")
+}
+
+/// Waits until these nodes have all finalized a slot that is new now, and checks that they agree on its bank hash.
+fn assert_agreement(localnet: &Localnet, nodes: usize) {
+    let slot = localnet.slot(0, "confirmed");
+    until("every node finalizes", || (0..nodes).all(|node| localnet.slot(node, "finalized") > slot));
+    let hash = |node| {
+        let hashes = account(localnet, node, "SysvarS1otHashes111111111111111111111111111", "finalized");
+        hashes["data"]["parsed"]["info"].as_array().expect("a list").iter().find(|each| each["slot"] == slot).cloned()
+    };
+    assert!(hash(0).is_some() && (1..nodes).all(|node| hash(node) == hash(0)));
+}
+
+#[test]
+fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
+    let directory = tempfile::tempdir().expect("a directory");
+    // With a limited ledger, a new node joins by state sync.
+    let localnet = start(directory.path(), &["--cheatcodes", "--faults", "--limit-ledger-size"]);
+    let clock = |node| account(&localnet, node, CLOCK, "finalized")["data"]["parsed"]["info"].take();
+
+    localnet.ask(&["partition", "0,1", "2"]);
+    localnet.ask(&["set-account", &address(1), "--lamports", "7000000000", "--data", "0aff", "--owner", &address(9)]);
+    for commitment in ["processed", "confirmed", "finalized"] {
+        assert_eq!(account(&localnet, 0, &address(1), commitment)["data"][0], "Cv8=");
+    }
+    localnet.ask(&["heal"]);
+    localnet.ask(&["kill", "2"]);
+    let later = clock(1)["unixTimestamp"].as_u64().expect("a time") + YEAR;
+    let traveled =
+        call(&localnet, 1, "surfnet_timeTravel", json!([{"absoluteTimestamp": later * 1_000}])).expect("a trip");
+    assert!(
+        clock(1)["unixTimestamp"].as_u64() >= Some(later)
+            && clock(1)["slot"].as_u64() >= traveled["absoluteSlot"].as_u64()
+    );
+    localnet.ask(&["restart", "2"]);
+    localnet.ask(&["write-program", &address(2), &to_hex(&sbpf_v3(5))]);
+
+    let after = localnet.slot(0, "finalized");
+    until("the state after the cheats is offered", || {
+        super::state_sync::roots(&localnet, 0).iter().any(|root| root.slot.get() > after)
+    });
+    localnet.ask(&["add"]);
+    assert_agreement(&localnet, 4);
+    assert!(localnet.log(3).iter().any(|line| line.contains("starting from a proven state")));
+    for node in 0..4 {
+        assert_eq!(account(&localnet, node, &address(1), "finalized")["lamports"], 7 * SOL);
+        assert_eq!(program_error(&localnet, node, &address(2)), json!({"InstructionError": [0, {"Custom": 5}]}));
+        assert!(clock(node)["unixTimestamp"].as_u64() >= Some(later));
+    }
+    let proven = super::state_sync::light(&localnet, &["balance", &address(1), "--by", "all-accounts"]);
+    assert!(proven["lamports"] == 7 * SOL && proven["slot"].as_u64() < Some(YEAR), "{proven}");
+}
+
+#[test]
+fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_change_nothing() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--cheatcodes", "--validators", "2"]);
+    let target = address(1);
+    let identity = localnet.cluster()["nodes"][1]["identity"].clone();
+    for (method, params) in [
+        ("setAccount", json!(["x", {}])),
+        ("setAccount", json!([target, {"lamports": 1, "data": "AQ=="}])),
+        ("setAccount", json!([target, {"lamports": -1}])),
+        ("setAccount", json!([target, {"lamports": u64::MAX}])),
+        ("setAccount", json!([target, {"lamports": 1, "owner": "Vote111111111111111111111111111111111111111"}])),
+        ("setAccount", json!([target, {"lamports": 1, "data": "00".repeat(ACCOUNT_BYTES_MAX + 1)}])),
+        ("setAccount", json!([identity, {"lamports": 0}])),
+        ("setAccount", json!([CLOCK, {"data": "00"}])),
+        ("setTokenAccount", json!([target, target, {"amount": "5"}])),
+        ("setTokenAccount", json!([target, target, {"state": "x"}])),
+        ("setProgramAuthority", json!([target])),
+        ("writeProgram", json!([target, "00", u64::MAX])),
+        ("timeTravel", json!([{"absoluteEpoch": u64::MAX}])),
+        ("exportSnapshot", json!([{"scope": {"preTransaction": "x"}}])),
+    ] {
+        assert_eq!(post(&localnet, None, &format!("surfnet_{method}"), params)["error"]["code"], -32_602, "{method}");
+    }
+    let foreign =
+        post(&localnet, Some("https://example.com"), "surfnet_setAccount", json!([target, {"lamports": SOL}]));
+    assert!(foreign["error"]["message"].as_str().is_some_and(|message| message.contains("Origin")), "{foreign}");
+    assert_eq!(account(&localnet, 0, &target, "processed"), Value::Null);
+
+    let data: Vec<u8> = (0..ACCOUNT_BYTES_MAX).map(|at| (at % 251) as u8).collect();
+    call(&localnet, 0, "surfnet_setAccount", json!([target, {"lamports": SOL, "data": to_hex(&data)}]))
+        .expect("a write");
+    assert!(account(&localnet, 1, &target, "confirmed")["data"][0] == BASE64_STANDARD.encode(&data));
+
+    localnet.ask(&["kill", "1"]);
+    assert!(call(&localnet, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("halted")));
+}
+
+#[test]
+fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_without_cheatcodes() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(&directory.path().join("net"), &["--cheatcodes"]);
+    let ports = || (0..3).map(|node| url(&localnet, node)).collect::<Vec<_>>();
+    let before = ports();
+    localnet.ask(&["set-token-account", &address(1), &address(2), "--amount", "5"]);
+    localnet.ask(&["set-account", &address(1), "--lamports", "1000000000"]);
+    localnet.ask(&["save", "funded"]);
+    for lamports in ["2000000000", "0"] {
+        localnet.ask(&["set-account", &address(1), "--lamports", lamports]);
+        localnet.ask(&["restore", "funded"]);
+        assert!((0..3).all(|node| account(&localnet, node, &address(1), "confirmed")["lamports"] == SOL));
+        assert_eq!(account(&localnet, 0, &address(1), "finalized")["lamports"], SOL);
+    }
+    assert_eq!(ports(), before);
+    assert_agreement(&localnet, 3);
+    assert!(run(&localnet.arguments(&["restore", "other"])).stderr.contains("no save named other"));
+
+    let file = directory.path().join("accounts.json").to_string_lossy().into_owned();
+    assert!(localnet.ask(&["export-snapshot", &file]).starts_with("wrote "));
+    drop(localnet);
+    let mut other = start(&directory.path().join("other"), &["--snapshot", &file, "--validators", "1"]);
+    assert_eq!(account(&other, 0, &address(1), "confirmed")["lamports"], SOL);
+    assert!(call(&other, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("--cheatcodes")));
+    other.down();
+    let refusal = |flags: &[&str]| {
+        run(&other.arguments(&[&["--cheatcodes", "--rpc-port=0", "--seconds=1"], flags].concat())).stderr
+    };
+    assert!(refusal(&[]).contains("created without cheatcodes"));
+    assert!(refusal(&["--reset", "--rules=3.1"]).contains("4.4 rules"));
+    assert!(refusal(&["--reset", "--rules=4.4", "--agave", &file]).contains("Agave would not apply cheats"));
+}
+
+#[test]
+fn explain_names_the_error_of_a_failed_a_rejected_and_a_dropped_transaction() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let [elf, idl] = ["vault.so", "vault.json"].map(|name| directory.path().join(name).to_string_lossy().into_owned());
+    std::fs::write(&elf, sbpf_v3(7)).expect("a file");
+    let errors = json!([{"code": 7, "name": "Locked", "msg": "Not yet\u{1b}[2J"}]);
+    let instructions = json!([{"name": "open", "discriminator": [1]}]);
+    let text =
+        json!({"address": address(2), "metadata": {"name": "vault"}, "errors": errors, "instructions": instructions});
+    std::fs::write(&idl, text.to_string()).expect("a file");
+    let localnet = start(&directory.path().join("net"), &["--bpf-program", &address(2), &elf]);
+    let explain = |words: &[&str]| run(&localnet.beside(&[&["explain", "--idl", &idl], words].concat()));
+    let send = |payer: &Keypair, instruction: Instruction, skips| {
+        let (params, signature) = signed(&localnet, payer, &[instruction], skips);
+        assert_eq!(call(&localnet, 1, "sendTransaction", params).is_ok(), skips);
+        until("it is listed", || explain(&[]).stdout.contains(&signature));
+        explain(&[&signature]).stdout
+    };
+    let payer = faucet(&localnet);
+    let open = Instruction::new_with_bytes(address(2).parse().expect("an address"), &[1], Vec::new());
+    let failed = send(&payer, open.clone(), true);
+    for part in [
+        "failed in slot",
+        "error: Locked (7): Not yet\u{fffd}[2J",
+        "1 vault: open   <-- failed here",
+        "fee: 5000",
+        " -> ",
+        "invoke [1]",
+    ] {
+        assert!(failed.contains(part), "{part}: {failed}");
+    }
+    let too_much = solana_system_interface::instruction::transfer(&payer.pubkey(), &Keypair::new().pubkey(), u64::MAX);
+    let rejected = send(&payer, too_much, false);
+    assert!(
+        rejected.starts_with("rejected by the preflight of node-1") && rejected.contains("ResultWithNegativeLamports"),
+        "{rejected}"
+    );
+    let dropped = send(&Keypair::new(), open, true);
+    assert!(dropped.starts_with("dropped: ") && dropped.contains("no record of a prior credit"), "{dropped}");
+    assert!(explain(&[&payer.sign_message(b"never sent").to_string()]).stderr.contains("no running node knows"));
+}

@@ -1,0 +1,183 @@
+//! `--fork`, against a second localnet and against a mock on loopback, and the `surfpool` link that Anchor starts.
+
+use super::{
+    cheats::{SOL, account, address, call, faucet, program_error, signed, start},
+    program::{program, until},
+};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use solana_keypair::Keypair;
+use solana_message::{AddressLookupTableAccount, VersionedMessage, v0};
+use solana_signer::Signer as _;
+use solana_system_interface::instruction::transfer;
+use solana_transaction::versioned::VersionedTransaction;
+use std::{
+    io::{BufRead as _, BufReader, Read as _, Write as _},
+    net::{TcpListener, TcpStream},
+    process::{Command, Stdio},
+    sync::{Arc, Mutex, mpsc},
+};
+use sundog_cheats::to_hex;
+use sundog_net::client::Client;
+use sundog_storage::files::write_keypair;
+use sundog_tests::programs::sbpf_v3;
+use sundog_types::{Pubkey, transaction::encode_transaction};
+
+/// An active lookup table with one address, last extended in a slot that the fork has not reached.
+fn table(entry: &Pubkey) -> String {
+    let mut data = bincode::serialize(&(1_u32, u64::MAX, 30_u64)).expect("numbers");
+    data.resize(56, 0);
+    to_hex(&[&data[..], entry.as_ref()].concat())
+}
+
+#[test]
+fn a_fork_imports_programs_and_tables_keeps_local_changes_and_runs_offline_from_its_cache() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut source = start(&directory.path().join("source"), &["--cheatcodes", "--validators", "1"]);
+    let wallet = Keypair::new();
+    let [payee, lookup] = [3, 4].map(|number| Pubkey::new_from_array([number; 32]));
+    let owner = "AddressLookupTab1e1111111111111111111111111";
+    std::thread::scope(|scope| {
+        let source_url = format!("http://{}", source.bound(0).rpc);
+        for (method, params) in [
+            ("setAccount", json!([wallet.pubkey().to_string(), {"lamports": 3 * SOL}])),
+            ("setAccount", json!([payee.to_string(), {"lamports": 5 * SOL}])),
+            ("setAccount", json!([lookup.to_string(), {"lamports": SOL, "owner": owner, "data": table(&payee)}])),
+            ("writeProgram", json!([address(2), to_hex(&sbpf_v3(9)) + &"00".repeat(20_000), 0])),
+        ] {
+            let client = Client::patient(&source_url, std::time::Duration::from_secs(300));
+            scope.spawn(move || client.call(&format!("surfnet_{method}"), &params).expect("a cheat"));
+        }
+    });
+    let flags = ["--fork", &format!("http://{}", source.bound(0).rpc), "--validators", "2", "--reset"];
+    let mut fork = start(&directory.path().join("fork"), &flags);
+    assert_eq!(program_error(&fork, 1, &address(2)), json!({"InstructionError": [0, {"Custom": 9}]}));
+
+    // The wallet sends all that it has to an account that only the table names.
+    let latest = call(&fork, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
+    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+    let tables = [AddressLookupTableAccount { key: lookup, addresses: vec![payee] }];
+    let everything = [transfer(&wallet.pubkey(), &payee, 3 * SOL - 5_000)];
+    let message = v0::Message::try_compile(&wallet.pubkey(), &everything, &tables, blockhash).expect("a message");
+    let transaction = VersionedTransaction::try_new(VersionedMessage::V0(message), &[&wallet]).expect("signed");
+    let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
+    call(&fork, 0, "sendTransaction", json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]))
+        .expect("it is sent");
+    let lamports = |fork, address: Pubkey| account(fork, 1, &address.to_string(), "confirmed")["lamports"].as_u64();
+    until("the payment lands", || lamports(&fork, payee) == Some(8 * SOL - 5_000));
+    assert_eq!(lamports(&fork, wallet.pubkey()), None, "a closed account stays closed");
+    call(&fork, 1, "surfnet_resetAccount", json!([wallet.pubkey().to_string()])).expect("a reset");
+    assert_eq!(lamports(&fork, wallet.pubkey()), Some(3 * SOL));
+
+    fork.down();
+    source.down();
+    let offline = start(&directory.path().join("fork"), &flags);
+    assert_eq!(account(&offline, 0, &payee.to_string(), "finalized")["lamports"], 5 * SOL);
+    assert!(call(&offline, 0, "getBalance", json!([address(77)])).is_err_and(|why| why.contains("--fork")));
+}
+
+/// Reads one HTTP request, and returns the addresses that it asks for.
+fn asked(stream: &TcpStream) -> Option<Vec<String>> {
+    let mut reader = BufReader::new(stream);
+    let head: Vec<String> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok())?;
+    let request: Value = serde_json::from_reader(reader.take(length)).ok()?;
+    serde_json::from_value(request["params"][0].clone()).ok()
+}
+
+#[test]
+fn a_source_is_asked_once_and_a_failing_or_hanging_one_fails_only_that_request() {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}/?api-key=SECRETKEY", listener.local_addr().expect("it is bound"));
+    let requests = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&requests);
+    let (release, released) = mpsc::sync_channel::<()>(0);
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let Some(addresses) = asked(&stream) else { continue };
+            seen.lock().expect("a list").extend(addresses.clone());
+            let found = json!({"lamports": SOL, "owner": address(9), "executable": false, "data": ["", "base64"]});
+            let value: Vec<_> = addresses.iter().map(|asked| (*asked == address(1)).then_some(&found)).collect();
+            let fails = addresses == [address(3)] || (addresses == [address(4)] && released.recv().is_err());
+            let (status, body) = if fails {
+                (401, json!({"error": {"message": "bad key SECRETKEY"}}))
+            } else {
+                (200, json!({"result": {"value": value}}))
+            };
+            let body = body.to_string();
+            let _ = write!(
+                stream,
+                "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
+                body.len()
+            );
+        }
+    });
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--fork", &url]);
+    let times = |number| requests.lock().expect("a list").iter().filter(|asked| **asked == address(number)).count();
+    for node in 0..3 {
+        assert_eq!(account(&localnet, node, &address(1), "confirmed")["lamports"], SOL);
+        assert_eq!(account(&localnet, node, &address(2), "confirmed"), Value::Null);
+    }
+    assert_eq!([times(1), times(2)], [1, 1]);
+    let refused = call(&localnet, 0, "getBalance", json!([address(3)])).expect_err("the source refuses");
+    assert!(refused.contains("401") && !refused.contains("SECRETKEY"), "{refused}");
+
+    let rpc = format!("http://{}", localnet.bound(0).rpc);
+    let read =
+        move || Client::patient(&rpc, std::time::Duration::from_secs(300)).call("getBalance", &json!([address(4)]));
+    let hanging = [read.clone(), read.clone(), read].map(std::thread::spawn);
+    until("the source hangs", || times(4) > 0);
+    let payer = faucet(&localnet);
+    let (params, signature) =
+        signed(&localnet, &payer, &[transfer(&payer.pubkey(), &address(2).parse().expect("base58"), SOL)], false);
+    call(&localnet, 0, "sendTransaction", params).expect("it needs nothing from the source");
+    let status =
+        || call(&localnet, 0, "getSignatureStatuses", json!([[signature]])).expect("a status")["value"][0].take();
+    until("it is finalized", || status()["confirmationStatus"] == "finalized");
+    drop(release);
+    assert!(hanging.into_iter().all(|read| read.join().expect("no panic").is_err()));
+    let names =
+        std::fs::read_dir(directory.path()).expect("a directory").map(|entry| entry.expect("an entry").file_name());
+    assert!(!format!("{:?}{:?}", names.collect::<Vec<_>>(), localnet.log(0)).contains("SECRETKEY"));
+}
+
+#[test]
+fn anchor_starts_a_link_named_surfpool_which_loads_the_workspace_and_ends_with_a_kill() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let root = directory.path();
+    let wallet = Keypair::new();
+    write_keypair(&root.join("id.json"), &wallet, true).expect("a file");
+    std::fs::create_dir_all(root.join("target/deploy")).expect("a directory");
+    std::fs::write(root.join("target/deploy/vault.so"), sbpf_v3(0)).expect("a file");
+    let manifest = format!("[programs.localnet]\nvault = '{}'\n[provider]\nwallet = 'id.json'\n", address(2));
+    std::fs::write(root.join("Anchor.toml"), manifest).expect("a file");
+    // The shell stands in for Anchor, and runs the command line that Anchor does.
+    std::os::unix::fs::symlink("/bin/sh", root.join("anchor")).expect("a link");
+    let line = "exec surfpool start --port 0 --offline --block-production-mode transaction --log-level none --no-tui \
+        --disable-instruction-profiling --max-profiles 1 --no-studio --legacy-anchor-compatibility \
+        --anchor-test-config-path Anchor.toml";
+    let mut command = Command::new(program());
+    sundog_platform::kernel::parent::end_with_parent(&mut command);
+    command.args(["anchor", "-c", line]).current_dir(root).env("PATH", root).stdin(Stdio::null());
+    let mut child = command.spawn().expect("it starts");
+
+    let cluster =
+        || serde_json::from_slice::<Value>(&std::fs::read(root.join(".anchor/sundog/cluster.json")).ok()?).ok();
+    until("it runs", || cluster().is_some() || child.try_wait().expect("it is ours").is_some());
+    let cluster = cluster().expect("it has not ended");
+    let client = Client::new(cluster["nodes"][0]["rpc"].as_str().expect("a URL"));
+    until("no runbook is unfinished", || {
+        client
+            .call("surfnet_getSurfnetInfo", &Value::Null)
+            .is_ok_and(|info| info["value"]["runbookExecutions"] == json!([]))
+    });
+    let get = |address: String| {
+        client.call("getAccountInfo", &json!([address, {"commitment": "confirmed"}])).expect("a response")
+    };
+    assert_eq!(get(address(2))["value"]["executable"], true);
+    assert_eq!(get(wallet.pubkey().to_string())["value"]["lamports"], 500_000_000 * SOL);
+    child.kill().and_then(|()| child.wait()).expect("it is ours");
+    let pids = cluster["nodes"].as_array().expect("nodes").iter().filter_map(|node| node["pid"].as_u64());
+    until("its nodes end", || !pids.clone().any(|pid| sundog_platform::kernel::process::is_running(pid as u32)));
+}

@@ -19,6 +19,9 @@ const LISTED_MAX: usize = 30;
 
 /// Arguments of `sundog explain`.
 #[derive(Args)]
+#[command(after_help = "Examples:
+  sundog explain
+  sundog explain SIGNATURE --idl target/idl/vault.json")]
 pub struct ExplainArgs {
     /// The transaction. Without one, list the recent failed, dropped and preflight-rejected transactions.
     #[arg(value_parser = signature)]

@@ -17,7 +17,11 @@ const TRANSACTION_MODE_SLOT_MS: u64 = 100;
 
 /// Arguments of `sundog surfpool`.
 #[derive(Args)]
-#[command(version)]
+#[command(
+    version,
+    after_help = "Example:
+  sundog surfpool start --offline"
+)]
 pub struct SurfpoolArgs {
     #[command(subcommand)]
     verb: Verb,
@@ -151,7 +155,9 @@ pub fn run(SurfpoolArgs { verb: Verb::Start(start) }: &SurfpoolArgs, ledgers: &d
 
 /// Arguments of `sundog anchor`.
 #[derive(Args)]
-#[command(disable_help_flag = true)]
+#[command(after_help = "Examples:
+  sundog anchor test
+  sundog anchor test --skip-build")]
 pub struct AnchorArgs {
     /// The arguments for `anchor`, such as `test`.
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]

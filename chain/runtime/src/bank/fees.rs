@@ -57,6 +57,12 @@ impl Bank {
         if own.next().is_none() {
             return Some(*first);
         }
+        self.scheduled_vote_account()
+    }
+
+    /// The same, drawn from the leader schedule.
+    pub(super) fn scheduled_vote_account(&self) -> Option<Pubkey> {
+        let stakes = self.epoch_stakes.get(&self.position.epoch)?;
         let schedule = &self.parameters.epoch_schedule;
         let (epoch, index) = schedule.get_epoch_and_slot_index(self.position.slot);
         LeaderSchedule::of_vote_accounts(self.epoch(), schedule.get_slots_in_epoch(epoch), stakes).get(index)

@@ -14,6 +14,12 @@ impl Bank {
         let mut bank = Self::child(zero, slot, Pubkey::default());
         bank.position.tick_height = bank.position.max_tick_height;
         bank.fix_epochs_at_once();
+        if bank.rules() != crate::Rules::V3_1 {
+            // Agave 4 refuses a snapshot whose leader is not the scheduled one.
+            let stakes = bank.current_epoch_stakes();
+            let leader = bank.scheduled_vote_account().and_then(|key| stakes.by_vote_account.get(&key));
+            bank.position.collector = leader.map(|vote| vote.node).unwrap_or_default();
+        }
         bank.keep_time(zero);
         if slot.get() >= MAX_ENTRIES {
             // SlotHistory has forgotten bank 0, and a snapshot may only speak of blocks that are there.

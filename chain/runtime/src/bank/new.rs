@@ -148,9 +148,15 @@ impl Bank {
         for epoch in 0..=last {
             self.fix_stakes_of(epoch);
         }
-        let nodes = self.epoch_stakes[&0].by_node();
-        let most = nodes.iter().max_by_key(|(node, stake)| (**stake, **node));
-        self.position.collector = most.map(|(node, _)| *node).unwrap_or_default();
+        let stakes = &self.epoch_stakes[&0];
+        let leader = match self.features.rules {
+            Rules::V3_1 => stakes.by_node().iter().max_by_key(|(node, stake)| (**stake, **node)).map(|(node, _)| *node),
+            // Agave 4 refuses a snapshot that names another leader, and breaks ties by vote account.
+            Rules::V4_4 => {
+                stakes.by_vote_account.iter().max_by_key(|(key, vote)| (vote.stake, **key)).map(|(_, vote)| vote.node)
+            }
+        };
+        self.position.collector = leader.unwrap_or_default();
     }
 
     /// The bank of a block on top of `parent`, led by the node `leader`.

@@ -71,6 +71,21 @@ fn a_fixture_replaces_the_stake_config_only_under_the_3_1_rules() {
 }
 
 #[test]
+fn the_first_block_has_the_leader_that_agave_computes_when_it_loads_a_snapshot() {
+    let mut genesis = localnet(64);
+    // The stakes tie, and the higher vote account belongs to the lower identity.
+    genesis.validators.push(GenesisValidator { stake: address(5), ..validator(address(0xf0), address(0x10)) });
+    genesis.validators[0] = validator(NODE, address(0x20));
+    let first = |rules, genesis: &LocalnetGenesis| start_under(&keyed(rules, genesis), genesis);
+    assert_eq!(BOTH.map(|rules| first(rules, &genesis).leader()), [address(0xf0), NODE]);
+
+    genesis.first_slot = 64_010;
+    let warped = first(Rules::V4_4, &genesis);
+    let schedule = sundog_types::schedule::LeaderSchedule::new(warped.epoch(), 64, &warped.current_epoch_stakes());
+    assert_eq!(Some(warped.leader()), schedule.get(10));
+}
+
+#[test]
 fn an_unsupported_gate_is_refused_by_name_whether_active_or_pending() {
     let genesis = localnet(64);
     let mut rules = keyed(Rules::V4_4, &genesis);

@@ -83,7 +83,9 @@ export class Names {
       const entries = Object.entries(value).map(([key, item]) => [this.#text(key), item]);
       return Object.fromEntries(entries.map(([key, item]) => [key, this.#hide(item, key, varying)]));
     }
-    if (varying.has(field) && value !== null) return `<${typeof value}>`;
+    // A large amount is parsed as text unless its digits happen to survive rounding, which must not matter.
+    const isLarge = ['lamports', 'total', 'circulating'].includes(field) && value > Number.MAX_SAFE_INTEGER;
+    if (varying.has(field) && value !== null) return isLarge ? '<number>' : `<${typeof value}>`;
     return typeof value === 'string' ? this.#text(value) : value;
   }
 

@@ -60,14 +60,14 @@ export function deploy(program, buffer, authority, length) {
   return instruction(keys, 2, number(length, 8));
 }
 
-/** Gives a program more room, signed by its authority as current tools do it. */
-export function extend(program, authority, bytes) {
+/** Gives a program more room. The checked instruction, which only the 3.1 rules have, also names the authority. */
+export function extend(program, authority, bytes, isChecked) {
   const keys = [
     account(dataOf(program), true),
     account(program, true),
-    account(authority, false, true),
+    ...(isChecked ? [account(authority, false, true)] : []),
     account(SystemProgram.programId),
     account(authority, true, true),
   ];
-  return instruction(keys, 9, number(bytes, 4));
+  return instruction(keys, isChecked ? 9 : 6, number(bytes, 4));
 }

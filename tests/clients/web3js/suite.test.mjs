@@ -322,8 +322,10 @@ describe('programs', () => {
 
     const length = async () => (await first.getAccountInfo(loader.dataOf(program.publicKey))).data.length;
     const before = await length();
-    assert.equal((await first.getAccountInfo(GATE)).data[0], 1, 'the gate is active');
-    await run('more room', [loader.extend(program.publicKey, authority, MORE)], [owner]);
+    // Tools choose the instruction by this gate, which Agave 4 has abandoned.
+    const isChecked = (await first.getAccountInfo(GATE))?.data[0] === 1;
+    assert.equal(isChecked, (await first.getVersion())['solana-core'].startsWith('3.'));
+    await run('more room', [loader.extend(program.publicKey, authority, MORE, isChecked)], [owner]);
     assert.equal((await length()) - before, MORE);
   });
 });

@@ -101,7 +101,7 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
             && clock(1)["slot"].as_u64() >= traveled["absoluteSlot"].as_u64()
     );
     localnet.ask(&["restart", "2"]);
-    localnet.ask(&["write-program", &address(2), &to_hex(&sbpf_v3(5))]);
+    localnet.ask(&["write-program", &address(2), &to_hex(sbpf_v3(5))]);
 
     let after = localnet.slot(0, "finalized");
     until("the state after the cheats is offered", || {

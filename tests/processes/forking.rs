@@ -27,7 +27,7 @@ use sundog_types::{Pubkey, transaction::encode_transaction};
 fn table(entry: &Pubkey) -> String {
     let mut data = bincode::serialize(&(1_u32, u64::MAX, 30_u64)).expect("numbers");
     data.resize(56, 0);
-    to_hex(&[&data[..], entry.as_ref()].concat())
+    to_hex([&data[..], entry.as_ref()].concat())
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn a_fork_imports_programs_and_tables_keeps_local_changes_and_runs_offline_from_
             ("setAccount", json!([wallet.pubkey().to_string(), {"lamports": 3 * SOL}])),
             ("setAccount", json!([payee.to_string(), {"lamports": 5 * SOL}])),
             ("setAccount", json!([lookup.to_string(), {"lamports": SOL, "owner": owner, "data": table(&payee)}])),
-            ("writeProgram", json!([address(2), to_hex(&sbpf_v3(9)) + &"00".repeat(20_000), 0])),
+            ("writeProgram", json!([address(2), to_hex(sbpf_v3(9)) + &"00".repeat(20_000), 0])),
         ] {
             let client = Client::patient(&source_url, std::time::Duration::from_secs(300));
             scope.spawn(move || client.call(&format!("surfnet_{method}"), &params).expect("a cheat"));

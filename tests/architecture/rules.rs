@@ -109,6 +109,22 @@ pub fn purity(files: &[File]) -> Vec<String> {
     wrong
 }
 
+/// Inside the node, only a consensus protocol's own module names its crate.
+pub fn seam(files: &[File]) -> Vec<String> {
+    const NODE: &str = "validator/node/src/";
+    let mut wrong = Vec::new();
+    for file in files.iter().filter(|file| file.path.starts_with(NODE) && !file.path.ends_with("/rig.rs")) {
+        let Some(code) = file.production() else {
+            continue;
+        };
+        for (name, module) in [("sundog_tower", "tower/"), ("sundog_votor", "alpenglow/")] {
+            let outside = named(file, &code, name).filter(|_| !file.path[NODE.len()..].starts_with(module));
+            wrong.extend(outside.map(|place| format!("{place}: `{name}` outside {module}; go through `Protocol`")));
+        }
+    }
+    wrong
+}
+
 /// Every channel has a capacity.
 pub fn channels(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();

@@ -10,6 +10,7 @@ use super::{
     retention::Kept,
     roots::{self, Roots},
     sync::BulkSync,
+    tower::SavedError,
     view::Publisher,
     waiting::Wait,
     windows::FirstVote,
@@ -23,7 +24,6 @@ use sundog_gulfstream::{Gulfstream, GulfstreamConfig};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
 use sundog_poh::RecorderConfig;
 use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
-use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedError, SavedTower};
 use sundog_turbine::{
     ShredSource, Turbine, TurbineConfig, Versions,
     repair::wire::ANCESTORS_MAX,
@@ -193,13 +193,11 @@ impl Boot {
         let wait = self.wait(&ledger, &root)?;
         let config = self.config(signer, restarts.forks.shred_version(&genesis_hash));
         let (me, version, signer) = (config.identity, config.shred_version, Arc::clone(&config.signer));
-        let (tower, start) = self.promises(&me, &restarts, (root.slot(), restarted))?;
+        let reexecuted = reexecution::executed_before(&ledger, root.slot())?;
+        let tower = self.tower_state(Arc::clone(&signer), (&root, &restarts, restarted), !reexecuted.is_empty())?;
         // The record of led slots may be gone with an old ledger, so no slot up to the last vote is led again. And nobody
         // makes a block in a slot that lies before a restart.
-        let voted = tower.as_ref().and_then(|tower| tower.lockouts.last_voted());
-        let led = ledger.last_led()?.or(voted).max(restarts.forks.last());
-        let reexecuted = reexecution::executed_before(&ledger, root.slot())?;
-        let start = sundog_tower::Start { reexecute: !reexecuted.is_empty(), ..start };
+        let led = ledger.last_led()?.or(tower.saved_vote).max(restarts.forks.last());
 
         let versions = Versions::new(version, earlier_versions(&restarts.forks, &genesis_hash));
         let served = Arc::new(Served(SingleShreds::new(ledger.clone())));
@@ -208,9 +206,6 @@ impl Boot {
         let mut sync = Sync::new(self.sync(version, genesis_hash).validate()?, me, self.seed_for(b"sync"));
         sync.set_versions(versions);
         let gulfstream = GulfstreamConfig { slot: config.slot, ..GulfstreamConfig::default() };
-        let account = self.voter.as_ref().map(|voter| voter.account);
-        let consensus = ConsensusConfig { start, ..ConsensusConfig::default() };
-        let root_fork = root_fork(&root, tower.as_ref(), &restarts.forks);
         // Genesis has no shreds, nor has a block that came without them.
         let block_id = super::sync::last_shred(&ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
         let block_id = block_id.or_else(|| root.block_id().filter(|id| *id != Hash::default()));
@@ -221,8 +216,8 @@ impl Boot {
             gossip: Gossip::new(self.gossip(version, now), Arc::clone(&signer), self.seed_for(b"gossip"), now)?,
             turbine,
             sync: BulkSync::new(sync, root.slot(), &ledger),
-            consensus: Consensus::new(consensus, account, root_fork, tower, signer),
-            versions: sundog_tower::Versions::default(),
+            protocol: super::consensus::protocol_of(&root),
+            tower,
             gulfstream: Gulfstream::new(gulfstream, me, self.seed_for(b"gulfstream")),
             slots: Slots::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
             roots: Roots::new(root.slot()),
@@ -239,10 +234,9 @@ impl Boot {
             disk: Disk::new(Kept::new(self.retention, &ledger, root.slot())?, ledger),
             startup: Startup {
                 started: now,
-                listens: start.listen,
                 genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
                 first_vote: FirstVote::default(),
-                reexecuting: start.reexecute.then_some(now),
+                reexecuting: (!reexecuted.is_empty()).then_some(now),
                 wait,
                 missing_voter: None,
             },
@@ -269,30 +263,8 @@ impl Boot {
             first_slot: Slot::new(self.genesis.first_slot),
             health_distance_slots: self.health_distance_slots,
             omits: super::Omissions::default(),
+            replays_v2_recording: false,
         }
-    }
-
-    /// The saved tower, and what is known of votes that it does not contain.
-    fn promises(
-        &self,
-        identity: &Pubkey,
-        restarts: &Restarts,
-        (root, restarted): (Slot, bool),
-    ) -> Result<(Option<SavedTower>, sundog_tower::Start), BootError> {
-        let permitted = self.tower_policy.vote_without;
-        let bytes = self.tower.as_deref();
-        // A tower file from before a restart does not bind: the operators agreed on the block to go on from.
-        if restarted || bytes.is_some_and(|bytes| restarts.void_tower == Some(restart::fingerprint(bytes))) {
-            let void = bytes.and_then(|bytes| SavedTower::decode(bytes, identity).ok());
-            let known_to = void.and_then(|tower| tower.lockouts.last_voted()).max(Some(root));
-            return Ok((None, sundog_tower::Start { permitted, known_to, ..Default::default() }));
-        }
-        let tower = bytes.map(|bytes| SavedTower::decode(bytes, identity)).transpose()?;
-        let listen = tower.is_none() && self.voter.is_some();
-        if listen && self.tower_policy.require {
-            return Err(BootError::NoTower(*identity));
-        }
-        Ok((tower, sundog_tower::Start { listen, permitted, ..Default::default() }))
     }
 
     fn turbine(&self, version: u16) -> TurbineConfig {
@@ -405,15 +377,6 @@ impl Boot {
     }
 }
 
-/// The root and its ancestors, by which the tower tells its fulfilled votes from those that still bind.
-fn root_fork(root: &Bank, tower: Option<&SavedTower>, forks: &HardForks) -> RootFork {
-    let key = (root.slot(), root.hash());
-    // A node that missed a restart and joins by a snapshot may bring a void tower. Its deep votes above the hard fork
-    // are on no fork any more, and would bind for years.
-    let may_be_void = tower.is_some_and(|tower| forks.last().is_some_and(|fork| tower.lockouts.root() <= Some(fork)));
-    if may_be_void { key.into() } else { RootFork::new(key, root.slot_history()) }
-}
-
 /// The shred versions that a chain had before its hard forks, each with the last slot that has it.
 fn earlier_versions(forks: &HardForks, genesis: &Hash) -> Vec<(Slot, u16)> {
     let mut before = HardForks::default();
@@ -453,25 +416,5 @@ impl ShredSource for Served {
 
     fn ancestor_hashes(&self, slot: Slot) -> Option<Vec<(Slot, Hash)>> {
         self.0.ledger().ancestor_hashes(slot, ANCESTORS_MAX).ok()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::rig::Rig;
-    use sundog_tower::{Lockouts, Tower};
-
-    #[test]
-    fn the_tower_is_told_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
-        let mut rig = Rig::new(&[1_000_000, 1]);
-        rig.execute(0, [1, 2, 5, 9]);
-        let root = &rig.node.slots.get(Slot::new(9)).expect("it is executed").bank;
-        let tower = SavedTower::of(&Tower::restore(Lockouts::from_parts(&[(3, 10)], Some(2)), None, 0));
-        let told = |forks: &[Slot]| root_fork(root, Some(&tower), &HardForks::new(forks));
-        let key = (root.slot(), root.hash());
-        let whole = RootFork::new(key, [5, 2, 1, 0].map(Slot::new));
-        assert_eq!((told(&[]), told(&[Slot::new(1)])), (whole.clone(), whole));
-        assert_eq!((told(&[Slot::new(2)]), told(&[Slot::new(5)])), (key.into(), key.into()));
     }
 }

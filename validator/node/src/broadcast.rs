@@ -264,10 +264,9 @@ impl Node {
     /// Takes the sets that a batch became.
     pub(super) fn broadcast_shredded(&mut self, (shredder, sets, last_in_slot): (Box<Shredder>, Vec<FecSet>, bool)) {
         let slot = shredder.slot();
+        let roots: Vec<Hash> = sets.iter().map(|set| set.root).collect();
         self.leading.broadcast.worked(shredder, sets, last_in_slot);
-        if let Some(root) = self.leading.broadcast.last_root(slot) {
-            self.slots.set_block_id(slot, root);
-        }
+        self.protocol.own_sets_made(self, slot, &roots);
         self.broadcast_pump();
     }
 }
@@ -279,7 +278,7 @@ fn slot_of(set: &FecSet) -> Option<Slot> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Done, leading::MISSING_SLOTS_MAX};
+    use crate::{Done, tower::MISSING_SLOTS_MAX};
     use proptest::prelude::*;
     use solana_keypair::Keypair;
     use solana_message::{Message, VersionedMessage, compiled_instruction::CompiledInstruction};

@@ -53,7 +53,7 @@ impl Node {
     pub(super) fn gave_up_catching_up(&self) -> bool {
         self.cluster.catch_up == CatchUp::TimedOut
             && !self.startup.first_vote.others_advance(self.now, self.config.slot)
-            && !self.consensus.replays_v2_recording()
+            && !self.config.replays_v2_recording
     }
 
     /// How many slots the node is behind, while it is catching up.

@@ -2,7 +2,6 @@
 
 use super::{Effect, Event, Job, Node};
 use bytes::Bytes;
-use solana_transaction::versioned::VersionedTransaction;
 use sundog_gossip::{
     CrdsData,
     wire::{duplicate::DuplicateProof, kinds::SnapshotHashes},
@@ -11,7 +10,6 @@ use sundog_turbine::gather::proof;
 use sundog_types::{
     Hash, Pubkey, Slot,
     shred::{Parsed, Shred, signature_holds},
-    vote,
 };
 
 /// The most proofs of one slot that are checked at a time. That many liars can crowd out an honest node's proof, but
@@ -47,28 +45,9 @@ impl ProofCheck {
 }
 
 impl Node {
-    /// Takes a vote from gossip. Its signatures are checked only if the voter may vote. One in this node's name that others
-    /// hold is of an earlier run, or of another instance; what the tower knows of these is not even checked.
-    pub(super) fn take_vote(&mut self, from: Pubkey, transaction: VersionedTransaction) {
-        let Some(parsed) = vote::parse_vote(&transaction) else { return };
-        let (own, voted) = (from == self.config.identity, &parsed.voted);
-        let is_news =
-            || self.account() == Some(parsed.vote_account) && !self.consensus.knows_vote(&voted.slots, voted.root);
-        if own && !is_news() {
-            return;
-        }
-        if self.node_behind(&parsed).is_some() {
-            self.check(Job::CheckVote(Box::new(transaction)));
-        } else if !own {
-            self.counters.strange_votes += 1;
-        }
-    }
-
     /// Takes the slots that a node says it has.
     pub(super) fn take_slots(&mut self, from: Pubkey, slots: Vec<Slot>) {
-        for slot in &slots {
-            self.consensus(sundog_tower::Input::Announced { node: from, slot: *slot });
-        }
+        self.protocol.announced(self, from, &slots);
         self.turbine(sundog_turbine::Input::Announced { from, slots });
     }
 
@@ -108,7 +87,7 @@ impl Node {
             return false;
         }
         self.write(|batch| sundog_ledger::put_duplicate(batch, slot, proof));
-        self.consensus(sundog_tower::Input::Duplicate(slot));
+        self.protocol.duplicate(self, slot);
         true
     }
 

@@ -24,14 +24,14 @@ mod boot;
 mod broadcast;
 mod catch_up;
 mod checks;
-mod duplicate_blocks;
+mod consensus;
+mod discard;
 mod from_gossip;
 mod holds;
 mod intake;
 mod job;
 mod leading;
 mod memory;
-mod missing_tower;
 mod observer;
 mod own_block;
 mod ports;
@@ -47,13 +47,11 @@ mod saboteur;
 mod shred_buffer;
 mod slots;
 mod sync;
+mod tower;
 mod view;
-mod vote_view;
-mod voting;
 mod waiting;
 mod windows;
 mod wiring;
-mod witness;
 
 pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
 pub use from_gossip::ProofCheck;
@@ -67,12 +65,10 @@ pub use roots::meta_of;
 pub use saboteur::{Lie, Saboteur};
 pub use slots::{Frozen, Slots};
 pub use sundog_runtime::FEATURE_SET;
-pub use sundog_tower::Divergence;
 pub use sundog_types::payments;
+pub use tower::{Divergence, VoteView, Witness, fork_blocks, votes_of};
 pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
-pub use vote_view::{VoteView, fork_blocks, votes_of};
 pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
-pub use witness::Witness;
 
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -81,7 +77,6 @@ use sundog_gossip::Gossip;
 use sundog_gulfstream::{self as gulfstream, Gulfstream};
 use sundog_ledger::Ledger;
 use sundog_runtime::Bank;
-use sundog_tower::{Consensus, Versions};
 use sundog_turbine::{self as turbine, Turbine};
 use sundog_types::{
     Effects, Machine, Now, Pubkey, Slot, machine::earliest, peer::Peer, schedule::Leaders, shred::View as ShredView,
@@ -115,6 +110,8 @@ struct Config {
     /// A node whose confirmed slot is further than this behind the cluster's says that it is behind.
     health_distance_slots: u64,
     omits: Omissions,
+    /// Whether the node decides like the release that wrote version 2 recordings.
+    replays_v2_recording: bool,
 }
 
 /// What a [`Saboteur`] makes a node leave out.
@@ -159,8 +156,6 @@ struct Cluster {
 /// What a node waits for after its start, before it votes or leads as usual.
 struct Startup {
     started: Now,
-    /// Set while votes of an earlier run are looked for, because there is no tower file.
-    listens: bool,
     /// When the genesis was made, in milliseconds since the Unix epoch.
     genesis_ms: u64,
     first_vote: windows::FirstVote,
@@ -183,8 +178,8 @@ pub struct Node {
     gossip: Gossip,
     turbine: Turbine,
     sync: sync::BulkSync,
-    consensus: Consensus,
-    versions: Versions,
+    protocol: &'static dyn consensus::Protocol,
+    tower: tower::State,
     gulfstream: Gulfstream,
     slots: Slots,
     roots: roots::Roots,
@@ -202,12 +197,10 @@ impl Node {
     fn start_at(&mut self, root: &Arc<Bank>) -> Effects<Effect> {
         self.startup.first_vote.was_stored(root.slot());
         self.enter_epochs(root);
-        if let Some(own) = self.own_tower(root) {
-            self.consensus(sundog_tower::Input::OwnVote(own));
-        }
+        self.protocol.start(self, root);
         self.tell_gossip_root();
         self.turbine(turbine::Input::Root(root.slot()));
-        self.lead_reset(root.slot());
+        self.protocol.go_on(self);
         let mut out = Vec::new();
         self.finish(&mut out);
         out
@@ -225,21 +218,10 @@ impl Node {
         &self.slots
     }
 
-    /// Its tower and its fork choice.
-    #[must_use]
-    pub const fn tower_bft(&self) -> &Consensus {
-        &self.consensus
-    }
-
     /// The ledger it reads.
     #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.disk.ledger
-    }
-
-    /// See [`Consensus::replay_v2_recording`].
-    pub fn replay_v2_recording(&mut self) {
-        self.consensus.replay_v2_recording();
     }
 
     /// The account that this node votes with.
@@ -300,9 +282,9 @@ impl Node {
 
     /// Handles all that the present input caused, and hands out what the node asks of the world.
     fn finish(&mut self, out: &mut Effects<Effect>) {
-        self.tell_caught_up();
+        self.protocol.after_input(self);
         self.settle();
-        self.save_tower();
+        self.write_votes();
         self.write_transactions();
         self.publish();
         out.append(&mut self.out);
@@ -314,14 +296,10 @@ impl Node {
         self.turbine(turbine::Input::Tip(self.clock_slot(self.now)));
         self.tell_upcoming();
         self.tell_chain();
-        self.resend_own_block();
-        self.check_versions();
+        self.protocol.tend(self);
         self.check_leaders();
-        self.note_others();
         self.track_catch_up();
-        self.note_settled();
         self.reexecution_timeout();
-        self.note_dispute();
         self.log_holds();
     }
 }
@@ -343,7 +321,7 @@ impl Machine for Node {
         self.set_time(now);
         self.machines_timeout();
         self.settle();
-        self.lead_timeout();
+        self.protocol.lead_timeout(self);
         self.broadcast_pump();
         let due = self.disk.shred_buffer.take_due(now);
         self.keep_shreds(&due);
@@ -359,9 +337,8 @@ impl Machine for Node {
             self.gossip.poll_timeout(),
             self.turbine.poll_timeout(),
             self.sync.machine.poll_timeout(),
-            self.consensus.poll_timeout(),
+            self.protocol.poll_timeout(self),
             self.gulfstream.poll_timeout(),
-            self.leading.poll_timeout(),
             self.leading.broadcast.poll_timeout(),
             self.disk.shred_buffer.poll_timeout(),
             Some(self.view.due()),

@@ -13,8 +13,8 @@ use sundog_types::{
 /// What a durable write was for.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Awaited {
-    /// The tower's own id.
-    Tower(u64),
+    /// The saved votes, with the protocol's own id.
+    Votes(u64),
     /// The blocks that the tower votes for; nothing waits for these alone.
     Blocks,
     /// Own slots up to here are marked as led.

@@ -1,11 +1,10 @@
 //! The block that this node is making: ticks and transactions go in, until its last tick, or until it is given up.
 
-use super::{Effect, Frozen, Node, job::Job, windows};
+use super::{Effect, Frozen, Node, job::Job};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::time::Duration;
 use sundog_gulfstream::{DropReason, Step, VerifiedTransaction};
-use sundog_poh::RecorderInput;
 use sundog_runtime::{Bank, Executed};
 use sundog_types::{Hash, Now, Slot, TickHeight, entry::Entry, stages::Stage, vote::is_simple_vote};
 
@@ -23,25 +22,14 @@ const BLOCK_TRANSACTIONS: u64 = 16_384;
 /// busy account do not keep out the others behind them.
 const LEFT_MAX: usize = sundog_gulfstream::BUFFER_MAX;
 
-/// The most data shreds of a block that are sent again in one turn: what a busy node sends in a tenth of a second.
-const RESENT_SHREDS_MAX: usize = 2_048;
-
-/// A tick of the recorder that no block holds yet.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Tick {
-    pub(super) height: TickHeight,
-    pub(super) num_hashes: u64,
-    pub(super) hash: Hash,
-}
-
 /// The block being made.
 #[derive(Default)]
 pub(super) struct OwnBlock {
     pub(super) slot: Slot,
-    parent: Slot,
+    pub(super) parent: Slot,
     began: Now,
     /// `None` while a job has it.
-    bank: Option<Box<Bank>>,
+    pub(super) bank: Option<Box<Bank>>,
     /// An executed batch that waits for its entry.
     recording: Option<Recording>,
     /// Transactions that it has no room for. The next block may.
@@ -75,6 +63,21 @@ impl OwnBlock {
         Self { slot: bank.slot(), parent, began, bank: Some(bank), ..Self::default() }
     }
 
+    /// Whether its bank is here, and not with a job.
+    pub(super) const fn has_bank(&self) -> bool {
+        self.bank.is_some()
+    }
+
+    /// Whether no batch is being executed or recorded.
+    pub(super) const fn is_idle(&self) -> bool {
+        self.bank.is_some() && self.recording.is_none()
+    }
+
+    /// Whether its last tick is in.
+    pub(super) const fn is_over(&self) -> bool {
+        self.over
+    }
+
     /// The bank, if another batch may be executed on it now, while so many transactions wait.
     fn ready(&self, waiting: usize) -> Option<&Bank> {
         let has_room = self.transactions < BLOCK_TRANSACTIONS && self.left.len() < LEFT_MAX;
@@ -84,41 +87,30 @@ impl OwnBlock {
 }
 
 impl Node {
-    /// Puts ticks into the block, up to its last one.
-    pub(super) fn absorb_ticks(&mut self) {
-        let ticks_per_slot = self.config.ticks_per_slot;
-        let Some(block) = &mut self.leading.block else { return };
-        let Some(bank) = &mut block.bank else { return };
-        let end = TickHeight::end_of(block.slot, ticks_per_slot);
-        let begin = end.saturating_sub(ticks_per_slot);
-        while let Some(tick) = self.leading.ticks.front().copied().filter(|t| t.height <= end) {
-            self.leading.ticks.pop_front();
-            bank.register_tick(&tick.hash);
-            block.ticks = tick.height.get().saturating_sub(begin.get());
-            block.over = tick.height == end;
-            (block.hold, block.gathers) = (false, false);
-            let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
-            self.slots.record_mut(block.slot).entries.push((&entry).into());
-            self.leading.broadcast.push(self.now, entry, block.ticks, block.over);
-        }
-        let finish = block.over && block.recording.is_none();
-        self.broadcast_pump();
-        if finish {
-            self.freeze_block();
-        } else {
-            self.produce();
-        }
+    /// Adds a tick to the block, whose bank must be here.
+    pub(super) fn add_tick(&mut self, height: TickHeight, num_hashes: u64, hash: Hash) {
+        let block = self.leading.block.as_mut().expect("ticks are added to a block in production");
+        let end = TickHeight::end_of(block.slot, self.config.ticks_per_slot);
+        block.bank.as_mut().expect("ticks wait for the bank").register_tick(&hash);
+        block.ticks = height.get().saturating_sub(end.saturating_sub(self.config.ticks_per_slot).get());
+        block.over = height == end;
+        (block.hold, block.gathers) = (false, false);
+        let entry = Entry { num_hashes, hash, transactions: Vec::new() };
+        self.slots.record_mut(block.slot).entries.push((&entry).into());
+        self.leading.broadcast.push(self.now, entry, block.ticks, block.over);
     }
 
     /// Executes the next batch of transactions, if the bank is at hand and the slot has room for them.
     pub(super) fn produce(&mut self) {
+        let is_vote_only =
+            self.leading.block.as_ref().is_some_and(|block| self.protocol.is_vote_only(self, block.slot));
         let Some(block) = &mut self.leading.block else { return };
         let Some(bank) = block.ready(self.gulfstream.held()) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
         if !self.leading.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max()) {
             return;
         }
-        let transactions = if windows::is_vote_only(bank.slot(), self.roots.tower) {
+        let transactions = if is_vote_only {
             self.gulfstream.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)
         } else {
             self.gulfstream.take(BATCH_TRANSACTIONS, BATCH_BYTES)
@@ -162,15 +154,14 @@ impl Node {
         }
         let processed = executed.processed();
         if processed.is_empty() {
-            self.absorb_ticks();
+            self.protocol.continue_block(self);
             return;
         }
         let id = self.disk.next_id();
-        let mixins = vec![sundog_poh::mixin(&processed)];
+        let mixin = sundog_poh::mixin(&processed);
         let slot = block.slot;
         block.recording = Some(Recording { id, transactions, executed, processed });
-        self.out.push(Effect::Poh(RecorderInput::Record { generation: self.leading.generation, id, slot, mixins }));
-        self.absorb_ticks();
+        self.protocol.record(self, id, slot, mixin);
     }
 
     pub(super) fn recorded(&mut self, id: u64, entries: &[(u64, Hash)]) {
@@ -194,7 +185,7 @@ impl Node {
         self.leading.broadcast.push(self.now, entry, ticks, false);
         self.keep_transactions(slot, committed);
         self.broadcast_pump();
-        self.absorb_ticks();
+        self.protocol.continue_block(self);
     }
 
     pub(super) fn refused(&mut self, id: u64) {
@@ -203,27 +194,34 @@ impl Node {
         self.gulfstream.give_back(recording.transactions);
         block.hold = true;
         if block.over {
-            self.freeze_block();
+            self.freeze_block(Job::Freeze);
         } else {
-            self.absorb_ticks();
+            self.protocol.continue_block(self);
         }
     }
 
-    /// Has the bank frozen: the last tick is in, and the block is whole.
-    fn freeze_block(&mut self) {
+    /// Ends the block, and hands its bank to a job that freezes it.
+    pub(super) fn freeze_block(&mut self, job: impl FnOnce(Box<Bank>) -> Job) {
         let Some(mut block) = self.leading.block.take_if(|b| b.bank.is_some()) else { return };
         self.gulfstream.give_back(std::mem::take(&mut block.left));
         let bank = block.bank.take().expect("checked above");
         self.slots.record_mut(block.slot).ended = Some(self.now);
         self.leading.freezing = Some(block);
         self.gulf(sundog_gulfstream::Input::Leading { slot: None });
-        self.out.push(Effect::Run(Job::Freeze(bank)));
+        self.out.push(Effect::Run(job(bank)));
     }
 
     /// Takes the frozen bank of the own block.
-    pub(super) fn lead_frozen(&mut self, bank: Box<Bank>) {
+    pub(super) fn own_bank_frozen(&mut self, bank: Box<Bank>) {
+        if self.leading.freezing.as_ref().is_some_and(|freezing| freezing.slot == bank.slot()) {
+            self.protocol.own_bank_frozen(self, bank);
+        }
+    }
+
+    /// Adds our frozen block to the forks.
+    pub(super) fn complete_own_block(&mut self, bank: Box<Bank>) {
         let slot = bank.slot();
-        let Some(freezing) = self.leading.freezing.as_ref().filter(|freezing| freezing.slot == slot) else { return };
+        let freezing = self.leading.freezing.as_ref().expect("our block was being frozen");
         // Its last set may have been made before or after the bank was frozen.
         let block_id = self.leading.broadcast.last_root(slot);
         let frozen = Frozen { bank: (*bank).into(), mine: true, block_id, transactions: freezing.transactions };
@@ -234,17 +232,9 @@ impl Node {
         let timed = freezing.recorded.iter().map(|(_, transactions)| transactions).sum();
         self.slots.record_mut(slot).awaits_votes = Some((self.now, timed));
         self.on_frozen(frozen, super::replay::Tally { ms, ..Default::default() });
-        // The tower says first what to build on.
+        // Consensus says first what to build on.
         self.settle();
         self.leading.freezing = None;
-        if let Some(later) = self.leading.later.take() {
-            self.lead_reset(later);
-        } else if self.leading.reset.is_some_and(|r| r.slot < slot) && self.leading.planned.is_none() {
-            // The own block is not built on: its ticks are used up, and the next block needs others.
-            self.sleep_recorder();
-            self.plan(slot.next());
-        }
-        self.lead_timeout();
     }
 
     /// Gives the block up if it builds on a fork that the root has left: nobody will ever accept it, and its ticks
@@ -262,104 +252,26 @@ impl Node {
         let why = format!("this node abandoned it: it builds on {}, and a different fork was rooted", block.parent);
         self.mark_dead(block.slot, why);
         self.gulf(sundog_gulfstream::Input::Leading { slot: None });
-        self.leading.planned = None;
-        self.sleep_recorder();
-        if let Some(later) = self.leading.later.take() {
-            self.lead_reset(later);
-        }
+        self.protocol.own_block_abandoned(self);
         self.broadcast_pump();
-    }
-
-    /// Sends the last own block on the present fork again, if too few nodes have it after too long.
-    pub(super) fn resend_own_block(&mut self) {
-        let Some(own) = self.consensus.resend(self.now) else { return };
-        let mut shreds = self.disk.ledger.data_shreds(own).unwrap_or_default();
-        shreds.truncate(RESENT_SHREDS_MAX);
-        self.counters.spread_again += 1;
-        self.turbine(sundog_turbine::Input::OwnAgain { shreds });
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
-    use crate::{Event, rig::Rig};
+    use crate::rig::Rig;
     use std::sync::Arc;
     use sundog_ledger::{Ledger, MemoryStore};
-    use sundog_poh::RecorderEffect;
     use sundog_types::{Pubkey, store::Store as _};
 
     /// The only validator, in the middle of a block of its own, of which a set has left.
-    fn in_the_middle() -> (Rig, Slot) {
+    pub(crate) fn in_the_middle() -> (Rig, Slot) {
         let mut rig = Rig::new(&[1_000]);
         let ready = |block: &OwnBlock| block.slot > Slot::new(10) && block.bank.is_some() && block.ticks > 20;
         rig.run_until(|node| node.leading.block.as_ref().is_some_and(ready));
         let slot = rig.node.leading.block.as_ref().expect("it is made").slot;
         (rig, slot)
-    }
-
-    /// A frozen block of another leader, with nothing in it.
-    fn sibling(node: &Node, parent: Slot, slot: Slot) -> Frozen {
-        let parent = &node.slots.get(parent).expect("it is frozen").bank;
-        let mut bank = Bank::child(parent, slot, Pubkey::new_from_array([5; 32]));
-        while bank.tick_height() < bank.max_tick_height() {
-            bank.register_tick(&Hash::new_from_array([4; 32]));
-        }
-        bank.freeze();
-        Frozen { bank: Arc::new(bank), mine: false, block_id: None, transactions: 0 }
-    }
-
-    #[test]
-    fn a_block_on_a_fork_that_the_root_has_left_is_ended_and_the_node_leads_on_the_other_fork() {
-        let (mut rig, slot) = in_the_middle();
-        let node = &mut rig.node;
-        let parent = node.leading.block.as_ref().expect("it is made").parent;
-        let grandparent = node.slots.get(parent).expect("it is frozen").bank.parent_slot();
-        let other = slot.saturating_add(2);
-        assert!(node.slots.insert(sibling(node, grandparent, other)));
-        node.lead_reset(other);
-        assert!(node.leading.block.is_some() && node.leading.later == Some(other), "a reset alone lets it go on");
-        node.slots.set_root(other);
-        node.lead_rooted();
-        let next = node.leading.block.as_ref().map(|block| block.parent);
-        assert!(next.is_none_or(|parent| parent == other) && node.leading.freezing.is_none());
-        assert_eq!(node.leading.reset.map(|reset| reset.slot), Some(other));
-        let died = |effect: &Effect| matches!(effect, Effect::Event(Event::Dead { slot: dead, .. }) if *dead == slot);
-        assert!(node.out.iter().any(died), "it says so");
-        rig.settle();
-        let ended = rig.node.disk.ledger.highest_data_shred(slot).expect("memory").expect("it was sent");
-        let end = sundog_types::shred::View::read(&ended).expect("it was made here").flags();
-        assert_eq!(end, 0xc0 | 63, "nobody waits for more of it");
-        rig.node.lead_rooted();
-        assert!(!rig.node.out.iter().any(died), "it is given up once");
-    }
-
-    /// With several forks the tower may choose another block for a moment. When it returns, the recorder has already
-    /// started afresh on that one.
-    #[test]
-    fn a_node_that_leaves_its_own_block_and_returns_to_it_goes_on_with_ticks_that_follow_it() {
-        let (mut rig, slot) = in_the_middle();
-        let (ticks_per_slot, block) = (rig.node.config.ticks_per_slot, rig.node.leading.block.as_ref());
-        let (parent, bank) = block.map(|block| (block.parent, block.bank.as_ref())).expect("it is made");
-        let mut height = bank.expect("it was chosen so").tick_height();
-        while height < TickHeight::end_of(slot, ticks_per_slot) {
-            height = height.next();
-            let (generation, hash) = (rig.node.leading.generation, Hash::new_from_array([1; 32]));
-            rig.node.lead_poh(RecorderEffect::Tick { generation, height, num_hashes: 8, hash });
-        }
-        rig.settle();
-        assert!(rig.node.slots.get(slot).is_some() && rig.node.leading.block.is_none(), "it is frozen");
-        let mut starts = |on: Slot| {
-            rig.node.lead_reset(on);
-            let started = rig.node.out.drain(..).filter_map(|effect| match effect {
-                Effect::Poh(RecorderInput::Start { tick_height, .. }) => Some(tick_height),
-                _ => None,
-            });
-            started.last()
-        };
-        assert_eq!(starts(slot), None, "the chain goes through it");
-        assert_eq!(starts(parent), Some(TickHeight::end_of(parent, ticks_per_slot)));
-        assert_eq!(starts(slot), Some(TickHeight::end_of(slot, ticks_per_slot)));
     }
 
     #[test]

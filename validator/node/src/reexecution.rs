@@ -69,11 +69,11 @@ impl Node {
         }
     }
 
-    /// Tells the tower once all blocks are executed again that ever will be.
+    /// Tells consensus once all blocks are executed again that ever will be.
     pub(super) fn check_reexecution(&mut self) {
         if self.startup.reexecuting.is_some() && self.slots.blocks_to_reexecute().is_empty() {
             self.startup.reexecuting = None;
-            self.consensus(sundog_tower::Input::Reexecuted);
+            self.protocol.reexecuted(self);
         }
     }
 

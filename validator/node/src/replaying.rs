@@ -172,19 +172,12 @@ impl Node {
             // The last 32 data shreds must be one set (protocol/shreds.md#last-set).
             return self.mark_dead(slot, "the last FEC set is incomplete".to_owned());
         }
-        if bank.validates_chained_block_id() && !self.chains_to_parent(slot, bank.parent_slot()) {
-            return self.mark_dead(slot, "it does not chain to its parent's block id".to_owned());
+        if let Err(why) = self.protocol.check(self, &bank) {
+            return self.mark_dead(slot, why);
         }
         let ms = u64::try_from(self.now.since(first_seen).as_millis()).unwrap_or(u64::MAX);
         let frozen = Frozen { bank: (*bank).into(), mine: false, block_id, transactions };
         self.on_frozen(frozen, Tally { ms, ..tally });
-    }
-
-    /// Whether a block's first FEC set names the parent that was replayed (protocol/shreds.md#chaining). A parent that
-    /// came without shreds passes, as in Agave.
-    fn chains_to_parent(&self, slot: Slot, parent: Slot) -> bool {
-        let replayed = self.slots.get(parent).and_then(|frozen| frozen.block_id);
-        replayed.zip(self.turbine.parent_id(slot)).is_none_or(|(replayed, named)| replayed == named)
     }
 
     /// Goes on with the blocks that waited for `parent`.
@@ -209,7 +202,7 @@ impl Node {
         }
     }
 
-    /// Notes that a slot is dead, in memory and in the ledger, and tells the tower.
+    /// Notes that a slot is dead, in memory and in the ledger, and tells consensus.
     pub(super) fn mark_dead(&mut self, slot: Slot, why: String) {
         if self.slots.get(slot).is_some() {
             return;
@@ -218,7 +211,7 @@ impl Node {
         self.counters.dead += u64::from(!matches!(before, Block::Dead));
         self.out.push(Effect::Event(Event::Dead { slot, why }));
         self.keep_dead(slot);
-        self.consensus(sundog_tower::Input::Dead(slot));
+        self.protocol.dead(self, slot);
         self.reexecuted(slot);
         self.sync_dead(slot);
     }

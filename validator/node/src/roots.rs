@@ -40,8 +40,6 @@ pub(super) struct Roots {
     entered: Option<Epoch>,
     /// The feature gates that Turbine has for that epoch.
     shred_gates: Gates,
-    /// The ledger says up to this slot which blocks the cluster settled on.
-    noted: Slot,
 }
 
 impl Roots {
@@ -54,9 +52,9 @@ impl Node {
     /// Adds a frozen block, and goes on with everything that waited for it.
     pub(super) fn on_frozen(&mut self, frozen: Frozen, tally: Tally) {
         let (bank, mine, transactions) = (Arc::clone(&frozen.bank), frozen.mine, frozen.transactions);
-        let (slot, block_id) = (bank.slot(), frozen.block_id.unwrap_or_default());
+        let slot = bank.slot();
         frozen.block_id.inspect(|block_id| bank.set_block_id(*block_id));
-        if !self.slots.insert(frozen) {
+        if !self.slots.insert(frozen.clone()) {
             if slot > self.slots.root() && !mine {
                 // There is no room: the block is replayed again when the root has moved.
                 self.slots.renew(slot);
@@ -85,22 +83,8 @@ impl Node {
             root: self.roots.tower,
             block,
         }));
-        self.look_for_first_vote(&bank);
         self.gossip(sundog_gossip::Input::Completed(vec![slot]));
-        let votes = self.voters(&bank);
-        let epoch_stakes = bank.current_epoch_stakes();
-        self.consensus(sundog_tower::Input::Frozen(sundog_tower::Block {
-            slot,
-            parent: bank.parent_slot(),
-            parent_hash: bank.parent_hash(),
-            hash: bank.hash(),
-            block_id,
-            leader: bank.leader(),
-            mine,
-            votes,
-            total_stake: epoch_stakes.total(),
-            epoch_stakes,
-        }));
+        self.protocol.frozen(self, &frozen);
         self.reexecuted(slot);
         self.replay_children(slot);
         self.sync_applied(slot);
@@ -135,8 +119,8 @@ impl Node {
         }
     }
 
-    /// The tower's root moved.
-    pub(super) fn tower_rooted(&mut self, slot: Slot) {
+    /// This node's own root moved: it never leaves this block.
+    pub(super) fn rooted(&mut self, slot: Slot) {
         if slot > self.roots.tower {
             self.roots.tower = slot;
             self.out.push(Effect::Event(Event::Rooted { slot }));
@@ -222,7 +206,7 @@ impl Node {
         self.settle_transactions(slot);
         self.report_skipped(old, &chain);
         self.slots.set_root(slot);
-        self.versions.set_root(slot);
+        self.protocol.root_moved(self);
         let bank = Arc::clone(self.slots.root_bank());
         bank.squash();
         self.forget_blocks(&chain);
@@ -251,19 +235,6 @@ impl Node {
         }
     }
 
-    /// Notes in the ledger which blocks the cluster settled on, for peers that ask: the highest block that more than 52
-    /// % of the stake stands behind, and those below it.
-    pub(super) fn note_settled(&mut self) {
-        let (choice, noted) = (self.consensus.fork_choice(), self.roots.noted);
-        let is_settled = |slot: Slot, frozen: &Frozen| choice.is_confirmed(&(slot, frozen.bank.hash()));
-        let fresh = || self.slots.iter().rev().take_while(|(slot, _)| *slot > noted);
-        let Some((highest, _)) = fresh().find(|(slot, frozen)| is_settled(*slot, frozen)) else { return };
-        let chain = self.slots.chain_to(highest).into_iter().filter(|slot| *slot > noted);
-        let settled: Vec<_> = chain.filter_map(|slot| Some((slot, self.slots.get(slot)?.bank.hash()))).collect();
-        self.roots.noted = highest;
-        self.write(|batch| settled.iter().for_each(|(slot, hash)| sundog_ledger::put_settled(batch, *slot, hash)));
-    }
-
     fn report_skipped(&mut self, old: Slot, chain: &[Slot]) {
         let end = chain.last().map_or(0, |slot| slot.get());
         for slot in (old.next().get()..end).map(Slot::new).filter(|slot| chain.binary_search(slot).is_err()) {
@@ -276,7 +247,6 @@ impl Node {
 
     /// Learns the schedules of the epochs that `bank` fixes.
     pub(super) fn enter_epochs(&mut self, bank: &Arc<Bank>) {
-        let schedule = bank.epoch_schedule().clone();
         let last = last_scheduled(bank);
         self.update_shred_gates(bank);
         let first = self.roots.entered.map_or_else(|| self.restore_epochs(bank), Epoch::next);
@@ -284,8 +254,7 @@ impl Node {
             let Some(stakes) = bank.epoch_stakes(epoch) else { break };
             let leaders = schedule_of(bank, epoch, &stakes);
             self.cluster.leaders.insert(Arc::clone(&leaders));
-            let first_slot = Slot::new(schedule.get_first_slot_in_epoch(epoch.get()));
-            self.consensus(sundog_tower::Input::Epoch { first: first_slot, stakes: Arc::clone(&stakes) });
+            self.protocol.epoch(self, bank, epoch);
             self.send_epoch_info(bank, epoch, leaders, stakes);
             self.roots.entered = Some(epoch);
             if !self.cluster.distant_towers.is_empty() {

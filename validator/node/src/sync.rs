@@ -168,7 +168,7 @@ impl Node {
         let held = executed.or_else(|| self.turbine.block_id(slot).filter(|_| !self.slots.is_dead(slot)));
         if held.is_some() && held == block_id {
             self.sync_applied(slot);
-        } else if self.make_room_for(slot, block_id) {
+        } else if self.protocol.make_room_for(self, slot, block_id) {
             self.turbine(sundog_turbine::Input::Synced { from, shreds });
         }
     }
@@ -210,7 +210,7 @@ impl Node {
             return;
         }
         let root = self.slots.root();
-        let tip = self.leading.reset.map_or(root, |reset| reset.slot).max(root);
+        let tip = self.protocol.tip(self).max(root);
         let voted = self.voted_beyond(1).unwrap_or_default();
         let keeps_up =
             voted > Slot::ZERO && voted <= tip.saturating_add(KEEPS_UP_SLOTS) && !self.sync.machine.is_syncing();

@@ -1,13 +1,12 @@
 //! What readers see of a node: an immutable view, replaced whole.
 
-use super::{Effect, Node, VIEW_EVERY, vote_view::VoteView, waiting::Attendance};
+use super::{Effect, Node, VIEW_EVERY, VoteView, waiting::Attendance};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
     time::Duration,
 };
 use sundog_runtime::Bank;
-use sundog_tower::Abstain;
 use sundog_types::{
     Now, Pubkey, Slot,
     executed::ExecutedTransaction,
@@ -249,8 +248,6 @@ pub(super) struct Publisher {
     gossip_since: Option<Now>,
     samples: Samples,
     pub(super) block_times: BlockTimes,
-    /// The last block not voted for, and why not.
-    pub(super) abstained: Option<(Slot, Abstain)>,
     /// The causes of the holds that are in the log and still last.
     pub(super) logged_holds: Vec<sundog_watch::Cause>,
 }
@@ -309,7 +306,7 @@ impl Node {
         let marks = self.gulfstream.trail.take();
         let root = self.slots.root_bank();
         let at = |slot: Slot| Arc::clone(self.slots.get(slot).map_or(root, |frozen| &frozen.bank));
-        let processed = at(self.leading.reset.map_or(self.slots.root(), |reset| reset.slot));
+        let processed = at(self.protocol.tip(self));
         View {
             fork: Arc::new(self.slots.chain_to(processed.slot())),
             processed,

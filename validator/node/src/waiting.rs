@@ -124,7 +124,7 @@ impl Node {
         if who.suffices() {
             self.startup.wait = None;
             self.out.push(Effect::Event(Event::GoesOn(who)));
-            self.lead_reset(self.slots.root());
+            self.protocol.go_on(self);
         } else if due {
             self.out.push(Effect::Event(Event::Waiting(who)));
         }

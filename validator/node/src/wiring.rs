@@ -3,7 +3,7 @@
 use super::{Done, Effect, Event, Job, Node, Socket, Tally, memory::Awaited, replaying::EntryBatch};
 use std::{collections::VecDeque, sync::Arc};
 use sundog_gossip::wire::duplicate::DuplicateProof;
-use sundog_gulfstream::{Source, Step, signature_of};
+use sundog_gulfstream::{Step, signature_of};
 use sundog_types::{Machine, Pubkey, ShredIndex, Slot, store::Batch};
 
 /// What the machines asked for and the node has not handled yet, in the order in which it arose. Empty between two
@@ -20,7 +20,7 @@ pub(super) enum Queued {
     Gossip(sundog_gossip::Effect),
     Turbine(sundog_turbine::Effect),
     Sync(sundog_turbine::sync::Effect),
-    Consensus(sundog_tower::Effect),
+    Tower(super::tower::Request),
     GulfStream(sundog_gulfstream::Effect),
 }
 
@@ -32,7 +32,7 @@ impl Node {
             Done::Gossip { packet: Err(why), .. } => self.gossip.metrics_mut().dropped[why] += 1,
             Done::Turbine(input) => self.turbine(input),
             Done::Sync(input) => self.sync(input),
-            Done::Vote(Some(transaction)) => self.vote_in_gossip(&transaction),
+            Done::Vote(Some(transaction)) => self.protocol.verified_vote(self, &transaction),
             Done::Proof { slot, proof } => self.proof_checked(slot, proof),
             Done::Vote(None) => self.counters.unsigned_votes += 1,
             Done::Transactions { id, results } => {
@@ -44,7 +44,7 @@ impl Node {
             Done::Executed { bank, transactions, executed, left } => {
                 self.lead_executed((bank, transactions, executed), left);
             }
-            Done::Frozen(bank) => self.lead_frozen(bank),
+            Done::Frozen(bank) => self.own_bank_frozen(bank),
             Done::Shredded { shredder, sets, last_in_slot } => self.broadcast_shredded((shredder, sets, last_in_slot)),
             Done::Rooted { bank, batch } => self.root_computed(&bank, batch),
             Done::Numbered(_, done) => self.done(*done),
@@ -53,7 +53,7 @@ impl Node {
 
     pub(super) fn durable(&mut self, id: u64) {
         match self.disk.done(id) {
-            Some(Awaited::Tower(tower)) => self.consensus(sundog_tower::Input::Saved { id: tower }),
+            Some(Awaited::Votes(votes)) => self.protocol.saved(self, votes),
             Some(Awaited::Led(slot)) => self.lead_marked(slot),
             Some(Awaited::Root(slot)) => self.root_durable(slot),
             Some(Awaited::Blocks) | None => {}
@@ -61,7 +61,7 @@ impl Node {
     }
 
     /// Gives a machine an input, or with `None` its turn if something is due. Its effects join the queue.
-    fn drive<M: Machine>(
+    pub(super) fn drive<M: Machine>(
         &mut self,
         machine: fn(&mut Self) -> &mut M,
         input: Option<M::Input>,
@@ -87,10 +87,6 @@ impl Node {
         self.drive(|node| &mut node.sync.machine, input.into(), Queued::Sync);
     }
 
-    pub(super) fn consensus(&mut self, input: impl Into<Option<sundog_tower::Input>>) {
-        self.drive(|node| &mut node.consensus, input.into(), Queued::Consensus);
-    }
-
     pub(super) fn gulf(&mut self, input: impl Into<Option<sundog_gulfstream::Input>>) {
         self.drive(|node| &mut node.gulfstream, input.into(), Queued::GulfStream);
     }
@@ -100,7 +96,7 @@ impl Node {
         self.gossip(None);
         self.turbine(None);
         self.sync(None);
-        self.consensus(None);
+        self.protocol.timeout(self);
         self.gulf(None);
     }
 
@@ -111,7 +107,7 @@ impl Node {
                 Queued::Gossip(effect) => self.gossip_effect(effect),
                 Queued::Turbine(effect) => self.turbine_effect(effect),
                 Queued::Sync(effect) => self.sync_effect(effect),
-                Queued::Consensus(effect) => self.consensus_effect(effect),
+                Queued::Tower(effect) => self.tower_effect(effect),
                 Queued::GulfStream(effect) => self.gulf_effect(effect),
             }
         }
@@ -122,7 +118,7 @@ impl Node {
         match effect {
             E::Send { to, bytes } => self.out.push(Effect::SendUdp { socket: Socket::Gossip, to, bytes }),
             E::Peers(peers) => self.meet_peers(peers),
-            E::Vote { from, transaction } => self.take_vote(from, transaction),
+            E::Vote { from, transaction } => self.protocol.gossip_vote(self, from, transaction),
             E::Slots { from, slots } => self.take_slots(from, slots),
             E::Duplicate { slot, proof, .. } => self.take_duplicate(slot, proof),
             E::AnotherInstance { gossip, .. } => {
@@ -153,10 +149,8 @@ impl Node {
             let online: u128 = online.map(|(_, stake)| u128::from(stake)).sum();
             self.cluster.saw_supermajority = online * 3 > u128::from(stakes.total()) * 2;
             // The clock of a new chain starts when the cluster is online, not when the first process is.
-            let build_on = self.leading.reset.map(|reset| reset.slot);
-            let first = self.config.first_slot;
-            if self.cluster.saw_supermajority && build_on == Some(first) {
-                self.lead_reset(first);
+            if self.cluster.saw_supermajority && self.protocol.tip(self) == self.config.first_slot {
+                self.protocol.go_on(self);
             }
         }
         self.look_around();
@@ -191,7 +185,7 @@ impl Node {
                 self.replay_arrived(slot, tally, block_id);
             }
             E::Dead { slot, why } => self.mark_dead(slot, why.to_string()),
-            E::Ancestors { hashes, .. } => self.ancestors_agreed(&hashes),
+            E::Ancestors { hashes, .. } => self.protocol.ancestors(self, &hashes),
             E::Duplicate { slot, first, second, why, proof } => {
                 self.out.push(Effect::Event(Event::Duplicate { slot, why: why.to_string() }));
                 if let Some(proof) = proof {
@@ -213,22 +207,6 @@ impl Node {
         }
     }
 
-    fn consensus_effect(&mut self, effect: sundog_tower::Effect) {
-        use sundog_tower::Effect as E;
-        match effect {
-            E::Save { id, bytes } => self.disk.unsaved = Some((id, bytes)),
-            E::Vote { vote, blockhash_of, last_slot } => self.cast(&vote, (blockhash_of, last_slot)),
-            E::Root { slot } => self.tower_rooted(slot),
-            E::Reset { slot } => self.lead_reset(slot),
-            E::Confirmed { slot, .. } => self.confirmed(slot),
-            E::Finalized { slot } => self.finalized(slot),
-            E::OtherVersion { slot, hash } => self.other_version(slot, hash),
-            E::Diverged(found) => self.out.push(Effect::Event(Event::Diverged(Box::new(found)))),
-            E::Abandoned { slot, hash, root } => self.out.push(Effect::Event(Event::Abandoned { slot, hash, root })),
-            E::Abstained { slot, why } => self.abstained(slot, why),
-        }
-    }
-
     fn gulf_effect(&mut self, effect: sundog_gulfstream::Effect) {
         use sundog_gulfstream::Effect as E;
         match effect {
@@ -242,25 +220,17 @@ impl Node {
         }
     }
 
-    /// Replaces the tower on disk once the blocks that it votes for are there, own ones up to their last set. If a
+    /// Replaces the saved votes on disk once the blocks that they are for are there, own ones up to their last set. If a
     /// power cut took the block of the last vote from the ledger, the tower might leave its fork without a switch proof
     /// (protocol/votes.md#switching). So this comes last, when nothing that the present input caused is still queued.
-    pub(super) fn save_tower(&mut self) {
+    pub(super) fn write_votes(&mut self) {
         if self.leading.broadcast.owes() {
             return;
         }
         let Some((id, bytes)) = self.disk.unsaved.take() else { return };
         let blocks = self.disk.expect(Awaited::Blocks);
         self.out.push(Effect::Write { batch: Batch::default(), durable: Some(blocks) });
-        let id = self.disk.expect(Awaited::Tower(id));
+        let id = self.disk.expect(Awaited::Votes(id));
         self.out.push(Effect::SaveTower { id, bytes });
-    }
-
-    /// Takes a vote from gossip: it counts for confirmation at once, and a leader may include it.
-    fn vote_in_gossip(&mut self, transaction: &solana_transaction::versioned::VersionedTransaction) {
-        self.vote_seen(transaction);
-        if let Ok(bytes) = bincode::serialize(transaction) {
-            self.gulf(sundog_gulfstream::Input::Packets { source: Source::Vote, packets: vec![bytes.into()] });
-        }
     }
 }

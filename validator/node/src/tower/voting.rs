@@ -1,6 +1,6 @@
 //! Votes: casting the node's own, and counting those of others.
 
-use super::{Effect, Event, Node, Socket};
+use crate::{Effect, Event, Job, Node, Socket};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_gulfstream::Source;
@@ -74,6 +74,32 @@ impl Node {
         self.vote_seen(&transaction);
     }
 
+    /// Takes a vote from gossip. Its signatures are checked only if the voter may vote. One in this node's name that others
+    /// hold is of an earlier run, or of another instance; what the tower knows of these is not even checked.
+    pub(super) fn take_vote(&mut self, from: Pubkey, transaction: VersionedTransaction) {
+        let Some(parsed) = vote::parse_vote(&transaction) else { return };
+        let (own, voted) = (from == self.config.identity, &parsed.voted);
+        let is_news = || {
+            self.account() == Some(parsed.vote_account) && !self.tower.consensus.knows_vote(&voted.slots, voted.root)
+        };
+        if own && !is_news() {
+            return;
+        }
+        if self.node_behind(&parsed).is_some() {
+            self.check(Job::CheckVote(Box::new(transaction)));
+        } else if !own {
+            self.counters.strange_votes += 1;
+        }
+    }
+
+    /// Takes a vote from gossip: it counts for confirmation at once, and a leader may include it.
+    pub(super) fn vote_in_gossip(&mut self, transaction: &VersionedTransaction) {
+        self.vote_seen(transaction);
+        if let Ok(bytes) = bincode::serialize(transaction) {
+            self.gulf(sundog_gulfstream::Input::Packets { source: Source::Vote, packets: vec![bytes.into()] });
+        }
+    }
+
     /// Counts a vote towards optimistic confirmation, and requests slots that others have and this node lacks.
     pub(super) fn vote_seen(&mut self, transaction: &VersionedTransaction) {
         let Some(parsed) = vote::parse_vote(transaction).filter(|vote| self.node_behind(vote).is_some()) else {
@@ -134,7 +160,7 @@ impl Node {
     /// say. And a node that is far behind gets the version that its peers call final, by bulk sync. The reference also
     /// asks for slots that nodes with 52 % of the stake announce (EpochSlots). An announcement carries no hash, so it
     /// says no more than a block built on that slot does.
-    pub(super) fn wanted(&self) -> Vec<Slot> {
+    pub(crate) fn wanted(&self) -> Vec<Slot> {
         let stakes = self.slots.root_bank().current_epoch_stakes();
         let staked = |(account, _): &(&Pubkey, &Slot)| stakes.of_vote_account(account) > 0;
         let newest = self.cluster.newest_votes.iter().filter(staked).map(|(_, slot)| *slot);
@@ -148,32 +174,6 @@ impl Node {
             .into_iter()
             .take(WANTED_MAX)
             .collect()
-    }
-
-    /// Whether a slot is above the root, and its block neither executed nor dead here.
-    pub(super) fn lacks(&self, slot: Slot) -> bool {
-        slot > self.slots.root() && self.slots.get(slot).is_none() && !self.slots.is_dead(slot)
-    }
-
-    /// The highest slot that more than `thirds` thirds of the stake have voted for or beyond, whether or not this node has
-    /// it. With one third, liars cannot move it as long as they have less than a third of the stake.
-    pub(super) fn voted_beyond(&self, thirds: u128) -> Option<Slot> {
-        self.voted_beyond_without(thirds, None)
-    }
-
-    /// As [`Self::voted_beyond`], but without the votes of one account.
-    fn voted_beyond_without(&self, thirds: u128, left_out: Option<Pubkey>) -> Option<Slot> {
-        let stakes = self.slots.root_bank().current_epoch_stakes();
-        let voters = self.cluster.newest_votes.iter().filter(|(account, _)| Some(**account) != left_out);
-        let mut votes: Vec<(Slot, u64)> =
-            voters.map(|(account, slot)| (*slot, stakes.of_vote_account(account))).collect();
-        votes.sort_unstable_by(|a, b| b.cmp(a));
-        let total = u128::from(stakes.total());
-        let mut voted = 0_u128;
-        votes.into_iter().find_map(|(slot, stake)| {
-            voted += u128::from(stake);
-            (voted * 3 > total * thirds).then_some(slot)
-        })
     }
 
     /// Notes what more than two thirds of the stake vote for without this node's own stake: so many finalize blocks

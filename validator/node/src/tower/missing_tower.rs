@@ -1,6 +1,6 @@
 //! A start without a tower file: when this node would have seen its votes of an earlier run.
 
-use super::Node;
+use crate::Node;
 use std::time::Duration;
 use sundog_tower::Abstain;
 use sundog_types::Slot;
@@ -20,8 +20,8 @@ const SILENCE: Duration = Duration::from_secs(60);
 impl Node {
     /// Tells the tower, once, that votes of an earlier run would have been seen by now.
     pub(super) fn tell_caught_up(&mut self) {
-        if self.startup.listens && (self.is_new_chain() || self.would_have_seen()) {
-            self.startup.listens = false;
+        if self.tower.listens && (self.is_new_chain() || self.would_have_seen()) {
+            self.tower.listens = false;
             self.consensus(sundog_tower::Input::CaughtUp);
         }
     }
@@ -37,7 +37,7 @@ impl Node {
 
     fn would_have_seen(&self) -> bool {
         let here = self.now.since(self.startup.started);
-        let tip = self.leading.reset.map_or(self.slots.root(), |reset| reset.slot);
+        let tip = self.tower.timeline.reset.map_or(self.slots.root(), |reset| reset.slot);
         let caught_up =
             |voted| self.cluster.saw_supermajority && here >= LISTEN_FOR && voted <= tip.saturating_add(NEAR_SLOTS);
         self.voted_beyond(1).map_or(here >= SILENCE, caught_up)
@@ -46,7 +46,7 @@ impl Node {
     /// Counts a refusal to vote, and logs what to do when an earlier run is the reason.
     pub(super) fn abstained(&mut self, slot: Slot, why: Abstain) {
         *self.counters.abstained.entry(why.name()).or_default() += 1;
-        let before = self.view.abstained.replace((slot, why));
+        let before = self.tower.abstained.replace((slot, why));
         if before.is_some_and(|(_, before)| before.name() == why.name()) {
             return;
         }

@@ -2,7 +2,7 @@
 //!
 //! The node keeps its state as it is; it is turned into text only when somebody asks.
 
-use super::{Node, View};
+use crate::{Node, View};
 use std::sync::Arc;
 use sundog_runtime::Bank;
 use sundog_tower::{Abstain, Decision, ForkChoice, Tower, Verdict};
@@ -18,26 +18,26 @@ pub struct VoteView {
     identity: Pubkey,
     account: Option<Pubkey>,
     tower: Tower,
-    pub(super) choice: ForkChoice,
-    pub(super) decision: Option<Decision>,
+    pub(crate) choice: ForkChoice,
+    pub(crate) decision: Option<Decision>,
     abstained: Option<(Slot, Abstain)>,
     /// The bank of the heaviest block, which tells which own votes have landed.
     heaviest: Option<Arc<Bank>>,
     confirmed: Slot,
-    pub(super) holds: Vec<sundog_watch::Hold>,
+    pub(crate) holds: Vec<sundog_watch::Hold>,
 }
 
 impl Node {
     /// A view of the tower and the forks at this moment.
-    pub(super) fn vote_view(&self) -> VoteView {
-        let choice = self.consensus.fork_choice();
+    pub(crate) fn vote_view(&self) -> VoteView {
+        let choice = self.tower.consensus.fork_choice();
         VoteView {
             identity: self.config.identity,
             account: self.account(),
-            tower: self.consensus.tower().clone(),
+            tower: self.tower.consensus.tower().clone(),
             choice: choice.clone(),
-            decision: self.consensus.decision().copied(),
-            abstained: self.view.abstained,
+            decision: self.tower.consensus.decision().copied(),
+            abstained: self.tower.abstained,
             heaviest: self.slots.get(choice.best_overall().0).map(|frozen| Arc::clone(&frozen.bank)),
             confirmed: self.roots.confirmed,
             holds: self.holds(),
@@ -201,7 +201,7 @@ mod tests {
     use super::*;
     use sundog_tower::Reset;
 
-    const PAGE: &str = include_str!("../../../docs/guides/tower.md");
+    const PAGE: &str = include_str!("../../../../docs/guides/tower.md");
 
     /// The place of a reason in [`every_reason`].
     fn place(why: &Abstain) -> usize {

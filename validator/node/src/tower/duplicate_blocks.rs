@@ -1,11 +1,8 @@
 //! Blocks of which the cluster chose another version: carries out what [`sundog_tower::versions`] decides.
-//!
-//! What is thrown away is removed from the ledger by a write that is not made durable at once. A crash may bring all of
-//! it back, but never a part, since writes keep their order. The node then finds out once more.
 
-use super::{
+use crate::{
     Effect, Event, Node,
-    slots::{Block, Record, Slots},
+    slots::{Block, Slots},
 };
 use std::collections::BTreeSet;
 use sundog_tower::{
@@ -56,8 +53,8 @@ impl Facts for Known<'_> {
 
 impl Node {
     fn decide<T>(&mut self, decision: impl FnOnce(&mut Versions, Now, &Known<'_>) -> T) -> T {
-        let known = Known { consensus: &self.consensus, slots: &self.slots, turbine: &self.turbine };
-        decision(&mut self.versions, self.now, &known)
+        let known = Known { consensus: &self.tower.consensus, slots: &self.slots, turbine: &self.turbine };
+        decision(&mut self.tower.versions, self.now, &known)
     }
 
     /// More than 52 % of the stake voted for another version of a slot than the one that is here, or that is dead here.
@@ -75,7 +72,7 @@ impl Node {
     /// about blocks that cannot be executed here.
     pub(super) fn check_versions(&mut self) {
         // The newest votes may all be for blocks that are not chosen, and no trace begins at those.
-        let chosen = self.consensus.newest_chosen().filter(|slot| self.lacks(*slot));
+        let chosen = self.tower.consensus.newest_chosen().filter(|slot| self.lacks(*slot));
         for slot in self.wanted().into_iter().chain(chosen).collect::<BTreeSet<_>>() {
             if let Some(order) = self.decide(|versions, now, known| versions.trace(now, slot, known)) {
                 self.obey(order);
@@ -90,7 +87,7 @@ impl Node {
         let first = self.roots.tower.next();
         let dead = self.slots.from(first).filter(|(_, record)| matches!(record.block, Block::Dead));
         let stuck: BTreeSet<Slot> = dead.map(|(slot, _)| slot).chain(self.turbine.mixed_from(first)).collect();
-        if let Some(slot) = self.versions.ask(self.now, stuck) {
+        if let Some(slot) = self.tower.versions.ask(self.now, stuck) {
             self.turbine(Input::AskAncestors(slot));
         }
     }
@@ -162,7 +159,13 @@ impl Node {
     /// at once if a block that is still here was built on it, otherwise when such a block arrives.
     fn replace(&mut self, slot: Slot, block_id: Option<Hash>) {
         let gone = self.slots.subtree(slot);
-        let needed = self.put_off_children(slot, &gone);
+        let mut needed = BTreeSet::new();
+        for (child, parent, was_dead) in self.put_off_children(slot, &gone) {
+            needed.insert(parent);
+            if was_dead {
+                self.consensus(sundog_tower::Input::Forgotten { slot: child, proven: false });
+            }
+        }
         for at in gone.iter().copied().filter(|at| *at != slot).chain([slot]) {
             let held = self.slots.get(at).and_then(|frozen| frozen.block_id);
             let lost = held.or_else(|| self.turbine.block_id(at));
@@ -172,43 +175,6 @@ impl Node {
         }
         self.lead_rooted();
         self.lead_again();
-    }
-
-    /// Puts off blocks that build on what is lost, and that are dead or not executed yet: they may belong to the
-    /// version that is to come. Their shreds are in the ledger, and are replayed once that version is here. Returns the
-    /// slots that they are built on.
-    fn put_off_children(&mut self, slot: Slot, gone: &BTreeSet<Slot>) -> BTreeSet<Slot> {
-        let parent_of = |(child, record): (Slot, &Record)| match &record.block {
-            Block::Replaying(replaying) => Some((child, replaying.parent, false)),
-            Block::Dead => Some((child, self.turbine.parent(child)?, true)),
-            _ => None,
-        };
-        let on_lost = |(_, parent, _): &(Slot, Slot, bool)| *parent == slot || gone.contains(parent);
-        let children: Vec<_> = self.slots.from(slot.next()).filter_map(parent_of).filter(on_lost).collect();
-        for &(child, parent, dead) in &children {
-            self.slots.renew(child);
-            self.slots.set(child, Block::PutOff(parent));
-            if dead {
-                self.consensus(sundog_tower::Input::Forgotten { slot: child, proven: false });
-            }
-        }
-        children.into_iter().map(|(_, parent, _)| parent).collect()
-    }
-
-    /// Forgets a block, in memory and in the ledger.
-    fn throw_away(&mut self, slot: Slot) {
-        let shreds = self.turbine.length(slot).unwrap_or_default();
-        self.slots.renew(slot);
-        self.disk.shred_buffer.take_slot(slot);
-        if let Some(frozen) = self.slots.remove(slot) {
-            self.counters.lost += 1;
-            self.slots.record_mut(slot).own_was_replaced = true;
-            self.out.push(Effect::Event(Event::Lost { slot, hash: frozen.bank.hash() }));
-        }
-        match self.disk.ledger.forget(slot, shreds) {
-            Ok(batch) => self.out.push(Effect::Write { batch, durable: None }),
-            Err(error) => tracing::error!(%error, %slot, "cannot remove the losing duplicate block"),
-        }
     }
 }
 

@@ -1,0 +1,86 @@
+//! Restores Tower BFT's state from the tower file.
+
+use super::State;
+use crate::{Boot, BootError, restart};
+use std::sync::Arc;
+use sundog_ledger::Restarts;
+use sundog_runtime::Bank;
+use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedTower, Versions};
+use sundog_types::{HardForks, Pubkey, Slot, sign::Sign};
+
+impl Boot {
+    /// Tower BFT's state at a root. `restarted`: this start added a hard fork. `reexecute`: the ledger has blocks to replay.
+    pub(crate) fn tower_state(
+        &self,
+        signer: Arc<dyn Sign>,
+        (root, restarts, restarted): (&Bank, &Restarts, bool),
+        reexecute: bool,
+    ) -> Result<State, BootError> {
+        let (tower, start) = self.promises(&signer.identity(), restarts, (root.slot(), restarted))?;
+        let config =
+            ConsensusConfig { start: sundog_tower::Start { reexecute, ..start }, ..ConsensusConfig::default() };
+        let account = self.voter.as_ref().map(|voter| voter.account);
+        let root_fork = root_fork(root, tower.as_ref(), &restarts.forks);
+        Ok(State {
+            saved_vote: tower.as_ref().and_then(|tower| tower.lockouts.last_voted()),
+            consensus: Consensus::new(config, account, root_fork, tower, signer),
+            versions: Versions::default(),
+            timeline: super::Timeline::default(),
+            listens: start.listen,
+            noted: Slot::ZERO,
+            abstained: None,
+        })
+    }
+
+    /// The saved tower, and what is known of votes that it does not contain.
+    fn promises(
+        &self,
+        identity: &Pubkey,
+        restarts: &Restarts,
+        (root, restarted): (Slot, bool),
+    ) -> Result<(Option<SavedTower>, sundog_tower::Start), BootError> {
+        let permitted = self.tower_policy.vote_without;
+        let bytes = self.tower.as_deref();
+        // A tower file from before a restart does not bind: the operators agreed on the block to go on from.
+        if restarted || bytes.is_some_and(|bytes| restarts.void_tower == Some(restart::fingerprint(bytes))) {
+            let void = bytes.and_then(|bytes| SavedTower::decode(bytes, identity).ok());
+            let known_to = void.and_then(|tower| tower.lockouts.last_voted()).max(Some(root));
+            return Ok((None, sundog_tower::Start { permitted, known_to, ..Default::default() }));
+        }
+        let tower = bytes.map(|bytes| SavedTower::decode(bytes, identity)).transpose()?;
+        let listen = tower.is_none() && self.voter.is_some();
+        if listen && self.tower_policy.require {
+            return Err(BootError::NoTower(*identity));
+        }
+        Ok((tower, sundog_tower::Start { listen, permitted, ..Default::default() }))
+    }
+}
+
+/// The root and its ancestors, by which the tower tells its fulfilled votes from those that still bind.
+fn root_fork(root: &Bank, tower: Option<&SavedTower>, forks: &HardForks) -> RootFork {
+    let key = (root.slot(), root.hash());
+    // A node that missed a restart and joins by a snapshot may bring a void tower. Its deep votes above the hard fork
+    // are on no fork any more, and would bind for years.
+    let may_be_void = tower.is_some_and(|tower| forks.last().is_some_and(|fork| tower.lockouts.root() <= Some(fork)));
+    if may_be_void { key.into() } else { RootFork::new(key, root.slot_history()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rig::Rig;
+    use sundog_tower::{Lockouts, Tower};
+
+    #[test]
+    fn the_tower_is_told_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
+        let mut rig = Rig::new(&[1_000_000, 1]);
+        rig.execute(0, [1, 2, 5, 9]);
+        let root = &rig.node.slots.get(Slot::new(9)).expect("it is executed").bank;
+        let tower = SavedTower::of(&Tower::restore(Lockouts::from_parts(&[(3, 10)], Some(2)), None, 0));
+        let told = |forks: &[Slot]| root_fork(root, Some(&tower), &HardForks::new(forks));
+        let key = (root.slot(), root.hash());
+        let whole = RootFork::new(key, [5, 2, 1, 0].map(Slot::new));
+        assert_eq!((told(&[]), told(&[Slot::new(1)])), (whole.clone(), whole));
+        assert_eq!((told(&[Slot::new(2)]), told(&[Slot::new(5)])), (key.into(), key.into()));
+    }
+}

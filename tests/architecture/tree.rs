@@ -19,6 +19,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("gossip", Io::No, "chain/types"),
     ("turbine", Io::No, "chain/types"),
     ("tower", Io::No, "chain/types"),
+    ("votor", Io::No, "chain/types"),
     ("gulfstream", Io::No, "chain/types"),
     ("chain/crypto", Io::No, ""),
     ("chain/types", Io::No, "chain/crypto"),
@@ -60,7 +61,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
 ];
 
 /// What `protocols` stands for in [`CRATES`].
-const PROTOCOLS: [&str; 5] = ["poh", "tower", "gossip", "turbine", "gulfstream"];
+const PROTOCOLS: [&str; 6] = ["poh", "tower", "votor", "gossip", "turbine", "gulfstream"];
 
 /// The folder of one of our packages.
 pub fn folder_of(package: &str) -> Option<&'static str> {

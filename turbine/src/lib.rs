@@ -77,7 +77,8 @@ mod waiting;
 
 /// The most memory that a [`Turbine`] holds with the default capacities, in bytes, whatever arrives: some 440 MB if
 /// nothing is rooted for hours and all FEC sets are full, some 20 MB while blocks are rooted as they come. The part for
-/// trees assumes a cluster of 5,000 nodes. Repair and its server need some 20 MB on top.
+/// trees assumes a cluster of 5,000 nodes. Repair and its server need some 20 MB on top, and repair by id up to
+/// [`BLOCKS_MAX`](repair::by_id::BLOCKS_MAX) blocks.
 pub const HELD_BYTES_MAX: usize = gather::GATHER_BYTES_MAX
     + checks::CHECKS_BYTES_MAX
     + spread::relay::RELAY_BYTES_MAX

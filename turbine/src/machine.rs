@@ -11,6 +11,7 @@ use crate::{
     metrics::{DropReason, Metrics},
     ports::{Effect, Input, Judged, RepairKind},
     repair::ancestry::Ancestry,
+    repair::by_id::ById,
     repair::peers::RepairPeer,
     repair::serve::{Serve, ServedKind, ShredSource},
     repair::wire::{PING_RESPONSE_BYTES, decode_ping, split_shred_response},
@@ -24,8 +25,8 @@ use rand::{RngCore as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_types::{
-    Effects, Hash, Machine, Now, Pubkey, Signature, Slot,
-    shred::{Shred, Signed},
+    Effects, FecSetIndex, Hash, Machine, Now, Pubkey, Signature, Slot,
+    shred::{SHREDS_PER_KIND, Shred, Signed},
     sign::Sign,
 };
 
@@ -40,6 +41,7 @@ pub struct Turbine {
     pub(crate) gather: Gather,
     pub(crate) repair: Repair,
     ancestry: Ancestry,
+    by_id: ById,
     serve: Serve,
     pub(crate) relays: Relays,
     pub(crate) decoding: Decoding,
@@ -74,6 +76,7 @@ impl Turbine {
             repair: Repair::new(Arc::clone(&signer), config, draw()),
             serve: Serve::new(Arc::clone(&signer), source, draw()),
             ancestry: Ancestry::new(Arc::clone(&signer), draw()),
+            by_id: ById::new(Arc::clone(&signer), draw()),
             signer,
             relays: Relays::new(),
             decoding: Decoding::new(),
@@ -151,6 +154,14 @@ impl Turbine {
         self.gather.blocks.get(&slot)?.chained()
     }
 
+    /// The Merkle roots of a complete block's FEC sets. `None` if some were forgotten for lack of room.
+    #[must_use]
+    pub fn set_roots(&self, slot: Slot) -> Option<Vec<Hash>> {
+        let block = self.gather.blocks.get(&slot)?;
+        let firsts = (0..block.claims.length()?).step_by(SHREDS_PER_KIND);
+        firsts.map(|first| Some(block.set(FecSetIndex::new(first))?.root())).collect()
+    }
+
     /// The state of a slot. `None` if nothing of it is here, or it is not above the root.
     #[must_use]
     pub fn slot_status(&self, slot: Slot) -> Option<Status> {
@@ -176,6 +187,13 @@ impl Turbine {
     }
 
     fn response(&mut self, now: Now, from: SocketAddr, bytes: &Bytes, out: &mut Vec<Effect>) -> Judged<()> {
+        let split = split_shred_response(bytes);
+        // A proof can be as long as a ping.
+        if let Some((answer, nonce)) = split.clone().filter(|(_, nonce)| self.by_id.is_awaited(*nonce)) {
+            self.by_id.answered(now, from, (nonce, answer), &mut self.repair.peers)?;
+            self.by_id.advance(now, &mut self.repair.peers, out);
+            return Ok(());
+        }
         if bytes.len() == PING_RESPONSE_BYTES {
             let ping = decode_ping(bytes).ok_or(DropReason::BadPing)?;
             let pong = self.repair.pong(now, from, &ping)?;
@@ -184,7 +202,7 @@ impl Turbine {
             self.ancestry.ponged(now, &ping.from);
             return Ok(());
         }
-        let (shred, nonce) = split_shred_response(bytes).ok_or(DropReason::ResponseTooShort)?;
+        let (shred, nonce) = split.ok_or(DropReason::ResponseTooShort)?;
         if self.ancestry.is_awaited(nonce) {
             out.extend(self.ancestry.answered(from, bytes)?);
         } else {
@@ -207,7 +225,7 @@ impl Turbine {
         for (bytes, kind) in self.serve.answer(now, from, bytes)? {
             self.metrics.served_bytes += bytes.len() as u64;
             match kind {
-                ServedKind::Shred => self.metrics.served += 1,
+                ServedKind::Shred | ServedKind::Proof => self.metrics.served += 1,
                 ServedKind::Ancestors => self.metrics.served_ancestors += 1,
                 ServedKind::Ping => self.metrics.pings_sent += 1,
             }
@@ -227,6 +245,7 @@ impl Turbine {
         self.checks.set_root(root);
         self.repair.set_root(root);
         self.ancestry.set_root(root);
+        self.by_id.set_root(root);
     }
 
     /// Finishes an input: emits the shreds to store, and updates counters and the timer. The shreds come first: a block
@@ -247,7 +266,7 @@ impl Turbine {
                 _ => {}
             }
         }
-        if !self.repair.has_work(&self.gather) && self.ancestry.is_idle() {
+        if !self.repair.has_work(&self.gather) && self.ancestry.is_idle() && self.by_id.is_idle() {
             self.next_tick = None;
         } else if self.next_tick.is_none() {
             self.next_tick = Some(now.after(TICK));
@@ -287,6 +306,12 @@ impl Machine for Turbine {
             Input::Announced { from, slots } => self.repair.peers.announce(from, &slots),
             Input::Wanted(slots) => self.repair.set_wanted(slots),
             Input::AskAncestors(slot) => self.ask_ancestors(now, slot, out),
+            Input::Fetch(block) => {
+                if let Some(leader) = self.spread.leader(block.slot).filter(|_| block.slot > self.gather.root) {
+                    self.by_id.want(now, block, leader);
+                    self.by_id.advance(now, &mut self.repair.peers, out);
+                }
+            }
             Input::Forget(slot) => {
                 self.checks.forget(slot);
                 self.arrivals.forget(slot);
@@ -315,6 +340,7 @@ impl Machine for Turbine {
         let from = out.len();
         self.repair.tick(now, self.tip, &mut self.gather, out);
         self.ancestry.ask_again(now, out);
+        self.by_id.advance(now, &mut self.repair.peers, out);
         for silent in self.ancestry.expire(now) {
             self.repair.note_silent(&silent);
         }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_types::{
     Epoch, Hash, Pubkey, ShredIndex, Signature, Slot,
+    alpenglow::{BlockRef, Outline},
     peer::{Addresses, Peer},
     schedule::LeaderSchedule,
     shred::{Gates, Shred, Signed},
@@ -116,6 +117,8 @@ pub enum Input {
         /// Whether to repair the slot. Otherwise it is gathered only if it arrives.
         fetch: bool,
     },
+    /// Fetch the block with this id, whatever version of its slot is gathered. It comes as [`Effect::Fetched`].
+    Fetch(BlockRef),
 }
 
 /// A leader's signature to check.
@@ -176,6 +179,8 @@ pub enum RepairKind {
     Ancestors,
     /// The answer to a repair server's ping.
     Pong,
+    /// A request for a part of the block with a given id.
+    ById,
 }
 
 /// Why a slot is given up.
@@ -286,6 +291,8 @@ pub enum Effect {
     /// How the shreds of a slot arrived. Sent when its block is complete, and again when the root passes it if more
     /// arrived since.
     Timeline { slot: Slot, timeline: Box<Timeline> },
+    /// All data shreds of a block that was asked for by its id, in order. They are neither gathered nor stored.
+    Fetched { block: BlockRef, outline: Outline, shreds: Vec<Bytes> },
 }
 
 /// The outcome of judging something that arrived.

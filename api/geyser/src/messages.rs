@@ -122,6 +122,7 @@ pub(crate) fn reward(reward: &Reward) -> proto::Reward {
         RewardKind::Rent => proto::RewardType::Rent,
         RewardKind::Staking => proto::RewardType::Staking,
         RewardKind::Voting => proto::RewardType::Voting,
+        RewardKind::VatDebit => proto::RewardType::VatDebit,
         RewardKind::DeactivatedStake => proto::RewardType::DeactivatedStake,
     };
     proto::Reward {

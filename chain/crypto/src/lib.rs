@@ -2,7 +2,7 @@
 //!
 //! # Design
 //! [`kernel`] has the SHA-256 and Ed25519 backends. [`sign`] is what the rest of the node calls: strict verification,
-//! batching, and a cache of verified signatures.
+//! batching, and a cache of verified signatures. [`kernel::bls`] wraps the library for Alpenglow's signatures.
 //!
 //! # Invariants
 //! - Every backend gives the same result as `sha2` and `ed25519-dalek`, and a differential test checks that.

@@ -22,6 +22,8 @@ pub(crate) enum Family {
     Timeline = b't',
     Duplicate = b'd',
     Settled = b's',
+    Outline = b'o',
+    Alternate = b'a',
 }
 
 impl Family {

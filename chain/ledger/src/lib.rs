@@ -24,6 +24,8 @@
 //! | `Slots` | `r`, slot | nothing: the slot is rooted |
 //! | `Slots` | `t`, slot | how its shreds arrived, as recorded by Turbine |
 //! | `Slots` | `d`, slot | the proof that its leader signed two versions of it |
+//! | `Slots` | `o`, slot | under Alpenglow, what the block's id is computed from |
+//! | `Slots` | `a`, slot, block id | the same for another version of the slot; with an index, its data shreds |
 //! | `Transactions` | slot, index | up to eight of [`ExecutedTransaction`](sundog_types::executed::ExecutedTransaction) |
 //! | `Transactions` | slot, 255, `h` | the block's [`Header`](sundog_types::header::Header) |
 //! | `Transactions` | slot, 255, `s` | how much the block has of everything |
@@ -58,6 +60,7 @@ mod restarts;
 mod single;
 mod stretch;
 mod transactions;
+mod versions;
 mod write;
 
 pub use details::{put_block, put_header};
@@ -72,4 +75,5 @@ pub use single::SingleShreds;
 pub use stretch::{RootedBlock, Stretch};
 pub use sundog_types::executed::{Reward, RewardKind};
 pub use transactions::{Located, TRANSACTIONS_PER_BLOCK_MAX, put_transactions};
+pub use versions::{put_alternate, put_outline};
 pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};

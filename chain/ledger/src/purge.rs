@@ -30,7 +30,8 @@ impl Ledger {
         let mut sweep = Sweep { store: &*self.store, room: limit, batch: &mut batch };
         // Shreds go first, since they are the bulk; the metadata that says what is stored goes last.
         sweep.blocks(&keys::slot(from), &keys::slot(below))?;
-        for family in [Family::Timeline, Family::Duplicate, Family::Settled, Family::Meta, Family::Rooted] {
+        use Family::{Alternate, Duplicate, Meta, Outline, Rooted, Settled, Timeline};
+        for family in [Alternate, Outline, Timeline, Duplicate, Settled, Meta, Rooted] {
             sweep.rows(Space::Slots, &family.key(from), &family.key(below))?;
         }
         if sweep.room > 0 {
@@ -56,7 +57,7 @@ impl Ledger {
         }
         let room = 2 * MAX_SHREDS_PER_SLOT as usize + TRANSACTIONS_PER_BLOCK_MAX;
         Sweep { store: &*self.store, room, batch: &mut batch }.blocks(&first, &last)?;
-        for family in [Family::Timeline, Family::Settled, Family::Meta] {
+        for family in [Family::Outline, Family::Timeline, Family::Settled, Family::Meta] {
             batch.delete(Space::Slots, family.key(slot).to_vec());
         }
         Ok(batch)

@@ -59,7 +59,7 @@ mod svm;
 mod transaction;
 
 pub use accounts::RootedAccounts;
-pub use bank::{Bank, BankError, Executed, Fees, RestoreError, Simulation, VoteAccount, snapshot};
+pub use bank::{Bank, BankError, Executed, Fees, MarkerError, RestoreError, Simulation, VoteAccount, snapshot};
 pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
 pub use rules::{FEATURE_SET, Rules};

@@ -119,3 +119,36 @@ pub struct ForkBlock {
     /// Whether 52 % of the stake confirmed that this version of the slot is the real one.
     pub settled: bool,
 }
+
+/// How far the votes on one slot have come under Alpenglow. Stake is in thousandths of the total.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Round {
+    pub slot: u64,
+    /// Notarize votes for the strongest block.
+    pub notarize: u16,
+    /// The most notarize and notarize fallback votes that one block has.
+    pub notarize_fallback: u16,
+    pub finalize: u16,
+    /// Skip and skip fallback votes.
+    pub skip: u16,
+    pub outcome: Outcome,
+}
+
+/// The strongest thing that certificates say about a slot.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Outcome {
+    /// It has no certificate yet.
+    #[default]
+    Open,
+    /// It may be left out.
+    Skipped,
+    /// A block may be built on. It becomes final only with a descendant.
+    Notarized,
+    /// A block was finalized in two rounds of votes.
+    Slow,
+    /// A block was finalized in one round.
+    Fast,
+}

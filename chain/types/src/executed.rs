@@ -64,6 +64,8 @@ pub enum RewardKind {
     Voting,
     /// The last staking reward of a stake account, which has no effective stake left. Not under the 3.1 rules.
     DeactivatedStake,
+    /// The admission ticket that a vote account pays for each epoch under Alpenglow. The amount is negative.
+    VatDebit,
 }
 
 /// What an account received in a block.

@@ -21,6 +21,7 @@
 //! # What this crate does not know
 //! Any protocol's rules: who may vote, what is retransmitted, when to repair.
 
+pub mod alpenglow;
 pub mod block;
 pub mod bounded;
 pub mod consensus_report;

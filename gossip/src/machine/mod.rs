@@ -136,6 +136,27 @@ impl Gossip {
         })
     }
 
+    /// Like [`Self::new`], for a node whose vote port takes Alpenglow's messages.
+    ///
+    /// # Errors
+    /// As for [`Self::new`].
+    pub fn for_alpenglow(
+        config: GossipConfig,
+        signer: Arc<dyn Sign>,
+        seed: [u8; 32],
+        now: Now,
+    ) -> Result<Self, ConfigError> {
+        let mut gossip = Self::new(config, signer, seed, now)?;
+        gossip.publisher.is_alpenglow = true;
+        Ok(gossip)
+    }
+
+    /// Where a node takes Alpenglow's messages.
+    #[must_use]
+    pub fn alpenglow_socket(&self, node: &Pubkey) -> Option<std::net::SocketAddr> {
+        self.table.contact(node)?.socket(crate::wire::contact::ALPENGLOW_KEY).filter(|socket| self.space.allows(socket))
+    }
+
     /// The peers as of the last round, ourselves included, by identity.
     #[must_use]
     pub const fn peers(&self) -> &Arc<Vec<Peer>> {

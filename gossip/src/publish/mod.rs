@@ -50,6 +50,8 @@ pub struct Publisher {
     /// The wallclock and place of the newest chunk received from an earlier run.
     earlier_duplicate: Option<(u64, u16)>,
     pub earlier: Earlier,
+    /// Whether our vote port takes Alpenglow's messages.
+    pub(crate) is_alpenglow: bool,
 }
 
 impl Publisher {
@@ -61,6 +63,7 @@ impl Publisher {
             signer,
             contact: config.contact,
             stake: None,
+            is_alpenglow: false,
             votes: OwnVotes::default(),
             slots: OwnSlots::new(now),
             lowest: OwnLowest::default(),
@@ -102,7 +105,8 @@ impl Publisher {
     #[must_use]
     pub fn contact(&self, shred_version: u16) -> CrdsData {
         let Contact { addresses, version, outset_us } = &self.contact;
-        let mut info = ContactInfo::new(self.me, *outset_us, shred_version, addresses);
+        let alpenglow = addresses.tpu_vote.filter(|_| self.is_alpenglow);
+        let mut info = ContactInfo::with_alpenglow(self.me, *outset_us, shred_version, addresses, alpenglow);
         info.version = *version;
         CrdsData::ContactInfo(Box::new(info))
     }

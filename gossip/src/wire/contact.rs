@@ -11,6 +11,9 @@ use sundog_types::{
     read::Reader,
 };
 
+/// The key of the socket for Alpenglow's votes and certificates.
+pub const ALPENGLOW_KEY: u8 = 13;
+
 /// One socket of a contact info in its wire form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SocketEntry {
@@ -41,8 +44,20 @@ impl ContactInfo {
     /// A contact info with these sockets, ports ascending. Unusable ones are left out.
     #[must_use]
     pub fn new(from: Pubkey, outset: u64, shred_version: u16, sockets: &Addresses) -> Self {
+        Self::with_alpenglow(from, outset, shred_version, sockets, None)
+    }
+
+    /// Like [`Self::new`], for a node that also takes Alpenglow's votes.
+    #[must_use]
+    pub fn with_alpenglow(
+        from: Pubkey,
+        outset: u64,
+        shred_version: u16,
+        sockets: &Addresses,
+        mut alpenglow: Option<SocketAddr>,
+    ) -> Self {
         let mut given = *sockets;
-        let keyed = (0u8..).zip(by_key(&mut given));
+        let keyed = (0u8..).zip(by_key(&mut given)).chain([(ALPENGLOW_KEY, &mut alpenglow)]);
         let mut listed: Vec<(u16, u8, IpAddr)> = keyed
             .filter_map(|(key, socket)| socket.filter(usable).map(|socket| (socket.port(), key, socket.ip())))
             .collect();
@@ -54,7 +69,7 @@ impl ContactInfo {
                 addresses.push(ip);
                 addresses.len() - 1
             });
-            let address = u8::try_from(address).expect("at most thirteen sockets");
+            let address = u8::try_from(address).expect("at most fourteen sockets");
             sockets.push(SocketEntry { key, address, offset: port - last });
             last = port;
         }

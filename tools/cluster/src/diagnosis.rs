@@ -23,8 +23,13 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
     let cluster = Cluster::read(&layout.cluster()).ok()?;
     let nodes = cluster.nodes.iter().enumerate();
     let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
+    let plan: Option<Plan> = std::fs::read(layout.plan()).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    if plan.as_ref().is_some_and(|plan| plan.features.is_alpenglow()) {
+        let stakes: Vec<u64> = stakes.iter().map(|(stake, _)| *stake).collect();
+        return cluster.network.byzantine_risk(verb, &stakes).map(|risk| format!("warning: {risk}."));
+    }
     let runs_out_of_leaders = || {
-        let plan: Plan = serde_json::from_slice(&std::fs::read(layout.plan()).ok()?).ok()?;
+        let plan = plan?;
         let slots = leaders_ahead(plan.slots_per_epoch, Duration::from_millis(plan.slot_ms));
         let is_short = Duration::from_millis(plan.slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
         let why = format!("it stops rooting, and the leader schedule ends about {slots} slots after the root");

@@ -181,6 +181,10 @@ pub fn prepare(
     let mut plan = Plan::of(args, found.plan())?;
     let place = layout.dir.display();
     match found {
+        Found::Localnet(kept) if plan.features.is_alpenglow() && !kept.features.is_alpenglow() => bail!(
+            "{place} runs Tower BFT, and live migration to Alpenglow is not supported; pass --reset to start over, or \
+             use another --dir"
+        ),
         Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(
             "{place} has a different genesis ({kept}; the arguments ask for {plan}); omit these settings to resume \
              it, pass --reset to start over, or use another --dir"

@@ -8,7 +8,7 @@ use solana_address::Address;
 use std::{collections::BTreeSet, fmt, time::Duration};
 use sundog_runtime::{
     Rules,
-    genesis::{GenesisRules, MAINNET_LAMPORTS_PER_BYTE},
+    genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE},
     rules::{KnownGate, Support, slot_time_gates},
 };
 
@@ -42,9 +42,12 @@ pub struct FeatureArgs {
     /// Deactivate a feature gate at genesis, by name or address. Can be repeated.
     #[arg(long = "deactivate-feature", num_args = 1.., value_name = "GATE", value_parser = gate_text)]
     deactivated: Vec<String>,
-    /// Agave's test validator has this flag. It is refused by name, so that no test passes under the wrong protocol.
-    #[arg(long, hide = true)]
+    /// Run Alpenglow instead of Tower BFT: finality within a slot, and blocks without vote transactions.
+    #[arg(long)]
     alpenglow: bool,
+    /// Refused by name.
+    #[arg(long, hide = true)]
+    rotor: bool,
 }
 
 /// What those flags chose. A localnet saves it in its plan.
@@ -89,17 +92,26 @@ fn addresses(texts: &BTreeSet<String>) -> impl Iterator<Item = Address> {
 impl FeatureArgs {
     /// What the flags choose under these rules. What they leave open is taken from `kept`.
     pub fn choice(&self, rules: Rules, kept: Option<&FeatureChoice>) -> anyhow::Result<FeatureChoice> {
-        ensure!(!self.alpenglow, "Alpenglow is not supported; omit --alpenglow to run Tower BFT");
+        ensure!(!self.rotor, "Rotor is not supported; omit --rotor, and Alpenglow uses Turbine, as in Agave 4.4");
+        ensure!(
+            !self.alpenglow || rules != Rules::V3_1,
+            "--alpenglow needs the 4.4 rules; omit --alpenglow, or use --rules 4.4"
+        );
         let resolved = |texts: &[String], kept: Option<&BTreeSet<String>>| match kept.filter(|_| texts.is_empty()) {
             Some(kept) => kept.clone(),
             None => texts.iter().flat_map(|text| gate_address(text, rules)).map(|id| id.to_string()).collect(),
         };
-        let choice = FeatureChoice {
+        let mut choice = FeatureChoice {
             rules,
             like: self.like.or_else(|| kept?.like),
             activated: resolved(&self.activated, kept.map(|kept| &kept.activated)),
             deactivated: resolved(&self.deactivated, kept.map(|kept| &kept.deactivated)),
         };
+        choice.activated.extend(self.alpenglow.then(|| ALPENGLOW_GATE.to_string()));
+        ensure!(
+            !choice.is_alpenglow() || !choice.deactivated.contains(&ALPENGLOW_GATE.to_string()),
+            "the feature gate alpenglow is both activated and deactivated; pass only one of the two"
+        );
         ensure!(
             self.like.is_none() || rules != Rules::V3_1,
             "--like needs the 4.4 rules; omit --like, or use --rules 4.4"
@@ -136,6 +148,12 @@ impl FeatureArgs {
 }
 
 impl FeatureChoice {
+    /// Whether the chain runs Alpenglow instead of Tower BFT.
+    #[must_use]
+    pub fn is_alpenglow(&self) -> bool {
+        self.activated.contains(&ALPENGLOW_GATE.to_string())
+    }
+
     /// The slot time of a chain for which none is given, in milliseconds.
     pub const fn default_slot_ms(&self) -> u64 {
         if self.like.is_some() { MAINNET_SLOT_MS } else { SLOT_MS }
@@ -167,7 +185,11 @@ impl FeatureChoice {
 impl fmt::Display for FeatureChoice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "rules {}{}", self.rules, if self.like.is_some() { " like mainnet" } else { "" })?;
-        for (state, gates) in [("activated", &self.activated), ("deactivated", &self.deactivated)] {
+        let mut activated = self.activated.clone();
+        if activated.remove(&ALPENGLOW_GATE.to_string()) {
+            f.write_str(" with Alpenglow")?;
+        }
+        for (state, gates) in [("activated", &activated), ("deactivated", &self.deactivated)] {
             if !gates.is_empty() {
                 write!(f, ", {state} feature gates {}", Vec::from_iter(gates.iter().cloned()).join(", "))?;
             }
@@ -224,7 +246,9 @@ mod tests {
             (&["--activate-feature", sha, "--deactivate-feature", sha], "both activated and deactivated"),
             (&["--like", "mainnet", "--rules", "3.1"], "--like needs"),
             (&["--rules", "4.2"], "3.1 and 4.4"),
-            (&["--alpenglow"], "Alpenglow is not supported"),
+            (&["--alpenglow", "--rotor"], "Rotor is not supported"),
+            (&["--alpenglow", "--deactivate-feature", "alpenglow"], "both activated and deactivated"),
+            (&["--activate-feature", "alpenglow_fast_leader_handover"], "does not support it"),
         ] {
             assert!(choice(line).is_err_and(|why| why.contains(said)), "{line:?}: {:?}", choice(line));
         }

@@ -49,7 +49,11 @@ impl LocalStage {
             "--reset --faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}",
             listed(stakes)
         );
-        let more = [records.then_some("--record"), scenario.cheats().then_some("--cheatcodes")];
+        let more = [
+            records.then_some("--record"),
+            scenario.cheats().then_some("--cheatcodes"),
+            scenario.is_alpenglow().then_some("--alpenglow"),
+        ];
         let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
         let (faucet, (nodes, calls)) = (files::read_keypair(&localnet.layout.faucet())?, Default::default());
         let mut stage =

@@ -3,6 +3,24 @@
 use crate::{Act, Fault, File, Flaw, Network, NodeFault, Verb, Withheld};
 
 impl Network {
+    /// Under Alpenglow, a warning if `verb` gives Byzantine validators a fifth of the stake or more.
+    #[must_use]
+    pub fn byzantine_risk(&self, verb: &Verb, stakes: &[u64]) -> Option<String> {
+        let is_byzantine = |one: &NodeFault| one.fault.is_lie() || one.fault == Fault::Diverge;
+        let mut after = self.clone();
+        if !matches!(verb, Verb::Fault(new) if is_byzantine(new)) || after.apply(verb, stakes.len()).is_err() {
+            return None;
+        }
+        let lies = |node: &usize| after.faults.iter().any(|one| one.node == *node && is_byzantine(one));
+        let byzantine: u128 = (0..stakes.len()).filter(lies).map(|node| u128::from(stakes[node])).sum();
+        let percent = byzantine * 100 / stakes.iter().map(|stake| u128::from(*stake)).sum::<u128>().max(1);
+        (percent >= 20).then(|| {
+            format!(
+                "`{verb}` makes {percent} % of the stake Byzantine, and Alpenglow's guarantees hold only below 20 %"
+            )
+        })
+    }
+
     /// Whether `verb` leaves no connected supermajority of voters. `stakes` is as for [`Self::halt_risk`].
     #[must_use]
     pub fn stops_rooting(&self, verb: &Verb, stakes: &[(u64, bool)]) -> bool {

@@ -28,7 +28,7 @@ pub enum Flow {
     Turbine,
     /// Repair requests and responses.
     Repair,
-    /// Votes sent directly to leaders.
+    /// Votes sent directly: to leaders, or under Alpenglow to all validators.
     Votes,
     /// Transactions sent to leaders.
     Transactions,

@@ -1,5 +1,6 @@
 //! Whether a scenario may end with a halted cluster.
 
+use crate::Protocol;
 use crate::{Broken, RECOVERS, Report, Rule, Rules, Scenario, Verdict, rule::Fact};
 use serde::{Deserialize, Serialize};
 
@@ -16,12 +17,15 @@ pub(crate) struct RulesTable {
     end: Vec<Rule>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     allow_halt: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    protocol: Option<Protocol>,
 }
 
 impl From<RulesTable> for Rules {
     fn from(table: RulesTable) -> Self {
         let mut rules = Self { always: table.always, end: table.end };
         rules.set_allow_halt(table.allow_halt);
+        rules.set_protocol(table.protocol);
         rules
     }
 }
@@ -30,7 +34,9 @@ impl From<Rules> for RulesTable {
     fn from(mut rules: Rules) -> Self {
         let allow_halt = rules.allows_halt();
         rules.set_allow_halt(false);
-        Self { always: rules.always, end: rules.end, allow_halt }
+        let protocol = rules.protocol();
+        rules.set_protocol(None);
+        Self { always: rules.always, end: rules.end, allow_halt, protocol }
     }
 }
 

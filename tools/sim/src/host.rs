@@ -102,7 +102,7 @@ pub struct Host {
 }
 
 /// The genesis of a world. Its keys and times are derived from the seed.
-pub(super) fn genesis(config: &WorldConfig, hosts: &[Host]) -> GenesisConfig {
+pub(super) fn genesis(config: &WorldConfig, hosts: &[Host], is_alpenglow: bool) -> GenesisConfig {
     let staked = hosts.iter().zip(&config.stakes).filter(|(_, stake)| **stake > 0);
     let validators = staked
         .map(|(host, stake)| GenesisValidator {
@@ -124,6 +124,7 @@ pub(super) fn genesis(config: &WorldConfig, hosts: &[Host]) -> GenesisConfig {
     genesis.first_slot = config.first_slot;
     genesis.hashes_per_tick = Some(HASHES_PER_TICK);
     let rules = GenesisRules::default().with_voters(hosts.iter().map(|host| &*host.vote));
+    let rules = if is_alpenglow { rules.with_alpenglow() } else { rules };
     genesis.build_under(&rules).expect("a world's genesis is consistent")
 }
 
@@ -229,6 +230,7 @@ impl Host {
                 self.duplicates.insert(*slot, why.clone());
             }
             Event::Voted { slot, .. } => self.voted.push(*slot),
+            Event::Ballot { vote, mine: true, .. } => self.voted.push(vote.slot()),
             Event::Rooted { slot } => self.rooted.push(*slot),
             Event::Gossip(trouble) => self.troubles.push(trouble.to_string()),
             Event::Finalized { slot } => self.finalized = self.finalized.max(*slot),

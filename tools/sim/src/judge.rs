@@ -78,7 +78,11 @@ fn executed(judge: &mut Checker, number: usize, host: &Host, (slot, hash): Block
 impl World {
     /// Tells the judge what a machine reported.
     pub(super) fn report(&mut self, host: usize, event: &Event) {
-        self.judge.hear(|checker| judge(checker, host, &self.hosts[host], event));
+        self.report_to_votor(host, event);
+        // Alpenglow confirms by certificates, which its own checker judges.
+        if self.votor.is_none() || !matches!(event, Event::Confirmed { .. }) {
+            self.judge.hear(|checker| judge(checker, host, &self.hosts[host], event));
+        }
         if let Event::Dead { slot, .. } | Event::Duplicate { slot, .. } | Event::BlockComplete { slot, .. } = event
             && let Some(hash) =
                 self.hosts.iter().find(|host| host.lies.contains(slot)).and_then(|liar| liar.blocks.get(slot))
@@ -116,6 +120,7 @@ impl World {
         let hash = node.slots().get(slot).expect("the root is in the tree").bank.hash();
         host.blocks.insert(slot, hash);
         self.judge.restarted();
+        self.votor.iter_mut().for_each(|checker| checker.restarted(slot));
         let parent = host.parents.get(&slot).and_then(|parent| block_of(&self.judge, host, *parent));
         if let Some(parent) = parent {
             self.judge.hear(|judge| judge.block(slot, hash, parent));

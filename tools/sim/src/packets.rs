@@ -92,6 +92,14 @@ impl World {
         self.engine.cuts.connects(one, other) && !treatments.any(stops)
     }
 
+    pub(super) fn send_vote(&mut self, host: usize, to: &Pubkey, bytes: Bytes) {
+        self.report_message(host, &bytes);
+        let from = self.hosts[host].identity.pubkey();
+        if let Some(to) = self.hosts.iter().position(|host| host.identity.pubkey() == *to) {
+            self.send(Path { from: host, to, flow: Flow::Votes }, bytes, |bytes| Input::Vote { from, bytes });
+        }
+    }
+
     fn send(&mut self, path: Path, bytes: Bytes, input: impl Fn(Bytes) -> Input) {
         let Some(treatment) = self.faults.treatment(path.from, path.to, path.flow) else {
             self.engine.send(path.from, path.to, Event::Input(input(bytes)));

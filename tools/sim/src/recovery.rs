@@ -96,8 +96,8 @@ impl World {
                 recovery.slots = done.then_some(passed);
                 break;
             }
-            // Without a Byzantine leader, no halt is permitted.
-            if self.hosts.iter().any(|host| !host.lies.is_empty()) {
+            // Only Tower BFT permits a halt, and only after a Byzantine leader.
+            if self.votor.is_none() && self.hosts.iter().any(|host| !host.lies.is_empty()) {
                 watch.update(passed, || self.judge.halt(|voter| Some(self.hosts[voter].node.as_ref()?.tower_bft())));
             }
             let locked = self.slots_until(self.judge.conflicting_until());

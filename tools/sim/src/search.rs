@@ -53,7 +53,11 @@ impl Trial {
 
     fn play(scenario: Scenario) -> Self {
         if scenario.consensus.is_some() {
-            let (outcome, coverage) = votes::play(&scenario);
+            let (outcome, coverage) = if scenario.is_alpenglow() {
+                (super::votor::play(&scenario), Coverage::default())
+            } else {
+                votes::play(&scenario)
+            };
             let broken = outcome.violation.as_ref().map(|violation| (violation.into(), outcome.slots));
             Self { scenario, halt: outcome.standstill, outcome: Outcome::Alone(outcome), broken, coverage }
         } else {

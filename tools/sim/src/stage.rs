@@ -1,14 +1,15 @@
 //! A world of whole nodes as the stage of a scenario. Its client reads what RPC would.
 
-use super::{Host, Network, OnViolation, Recovery, World, WorldConfig};
+use super::{Host, Network, OnViolation, Recovery, Setup, World, WorldConfig};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_faults::{Act, Refusal, Verb, refuse};
 use sundog_node::View;
-use sundog_scenario::{Broken, Level, Life, NO_TWO_ROOTS, Report, Scenario, Sending, Stage};
+use sundog_scenario::{Broken, Level, Life, Measures, NO_TWO_ROOTS, Report, Scenario, Sending, Stage};
 use sundog_types::{
     Hash, Pubkey, Signature, Slot,
+    alpenglow::Scheme,
     executed::{ExecutedTransaction, StatusMeta},
     transaction::encode_transaction,
 };
@@ -30,8 +31,9 @@ impl SimStage {
     pub fn new(scenario: &Scenario) -> Self {
         let (mut stakes, next_host) = (scenario.cluster.stakes.clone(), scenario.cluster.stakes.len());
         stakes.resize(scenario.nodes(), 0);
-        let create = if scenario.cheats() { World::with_cheatcodes } else { World::new };
-        let mut world = create(WorldConfig {
+        let setup =
+            Setup { cheatcodes: scenario.cheats(), alpenglow: scenario.is_alpenglow().then_some(Scheme::StandIn) };
+        let config = WorldConfig {
             seed: scenario.sim.seed,
             stakes,
             slots_per_epoch: scenario.cluster.slots_per_epoch,
@@ -43,7 +45,8 @@ impl SimStage {
             network: Network::of(&scenario.sim),
             on_violation: OnViolation::Stop,
             ..WorldConfig::default()
-        });
+        };
+        let mut world = World::with_setup(config, setup);
         (next_host..scenario.nodes()).for_each(|host| world.kill(host));
         world.start_film();
         Self { world, recovery: None, next_host, next_note: 0 }
@@ -51,8 +54,14 @@ impl SimStage {
 
     /// Plays the scenario that it was made for.
     pub fn play(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str)) -> Report {
-        let report = sundog_scenario::play(scenario, self, tell);
-        Report { on: "sim", seed: Some(scenario.sim.seed), history: Some(self.world.history().to_string()), ..report }
+        self.play_measured(scenario, tell).0
+    }
+
+    /// Like [`Self::play`], and also measures what the failure cost.
+    pub fn play_measured(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str)) -> (Report, Measures) {
+        let (report, measures) = sundog_scenario::play_measured(scenario, self, tell);
+        let history = Some(self.world.history().to_string());
+        (Report { on: "sim", seed: Some(scenario.sim.seed), history, ..report }, measures)
     }
 
     /// The failure of a recovery, naming the nodes that stopped voting over a bank hash mismatch.

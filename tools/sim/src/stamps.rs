@@ -7,6 +7,7 @@ use sha2::{Digest as _, Sha256};
 use solana_keypair::Keypair;
 use sundog_types::{
     Pubkey, Signature,
+    alpenglow::Scheme,
     kernel::ed25519::Check,
     sign::{Identity, Sign, SignRole, Verifier, Verify},
 };
@@ -49,11 +50,11 @@ impl Sign for StampingSigner {
 }
 
 /// The signer of a whole node. It stamps only its repair requests, and takes really signed ones too.
-pub(crate) struct RepairStamper(Identity);
+pub(crate) struct RepairStamper(Identity, Scheme);
 
 impl RepairStamper {
-    pub(crate) fn new(keypair: &Keypair) -> Self {
-        Self(Identity::new(keypair.insecure_clone()))
+    pub(crate) fn new(keypair: &Keypair, scheme: Scheme) -> Self {
+        Self(Identity::new(keypair.insecure_clone()), scheme)
     }
 }
 
@@ -68,6 +69,10 @@ impl Sign for RepairStamper {
 
     fn signed(&self, other: &Pubkey, message: &[u8], signature: &Signature) -> bool {
         *signature == stamp(other, message) || self.0.signed(other, message, signature)
+    }
+
+    fn scheme(&self) -> Scheme {
+        self.1
     }
 }
 

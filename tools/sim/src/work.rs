@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use sundog_turbine::{RecoverError, RecoverJob, VerifyItem};
 use sundog_types::{
     Hash, Pubkey, Signature,
+    alpenglow::Scheme,
     shred::{Shred, Signed, seal::SHREDS_PER_SET},
     sign::Verifier,
 };
@@ -26,6 +27,10 @@ pub(super) struct Work {
 }
 
 impl Work {
+    pub(super) fn new(scheme: Scheme) -> Self {
+        Self { verifier: Verifier::default().with_scheme(scheme), ..Self::default() }
+    }
+
     /// Whether each signature is valid. Forged ones are remembered too, since floods bring many.
     pub(super) fn verify(&mut self, items: &[VerifyItem]) -> Vec<bool> {
         let Self { verified, verifier, .. } = self;

@@ -10,6 +10,7 @@ use super::{
     packets::Path,
     stamps::RepairStamper,
     votes::{Checker, checker::Standstill},
+    votor,
     work::Work,
 };
 use rand::{Rng as _, SeedableRng as _};
@@ -29,7 +30,7 @@ use sundog_node::{
 };
 use sundog_poh::Recorder;
 use sundog_runtime::genesis::GenesisConfig;
-use sundog_types::{Effects, Hash, Now, Slot};
+use sundog_types::{Effects, Hash, Now, Slot, alpenglow::Scheme};
 
 /// A cluster in virtual time.
 pub struct World {
@@ -44,6 +45,8 @@ pub struct World {
     pub(super) rng: ChaCha8Rng,
     pub(super) links: Links,
     pub(super) judge: Checker,
+    /// Judges the votes of an Alpenglow chain.
+    pub(super) votor: Option<votor::Checker>,
     /// Why the last recovery ended in a halt that the protocol permits, if it did.
     pub(super) halt: Option<Standstill>,
     /// What the nodes sent into the Turbine tree.
@@ -59,37 +62,58 @@ pub struct World {
     pub coverage: Coverage,
 }
 
+/// What a world's genesis has besides the defaults.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Setup {
+    /// Whether the faucet may cheat.
+    pub cheatcodes: bool,
+    /// Runs Alpenglow instead of Tower BFT, with votes signed this way.
+    pub alpenglow: Option<Scheme>,
+}
+
+impl Setup {
+    /// An Alpenglow chain.
+    #[must_use]
+    pub const fn alpenglow(scheme: Scheme) -> Self {
+        Self { cheatcodes: false, alpenglow: Some(scheme) }
+    }
+}
+
 impl World {
     /// A cluster at time zero: every node is started, and nothing has been delivered yet.
     #[must_use]
     pub fn new(config: WorldConfig) -> Self {
-        Self::create(config, false)
+        Self::with_setup(config, Setup::default())
     }
 
     /// The same, on a chain where the [faucet](Self::faucet) may cheat.
     #[must_use]
     pub fn with_cheatcodes(config: WorldConfig) -> Self {
-        Self::create(config, true)
+        Self::with_setup(config, Setup { cheatcodes: true, ..Setup::default() })
     }
 
-    fn create(config: WorldConfig, has_cheatcodes: bool) -> Self {
+    /// A world whose genesis has more than the default.
+    #[must_use]
+    pub fn with_setup(config: WorldConfig, setup: Setup) -> Self {
         let start = Now { mono_us: 0, unix_ms: UNIX_START_MS };
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let hosts = super::host::hosts(&config, &mut rng);
-        let mut genesis = super::host::genesis(&config, &hosts);
+        let mut genesis = super::host::genesis(&config, &hosts, setup.alpenglow.is_some());
         let program = || sundog_cheats::program_account(&solana_signer::Signer::pubkey(&Self::faucet(config.seed)));
-        genesis.accounts.extend(has_cheatcodes.then(|| (sundog_cheats::PROGRAM, program())));
+        genesis.accounts.extend(setup.cheatcodes.then(|| (sundog_cheats::PROGRAM, program())));
         let genesis = Arc::new(genesis);
         let mut world = Self {
             engine: Engine::new(start, config.seed, config.network, Duration::ZERO),
             judge: super::judge::of(&hosts, &config.stakes, &genesis),
+            votor: setup.alpenglow.map(|_| votor::Checker::new(&config.stakes, Slot::new(config.first_slot))),
             config,
             hosts,
             genesis,
             rng,
             links: Links::default(),
             wire: Wire::default(),
-            work: Work::default(),
+            work: Work::new(setup.alpenglow.unwrap_or_default()),
             halt: None,
             film: None,
             faults: sundog_faults::Network::default(),
@@ -173,11 +197,13 @@ impl World {
             seed,
         };
         let recorder = Recorder::new(boot.recorder());
-        let (node, effects) = boot.start_with(Arc::new(RepairStamper::new(&host.identity)), host.clock.read(now))?;
+        let signer = RepairStamper::new(&host.identity, self.work.verifier.scheme());
+        let (node, effects) = boot.start_with(Arc::new(signer), host.clock.read(now))?;
         (host.node, host.recorder) = (Some(node), Some(recorder));
         (host.pause, host.handed_in, host.saboteur) = (None, 0, Saboteur::default());
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
         self.restarted(number);
+        self.report_history(number);
         self.set_conduct(number);
         for shreds in stored(&ledger).expect("memory does not fail") {
             self.deliver(number, Duration::ZERO, Input::Stored { shreds });
@@ -236,6 +262,7 @@ impl World {
             | Input::Shred { bytes, .. }
             | Input::RepairResponse { bytes, .. }
             | Input::RepairRequest { bytes, .. }
+            | Input::Vote { bytes, .. }
             | Input::Sync(sundog_turbine::sync::Input::Frame { bytes, .. }) => bytes,
             Input::Transactions { packets, .. } => packets.first().map_or(&[], |packet| packet),
             Input::Submit { packet, .. } => packet,
@@ -321,6 +348,7 @@ impl Play for World {
                     self.send_shred(host, to, shred);
                 }
                 Effect::SendTransactions { to, transactions, .. } => self.send_transactions(host, &to, transactions),
+                Effect::SendVote { to, bytes, .. } => self.send_vote(host, &to, bytes),
                 Effect::Sync(effect) => self.sync(host, effect),
                 Effect::Run(job) => self.run_job(host, job),
                 Effect::Poh(input) => {

@@ -30,6 +30,8 @@ pub struct Glance {
     /// For members that have reported their state.
     pub(crate) progress: BTreeMap<Who, Progress>,
     pub(crate) unhealthy_since: Option<u64>,
+    /// Set by the first note that only Alpenglow makes.
+    pub(crate) is_alpenglow: bool,
 }
 
 impl Glance {
@@ -77,6 +79,7 @@ impl Glance {
             {
                 row.vote = Some(vote);
             }
+            (What::Round(_), _) => self.is_alpenglow = true,
             _ => {}
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::{Network, Pace};
 use serde::{Deserialize, Serialize};
-use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
+use sundog_types::{Hash, Pubkey, Slot, consensus_report::Round, vote::VoteOnWire};
 
 /// Leaders are noted for so many slots at once, from a multiple of this.
 pub const LEADERS_AT_ONCE: u64 = 16;
@@ -92,6 +92,8 @@ pub enum What {
     Event(String),
     /// A rule was broken.
     Broken(String),
+    /// Under Alpenglow, the votes on a slot have changed.
+    Round(Round),
 }
 
 /// A vote with its tower.

@@ -7,6 +7,7 @@
 
 pub mod ancestry;
 pub mod announced;
+pub mod by_id;
 pub mod pace;
 pub mod peers;
 pub mod quota;
@@ -250,6 +251,7 @@ impl Repair {
             Ask::Highest { .. } => RepairKind::Highest,
             Ask::Orphan { .. } => RepairKind::Orphan,
             Ask::AncestorHashes { .. } => RepairKind::Ancestors,
+            Ask::Parent { .. } | Ask::SetRoot { .. } | Ask::WindowById { .. } => RepairKind::ById,
         };
         out.push(Effect::SendRepair { to: address, bytes: request.sign(&*self.signer), kind });
     }

@@ -9,17 +9,18 @@ use crate::{
     metrics::DropReason,
     repair::quota::Quota,
     repair::wire::{
-        ANCESTORS_MAX, AncestorHashes, Ask, ORPHAN_ANSWERS, Packet, Request, encode_ping, encode_shred_response,
+        ANCESTORS_MAX, AncestorHashes, Ask, ORPHAN_ANSWERS, Packet, Proven, Request, encode_ping, encode_shred_response,
     },
 };
 use bytes::Bytes;
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Hash, Now, Pubkey, ShredIndex, Slot,
+    alpenglow::{BlockRef, Outline, prefix},
     peer::Peer,
     ping::{AddressProofs, AddressStatus, Ping, PingPause, Place},
     rate::Rate,
-    shred::variant::DATA_SHRED_SIZE,
+    shred::{SHREDS_PER_KIND, variant::DATA_SHRED_SIZE},
     sign::Sign,
 };
 
@@ -63,6 +64,14 @@ pub trait ShredSource: Send + Sync {
         let _ = slot;
         None
     }
+    /// The outline of the block with this id, if all of it is held. Only Alpenglow's blocks have one.
+    fn outline(&self, _block: BlockRef) -> Option<Outline> {
+        None
+    }
+    /// A data shred of that block.
+    fn shred_by_id(&self, _block: BlockRef, _index: ShredIndex) -> Option<Bytes> {
+        None
+    }
 }
 
 /// What the server sends.
@@ -74,6 +83,8 @@ pub enum ServedKind {
     Ancestors,
     /// A ping, which the requester must answer before it is served.
     Ping,
+    /// A part of a block id, with its Merkle proof.
+    Proof,
 }
 
 type Answers = Vec<(Bytes, ServedKind)>;
@@ -187,6 +198,11 @@ impl Serve {
                 highest.filter(|shred| request.ask.answered_by(shred)).into_iter().collect()
             }
             Ask::Orphan { slot } => self.ancestry(slot),
+            Ask::WindowById { block, index } => Vec::from_iter(self.source.shred_by_id(block, ShredIndex::new(index))),
+            Ask::Parent { block } | Ask::SetRoot { block, .. } => {
+                let proven = self.source.outline(block).and_then(|outline| prove(&outline, request.ask));
+                return Vec::from_iter(proven.map(|proven| (proven.encode(request.nonce), ServedKind::Proof)));
+            }
             Ask::AncestorHashes { slot } => {
                 let mut hashes = self.source.ancestor_hashes(slot).unwrap_or_default();
                 hashes.truncate(ANCESTORS_MAX);
@@ -210,6 +226,16 @@ impl Serve {
         }
         held
     }
+}
+
+pub(super) fn prove(outline: &Outline, ask: Ask) -> Option<Proven> {
+    let Ask::SetRoot { index, .. } = ask else {
+        let sets = outline.roots.len();
+        return Some(Proven::Parent { sets: sets as u32, parent: outline.parent, proof: outline.proof(sets) });
+    };
+    let set = index as usize / SHREDS_PER_KIND;
+    let root = outline.roots.get(set).filter(|_| (index as usize).is_multiple_of(SHREDS_PER_KIND))?;
+    Some(Proven::SetRoot { root: prefix(root), proof: outline.proof(set) })
 }
 
 #[cfg(test)]

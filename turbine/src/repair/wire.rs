@@ -4,6 +4,7 @@ use crate::metrics::DropReason;
 use bytes::Bytes;
 use sundog_types::{
     Hash, Pubkey, Signature, Slot,
+    alpenglow::{BlockRef, RootPrefix},
     ping::{Ping, Pong},
     read::{ReadError, Reader},
     sign::{Sign, SignRole},
@@ -22,6 +23,7 @@ pub const ANCESTORS_MAX: usize = 30;
 
 const SIGNATURE_BYTES: usize = 64;
 const PONG_TAG: u32 = 7;
+const BY_ID_PING_TAG: u32 = 2;
 const NONCE_BYTES: usize = 4;
 
 /// What a repair request asks for.
@@ -35,6 +37,12 @@ pub enum Ask {
     Orphan { slot: Slot },
     /// Bank hashes of the slot and its ancestors.
     AncestorHashes { slot: Slot },
+    /// The parent of the block with this id, and its number of FEC sets.
+    Parent { block: BlockRef },
+    /// The Merkle root of that block's FEC set that begins at this shred index.
+    SetRoot { block: BlockRef, index: u32 },
+    /// That block's data shred at this index.
+    WindowById { block: BlockRef, index: u32 },
 }
 
 impl Ask {
@@ -46,6 +54,7 @@ impl Ask {
             | Self::Highest { slot, .. }
             | Self::Orphan { slot }
             | Self::AncestorHashes { slot } => slot,
+            Self::Parent { block } | Self::SetRoot { block, .. } | Self::WindowById { block, .. } => block.slot,
         }
     }
 
@@ -68,7 +77,8 @@ impl Ask {
             Self::Window { slot: asked, index: wanted } => slot == Some(asked) && index == Some(wanted),
             Self::Highest { slot: asked, index: least } => slot == Some(asked) && index >= Some(least),
             Self::Orphan { slot: asked } => slot.is_some_and(|slot| slot <= asked),
-            Self::AncestorHashes { .. } => false,
+            Self::WindowById { block, index: wanted } => slot == Some(block.slot) && index == Some(wanted.into()),
+            Self::AncestorHashes { .. } | Self::Parent { .. } | Self::SetRoot { .. } => false,
         }
     }
 
@@ -78,6 +88,9 @@ impl Ask {
             Self::Highest { .. } => 9,
             Self::Orphan { .. } => 10,
             Self::AncestorHashes { .. } => 11,
+            Self::Parent { .. } => 12,
+            Self::SetRoot { .. } => 13,
+            Self::WindowById { .. } => 14,
         }
     }
 }
@@ -103,8 +116,12 @@ impl Request {
         let Self { sender, recipient, timestamp_ms, nonce, ask } = self;
         let head = (ask.tag(), sender, recipient, timestamp_ms, nonce, ask.slot());
         let mut bytes = bincode::serialize(&head).expect("numbers and keys");
-        if let Ask::Window { index, .. } | Ask::Highest { index, .. } = ask {
-            bytes.extend_from_slice(&index.to_le_bytes());
+        match ask {
+            Ask::Window { index, .. } | Ask::Highest { index, .. } => bytes.extend(index.to_le_bytes()),
+            Ask::Orphan { .. } | Ask::AncestorHashes { .. } => {}
+            Ask::Parent { block } => bytes.extend(block.id.to_bytes()),
+            Ask::SetRoot { block, index } => bytes.extend([block.id.as_ref(), &index.to_le_bytes()].concat()),
+            Ask::WindowById { block, index } => bytes.extend([&index.to_le_bytes(), block.id.as_ref()].concat()),
         }
         let signature = signer.sign(SignRole::Repair, &bytes);
         bytes.splice(4..4, signature.as_ref().iter().copied());
@@ -115,7 +132,11 @@ impl Request {
 /// Encodes a ping that is sent in place of the answer to a request.
 #[must_use]
 pub fn encode_ping(ping: &Ping, ask: Ask) -> Bytes {
-    let tag = u32::from(matches!(ask, Ask::AncestorHashes { .. }));
+    let tag = match ask {
+        Ask::AncestorHashes { .. } => 1,
+        Ask::Parent { .. } | Ask::SetRoot { .. } => BY_ID_PING_TAG,
+        _ => 0,
+    };
     signed_triple(tag, &ping.from, &ping.token, &ping.signature)
 }
 
@@ -123,7 +144,7 @@ pub fn encode_ping(ping: &Ping, ask: Ask) -> Bytes {
 #[must_use]
 pub fn decode_ping(bytes: &[u8]) -> Option<Ping> {
     let (tag, from, token, signature) = read_triple(bytes).ok()?;
-    (tag <= 1).then_some(Ping { from, token, signature })
+    (tag <= BY_ID_PING_TAG).then_some(Ping { from, token, signature })
 }
 
 /// Encodes the answer to a ping, as it is sent to the server's socket.
@@ -170,6 +191,9 @@ impl Packet {
             9 => Ask::Highest { slot, index: reader.u64()? },
             10 => Ask::Orphan { slot },
             11 => Ask::AncestorHashes { slot },
+            12 => Ask::Parent { block: BlockRef { slot, id: reader.hash()? } },
+            13 => Ask::SetRoot { block: BlockRef { slot, id: reader.hash()? }, index: reader.u32()? },
+            14 => Ask::WindowById { index: reader.u32()?, block: BlockRef { slot, id: reader.hash()? } },
             _ => return Err(DropReason::RequestMalformed),
         };
         reader.finish()?;
@@ -258,6 +282,46 @@ impl AncestorHashes {
         let (hashes, nonce) = (reader.items(count, block).ok()?, reader.u32().ok()?);
         reader.finish().ok()?;
         Some(Self { hashes, nonce })
+    }
+}
+
+/// A server's answer about a block id, with the Merkle proof that ties it to that id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Proven {
+    /// The answer to [`Ask::Parent`].
+    Parent { sets: u32, parent: BlockRef, proof: Vec<u8> },
+    /// The answer to [`Ask::SetRoot`].
+    SetRoot { root: RootPrefix, proof: Vec<u8> },
+}
+
+impl Proven {
+    /// Encodes it as one datagram.
+    #[must_use]
+    pub fn encode(&self, nonce: u32) -> Bytes {
+        let bytes = match self {
+            Self::Parent { sets, parent, proof } => bincode::serialize(&(0_u32, sets, parent, proof, nonce)),
+            Self::SetRoot { root, proof } => bincode::serialize(&(1_u32, root, proof, nonce)),
+        };
+        bytes.expect("a list has a length").into()
+    }
+
+    /// Decodes a datagram without its nonce. `None`: it is malformed.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new(bytes);
+        let proof = |reader: &mut Reader<'_>| {
+            let length = reader.u64().ok()?;
+            (length == reader.rest().len() as u64).then(|| reader.rest().to_vec())
+        };
+        match reader.u32().ok()? {
+            0 => Some(Self::Parent {
+                sets: reader.u32().ok()?,
+                parent: BlockRef { slot: Slot::new(reader.u64().ok()?), id: reader.hash().ok()? },
+                proof: proof(&mut reader)?,
+            }),
+            1 => Some(Self::SetRoot { root: reader.array().ok()?, proof: proof(&mut reader)? }),
+            _ => None,
+        }
     }
 }
 

@@ -293,6 +293,7 @@ impl World {
             self.trace.update(format!("{number} {effect:?}"));
             let node = &mut self.nodes[number];
             match effect {
+                Effect::Fetched { .. } => unreachable!("no block is asked for by its id"),
                 Effect::Verify { id, items } => {
                     let valid =
                         items.iter().map(|item| item.check(&sundog_types::sign::Verifier::without_memory())).collect();

@@ -11,6 +11,9 @@ pub trait Inbox: Send + Sync {
     /// Takes a shred, or drops it if too many wait.
     fn shred(&self, from: Pubkey, bytes: Bytes);
 
+    /// An Alpenglow vote or certificate from an authenticated peer. By default it is dropped.
+    fn vote(&self, _from: Pubkey, _bytes: Bytes) {}
+
     /// Takes transactions, or drops them if too many wait.
     fn transactions(&self, source: Source, packets: Vec<Bytes>);
 

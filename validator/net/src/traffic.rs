@@ -40,6 +40,10 @@ sundog_types::reasons! {
         SyncTcpIn = "sync tcp in",
         /// Frames of bulk sync sent, with their lengths.
         SyncTcpOut = "sync tcp out",
+        /// Alpenglow votes and certificates received.
+        AlpenglowQuicIn = "alpenglow quic in",
+        /// Alpenglow votes and certificates sent.
+        AlpenglowQuicOut = "alpenglow quic out",
     }
 }
 
@@ -59,7 +63,7 @@ impl TrafficKind {
             Self::TurbineQuicIn | Self::TurbineQuicOut | Self::TurbineUdpIn | Self::TurbineUdpOut => Flow::Turbine,
             Self::RepairUdpIn | Self::RepairUdpOut | Self::ServeRepairUdpIn | Self::ServeRepairUdpOut => Flow::Repair,
             Self::TpuUdpIn | Self::TpuQuicIn | Self::TpuQuicOut => Flow::Transactions,
-            Self::VoteUdpIn | Self::VoteUdpOut => Flow::Votes,
+            Self::VoteUdpIn | Self::VoteUdpOut | Self::AlpenglowQuicIn | Self::AlpenglowQuicOut => Flow::Votes,
             Self::SyncTcpIn | Self::SyncTcpOut => Flow::Sync,
         }
     }

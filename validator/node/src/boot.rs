@@ -2,7 +2,9 @@
 
 use super::{
     Cluster, Config, Counters, Effect, Frozen, Node, Retention, Slots, Startup, Tally, Voter,
+    alpenglow::HistoryError,
     checks::Checks,
+    consensus::{Origin, Restored},
     leading::Leading,
     memory::Disk,
     reexecution,
@@ -31,6 +33,7 @@ use sundog_turbine::{
 };
 use sundog_types::{
     HardForks, Hash, Now, Pubkey, ShredIndex, Slot,
+    alpenglow::{BlockRef, Outline, Scheme},
     peer::{Addresses, Version},
     schedule::Leaders,
     sign::{Identity, Sign},
@@ -159,6 +162,9 @@ pub enum BootError {
     /// The gossip settings contradict each other.
     #[error(transparent)]
     Gossip(#[from] sundog_gossip::config::ConfigError),
+    /// The vote history cannot be used, and voting without it could contradict earlier votes.
+    #[error("the vote history in the tower file cannot be used: {0}")]
+    History(#[from] HistoryError),
 }
 
 impl Boot {
@@ -189,15 +195,18 @@ impl Boot {
         let ledger = Ledger::new(Arc::clone(&self.store));
         let genesis_hash = self.genesis.hash();
         ledger.claim(&genesis_hash)?;
-        let (root, restarts, restarted) = self.restarted_root(&ledger)?;
+        let (root, restarts, restarted) = self.restarted_root(&ledger, signer.scheme())?;
         let wait = self.wait(&ledger, &root)?;
         let config = self.config(signer, restarts.forks.shred_version(&genesis_hash));
         let (me, version, signer) = (config.identity, config.shred_version, Arc::clone(&config.signer));
         let reexecuted = reexecution::executed_before(&ledger, root.slot())?;
-        let tower = self.tower_state(Arc::clone(&signer), (&root, &restarts, restarted), !reexecuted.is_empty())?;
+        let reexecute = !reexecuted.is_empty();
+        let origin =
+            Origin { now, signer: &signer, root: &root, ledger: &ledger, restarts: &restarts, restarted, reexecute };
+        let Restored { protocol, tower, alpenglow, last_vote } = self.restore_consensus(&origin)?;
         // The record of led slots may be gone with an old ledger, so no slot up to the last vote is led again. And nobody
         // makes a block in a slot that lies before a restart.
-        let led = ledger.last_led()?.or(tower.saved_vote).max(restarts.forks.last());
+        let led = ledger.last_led()?.or(last_vote).max(restarts.forks.last());
 
         let versions = Versions::new(version, earlier_versions(&restarts.forks, &genesis_hash));
         let served = Arc::new(Served(SingleShreds::new(ledger.clone())));
@@ -206,37 +215,30 @@ impl Boot {
         let mut sync = Sync::new(self.sync(version, genesis_hash).validate()?, me, self.seed_for(b"sync"));
         sync.set_versions(versions);
         let gulfstream = GulfstreamConfig { slot: config.slot, ..GulfstreamConfig::default() };
-        // Genesis has no shreds, nor has a block that came without them.
-        let block_id = super::sync::last_shred(&ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
-        let block_id = block_id.or_else(|| root.block_id().filter(|id| *id != Hash::default()));
+        let block_id = last_set_root(&ledger, &root)?;
+        let new_gossip = if self.genesis.is_alpenglow() { Gossip::for_alpenglow } else { Gossip::new };
+        let gossip = new_gossip(self.gossip(version, now), Arc::clone(&signer), self.seed_for(b"gossip"), now)?;
         let mut node = Node {
             now,
             out: Vec::new(),
             queue: Queue::new(),
-            gossip: Gossip::new(self.gossip(version, now), Arc::clone(&signer), self.seed_for(b"gossip"), now)?,
+            gossip,
             turbine,
             sync: BulkSync::new(sync, root.slot(), &ledger),
-            protocol: super::consensus::protocol_of(&root),
+            protocol,
             tower,
+            alpenglow,
             gulfstream: Gulfstream::new(gulfstream, me, self.seed_for(b"gulfstream")),
             slots: Slots::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
             roots: Roots::new(root.slot()),
             leading: Leading::after(led),
-            cluster: Cluster {
-                leaders: Leaders::new(root.epoch_schedule().clone()),
-                peers: Arc::default(),
-                newest_votes: BTreeMap::new(),
-                distant_towers: BTreeMap::new(),
-                highest_seen: Slot::ZERO,
-                saw_supermajority: false,
-                catch_up: Default::default(),
-            },
+            cluster: Cluster::at(&root),
             disk: Disk::new(Kept::new(self.retention, &ledger, root.slot())?, ledger),
             startup: Startup {
                 started: now,
                 genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
                 first_vote: FirstVote::default(),
-                reexecuting: (!reexecuted.is_empty()).then_some(now),
+                reexecuting: reexecute.then_some(now),
                 wait,
                 missing_voter: None,
             },
@@ -313,7 +315,7 @@ impl Boot {
     }
 
     /// The bank to start from, the restarts that it has gone through, and whether this start added one.
-    fn restarted_root(&self, ledger: &Ledger) -> Result<(Arc<Bank>, Restarts, bool), BootError> {
+    fn restarted_root(&self, ledger: &Ledger, scheme: Scheme) -> Result<(Arc<Bank>, Restarts, bool), BootError> {
         let kept = ledger.restarts()?;
         let root = self.root(ledger, &kept.forks)?;
         let (forks, back_to) = restart::agree(&kept.forks, &self.restart.hard_forks, root.slot())?;
@@ -326,8 +328,11 @@ impl Boot {
         }
         // A node that only joins fetches what it lacks; one that starts the cluster must have the block.
         let joins = self.restart.wait_at.is_none() && !restart::is_here(ledger, &root, slot)?;
-        let way =
-            if joins { WayBack::none(root, forks.clone()) } else { restart::way_back(ledger, root, &forks, slot)? };
+        let way = if joins {
+            WayBack::none(root, forks.clone())
+        } else {
+            restart::way_back_under(scheme, ledger, root, &forks, slot)?
+        };
         self.check_bank(&way.bank)?;
         let bank = way.go((&*self.store, ledger), slot, self.tower.as_deref())?;
         tracing::info!(%slot, root = %bank.slot(), bank_hash = %bank.hash(), hard_forks = %forks, "restarted with a hard fork");
@@ -377,6 +382,26 @@ impl Boot {
     }
 }
 
+impl Cluster {
+    fn at(root: &Bank) -> Self {
+        Self {
+            leaders: Leaders::new(root.epoch_schedule().clone()),
+            peers: Arc::default(),
+            newest_votes: BTreeMap::new(),
+            distant_towers: BTreeMap::new(),
+            highest_seen: Slot::ZERO,
+            saw_supermajority: false,
+            catch_up: Default::default(),
+        }
+    }
+}
+
+/// The Merkle root of the root's last FEC set. Genesis has no shreds, nor has a block that came without them.
+fn last_set_root(ledger: &Ledger, root: &Bank) -> Result<Option<Hash>, LedgerError> {
+    let stored = super::sync::last_shred(ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
+    Ok(stored.or_else(|| root.block_id().filter(|id| *id != Hash::default() && !root.is_alpenglow())))
+}
+
 /// The shred versions that a chain had before its hard forks, each with the last slot that has it.
 fn earlier_versions(forks: &HardForks, genesis: &Hash) -> Vec<(Slot, u16)> {
     let mut before = HardForks::default();
@@ -401,6 +426,12 @@ pub fn stored(ledger: &Ledger) -> Result<Vec<Vec<Bytes>>, LedgerError> {
 /// Serves repair requests from the ledger.
 struct Served(SingleShreds);
 
+impl Served {
+    fn own_outline(&self, block: BlockRef) -> Option<Outline> {
+        self.0.ledger().outline(block.slot).ok().flatten().filter(|outline| outline.id() == block.id)
+    }
+}
+
 impl ShredSource for Served {
     fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
         self.0.get(slot, index).ok().flatten()
@@ -416,5 +447,14 @@ impl ShredSource for Served {
 
     fn ancestor_hashes(&self, slot: Slot) -> Option<Vec<(Slot, Hash)>> {
         self.0.ledger().ancestor_hashes(slot, ANCESTORS_MAX).ok()
+    }
+
+    fn outline(&self, block: BlockRef) -> Option<Outline> {
+        self.own_outline(block).or_else(|| self.0.ledger().alternate_outline(block).ok().flatten())
+    }
+
+    fn shred_by_id(&self, block: BlockRef, index: ShredIndex) -> Option<Bytes> {
+        let alternate = self.0.ledger().alternate_shred(block, index).ok().flatten();
+        alternate.or_else(|| self.own_outline(block).and_then(|_| self.data_shred(block.slot, index)))
     }
 }

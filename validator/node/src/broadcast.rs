@@ -17,6 +17,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use sundog_turbine::{FecSet, Shredder};
 use sundog_types::{
     Hash, Now, Slot,
+    alpenglow::Marker,
     entry::Entry,
     shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
 };
@@ -66,6 +67,8 @@ struct Batch {
     /// Sets that the closed batches of the slot make.
     sets: usize,
     last_in_slot: bool,
+    /// What it carries in place of entries.
+    marker: Option<Marker>,
 }
 
 /// A leader's outgoing blocks.
@@ -86,7 +89,16 @@ pub(super) struct Broadcast {
 
 impl Batch {
     fn new(block: Place, sets: usize) -> Self {
-        Self { block, entries: Vec::new(), bytes: COUNT_BYTES, ticks: 0, close_at: None, sets, last_in_slot: false }
+        Self {
+            block,
+            entries: Vec::new(),
+            bytes: COUNT_BYTES,
+            ticks: 0,
+            close_at: None,
+            sets,
+            last_in_slot: false,
+            marker: None,
+        }
     }
 
     /// The ticks of its slot when it was closed, as far as the field of a shred holds them.
@@ -134,6 +146,16 @@ impl Broadcast {
         } else {
             self.close_due(now);
         }
+    }
+
+    /// Adds a marker, which is a batch and an FEC set of its own.
+    pub(super) fn push_marker(&mut self, marker: Marker, ticks: u64) {
+        self.close_open();
+        let Some(open) = &mut self.open else { return };
+        let batch = Batch { marker: Some(marker), ticks, ..Batch::new(open.block, open.sets) };
+        // The header also reserves the sets of the footer and the final tick.
+        open.sets += if open.sets == 0 { 3 } else { 1 };
+        self.close(batch, false);
     }
 
     /// Whether an entry of at most `bytes`, and `ticks` more ticks, surely fit in the open block, which may have
@@ -246,13 +268,17 @@ impl Node {
     pub(super) fn broadcast_pump(&mut self) {
         self.leading.broadcast.close_due(self.now);
         if let Some((shredder, batch)) = self.leading.broadcast.next_work(self.config.shred_version) {
-            self.out.push(Effect::Run(Job::Shred(Box::new(ShredJob {
+            let job = Box::new(ShredJob {
                 shredder,
                 reference_tick: batch.reference_tick(),
                 entries: batch.entries,
                 last_in_slot: batch.last_in_slot,
                 signer: Arc::clone(&self.config.signer),
-            }))));
+            });
+            self.out.push(Effect::Run(match batch.marker {
+                Some(marker) => Job::ShredMarker { batch: job, marker },
+                None => Job::Shred(job),
+            }));
         }
         for _ in 0..SETS_PER_CALL {
             let Some(set) = self.leading.broadcast.release(self.leading.marked) else { break };

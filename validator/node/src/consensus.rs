@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   blocks     start, epoch, complete, check, frozen, dead, rooted ...        parent choice   Node::begin_block
-//!   messages   gossip_vote, announced, peers, saved               Protocol -> commitment      Node::confirmed, rooted, finalized
+//!   messages   gossip_vote, message, peers, saved                 Protocol -> commitment      Node::confirmed, rooted, finalized
 //!   time       timeout, lead_timeout, tend                                    persist         Node::save_votes
 //!                                                                             send, fetch     effects, and Turbine's inputs
 //! ```
@@ -10,16 +10,65 @@
 //! Each protocol has a module that implements [`Protocol`], keeps its state private, and alone may name its crate. The
 //! rest of the node replays, stores and broadcasts blocks without knowing who decides on them.
 
-use super::{Frozen, Node, tower::TowerBft};
+use super::{
+    Boot, BootError, Done, Frozen, Node,
+    alpenglow::{self, Alpenglow},
+    restart,
+    tower::{self, TowerBft},
+};
+use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
+use sundog_ledger::{Ledger, Restarts};
 use sundog_runtime::Bank;
-use sundog_types::{Epoch, Hash, Now, Pubkey, Slot};
+use sundog_types::{
+    Epoch, Hash, Now, Pubkey, Slot,
+    alpenglow::{BlockRef, Outline},
+    sign::Sign,
+};
 use sundog_watch::Hold;
 
-/// The protocol of a chain. This is the only place where the node chooses one.
-pub(super) fn protocol_of(_root: &Bank) -> &'static dyn Protocol {
-    &TowerBft
+/// What consensus starts from.
+pub(super) struct Origin<'a> {
+    pub(super) now: Now,
+    pub(super) signer: &'a Arc<dyn Sign>,
+    pub(super) root: &'a Bank,
+    pub(super) ledger: &'a Ledger,
+    pub(super) restarts: &'a Restarts,
+    /// Whether this start added a hard fork.
+    pub(super) restarted: bool,
+    /// Whether the ledger has blocks to replay.
+    pub(super) reexecute: bool,
+}
+
+/// A chain's protocol, with the state that an earlier run left.
+pub(super) struct Restored {
+    pub(super) protocol: &'static dyn Protocol,
+    pub(super) tower: tower::State,
+    pub(super) alpenglow: alpenglow::State,
+    /// The slot of the last saved vote.
+    pub(super) last_vote: Option<Slot>,
+}
+
+impl Boot {
+    /// This is the only place where the node chooses a protocol.
+    pub(super) fn restore_consensus(&self, origin: &Origin<'_>) -> Result<Restored, BootError> {
+        if origin.root.is_alpenglow() {
+            let alpenglow = self.alpenglow_state(origin)?;
+            let last_vote = alpenglow.last_vote();
+            Ok(Restored { protocol: &Alpenglow, tower: tower::State::idle(origin), alpenglow, last_vote })
+        } else {
+            let tower = self.tower_state(origin)?;
+            let last_vote = tower.saved_vote;
+            Ok(Restored { protocol: &TowerBft, tower, alpenglow: alpenglow::State::idle(origin), last_vote })
+        }
+    }
+
+    /// Whether the saved votes are from before a restart. They do not bind, since the operators agreed on a block.
+    pub(super) fn votes_are_void(&self, origin: &Origin<'_>) -> bool {
+        let is_void = |bytes| origin.restarts.void_tower == Some(restart::fingerprint(bytes));
+        origin.restarted || self.tower.as_deref().is_some_and(is_void)
+    }
 }
 
 /// A consensus protocol, as the node drives it. Events that a protocol has no use for are ignored by default.
@@ -30,8 +79,16 @@ pub(super) trait Protocol: Sync {
     fn go_on(&self, node: &mut Node);
     /// A root has fixed the stakes of an epoch.
     fn epoch(&self, node: &mut Node, root: &Bank, epoch: Epoch);
-    /// Checks a replayed block against its shreds. The error says why the block is dead.
-    fn check(&self, node: &Node, bank: &Bank) -> Result<(), String>;
+    /// The first batch of a block arrived.
+    fn begun(&self, _node: &mut Node, _slot: Slot, _batch: &[u8]) {}
+    /// The last shred of a block arrived.
+    fn complete(&self, _node: &mut Node, _slot: Slot) {}
+    /// A block that was asked for by its id arrived.
+    fn fetched(&self, _node: &mut Node, _block: BlockRef, _outline: &Outline, _shreds: &[Bytes]) {}
+    /// Checks a replayed block. The error says why it is dead.
+    fn check(&self, _node: &mut Node, _bank: &Bank) -> Result<(), String> {
+        Ok(())
+    }
     /// A block was frozen and added to the forks.
     fn frozen(&self, node: &mut Node, frozen: &Frozen);
     /// The block of a slot can never become valid.
@@ -51,6 +108,12 @@ pub(super) trait Protocol: Sync {
     fn gossip_vote(&self, _node: &mut Node, _from: Pubkey, _transaction: VersionedTransaction) {}
     /// A vote transaction from gossip has valid signatures.
     fn verified_vote(&self, _node: &mut Node, _transaction: &VersionedTransaction) {}
+    /// A peer sent a consensus message directly.
+    fn message(&self, _node: &mut Node, _from: Pubkey, _bytes: &[u8]) {}
+    /// A job that the protocol handed out is done.
+    fn done(&self, _node: &mut Node, _done: Done) {}
+    /// The list of peers changed.
+    fn peers(&self, _node: &mut Node) {}
     /// A peer says that it has these slots.
     fn announced(&self, _node: &mut Node, _from: Pubkey, _slots: &[Slot]) {}
     /// The votes given to [`Node::save_votes`] with this id are durable.
@@ -86,6 +149,14 @@ pub(super) trait Protocol: Sync {
     fn tip(&self, node: &Node) -> Slot;
     /// The slot that the chain's clock is in.
     fn clock_slot(&self, node: &Node, now: Now) -> Slot;
+    /// The same for readers, who measure a stall by it.
+    fn shown_slot(&self, node: &Node) -> Slot {
+        self.clock_slot(node, node.now)
+    }
+    /// What readers see in place of a tower.
+    fn report(&self, _node: &Node) -> Option<alpenglow::Report> {
+        None
+    }
     /// What keeps the node from voting or leading.
     fn holds(&self, node: &Node) -> Vec<Hold>;
 }

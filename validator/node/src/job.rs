@@ -1,6 +1,7 @@
 //! Heavy pure work that the node hands out: the shell runs it on a pool, the simulator inline.
 
 use super::{
+    alpenglow::VoteCheck,
     from_gossip::ProofCheck,
     replay::{Replay, Replayed},
 };
@@ -16,7 +17,8 @@ use sundog_turbine::{
     sync::{self, Load, RangeCheck},
 };
 use sundog_types::{
-    Slot,
+    Hash, Pubkey, Slot,
+    alpenglow::{Footer, Keypair, Marker, Message, Signature, Vote},
     entry::{self, Entry},
     sign::{Sign, Verifier},
     store::Batch,
@@ -52,6 +54,14 @@ pub enum Job {
     Root { bank: Arc<Bank>, write: bool },
     /// A job whose answer carries this number, so that a recording can name it.
     Numbered(u64, Box<Job>),
+    /// Verify Alpenglow votes and certificates.
+    CheckBallots(VoteCheck),
+    /// Sign an Alpenglow vote of this node.
+    SignVote { vote: Vote, key: Arc<Keypair>, shred_version: u16 },
+    /// Apply the footer and the only tick to the bank of the block that this node led, and freeze it.
+    Seal { bank: Box<Bank>, footer: Box<Footer>, tick: Hash },
+    /// Make shreds of a marker. The batch has no entries.
+    ShredMarker { batch: Box<ShredJob>, marker: Marker },
 }
 
 /// The shredding of one entry batch.
@@ -99,6 +109,10 @@ pub enum Done {
     Rooted { bank: Arc<Bank>, batch: Option<Batch> },
     /// To [`Job::Numbered`].
     Numbered(u64, Box<Done>),
+    /// Alpenglow votes and certificates, each with its sender and whether it is valid.
+    Ballots(Vec<(Pubkey, Message, bool)>),
+    /// To [`Job::SignVote`].
+    Signed { vote: Vote, signature: Box<Signature> },
 }
 
 impl Job {
@@ -114,8 +128,10 @@ impl Job {
             Self::CheckTransactions { .. } => "check_transactions",
             Self::Replay(_) => "replay",
             Self::Execute { .. } => "execute",
-            Self::Freeze(_) => "freeze",
-            Self::Shred(_) => "shred",
+            Self::Freeze(_) | Self::Seal { .. } => "freeze",
+            Self::Shred(_) | Self::ShredMarker { .. } => "shred",
+            Self::CheckBallots(_) => "check_ballots",
+            Self::SignVote { .. } => "sign_vote",
             Self::Load { .. } => "load",
             Self::CheckRange(_) => "check_range",
             Self::Root { .. } => "root",
@@ -200,7 +216,20 @@ impl Job {
                 bank.freeze();
                 Done::Frozen(bank)
             }
-            Self::Shred(job) => job.run(),
+            Self::Seal { mut bank, footer, tick } => {
+                bank.apply_footer(footer).expect("a leader's footer fits its own bank");
+                bank.register_tick(&tick);
+                Self::Freeze(bank).run(verifier)
+            }
+            Self::Shred(job) => {
+                let bytes = entry::encode_batch(&job.entries);
+                job.run(&bytes)
+            }
+            Self::ShredMarker { batch, marker } => batch.run(&marker.encode()),
+            Self::CheckBallots(check) => Done::Ballots(check.run(verifier.scheme())),
+            Self::SignVote { vote, key, shred_version } => {
+                Done::Signed { vote, signature: Box::new(verifier.scheme().sign(&key, &vote.payload(shred_version))) }
+            }
             Self::Numbered(number, job) => Done::Numbered(number, Box::new(job.run(verifier))),
             Self::Load { load, ledger, unwritten } => {
                 Done::Sync(sync::Input::Loaded(super::sync::load(&ledger, &unwritten, load)))
@@ -215,11 +244,10 @@ impl Job {
 }
 
 impl ShredJob {
-    fn run(mut self) -> Done {
-        let bytes = entry::encode_batch(&self.entries);
+    fn run(mut self, bytes: &[u8]) -> Done {
         let sets = self
             .shredder
-            .shred(&bytes, self.reference_tick, self.last_in_slot, &*self.signer)
+            .shred(bytes, self.reference_tick, self.last_in_slot, &*self.signer)
             .expect("the leader ends a block long before its slot has no room for shreds");
         Done::Shredded { shredder: self.shredder, sets, last_in_slot: self.last_in_slot }
     }

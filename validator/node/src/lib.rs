@@ -20,6 +20,7 @@
 //! # What this crate does not know
 //! Any protocol's rules: they live in the machines that it composes. Nor sockets, threads, clocks and files.
 
+mod alpenglow;
 mod boot;
 mod broadcast;
 mod catch_up;
@@ -53,6 +54,7 @@ mod waiting;
 mod windows;
 mod wiring;
 
+pub use alpenglow::{History, HistoryError, VoteCheck};
 pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
 pub use from_gossip::ProofCheck;
 pub use job::{Done, Job, ShredJob};
@@ -179,7 +181,9 @@ pub struct Node {
     turbine: Turbine,
     sync: sync::BulkSync,
     protocol: &'static dyn consensus::Protocol,
+    /// Both protocols have a state. That of the other one stays idle.
     tower: tower::State,
+    alpenglow: alpenglow::State,
     gulfstream: Gulfstream,
     slots: Slots,
     roots: roots::Roots,
@@ -263,6 +267,7 @@ impl Node {
             Input::Submit { packet, last_valid_block_height, retries_max } => {
                 self.submitted(packet, last_valid_block_height, retries_max);
             }
+            Input::Vote { from, bytes } => self.protocol.message(self, from, &bytes),
             Input::Done(done) => self.done(done),
             Input::Poh(effect) => self.lead_poh(effect),
             Input::Durable { id } => self.durable(id),

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
 use sundog_types::{
-    Hash, Pubkey, Slot,
+    Hash, Pubkey, Slot, alpenglow,
     bounded::{BoundedMap, Evict},
     executed::ExecutedTransaction,
     health::Health,
@@ -101,6 +101,10 @@ impl Observer {
             let pushes: BTreeSet<Who> = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| Who::of(peer)).collect();
             self.witness.note(What::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
         }
+        let noted = self.view.as_ref().map_or(&[][..], |before| before.rounds());
+        for round in view.rounds().iter().rev().filter(|round| !noted.contains(round)) {
+            self.witness.note(What::Round(round.clone()));
+        }
         self.view = Some(Arc::clone(view));
     }
 
@@ -127,6 +131,11 @@ impl Observer {
                 if let Some(voter) = voter.filter(|voter| *voter != self.witness.me) {
                     self.witness.note(What::Vote(Vote::new(voter, vote)));
                 }
+            }
+            (Event::Ballot { voter, vote: alpenglow::Vote::Notarize(block), .. }, Some(view)) => {
+                let block = (block.slot, self.hashes.get(&block.slot).copied().unwrap_or_default()).into();
+                let root = view.finalized.slot().get();
+                self.witness.note(What::Vote(Vote { voter: Who::of(voter), block, root, tower: Vec::new() }));
             }
             _ => words(event).into_iter().for_each(|words| self.witness.note(What::Event(words))),
         }
@@ -172,6 +181,10 @@ fn words(event: &Event) -> Option<String> {
         Event::Lost { slot, .. } => format!("dumped its block for slot {slot}: the cluster chose a different version"),
         Event::Dead { slot, why } => format!("marked slot {slot} dead: {why}"),
         Event::Duplicate { slot, why } => format!("detected a duplicate block in slot {slot}: {why}"),
+        // Once for a window.
+        Event::Ballot { vote: alpenglow::Vote::Skip(slot), mine: true, .. } if slot.next().get().is_multiple_of(4) => {
+            format!("voted to skip the rest of the leader window up to slot {slot}")
+        }
         Event::CaughtUp { slot } => format!("caught up at slot {slot}"),
         Event::Stranded { lowest, .. } => format!("cannot catch up: no peer has blocks before slot {lowest}"),
         // Once for a turn of four.

@@ -78,6 +78,17 @@ impl OwnBlock {
         self.over
     }
 
+    /// When the last batch was taken, if only full ones may follow it for now.
+    pub(super) fn gathers_since(&self) -> Option<Now> {
+        self.gathers.then_some(self.taken)
+    }
+
+    /// Does what a tick does for batching, in a block that has none. `ticks` is how many would have passed.
+    pub(super) const fn pass_tick(&mut self, ticks: u64) {
+        self.gathers = false;
+        self.ticks = ticks;
+    }
+
     /// The bank, if another batch may be executed on it now, while so many transactions wait.
     fn ready(&self, waiting: usize) -> Option<&Bank> {
         let has_room = self.transactions < BLOCK_TRANSACTIONS && self.left.len() < LEFT_MAX;

@@ -12,7 +12,13 @@ use sundog_gulfstream::Source;
 use sundog_ledger::FrozenBlock;
 use sundog_poh::{RecorderEffect, RecorderInput};
 use sundog_turbine::sync::Progress;
-use sundog_types::{Hash, Pubkey, Signature, Slot, health::Leaderless, store::Batch, vote::VoteOnWire};
+use sundog_types::{
+    Hash, Pubkey, Signature, Slot,
+    alpenglow::{BlockRef, Vote},
+    health::Leaderless,
+    store::Batch,
+    vote::VoteOnWire,
+};
 
 pub use sundog_types::peer::Socket;
 
@@ -46,6 +52,8 @@ pub enum Input {
     Serves { oldest: Slot },
     /// Payloads of shreds from the ledger directory, in order, after a restart.
     Stored { shreds: Vec<Bytes> },
+    /// An Alpenglow vote or certificate, from the peer that its connection has authenticated.
+    Vote { from: Pubkey, bytes: Bytes },
 }
 
 /// What a node asks of the world.
@@ -76,6 +84,8 @@ pub enum Effect {
     Event(Event),
     /// End this node, and tell the operator why: another instance runs with the same identity.
     Stop { why: String },
+    /// Send an Alpenglow vote or certificate to a peer, as a QUIC datagram.
+    SendVote { to: Pubkey, address: SocketAddr, bytes: Bytes },
 }
 
 /// The changes that [`Effect::WriteTransactions`] asks for. They take milliseconds to make, too long for the node itself.
@@ -147,6 +157,10 @@ pub enum Event {
     Gossip(sundog_gossip::Trouble),
     /// The leader of a slot signed two versions of it, as this contradiction shows.
     Duplicate { slot: Slot, why: String },
+    /// Under Alpenglow, this node cast a vote, which makes it `mine`, or verified a peer's.
+    Ballot { voter: Pubkey, vote: Vote, mine: bool },
+    /// Under Alpenglow, certificates finalized a block on the fast or the slow path. It may not be replayed yet.
+    Certified { block: BlockRef, fast: bool },
 }
 
 impl Event {
@@ -215,6 +229,12 @@ impl Event {
             Self::Leaderless(leaderless) => tracing::error!("{leaderless}"),
             Self::Gossip(trouble) => tracing::warn!(kind = trouble.kind().name(), "{trouble}"),
             Self::Duplicate { slot, why } => tracing::warn!(%slot, why, "duplicate"),
+            Self::Ballot { vote, mine: true, .. } => tracing::info!(slot = %vote.slot(), kind = %vote.name(), "vote"),
+            Self::Ballot { voter, vote, .. } => tracing::trace!(%voter, ?vote, "vote seen"),
+            Self::Certified { block, fast } => {
+                let path = if *fast { "fast" } else { "slow" };
+                tracing::info!(slot = %block.slot, %path, block_id = %block.id, "finalization certificate");
+            }
         }
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_poh::TickPosition;
-use sundog_runtime::Bank;
+use sundog_runtime::{Bank, MarkerError};
 use sundog_types::{
     Hash, Slot, block::EntryOutline, entry, executed::ExecutedTransaction, sign::Verifier, transaction::fits_size_limit,
 };
@@ -110,6 +110,9 @@ impl Replay {
             stretch.replay_batch(batch, self.last && place == self.batches.len())?;
         }
         if self.last {
+            if stretch.bank.is_alpenglow() && stretch.bank.tick_height() < stretch.bank.max_tick_height() {
+                return Err(MarkerError::Order.to_string());
+            }
             stretch.bank.freeze();
         }
         Ok(stretch)
@@ -127,7 +130,11 @@ struct Stretch<'a> {
 
 impl Stretch<'_> {
     fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
+        if self.bank.replay_marker(batch, self.verifier.scheme()).map_err(|error| error.to_string())? {
+            return Ok(());
+        }
         let entries = entry::decode_batch(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
+        self.bank.admit_entries(&entries, last).map_err(|error| error.to_string())?;
         let hashes_per_tick = self.bank.hashes_per_tick();
         let poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
         let ticks = entries.iter().filter(|entry| entry.is_tick()).count() as u64;

@@ -172,12 +172,23 @@ impl Node {
             // The last 32 data shreds must be one set (protocol/shreds.md#last-set).
             return self.mark_dead(slot, "the last FEC set is incomplete".to_owned());
         }
-        if let Err(why) = self.protocol.check(self, &bank) {
+        if let Err(why) = self.check_chaining(&bank).and_then(|()| self.protocol.check(self, &bank)) {
             return self.mark_dead(slot, why);
         }
         let ms = u64::try_from(self.now.since(first_seen).as_millis()).unwrap_or(u64::MAX);
         let frozen = Frozen { bank: (*bank).into(), mine: false, block_id, transactions };
         self.on_frozen(frozen, Tally { ms, ..tally });
+    }
+
+    /// A block's first FEC set must name the parent that was replayed (protocol/shreds.md#chaining). A parent that came
+    /// without shreds passes, as in Agave.
+    fn check_chaining(&self, bank: &Bank) -> Result<(), String> {
+        let replayed = self.slots.get(bank.parent_slot()).and_then(|frozen| frozen.block_id);
+        let differs = replayed.zip(self.turbine.parent_id(bank.slot())).is_some_and(|(ours, named)| ours != named);
+        if differs && bank.validates_chained_block_id() {
+            return Err("it does not chain to its parent's block id".to_owned());
+        }
+        Ok(())
     }
 
     /// Goes on with the blocks that waited for `parent`.

@@ -22,6 +22,7 @@ use sundog_ledger::{Ledger, Restarts, SlotMeta};
 use sundog_runtime::Bank;
 use sundog_types::{
     HardForks, Hash, Pubkey, ShredIndex, Slot,
+    alpenglow::Scheme,
     schedule::Leaders,
     shred::Shred,
     sign::Verifier,
@@ -159,6 +160,16 @@ pub(super) fn is_here(ledger: &Ledger, root: &Bank, slot: Slot) -> Result<bool, 
 /// # Errors
 /// If there is no such block, or it is not valid.
 pub fn way_back(ledger: &Ledger, root: Arc<Bank>, forks: &HardForks, slot: Slot) -> Result<WayBack, BootError> {
+    way_back_under(Scheme::Bls, ledger, root, forks, slot)
+}
+
+pub(super) fn way_back_under(
+    scheme: Scheme,
+    ledger: &Ledger,
+    root: Arc<Bank>,
+    forks: &HardForks,
+    slot: Slot,
+) -> Result<WayBack, BootError> {
     let mut way = WayBack::none(root, forks.clone());
     let blocks = if slot == way.bank.slot() { BTreeMap::new() } else { blocks_above(ledger, way.bank.slot())? };
     let from = way.bank.slot();
@@ -171,10 +182,11 @@ pub fn way_back(ledger: &Ledger, root: Arc<Bank>, forks: &HardForks, slot: Slot)
         at = *parent;
     }
     way.chain.reverse();
+    let verifier = Verifier::of_keys().with_scheme(scheme);
     let mut leaders = Leaders::new(way.bank.epoch_schedule().clone());
     for slot in way.chain.clone() {
         let leader = leader_of(&mut leaders, &way.bank, slot).ok_or_else(|| invalid(slot, "its leader is unknown"))?;
-        way.execute(ledger, slot, leader)?;
+        way.execute(ledger, slot, leader, &verifier)?;
     }
     if way.chain.is_empty() {
         Arc::get_mut(&mut way.bank).expect("nobody else has it yet").restart_here();
@@ -195,10 +207,10 @@ impl WayBack {
     }
 
     /// Executes the next block, and keeps its results.
-    fn execute(&mut self, ledger: &Ledger, slot: Slot, leader: Pubkey) -> Result<(), BootError> {
+    fn execute(&mut self, ledger: &Ledger, slot: Slot, leader: Pubkey, verifier: &Verifier) -> Result<(), BootError> {
         let batches = ledger.batches(slot)?;
         let start = Start::Child { parent: Arc::clone(&self.bank), leader };
-        let replayed = Replay { slot, attempt: 0, start, batches, last: true }.run(&Verifier::of_keys());
+        let replayed = Replay { slot, attempt: 0, start, batches, last: true }.run(verifier);
         let (bank, _) = replayed.outcome.map_err(|why| invalid(slot, why))?;
         sundog_ledger::put_block(&mut self.batch, slot, &replayed.committed, &bank.details(replayed.entries));
         let known = ledger.slot_meta(slot)?.unwrap_or_default();

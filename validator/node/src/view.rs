@@ -204,6 +204,13 @@ sundog_types::metrics! {
         block_propagation_ms_sum { propagation_ms }
         /// Blocks whose time from first shred to replay was measured
         block_propagation_count { propagated }
+        /// Blocks that Alpenglow certificates finalized directly, by path
+        certified_blocks by path {
+            finalized_fast = fast,
+            finalized_slow = slow,
+        }
+        /// Alpenglow votes and certificates that were not counted, by reason
+        ballots_dropped by reason { ballots_dropped: BTreeMap<&'static str, u64> }
         /// Votes not cast, by reason
         abstained by reason { abstained: BTreeMap<&'static str, u64> }
     }
@@ -316,7 +323,7 @@ impl Node {
             cluster_voted: self.voted_beyond(2),
             root: self.roots.tower,
             highest_seen: self.cluster.highest_seen,
-            clock_slot: self.clock_slot(self.now),
+            clock_slot: self.protocol.shown_slot(self),
             peers: Arc::clone(&self.cluster.peers),
             leaders: Arc::new(self.cluster.leaders.clone()),
             health_distance_slots: self.config.health_distance_slots,

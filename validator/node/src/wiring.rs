@@ -21,6 +21,7 @@ pub(super) enum Queued {
     Turbine(sundog_turbine::Effect),
     Sync(sundog_turbine::sync::Effect),
     Tower(super::tower::Request),
+    Votor(super::alpenglow::Request),
     GulfStream(sundog_gulfstream::Effect),
 }
 
@@ -47,6 +48,7 @@ impl Node {
             Done::Frozen(bank) => self.own_bank_frozen(bank),
             Done::Shredded { shredder, sets, last_in_slot } => self.broadcast_shredded((shredder, sets, last_in_slot)),
             Done::Rooted { bank, batch } => self.root_computed(&bank, batch),
+            done @ (Done::Ballots(_) | Done::Signed { .. }) => self.protocol.done(self, done),
             Done::Numbered(_, done) => self.done(*done),
         }
     }
@@ -108,6 +110,7 @@ impl Node {
                 Queued::Turbine(effect) => self.turbine_effect(effect),
                 Queued::Sync(effect) => self.sync_effect(effect),
                 Queued::Tower(effect) => self.tower_effect(effect),
+                Queued::Votor(effect) => self.votor_effect(effect),
                 Queued::GulfStream(effect) => self.gulf_effect(effect),
             }
         }
@@ -154,6 +157,7 @@ impl Node {
             }
         }
         self.look_around();
+        self.protocol.peers(self);
     }
 
     fn turbine_effect(&mut self, effect: sundog_turbine::Effect) {
@@ -176,14 +180,19 @@ impl Node {
             E::SlotStarted { slot, .. } => self.slot_started(slot),
             E::Data { slot, parent, batch, first_index, last_in_slot } => {
                 let batch = EntryBatch { bytes: batch, begins: first_index == ShredIndex::ZERO, ends: last_in_slot };
+                if batch.begins {
+                    self.protocol.begun(self, slot, &batch.bytes);
+                }
                 self.replay_data(slot, parent, batch);
             }
             E::Complete { slot, shreds, recovered, repaired, block_id, .. } => {
                 let rest = self.disk.shred_buffer.take_slot(slot);
                 self.keep_shreds(&rest);
                 let tally = Tally { shreds, recovered, repaired, ms: 0 };
+                self.protocol.complete(self, slot);
                 self.replay_arrived(slot, tally, block_id);
             }
+            E::Fetched { block, outline, shreds } => self.protocol.fetched(self, block, &outline, &shreds),
             E::Dead { slot, why } => self.mark_dead(slot, why.to_string()),
             E::Ancestors { hashes, .. } => self.protocol.ancestors(self, &hashes),
             E::Duplicate { slot, first, second, why, proof } => {

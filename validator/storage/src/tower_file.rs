@@ -8,8 +8,8 @@ use std::{
 };
 use sundog_types::Pubkey;
 
-/// A tower is at most a few kilobytes; a larger file is not one.
-const BYTES_MAX: u64 = 65_536;
+/// A tower has a few kilobytes. Alpenglow's vote history grows while nothing is finalized, but never to this size.
+const BYTES_MAX: u64 = 32 << 20;
 
 /// Where a node's tower is kept: `tower-1_9-<identity>.bin` in the ledger directory (protocol/votes.md#casting).
 #[derive(Clone, Debug)]

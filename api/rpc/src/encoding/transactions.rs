@@ -132,13 +132,15 @@ pub(crate) fn encode_rewards(rewards: &[Reward]) -> Vec<solana_transaction_statu
         pubkey: reward.pubkey.to_string(),
         lamports: reward.lamports,
         post_balance: reward.post_balance,
-        reward_type: Some(match reward.kind {
-            RewardKind::Fee => RewardType::Fee,
-            RewardKind::Rent => RewardType::Rent,
-            RewardKind::Staking => RewardType::Staking,
-            RewardKind::Voting => RewardType::Voting,
-            RewardKind::DeactivatedStake => RewardType::DeactivatedStake,
-        }),
+        reward_type: match reward.kind {
+            RewardKind::Fee => Some(RewardType::Fee),
+            RewardKind::Rent => Some(RewardType::Rent),
+            RewardKind::Staking => Some(RewardType::Staking),
+            RewardKind::Voting => Some(RewardType::Voting),
+            RewardKind::DeactivatedStake => Some(RewardType::DeactivatedStake),
+            // The library is older than this kind, so the block's writer names it.
+            RewardKind::VatDebit => None,
+        },
         commission: reward.commission,
         commission_bps: None,
     });

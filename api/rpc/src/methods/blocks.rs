@@ -64,7 +64,7 @@ pub(crate) fn write_block(
             text.raw(",")?;
         }
     }
-    text.fields(&UiConfirmedBlock {
+    let fields = UiConfirmedBlock {
         previous_blockhash: meta.previous_blockhash.to_string(),
         blockhash: meta.blockhash.to_string(),
         parent_slot: meta.parent.get(),
@@ -74,7 +74,17 @@ pub(crate) fn write_block(
         num_reward_partitions: None,
         block_time: Some(meta.block_time),
         block_height: Some(meta.block_height),
-    })?;
+    };
+    if fields.rewards.iter().flatten().all(|reward| reward.reward_type.is_some()) {
+        text.fields(&fields)?;
+    } else {
+        let mut fields = serde_json::json!(fields);
+        let rewards = fields["rewards"].as_array_mut().into_iter().flatten();
+        rewards
+            .filter(|reward| reward["rewardType"].is_null())
+            .for_each(|ticket| ticket["rewardType"] = "VATDebit".into());
+        text.fields(&fields)?;
+    }
     text.raw("}")
 }
 

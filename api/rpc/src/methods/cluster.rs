@@ -9,6 +9,10 @@ use crate::{
 use serde_json::{Value, json};
 use solana_rpc_client_types::response::{RpcContactInfo, RpcPerfSample, RpcPrioritizationFee, RpcVersionInfo};
 use sundog_types::peer::Peer;
+use sundog_types::{
+    alpenglow,
+    read::{ReadError, Reader},
+};
 
 /// The most performance samples returned.
 const PERFORMANCE_SAMPLES_MAX: usize = 720;
@@ -64,9 +68,19 @@ pub(crate) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value
 }
 
 /// `getAgGenesisCert`: clients detect Alpenglow by this certificate, and a Tower BFT chain has none.
-pub(super) fn get_ag_genesis_cert(_: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn get_ag_genesis_cert(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    Ok(Value::Null)
+    let address = alpenglow::address_of(alpenglow::GENESIS_CERTIFICATE_SEED);
+    let account =
+        solana_account::Account::from(chain.bank(crate::Commitment::Finalized).account(&address).unwrap_or_default());
+    Ok(genesis_certificate(&mut Reader::new(&account.data)).unwrap_or_default())
+}
+
+fn genesis_certificate(reader: &mut Reader<'_>) -> Result<Value, ReadError> {
+    let block = json!({ "slot": reader.u64()?, "blockId": reader.bytes(32)? });
+    let signature = reader.bytes(192)?;
+    reader.u64()?;
+    Ok(json!({ "block": block, "signature": { "signature": signature, "bitmap": reader.rest() } }))
 }
 
 /// `getIdentity`

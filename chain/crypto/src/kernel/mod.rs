@@ -3,6 +3,7 @@
 //! Each kernel has a portable version, and a test that compares all versions with a library. [`Cpu`] limits the
 //! choice, so that one machine can show what a lesser one would do.
 
+pub mod bls;
 mod cpu;
 pub mod ed25519;
 pub mod sha256;

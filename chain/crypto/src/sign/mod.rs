@@ -13,7 +13,10 @@ pub use frequent::TABLES_MAX;
 pub use strict::verify;
 pub use verifier::{HELD_MAX, KEYS_MAX, Verifier};
 
-use crate::{Pubkey, Signature, kernel::ed25519::Check};
+use crate::{
+    Pubkey, Signature,
+    kernel::{bls::Scheme, ed25519::Check},
+};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 
@@ -26,7 +29,7 @@ pub enum SignRole {
     Gossip,
     /// A ping token or a pong hash: 32 bytes.
     PingPong,
-    /// A repair request: starts with tag 8 to 11.
+    /// A repair request: starts with tag 8 to 14.
     Repair,
     /// A saved tower.
     Tower,
@@ -47,6 +50,11 @@ pub trait Sign: Send + Sync {
     /// sign these in a cheaper way checks them in that way.
     fn signed(&self, other: &Pubkey, message: &[u8], signature: &Signature) -> bool {
         verify(other, message, signature)
+    }
+
+    /// How this node signs Alpenglow's votes.
+    fn scheme(&self) -> Scheme {
+        Scheme::Bls
     }
 }
 
@@ -75,7 +83,7 @@ pub fn fits_role(role: SignRole, message: &[u8]) -> bool {
     match role {
         SignRole::ShredRoot | SignRole::PingPong => message.len() == 32,
         SignRole::Gossip => message.len() > 32 && message.len() <= 1_232,
-        SignRole::Repair => (80..=200).contains(&message.len()) && matches!(message.get(..4), Some([8..=11, 0, 0, 0])),
+        SignRole::Repair => (80..=200).contains(&message.len()) && matches!(message.get(..4), Some([8..=14, 0, 0, 0])),
         SignRole::Tower => message.len() > 32 && message.len() <= 4_096,
     }
 }

@@ -4,6 +4,7 @@ use super::{VerifyingKey, frequent::Frequent};
 use crate::{
     Pubkey, Signature,
     kernel::{
+        bls::Scheme,
         ed25519::{Check, Kernel, LANES, Table},
         sha256,
     },
@@ -45,6 +46,7 @@ pub struct Verifier {
     memory: Memory,
     /// `None` without memory, and where keys cannot have tables.
     frequent: Option<Frequent>,
+    scheme: Scheme,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +77,19 @@ impl Verifier {
         };
         let shards = if memory == Memory::None { 0 } else { SHARDS };
         let frequent = (memory > Memory::None && Table::is_possible()).then(Frequent::new);
-        Self { shards: (0..shards).map(|_| Mutex::new(shard())).collect(), memory, frequent }
+        Self { shards: (0..shards).map(|_| Mutex::new(shard())).collect(), memory, frequent, scheme: Scheme::Bls }
+    }
+
+    /// This verifier, for a cluster that signs Alpenglow's votes in another way.
+    #[must_use]
+    pub fn with_scheme(self, scheme: Scheme) -> Self {
+        Self { scheme, ..self }
+    }
+
+    /// How Alpenglow's votes are signed.
+    #[must_use]
+    pub const fn scheme(&self) -> Scheme {
+        self.scheme
     }
 
     /// A verifier without a cache: for signatures that are seldom checked, and as a baseline for measurements.

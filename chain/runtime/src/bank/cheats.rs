@@ -78,6 +78,7 @@ impl State for Seen<'_> {
         let mut validators = epoch_stakes.values().flat_map(|stakes| stakes.by_vote_account.values());
         [cheats.authority, Some(ChainSettings::ADDRESS)].contains(&Some(*address))
             || features.is_reserved(address)
+            || self.bank.is_alpenglow_account(address)
             || features.rules.gate(address).is_some()
             || validators.any(|validator| validator.node == *address)
     }

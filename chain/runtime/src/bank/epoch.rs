@@ -12,13 +12,17 @@ use sundog_types::{Pubkey, stakes::EpochStakes};
 /// How many epochs' stakes are kept in addition to the newest.
 const EPOCH_STAKES_BEHIND: u64 = 5;
 /// The most vote accounts in an epoch's stakes under the 4.4 rules (SIMD-0357).
-const ADMITTED_MAX: usize = 2_000;
+pub(super) const ADMITTED_MAX: usize = 2_000;
 
 impl Bank {
     pub(super) fn enter_epoch(&mut self, parent_epoch: u64) {
         assert!(parent_epoch < self.position.epoch);
+        let capitalization = self.position.capitalization;
         self.activate_gates();
         self.stakes.enter(self.position.epoch);
+        if self.is_alpenglow() {
+            return self.settle_alpenglow_epoch(parent_epoch, capitalization);
+        }
         let rewards = self.calculate_rewards(parent_epoch);
         // Before commissions are paid, because admission depends on a vote account's balance.
         self.fix_epoch_stakes();
@@ -35,6 +39,7 @@ impl Bank {
         self.epoch_stakes.retain(|kept, _| *kept >= oldest);
         self.epoch_terms.retain(|kept, _| *kept >= oldest);
         self.fix_stakes_of(epoch);
+        self.charge_tickets(epoch);
     }
 
     /// Takes the present stakes as those of an epoch.
@@ -57,7 +62,7 @@ impl Bank {
         if !self.has_admission() {
             return self.stakes.votes.keys().copied().collect();
         }
-        let minimum = self.rent_minimum(VoteStateV4::size_of());
+        let minimum = self.rent_minimum(VoteStateV4::size_of()) + self.ticket_lamports();
         let with_key = self.stakes.votes.iter().filter(|(_, state)| state.bls_pubkey_compressed.is_some());
         let staked = with_key.map(|(key, _)| (self.stakes.of(key), *key));
         largest(staked.filter(|(stake, key)| *stake > 0 && self.balance(key) >= minimum).collect(), ADMITTED_MAX)

@@ -50,7 +50,7 @@ impl Bank {
     }
 
     /// The vote account whose stake won this slot.
-    fn leader_vote_account(&self) -> Option<Pubkey> {
+    pub(super) fn leader_vote_account(&self) -> Option<Pubkey> {
         let stakes = self.epoch_stakes.get(&self.position.epoch)?;
         let mut own = stakes.by_vote_account.iter().filter(|(_, vote)| vote.node == self.position.collector);
         let (first, _) = own.next()?;

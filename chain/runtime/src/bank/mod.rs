@@ -1,5 +1,6 @@
 //! A bank: the state of one fork after (or during) one block.
 
+mod alpenglow;
 mod cheats;
 mod commission;
 mod commit;
@@ -23,6 +24,7 @@ mod travel;
 mod upgrades;
 
 pub use crate::stakes::VoteAccount;
+pub use alpenglow::MarkerError;
 pub use execute::Executed;
 pub use new::BankError;
 pub use saved::RestoreError;
@@ -187,12 +189,14 @@ pub struct Bank {
     fees: Fees,
     /// Set when the bank is frozen.
     hash: Option<Hash>,
-    /// The Merkle root of the block's last FEC set, once it is known.
+    /// See [`Self::block_id`].
     block_id: OnceLock<Hash>,
     /// Counts commits, so that a batch cannot be committed if the bank has changed since it was executed.
     generation: u64,
     svm: Svm,
     cheats: cheats::Cheats,
+    markers: alpenglow::Markers,
+    ranks: alpenglow::RankCache,
 }
 
 impl Bank {

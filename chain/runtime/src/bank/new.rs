@@ -1,10 +1,15 @@
 //! Creates banks: from the genesis, and from their parents.
 
-use super::{Bank, Fees, Parameters, Position, cheats::Cheats, room::Room};
+use super::{
+    Bank, Fees, Parameters, Position,
+    alpenglow::{Markers, RankCache},
+    cheats::Cheats,
+    room::Room,
+};
 use crate::{
     accounts::RootedAccounts,
     blockhash_queue::BlockhashQueue,
-    genesis::GenesisConfig,
+    genesis::{GenesisConfig, alpenglow},
     lattice::Lattice,
     layers::{Layer, Seeded},
     rules::{Features, Rules, Support, activation, gates},
@@ -24,9 +29,9 @@ use sundog_types::{Hash, Pubkey, Slot};
 /// Why a chain cannot be run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BankError {
-    /// Another protocol than this one.
+    /// Agave 3.1's unfinished Alpenglow.
     #[error(
-        "the genesis activates Alpenglow, which is not supported; create one without the feature gate {}",
+        "the genesis activates Alpenglow, which the 3.1 rules do not support; create one without the feature gate {}",
         gates::alpenglow_3_1::ID
     )]
     Alpenglow,
@@ -138,6 +143,8 @@ impl Bank {
             block_id: OnceLock::new(),
             generation: 0,
             cheats: Cheats::default(),
+            markers: Markers::default(),
+            ranks: RankCache::default(),
         }
     }
 
@@ -200,6 +207,11 @@ impl Bank {
         bank.epoch_terms = parent.epoch_terms.clone();
         bank.rewards = parent.rewards.clone();
         bank.lattice = parent.lattice.clone();
+        bank.ranks = parent.ranks.clone();
+        if bank.is_alpenglow() {
+            // A block has one tick, however many slots were skipped before it.
+            bank.position.tick_height = bank.position.max_tick_height - 1;
+        }
         bank.begin(parent.position.epoch);
         bank
     }
@@ -231,10 +243,18 @@ fn refuse_unsupported(config: &GenesisConfig) -> Result<(), BankError> {
             Err(BankError::Alpenglow)
         }
         Rules::V3_1 => Ok(()),
+        Rules::V4_4 if config.is_alpenglow() && !begins_with_alpenglow(config) => {
+            Err(BankError::Unsupported(alpenglow::MIGRATION))
+        }
         Rules::V4_4 => unsupported
             .find(|gate| account(&gate.id).is_some())
             .map_or(Ok(()), |gate| Err(BankError::Unsupported(gate.name))),
     }
+}
+
+fn begins_with_alpenglow(config: &GenesisConfig) -> bool {
+    let is_active = config.accounts.get(&alpenglow::ALPENGLOW_GATE).and_then(activation).is_some();
+    is_active && alpenglow::began_at_genesis(config.accounts.get(&alpenglow::CERTIFICATE))
 }
 
 /// How stake warms up and cools down under these gates.

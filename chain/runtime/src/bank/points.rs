@@ -11,19 +11,22 @@ use svm_stake::state::{Delegation, Stake};
 /// The least delegation that earns rewards, with the gate for it.
 const REWARDED_DELEGATION_MIN: u64 = 1_000_000_000;
 /// A commission of 100%, in basis points.
-const WHOLE_BPS: u16 = 10_000;
+pub(super) const WHOLE_BPS: u16 = 10_000;
 
 /// What a delegation has earned since it was last rewarded.
 #[derive(Clone, Copy)]
-struct Earned {
-    /// Its stake times its validator's credits.
-    points: u128,
+pub(super) struct Earned {
+    /// Its stake times its validator's credits. Under Alpenglow, its share of those credits, which are lamports.
+    pub(super) points: u128,
     /// Its new observed credits.
-    credits: u64,
+    pub(super) credits: u64,
     /// The validator has fewer credits than before, since its vote account was made anew. Then the observed credits go
     /// back without a reward.
-    restarted: bool,
+    pub(super) restarted: bool,
 }
+
+/// Every delegation that rewards consider, with what it has earned. `None` if its vote account is not admitted.
+pub(super) type Earnings = Vec<(Pubkey, Stake, Option<Earned>)>;
 
 /// What all delegations together get, and their points.
 #[derive(Clone, Copy, Default)]
@@ -42,18 +45,30 @@ pub(super) struct Calculated {
 
 impl Bank {
     pub(super) fn calculate_rewards(&self, ended: u64) -> Calculated {
-        let earned = self.earned();
+        let earned = self.earned(|stake, vote| self.earned_by(stake, vote));
         let points = earned.iter().filter_map(|(.., earned)| Some(earned.as_ref()?.points)).sum();
         if points == 0 {
             return Calculated::default();
         }
-        let mut rewards = Calculated { pot: Pot { lamports: self.minted(ended), points }, ..Calculated::default() };
+        let pot = Pot { lamports: self.inflation_of(self.position.capitalization, ended), points };
+        self.divide(earned, pot, ended, |stake, earned, bps| share(&stake.delegation, earned, pot, bps, ended))
+    }
+
+    /// Divides what the delegations earned. `share` gives the staker's part and the validator's for a commission in
+    /// basis points, or `None` to leave the stake account as it is.
+    pub(super) fn divide(
+        &self,
+        earned: Earnings,
+        pot: Pot,
+        ended: u64,
+        share: impl Fn(&Stake, Earned, u16) -> Option<(u64, u64)>,
+    ) -> Calculated {
+        let mut rewards = Calculated { pot, ..Calculated::default() };
         for (key, stake, earned) in earned {
             let voter = &stake.delegation.voter_pubkey;
             let bps = self.commission_bps(voter, ended);
             let commission = u8::try_from(bps / 100).unwrap_or(u8::MAX);
-            let shares = earned
-                .and_then(|earned| Some((share(&stake.delegation, earned, rewards.pot, bps, ended)?, earned.credits)));
+            let shares = earned.and_then(|earned| Some((share(&stake, earned, bps)?, earned.credits)));
             let unpaid =
                 || self.is_short_of_rent(&key, &stake.delegation, ended).then_some(((0, 0), stake.credits_observed));
             let Some(((staker, validator), credits)) = shares.or_else(unpaid) else { continue };
@@ -65,14 +80,17 @@ impl Bank {
         rewards
     }
 
-    /// Every delegation that rewards consider, with what it has earned. `None` if its vote account is not admitted.
-    fn earned(&self) -> Vec<(Pubkey, Stake, Option<Earned>)> {
+    /// Applies `count` to each delegation whose vote account has new credits.
+    pub(super) fn earned(&self, count: impl Fn(&Stake, &VoteStateV4) -> Earned) -> Earnings {
         let admitted = self.admitted();
         let has_minimum = self.features.has(&gates::stake_minimum_delegation_for_rewards::ID);
         let minimum = if has_minimum { REWARDED_DELEGATION_MIN } else { 0 };
         let earned = |stake: &Stake| {
             let voter = admitted.get(&stake.delegation.voter_pubkey)?;
-            Some(self.earned_by(stake, self.stakes.votes.get(voter)?))
+            let vote = self.stakes.votes.get(voter)?;
+            let unchanged =
+                Earned { points: 0, credits: vote.credits(), restarted: vote.credits() < stake.credits_observed };
+            Some(if vote.credits() <= stake.credits_observed { unchanged } else { count(stake, vote) })
         };
         let stakes = self.stakes.delegations.iter().filter(|(_, stake)| stake.delegation.stake >= minimum);
         stakes.map(|(key, stake)| (*key, *stake, earned(stake))).collect()
@@ -80,9 +98,6 @@ impl Bank {
 
     fn earned_by(&self, stake: &Stake, vote: &VoteStateV4) -> Earned {
         let before = stake.credits_observed;
-        if vote.credits() <= before {
-            return Earned { points: 0, credits: vote.credits(), restarted: vote.credits() < before };
-        }
         let (mut points, mut observed) = (0, before);
         for (epoch, credits, earlier) in &vote.epoch_credits {
             let effective = self.stakes.status(&stake.delegation, *epoch).effective;
@@ -124,12 +139,12 @@ impl Bank {
         self.parameters.inflation.rate(self.inflation_years())
     }
 
-    /// What is minted for the epoch that ended.
-    fn minted(&self, ended: u64) -> u64 {
+    /// What is minted for an epoch at the present rate.
+    pub(super) fn inflation_of(&self, capitalization: u64, epoch: u64) -> u64 {
         let schedule = &self.parameters.epoch_schedule;
-        let slots_per_year = self.slot_times.at(schedule.get_first_slot_in_epoch(ended)).slots_per_year;
-        let years = schedule.get_slots_in_epoch(ended) as f64 / slots_per_year;
-        (self.inflation_rate().validator * self.position.capitalization as f64 * years) as u64
+        let slots_per_year = self.slot_times.at(schedule.get_first_slot_in_epoch(epoch)).slots_per_year;
+        let years = schedule.get_slots_in_epoch(epoch) as f64 / slots_per_year;
+        (self.inflation_rate().validator * capitalization as f64 * years) as u64
     }
 }
 

@@ -250,7 +250,8 @@ impl Bank {
         self.features.has(&gates::validate_chained_block_id::ID)
     }
 
-    /// The Merkle root of its block's last FEC set, once the node has set it. The first block has none.
+    /// The id that votes name its block by, once the node has set it. Under Tower BFT that is the Merkle root of the
+    /// last FEC set. The first block has none.
     #[must_use]
     pub fn block_id(&self) -> Option<Hash> {
         self.block_id.get().copied()

@@ -73,7 +73,9 @@ impl Bank {
             None => (self.parameters.creation_time, self.parameters.creation_time),
             Some(parent_epoch) => {
                 let before = self.ledger_clock();
-                let now = self.estimate(parent_epoch, &before).unwrap_or(before.unix_timestamp);
+                // Under Alpenglow the time stands still until the footer sets it.
+                let estimate = if self.is_alpenglow() { None } else { self.estimate(parent_epoch, &before) };
+                let now = estimate.unwrap_or(before.unix_timestamp);
                 let now = now.max(before.unix_timestamp);
                 (now, if parent_epoch == epoch { before.epoch_start_timestamp } else { now })
             }

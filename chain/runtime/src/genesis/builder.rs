@@ -199,6 +199,9 @@ impl LocalnetGenesis {
                 return Err(BuildError::SameKey(key));
             }
         }
+        if config.is_alpenglow() {
+            config.prepare_alpenglow();
+        }
         let mut lamports = config.accounts.values().map(|account| account.lamports);
         lamports.try_fold(0u64, u64::checked_add).ok_or(BuildError::TooMuch)?;
         config.validate()?;

@@ -1,5 +1,6 @@
 //! Genesis: the bytes that a chain starts from, and how to make them for a local cluster.
 
+pub(crate) mod alpenglow;
 mod builder;
 mod config;
 mod features;
@@ -8,6 +9,7 @@ mod release;
 mod settings;
 
 pub use crate::svm::{LoadError, check_program, check_program_for};
+pub use alpenglow::ALPENGLOW_GATE;
 pub use builder::{BuildError, DEFAULT_FAUCET_LAMPORTS, DEFAULT_SLOTS_PER_EPOCH, GenesisValidator, LocalnetGenesis};
 pub use config::{
     ClusterType, FeeRateGovernor, GenesisConfig, GenesisError, Inflation, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, PohConfig,

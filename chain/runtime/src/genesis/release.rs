@@ -7,8 +7,6 @@ use sundog_types::Pubkey;
 
 /// Mainnet's rent as of [`MAINNET_DATE`](crate::rules::MAINNET_DATE). A genesis has 6,960 by default.
 pub const MAINNET_LAMPORTS_PER_BYTE: u64 = 5_080;
-/// The seed from which Agave derives a voter's BLS key.
-const BLS_SEED: &[u8] = b"alpenglow";
 
 /// A compressed BLS12-381 public key.
 pub type BlsKey = [u8; 48];
@@ -40,6 +38,13 @@ impl GenesisRules {
         self
     }
 
+    /// Makes the chain run Alpenglow from its first slot. This needs the 4.4 rules.
+    #[must_use]
+    pub fn with_alpenglow(mut self) -> Self {
+        self.activated.insert(super::ALPENGLOW_GATE);
+        self
+    }
+
     /// Whether the genesis activates a gate. Deactivating wins, except for the gate that marks the rules.
     #[must_use]
     pub fn activates(&self, id: &Pubkey, deactivated: &BTreeSet<Pubkey>) -> bool {
@@ -54,6 +59,5 @@ impl GenesisRules {
 /// If the signer cannot sign.
 #[must_use]
 pub fn bls_key(voter: &dyn Signer) -> BlsKey {
-    let keypair = solana_bls_signatures::Keypair::derive_from_signer(voter, BLS_SEED).expect("a keypair can sign");
-    keypair.public.to_bytes_compressed()
+    *sundog_types::alpenglow::Keypair::derive(voter).key().bytes()
 }

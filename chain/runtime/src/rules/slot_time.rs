@@ -17,6 +17,7 @@ const FIXED_ACCOUNT_UNITS: u64 = 12_000_000;
 const ALLOCATED_BYTES: u64 = 100_000_000;
 const DATA_SHREDS: u64 = 32_768;
 const STAKE_REWARDS: u64 = 4_096;
+const TICKET_LAMPORTS: u64 = 1_600_000_000;
 const HASHES_PER_TICK: u64 = 62_500;
 
 /// Each gate with its slot time in milliseconds and its slots per year, shortest first. Rewards depend on the exact
@@ -63,6 +64,11 @@ impl SlotTime {
     /// The slot time of a genesis.
     pub(crate) const fn of_genesis(duration: Duration, hashes_per_tick: Option<u64>, slots_per_year: f64) -> Self {
         Self { duration, hashes_per_tick, slots_per_year, limit_ms: FULL_MS }
+    }
+
+    /// The price of an epoch's admission ticket under Alpenglow, whatever the epoch's length.
+    pub(crate) const fn ticket_lamports(&self) -> u64 {
+        TICKET_LAMPORTS * self.limit_ms / FULL_MS
     }
 
     pub(crate) fn limits(&self, active: &Active) -> SlotLimits {

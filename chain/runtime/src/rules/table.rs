@@ -98,8 +98,9 @@ mod tests {
 
     #[test]
     fn the_svm_knows_every_supported_gate_that_the_bank_does_not_handle_itself() {
-        let is_rent = |id: Pubkey| gates::RENT.iter().any(|(gate, _)| *gate == id);
-        for gate in GATES_4_4.iter().filter(|gate| gate.support != Support::Unsupported && !is_rent(gate.id)) {
+        let is_ours =
+            |id: Pubkey| id == crate::genesis::ALPENGLOW_GATE || gates::RENT.iter().any(|(gate, _)| *gate == id);
+        for gate in GATES_4_4.iter().filter(|gate| gate.support != Support::Unsupported && !is_ours(gate.id)) {
             assert!(gates::FEATURE_NAMES.contains_key(&gate.id), "{}", gate.name);
         }
     }

@@ -92,8 +92,19 @@ pub fn roots_of(shreds: &[View<'_>]) -> Vec<Option<Hash>> {
     roots
 }
 
+/// The root that a proof leads to from the leaf at `place`. `None` if the proof is empty.
+pub(crate) fn climb(leaf: &[u8], place: usize, proof: &[u8]) -> Option<Hash> {
+    let mut root: Option<Hash> = None;
+    for (level, sibling) in proof.chunks_exact(PROOF_ENTRY_SIZE).enumerate() {
+        let node = root.as_ref().map_or(leaf, Hash::as_ref);
+        let pair = if (place >> level).is_multiple_of(2) { pair(node, sibling) } else { pair(sibling, node) };
+        root = Some(hash(NODE, &pair));
+    }
+    root
+}
+
 /// All nodes of a tree, level by level, starting with the leaves.
-pub(super) struct Tree {
+pub(crate) struct Tree {
     nodes: Vec<Hash>,
     leaves: usize,
 }
@@ -103,7 +114,7 @@ impl Tree {
     ///
     /// # Panics
     /// If there are no leaves.
-    pub(super) fn new(leaves: Vec<Hash>) -> Self {
+    pub(crate) fn new(leaves: Vec<Hash>) -> Self {
         assert!(!leaves.is_empty(), "a tree has leaves");
         let count = leaves.len();
         let mut nodes = leaves;
@@ -118,7 +129,7 @@ impl Tree {
         Self { nodes, leaves: count }
     }
 
-    pub(super) fn root(&self) -> Hash {
+    pub(crate) fn root(&self) -> Hash {
         self.nodes[self.nodes.len() - 1]
     }
 
@@ -126,7 +137,7 @@ impl Tree {
     ///
     /// # Panics
     /// If `into` does not have the length of a proof in this tree.
-    pub(super) fn write_proof(&self, leaf: usize, into: &mut [u8]) {
+    pub(crate) fn write_proof(&self, leaf: usize, into: &mut [u8]) {
         let (mut index, mut width, mut base) = (leaf, self.leaves, 0);
         let mut entries = into.chunks_exact_mut(PROOF_ENTRY_SIZE);
         while width > 1 {

@@ -198,6 +198,8 @@ impl Brought {
         for gate in rules.gates() {
             if !active.contains(&gate.id) {
                 self.deactivated.insert(gate.id);
+            } else if gate.id == sundog_runtime::genesis::ALPENGLOW_GATE {
+                left_out.push(format!("{} (needs --alpenglow)", gate.name));
             } else if gate.support == Support::Unsupported {
                 left_out.push(format!("{} (not supported)", gate.name));
             } else if slot_time_gates().any(|(id, _)| id == gate.id) {

@@ -7,6 +7,7 @@ use sundog_watch::{Batch, Condition, Network, Note, What, Who};
 impl Run<'_> {
     /// Takes the stage's notes. The faults come from the run itself, because not every stage notes them.
     pub(super) fn take(&mut self, mut batch: Batch) -> Result<(), Broken> {
+        batch.notes.iter().for_each(|note| self.gauge.take(note));
         self.facts.picture.take(batch.clone())?;
         // The simulator lists the nodes that a later `add` starts.
         let reported = self.facts.picture.nodes.iter().rposition(|node| node.state.clock > 0);

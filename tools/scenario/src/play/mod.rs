@@ -10,6 +10,7 @@ use crate::{
     check::SLOTS_MAX,
     client::Client,
     facts::{Facts, Since},
+    measures::{Gauge, Measures},
     picture::Picture,
     rule::{Fact, When},
 };
@@ -57,15 +58,23 @@ struct Run<'a> {
     /// By node: whether its failure has been noted.
     failed: Vec<bool>,
     glance: Glance,
+    gauge: Gauge,
 }
 
 /// Plays a scenario until its end or its first broken rule. `tell` gets each line of the report's log at once.
 pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)) -> Report {
+    play_measured(scenario, stage, tell).0
+}
+
+/// Like [`play`], and also measures what the failure cost.
+pub fn play_measured(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)) -> (Report, Measures) {
     let facts = Facts { picture: Picture::new(scenario.nodes()), client: Client::new(stage.faucet()), stage };
     let (report, clock, faults, timers, always, loaded, event) = Default::default();
     let failed = vec![false; scenario.nodes()];
     let glance = Glance::default();
-    let mut run = Run { scenario, facts, tell, report, clock, faults, timers, always, loaded, event, failed, glance };
+    let gauge = Gauge::default();
+    let mut run =
+        Run { scenario, facts, tell, report, clock, faults, timers, always, loaded, event, failed, glance, gauge };
     let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
     let rules =
         of_steps.chain(&scenario.rules.end).chain(&scenario.rules.always).filter(|rule| rule.fact != Fact::Invariant);
@@ -78,12 +87,13 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
         Err(broken) => run.report.fail(broken),
     }
     run.diagnose();
-    Report {
+    let report = Report {
         slot: run.clock.slot,
         seconds: run.facts.stage.now().as_secs_f64(),
         transfers: run.facts.client.transfers,
         ..run.report
-    }
+    };
+    (report, run.gauge.finish())
 }
 
 impl Run<'_> {
@@ -167,9 +177,17 @@ impl Run<'_> {
         if is_done {
             return Ok(());
         }
+        let stakes = Some(&self.scenario.cluster.stakes).filter(|_| self.scenario.is_alpenglow());
+        if let Some(risk) = stakes.and_then(|stakes| self.faults.byzantine_risk(verb, stakes)) {
+            self.log(format!("warning: {risk}"));
+        }
+        let before = self.faults.clone();
         let refused = |why| Broken::new(verb, why);
         self.timers.set(verb, slots.map(|slots| self.clock.slot + slots)).map_err(refused)?;
         self.faults.apply(verb, self.failed.len()).and_then(|()| self.facts.stage.act(verb)).map_err(refused)?;
+        if *verb != Verb::Heal || self.faults != before {
+            self.gauge.faults_changed();
+        }
         match verb {
             // No promise binds beyond a restart of the cluster.
             Verb::HardFork(_) => self.facts.picture.restart(),
@@ -252,6 +270,7 @@ impl Run<'_> {
         for verb in self.timers.due(self.clock.slot) {
             self.log(format!("ends: {verb}"));
             self.undo(&verb)?;
+            self.gauge.faults_changed();
         }
         if self.clock.slot > before {
             self.use_cluster();

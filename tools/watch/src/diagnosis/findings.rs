@@ -44,7 +44,8 @@ impl Glance {
     /// Whether a halt is certain, so that there is no need to wait for it to show.
     pub(super) fn cannot_confirm(&self) -> bool {
         let total = self.stake(self.nodes());
-        total > 0 && self.connected_stake() * 3 <= total * 2
+        let connected = self.connected_stake();
+        total > 0 && if self.is_alpenglow { connected * 5 < total * 3 } else { connected * 3 <= total * 2 }
     }
 
     pub(super) fn findings(&self, progress: &Progress, is_halted: bool) -> Vec<Finding> {
@@ -70,7 +71,8 @@ impl Glance {
         if self.progress.is_empty() {
             found.push(general(Cause::Starting, "no node has reported yet".to_owned()));
         } else if is_halted && found.is_empty() {
-            found.push(general(Cause::NoProgress, "no block gets votes from two thirds of the stake".to_owned()));
+            let needed = if self.is_alpenglow { "60 %" } else { "two thirds" };
+            found.push(general(Cause::NoProgress, format!("no block gets votes from {needed} of the stake")));
         } else if !is_halted && !progress.finalizes() {
             found.push(general(Cause::NoProgress, format!("nothing was finalized after slot {}", progress.finalized)));
         }

@@ -50,7 +50,7 @@ impl Acceptor {
     #[must_use]
     pub fn new(port: Port, inbox: Arc<dyn Inbox>, stake_of: Arc<PeerStakeOf>, dialer: Arc<Dialer>) -> Arc<Self> {
         let over_limit = match port.protocol {
-            Protocol::Turbine => OverLimit::Replace,
+            Protocol::Turbine | Protocol::Votes => OverLimit::Replace,
             Protocol::Tpu => OverLimit::Refuse,
         };
         let guests = Mutex::new(Guests::new(port.limits, over_limit));
@@ -138,7 +138,7 @@ impl Acceptor {
         };
         self.dialer.alive(&peer);
         match protocol {
-            Protocol::Turbine => self.datagrams(connection, peer, number, &bucket).await,
+            Protocol::Turbine | Protocol::Votes => self.datagrams(connection, peer, number, &bucket).await,
             Protocol::Tpu => self.streams(connection, peer, number).await,
         }
     }
@@ -146,11 +146,13 @@ impl Acceptor {
     async fn datagrams(&self, connection: &Connection, peer: Pubkey, number: u64, bucket: &SharedBucket) {
         let rate_of = || self.port.limits.rate((self.stake_of)(&peer));
         let (mut rate, mut since) = (rate_of(), self.clock.now());
+        let is_votes = self.port.protocol == Protocol::Votes;
+        let kind = if is_votes { TrafficKind::AlpenglowQuicIn } else { TrafficKind::TurbineQuicIn };
         while let Ok(datagram) = connection.read_datagram().await {
             // Copied, because the datagram is a slice of a receive buffer fifty times as large, which it would keep in
             // memory.
             let bytes = Bytes::copy_from_slice(&datagram);
-            self.port.traffic.count(TrafficKind::TurbineQuicIn, bytes.len());
+            self.port.traffic.count(kind, bytes.len());
             let now = self.clock.now();
             if now.since(since) >= RATE_EVERY {
                 (rate, since) = (rate_of(), now);
@@ -160,7 +162,11 @@ impl Acceptor {
                 self.port.traffic.refuse(Refused::DatagramRate);
                 continue;
             }
-            self.inbox.shred(peer, bytes);
+            if is_votes {
+                self.inbox.vote(peer, bytes);
+            } else {
+                self.inbox.shred(peer, bytes);
+            }
         }
     }
 

@@ -60,7 +60,7 @@ impl Dialer {
     pub fn keep_warm(self: &Arc<Self>, peers: &[Peer], myself: &Pubkey) {
         let place = |peer: &Peer| match self.port.protocol {
             Protocol::Turbine => peer.addresses.tvu_quic,
-            Protocol::Tpu => None,
+            Protocol::Tpu | Protocol::Votes => None,
         };
         let others = peers.iter().filter(|peer| peer.identity != *myself);
         let mut chosen: Vec<_> =
@@ -202,17 +202,19 @@ impl Dialer {
 
     fn put(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
         match self.port.protocol {
-            Protocol::Turbine => self.put_datagram(connection, dial, bytes),
+            Protocol::Turbine | Protocol::Votes => self.put_datagram(connection, dial, bytes),
             Protocol::Tpu => self.put_streams(connection, vec![bytes]),
         }
     }
 
     fn put_datagram(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
         let len = bytes.len();
+        let is_votes = self.port.protocol == Protocol::Votes;
+        let kind = if is_votes { TrafficKind::AlpenglowQuicOut } else { TrafficKind::TurbineQuicOut };
         // Polled once: the datagram is sent, or refused because the buffer is full. The call that does not wait would
         // drop older datagrams instead.
         match connection.send_datagram_wait(bytes).now_or_never() {
-            Some(Ok(())) => self.port.traffic.count(TrafficKind::TurbineQuicOut, len),
+            Some(Ok(())) => self.port.traffic.count(kind, len),
             Some(Err(_)) => self.port.traffic.lose(Unsent::Unreachable, 1),
             None => {
                 self.port.traffic.lose(Unsent::SlowPeer, 1);

@@ -81,6 +81,20 @@ impl QuicLimits {
         ..Self::DEFAULT
     };
 
+    /// For Alpenglow's votes. Every validator is a peer, consensus may be waiting for it, and old votes are worthless.
+    pub const VOTES: Self = Self {
+        connections_max: 4_608,
+        unstaked_connections_max: 512,
+        per_identity_max: 2,
+        links_max: 2_560,
+        waiting_per_link_max: 32,
+        backoff: (Duration::from_millis(100), Duration::from_secs(1)),
+        unstaked_per_second: 1_000,
+        staked_per_second: 5_000,
+        line_per_second: 5_000,
+        ..Self::DEFAULT
+    };
+
     /// How many shreds an identity may send. A burst is a tenth of a second's worth, but at least one shred.
     #[must_use]
     pub fn rate(&self, peer: PeerStake) -> Rate {

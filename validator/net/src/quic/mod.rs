@@ -1,4 +1,4 @@
-//! QUIC: shreds as datagrams between identities, transactions on streams.
+//! QUIC: shreds and Alpenglow's votes as datagrams between identities, transactions on streams.
 //!
 //! ```text
 //!            +-- Port: endpoint, limits, counters --+
@@ -32,6 +32,8 @@ use std::{sync::Arc, time::Duration};
 pub const ALPN_TURBINE: &[u8] = b"solana-turbine";
 /// The protocol of transaction streams (protocol/transport.md#transactions).
 pub const ALPN_TPU: &[u8] = b"solana-tpu";
+/// The ALPN of Alpenglow's transport.
+pub const ALPN_VOTES: &[u8] = b"alpenglow-v1";
 
 /// Which protocol an endpoint speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +42,8 @@ pub enum Protocol {
     Turbine,
     /// Transactions.
     Tpu,
+    /// Alpenglow's votes and certificates, as datagrams.
+    Votes,
 }
 
 impl Protocol {
@@ -47,6 +51,7 @@ impl Protocol {
         match self {
             Self::Turbine => ALPN_TURBINE,
             Self::Tpu => ALPN_TPU,
+            Self::Votes => ALPN_VOTES,
         }
     }
 }

@@ -56,7 +56,7 @@ fn transport(protocol: Protocol, side: Side) -> Arc<TransportConfig> {
     let mut transport = TransportConfig::default();
     transport.initial_mtu(MTU).min_mtu(MTU).mtu_discovery_config(None).initial_rtt(INITIAL_ROUND_TRIP);
     match protocol {
-        Protocol::Turbine => {
+        Protocol::Turbine | Protocol::Votes => {
             transport
                 .keep_alive_interval(Some(TURBINE_KEEP_ALIVE))
                 .max_idle_timeout(IdleTimeout::try_from(TURBINE_IDLE).ok())
@@ -172,11 +172,11 @@ impl Closing {
     #[must_use]
     pub const fn code(self, protocol: Protocol) -> u32 {
         match (protocol, self) {
-            (Protocol::Turbine, Self::Shutdown) => 1,
-            (Protocol::Turbine, Self::Slow | Self::TooMany | Self::Stream) => 2,
-            (Protocol::Turbine, Self::Identity) => 3,
-            (Protocol::Turbine, Self::Replaced) => 4,
-            (Protocol::Turbine, Self::Pruned) => 5,
+            (Protocol::Turbine | Protocol::Votes, Self::Shutdown) => 1,
+            (Protocol::Turbine | Protocol::Votes, Self::Slow | Self::TooMany | Self::Stream) => 2,
+            (Protocol::Turbine | Protocol::Votes, Self::Identity) => 3,
+            (Protocol::Turbine | Protocol::Votes, Self::Replaced) => 4,
+            (Protocol::Turbine | Protocol::Votes, Self::Pruned) => 5,
             (Protocol::Tpu, Self::Shutdown | Self::Slow | Self::Replaced | Self::Pruned) => 1,
             (Protocol::Tpu, Self::Identity) => 2,
             (Protocol::Tpu, Self::TooMany) => 4,

@@ -68,7 +68,7 @@ impl Flooder {
     pub(super) fn burst(&mut self, node: &Node, now: Now, peers: &[&Peer], out: &mut Effects<Effect>) {
         self.due =
             self.due.map(|due| due.after(Duration::from_secs(1) / BURSTS).max(now.after(Duration::from_millis(1))));
-        let Some(tip) = node.slots.get(node.tower_bft().reset_block().0).filter(|_| !peers.is_empty()) else { return };
+        let Some(tip) = node.slots.get(node.protocol.tip(node)).filter(|_| !peers.is_empty()) else { return };
         let forger = Forger { node, now, bank: &tip.bank, shred: &self.shred };
         for flood in &mut self.floods {
             let [from, to] = [flood.bursts, flood.bursts + 1].map(|bursts| bursts * flood.rate / u64::from(BURSTS));

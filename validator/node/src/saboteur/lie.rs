@@ -8,6 +8,7 @@ use sundog_faults::Flaw;
 use sundog_turbine::{FecSet, Shredder};
 use sundog_types::{
     Hash, Pubkey, Slot,
+    alpenglow::Marker,
     entry::{self, Entry},
     shred::{SHREDS_PER_KIND, seal},
     sign::Sign,
@@ -22,10 +23,11 @@ pub struct Lie {
     /// The last hash of the block's own PoH chain.
     hash: Hash,
     others: Vec<Version>,
+    has_markers: bool,
     signer: Arc<dyn Sign>,
 }
 
-/// A further version. It has one more transfer than the first.
+/// A further version. It has one more transfer than the first, or under Alpenglow another footer.
 struct Version {
     shredder: Shredder,
     /// The last hash of its PoH chain.
@@ -46,6 +48,7 @@ impl Lie {
             begins: true,
             hash,
             others: Vec::new(),
+            has_markers: false,
             signer: Arc::clone(&batch.signer),
         }
     }
@@ -73,13 +76,27 @@ impl Lie {
         }
         let made = (1..).zip(&mut self.others).map(|(number, other)| {
             let mut entries = batch.entries.clone();
-            if begins {
+            if begins && !self.has_markers {
                 pay(&mut entries, &other.payer, &other.payee, 1_000_000_000 * number, other.hash);
             }
             other.hash = chain(other.hash, &mut entries);
             let bytes = entry::encode_batch(&entries);
             // A version of a full block may have no room for its end.
             other.shredder.shred(&bytes, batch.reference_tick, batch.last_in_slot, &*batch.signer).unwrap_or_default()
+        });
+        made.collect()
+    }
+
+    /// The same for a marker. A footer holds the bank hash, so another transaction would make a version invalid.
+    /// Another user agent gives it a different block id and keeps it valid.
+    pub fn tell_marker(&mut self, batch: &ShredJob, marker: &Marker) -> Vec<Vec<FecSet>> {
+        self.has_markers = true;
+        let made = (1..).zip(&mut self.others).map(|(number, other)| {
+            let mut marker = marker.clone();
+            if let Marker::Footer(footer) = &mut marker {
+                footer.user_agent.push(number);
+            }
+            other.shredder.shred(&marker.encode(), batch.reference_tick, false, &*batch.signer).unwrap_or_default()
         });
         made.collect()
     }

@@ -16,6 +16,7 @@ use sundog_faults::{Conduct, Fault, Withheld};
 use sundog_turbine::{FecSet, Route, sync};
 use sundog_types::{
     Effects, HardForks, Machine as _, Now, Pubkey, Slot,
+    alpenglow::Marker,
     bounded::{BoundedMap, Evict},
     machine::earliest,
     peer::Peer,
@@ -127,7 +128,8 @@ impl Saboteur {
         let mut more = Vec::new();
         let is_dropped = |effect: &mut Effect| {
             match effect {
-                Effect::Run(Job::Shred(batch)) => self.lie_in(node, batch, &mut more),
+                Effect::Run(Job::Shred(batch)) => self.lie_in(node, batch, None, &mut more),
+                Effect::Run(Job::ShredMarker { batch, marker }) => self.lie_in(node, batch, Some(marker), &mut more),
                 Effect::Run(Job::Replay(replay)) if self.conduct.has(&Fault::Diverge) => diverge(replay),
                 Effect::SendShred { .. } | Effect::SendUdp { socket: Socket::ServeRepair, .. }
                     if self.withholds_shreds() =>
@@ -135,7 +137,9 @@ impl Saboteur {
                     return true;
                 }
                 Effect::SendShred { to, shred, .. } if self.is_deceived(to, shred) => return true,
-                Effect::SendShred { shred: bytes, .. } | Effect::SendUdp { bytes, .. } => self.truncate(bytes),
+                Effect::SendShred { shred: bytes, .. }
+                | Effect::SendUdp { bytes, .. }
+                | Effect::SendVote { bytes, .. } => self.truncate(bytes),
                 _ => {}
             }
             false
@@ -160,12 +164,16 @@ impl Saboteur {
         }
     }
 
-    fn lie_in(&mut self, node: &Node, batch: &mut ShredJob, out: &mut Effects<Effect>) {
+    fn lie_in(&mut self, node: &Node, batch: &mut ShredJob, marker: Option<&Marker>, out: &mut Effects<Effect>) {
         let slot = batch.shredder.slot();
         if self.block.0 != slot {
             self.block = (slot, self.begin_lie(node, batch));
         }
-        let Some(sets) = self.block.1.as_mut().and_then(|lie| lie.tell(batch).pop()) else { return };
+        let tell = |lie: &mut Lie| match marker {
+            Some(marker) => lie.tell_marker(batch, marker).pop(),
+            None => lie.tell(batch).pop(),
+        };
+        let Some(sets) = self.block.1.as_mut().and_then(tell) else { return };
         self.send_straight(node, self.deceived.get(&slot).map_or(&[], |deceived| deceived), &sets, out);
     }
 

@@ -66,17 +66,6 @@ impl Protocol for TowerBft {
         node.consensus(Input::Epoch { first, stakes });
     }
 
-    /// A block's first FEC set must name the parent that was replayed (protocol/shreds.md#chaining). A parent that came
-    /// without shreds passes, as in Agave.
-    fn check(&self, node: &Node, bank: &Bank) -> Result<(), String> {
-        let replayed = node.slots.get(bank.parent_slot()).and_then(|frozen| frozen.block_id);
-        let differs = replayed.zip(node.turbine.parent_id(bank.slot())).is_some_and(|(ours, named)| ours != named);
-        if differs && bank.validates_chained_block_id() {
-            return Err("it does not chain to its parent's block id".to_owned());
-        }
-        Ok(())
-    }
-
     fn frozen(&self, node: &mut Node, Frozen { bank, mine, block_id, .. }: &Frozen) {
         node.look_for_first_vote(bank);
         let epoch_stakes = bank.current_epoch_stakes();

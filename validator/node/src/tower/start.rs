@@ -1,50 +1,58 @@
 //! Restores Tower BFT's state from the tower file.
 
 use super::State;
-use crate::{Boot, BootError, restart};
+use crate::{Boot, BootError, consensus::Origin};
 use std::sync::Arc;
-use sundog_ledger::Restarts;
 use sundog_runtime::Bank;
 use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedTower, Versions};
-use sundog_types::{HardForks, Pubkey, Slot, sign::Sign};
+use sundog_types::{HardForks, Pubkey, Slot};
 
-impl Boot {
-    /// Tower BFT's state at a root. `restarted`: this start added a hard fork. `reexecute`: the ledger has blocks to replay.
-    pub(crate) fn tower_state(
-        &self,
-        signer: Arc<dyn Sign>,
-        (root, restarts, restarted): (&Bank, &Restarts, bool),
-        reexecute: bool,
-    ) -> Result<State, BootError> {
-        let (tower, start) = self.promises(&signer.identity(), restarts, (root.slot(), restarted))?;
-        let config =
-            ConsensusConfig { start: sundog_tower::Start { reexecute, ..start }, ..ConsensusConfig::default() };
-        let account = self.voter.as_ref().map(|voter| voter.account);
-        let root_fork = root_fork(root, tower.as_ref(), &restarts.forks);
-        Ok(State {
-            saved_vote: tower.as_ref().and_then(|tower| tower.lockouts.last_voted()),
-            consensus: Consensus::new(config, account, root_fork, tower, signer),
+impl State {
+    /// The state on a chain with another protocol. It gets no inputs.
+    pub(crate) fn idle(origin: &Origin<'_>) -> Self {
+        let root = RootFork::from((origin.root.slot(), origin.root.hash()));
+        Self::of(Consensus::new(ConsensusConfig::default(), None, root, None, Arc::clone(origin.signer)))
+    }
+
+    fn of(consensus: Consensus) -> Self {
+        Self {
+            consensus,
             versions: Versions::default(),
             timeline: super::Timeline::default(),
-            listens: start.listen,
+            saved_vote: None,
+            listens: false,
             noted: Slot::ZERO,
             abstained: None,
-        })
+        }
+    }
+}
+
+impl Boot {
+    /// Tower BFT's state at a root.
+    pub(crate) fn tower_state(&self, origin: &Origin<'_>) -> Result<State, BootError> {
+        let (tower, start) = self.promises(&origin.signer.identity(), origin)?;
+        let config = ConsensusConfig {
+            start: sundog_tower::Start { reexecute: origin.reexecute, ..start },
+            ..ConsensusConfig::default()
+        };
+        let account = self.voter.as_ref().map(|voter| voter.account);
+        let root_fork = root_fork(origin.root, tower.as_ref(), &origin.restarts.forks);
+        let saved_vote = tower.as_ref().and_then(|tower| tower.lockouts.last_voted());
+        let consensus = Consensus::new(config, account, root_fork, tower, Arc::clone(origin.signer));
+        Ok(State { saved_vote, listens: start.listen, ..State::of(consensus) })
     }
 
     /// The saved tower, and what is known of votes that it does not contain.
     fn promises(
         &self,
         identity: &Pubkey,
-        restarts: &Restarts,
-        (root, restarted): (Slot, bool),
+        origin: &Origin<'_>,
     ) -> Result<(Option<SavedTower>, sundog_tower::Start), BootError> {
         let permitted = self.tower_policy.vote_without;
         let bytes = self.tower.as_deref();
-        // A tower file from before a restart does not bind: the operators agreed on the block to go on from.
-        if restarted || bytes.is_some_and(|bytes| restarts.void_tower == Some(restart::fingerprint(bytes))) {
+        if self.votes_are_void(origin) {
             let void = bytes.and_then(|bytes| SavedTower::decode(bytes, identity).ok());
-            let known_to = void.and_then(|tower| tower.lockouts.last_voted()).max(Some(root));
+            let known_to = void.and_then(|tower| tower.lockouts.last_voted()).max(Some(origin.root.slot()));
             return Ok((None, sundog_tower::Start { permitted, known_to, ..Default::default() }));
         }
         let tower = bytes.map(|bytes| SavedTower::decode(bytes, identity)).transpose()?;

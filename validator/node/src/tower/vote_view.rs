@@ -15,8 +15,8 @@ use sundog_types::{
 /// A node's votes and forks at one moment.
 #[derive(Clone)]
 pub struct VoteView {
-    identity: Pubkey,
-    account: Option<Pubkey>,
+    pub(crate) identity: Pubkey,
+    pub(crate) account: Option<Pubkey>,
     tower: Tower,
     pub(crate) choice: ForkChoice,
     pub(crate) decision: Option<Decision>,
@@ -25,6 +25,8 @@ pub struct VoteView {
     heaviest: Option<Arc<Bank>>,
     confirmed: Slot,
     pub(crate) holds: Vec<sundog_watch::Hold>,
+    /// Takes the place of the tower and the fork choice on an Alpenglow chain.
+    pub(crate) alpenglow: Option<crate::alpenglow::Report>,
 }
 
 impl Node {
@@ -41,6 +43,7 @@ impl Node {
             heaviest: self.slots.get(choice.best_overall().0).map(|frozen| Arc::clone(&frozen.bank)),
             confirmed: self.roots.confirmed,
             holds: self.holds(),
+            alpenglow: self.protocol.report(self),
         }
     }
 }
@@ -157,6 +160,9 @@ impl View {
     /// The node's tower.
     #[must_use]
     pub fn tower(&self) -> TowerFacts {
+        if let Some(report) = &self.vote_view.alpenglow {
+            return report.votes(self);
+        }
         let VoteView { identity, account, tower, heaviest, .. } = &*self.vote_view;
         let landed = account.and_then(|account| {
             let known = heaviest.as_ref()?.vote_accounts();
@@ -180,6 +186,9 @@ impl View {
     /// The node's forks.
     #[must_use]
     pub fn forks(&self) -> ForksFacts {
+        if let Some(report) = &self.vote_view.alpenglow {
+            return report.forks(self);
+        }
         let VoteView { choice, tower, confirmed, .. } = &*self.vote_view;
         let (blocks, left_out) = fork_blocks(choice, &self.leaders);
         ForksFacts {

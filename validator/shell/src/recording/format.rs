@@ -111,6 +111,8 @@ macro_rules! kept {
             Poh(RecorderEffect),
             $($name { $($field: $type),* },)*
             $($sync { $($part: $kind),* },)*
+            /// Last, because recordings store a variant by its number.
+            Vote { from: Pubkey, bytes: Bytes },
         }
 
         impl Kept {
@@ -118,6 +120,7 @@ macro_rules! kept {
             pub fn of(input: &Input) -> Option<Self> {
                 Some(match input {
                     Input::Done(Done::Numbered(number, _)) => Self::Done(*number),
+                    Input::Vote { from, bytes } => Self::Vote { from: *from, bytes: bytes.clone() },
                     Input::Poh(effect) => Self::Poh(effect.clone()),
                     $(Input::$name { $($field),* } => Self::$name { $($field: $field.clone()),* },)*
                     $(Input::Sync(sync::Input::$sync { $($part),* }) => Self::$sync { $($part: $part.clone()),* },)*
@@ -127,6 +130,7 @@ macro_rules! kept {
 
             pub fn input(self, answer: impl FnOnce(u64) -> Option<Done>) -> Option<Input> {
                 Some(match self {
+                    Self::Vote { from, bytes } => Input::Vote { from, bytes },
                     Self::Done(number) => Input::Done(answer(number)?),
                     Self::Poh(effect) => Input::Poh(effect),
                     $(Self::$name { $($field),* } => Input::$name { $($field),* },)*

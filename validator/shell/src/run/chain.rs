@@ -400,6 +400,8 @@ pub fn events(event: Event) -> Vec<ChainEvent> {
         Event::SlotStarted { .. }
         | Event::Skipped { .. }
         | Event::Voted { .. }
+        | Event::Ballot { .. }
+        | Event::Certified { .. }
         | Event::Finalized { .. }
         | Event::CatchingUp { .. }
         | Event::CaughtUp { .. }

@@ -47,7 +47,18 @@ pub struct World {
 }
 
 /// Runs a node until nobody can send it input any more, or its feed is closed.
-pub fn run(node: Node, mut recording: Writer, ends: &Ends, world: &World, mut effects: Vec<Effect>) {
+pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: Vec<Effect>) {
+    run_with(node, recording, ends, (world, None), effects);
+}
+
+/// Like [`run`], with the connections that carry Alpenglow's votes.
+pub(super) fn run_with(
+    node: Node,
+    mut recording: Writer,
+    ends: &Ends,
+    (world, votes): (&World, Option<&Arc<Dialer>>),
+    mut effects: Vec<Effect>,
+) {
     // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most urgent
     // job.
     let mut checks: [Vec<Job>; 2] = Default::default();
@@ -59,6 +70,9 @@ pub fn run(node: Node, mut recording: Writer, ends: &Ends, world: &World, mut ef
             match effect {
                 Effect::Run(job) if job.is_check() => checks[usize::from(job.can_wait())].push(recording.number(job)),
                 Effect::Run(job) => world.carry_out(Effect::Run(recording.number(job))),
+                Effect::SendVote { to, address, bytes } if let Some(votes) = votes => {
+                    votes.send(address, Some(to), bytes)
+                }
                 effect => world.carry_out(effect),
             }
         }
@@ -90,6 +104,7 @@ impl World {
             Effect::SendTransactions { to, address, transactions } => {
                 self.tpu.send_all(address, Some(to), transactions)
             }
+            Effect::SendVote { .. } => unreachable!("an Alpenglow chain is run with a port for its votes"),
             Effect::Sync(order) => self.carry_out_sync(order),
             Effect::Run(job) => self.workers.run(vec![job]),
             Effect::Poh(input) => {

@@ -197,6 +197,10 @@ impl Inbox for Lanes {
         self.offer(Lane::Shreds, Input::Shred { from: Sender::Peer(from), bytes });
     }
 
+    fn vote(&self, from: Pubkey, bytes: Bytes) {
+        self.offer(Lane::Votes, Input::Vote { from, bytes });
+    }
+
     fn transactions(&self, source: Source, packets: Vec<Bytes>) {
         self.offer(Lane::Transactions, Input::Transactions { source, packets });
     }

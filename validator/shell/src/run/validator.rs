@@ -230,9 +230,9 @@ struct Begun {
 }
 
 impl Begun {
-    fn run(self, world: World, watch: Watch) -> std::io::Result<JoinHandle<()>> {
+    fn run(self, world: World, votes: Option<Arc<Dialer>>, watch: Watch) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("node".into()).spawn(move || {
-            driver::run(self.node, self.recording, &self.ends, &world, self.effects);
+            driver::run_with(self.node, self.recording, &self.ends, (&world, votes.as_ref()), self.effects);
             drop(watch);
         })
     }
@@ -258,7 +258,7 @@ struct Running {
     store: Arc<FjallStore>,
     feed: Feed,
     lanes: Lanes,
-    quic: [Port; 2],
+    quic: Vec<Port>,
     node: JoinHandle<()>,
     storage: JoinHandle<()>,
     known_peers: Keeper,
@@ -305,24 +305,19 @@ impl Parts {
             watch("storage"),
         )?;
         let credentials = Credentials::new(&self.identity)?;
-        let port = |protocol, socket, flow, limits| {
-            let socket = QuicSocket::new(socket, &shell.faults, flow);
-            Port::open(protocol, &credentials, socket, Arc::clone(&shell.traffic), limits)
-        };
-        let quic = [
-            port(Protocol::Turbine, sockets.tvu_quic, Flow::Turbine, QuicLimits::DEFAULT)?,
-            port(Protocol::Tpu, sockets.tpu_quic, Flow::Transactions, QuicLimits::TPU)?,
-        ];
-        let [turbine, tpu] = quic.clone().map(|port| accept(port, &shell));
+        // Alpenglow has no vote transactions, so their port carries its messages.
+        let votes = self.genesis.is_alpenglow().then(|| sockets.tpu_vote.try_clone()).transpose()?;
+        let quic = open_quic(&shell, &credentials, [Some(sockets.tvu_quic), Some(sockets.tpu_quic), votes])?;
+        let dialer = |place: usize| quic.get(place).map(|port| accept(port.clone(), &shell));
         let udp = [sockets.gossip, sockets.repair, sockets.serve_repair, sockets.tpu_vote, sockets.tvu, sockets.tpu];
         let world = World {
             shell: shell.clone(),
             workers: Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?,
             recorder: recorder::start(self.recorder, shell.clock, shell.lanes.clone(), watch("Proof of History"))?,
             storage,
-            udp: listen(&shell, udp)?,
-            turbine,
-            tpu,
+            udp: listen(&shell, udp, self.genesis.is_alpenglow())?,
+            turbine: dialer(0).expect("Turbine has a port"),
+            tpu: dialer(1).expect("the TPU has a port"),
             sync: SyncNet::start(sockets.sync, &credentials, shell.owner(), sync_limits(settings))?,
             feed: feed.clone(),
             stop,
@@ -334,7 +329,7 @@ impl Parts {
         let chain = NodeChain::new(shell.clone(), self.chain, self.identity.pubkey(), ledger.clone(), self.faucet);
         let chain = Arc::new(chain.with_snapshots(snapshots.clone()).with_fork(settings.fork_source.clone()));
         readers.spawn(streams::follow(Arc::clone(&chain), feed.subscribe()));
-        let node_thread = self.node.run(world, watch("node"))?;
+        let node_thread = self.node.run(world, dialer(2), watch("node"))?;
         let entrypoints = settings.entrypoints.as_deref().unwrap_or_default();
         joining::compare_chains(entrypoints, self.chain, &fail, &shell.faults);
         let known_peers = Keeper::start(self.known_peers, self.identity.pubkey(), Arc::clone(&shell.view));
@@ -359,9 +354,12 @@ impl Parts {
 }
 
 /// Starts the tasks that receive datagrams, and returns what the node sends with.
-fn listen(shell: &Shell, sockets: [UdpSocket; 6]) -> std::io::Result<Outgoing<Shell>> {
+fn listen(shell: &Shell, sockets: [UdpSocket; 6], quic_has_votes: bool) -> std::io::Result<Outgoing<Shell>> {
     let arrivals = [Socket::Gossip, Socket::Repair, Socket::ServeRepair, Socket::TpuVote].map(Arrival::Node);
     for (socket, arrival) in sockets.iter().zip(arrivals.into_iter().chain([Arrival::Tvu, Arrival::Tpu])) {
+        if quic_has_votes && matches!(arrival, Arrival::Node(Socket::TpuVote)) {
+            continue;
+        }
         let socket = Arc::new(tokio::net::UdpSocket::from_std(socket.try_clone()?)?);
         tokio::spawn(receive(socket, arrival, shell.clone()));
     }
@@ -448,4 +446,18 @@ fn accept(port: Port, shell: &Shell) -> Arc<Dialer> {
     let acceptor = Acceptor::new(port, Arc::new(shell.lanes.clone()), stake_of, Arc::clone(&dialer));
     tokio::spawn(acceptor.run());
     dialer
+}
+
+/// Opens the QUIC ports for Turbine, transactions and, if it has a socket, Alpenglow's votes.
+fn open_quic(shell: &Shell, credentials: &Credentials, sockets: [Option<UdpSocket>; 3]) -> anyhow::Result<Vec<Port>> {
+    let kinds = [
+        (Protocol::Turbine, Flow::Turbine, QuicLimits::DEFAULT),
+        (Protocol::Tpu, Flow::Transactions, QuicLimits::TPU),
+        (Protocol::Votes, Flow::Votes, QuicLimits::VOTES),
+    ];
+    let open = |(socket, (protocol, flow, limits))| {
+        let socket = QuicSocket::new(socket, &shell.faults, flow);
+        Ok(Port::open(protocol, credentials, socket, Arc::clone(&shell.traffic), limits)?)
+    };
+    sockets.into_iter().flatten().zip(kinds).map(open).collect()
 }

@@ -1,5 +1,6 @@
 //! `sundog scenario`.
 
+mod compare;
 mod library;
 mod run;
 
@@ -14,6 +15,7 @@ pub const EXAMPLES: &str = "Specify scenarios by file, directory or built-in nam
 Examples:
   sundog scenario list
   sundog scenario run rpc-node-behind --on localnet
+  sundog scenario run half-and-half --compare
   sundog scenario show fee-spike > mine.toml
   sundog scenario run mine.toml --seed 7 --report reports";
 
@@ -49,13 +51,14 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
     match command {
         Command::Run(args) => return run::run(args),
         Command::List { scenarios, json: true } => {
-            let row = |Found { name, scenario, .. }| json!({"name": name, "title": scenario.title, "about": scenario.about, "localnet": scenario.simulated().is_none()});
+            let row = |Found { name, scenario, .. }| json!({"name": name, "title": scenario.title, "about": scenario.about, "localnet": scenario.simulated().is_none(), "protocol": scenario.only_under()});
             say_json(&find(scenarios)?.into_iter().map(row).collect::<Vec<_>>());
         }
         Command::List { scenarios, .. } => {
-            find(scenarios)?
-                .iter()
-                .for_each(|one| say(format_args!("{}\n    {}", one.name, printable(&one.scenario.title))));
+            for Found { name, scenario, .. } in find(scenarios)? {
+                let only = scenario.only_under().map(|protocol| format!(" ({protocol} only)")).unwrap_or_default();
+                say(format_args!("{name}\n    {}{only}", printable(&scenario.title)));
+            }
         }
         Command::Show { scenario } => {
             find(std::slice::from_ref(scenario))?.iter().for_each(|one| say(one.text.trim_end()))

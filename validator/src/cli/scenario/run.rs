@@ -1,12 +1,13 @@
 //! `sundog scenario run`.
 
 use super::{
+    compare,
     library::{Found, find},
     printable,
 };
 use crate::{
     cli::sim::page,
-    sim::{SimStage, votes},
+    sim::{SimStage, votes, votor},
 };
 use anyhow::{bail, ensure};
 use clap::{Args, ValueEnum};
@@ -16,7 +17,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_cluster::{Interrupt, LocalStage, OwnLocalnet, page::write_replay};
-use sundog_scenario::{Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, RECOVERS, Report, Verdict, junit};
+use sundog_scenario::{Broken, Measures, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Protocol, RECOVERS, Report, Verdict, junit};
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 
@@ -58,6 +59,12 @@ pub struct RunArgs {
     /// Keep each localnet's directory next to the report, with its logs and recordings for `sundog replay`.
     #[arg(long, requires = "report")]
     record: bool,
+    /// Run under Alpenglow instead of Tower BFT. Scenarios that apply only to Tower BFT are left out.
+    #[arg(long, conflicts_with = "compare")]
+    alpenglow: bool,
+    /// Run under both protocols, and compare time to finality, skipped slots, rolled-back blocks and recovery time.
+    #[arg(long)]
+    compare: bool,
 }
 
 struct Player<'a> {
@@ -88,13 +95,18 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
     let pool = rayon::ThreadPoolBuilder::new()
         .num_threads(args.jobs.unwrap_or((args.on == On::Localnet).into()).into())
         .build()?;
-    let reports = pool.install(|| runs.collect::<anyhow::Result<Vec<Report>>>())?;
+    let (reports, measures): (Vec<Report>, Vec<Measures>) = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
+    let compared = args.compare.then(|| compare::rows(&found, &reports, measures));
     if let Some(dir) = dir {
         files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
         files::write_json(&dir.join("report.json"), &reports)?;
+        compared.iter().try_for_each(|rows| files::write_json(&dir.join("compare.json"), rows))?;
     }
-    if args.json {
-        say_json(&reports);
+    match &compared {
+        Some(rows) if args.json => say_json(rows),
+        Some(rows) => say(compare::text(rows)),
+        None if args.json => say_json(&reports),
+        None => {}
     }
     match reports.iter().filter(|report| report.broken.is_some()).collect::<Vec<_>>()[..] {
         [] => Ok(()),
@@ -144,13 +156,34 @@ impl RunArgs {
                 bail!("{name}: only the simulator supports `{what}`; pass --on sim");
             }
         }
-        Ok(found)
+        let runs: Vec<Found> = found.into_iter().flat_map(|one| self.under_protocols(one)).collect();
+        ensure!(!runs.is_empty(), "no scenario applies to Alpenglow; omit --alpenglow");
+        Ok(runs)
+    }
+
+    /// The runs of a scenario that the flags ask for.
+    fn under_protocols(&self, one: Found) -> Vec<Found> {
+        let wanted: &[Protocol] = match (self.compare, self.alpenglow) {
+            (true, _) => &Protocol::ALL,
+            (_, true) => &[Protocol::Alpenglow],
+            _ => return vec![one],
+        };
+        let only = one.scenario.only_under();
+        if let Some(only) = only.filter(|only| wanted != [*only]) {
+            tell(format_args!("{} applies only to {only}", one.name));
+        }
+        let under = |protocol: &Protocol| {
+            let mut scenario = one.scenario.clone();
+            scenario.rules.set_protocol(Some(*protocol));
+            Found { name: one.name.clone(), text: one.text.clone(), scenario }
+        };
+        wanted.iter().filter(|protocol| only.is_none_or(|only| only == **protocol)).map(under).collect()
     }
 }
 
 impl Player<'_> {
     /// `place`: where its files go, without an extension.
-    fn play(&self, Found { name, scenario, .. }: &Found, place: Option<&Path>) -> anyhow::Result<Report> {
+    fn play(&self, Found { name, scenario, .. }: &Found, place: Option<&Path>) -> anyhow::Result<(Report, Measures)> {
         let tell = |slot: u64, line: &str| {
             if self.tells {
                 say(format_args!("slot {slot:>4}  {}", printable(line)));
@@ -160,6 +193,7 @@ impl Player<'_> {
             report.broken.as_ref().map(Broken::to_string)
         });
         let mut report;
+        let mut measures = Measures::default();
         if self.args.on == On::Localnet {
             let mut localnet = OwnLocalnet::new(
                 place.filter(|_| self.args.record).map(|place| place.with_extension("localnet")).as_deref(),
@@ -173,31 +207,37 @@ impl Player<'_> {
                     stage.cluster.nodes[0].rpc, stage.cluster.page
                 ),
             );
-            report = Report { on: "localnet", ..sundog_scenario::play(scenario, &mut stage, &tell) };
+            (report, measures) = sundog_scenario::play_measured(scenario, &mut stage, &tell);
+            report.on = "localnet";
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
             // A localnet that has ended has no page, and the report says why.
             html.and_then(|html| {
                 Some(write_replay(&html, &stage.recording_with(why(&report), &report.signatures()).ok()?))
             })
             .transpose()?;
+        } else if scenario.consensus.is_some() && scenario.is_alpenglow() {
+            report = of_consensus(&votor::play(scenario), false);
         } else if scenario.consensus.is_some() {
             report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
             report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
             html.map(|html| page::write_alone(&html, scenario)).transpose()?;
         } else {
             let mut stage = SimStage::new(scenario);
-            report = stage.play(scenario, &tell);
+            (report, measures) = stage.play_measured(scenario, &tell);
             html.map(|html| page::write_with(&html, &mut stage.world, why(&report), &report.signatures()))
                 .transpose()?;
         }
         report.name.clone_from(name);
+        if let Some(protocol) = scenario.rules.protocol().filter(|_| self.args.compare) {
+            report.name += &format!(" under {protocol}");
+        }
         match report.broken {
             None if !self.args.json && report.has_allowed_halt() => say(format_args!("halted  {}", line(&report))),
             None if !self.args.json => say(format_args!("ok      {}", line(&report))),
             Some(_) if !self.args.json && !self.tells => say(format_args!("FAILED  {}", line(&report))),
             _ => {}
         }
-        Ok(report)
+        Ok((report, measures))
     }
 }
 

@@ -61,6 +61,7 @@ impl ChaosArgs {
     pub(super) fn flags(&self, args: &SimArgs) -> String {
         let without = self.without.and_then(|check| check.to_possible_value());
         let flags = [
+            args.alpenglow.then(|| "--alpenglow ".to_owned()),
             self.whole.then(|| "--whole ".to_owned()),
             args.nodes.map(|nodes| format!("--nodes {nodes} ")),
             args.slots.map(|slots| format!("--slots {slots} ")),
@@ -88,23 +89,11 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     let most = if args.chaos.whole { 16 } else { 200 };
     ensure!(nodes.is_none_or(|nodes| (3..=most).contains(&nodes)), "chaos runs 3 to {most} nodes");
     ensure!(args.slots.is_none_or(|slots| (50..=100_000).contains(&slots)), "chaos lasts 50 to 100,000 slots");
-    let draw = |seed| {
-        if args.chaos.whole {
-            return chaos::scenario(&ChaosConfig {
-                seed,
-                nodes,
-                slots: args.slots.unwrap_or(ChaosConfig::default().slots),
-            });
-        }
-        let usual = VotesConfig::default();
-        votes::scenario(&VotesConfig {
-            seed,
-            nodes,
-            without: args.chaos.without,
-            slots: args.slots.unwrap_or(usual.slots),
-            ..usual
-        })
-    };
+    ensure!(
+        !args.alpenglow || args.chaos.whole || args.page.is_none(),
+        "under Alpenglow only full validators have a dashboard; add --whole, or omit --page"
+    );
+    let draw = |seed| scenario_of(args, seed);
     let scenario = match args.chaos.seeds.clone() {
         // Of whole nodes, a range of one seed is told as that seed.
         Some(seeds) if !args.chaos.whole || seeds.end - seeds.start > 1 || args.chaos.progress.is_some() => {
@@ -182,6 +171,24 @@ fn tell_alone(outcome: &VotesOutcome) {
 /// The program's result: an error that names the seed if a rule was broken.
 pub(super) fn verdict(seed: u64, violation: Option<&impl Display>) -> anyhow::Result<()> {
     violation.map_or(Ok(()), |violation| bail!("seed {seed}: {violation}"))
+}
+
+fn scenario_of(args: &SimArgs, seed: u64) -> sundog_scenario::Scenario {
+    /// Alpenglow decides a slot within the slot, so short runs already meet every rule.
+    const ALPENGLOW_SLOTS: u64 = 60;
+    let nodes = args.nodes.map(usize::from);
+    if args.chaos.whole {
+        let slots = args.slots.unwrap_or(ChaosConfig::default().slots);
+        let mut scenario = chaos::scenario(&ChaosConfig { seed, nodes, slots });
+        scenario.rules.set_protocol(args.alpenglow.then_some(sundog_scenario::Protocol::Alpenglow));
+        scenario
+    } else if args.alpenglow {
+        crate::sim::votor::scenario(seed, nodes, args.slots.unwrap_or(ALPENGLOW_SLOTS))
+    } else {
+        let usual = VotesConfig::default();
+        let slots = args.slots.unwrap_or(usual.slots);
+        votes::scenario(&VotesConfig { seed, nodes, without: args.chaos.without, slots, ..usual })
+    }
 }
 
 #[cfg(test)]

@@ -8,11 +8,12 @@ mod report;
 mod search;
 mod turbine;
 
+use crate::sim::Setup;
 use crate::sim::{Network, OnViolation, World, WorldConfig};
 use clap::{Args, Subcommand};
 use std::{path::PathBuf, time::Duration};
 use sundog_terminal::{say, say_json};
-use sundog_types::Slot;
+use sundog_types::{Slot, alpenglow::Scheme};
 
 /// Arguments of `sundog sim`.
 #[derive(Args)]
@@ -37,6 +38,9 @@ pub struct SimArgs {
     /// Save the run to this file, as a standalone dashboard that opens in a browser.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     page: Option<PathBuf>,
+    /// Run Alpenglow instead of Tower BFT.
+    #[arg(long, conflicts_with = "without")]
+    alpenglow: bool,
     #[command(flatten)]
     chaos: chaos::ChaosArgs,
     /// Percentage of datagrams lost.
@@ -100,7 +104,8 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     };
     // Rooting a slot takes 32 votes after it; four times that, plus a minute, is generous on a bad network.
     let limit = config.slot * u32::try_from((slots + 64) * 4)? + Duration::from_secs(60);
-    let mut world = World::new(config);
+    let setup = if args.alpenglow { Setup::alpenglow(Scheme::StandIn) } else { Setup::default() };
+    let mut world = World::with_setup(config, setup);
     if args.page.is_some() {
         world.start_film();
     }

@@ -141,7 +141,7 @@ impl Import {
         self.store.commit(&rooted(bank, block_id, &statuses, self.genesis_hash)?, false)?;
         let mut bank = Bank::restore(Arc::new(RootedAccounts::new(self.store)))?;
         let own = Arc::get_mut(&mut bank).expect("nobody else has it yet");
-        if let Some(gate) = own.features.unsupported() {
+        if let Some(gate) = own.unsupported() {
             return Err(SnapshotError::Unsupported(gate));
         }
         // The hash is computed anew from what is there.

@@ -108,7 +108,7 @@ impl Processor for BankProcessor {
         let shared = TransactionProcessingEnvironment {
             blockhash: environment.blockhash.0,
             blockhash_lamports_per_signature: environment.blockhash.1,
-            alpenglow_migration_succeeded: false,
+            alpenglow_migration_succeeded: environment.features.has(&crate::genesis::ALPENGLOW_GATE),
             epoch_total_stake: environment.epoch_total_stake,
             feature_set: self.release.set.runtime_features(),
             program_runtime_environments: ProgramRuntimeEnvironments::new(runtime.clone(), deployment),

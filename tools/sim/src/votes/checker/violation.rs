@@ -7,6 +7,9 @@ use sundog_types::{Hash, Slot};
 /// lamports.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
+    /// One of Alpenglow's invariants, by name, does not hold.
+    #[error("{why}")]
+    Alpenglow { rule: &'static str, why: String },
     /// Two honest nodes, or one node before and after a restart, rooted blocks on different forks.
     #[error("node {} rooted slot {} and node {} slot {}, which is on another fork", roots[0].0, roots[0].1, roots[1].0, roots[1].1)]
     RootConflict { roots: [(usize, Slot); 2] },
@@ -96,6 +99,7 @@ impl From<&Violation> for Broken {
                 "one result for a block"
             }
             V::Stuck { .. } => RECOVERS,
+            V::Alpenglow { rule, .. } => rule,
         };
         Self::new(rule, violation)
     }

@@ -1,0 +1,269 @@
+//! Checks Alpenglow's invariants from the votes that were sent. It shares no logic with Votor.
+//!
+//! It sees every vote, so it knows every certificate that anybody could make, whether or not somebody has. Safety is
+//! judged on those, and a vote must be justified by them.
+
+use crate::votes::Violation;
+use std::collections::{BTreeMap, BTreeSet};
+use sundog_scenario::NO_TWO_ROOTS;
+use sundog_types::{
+    Slot,
+    alpenglow::{BlockRef, Claim, Vote},
+};
+
+const NO_CONFLICT: &str = "no conflicting votes";
+const JUSTIFIED: &str = "no vote without its reason";
+const BACKED: &str = "no certificate without its stake";
+/// What a sum of shares may lose to floating point, in percent.
+const ROUNDING: f64 = 1e-11;
+
+/// The state of a run, as an observer of all links sees it. It lives no longer than the run.
+pub struct Checker {
+    stakes: Vec<u64>,
+    byzantine: BTreeSet<usize>,
+    /// The slot that the chain began or was restarted at. Its block is final.
+    start: Slot,
+    parents: BTreeMap<BlockRef, BlockRef>,
+    votes: BTreeMap<Slot, BTreeMap<Vote, BTreeSet<usize>>>,
+    /// The blocks that the votes suffice to finalize.
+    finals: BTreeSet<BlockRef>,
+}
+
+type Verdict = Result<(), Violation>;
+
+fn demand(holds: bool, rule: &'static str, why: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err(Violation::Alpenglow { rule, why: why() }) }
+}
+
+impl Checker {
+    /// A checker for nodes with these stakes, all of them correct.
+    #[must_use]
+    pub fn new(stakes: &[u64], start: Slot) -> Self {
+        Self {
+            stakes: stakes.to_vec(),
+            byzantine: BTreeSet::new(),
+            start,
+            parents: BTreeMap::new(),
+            votes: BTreeMap::new(),
+            finals: BTreeSet::new(),
+        }
+    }
+
+    /// Frees a node from the voting rules.
+    pub fn distrust(&mut self, node: usize) {
+        self.byzantine.insert(node);
+    }
+
+    /// Forgets all votes, because the operators agreed to go on from this slot.
+    pub fn restarted(&mut self, slot: Slot) {
+        if slot > self.start {
+            *self = Self::new(&self.stakes, slot);
+        }
+    }
+
+    /// Notes a block.
+    pub fn block(&mut self, block: BlockRef, parent: BlockRef) {
+        self.parents.insert(block, parent);
+    }
+
+    /// Judges a vote that a node has made public.
+    ///
+    /// # Errors
+    /// If a correct node may not cast it, or if it makes two forks final.
+    pub fn vote(&mut self, node: usize, vote: Vote) -> Verdict {
+        let slot = vote.slot();
+        if self.voters(vote).any(|voter| voter == node) {
+            return Ok(());
+        }
+        if !self.byzantine.contains(&node) {
+            let own: Vec<Vote> =
+                self.in_slot(slot).filter(|(_, voters)| voters.contains(&node)).map(|(vote, _)| *vote).collect();
+            let clash = own.iter().find(|earlier| contradicts(**earlier, vote) || contradicts(vote, **earlier));
+            demand(clash.is_none(), NO_CONFLICT, || {
+                format!("node {node} cast {} and then {}", words(clash.copied().unwrap_or(vote)), words(vote))
+            })?;
+            demand(self.is_justified(node, vote), JUSTIFIED, || {
+                format!("node {node} cast {} without a reason", words(vote))
+            })?;
+        }
+        self.record(node, vote)
+    }
+
+    /// Notes a vote that was cast earlier, for reasons that the checker may not have seen.
+    ///
+    /// # Errors
+    /// If it makes two forks final.
+    pub fn record(&mut self, node: usize, vote: Vote) -> Verdict {
+        let slot = vote.slot();
+        self.votes.entry(slot).or_default().entry(vote).or_default().insert(node);
+        let Some(block) = self.blocks_in(slot).find(|block| self.can_finalize(*block)) else { return Ok(()) };
+        if self.share(self.byzantine.iter().copied()) >= 20.0 {
+            return Ok(());
+        }
+        let has_rival =
+            self.can_skip(slot) || self.blocks_in(slot).any(|other| other != block && self.can_build_on(other));
+        demand(!has_rival, NO_TWO_ROOTS, || {
+            format!("slot {slot} has votes to finalize a block, and to go on without it")
+        })?;
+        if !self.finals.insert(block) {
+            return Ok(());
+        }
+        let below = self.finals.range(..block).next_back().map(|lower| (*lower, block));
+        let above = self.finals.range(block..).nth(1).map(|higher| (block, *higher));
+        below.into_iter().chain(above).try_for_each(|(old, new)| {
+            demand(self.descends(new, old), NO_TWO_ROOTS, || {
+                format!("slots {} and {} are final on different forks", old.slot, new.slot)
+            })
+        })
+    }
+
+    /// Judges a certificate that a node has sent.
+    ///
+    /// # Errors
+    /// If the votes that were sent do not suffice for it.
+    pub fn certificate(&self, node: usize, claim: Claim) -> Verdict {
+        let is_backed = match claim {
+            Claim::Finalize(slot) => self.backing(&[Vote::Finalize(slot)]) >= 60.0,
+            Claim::FastFinalize(block) => self.backing(&[Vote::Notarize(block)]) >= 80.0,
+            Claim::Notarize(block) => self.backing(&[Vote::Notarize(block)]) >= 60.0,
+            Claim::NotarizeFallback(block) => self.can_build_on(block),
+            Claim::Skip(slot) => self.can_skip(slot),
+        };
+        demand(is_backed, BACKED, || {
+            format!("node {node} sent a {} certificate for slot {} with too few votes", claim.name(), claim.slot())
+        })
+    }
+
+    /// Judges a node's decision that a block is final.
+    ///
+    /// # Errors
+    /// If the votes that were sent do not finalize it.
+    pub fn finalized(&self, node: usize, block: BlockRef) -> Verdict {
+        demand(self.can_finalize(block), BACKED, || {
+            format!("node {node} finalized slot {} with too few votes", block.slot)
+        })
+    }
+
+    fn is_justified(&self, node: usize, vote: Vote) -> bool {
+        let slot = vote.slot();
+        let has_cast = |vote: Vote| self.voters(vote).any(|voter| voter == node);
+        let own = self.blocks_in(slot).find(|block| has_cast(Vote::Notarize(*block)));
+        let notarized = |block: BlockRef| self.backing(&[Vote::Notarize(block)]);
+        let begins_window = slot.get().is_multiple_of(4) || slot == self.start.next();
+        match vote {
+            Vote::Skip(_) => true,
+            Vote::Notarize(block) => self.parents.get(&block).is_none_or(|parent| {
+                let skipped = (parent.slot.get() + 1..slot.get()).all(|slot| self.can_skip(Slot::new(slot)));
+                let follows =
+                    parent.slot.next() == slot && (has_cast(Vote::Notarize(*parent)) || self.can_finalize(*parent));
+                notarized(block) >= 60.0 || if begins_window { skipped && self.can_build_on(*parent) } else { follows }
+            }),
+            Vote::Finalize(_) => own.is_some_and(|block| notarized(block) >= 60.0),
+            Vote::NotarizeFallback(block) => {
+                let with_skips = notarized(block) + self.backing(&[Vote::Skip(slot)]);
+                let is_safe = notarized(block) >= 40.0 || notarized(block) >= 20.0 && with_skips >= 60.0 - ROUNDING;
+                let has_parent =
+                    begins_window || self.parents.get(&block).is_none_or(|parent| self.can_build_on(*parent));
+                is_safe && has_parent && (own.is_some() || has_cast(Vote::Skip(slot)))
+            }
+            Vote::SkipFallback(_) => {
+                let mut shares: Vec<f64> = self.blocks_in(slot).map(notarized).collect();
+                shares.sort_by(f64::total_cmp);
+                shares.pop();
+                own.is_some() && shares.iter().sum::<f64>() + self.backing(&[Vote::Skip(slot)]) >= 40.0 - ROUNDING
+            }
+        }
+    }
+
+    fn in_slot(&self, slot: Slot) -> impl Iterator<Item = (&Vote, &BTreeSet<usize>)> {
+        self.votes.get(&slot).into_iter().flatten()
+    }
+
+    fn voters(&self, vote: Vote) -> impl Iterator<Item = usize> {
+        self.votes.get(&vote.slot()).and_then(|votes| votes.get(&vote)).into_iter().flatten().copied()
+    }
+
+    fn blocks_in(&self, slot: Slot) -> impl Iterator<Item = BlockRef> {
+        self.in_slot(slot).filter_map(|(vote, _)| if let Vote::Notarize(block) = vote { Some(*block) } else { None })
+    }
+
+    /// In percent.
+    fn share(&self, nodes: impl Iterator<Item = usize>) -> f64 {
+        (100 * nodes.map(|node| self.stakes[node]).sum::<u64>()) as f64 / self.stakes.iter().sum::<u64>() as f64
+    }
+
+    /// The share of the nodes that cast any of these votes.
+    fn backing(&self, votes: &[Vote]) -> f64 {
+        let has_cast = |node: &usize| {
+            votes.iter().any(|vote| {
+                self.votes.get(&vote.slot()).and_then(|all| all.get(vote)).is_some_and(|voters| voters.contains(node))
+            })
+        };
+        self.share((0..self.stakes.len()).filter(has_cast))
+    }
+
+    fn can_skip(&self, slot: Slot) -> bool {
+        self.backing(&[Vote::Skip(slot), Vote::SkipFallback(slot)]) >= 60.0
+    }
+
+    fn can_build_on(&self, block: BlockRef) -> bool {
+        block.slot == self.start || self.backing(&[Vote::Notarize(block), Vote::NotarizeFallback(block)]) >= 60.0
+    }
+
+    fn can_finalize(&self, block: BlockRef) -> bool {
+        let notarized = self.backing(&[Vote::Notarize(block)]);
+        let is_slow = || notarized >= 60.0 && self.backing(&[Vote::Finalize(block.slot)]) >= 60.0;
+        block.slot <= self.start || notarized >= 80.0 || is_slow()
+    }
+
+    /// A chain with an unknown link gets the benefit of the doubt.
+    fn descends(&self, new: BlockRef, old: BlockRef) -> bool {
+        let mut chain = std::iter::successors(Some(new), |block| self.parents.get(block).copied());
+        chain.find(|block| block.slot <= old.slot).is_none_or(|block| block == old)
+    }
+}
+
+fn contradicts(one: Vote, other: Vote) -> bool {
+    match one {
+        Vote::Notarize(block) => {
+            matches!(other, Vote::Notarize(_) | Vote::Skip(_)) || other == Vote::NotarizeFallback(block)
+        }
+        Vote::Finalize(_) => !matches!(other, Vote::Notarize(_)),
+        Vote::Skip(_) => matches!(other, Vote::SkipFallback(_)),
+        Vote::NotarizeFallback(_) | Vote::SkipFallback(_) => false,
+    }
+}
+
+fn words(vote: Vote) -> String {
+    format!("a {} vote in slot {}", vote.name(), vote.slot())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_types::Hash;
+
+    fn block(slot: u64) -> BlockRef {
+        BlockRef { slot: Slot::new(slot), id: Hash::default() }
+    }
+
+    fn rule(verdict: Verdict) -> &'static str {
+        if let Err(Violation::Alpenglow { rule, .. }) = verdict { rule } else { "none" }
+    }
+
+    #[test]
+    fn each_invariant_is_found_when_it_is_broken() {
+        let mut checker = Checker::new(&[20; 5], Slot::ZERO);
+        checker.block(block(1), block(0));
+        checker.block(block(4), block(0));
+        assert_eq!(rule(checker.vote(0, Vote::Notarize(block(1)))), "none");
+        assert_eq!(rule(checker.vote(0, Vote::Skip(Slot::new(1)))), NO_CONFLICT);
+        assert_eq!(rule(checker.vote(0, Vote::Finalize(Slot::new(1)))), JUSTIFIED);
+        assert_eq!(rule(checker.vote(0, Vote::Notarize(block(4)))), JUSTIFIED);
+        assert_eq!(rule(checker.certificate(0, Claim::Notarize(block(1)))), BACKED);
+        (1..4).for_each(|node| checker.vote(node, Vote::Notarize(block(1))).unwrap());
+        assert_eq!((rule(checker.finalized(0, block(1))), rule(checker.finalized(0, block(4)))), ("none", BACKED));
+        (0..3).for_each(|node| checker.record(node, Vote::Notarize(block(4))).unwrap());
+        assert_eq!(rule(checker.record(3, Vote::Notarize(block(4)))), NO_TWO_ROOTS);
+    }
+}

@@ -1,0 +1,19 @@
+//! Votor alone under chaos, and the checker that also judges whole Alpenglow nodes.
+//!
+//! ```text
+//!   seed --> Scenario --> Votors, a model of blocks, Byzantine voters --> faults end --> every node finalizes again
+//!                                         |
+//!                           votes, certificates, finality --> Checker
+//! ```
+//!
+//! Byzantine validators have less than 20 % of the stake and never stop. Up to a further 20 % may be offline for good.
+
+mod byzantine;
+mod checker;
+mod plan;
+mod whole;
+mod world;
+
+pub use checker::Checker;
+pub use plan::scenario;
+pub use world::play;

@@ -1,0 +1,96 @@
+//! The votes that a node has cast, and the file that keeps them across restarts (protocol/alpenglow.md#vote-history).
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
+use sundog_types::{
+    Pubkey, Slot,
+    alpenglow::{BlockRef, Certificate, Message, Vote},
+};
+
+/// The start of the file. It ends with the format's number.
+const MAGIC: &[u8; 8] = b"votor\0\0\x01";
+
+/// What a node must remember to vote safely.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct History {
+    /// No vote may be cast up to this slot, because earlier ones there are forgotten.
+    pub(crate) floor: Slot,
+    votes: BTreeMap<Slot, Vec<Vote>>,
+    /// Datagrams with the latest finalization and the certificates after it. If every node restarts, these are all that
+    /// is left of them.
+    certificates: Vec<Vec<u8>>,
+}
+
+/// Why a file is not this node's vote history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum HistoryError {
+    /// It has another format, or was changed.
+    #[error("it is damaged, or is not an Alpenglow vote history; restore the newest copy")]
+    Damaged,
+    /// It belongs to another identity.
+    #[error("it belongs to {0}; use that identity, or this node's own file")]
+    OtherIdentity(Pubkey),
+}
+
+impl History {
+    /// The votes that are remembered, by slot.
+    pub fn votes(&self) -> impl DoubleEndedIterator<Item = Vote> {
+        self.votes.values().flatten().copied()
+    }
+
+    /// The last slot in which a vote may have been cast.
+    #[must_use]
+    pub fn last_slot(&self) -> Slot {
+        self.votes.last_key_value().map_or(self.floor, |(slot, _)| self.floor.max(*slot))
+    }
+
+    pub(crate) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = Vote> {
+        self.votes.get(&slot).into_iter().flatten().copied()
+    }
+
+    /// Whether the node has cast its first vote in a slot, to notarize or to skip.
+    pub(crate) fn has_voted(&self, slot: Slot) -> bool {
+        self.votes.contains_key(&slot)
+    }
+
+    pub(crate) fn notarized(&self, slot: Slot) -> Option<BlockRef> {
+        self.in_slot(slot).find_map(|vote| if let Vote::Notarize(block) = vote { Some(block) } else { None })
+    }
+
+    pub(crate) fn add(&mut self, vote: Vote) {
+        self.votes.entry(vote.slot()).or_default().push(vote);
+    }
+
+    pub(crate) fn forget_through(&mut self, slot: Slot) {
+        self.floor = self.floor.max(slot);
+        self.votes = self.votes.split_off(&slot.next());
+    }
+
+    pub(crate) fn take_certificates(&mut self) -> Vec<Certificate> {
+        let certificate = |bytes: Vec<u8>| match Message::decode(&bytes, 0) {
+            Ok(Message::Certificate(certificate)) => Some(certificate),
+            _ => None,
+        };
+        std::mem::take(&mut self.certificates).into_iter().filter_map(certificate).collect()
+    }
+
+    pub(crate) fn encode<'a>(&self, identity: &Pubkey, certificates: impl Iterator<Item = &'a Certificate>) -> Vec<u8> {
+        let datagrams: Vec<Vec<u8>> = certificates.map(|each| Message::Certificate(each.clone()).encode(0)).collect();
+        let content = (identity, self.floor, &self.votes, datagrams);
+        let content = bincode::serialize(&content).expect("plain values always encode");
+        [&MAGIC[..], &Sha256::digest(&content), &content].concat()
+    }
+
+    /// Reads the file of an identity.
+    ///
+    /// # Errors
+    /// If it is damaged, or another node's.
+    pub fn decode(bytes: &[u8], identity: &Pubkey) -> Result<Self, HistoryError> {
+        let parts = bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first_chunk::<32>);
+        let intact = parts.filter(|(checksum, content)| Sha256::digest(content)[..] == checksum[..]);
+        let decoded = intact.and_then(|(_, content)| bincode::deserialize::<(Pubkey, Self)>(content).ok());
+        let (owner, history) = decoded.ok_or(HistoryError::Damaged)?;
+        if owner == *identity { Ok(history) } else { Err(HistoryError::OtherIdentity(owner)) }
+    }
+}

@@ -1,0 +1,210 @@
+//! Votor as a state machine.
+
+use crate::{Effect, EpochRanks, History, Input, outbox::Outbox, pool::Pool, timers::Timers};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use sundog_types::{
+    Effects, Machine, Now, Pubkey, Slot,
+    alpenglow::{Aggregate, BlockRef, Claim, Finality, Footer, Rank, Scheme, Vote},
+    bounded::{BoundedMap, Evict},
+    consensus_report::Round,
+    machine::earliest,
+};
+
+/// The most epochs whose ranks are kept. When full, the oldest goes.
+pub(crate) const EPOCHS_MAX: usize = 16;
+/// The most blocks above the finalized slot whose parents are known. When full, the lowest goes: a node that far from
+/// finality is catching up, and no longer votes there.
+pub(crate) const BLOCKS_MAX: usize = 1_024;
+
+/// What Votor is set up with.
+#[derive(Clone, Copy, Debug)]
+pub struct Config {
+    pub identity: Pubkey,
+    pub scheme: Scheme,
+    /// The slot of the genesis block. The slot after it begins a window, wherever it lies.
+    pub first_slot: Slot,
+}
+
+/// A block whose data is here.
+pub(crate) struct Known {
+    pub(crate) parent: BlockRef,
+    pub(crate) is_replayed: bool,
+}
+
+/// One validator's part in Alpenglow. A node without stake follows with it too.
+pub struct Votor {
+    pub(crate) config: Config,
+    epochs: BoundedMap<Slot, EpochRanks>,
+    pub(crate) pools: BTreeMap<Slot, Pool>,
+    pub(crate) ready: BTreeMap<Slot, BTreeSet<BlockRef>>,
+    pub(crate) blocks: BoundedMap<BlockRef, Known>,
+    pub(crate) history: History,
+    pub(crate) outbox: Outbox,
+    pub(crate) timers: Timers,
+    /// Undecided slots whose timers have fired.
+    pub(crate) expired: BTreeSet<Slot>,
+    /// The latest final block.
+    pub(crate) finalized: BlockRef,
+    /// The latest slot whose finalization the pool can prove. After a restart the root may be ahead of it, and peers
+    /// may still need the votes in between.
+    pub(crate) proven: Slot,
+    /// The newest slot that has a ready parent or follows a final block.
+    pub(crate) current: Slot,
+    pub(crate) is_started: bool,
+}
+
+impl Votor {
+    /// Starts from a final block and the history of an earlier run. The effects say what that run knew.
+    #[must_use]
+    pub fn new(config: Config, now: Now, root: BlockRef, history: History) -> (Self, Vec<Effect>) {
+        let mut votor = Self {
+            config,
+            epochs: BoundedMap::new(EPOCHS_MAX, Evict::Lowest),
+            pools: BTreeMap::new(),
+            ready: BTreeMap::new(),
+            blocks: BoundedMap::new(BLOCKS_MAX, Evict::Lowest),
+            history,
+            outbox: Outbox::default(),
+            timers: Timers::new(now),
+            expired: BTreeSet::new(),
+            finalized: root,
+            proven: Slot::ZERO,
+            current: root.slot.next(),
+            is_started: false,
+        };
+        let mut out = Vec::new();
+        for certificate in votor.history.take_certificates() {
+            votor.certify(now, certificate, false, &mut out);
+        }
+        votor.extend_ready(now, votor.finalized.slot, &mut out);
+        (votor, out)
+    }
+
+    /// The latest final block.
+    #[must_use]
+    pub const fn finalized(&self) -> BlockRef {
+        self.finalized
+    }
+
+    /// The newest slot that has a ready parent or follows a final block.
+    #[must_use]
+    pub const fn current(&self) -> Slot {
+        self.current
+    }
+
+    /// The votes that this node has cast lately.
+    #[must_use]
+    pub const fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// The blocks that the window beginning at `slot` may build on, the oldest first.
+    pub fn ready_parents(&self, slot: Slot) -> impl Iterator<Item = BlockRef> {
+        self.ready.get(&slot).into_iter().flatten().copied()
+    }
+
+    /// Who votes on a slot, if that is known.
+    #[must_use]
+    pub fn epoch(&self, slot: Slot) -> Option<&EpochRanks> {
+        self.epochs.range(..=slot).next_back().map(|(_, epoch)| epoch).filter(|epoch| epoch.slots.contains(&slot))
+    }
+
+    pub(crate) fn own_rank(&self, slot: Slot) -> Option<Rank> {
+        self.epoch(slot)?.own
+    }
+
+    /// The length of a slot. Beyond the known epochs it is that of the last one.
+    #[must_use]
+    pub fn slot_time(&self, slot: Slot) -> Duration {
+        self.epochs.range(..=slot).next_back().map(|(_, epoch)| epoch.slot_time).unwrap_or_default()
+    }
+
+    /// Proof of the latest finalization.
+    #[must_use]
+    pub fn finality(&self) -> Option<Finality> {
+        let pool = self.pools.get(&self.proven)?;
+        let (block, fast) = pool.finalized()?;
+        let votes = |claim: Claim| Aggregate::of(&pool.certificates[&claim], self.config.scheme);
+        let finalize = votes(if fast { Claim::FastFinalize(block) } else { Claim::Finalize(block.slot) });
+        Some(Finality { block, finalize, notarize: (!fast).then(|| votes(Claim::Notarize(block))) })
+    }
+
+    /// Adds to a footer who voted in a slot: all who skipped it, and all who notarized its strongest block.
+    pub fn prove_votes(&self, slot: Slot, footer: &mut Footer) {
+        let Some(pool) = self.pools.get(&slot) else { return };
+        let proof = |vote: Vote| pool.reward_proof(vote, self.config.scheme);
+        let strongest = pool.notarized().max_by_key(|(_, stake)| *stake);
+        footer.skip_reward = proof(Vote::Skip(slot)).map(|votes| (slot, votes));
+        footer.notarize_reward = strongest.and_then(|(block, _)| Some((block, proof(Vote::Notarize(block))?)));
+    }
+
+    /// The state of the slots that have votes or certificates, the newest first.
+    pub fn rounds(&self) -> impl Iterator<Item = Round> {
+        self.pools.iter().rev().filter_map(|(slot, pool)| Some(pool.round(*slot, &self.epoch(*slot)?.ranks)))
+    }
+
+    fn start(&mut self, now: Now, out: &mut Vec<Effect>) {
+        if std::mem::replace(&mut self.is_started, true) {
+            return;
+        }
+        self.timers.finalized(now, self.finalized.slot);
+        self.queue_history(out);
+        self.advance(now, self.current);
+        self.review_all(out);
+    }
+
+    fn review_all(&mut self, out: &mut Vec<Effect>) {
+        let with_blocks = self.blocks.keys().map(|block| block.slot);
+        let slots: BTreeSet<Slot> = with_blocks.chain(self.expired.iter().copied()).collect();
+        slots.into_iter().for_each(|slot| self.review(slot, out));
+    }
+
+    fn learn(&mut self, block: BlockRef, known: Known, out: &mut Vec<Effect>) {
+        if known.is_replayed || !self.blocks.contains_key(&block) {
+            self.blocks.insert(block, known);
+            self.review(block.slot, out);
+        }
+    }
+}
+
+impl Machine for Votor {
+    type Input = Input;
+    type Effect = Effect;
+
+    fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
+        match input {
+            Input::Epoch(epoch) => {
+                self.epochs.insert(epoch.slots.start, epoch);
+                self.review_all(out);
+            }
+            Input::Start => self.start(now, out),
+            Input::Pause => self.is_started = false,
+            Input::AbstainThrough(slot) => self.history.floor = self.history.floor.max(slot),
+            Input::Block { block, parent } => self.learn(block, Known { parent, is_replayed: true }, out),
+            Input::Parent { block, parent } => self.learn(block, Known { parent, is_replayed: false }, out),
+            Input::Vote { rank, vote, signature } => self.count(now, (rank, vote, signature), out),
+            Input::Certificate { certificate, relay } => self.certify(now, certificate, relay, out),
+            Input::Signed { vote, signature } => self.signed(now, vote, signature, out),
+            Input::Saved { id } => self.saved(now, id, out),
+        }
+        self.save(out);
+    }
+
+    fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
+        for slot in self.timers.take_due(now) {
+            self.expired.insert(slot);
+            self.review(slot, out);
+        }
+        if self.outbox.repeat_at.is_some_and(|due| now.reached(due)) {
+            self.repeat(now, out);
+        }
+        self.save(out);
+    }
+
+    fn poll_timeout(&self) -> Option<Now> {
+        earliest(self.timers.next(), self.outbox.repeat_at)
+    }
+}

@@ -1,0 +1,122 @@
+//! A node's own votes on their way out, and what it repeats when the cluster stalls.
+
+use crate::{Effect, TIMEOUT_MARGIN, Votor};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
+use sundog_types::{
+    Now, Slot,
+    alpenglow::{Message, Signature, Vote},
+};
+
+/// Repeats go out at 20 a second, which is what Agave's rate limit leaves for them.
+const REPEAT_EVERY: Duration = Duration::from_millis(50);
+
+struct Own {
+    /// The save that makes it durable, or 0 if an earlier run saved it.
+    save: u64,
+    signature: Option<Signature>,
+    is_sent: bool,
+}
+
+/// It holds the votes of the history, and repeats no more than those and the certificates.
+#[derive(Default)]
+pub(crate) struct Outbox {
+    votes: BTreeMap<(Slot, Vote), Own>,
+    requested: u64,
+    saved: u64,
+    is_dirty: bool,
+    repeats: VecDeque<Message>,
+    pub(crate) repeat_at: Option<Now>,
+}
+
+impl Outbox {
+    pub(crate) fn forget_through(&mut self, slot: Slot) {
+        self.votes.retain(|(voted, _), _| *voted > slot);
+    }
+}
+
+impl Votor {
+    /// Queues a vote that was just added to the history. Signing and saving run side by side.
+    pub(crate) fn queue(&mut self, vote: Vote, out: &mut Vec<Effect>) {
+        let own = Own { save: self.outbox.requested + 1, signature: None, is_sent: false };
+        self.outbox.votes.insert((vote.slot(), vote), own);
+        self.outbox.is_dirty = true;
+        out.push(Effect::Sign(vote));
+    }
+
+    /// Queues the votes of an earlier run, which may have died before it sent them.
+    pub(crate) fn queue_history(&mut self, out: &mut Vec<Effect>) {
+        for vote in self.history.votes() {
+            self.outbox.votes.insert((vote.slot(), vote), Own { save: 0, signature: None, is_sent: false });
+            out.push(Effect::Sign(vote));
+        }
+    }
+
+    pub(crate) fn signed(&mut self, now: Now, vote: Vote, signature: Signature, out: &mut Vec<Effect>) {
+        if let Some(own) = self.outbox.votes.get_mut(&(vote.slot(), vote)) {
+            own.signature = Some(signature);
+            self.release(now, out);
+        }
+    }
+
+    pub(crate) fn saved(&mut self, now: Now, id: u64, out: &mut Vec<Effect>) {
+        assert_eq!(id, self.outbox.requested, "one save is under way at a time");
+        self.outbox.saved = id;
+        self.release(now, out);
+    }
+
+    /// Sends and counts the votes that are both durable and signed.
+    fn release(&mut self, now: Now, out: &mut Vec<Effect>) {
+        let mut released = Vec::new();
+        for ((_, vote), own) in &mut self.outbox.votes {
+            if let Some(signature) = own.signature.filter(|_| !own.is_sent && own.save <= self.outbox.saved) {
+                own.is_sent = true;
+                out.push(Effect::Send(Message::Vote(*vote, signature).into()));
+                out.extend((own.save > 0).then_some(Effect::Voted(*vote)));
+                released.push((*vote, signature));
+            }
+        }
+        for (vote, signature) in released {
+            if let Some(rank) = self.own_rank(vote.slot()) {
+                self.count(now, (rank, vote, signature), out);
+            }
+        }
+    }
+
+    /// Saves the votes cast since the last save, unless that one is still under way.
+    pub(crate) fn save(&mut self, out: &mut Vec<Effect>) {
+        if self.outbox.is_dirty && self.outbox.requested == self.outbox.saved {
+            self.outbox.is_dirty = false;
+            self.outbox.requested += 1;
+            let bytes = self.history.encode(&self.config.identity, self.open_certificates());
+            out.push(Effect::Save { id: self.outbox.requested, bytes });
+        }
+    }
+
+    /// What a peer needs to rejoin: the latest finalization, then the certificates and own votes after it.
+    pub fn recent(&self) -> impl Iterator<Item = Message> {
+        let undecided = self.outbox.votes.iter().filter(|((slot, _), own)| own.is_sent && *slot > self.proven);
+        let votes = undecided.filter_map(|((_, vote), own)| Some(Message::Vote(*vote, own.signature?)));
+        self.open_certificates().cloned().map(Message::Certificate).chain(votes)
+    }
+
+    /// Notes progress, or the end of a round of repeats. Votes travel as datagrams, so only repeating makes up for loss.
+    pub(crate) fn repeat_later(&mut self, now: Now) {
+        self.outbox.repeats.clear();
+        self.outbox.repeat_at = Some(now.after((TIMEOUT_MARGIN + self.slot_time(self.current)) * 2));
+    }
+
+    pub(crate) fn repeat(&mut self, now: Now, out: &mut Vec<Effect>) {
+        if self.outbox.repeats.is_empty() {
+            self.outbox.repeats = self.recent().collect();
+        }
+        out.extend(self.outbox.repeats.pop_front().map(|message| Effect::Send(message.into())));
+        if self.outbox.repeats.is_empty() {
+            self.repeat_later(now);
+        } else {
+            self.outbox.repeat_at = Some(now.after(REPEAT_EVERY));
+        }
+    }
+}

@@ -1,0 +1,285 @@
+use crate::{certificates::*, machine::*, pool::*, *};
+use proptest::prelude::*;
+use std::{sync::Arc, time::Duration};
+use sundog_types::{Hash, Machine as _, Now, Pubkey, Slot, alpenglow::*, consensus_report::Outcome};
+
+const SIGNATURE: Signature = Signature([0; 192]);
+const ME: Pubkey = Pubkey::new_from_array([9; 32]);
+
+/// Rank 9 of ten validators with 10 % each. Its disk and its key answer at once.
+struct Rig {
+    votor: Votor,
+    now: Now,
+    file: Vec<u8>,
+    effects: Vec<Effect>,
+}
+
+fn block(slot: u64, version: u8) -> BlockRef {
+    BlockRef { slot: Slot::new(slot), id: Hash::new_from_array([version; 32]) }
+}
+
+fn skips(slots: std::ops::Range<u64>) -> Vec<Vote> {
+    slots.map(|slot| Vote::Skip(Slot::new(slot))).collect()
+}
+
+fn epoch(slots: std::ops::Range<u64>) -> Input {
+    let member = |seed| {
+        let key = *Keypair::derive(&solana_keypair::Keypair::new_from_array([seed; 32])).key();
+        Member { vote_account: Pubkey::from([seed; 32]), node: Pubkey::from([seed; 32]), stake: 10, key }
+    };
+    let ranks = Arc::new(Ranks::new((0..10).map(member).collect()));
+    let slots = Slot::new(slots.start)..Slot::new(slots.end);
+    Input::Epoch(EpochRanks { slots, ranks, own: Some(9), slot_time: Duration::from_millis(400) })
+}
+
+impl Rig {
+    fn restored(history: History) -> Self {
+        let config = Config { identity: ME, scheme: Scheme::StandIn, first_slot: Slot::ZERO };
+        let (votor, effects) = Votor::new(config, Now::default(), block(0, 0), history);
+        let mut rig = Self { votor, now: Now::default(), file: Vec::new(), effects };
+        rig.give(epoch(0..100_000));
+        rig.give(Input::Start);
+        rig
+    }
+
+    fn new() -> Self {
+        Self::restored(History::default())
+    }
+
+    fn raw(&mut self, input: Input) -> Vec<Effect> {
+        let mut out = Vec::new();
+        self.votor.handle(self.now, input, &mut out);
+        out
+    }
+
+    /// Returns the votes that were cast.
+    fn serve(&mut self, out: Vec<Effect>) -> Vec<Vote> {
+        let mut cast = Vec::new();
+        for effect in out {
+            self.effects.push(effect.clone());
+            match effect {
+                Effect::Sign(vote) => cast.extend(self.give(Input::Signed { vote, signature: SIGNATURE })),
+                Effect::Save { id, bytes } => {
+                    self.file = bytes;
+                    cast.extend(self.give(Input::Saved { id }));
+                }
+                Effect::Voted(vote) => cast.push(vote),
+                _ => {}
+            }
+        }
+        cast
+    }
+
+    fn give(&mut self, input: Input) -> Vec<Vote> {
+        let out = self.raw(input);
+        self.serve(out)
+    }
+
+    fn replay(&mut self, block: BlockRef, parent: BlockRef) -> Vec<Vote> {
+        self.give(Input::Block { block, parent })
+    }
+
+    fn hear(&mut self, ranks: std::ops::Range<Rank>, vote: Vote) -> Vec<Vote> {
+        ranks.flat_map(|rank| self.give(Input::Vote { rank, vote, signature: SIGNATURE })).collect()
+    }
+
+    fn certify(&mut self, claim: Claim) -> Vec<Vote> {
+        let certificate = Certificate { claim, signature: SIGNATURE, signers: Signers::new((0..8).collect(), vec![]) };
+        self.give(Input::Certificate { certificate, relay: true })
+    }
+
+    fn wait(&mut self, ms: u64) -> Vec<Vote> {
+        let until = self.now.after(Duration::from_millis(ms));
+        let mut cast = Vec::new();
+        while let Some(due) = self.votor.poll_timeout().filter(|due| until.reached(*due)) {
+            let mut out = Vec::new();
+            self.now = due;
+            self.votor.handle_timeout(due, &mut out);
+            cast.extend(self.serve(out));
+        }
+        self.now = until;
+        cast
+    }
+}
+
+#[test]
+fn eighty_percent_finalize_in_one_round_and_sixty_in_two() {
+    let mut rig = Rig::new();
+    assert_eq!(rig.replay(block(1, 1), block(0, 0)), [Vote::Notarize(block(1, 1))]);
+    assert_eq!(rig.hear(0..4, Vote::Notarize(block(1, 1))), []);
+    assert_eq!(rig.hear(4..6, Vote::Notarize(block(1, 1))), [Vote::Finalize(Slot::new(1))]);
+    rig.hear(0..4, Vote::Finalize(Slot::new(1)));
+    assert_eq!(rig.votor.finalized(), block(0, 0));
+    rig.hear(4..5, Vote::Finalize(Slot::new(1)));
+    assert!(rig.effects.contains(&Effect::Finalized { block: block(1, 1), fast: false }));
+    assert!(rig.votor.finality().unwrap().notarize.is_some());
+    rig.hear(0..8, Vote::Notarize(block(2, 1)));
+    assert!(rig.effects.contains(&Effect::Finalized { block: block(2, 1), fast: true }));
+    let rounds: Vec<_> = rig.votor.rounds().map(|round| (round.notarize, round.finalize, round.outcome)).collect();
+    assert_eq!(rounds, [(800, 0, Outcome::Fast), (700, 600, Outcome::Slow)]);
+}
+
+#[test]
+fn a_block_waits_for_its_parent_to_be_ready_or_notarized_here() {
+    let mut rig = Rig::new();
+    assert_eq!(rig.replay(block(5, 1), block(4, 1)), []);
+    assert_eq!(rig.replay(block(4, 1), block(2, 1)), []);
+    assert_eq!(rig.replay(block(7, 1), block(5, 1)), []);
+    assert_eq!(rig.certify(Claim::NotarizeFallback(block(2, 1))), []);
+    assert_eq!(rig.certify(Claim::Skip(Slot::new(3))), [block(4, 1), block(5, 1)].map(Vote::Notarize));
+    assert_eq!(rig.replay(block(6, 1), block(5, 2)), []);
+    rig.certify(Claim::NotarizeFallback(block(3, 1)));
+    assert_eq!(rig.votor.ready_parents(Slot::new(4)).collect::<Vec<_>>(), [block(2, 1), block(3, 1)]);
+}
+
+#[test]
+fn a_timeout_skips_the_rest_of_the_window_and_a_late_block_gets_no_vote() {
+    let mut rig = Rig::new();
+    rig.replay(block(1, 1), block(0, 0));
+    assert_eq!(rig.wait(1_599), []);
+    assert_eq!(rig.wait(1), skips(2..4));
+    assert_eq!(rig.replay(block(2, 1), block(1, 1)), []);
+}
+
+#[test]
+fn a_split_vote_brings_both_fallbacks_and_then_no_finalize_vote() {
+    let mut rig = Rig::new();
+    rig.replay(block(1, 1), block(0, 0));
+    assert_eq!(rig.hear(0..3, Vote::Notarize(block(1, 2))), []);
+    let mut expected = vec![Vote::NotarizeFallback(block(1, 2))];
+    expected.extend(skips(2..4));
+    assert_eq!(rig.hear(3..4, Vote::Notarize(block(1, 2))), expected);
+    assert_eq!(rig.hear(4..6, Vote::Skip(Slot::new(1))), []);
+    assert_eq!(rig.hear(6..7, Vote::Notarize(block(1, 3))), [Vote::SkipFallback(Slot::new(1))]);
+    assert_eq!(rig.certify(Claim::Notarize(block(1, 1))), []);
+}
+
+#[test]
+fn no_fallback_follows_a_finalize_vote() {
+    let mut rig = Rig::new();
+    rig.replay(block(1, 1), block(0, 0));
+    assert_eq!(rig.certify(Claim::Notarize(block(1, 1))), [Vote::Finalize(Slot::new(1))]);
+    assert_eq!(rig.hear(0..5, Vote::Skip(Slot::new(1))), skips(2..4));
+}
+
+#[test]
+fn a_fallback_inside_a_window_needs_the_block_and_a_certified_parent() {
+    let mut rig = Rig::new();
+    rig.wait(1_200);
+    rig.hear(0..3, Vote::Skip(Slot::new(2)));
+    assert_eq!(rig.hear(3..5, Vote::Notarize(block(2, 1))), []);
+    assert!(rig.effects.contains(&Effect::Fetch(block(2, 1))));
+    assert_eq!(rig.give(Input::Parent { block: block(2, 1), parent: block(1, 1) }), []);
+    assert_eq!(rig.certify(Claim::NotarizeFallback(block(1, 1))), [Vote::NotarizeFallback(block(2, 1))]);
+}
+
+#[test]
+fn a_vote_leaves_only_when_it_is_both_signed_and_durable() {
+    let mut rig = Rig::new();
+    let vote = Vote::Notarize(block(1, 1));
+    let asked = rig.raw(Input::Block { block: block(1, 1), parent: block(0, 0) });
+    assert!(matches!(asked[..], [Effect::Sign(_), Effect::Save { id: 1, .. }]));
+    assert_eq!(rig.raw(Input::Signed { vote, signature: SIGNATURE }), []);
+    assert_eq!(rig.votor.recent().count(), 0);
+    assert_eq!(
+        rig.raw(Input::Saved { id: 1 }),
+        [Effect::Send(Message::Vote(vote, SIGNATURE).into()), Effect::Voted(vote)]
+    );
+}
+
+#[test]
+fn a_restarted_node_keeps_its_votes_and_certificates_and_repeats_them() {
+    let mut rig = Rig::new();
+    rig.certify(Claim::FastFinalize(block(23, 1)));
+    rig.replay(block(24, 1), block(23, 1));
+    assert_eq!(History::decode(&rig.file, &Pubkey::default()), Err(HistoryError::OtherIdentity(ME)));
+    let mut rig = Rig::restored(History::decode(&rig.file, &ME).unwrap());
+    assert_eq!(rig.votor.finalized(), block(23, 1));
+    assert_eq!(rig.replay(block(24, 2), block(23, 1)), []);
+    assert_eq!(rig.replay(block(1, 2), block(0, 0)), []);
+    assert_eq!(rig.wait(1_599), skips(25..28));
+    rig.effects.clear();
+    rig.wait(1_000);
+    let sent = rig.effects.iter().map(|effect| match effect {
+        Effect::Send(message) => message.slot().get(),
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(sent.collect::<Vec<_>>(), [23, 24, 25, 26, 27]);
+}
+
+#[test]
+fn a_node_without_its_history_abstains_where_it_may_have_voted() {
+    let mut rig = Rig::new();
+    rig.give(Input::AbstainThrough(Slot::new(2)));
+    assert_eq!(rig.replay(block(1, 1), block(0, 0)), []);
+    assert_eq!(rig.wait(2_000), skips(3..4));
+}
+
+#[test]
+fn timeouts_grow_in_a_standstill_and_finality_resets_them() {
+    let mut rig = Rig::new();
+    rig.wait(10_000);
+    (1..4).for_each(|slot| drop(rig.certify(Claim::Skip(Slot::new(slot)))));
+    assert_eq!((rig.wait(819), rig.wait(1)), (vec![], skips(4..8)));
+    rig.certify(Claim::FastFinalize(block(11, 1)));
+    assert_eq!((rig.wait(799), rig.wait(1)), (vec![], skips(12..16)));
+}
+
+#[test]
+fn a_footer_proves_the_skips_and_the_strongest_block() {
+    let mut rig = Rig::new();
+    rig.hear(0..1, Vote::Notarize(block(1, 1)));
+    rig.hear(1..3, Vote::Notarize(block(1, 2)));
+    rig.hear(3..4, Vote::Skip(Slot::new(1)));
+    let mut footer = Footer::default();
+    rig.votor.prove_votes(Slot::new(1), &mut footer);
+    assert_eq!(footer.skip_reward.unwrap().1.signers.plain(), [3]);
+    let (strongest, votes) = footer.notarize_reward.unwrap();
+    assert_eq!((strongest, votes.signers.plain()), (block(1, 2), &[1, 2][..]));
+}
+
+#[test]
+fn every_pool_is_bounded() {
+    let mut rig = Rig::new();
+    let slot = Slot::new(1);
+    rig.hear(0..1, Vote::Skip(slot));
+    (0..3).for_each(|version| drop(rig.hear(0..1, Vote::NotarizeFallback(block(1, version)))));
+    for vote in [
+        Vote::NotarizeFallback(block(1, 3)),
+        Vote::Notarize(block(1, 4)),
+        Vote::Finalize(slot),
+        Vote::SkipFallback(slot),
+    ] {
+        assert_eq!(rig.votor.wants_vote(0, vote), Err(Refusal::Conflict));
+    }
+    assert_eq!(rig.votor.wants_vote(0, Vote::Skip(slot)), Err(Refusal::Duplicate));
+    assert_eq!(rig.votor.wants_vote(0, Vote::Skip(Slot::new(VOTES_AHEAD_SLOTS + 2))), Err(Refusal::Early));
+    assert_eq!(rig.votor.wants_certificate(Claim::Skip(Slot::new(CERTIFICATES_AHEAD_SLOTS + 1))), Err(Refusal::Early));
+    (0..100).for_each(|version| drop(rig.certify(Claim::NotarizeFallback(block(2, version)))));
+    assert_eq!(rig.votor.pools[&Slot::new(2)].certificates.len(), CERTIFICATES_MAX);
+
+    rig.certify(Claim::NotarizeFallback(block(VOTES_BEHIND_SLOTS + 3, 1)));
+    assert_eq!(rig.votor.pools[&slot].stake(Vote::Skip(slot)), 0);
+    assert_eq!(rig.votor.wants_vote(1, Vote::Skip(slot)), Err(Refusal::Stale));
+    (100..2_000).for_each(|slot| drop(rig.replay(block(slot, 1), block(0, 1))));
+    assert_eq!(rig.votor.blocks.len(), BLOCKS_MAX);
+    rig.certify(Claim::FastFinalize(block(3_000, 1)));
+    assert_eq!((rig.votor.pools.len(), rig.votor.blocks.len(), rig.votor.ready.len()), (1, 0, 0));
+    (1..=EPOCHS_MAX as u64).for_each(|number| drop(rig.give(epoch(number * 100_000..(number + 1) * 100_000))));
+    assert!(rig.votor.epoch(slot).is_none() && rig.votor.epoch(Slot::new(100_000)).is_some());
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+    #[test]
+    fn a_history_that_was_cut_or_changed_is_refused(place: prop::sample::Index, flip in 1..=255_u8) {
+        let mut rig = Rig::new();
+        rig.certify(Claim::FastFinalize(block(3, 1)));
+        rig.wait(2_000);
+        let place = place.index(rig.file.len());
+        prop_assert_eq!(History::decode(&rig.file, &ME).unwrap().votes().collect::<Vec<_>>(), skips(4..8));
+        prop_assert_eq!(History::decode(&rig.file[..place], &ME), Err(HistoryError::Damaged));
+        rig.file[place] ^= flip;
+        prop_assert_eq!(History::decode(&rig.file, &ME), Err(HistoryError::Damaged));
+    }
+}

@@ -1,0 +1,65 @@
+//! When a node gives up waiting for a slot's block (protocol/alpenglow.md#time).
+
+use std::{collections::BTreeMap, ops::Range, time::Duration};
+use sundog_types::{Now, Slot, schedule::LEADER_WINDOW_SLOTS};
+
+/// How long after its slot's end a block may still arrive.
+pub const TIMEOUT_MARGIN: Duration = Duration::from_millis(400);
+/// After this long without finality the network may be slower than the margin allows, so the margin grows.
+const STANDSTILL: Duration = Duration::from_secs(10);
+const MARGIN_MAX: Duration = Duration::from_secs(3_600);
+
+/// The slots of the leader window that contains a slot.
+#[must_use]
+pub fn window_of(slot: Slot) -> Range<Slot> {
+    let first = slot.saturating_sub(slot.get() % LEADER_WINDOW_SLOTS);
+    first..first.saturating_add(LEADER_WINDOW_SLOTS)
+}
+
+pub(crate) fn each(slots: Range<Slot>) -> impl Iterator<Item = Slot> {
+    (slots.start.get()..slots.end.get()).map(Slot::new)
+}
+
+pub(crate) struct Timers {
+    /// Only slots above the finalized one have a deadline, and certificates reach only so far beyond that.
+    deadlines: BTreeMap<Slot, Now>,
+    /// The end of the newest window that has had deadlines.
+    opened_to: Slot,
+    margin: Duration,
+    finalized_at: Now,
+}
+
+impl Timers {
+    pub(crate) const fn new(now: Now) -> Self {
+        Self { deadlines: BTreeMap::new(), opened_to: Slot::ZERO, margin: TIMEOUT_MARGIN, finalized_at: now }
+    }
+
+    /// Sets the deadlines from `first` to the end of its window, unless that window or a later one has had them.
+    pub(crate) fn open(&mut self, now: Now, first: Slot, slot_time: Duration) {
+        let window = window_of(first);
+        if window.end <= self.opened_to {
+            return;
+        }
+        self.opened_to = window.end;
+        if now.since(self.finalized_at) >= STANDSTILL {
+            self.margin = (self.margin + self.margin / 20).min(MARGIN_MAX);
+        }
+        for (slot, place) in each(window).zip(1..).filter(|(slot, _)| *slot >= first) {
+            self.deadlines.insert(slot, now.after(self.margin + slot_time * place));
+        }
+    }
+
+    pub(crate) fn finalized(&mut self, now: Now, slot: Slot) {
+        self.deadlines = self.deadlines.split_off(&slot.next());
+        self.margin = TIMEOUT_MARGIN;
+        self.finalized_at = now;
+    }
+
+    pub(crate) fn take_due(&mut self, now: Now) -> Vec<Slot> {
+        self.deadlines.extract_if(.., |_, due| now.reached(*due)).map(|(slot, _)| slot).collect()
+    }
+
+    pub(crate) fn next(&self) -> Option<Now> {
+        self.deadlines.values().min().copied()
+    }
+}

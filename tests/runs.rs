@@ -4,7 +4,11 @@ use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
 use sundog_ledger::MemoryStore;
 use sundog_runtime::{Bank, GenesisConfig, RootedAccounts};
 use sundog_tests::run::Run;
-use sundog_types::{Epoch, Hash, Slot, schedule::LeaderSchedule};
+use sundog_types::{
+    Epoch, Hash, Slot,
+    alpenglow::{Marker, Scheme},
+    schedule::LeaderSchedule,
+};
 
 fn runs() -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = fs::read_dir(sundog_tests::vectors("runs"))
@@ -32,6 +36,11 @@ fn replay(run: &Run) -> Result<u64, String> {
         });
         let leader = schedule.get(index).expect("the epoch has this slot");
         let mut child = Bank::child(&bank, Slot::new(block.slot), leader);
+        let mark = |child: &mut Bank, place: usize| {
+            let marked = block.markers.get(place).map(|marker| child.replay_marker(marker, Scheme::Bls));
+            marked.transpose().map_err(|why| format!("slot {}: {why}", block.slot))
+        };
+        mark(&mut child, 0)?;
         for transaction in &block.transactions {
             let executed = child.execute(std::slice::from_ref(transaction));
             if let Some((_, error)) = executed.first_rejected() {
@@ -39,6 +48,7 @@ fn replay(run: &Run) -> Result<u64, String> {
             }
             child.commit(executed);
         }
+        mark(&mut child, 1)?;
         while !child.is_complete() {
             child.register_tick(&block.blockhash);
         }
@@ -71,6 +81,28 @@ fn the_run_under_the_4_4_rules_has_version_1_transactions() {
             .expect("a run");
     let transactions = run.blocks.iter().flat_map(|block| &block.transactions);
     assert!(transactions.filter(|each| matches!(each.message, solana_message::VersionedMessage::V1(_))).count() > 100);
+}
+
+#[test]
+fn the_alpenglow_run_has_footers_of_both_clients_and_a_forged_certificate_in_one_is_noticed() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/runs/agave-4.4.0-alpenglow.zst");
+    let mut run = Run::decode(&fs::read(file).expect("read")).expect("a run");
+    let footer = |bytes: &[u8]| match Marker::decode(bytes) {
+        Ok(Some(Marker::Footer(footer))) => footer,
+        other => panic!("{other:?}"),
+    };
+    let footers: Vec<_> = run.blocks.iter().map(|block| footer(&block.markers[1])).collect();
+    let ours = footers.iter().filter(|footer| footer.user_agent.starts_with(b"sundog")).count();
+    assert!(ours > 300 && footers.len() - ours > 300, "{ours} of {}", footers.len());
+    for (block, footer) in run.blocks.iter().zip(&footers) {
+        assert_eq!(Marker::Footer(footer.clone()).encode(), block.markers[1], "slot {}", block.slot);
+    }
+
+    run.blocks.truncate(30);
+    let mut forged = footers[29].clone();
+    forged.finality.as_mut().expect("a block before it is final").block.id = Hash::default();
+    run.blocks[29].markers[1] = Marker::Footer(forged).encode();
+    assert!(replay(&run).is_err_and(|why| why.contains("invalid certificate")));
 }
 
 #[test]

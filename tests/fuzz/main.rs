@@ -4,6 +4,7 @@
 //!
 //! `SUNDOG_FUZZ_CASES` sets the number of inputs for each decoder, `SUNDOG_FUZZ_SEED` the first seed.
 
+mod alpenglow;
 mod gossip;
 mod mutate;
 mod samples;

@@ -1,6 +1,7 @@
 //! Real processes on loopback, controlled through the program's own commands. Everything is polled until a deadline.
 
 mod agave;
+mod alpenglow;
 mod bench;
 mod brought;
 #[cfg(feature = "full")]

@@ -3,6 +3,7 @@
 //! Every test names its seed, so that a failure can be replayed, also with `sundog sim --seed`.
 
 mod agreement;
+mod alpenglow;
 mod busy;
 mod catching_up;
 mod chaos;

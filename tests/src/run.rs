@@ -29,6 +29,9 @@ pub struct Block {
     pub transactions: Vec<VersionedTransaction>,
     /// The bank hash that the reference computed.
     pub bank_hash: Hash,
+    /// Under Alpenglow, its header and its footer. They follow the run in the file, so Tower BFT's runs have none.
+    #[serde(skip)]
+    pub markers: Vec<Vec<u8>>,
 }
 
 impl Run {
@@ -37,7 +40,11 @@ impl Run {
     /// # Errors
     /// Never in memory.
     pub fn encode(&self) -> io::Result<Vec<u8>> {
-        let bytes = bincode::serialize(self).map_err(io::Error::other)?;
+        let markers: Vec<_> = self.blocks.iter().map(|block| &block.markers).filter(|all| !all.is_empty()).collect();
+        let mut bytes = bincode::serialize(self).map_err(io::Error::other)?;
+        for of_block in markers {
+            bincode::serialize_into(&mut bytes, of_block).map_err(io::Error::other)?;
+        }
         zstd::encode_all(&bytes[..], ZSTD_LEVEL)
     }
 
@@ -46,6 +53,14 @@ impl Run {
     /// # Errors
     /// If it is none, or damaged.
     pub fn decode(file: &[u8]) -> io::Result<Self> {
-        bincode::deserialize(&zstd::decode_all(file)?).map_err(io::Error::other)
+        let bytes = zstd::decode_all(file)?;
+        let mut rest = &bytes[..];
+        let mut run: Self = bincode::deserialize_from(&mut rest).map_err(io::Error::other)?;
+        if !rest.is_empty() {
+            for block in &mut run.blocks {
+                block.markers = bincode::deserialize_from(&mut rest).map_err(io::Error::other)?;
+            }
+        }
+        Ok(run)
     }
 }

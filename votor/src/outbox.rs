@@ -71,6 +71,10 @@ impl Votor {
     fn release(&mut self, now: Now, out: &mut Vec<Effect>) {
         let mut released = Vec::new();
         for ((_, vote), own) in &mut self.outbox.votes {
+            // New votes leave in order, so that no peer sees a vote before the one that it rests on.
+            if own.signature.is_none() && own.save > 0 {
+                break;
+            }
             if let Some(signature) = own.signature.filter(|_| !own.is_sent && own.save <= self.outbox.saved) {
                 own.is_sent = true;
                 out.push(Effect::Send(Message::Vote(*vote, signature).into()));

@@ -25,11 +25,15 @@ pub const OFFER_BYTES_MAX: u64 = 32 << 20;
 /// without knowing. After so many blocks, none of those can land again.
 const DEPTH: usize = PROCESSING_AGE_MAX as usize;
 
-/// The stakes of an epoch, if a bank has them.
+/// The stakes of an epoch, if a bank has them. Under Alpenglow each voter is named by the digest of its BLS key.
 #[must_use]
 pub fn stakes_of(bank: &Bank, epoch: Epoch) -> Option<Stakes> {
     Stakes::of(bank.genesis_hash(), bank.epoch_schedule(), epoch, |epoch| {
-        bank.epoch_stakes(epoch).map(Arc::unwrap_or_clone)
+        let mut stakes = Arc::unwrap_or_clone(bank.epoch_stakes(epoch)?);
+        for (account, vote) in stakes.by_vote_account.iter_mut().filter(|_| bank.is_alpenglow()) {
+            vote.authorized_voter = sundog_light::key_digest(bank.bls_key(epoch, account)?);
+        }
+        Some(stakes)
     })
 }
 

@@ -1,6 +1,6 @@
 //! That two thirds of the stake voted for a block, or for one that descends from it (protocol/proofs.md#certificates).
 
-use crate::{Refusal, Trust};
+use crate::{Refusal, Trust, finality::FinalityProof};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use solana_transaction::versioned::VersionedTransaction;
@@ -23,7 +23,7 @@ pub struct Certificate {
     pub headers: Vec<Header>,
     /// The slot of the last header.
     pub voted: Slot,
-    /// Vote transactions, as they are in blocks.
+    /// Vote transactions, as they are in blocks. Under Alpenglow, one proof that the block is final.
     pub votes: Vec<Bytes>,
 }
 
@@ -52,6 +52,10 @@ impl Certificate {
             self.headers.split_first().filter(|(_, later)| later.len() < HEADERS_MAX).ok_or(Refusal::Malformed)?;
         let link = |parent: Hash, child: &Header| (child.parent_hash == parent).then(|| child.hash());
         let voted = (self.voted, later.iter().try_fold(first.hash(), link).ok_or(Refusal::Chain)?);
+        if let Some(proof) = FinalityProof::of(&self.votes) {
+            let percent = proof?.verify(voted, trust.at(self.voted)?)?;
+            return Ok(Confirmed { header: first.clone(), depth: later.len(), voted, percent, root: Some(self.voted) });
+        }
         let mut tally = Tally::new(trust.at(self.voted)?, voted);
         for bytes in &self.votes {
             let transaction = signed(bytes).ok_or(Refusal::Vote("it is not signed"))?;

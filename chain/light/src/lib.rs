@@ -40,6 +40,7 @@
 mod accounts;
 mod anchor;
 mod certificate;
+mod finality;
 mod inclusion;
 pub mod prove;
 mod refusal;
@@ -49,6 +50,7 @@ pub mod wire;
 pub use accounts::{AllAccounts, Change, State, WriteSet, Written};
 pub use anchor::{AncestryError, Anchor, HeaderPage, verify_ancestry};
 pub use certificate::{Certificate, Confirmed, HEADERS_MAX};
+pub use finality::{Footers, key_digest};
 pub use inclusion::Inclusion;
 pub use refusal::Refusal;
 pub use stakes::{Checkpoint, NoCheckpoint, Stakes, Trust};

@@ -1,6 +1,10 @@
 //! The node's side: what proofs are made from, and the search for votes.
 
-use crate::{Certificate, Checkpoint, HEADERS_MAX, HeaderPage, Stakes, certificate::Tally};
+use crate::{
+    Certificate, Checkpoint, HEADERS_MAX, HeaderPage, Stakes,
+    certificate::Tally,
+    finality::{self, FinalityProof, Footers},
+};
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeMap, sync::Arc};
@@ -29,6 +33,11 @@ pub trait Blocks {
     fn transactions(&self, slot: Slot) -> Vec<VersionedTransaction>;
     /// The stakes by which votes for a slot count.
     fn stakes_at(&self, slot: Slot) -> Option<Arc<EpochStakes>>;
+
+    /// Where the certificates are, on an Alpenglow chain.
+    fn footers(&self) -> Option<&dyn Footers> {
+        None
+    }
 }
 
 /// All that a node answers light wallets from.
@@ -62,9 +71,17 @@ pub struct Wanted {
 /// The shortest certificate for the block of a slot. `None` if too few votes have landed yet.
 #[must_use]
 pub fn certificate(blocks: &dyn Blocks, slot: Slot, wanted: Wanted) -> Option<Certificate> {
-    let depth = wanted.depth.max(if wanted.rooted { ROOT_DEPTH } else { 0 });
+    let depth = wanted.depth.max(if wanted.rooted && blocks.footers().is_none() { ROOT_DEPTH } else { 0 });
     let later = blocks.slots_from(slot.saturating_add(1), depth.saturating_add(SEARCHED_MAX).min(HEADERS_MAX - 1));
     let chain = [&[slot], &later[..]].concat();
+    if let Some(footers) = blocks.footers() {
+        let (at, proof) = later.get(depth..)?.iter().find_map(|carrier| {
+            let finality = finality::in_footer(footers, *carrier)?;
+            let at = chain.binary_search(&finality.block.slot).ok().filter(|at| *at >= depth)?;
+            Some((at, FinalityProof::make(footers, &finality)?))
+        })?;
+        return with_headers(blocks, &chain[..=at], vec![proof]);
+    }
     let mut landed = BTreeMap::<usize, Vec<(ParsedVote, Bytes)>>::new();
     for block in later.get(depth..)? {
         let mut touched = std::collections::BTreeSet::new();
@@ -82,14 +99,18 @@ pub fn certificate(blocks: &dyn Blocks, slot: Slot, wanted: Wanted) -> Option<Ce
             let counted = landed[&at].iter().filter(|(vote, _)| tally.count(vote).is_ok());
             let votes = counted.map(|(_, bytes)| bytes.clone()).collect();
             if tally.supermajority().is_some_and(|root| !wanted.rooted || root >= Some(slot)) {
-                let headers = chain[..=at].iter().map(|slot| blocks.header(*slot)).collect::<Option<Vec<_>>>()?;
-                // The node may have changed forks meanwhile.
-                let is_chain = headers.is_sorted_by(|parent, child| parent.hash() == child.parent_hash);
-                return is_chain.then_some(Certificate { headers, voted, votes });
+                return with_headers(blocks, &chain[..=at], votes);
             }
         }
     }
     None
+}
+
+fn with_headers(blocks: &dyn Blocks, chain: &[Slot], votes: Vec<Bytes>) -> Option<Certificate> {
+    let headers = chain.iter().map(|slot| blocks.header(*slot)).collect::<Option<Vec<_>>>()?;
+    // The node may have changed forks meanwhile.
+    let is_chain = headers.is_sorted_by(|parent, child| parent.hash() == child.parent_hash);
+    is_chain.then_some(Certificate { headers, voted: *chain.last()?, votes })
 }
 
 /// How many blocks above `slot` the first one lies whose stakes the node still knows. With short epochs it forgets a

@@ -1,6 +1,6 @@
 //! The localnet, and what its nodes say of each slot.
 
-use super::EPOCH;
+use super::{EPOCH, Wanted};
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 use std::{
@@ -16,10 +16,10 @@ use sundog_ledger::Ledger;
 use sundog_net::client::Client;
 use sundog_storage::store::FjallStore;
 use sundog_tests::run::{Block, Run};
-use sundog_types::{Hash, Slot, store::Store};
+use sundog_types::{Hash, ShredIndex, Slot, shred::Shred, store::Store};
 
 /// The stake of each node, in SOL: none has a third, so that one of them may be away.
-const STAKE: &str = "1000";
+const STAKE: usize = 1_000;
 
 pub struct Node {
     pub name: String,
@@ -40,18 +40,26 @@ pub struct Cluster {
 
 impl Cluster {
     /// Starts a new localnet in a directory, and waits until it lists its nodes.
-    pub fn start(dir: &Path, agave: &str, (ours, theirs): (usize, usize), first_slot: u64) -> anyhow::Result<Self> {
+    pub fn start(wanted: &Wanted) -> anyhow::Result<Self> {
+        let &Wanted { ref dir, ref agave, nodes: (ours, theirs), first_slot, .. } = wanted;
         if ours == 0 {
             bail!("the first node has to be Sundog's: it keeps the blocks; give --nodes 1+N");
         }
         let own = std::env::current_exe()?;
         let program = own.ancestors().nth(2).context("an example is in target/PROFILE/examples")?.join("sundog");
-        let stakes = vec![STAKE; ours + theirs].join(",");
+        let mut stakes = vec![STAKE.to_string(); ours + theirs];
+        if wanted.alpenglow {
+            // Each client gets half of the stake, so that every certificate needs both.
+            stakes[..ours].fill((STAKE * theirs).to_string());
+            stakes[ours..].fill((STAKE * ours).to_string());
+        }
+        let stakes = stakes.join(",");
         fs::create_dir_all(dir)?;
         let mut command = Command::new(&program);
         command.args(["localnet", "--reset", "--rpc-port", "0", "--inflation", "full", "--stakes", &stakes]);
         command.args(["--slots-per-epoch", &EPOCH.to_string(), "--agave", &format!("{agave}={theirs}"), "--dir"]);
         command.arg(dir).args(["--warp-slot", &first_slot.to_string()]);
+        command.args(wanted.alpenglow.then_some("--alpenglow"));
         command.stdin(Stdio::null()).stdout(File::create(dir.join("localnet.log"))?);
         let process = command.spawn().with_context(|| format!("{}; run `cargo build --release`", program.display()))?;
         let mut cluster = Self { dir: dir.to_owned(), program, process, first_slot, nodes: Vec::new() };
@@ -84,6 +92,23 @@ impl Cluster {
             std::thread::sleep(Duration::from_millis(200));
         }
         Ok(())
+    }
+
+    /// Kills a node, starts it again, and waits until the others have seen it vote.
+    pub fn bounce(&mut self, node: usize) -> anyhow::Result<()> {
+        for verb in ["kill", "restart"] {
+            let mut command = Command::new(&self.program);
+            if !command.args(["localnet", verb, &node.to_string(), "--dir"]).arg(&self.dir).status()?.success() {
+                bail!("`localnet {verb} {node}` failed");
+            }
+        }
+        let before = self.nodes[0].client.slot("processed")?;
+        self.wait(Duration::from_secs(300), "a vote after the restart", |cluster| {
+            let accounts = cluster.nodes[0].client.call("getVoteAccounts", &json!([])).unwrap_or_default();
+            let own = |account: &&Value| account["nodePubkey"] == *cluster.nodes[node].identity;
+            let account = accounts["current"].as_array().and_then(|all| all.iter().find(own));
+            account.is_some_and(|account| account["lastVote"].as_u64() > Some(before))
+        })
     }
 
     /// The version that the last node, which is Agave's, reports.
@@ -241,8 +266,23 @@ impl Report {
                 blockhash: block.meta.blockhash,
                 transactions: block.transactions.into_iter().map(|executed| executed.transaction).collect(),
                 bank_hash: hash.parse::<Hash>()?,
+                markers: markers(&ledger, Slot::new(*slot))?,
             });
         }
         Ok(Run { reference: format!("Agave {version}"), genesis: fs::read(dir.join("genesis.bin"))?, blocks })
     }
+}
+
+/// The batches of a block that are Alpenglow markers, which begin like an empty list of entries.
+fn markers(ledger: &Ledger, slot: Slot) -> anyhow::Result<Vec<Vec<u8>>> {
+    let mut batches = vec![Vec::new()];
+    let mut index = ShredIndex::new(0);
+    while let Some(bytes) = ledger.data_shred(slot, index)? {
+        let shred = Shred::raw(bytes).parse()?;
+        batches.last_mut().context("a batch is open")?.extend(shred.data());
+        batches.extend(shred.data_complete().then(Vec::new));
+        index = index.next();
+    }
+    batches.retain(|batch| batch.len() > 8 && batch.starts_with(&[0; 8]));
+    Ok(batches)
 }

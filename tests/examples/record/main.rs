@@ -3,10 +3,11 @@
 //! ```text
 //! cargo build --release
 //! cargo run --release -p sundog-tests --example record -- AGAVE [--epochs N] [--first-slot SLOT] [--nodes 2+2] [--out FILE]
+//!     [--alpenglow]
 //! ```
 //!
 //! AGAVE is an `agave-validator`, or the directory with it. With `--out`, the blocks are written with the bank hashes
-//! that Agave logged, for `tests/runs.rs` to replay.
+//! that Agave logged, for `tests/runs.rs` to replay. With `--alpenglow`, a node of each client is killed on the way.
 
 mod cluster;
 mod current;
@@ -35,6 +36,7 @@ struct Wanted {
     nodes: (usize, usize),
     out: Option<PathBuf>,
     dir: PathBuf,
+    alpenglow: bool,
 }
 
 fn wanted() -> anyhow::Result<Wanted> {
@@ -45,6 +47,7 @@ fn wanted() -> anyhow::Result<Wanted> {
         nodes: (2, 2),
         out: None,
         dir: std::env::temp_dir().join("sundog-record"),
+        alpenglow: false,
     };
     let mut arguments = std::env::args().skip(1);
     while let Some(argument) = arguments.next() {
@@ -53,6 +56,7 @@ fn wanted() -> anyhow::Result<Wanted> {
             "--epochs" => wanted.epochs = value()?.parse().context("--epochs takes a number")?,
             "--first-slot" => wanted.first_slot = value()?.parse().context("--first-slot takes a number")?,
             "--out" => wanted.out = Some(value()?.into()),
+            "--alpenglow" => wanted.alpenglow = true,
             "--dir" => wanted.dir = value()?.into(),
             "--nodes" => {
                 let both = value()?;
@@ -60,7 +64,7 @@ fn wanted() -> anyhow::Result<Wanted> {
                 wanted.nodes = (ours.trim().parse()?, theirs.trim().parse()?);
             }
             flag if flag.starts_with('-') => {
-                bail!("{flag} is none of --epochs, --first-slot, --nodes, --dir and --out")
+                bail!("{flag} is none of --epochs, --first-slot, --nodes, --alpenglow, --dir and --out")
             }
             path => wanted.agave = path.to_owned(),
         }
@@ -79,12 +83,18 @@ fn say(what: impl std::fmt::Display) {
 fn main() -> anyhow::Result<()> {
     let wanted = wanted()?;
     let first = wanted.first_slot;
-    let mut cluster = Cluster::start(&wanted.dir, &wanted.agave, wanted.nodes, first)?;
+    let mut cluster = Cluster::start(&wanted)?;
     cluster.wait(START, "a confirmed block", |cluster| cluster.lowest("confirmed") > first)?;
     let version = cluster.version()?;
     let mut work = Work::new(&cluster)?;
     let (end, mut told) = (first + wanted.epochs * EPOCH + EPOCH / 4, Instant::now());
+    let last_of_each = [wanted.nodes.0 - 1, cluster.nodes.len() - 1];
+    let mut victims: Vec<usize> = last_of_each.into_iter().filter(|_| wanted.alpenglow).collect();
     while cluster.lowest("finalized") < end {
+        if let Some(node) = victims.pop_if(|_| cluster.lowest("finalized") > end - (end - first) / 2) {
+            cluster.bounce(node)?;
+            say(format_args!("{} votes again", cluster.nodes[node].name));
+        }
         cluster.alive()?;
         work.step(&cluster);
         if told.elapsed() > Duration::from_secs(15) {

@@ -1,5 +1,6 @@
 //! Proofs that are made from the ledgers of simulated nodes, true and forged.
 
+mod alpenglow;
 mod join;
 mod light;
 
@@ -7,7 +8,7 @@ use super::*;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_light::prove::Blocks;
+use sundog_light::{Footers, prove::Blocks};
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_types::{Epoch, header::Header, stakes::EpochStakes};
 
@@ -56,6 +57,10 @@ impl Blocks for Chain {
 
     fn stakes_at(&self, slot: Slot) -> Option<Arc<EpochStakes>> {
         self.view().processed.epoch_stakes(Epoch::new(self.0.genesis.epoch_schedule.get_epoch(slot.get())))
+    }
+
+    fn footers(&self) -> Option<&dyn Footers> {
+        self.view().processed.is_alpenglow().then_some(self)
     }
 }
 

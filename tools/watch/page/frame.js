@@ -9,6 +9,11 @@ const VIEWS = new Map([
   ['transaction', ['Transaction', transactionView]],
   ['numbers', ['Numbers', numbersView]],
 ]);
+/** Alpenglow has no towers, so its certificates take their place. */
+const ALPENGLOW_VIEWS = new Map(VIEWS).set('towers', [
+  'Certificates',
+  (context) => certificatesView(context, { h, button, remark, badge, picture, box, line, label, table }),
+]);
 /** Nodes that are shown at a time. More could not be told apart. */
 const NODES_SHOWN = 8;
 const EVENTS_SHOWN = 50;
@@ -135,12 +140,13 @@ function frame(context) {
     past.broken && alarm(h('p', {}, past.broken.words), button('Go to that moment', () => go(past.broken.at))));
   if (past.first > past.last) return [summary(context), alarms, h('main', {}, remark('Waiting for the first slot…'))];
   const nodes = past.nodes.slice(ui.page * NODES_SHOWN, (ui.page + 1) * NODES_SHOWN);
-  const [title, view] = VIEWS.get(ui.view);
+  const views = past.isAlpenglow ? ALPENGLOW_VIEWS : VIEWS;
+  const [title, view] = views.get(ui.view);
   const { main, tables } = view({ ...context, nodes });
   const tab = ([name, [words]]) => button(words, () => set({ view: name }), { 'aria-current': String(name === ui.view) });
   return [summary(context), alarms, h('main', {},
     timeControls(context),
-    h('nav', { 'aria-label': 'Views' }, [...VIEWS].map(tab)),
+    h('nav', { 'aria-label': 'Views' }, [...views].map(tab)),
     statusBanner(context),
     h('section', { class: 'card' }, h('h2', { class: 'unseen' }, title), main),
     h('div', {}, pager(context)),

@@ -3,7 +3,7 @@
 const COLOURS = range(6).map((index) => `node-${index}`);
 const STRANGER = { name: 'another node', short: '?', colour: 'grey', share: 0 };
 /** The kinds of notes that each node has a series of. */
-const KINDS = ['state', 'vote', 'arrival', 'pace', 'usage', 'gossip'];
+const KINDS = ['state', 'vote', 'arrival', 'pace', 'usage', 'gossip', 'round'];
 /** How long after it was cast a vote is looked for at other nodes. */
 const ARRIVAL_MS = 2000;
 
@@ -60,6 +60,7 @@ class Past {
   events = new Series();
   diagnoses = new Series();
   broken;
+  isAlpenglow = false;
   first = Infinity;
   last = 0;
 
@@ -85,6 +86,7 @@ class Past {
     const node = this.#byId.get(id);
     if (kind === 'state') this.first = Math.min(this.first, at);
     this.last = Math.max(this.last, at);
+    this.isAlpenglow ||= kind === 'round';
     if (kind === 'event') this.#event(at, node, facts);
     else if (kind === 'broken') this.events.add((this.broken = { at, words: `Invariant violated: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));

@@ -16,6 +16,7 @@ const SCRIPT: &str = concat!(
     include_str!("../page/source.js"),
     include_str!("../page/time.js"),
     include_str!("../page/towers.js"),
+    include_str!("../page/certificates.js"),
     include_str!("../page/turbine.js"),
     include_str!("../page/ring.js"),
     include_str!("../page/gossip.js"),

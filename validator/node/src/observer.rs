@@ -133,8 +133,9 @@ impl Observer {
                 }
             }
             (Event::Ballot { voter, vote: alpenglow::Vote::Notarize(block), .. }, Some(view)) => {
+                // A vote may leave after its block has lost, and then says nothing about the root.
+                let root = if view.fork.contains(&block.slot) { view.finalized.slot().get() } else { 0 };
                 let block = (block.slot, self.hashes.get(&block.slot).copied().unwrap_or_default()).into();
-                let root = view.finalized.slot().get();
                 self.witness.note(What::Vote(Vote { voter: Who::of(voter), block, root, tower: Vec::new() }));
             }
             _ => words(event).into_iter().for_each(|words| self.witness.note(What::Event(words))),

@@ -29,17 +29,18 @@ impl Bank {
         self.begin_rewards(rewards);
     }
 
-    /// Fixes the stakes of the epoch whose leader schedule is due, unless they are fixed already.
-    pub(super) fn fix_epoch_stakes(&mut self) {
+    /// Fixes the stakes of the epoch whose leader schedule is due, unless they are fixed already. Returns that epoch if
+    /// they were not.
+    pub(super) fn fix_epoch_stakes(&mut self) -> Option<u64> {
         let epoch = self.parameters.epoch_schedule.get_leader_schedule_epoch(self.position.slot);
         if self.epoch_stakes.contains_key(&epoch) {
-            return;
+            return None;
         }
         let oldest = epoch.saturating_sub(EPOCH_STAKES_BEHIND);
         self.epoch_stakes.retain(|kept, _| *kept >= oldest);
         self.epoch_terms.retain(|kept, _| *kept >= oldest);
         self.fix_stakes_of(epoch);
-        self.charge_tickets(epoch);
+        Some(epoch)
     }
 
     /// Takes the present stakes as those of an epoch.

@@ -221,7 +221,7 @@ impl Bank {
         if self.position.epoch != parent_epoch {
             self.enter_epoch(parent_epoch);
         }
-        self.fix_epoch_stakes();
+        self.admit_validators();
         self.distribute_rewards();
         self.update_slot_hashes();
         if self.position.epoch != parent_epoch {

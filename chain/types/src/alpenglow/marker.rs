@@ -174,6 +174,15 @@ impl Marker {
         [&NO_ENTRIES[..], &1_u16.to_le_bytes(), &[kind], &length.to_le_bytes(), &content].concat()
     }
 
+    /// The bank hash in a batch that begins like a footer, of which only that beginning is needed.
+    #[must_use]
+    pub fn bank_hash_in(start: &[u8]) -> Option<Hash> {
+        match start.strip_prefix(&NO_ENTRIES)? {
+            [1, 0, FOOTER, _, _, 1, rest @ ..] => rest.first_chunk().copied().map(Hash::new_from_array),
+            _ => None,
+        }
+    }
+
     /// Reads a batch. Returns `None` if it holds entries. Bytes after the marker are ignored.
     ///
     /// # Errors

@@ -144,6 +144,24 @@ impl Checker {
         })
     }
 
+    /// Whether a leader's two blocks have split the first votes of these nodes so that no fallback rule applies. The
+    /// rules cannot do better: for all that each side knows, the missing votes fast-finalized the other side's block.
+    #[must_use]
+    pub fn is_deadlocked(&self, online: &[usize]) -> bool {
+        let share = |vote: Vote| self.share(self.voters(vote).filter(|voter| online.contains(voter)));
+        self.votes.keys().any(|slot| {
+            let shares: Vec<f64> = self.blocks_in(*slot).map(|block| share(Vote::Notarize(block))).collect();
+            let strongest = shares.iter().copied().fold(0.0, f64::max);
+            let rivals = shares.iter().sum::<f64>() - strongest;
+            let skip = share(Vote::Skip(*slot));
+            let has_all = strongest + rivals + skip >= self.share(online.iter().copied()) - ROUNDING;
+            let falls_back =
+                strongest >= 40.0 || rivals + skip >= 40.0 - ROUNDING || strongest + skip >= 60.0 - ROUNDING;
+            let is_newest = self.finals.last().is_none_or(|block| block.slot <= *slot);
+            is_newest && has_all && rivals > ROUNDING && !falls_back
+        })
+    }
+
     fn is_justified(&self, node: usize, vote: Vote) -> bool {
         let slot = vote.slot();
         let has_cast = |vote: Vote| self.voters(vote).any(|voter| voter == node);
@@ -249,6 +267,20 @@ mod tests {
 
     fn rule(verdict: Verdict) -> &'static str {
         if let Err(Violation::Alpenglow { rule, .. }) = verdict { rule } else { "none" }
+    }
+
+    #[test]
+    fn only_a_split_between_two_blocks_with_stake_offline_is_a_deadlock() {
+        let other = Vote::Notarize(BlockRef { id: Hash::from([1; 32]), ..block(1) });
+        let is_deadlocked = |stakes: [u64; 3], second: Vote| {
+            let mut checker = Checker::new(&stakes, Slot::ZERO);
+            checker.vote(0, Vote::Notarize(block(1))).and_then(|()| checker.vote(1, second)).unwrap();
+            checker.is_deadlocked(&[0, 1])
+        };
+        assert!(is_deadlocked([39, 22, 39], other));
+        assert!(!is_deadlocked([40, 21, 39], other));
+        assert!(!is_deadlocked([39, 42, 19], other));
+        assert!(!is_deadlocked([39, 22, 39], Vote::Skip(Slot::new(1))));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use crate::{
     Network, Play,
     cast::START,
     engine::Engine,
-    votes::{Violation, VotesOutcome},
+    votes::{Violation, VotesOutcome, checker::Standstill},
 };
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -190,7 +190,12 @@ impl World {
         self.outcome.allowed = Some(RECOVERY_SLOTS.into());
         self.outcome.recovered_in = done.then_some(passed);
         let online: u64 = correct.iter().map(|host| self.outcome.stakes[*host]).sum();
-        if !done && self.ranks.reaches(online, 60) {
+        if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked(&correct) {
+            // The one halt that the protocol permits. It must end when the offline stake returns.
+            self.outcome.standstill = Some(Standstill::Deadlock);
+            (0..self.hosts.len()).for_each(|host| self.start(host));
+            self.recover();
+        } else if !done && self.ranks.reaches(online, 60) {
             let why = format!(
                 "the cluster halted: no block after slot {newest} was finalized everywhere in {RECOVERY_SLOTS} slots"
             );
@@ -298,6 +303,9 @@ impl World {
             Message::Vote(vote, signature) => {
                 let rank = self.ranks.of_node(&identity(from)).expect("every node has stake");
                 self.input(host, Input::Vote { rank, vote, signature });
+                if let alpenglow::Vote::Notarize(block) = vote {
+                    self.want(host, block);
+                }
                 if self.is_liar(host) {
                     self.lie_about(host, vote.slot());
                 }

@@ -19,7 +19,7 @@ const BAN: Duration = Duration::from_secs(10);
 const FOLLOWERS_MAX: usize = 64;
 /// The most messages for a peer that has just appeared, which is within the burst that Agave allows.
 const GREETING_MAX: usize = 24;
-/// The most votes that a fault holds back. When full, the oldest is never sent.
+/// The most votes that a fault holds back. When full, the oldest is sent after all.
 const WITHHELD_MAX: usize = 256;
 /// Validators of the next epoch get messages from this many slots before it.
 const AHEAD_SLOTS: u64 = 64;
@@ -188,9 +188,17 @@ impl Node {
         }
         if self.config.omits.votes {
             let withheld = &mut self.alpenglow.mail.withheld;
-            withheld.drain(..withheld.len().saturating_sub(WITHHELD_MAX - 1));
-            return withheld.push(vote);
+            withheld.push(vote);
+            if withheld.len() > WITHHELD_MAX {
+                let oldest = withheld.remove(0);
+                self.sign_now(oldest);
+            }
+        } else {
+            self.sign_now(vote);
         }
+    }
+
+    fn sign_now(&mut self, vote: Vote) {
         let epoch = self.alpenglow.votor.epoch(vote.slot());
         if let Some(key) = epoch.and_then(|epoch| self.key_of(&epoch.ranks, epoch.own?)).cloned() {
             self.out.push(Effect::Run(Job::SignVote { vote, key, shred_version: self.config.shred_version }));
@@ -200,9 +208,7 @@ impl Node {
     /// Casts the votes that a fault held back, once it has ended. The cluster may be waiting for them.
     pub(super) fn sign_withheld(&mut self) {
         if !self.config.omits.votes {
-            let finalized = self.alpenglow.votor.finalized().slot;
-            let withheld = std::mem::take(&mut self.alpenglow.mail.withheld);
-            withheld.into_iter().filter(|vote| vote.slot() > finalized).for_each(|vote| self.sign(vote));
+            std::mem::take(&mut self.alpenglow.mail.withheld).into_iter().for_each(|vote| self.sign_now(vote));
         }
     }
 

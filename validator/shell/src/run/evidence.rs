@@ -1,16 +1,19 @@
 //! The node as the makers of proofs see it.
 
 use crate::run::chain::NodeChain;
+use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 use sundog_join::stakes_of;
 use sundog_light::{
-    Anchor, Checkpoint, Stakes,
+    Anchor, Checkpoint, Footers, Stakes,
     prove::{Blocks, Evidence},
 };
 use sundog_rpc::{Commitment, History as _};
 use sundog_storage::{files, rooted::readable, snapshots::root::Root};
-use sundog_types::{Epoch, Slot, block::BlockDetails, entry::Entry, header::Header, stakes::EpochStakes};
+use sundog_types::{
+    Epoch, ShredIndex, Slot, alpenglow::Outline, block::BlockDetails, entry::Entry, header::Header, stakes::EpochStakes,
+};
 
 /// Nodes pick the same anchor for this many slots, so operators can compare checkpoints. Every ledger keeps twice as many.
 const ANCHOR_STRIDE: u64 = sundog_node::LEDGER_SLOTS_MIN / 2;
@@ -66,6 +69,31 @@ impl Blocks for NodeChain {
         let view = self.view();
         let epoch = view.leaders.epoch(slot);
         view.finalized.epoch_stakes(epoch).or_else(|| view.processed.epoch_stakes(epoch))
+    }
+
+    fn footers(&self) -> Option<&dyn Footers> {
+        self.view().finalized.is_alpenglow().then_some(self)
+    }
+}
+
+impl Footers for NodeChain {
+    fn outline(&self, slot: Slot) -> Option<Outline> {
+        readable(self.history.written().outline(slot))?
+    }
+
+    fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
+        readable(self.history.ledger.data_shred(slot, index))?
+    }
+
+    fn keys_at(&self, slot: Slot) -> Option<Vec<Vec<u8>>> {
+        let view = self.view();
+        let epoch = view.leaders.epoch(slot);
+        let stakes = view.finalized.epoch_stakes(epoch)?;
+        stakes.by_vote_account.keys().map(|account| view.finalized.bls_key(epoch, account).map(Vec::from)).collect()
+    }
+
+    fn shred_version(&self, slot: Slot) -> u16 {
+        self.view().finalized.shred_version_at(slot)
     }
 }
 

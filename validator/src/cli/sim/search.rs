@@ -76,7 +76,7 @@ pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scen
     if args.json {
         say_json(&found)
     } else {
-        found.say()
+        found.say(args.alpenglow)
     }
     first.map_or(Ok(()), |first| first.keep(args))?;
     ensure!(broken == 0, "{broken} runs broke a rule, too many to keep; search again with a new file");
@@ -113,13 +113,17 @@ fn keep_variation(args: &SimArgs, seed: u64, scenario: &Scenario) {
 }
 
 impl Found<'_> {
-    fn say(&self) {
+    fn say(&self, is_alpenglow: bool) {
         let Sums { seeds, slots, votes, late, versions, variations } = self.sums;
         let Self { halted, slow, .. } = self;
         let versions = if versions > 0 { format!(" ({versions} on a duplicate block)") } else { String::new() };
         say(format_args!(
             "{seeds} seeds  {slots} slots  {votes} votes  {late} late: {slow} slow, {halted} halted{versions}"
         ));
+        // Branch coverage is recorded for Tower BFT only.
+        if is_alpenglow {
+            return say(format_args!("{variations} variations  {} broken", self.broken));
+        }
         let missed: Vec<&str> =
             self.branches.iter().filter(|(_, is_reached)| !**is_reached).map(|(name, _)| &**name).collect();
         let (all, paths) = (self.branches.len(), self.paths);

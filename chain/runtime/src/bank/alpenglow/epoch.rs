@@ -31,12 +31,10 @@ impl Bank {
         if self.is_alpenglow() { self.slot_times.at(self.position.slot).ticket_lamports() } else { 0 }
     }
 
-    /// Burns the tickets of the accounts that were just admitted to an epoch.
-    pub(in crate::bank) fn charge_tickets(&mut self, epoch: u64) {
+    /// Fixes the stakes of the epoch that is due, if any, and burns the tickets of its vote accounts.
+    pub(in crate::bank) fn admit_validators(&mut self) {
         let ticket = self.ticket_lamports();
-        if ticket == 0 {
-            return;
-        }
+        let Some(epoch) = self.fix_epoch_stakes().filter(|_| ticket > 0) else { return };
         let mut burnt = self.account(&incinerator::ID).unwrap_or_default();
         for voter in Arc::clone(&self.epoch_stakes[&epoch]).by_vote_account.keys() {
             let mut account = self.account(voter).expect("an admitted account exists");
@@ -63,7 +61,7 @@ impl Bank {
         // Agave counts epoch 0 as that of the migration, which pays nothing without credits from Tower BFT.
         let rewards = if ended == 0 { Calculated::default() } else { self.rewards_from_credits(ended, &delegated) };
         let for_stakers: u64 = rewards.stakes.iter().map(|due| due.lamports).sum();
-        self.fix_epoch_stakes();
+        self.admit_validators();
         let before = self.position.capitalization;
         self.begin_rewards(rewards);
         let supply = capitalization + for_stakers + (self.position.capitalization - before);

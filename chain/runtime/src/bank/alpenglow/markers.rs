@@ -177,7 +177,7 @@ impl Bank {
     }
 
     fn verify_certificates(&self, footer: &Footer, scheme: Scheme) -> Result<(), MarkerError> {
-        let version = self.shred_version();
+        let version = self.shred_version_at(self.slot());
         if let Some(finality) = &footer.finality {
             let ranks = self.ranks_at(finality.block.slot).ok_or(MarkerError::Slot)?;
             let certificates = finality.certificates(scheme).ok_or(CertificateError::Signature)?;
@@ -191,10 +191,11 @@ impl Bank {
         Ok(())
     }
 
-    /// The shred version of this bank's block, which later restarts do not change.
-    fn shred_version(&self) -> u16 {
+    /// The shred version that the votes and the block of a slot have, which later restarts do not change.
+    #[must_use]
+    pub fn shred_version_at(&self, of: Slot) -> u16 {
         let mut earlier = HardForks::default();
-        for (slot, count) in self.parameters.hard_forks.iter().filter(|(slot, _)| *slot < self.slot()) {
+        for (slot, count) in self.parameters.hard_forks.iter().filter(|(slot, _)| *slot < of) {
             (0..count).for_each(|_| earlier.add(slot));
         }
         earlier.shred_version(&self.parameters.genesis_hash)

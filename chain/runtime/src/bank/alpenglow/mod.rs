@@ -65,6 +65,26 @@ impl Bank {
         Some(ranks)
     }
 
+    /// The BLS key that a vote account had when an epoch's stakes were fixed.
+    #[must_use]
+    pub fn bls_key(&self, epoch: Epoch, vote_account: &Pubkey) -> Option<&[u8]> {
+        self.terms(epoch.get(), vote_account).map(|terms| &terms.bls_key[..])
+    }
+
+    /// Gives a rebuilt bank's stakes their authorized voters. Checkpoints name BLS keys in their place.
+    pub(super) fn restore_voters(&mut self) {
+        if !self.is_alpenglow() {
+            return;
+        }
+        for (epoch, stakes) in &mut self.epoch_stakes {
+            for (account, vote) in &mut Arc::make_mut(stakes).by_vote_account {
+                let voters = self.stakes.votes.get(account).map(|state| &state.authorized_voters);
+                vote.authorized_voter =
+                    voters.and_then(|voters| voters.get_authorized_voter(*epoch)).unwrap_or_default();
+            }
+        }
+    }
+
     /// The validators that may vote on a slot.
     #[must_use]
     pub fn ranks_at(&self, slot: Slot) -> Option<Arc<Ranks>> {

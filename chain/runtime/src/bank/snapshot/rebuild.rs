@@ -136,6 +136,7 @@ impl<'a> Rebuild<'a> {
         own.set_hard_forks(forks);
         own.fix_epoch_stakes();
         own.assume_present_terms();
+        own.restore_voters();
         if let Some(gate) = own.unsupported() {
             return Err(SnapshotError::Unsupported(gate));
         }

@@ -20,6 +20,8 @@ pub enum Standstill {
     Versions,
     /// Voters off the heaviest fork are bound by lockouts of more than 512 slots, which liars helped to deepen.
     Bound,
+    /// Under Alpenglow, a leader's two blocks split the votes while stake was offline, and no fallback rule applies.
+    Deadlock,
 }
 
 impl fmt::Display for Standstill {
@@ -30,6 +32,7 @@ impl fmt::Display for Standstill {
                 "validators voted on a duplicate block that is not duplicate-confirmed, and cannot switch"
             }
             Self::Bound => "lockouts of more than 512 slots keep validators off the heaviest fork",
+            Self::Deadlock => "two blocks for one slot split the votes, and only the offline stake can break the tie",
         })
     }
 }

@@ -1,0 +1,108 @@
+//! A localnet under Alpenglow: its failures, and the features that rest on consensus.
+
+use super::{
+    cheats::{SOL, account, address, call, start},
+    program::{Localnet, Validator, run, until},
+    state_sync::{light, newcomer, roots},
+};
+use serde_json::json;
+
+fn finalize(localnet: &Localnet, nodes: &[usize], slots: u64) {
+    let goal = nodes.iter().map(|node| localnet.slot(*node, "finalized")).max().unwrap_or_default() + slots;
+    until("blocks are finalized", || nodes.iter().all(|node| localnet.slot(*node, "finalized") >= goal));
+}
+
+/// The path on which node 0 last finalized a block.
+fn last_path(localnet: &Localnet) -> String {
+    let path =
+        |line: &String| Some(line.split_once("finalization certificate")?.1.split_once("path=")?.1[..4].to_owned());
+    localnet.log(0).iter().rev().find_map(path).expect("a block is final")
+}
+
+#[test]
+fn the_path_follows_the_stake_online_and_a_halt_is_diagnosed_and_ends() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = start(directory.path(), &["--alpenglow", "--faults"]);
+    let certificate = call(&localnet, 0, "getAgGenesisCert", json!([])).expect("a response");
+    assert_eq!((&certificate["block"]["slot"], &certificate["signature"]["bitmap"]), (&json!(0), &json!([0, 0, 0])));
+    for (absent, others, path) in [("2", [0, 1], "fast"), ("1", [0, 2], "slow")] {
+        localnet.ask(&["kill", absent]);
+        finalize(&localnet, &others, 8);
+        assert_eq!(last_path(&localnet), path);
+        localnet.ask(&["restart", absent]);
+        finalize(&localnet, &[0, 1, 2], 4);
+    }
+    localnet.ask(&["kill", "0"]);
+    until("the halt is diagnosed", || {
+        let status = run(&localnet.arguments(&["status"])).stdout;
+        status.contains("halted") && status.contains("60 %")
+    });
+    localnet.ask(&["restart", "0"]);
+    finalize(&localnet, &[0, 1, 2], 8);
+
+    let warned = run(&localnet.arguments(&["equivocate", "2"]));
+    assert!((warned.stdout + &warned.stderr).contains("20 %"), "a fifth of the stake is too much");
+    localnet.down();
+}
+
+#[test]
+fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let flags = ["--alpenglow", "--stakes", "500,500", "--slots-per-epoch", "32"];
+    let mut localnet = start(&directory.path().join("net"), &flags);
+    let target = address(5);
+    call(&localnet, 0, "surfnet_setAccount", json!([target, {"lamports": SOL}])).expect("a cheat");
+    let signature = call(&localnet, 1, "requestAirdrop", json!([target, SOL])).expect("the faucet pays");
+    let proof = light(&localnet, &["prove", signature.as_str().expect("base58"), "--finalized"]);
+    assert_eq!(proof["transfers"][0]["to"], target);
+    assert_eq!(light(&localnet, &["balance", &target])["lamports"], 2 * SOL);
+
+    until("both serve a root", || (0..2).all(|node| !roots(&localnet, node).is_empty()));
+    let checkpoint = light(&localnet, &["checkpoint"]);
+    let place = directory.path().join("newcomer");
+    let joined = Validator::new(&place, newcomer(&localnet, &place, checkpoint["checkpoint"].as_str()));
+    assert!(joined.log().iter().any(|line| line.contains("proven state")), "{:#?}", joined.log());
+    let client = sundog_net::client::Client::new(&format!("http://{}", joined.bound().rpc));
+    let goal = localnet.slot(0, "finalized") + 8;
+    until("it follows", || client.slot("finalized").is_ok_and(|slot| slot >= goal));
+    drop(joined);
+
+    let said = localnet.ask(&["restart", "--hard-fork"]);
+    assert!(said.contains("all nodes are rooting blocks again"), "{said}");
+    finalize(&localnet, &[0, 1], 12);
+    assert_eq!(account(&localnet, 1, &target, "finalized")["lamports"], 2 * SOL);
+    localnet.down();
+
+    let ledger = localnet.ledger(0).display().to_string();
+    for command in [&["ledger", "verify"][..], &["tower"], &["forks"]] {
+        let ended = run(&[command, &["--ledger", &ledger]].concat().into_iter().map(str::to_owned).collect::<Vec<_>>());
+        assert!(ended.status.success(), "{command:?}: {}", ended.stderr);
+    }
+}
+
+#[test]
+#[cfg(feature = "full")]
+fn thirty_kills_cause_no_conflicting_vote_and_lose_no_finalized_block() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = start(directory.path(), &["--alpenglow"]);
+    let blockhash = |node, slot: u64| {
+        let block = localnet.call(node, "getBlock", &json!([slot, {"transactionDetails": "none"}]));
+        block.and_then(|block| block["blockhash"].as_str().map(str::to_owned))
+    };
+    for round in 0..30 {
+        let victims = [&[0][..], &[1], &[2], &[0, 1], &[0, 1, 2]][round % 5];
+        let slot = localnet.slot(victims[0], "finalized");
+        let mut before = None;
+        until("the block is served", || blockhash(victims[0], slot).map(|hash| before = Some(hash)).is_some());
+        for verb in ["kill", "restart"] {
+            victims.iter().for_each(|node| drop(localnet.ask(&[verb, &node.to_string()])));
+        }
+        finalize(&localnet, &[0, 1, 2], 2 + round as u64 % 4);
+        until("every node has the block", || (0..3).all(|node| blockhash(node, slot) == before));
+        for node in 0..3 {
+            let page = super::program::metric_page(&format!("http://{}/metrics", localnet.bound(node).metrics));
+            assert!(!page.contains("reason=\"conflict\""), "round {round}: node {node} got a conflicting vote");
+        }
+    }
+    localnet.down();
+}

@@ -1,0 +1,157 @@
+//! Full validators under Alpenglow. The world's checker judges every vote and certificate on the way.
+
+use super::*;
+use solana_signer::Signer as _;
+use std::{collections::BTreeSet, sync::Arc};
+use sundog_runtime::Bank;
+use sundog_scenario::Scenario;
+use sundog_types::{
+    Hash,
+    alpenglow::{BlockRef, Message, Scheme, Signature, Vote},
+    consensus_report::Outcome,
+    payments,
+    transaction::encode_transaction,
+};
+use sundog_validator::{
+    node::{Input, View},
+    sim::{Setup, SimStage, votor},
+};
+
+const SOL: u64 = 1_000_000_000;
+
+fn start(config: WorldConfig) -> World {
+    sundog_shell::log_to_stderr("off");
+    let mut world = World::with_setup(config, Setup::alpenglow(Scheme::StandIn));
+    run_to_root(&mut world, 12);
+    world
+}
+
+fn usual(seed: u64) -> World {
+    start(WorldConfig { seed, ..WorldConfig::default() })
+}
+
+fn view(world: &World, host: usize) -> &View {
+    world.hosts[host].view.as_ref().expect("it has run")
+}
+
+fn bank(world: &World) -> Arc<Bank> {
+    Arc::clone(&view(world, 0).finalized)
+}
+
+/// Runs for 24 more slots, and returns the paths on which node 0 finalized the last of them.
+fn paths(world: &mut World) -> BTreeSet<&'static str> {
+    let goal = root(world, 0).get() + 24;
+    run_to_root(world, goal);
+    let path = |outcome| match outcome {
+        Outcome::Fast => Some("fast"),
+        Outcome::Slow => Some("slow"),
+        _ => None,
+    };
+    view(world, 0).rounds().iter().filter_map(|round| path(round.outcome)).collect()
+}
+
+fn dropped(world: &World, why: &str) -> u64 {
+    view(world, 0).counters.ballots_dropped.get(why).copied().unwrap_or_default()
+}
+
+#[test]
+fn blocks_are_final_on_the_fast_path_with_80_percent_and_on_the_slow_path_with_70() {
+    for (absent, path) in [(2, "fast"), (1, "slow")] {
+        let mut world = usual(1);
+        world.kill(absent);
+        assert_eq!(paths(&mut world), [path].into(), "without node {absent}");
+    }
+}
+
+#[test]
+fn half_the_stake_finalizes_nothing_and_the_halt_ends_when_the_rest_returns() {
+    let mut world = usual(2);
+    world.kill(0);
+    run_for(&mut world, Duration::from_secs(2));
+    let halted = root(&world, 1);
+    run_for(&mut world, Duration::from_secs(30));
+    assert_eq!(root(&world, 1), halted);
+    world.start(0);
+    run_to_root(&mut world, halted.get() + 20);
+}
+
+#[test]
+fn thirty_kills_lose_no_finalized_block() {
+    let mut world = usual(3);
+    for round in 0..30_u32 {
+        let victims = [&[0][..], &[1], &[2], &[0, 1], &[0, 1, 2]][round as usize % 5];
+        let (slot, hash) = (bank(&world).slot(), bank(&world).hash());
+        victims.iter().for_each(|host| world.kill(*host));
+        run_for(&mut world, Duration::from_millis(130) * round);
+        victims.iter().for_each(|host| world.start(*host));
+        run_to_root(&mut world, slot.get() + 6);
+        assert!(bank(&world).slot_hashes().contains(&(slot.get(), hash)), "round {round} lost slot {slot}");
+        run_for(&mut world, Duration::from_millis(13) * round);
+    }
+    assert_eq!(world.outcome().conflict, None);
+}
+
+#[test]
+fn a_payment_is_final_within_two_slots_and_blocks_hold_no_votes() {
+    let mut world = usual(4);
+    let payee = Pubkey::new_from_array([9; 32]);
+    let before = bank(&world);
+    let payment = payments::transfer(&World::faucet(4), &payee, SOL, before.last_blockhash());
+    world.submit(1, vec![encode_transaction(&payment).into()]);
+    assert!(world.run_until(world.config.slot * 2, |world| bank(world).balance(&payee) == SOL));
+    assert_eq!(bank(&world).transaction_count(), 1);
+    assert_eq!(view(&world, 0).confirmed.slot(), bank(&world).slot(), "confirmed means finalized");
+}
+
+#[test]
+fn every_epoch_costs_each_vote_account_one_ticket() {
+    let mut world = start(WorldConfig { seed: 5, slots_per_epoch: 32, ..WorldConfig::default() });
+    let account = world.hosts[2].vote.pubkey();
+    let balances = [48, 80, 112].map(|slot| {
+        run_to_root(&mut world, slot);
+        bank(&world).balance(&account)
+    });
+    let ticket = balances[0] - balances[1];
+    assert!((SOL * 8 / 10..=SOL * 16 / 10).contains(&ticket) && balances[1] - balances[2] == ticket, "{balances:?}");
+    let epochs_in_a_year = 365 * 86_400 * 1_000 / (32 * world.config.slot.as_millis() as u64);
+    assert!(balances[2] / ticket > epochs_in_a_year * 9 / 10, "{balances:?}");
+}
+
+#[test]
+fn a_flood_of_forged_votes_fills_only_its_senders_queue_and_gets_it_banned() {
+    let mut world = usual(6);
+    let slot = root(&world, 0).saturating_add(20);
+    let version = bank(&world).shred_version_at(slot);
+    let forged = |id: u8| {
+        let vote = Vote::Notarize(BlockRef { slot, id: Hash::new_from_array([id; 32]) });
+        bytes::Bytes::from(Message::Vote(vote, Signature([id; 192])).encode(version))
+    };
+    let from = identity(&world, 2);
+    (0..200).for_each(|id| world.deliver(0, Duration::ZERO, Input::Vote { from, bytes: forged(id) }));
+    world.deliver(0, Duration::ZERO, Input::Vote { from: Pubkey::default(), bytes: forged(1) });
+    world.deliver(0, Duration::ZERO, Input::Vote { from, bytes: forged(1).slice(1..) });
+    assert_eq!(paths(&mut world), ["fast"].into());
+    let counts = ["queue_full", "bad_signature", "banned", "unstaked", "malformed"].map(|why| dropped(&world, why));
+    assert!(counts[0] > 100 && counts.iter().all(|count| *count > 0), "{counts:?}");
+}
+
+#[test]
+fn validators_that_got_the_losing_version_of_a_block_fetch_the_winner_by_id() {
+    let text = "title = 'two versions'\n[cluster]\nstakes = [350, 300, 200, 150]\n[rules]\nprotocol = 'alpenglow'\n\
+                [[step]]\ndo = 'equivocate 3 --to 2'\n[[step]]\nafter = '100 slots'\ndo = 'heal'";
+    let scenario: Scenario = text.parse().expect("a scenario");
+    let mut stage = SimStage::new(&scenario);
+    assert_eq!(stage.play(&scenario, &|_, _| {}).broken, None);
+    let replaced: usize = stage.world.hosts.iter().map(|host| host.lost.len()).sum();
+    assert!(replaced > 0 && stage.world.rooted_everywhere().get() > 100, "{replaced} blocks were replaced");
+}
+
+#[test]
+fn chaos_breaks_no_invariant_and_a_seed_replays() {
+    let play = |seed| votor::play(&votor::scenario(seed, None, 60));
+    for seed in 0..60 {
+        assert_eq!(play(seed).violation, None, "seed {seed}");
+    }
+    let histories = [7, 8, 7].map(|seed| usual(seed).history());
+    assert!(histories[0] == histories[2] && histories[0] != histories[1]);
+}

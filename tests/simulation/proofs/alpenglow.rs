@@ -1,0 +1,69 @@
+//! Proofs from Alpenglow's finalization certificates, with real BLS signatures.
+
+use super::*;
+use bytes::Bytes;
+use sundog_join::stakes_of;
+use sundog_light::{
+    Certificate, Trust,
+    prove::{self, Wanted},
+};
+use sundog_types::{
+    Hash, ShredIndex,
+    alpenglow::{Outline, Scheme},
+};
+use sundog_validator::sim::Setup;
+
+impl Footers for Chain {
+    fn outline(&self, slot: Slot) -> Option<Outline> {
+        self.ledger().outline(slot).expect("memory")
+    }
+
+    fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
+        self.ledger().data_shred(slot, index).expect("memory")
+    }
+
+    fn keys_at(&self, slot: Slot) -> Option<Vec<Vec<u8>>> {
+        let key = |account| self.view().processed.bls_key(Epoch::ZERO, account).map(Vec::from);
+        self.stakes_at(slot)?.by_vote_account.keys().map(key).collect()
+    }
+
+    fn shred_version(&self, slot: Slot) -> u16 {
+        self.view().processed.shred_version_at(slot)
+    }
+}
+
+fn chain(seed: u64, stakes: &[u64]) -> Chain {
+    let config = WorldConfig { seed, stakes: stakes.to_vec(), ..WorldConfig::default() };
+    Chain(World::with_setup(config, Setup::alpenglow(Scheme::Bls)))
+}
+
+fn trust(chain: &Chain) -> Trust {
+    Trust::new(stakes_of(&chain.genesis(), Epoch::ZERO).expect("the first stakes"))
+}
+
+#[test]
+fn a_certificate_proves_a_bank_hash_on_either_path_and_no_changed_copy_does() {
+    for absent in [2, 1] {
+        let mut chain = chain(1, &[500, 300, 200]);
+        chain.run_to(|bank| bank.block_height() >= 2);
+        chain.0.kill(absent);
+        let bank = chain.run_to(|bank| bank.block_height() >= 6);
+        chain.run_to(|bank| bank.block_height() >= 10);
+        let proof = prove::certificate(&chain, bank.slot(), Wanted { depth: 0, rooted: true }).expect("it is final");
+        let trust = trust(&chain);
+        let proven = |proof: &Certificate| proof.verify(&trust).ok().map(|block| block.header.hash());
+        assert_eq!(proven(&proof), Some(bank.hash()));
+
+        assert_eq!(proven(&forged(&proof, |it| it.headers[0].blockhash = Hash::default())), None);
+        assert_eq!(proven(&forged(&proof, |it| it.voted = it.voted.next())), None);
+        assert!(proof.verify(&self::trust(&self::chain(2, &[500, 300, 200]))).is_err(), "other keys");
+        let changed = |at: usize| {
+            let mut bytes = proof.votes[0].to_vec();
+            bytes[at] ^= 1;
+            forged(&proof, |it| it.votes[0] = bytes.into())
+        };
+        // The keys, the certificate and the number of FEC sets come before the shreds, whose signatures prove nothing.
+        let accepted: Vec<usize> = (0..300).step_by(3).filter(|at| proven(&changed(*at)).is_some()).collect();
+        assert!(accepted.is_empty(), "{accepted:?}");
+    }
+}

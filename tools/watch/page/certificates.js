@@ -1,0 +1,83 @@
+// Certificates: under Alpenglow, the stake behind each certificate of the latest slots, and the path that finalized them.
+
+/**
+ * @typedef {'notarize' | 'notarizeFallback' | 'finalize' | 'skip'} Certificate
+ * @typedef {'open' | 'skipped' | 'notarized' | 'slow' | 'fast'} Outcome
+ * @typedef {{ slot: number, outcome: Outcome } & Record<Certificate, number>} Round Shares are in thousandths of the stake.
+ * @typedef {{ name: string, round: { latest(at: number, most: number): Round[] } }} Validator
+ * @typedef {Record<'h' | 'button' | 'remark' | 'badge' | 'picture' | 'box' | 'line' | 'label' | 'table', Function>} Elements
+ */
+
+const ROUNDS_SHOWN = 16;
+/** Every vote changes a round, so this many notes cover the slots that are shown. */
+const ROUND_NOTES = 1000;
+const METER_WIDTH = 110;
+/** @type {[Certificate, string, number[]][]} Each with its name and the shares that complete it. */
+const CERTIFICATES = [
+  ['notarize', 'notarize', [600, 800]],
+  ['finalize', 'finalize', [600]],
+  ['notarizeFallback', 'with fallback', [600]],
+  ['skip', 'skip', [600]],
+];
+/** @type {Record<Outcome, [string, string]>} */
+const OUTCOMES = {
+  open: ['open', 'grey'],
+  skipped: ['skipped', 'bad'],
+  notarized: ['notarized', 'warn'],
+  slow: ['finalized, slow path', 'good'],
+  fast: ['finalized, fast path', 'good'],
+};
+
+/**
+ * The latest state of each slot as a validator saw it, the newest first.
+ * @param {Validator} node
+ * @param {number} at
+ * @returns {Round[]}
+ */
+function roundsOf(node, at) {
+  const bySlot = new Map(node.round.latest(at, ROUND_NOTES).map((round) => [round.slot, round]));
+  return [...bySlot.values()].sort((one, other) => other.slot - one.slot).slice(0, ROUNDS_SHOWN);
+}
+
+/**
+ * A bar that fills with stake, and a mark at each threshold.
+ * @param {Elements} elements
+ * @param {number} share
+ * @param {number[]} thresholds
+ * @returns {unknown}
+ */
+function stakeMeter({ picture, box, line, label }, share, thresholds) {
+  const x = (/** @type {number} */ thousandths) => (thousandths * (METER_WIDTH - 40)) / 1000;
+  const words = `${Math.floor(share / 10)} %`;
+  return picture(words, METER_WIDTH, 16,
+    box([0, 3], x(1000), 10, 'grey soft'),
+    box([0, 3], x(share), 10, share >= thresholds[0] ? 'good' : 'warn'),
+    thresholds.map((threshold) => line([[x(threshold), 0], [x(threshold), 16]], 'line')),
+    label(METER_WIDTH, 8, words, 'end small'));
+}
+
+/**
+ * @param {{ moment: { at: number }, nodes: Validator[], ui: { tower?: string }, set: Function }} context
+ * @param {Elements} elements
+ * @returns {{ main: unknown[] }}
+ */
+export function certificatesView({ moment, nodes, ui, set }, elements) {
+  const { h, button, remark, badge, table } = elements;
+  const chosen = nodes.find(({ name }) => name === ui.tower) ?? nodes[0];
+  const choice = (/** @type {Validator} */ { name }) =>
+    button(name, () => set({ tower: name }), { 'aria-pressed': String(name === chosen.name) });
+  const row = (/** @type {Round} */ round) => [
+    round.slot,
+    badge(...OUTCOMES[round.outcome]),
+    ...CERTIFICATES.map(([key, , thresholds]) => stakeMeter(elements, round[key], thresholds)),
+  ];
+  const heads = ['slot', 'outcome', ...CERTIFICATES.map(([, name]) => name)];
+  return {
+    main: [
+      remark('A certificate takes 60 % of the stake. Notarize votes of 80 % finalize a block at once, on the fast path. '
+        + 'The slow path takes a notarize and a finalize certificate.'),
+      h('div', { class: 'row' }, nodes.map(choice)),
+      chosen && table(`The certificates of ${chosen.name}`, heads, roundsOf(chosen, moment.at).map(row)),
+    ],
+  };
+}

@@ -8,6 +8,8 @@ export interface LocalnetOptions {
   validators?: number;
   /** Slots of 100 ms instead of 400 ms. Default: false. */
   fast?: boolean;
+  /** Confirm and finalize transactions as fast as the validators can. */
+  instant?: boolean;
   /** Enables fault injection, which `partition`, `lag` and the other network and node faults need. Default: false. */
   faults?: boolean;
   /** Enables `setAccount`, `timeTravel` and the other cheatcodes. Default: false. */

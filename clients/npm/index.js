@@ -78,6 +78,7 @@ export class Localnet extends FaultCommands {
       ...toFlags({
         validators: options.validators,
         fast: Boolean(options.fast),
+        instant: Boolean(options.instant),
         faults: Boolean(options.faults),
         cheatcodes: Boolean(options.cheatcodes),
         fork: options.fork,

@@ -76,6 +76,8 @@ pub struct Entrypoints {
     /// The next known peer to look for in the table otherwise.
     missed_turn: usize,
     known_next: Now,
+    /// How often one that is not in the table is asked, while other nodes are known.
+    pub(crate) missed_every: Duration,
     /// The known peer that was asked last because it is not in the table, until it pings.
     missed: Option<SocketAddr>,
     /// Since when no entrypoint's node is known.
@@ -95,7 +97,16 @@ impl Entrypoints {
         }
         let known = config.known.iter().filter(|peer| peer.identity != *me && Some(peer.gossip) != own);
         let known: Vec<KnownPeer> = known.copied().take(KNOWN_MAX).collect();
-        Self { entrypoints, known, turn: 0, missed_turn: 0, known_next: now, missed: None, silent_since: Some(now) }
+        Self {
+            entrypoints,
+            known,
+            turn: 0,
+            missed_turn: 0,
+            known_next: now,
+            missed_every: ASK_LAST,
+            missed: None,
+            silent_since: Some(now),
+        }
     }
 
     /// The addresses to ask now. Each counts as asked. `alone`: no other node is known.
@@ -108,7 +119,7 @@ impl Entrypoints {
         if !alone {
             // Two halves of a cluster may not know of each other, although every entrypoint answers: each node may have
             // been restarted during a partition, through a node on its own side.
-            self.known_next = now.after(ASK_LAST);
+            self.known_next = now.after(self.missed_every);
             let mut peers = (0..self.known.len()).map(|_| next_in_turn(&self.known, &mut self.missed_turn));
             self.missed = peers.find(|peer| table.contact(&peer.identity).is_none()).map(|peer| peer.gossip);
             due.extend(self.missed);

@@ -34,6 +34,8 @@ pub enum RecorderInput {
     },
     /// Stop ticking, and use this pace from the next start on.
     Pace(RecorderConfig),
+    /// Make the remaining ticks of `slot` now. Those of the next slot are due at the usual pace from then on.
+    Finish { generation: u64, slot: Slot },
 }
 
 /// An effect of a recorder.

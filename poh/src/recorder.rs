@@ -124,6 +124,17 @@ impl Recorder {
         }
     }
 
+    fn finish(&mut self, now: Now, generation: u64, slot: Slot, out: &mut Effects<RecorderEffect>) {
+        let end = TickHeight::end_of(slot, self.config.ticks_per_slot);
+        let Some(run) = self.run.as_mut().filter(|run| run.generation == generation && run.height < end) else {
+            return;
+        };
+        // The ticks of skipped slots are made by then, so this is the work of one slot.
+        run.origin = end;
+        run.since = now;
+        self.catch_up(now, out);
+    }
+
     fn record(
         &mut self,
         generation: u64,
@@ -207,6 +218,7 @@ impl Machine for Recorder {
                 let (height, origin) = (tick_height, tick_height);
                 self.run = Some(Run { generation, chain, height, until, origin, since });
             }
+            RecorderInput::Finish { generation, slot } => self.finish(now, generation, slot, out),
             RecorderInput::Record { generation, id, slot, mixins } => {
                 self.catch_up(now, out);
                 match self.record(generation, slot, &mixins, out) {

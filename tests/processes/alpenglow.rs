@@ -48,7 +48,7 @@ fn the_path_follows_the_stake_online_and_a_halt_is_diagnosed_and_ends() {
 #[test]
 fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
     let directory = tempfile::tempdir().expect("a directory");
-    let flags = ["--alpenglow", "--stakes", "500,500", "--slots-per-epoch", "32"];
+    let flags = ["--alpenglow", "--cheatcodes", "--stakes", "500,500", "--slots-per-epoch", "32"];
     let mut localnet = start(&directory.path().join("net"), &flags);
     let target = address(5);
     call(&localnet, 0, "surfnet_setAccount", json!([target, {"lamports": SOL}])).expect("a cheat");

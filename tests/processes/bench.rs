@@ -20,6 +20,13 @@ fn all_of_a_mixed_load_is_confirmed_and_the_metrics_tell_its_stages() {
 }
 
 #[test]
+fn all_of_a_realistic_load_passes_preflight_and_is_confirmed() {
+    let report = bench("tps --load realistic --payers 8 --by preflight --rate 60 --seconds 1");
+    let sent = report["sent"].as_u64().filter(|sent| *sent > 0).expect("some were sent");
+    assert_eq!(["accepted", "confirmed", "failed"].map(|count| report[count].clone()), [sent, sent, 0]);
+}
+
+#[test]
 fn a_node_starts_on_a_grown_ledger_and_finds_what_is_in_it() {
     let sizes = bench("growth --accounts 10000");
     assert_eq!([&sizes[0]["accounts"], &sizes[0]["blocks"]], [10_000, 20]);

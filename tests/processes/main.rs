@@ -13,6 +13,7 @@ mod forking;
 mod gossip;
 mod halts;
 mod hands;
+mod instant;
 mod joining;
 mod kept;
 #[cfg(feature = "full")]

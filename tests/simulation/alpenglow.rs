@@ -138,6 +138,7 @@ fn a_flood_of_forged_votes_fills_only_its_senders_queue_and_gets_it_banned() {
 #[test]
 fn validators_that_got_the_losing_version_of_a_block_fetch_the_winner_by_id() {
     let text = "title = 'two versions'\n[cluster]\nstakes = [350, 300, 200, 150]\n[rules]\nprotocol = 'alpenglow'\n\
+                [[step]]\ndo = 'link 2 0 --delay 60'\n[[step]]\ndo = 'link 2 1 --delay 60'\n\
                 [[step]]\ndo = 'equivocate 3 --to 2'\n[[step]]\nafter = '100 slots'\ndo = 'heal'";
     let scenario: Scenario = text.parse().expect("a scenario");
     let mut stage = SimStage::new(&scenario);
@@ -147,9 +148,18 @@ fn validators_that_got_the_losing_version_of_a_block_fetch_the_winner_by_id() {
 }
 
 #[test]
+fn a_trickle_of_transactions_lands_when_a_tick_is_no_whole_number_of_microseconds() {
+    let text = "title = 'load'\nslots = 20\n[cluster]\nslot-ms = 100\n[load]\nrate = 50\n[rules]\nprotocol = 'alpenglow'\n\
+                end = ['all accepted transfers land or expire']";
+    let scenario: Scenario = text.parse().expect("a scenario");
+    assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None);
+}
+
+#[test]
 fn chaos_breaks_no_invariant_and_a_seed_replays() {
     let play = |seed| votor::play(&votor::scenario(seed, None, 60));
-    for seed in 0..60 {
+    // In the last, a node forgets a late vote before its slow disk lets it out.
+    for seed in (0..60).chain([19_590]) {
         assert_eq!(play(seed).violation, None, "seed {seed}");
     }
     let histories = [7, 8, 7].map(|seed| usual(seed).history());

@@ -20,6 +20,7 @@ mod gaps;
 mod gossip;
 mod hearsay;
 mod hostile;
+mod instant;
 mod leaders;
 mod leading;
 mod liars;

@@ -189,8 +189,8 @@ impl Turbine {
     fn response(&mut self, now: Now, from: SocketAddr, bytes: &Bytes, out: &mut Vec<Effect>) -> Judged<()> {
         let split = split_shred_response(bytes);
         // A proof can be as long as a ping.
-        if let Some((answer, nonce)) = split.clone().filter(|(_, nonce)| self.by_id.is_awaited(*nonce)) {
-            self.by_id.answered(now, from, (nonce, answer), &mut self.repair.peers)?;
+        if let Some(response) = split.clone().filter(|(_, nonce)| self.by_id.is_awaited(*nonce)) {
+            self.by_id.answered(now, from, response, &mut self.repair.peers)?;
             self.by_id.advance(now, &mut self.repair.peers, out);
             return Ok(());
         }

@@ -52,7 +52,8 @@ impl Votor {
         }
     }
 
-    pub(crate) fn count(&mut self, now: Now, (rank, vote, signature): (Rank, Vote, Signature), out: &mut Vec<Effect>) {
+    pub(crate) fn count(&mut self, now: Now, ballot: (Rank, Vote, Signature), out: &mut Vec<Effect>) {
+        let (rank, vote, signature) = ballot;
         let slot = vote.slot();
         let ranks = self.epoch(slot).map(|epoch| epoch.ranks.clone());
         let Some(ranks) = ranks.filter(|_| self.wants_vote(rank, vote).is_ok()) else { return };

@@ -1,6 +1,6 @@
 //! A node's own votes on their way out, and what it repeats when the cluster stalls.
 
-use crate::{Effect, TIMEOUT_MARGIN, Votor};
+use crate::{Effect, TIMEOUT_MARGIN, Votor, window_of};
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -32,8 +32,11 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
+    /// If a vote goes before it was sent, so do those that rest on it in its window. Their slots are final by now.
     pub(crate) fn forget_through(&mut self, slot: Slot) {
-        self.votes.retain(|(voted, _), _| *voted > slot);
+        let unsent = self.votes.iter().rev().find(|((voted, _), own)| *voted <= slot && !own.is_sent);
+        let keep_from = unsent.map_or(slot.next(), |((voted, _), _)| window_of(*voted).end.max(slot.next()));
+        self.votes.retain(|(voted, _), _| *voted >= keep_from);
     }
 }
 
@@ -46,11 +49,14 @@ impl Votor {
         out.push(Effect::Sign(vote));
     }
 
-    /// Queues the votes of an earlier run, which may have died before it sent them.
+    /// Queues the undecided votes of an earlier run, which may have died before it sent them.
     pub(crate) fn queue_history(&mut self, out: &mut Vec<Effect>) {
-        for vote in self.history.votes() {
-            self.outbox.votes.insert((vote.slot(), vote), Own { save: 0, signature: None, is_sent: false });
-            out.push(Effect::Sign(vote));
+        for vote in self.history.votes().filter(|vote| vote.slot() > self.proven) {
+            // A vote that can no longer be signed would hold up all later ones.
+            if self.own_rank(vote.slot()).is_some() {
+                self.outbox.votes.insert((vote.slot(), vote), Own { save: 0, signature: None, is_sent: false });
+                out.push(Effect::Sign(vote));
+            }
         }
     }
 
@@ -71,8 +77,8 @@ impl Votor {
     fn release(&mut self, now: Now, out: &mut Vec<Effect>) {
         let mut released = Vec::new();
         for ((_, vote), own) in &mut self.outbox.votes {
-            // New votes leave in order, so that no peer sees a vote before the one that it rests on.
-            if own.signature.is_none() && own.save > 0 {
+            // Votes leave in order, so that no peer sees a vote before the one that it rests on.
+            if own.signature.is_none() {
                 break;
             }
             if let Some(signature) = own.signature.filter(|_| !own.is_sent && own.save <= self.outbox.saved) {

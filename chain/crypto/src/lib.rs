@@ -1,4 +1,4 @@
-//! SHA-256 and Ed25519 in batches, with SIMD backends chosen at run time.
+//! SHA-256, Ed25519 and BLS in batches, with SIMD backends chosen at run time.
 //!
 //! # Design
 //! [`kernel`] has the SHA-256 and Ed25519 backends. [`sign`] is what the rest of the node calls: strict verification,

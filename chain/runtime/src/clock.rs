@@ -63,6 +63,13 @@ pub(crate) fn estimate_catching_up(
     Some(if reached.saturating_sub(drifting) > LAG_SECONDS_MAX { reached } else { drifting })
 }
 
+/// The median of the voters' own timestamps, for a chain whose slots do not measure time.
+pub(crate) fn median(samples: impl Iterator<Item = Sample>) -> Option<i64> {
+    let by_time = stake_by_time(samples, |sample| sample.timestamp);
+    let total: u128 = by_time.values().sum();
+    first_above(by_time.into_iter(), total / 2)
+}
+
 fn stake_by_time(samples: impl Iterator<Item = Sample>, time: impl Fn(Sample) -> i64) -> BTreeMap<i64, u128> {
     let mut by_time = BTreeMap::<i64, u128>::new();
     for sample in samples {

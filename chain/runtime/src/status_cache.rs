@@ -97,6 +97,11 @@ impl BlockStatuses {
         self.signatures.shrink_to_fit();
     }
 
+    /// The fingerprints of its message hashes.
+    pub(crate) fn prints(&self) -> impl Iterator<Item = u64> {
+        self.messages.keys().map(message_print)
+    }
+
     pub(crate) fn contains(&self, message: &Hash) -> bool {
         self.messages.contains_key(message)
     }
@@ -132,7 +137,7 @@ impl Earlier {
 }
 
 /// The first bytes of a message hash serve as its fingerprint, since nobody can choose two hashes that begin alike.
-fn message_print(message: &Hash) -> u64 {
+pub(crate) fn message_print(message: &Hash) -> u64 {
     u64::from_be_bytes(message.as_bytes()[..8].try_into().expect("eight bytes"))
 }
 
@@ -164,7 +169,7 @@ impl StatusCache {
         }
         let height = block.block_height;
         self.earlier = self.earlier.take().filter(|earlier| height <= earlier.until);
-        self.messages.push(height, block.messages.keys().map(message_print).collect());
+        self.messages.push(height, block.prints().collect());
         self.signatures.push(height, block.signatures.keys().map(|key| fingerprint(key.as_ref())).collect());
         self.blocks.push(block);
         let oldest = self.oldest();

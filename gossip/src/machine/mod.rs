@@ -148,6 +148,8 @@ impl Gossip {
     ) -> Result<Self, ConfigError> {
         let mut gossip = Self::new(config, signer, seed, now)?;
         gossip.publisher.is_alpenglow = true;
+        // Votes go directly to each validator, so one that is missing here gets none of ours.
+        gossip.entrypoints.missed_every = Duration::from_secs(1);
         Ok(gossip)
     }
 

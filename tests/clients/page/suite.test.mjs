@@ -518,6 +518,20 @@ describe('nobody else', () => {
   });
 });
 
+test('under Alpenglow, certificates take the place of towers and show the path of each block', async () => {
+  const file = join(scratch, 'alpenglow.html');
+  await sundog('sim', '--alpenglow', '--seed', '1', '--slots', '12', '--page', file);
+  const opened = await open(pathToFileURL(file).href);
+  await opened.getByRole('slider').press('End');
+  for (const name of VIEWS) await view(name === 'Towers' ? 'Certificates' : name, opened);
+  await view('Certificates', opened);
+  const slots = await rows('The certificates of node-0', opened);
+  assert.ok(slots.some(([, path, notarize]) => path === 'finalized, fast path' && notarize === '100 %'), JSON.stringify(slots));
+  await fits(390, opened);
+  await opened.close();
+  noErrors();
+});
+
 test('REST answers as its OpenAPI description says', async () => {
   const [node, ...others] = localnet.nodes;
   const api = await (await fetch(`${node.rpc}/api/v1/openapi.json`)).json();

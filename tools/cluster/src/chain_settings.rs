@@ -29,6 +29,10 @@ pub struct SettingsArgs {
     /// Truncate a transaction's logs at this size. Default: 10,000.
     #[arg(long, value_name = "BYTES", value_parser = limit, overrides_with = "log_messages_bytes_limit")]
     log_messages_bytes_limit: Option<u32>,
+    /// Confirm and finalize transactions as fast as the validators can: leaders end their blocks early until those are
+    /// finalized. An idle chain keeps its usual pace.
+    #[arg(long, conflicts_with = "clock")]
+    pub(crate) instant: bool,
     /// Let tests set accounts and move the clock while the chain runs, with Surfpool's `surfnet_*` methods. The faucet's
     /// key becomes the authority that signs these changes.
     #[arg(long)]
@@ -45,7 +49,8 @@ impl SettingsArgs {
     /// The settings that the flags ask for.
     pub fn settings(&self, default_clock: ClockRule) -> ChainSettings {
         let mut settings = ChainSettings::default();
-        settings.clock_catches_up = self.clock.unwrap_or(default_clock) == ClockRule::Wall;
+        settings.clock_catches_up = self.clock.unwrap_or(default_clock) == ClockRule::Wall || self.instant;
+        settings.instant = self.instant;
         settings.compute_unit_limit = self.compute_unit_limit;
         settings.log_messages_bytes_limit = self.log_messages_bytes_limit;
         settings
@@ -75,6 +80,7 @@ impl SettingsArgs {
         let differs = |asked: Option<u32>, kept| asked.is_some() && asked != kept;
         let flags = [
             ("--clock", self.clock.is_some_and(|rule| (rule == ClockRule::Wall) != kept.clock_catches_up)),
+            ("--instant", self.instant && !kept.instant),
             ("--compute-unit-limit", differs(self.compute_unit_limit, kept.compute_unit_limit)),
             ("--log-messages-bytes-limit", differs(self.log_messages_bytes_limit, kept.log_messages_bytes_limit)),
         ];
@@ -85,6 +91,13 @@ impl SettingsArgs {
 /// Adds the settings to the accounts of a new genesis.
 pub fn store(settings: ChainSettings, brought: &mut Brought) {
     brought.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
+}
+
+/// The hashes per tick of a chain whose leaders make a slot's ticks at once. `None` for other chains.
+pub fn instant_hashes_per_tick(brought: &Brought) -> Option<u64> {
+    const HASHES_PER_TICK: u64 = 16;
+    let settings = ChainSettings::decode(brought.accounts.get(&ChainSettings::ADDRESS))?;
+    settings.instant.then_some(HASHES_PER_TICK)
 }
 
 /// Refuses cheatcodes on a chain that cannot have them.

@@ -253,6 +253,9 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     }
     // Any client may join a cluster that is assembled by hand.
     chain_settings::store(args.settings.settings(ClockRule::Solana), &mut plan.brought);
+    if args.hashes_per_tick.is_none() {
+        plan.hashes_per_tick = chain_settings::instant_hashes_per_tick(&plan.brought).or(plan.hashes_per_tick);
+    }
     let own_sol = plan.founders.iter().map(|founder| founder.stake / LAMPORTS_PER_SOL).sum();
     if let Some(warning) = outside_stake::warning(own_sol, outside_stake::sol(&plan.brought, plan.slots_per_epoch)) {
         tell(warning);

@@ -3,6 +3,7 @@
 use super::{Layout, LocalnetArgs, agave::Agave, notation};
 use crate::{
     accounts::Brought,
+    chain_settings,
     feature_choice::FeatureChoice,
     genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL},
     outside_stake, pace, test_validator,
@@ -91,6 +92,9 @@ impl Plan {
         if let Some(Agave { nodes, .. }) = agave.as_ref().filter(|agave| agave.nodes > stakes.len()) {
             bail!("--agave asks for {nodes} nodes, but the localnet has {}; increase --validators", stakes.len());
         }
+        if args.settings.instant && agave.is_some() {
+            bail!("Agave cannot follow instant slots; use --agave without --instant");
+        }
         // A slot has 64 ticks whatever its length, so that only its length depends on how many were asked for.
         let ticks = args.ticks_per_slot.map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));
         let slot_ms = if args.fast { Some(100) } else { args.slot_ms.or(ticks) };
@@ -178,6 +182,7 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         founders.push(founder);
     }
     let slot = Duration::from_millis(plan.slot_ms);
+    let measured = || (!plan.features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64));
     let genesis = GenesisPlan {
         founders,
         faucet: faucet.pubkey(),
@@ -185,7 +190,7 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         slots_per_epoch: plan.slots_per_epoch,
         inflation: plan.inflation,
         features: plan.features.clone(),
-        hashes_per_tick: (!plan.features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64)),
+        hashes_per_tick: chain_settings::instant_hashes_per_tick(&brought).or_else(measured),
         brought,
     }
     .build_with(|vote| stake_accounts[vote])?;

@@ -11,9 +11,8 @@ use sundog_terminal::{invocation, tell};
 
 /// The name under which Anchor looks for it.
 pub const NAME: &str = "surfpool";
-/// Our shortest slot, and the one for Surfpool's mode of a block per transaction, in milliseconds.
+/// Our shortest slot, in milliseconds.
 const SLOT_MS_MIN: u64 = 20;
-const TRANSACTION_MODE_SLOT_MS: u64 = 100;
 
 /// Arguments of `sundog surfpool`.
 #[derive(Args)]
@@ -44,9 +43,10 @@ struct Start {
     /// The address to listen on.
     #[arg(long, short = 'o')]
     host: Option<String>,
-    /// Slot duration, in milliseconds. Default: 400, or 100 with --block-production-mode transaction.
+    /// Slot duration, in milliseconds. Default: 400.
     #[arg(long, short = 't', value_name = "MS")]
     slot_time: Option<u64>,
+    /// With `transaction`, runs `sundog localnet --instant`.
     #[arg(long, short, value_parser = ["clock", "transaction"], value_name = "MODE")]
     block_production_mode: Option<String>,
     /// Fork no cluster.
@@ -108,11 +108,11 @@ impl Start {
             "WebSocket always listens on --port + 1; change --ws-port"
         );
         let is_per_transaction = self.block_production_mode.as_deref() == Some("transaction");
-        let slot_ms = self.slot_time.or(is_per_transaction.then_some(TRANSACTION_MODE_SLOT_MS));
         let mut flags =
             vec!["--reset".to_owned(), "--cheatcodes".to_owned(), "--faults".to_owned(), format!("--rpc-port={port}")];
         flags.push(format!("--dir={}", workspace::localnet_dir(root).display()));
-        flags.extend(slot_ms.map(|ms| format!("--slot-ms={}", ms.max(SLOT_MS_MIN))));
+        flags.extend(is_per_transaction.then(|| "--instant".to_owned()));
+        flags.extend(self.slot_time.map(|ms| format!("--slot-ms={}", ms.max(SLOT_MS_MIN))));
         flags.extend(self.host.iter().map(|host| format!("--bind-address={host}")));
         flags.extend(self.airdrop.iter().map(|address| format!("--airdrop={address}")));
         flags.extend(self.snapshot.iter().map(|file| format!("--snapshot={file}")));

@@ -140,7 +140,7 @@ impl Session<'_> {
             if self.limit.is_some_and(|limit| Instant::now() >= limit) {
                 return self.verdict(localnet);
             }
-            match self.requests.recv_timeout(LOOK_EVERY) {
+            match self.requests.recv_timeout(LOOK_EVERY.min(self.watch.interval())) {
                 Ok(asked) if asked.request == Request::Down => {
                     localnet.close();
                     directory::forget(localnet.layout);

@@ -10,6 +10,9 @@ use sundog_storage::files;
 
 /// How often to ask the nodes while the cluster starts and runs.
 const ASK_EVERY: Duration = Duration::from_millis(200);
+/// The same during the first seconds, until the cluster is ready: a test suite is waiting for that.
+const ASK_EAGERLY_EVERY: Duration = Duration::from_millis(10);
+const EAGER_FOR: Duration = Duration::from_secs(2);
 /// How long a node may take to answer; meanwhile the other verbs have to wait.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Maximum number of slots printed at once, when many have passed.
@@ -60,6 +63,11 @@ impl Watch {
         }
     }
 
+    /// How long it waits between two looks.
+    pub fn interval(&self) -> Duration {
+        if self.ready || self.started.elapsed() > EAGER_FOR { ASK_EVERY } else { ASK_EAGERLY_EVERY }
+    }
+
     /// Tells it that the cluster restarts from an older block, so that later slots come again.
     pub fn went_back(&mut self) {
         self.printed = Printed::default();
@@ -76,7 +84,7 @@ impl Watch {
 
     /// Asks the nodes that should answer, and prints what is new.
     pub fn look(&mut self, cluster: &Cluster, awaited: &[usize], terminal: &Terminal) {
-        if self.asked.is_some_and(|asked| asked.elapsed() < ASK_EVERY) || awaited.is_empty() {
+        if self.asked.is_some_and(|asked| asked.elapsed() < self.interval()) || awaited.is_empty() {
             return;
         }
         self.asked = Some(Instant::now());

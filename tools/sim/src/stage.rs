@@ -31,8 +31,11 @@ impl SimStage {
     pub fn new(scenario: &Scenario) -> Self {
         let (mut stakes, next_host) = (scenario.cluster.stakes.clone(), scenario.cluster.stakes.len());
         stakes.resize(scenario.nodes(), 0);
-        let setup =
-            Setup { cheatcodes: scenario.cheats(), alpenglow: scenario.is_alpenglow().then_some(Scheme::StandIn) };
+        let setup = Setup {
+            cheatcodes: scenario.cheats(),
+            alpenglow: scenario.is_alpenglow().then_some(Scheme::StandIn),
+            instant: false,
+        };
         let config = WorldConfig {
             seed: scenario.sim.seed,
             stakes,

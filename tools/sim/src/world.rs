@@ -29,6 +29,7 @@ use sundog_node::{
     Boot, BootError, Done, Effect, GossipSettings, Input, Job, Observer, Retention, Saboteur, SyncBounds, Voter, stored,
 };
 use sundog_poh::Recorder;
+use sundog_runtime::genesis::ChainSettings;
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::{Effects, Hash, Now, Slot, alpenglow::Scheme};
 
@@ -68,6 +69,8 @@ pub struct World {
 pub struct Setup {
     /// Whether the faucet may cheat.
     pub cheatcodes: bool,
+    /// Whether leaders end their blocks early while transactions await finality.
+    pub instant: bool,
     /// Runs Alpenglow instead of Tower BFT, with votes signed this way.
     pub alpenglow: Option<Scheme>,
 }
@@ -76,7 +79,7 @@ impl Setup {
     /// An Alpenglow chain.
     #[must_use]
     pub const fn alpenglow(scheme: Scheme) -> Self {
-        Self { cheatcodes: false, alpenglow: Some(scheme) }
+        Self { cheatcodes: false, instant: false, alpenglow: Some(scheme) }
     }
 }
 
@@ -102,6 +105,9 @@ impl World {
         let mut genesis = super::host::genesis(&config, &hosts, setup.alpenglow.is_some());
         let program = || sundog_cheats::program_account(&solana_signer::Signer::pubkey(&Self::faucet(config.seed)));
         genesis.accounts.extend(setup.cheatcodes.then(|| (sundog_cheats::PROGRAM, program())));
+        let mut settings = ChainSettings::default();
+        settings.instant = setup.instant;
+        genesis.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
         let genesis = Arc::new(genesis);
         let mut world = Self {
             engine: Engine::new(start, config.seed, config.network, Duration::ZERO),

@@ -20,7 +20,7 @@ const CERTIFICATES = [
   ['skip', 'skip', [600]],
 ];
 /** @type {Record<Outcome, [string, string]>} */
-const OUTCOMES = {
+const ROUND_OUTCOMES = {
   open: ['open', 'grey'],
   skipped: ['skipped', 'bad'],
   notarized: ['notarized', 'warn'],
@@ -68,7 +68,7 @@ export function certificatesView({ moment, nodes, ui, set }, elements) {
     button(name, () => set({ tower: name }), { 'aria-pressed': String(name === chosen.name) });
   const row = (/** @type {Round} */ round) => [
     round.slot,
-    badge(...OUTCOMES[round.outcome]),
+    badge(...ROUND_OUTCOMES[round.outcome]),
     ...CERTIFICATES.map(([key, , thresholds]) => stakeMeter(elements, round[key], thresholds)),
   ];
   const heads = ['slot', 'outcome', ...CERTIFICATES.map(([, name]) => name)];

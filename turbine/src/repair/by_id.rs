@@ -152,9 +152,10 @@ impl ById {
         &mut self,
         now: Now,
         from: SocketAddr,
-        (nonce, answer): (u32, Bytes),
+        response: (Bytes, u32),
         peers: &mut RepairPeers,
     ) -> Result<(), DropReason> {
+        let (answer, nonce) = response;
         let fetch = self.fetches.values_mut().find(|fetch| fetch.open.contains_key(&nonce));
         let fetch = fetch.ok_or(DropReason::UnknownNonce)?;
         let Open { ask, server, address, sent, .. } = fetch.open[&nonce];
@@ -272,7 +273,7 @@ mod tests {
                             .0
                     }
                 };
-                refused += usize::from(client.answered(now, to, (nonce, answer), &mut peers).is_err());
+                refused += usize::from(client.answered(now, to, (answer, nonce), &mut peers).is_err());
             }
         }
         panic!("the block never arrived");

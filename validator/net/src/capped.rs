@@ -74,6 +74,8 @@ impl Capped {
                 sleep(PAUSE).await;
                 continue;
             };
+            // Otherwise a notification that follows another waits up to 40 ms for the client's delayed ACK.
+            let _ = stream.set_nodelay(true);
             let Some(seat) = self.places.make_room().await else {
                 self.traffic.refuse(Refused::Connection);
                 // Further newcomers wait in the system's queue.

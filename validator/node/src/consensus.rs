@@ -106,6 +106,8 @@ pub(super) trait Protocol: Sync {
 
     /// Gossip delivered a vote transaction, which is not verified yet.
     fn gossip_vote(&self, _node: &mut Node, _from: Pubkey, _transaction: VersionedTransaction) {}
+    /// Vote transactions on their way into a block have valid signatures.
+    fn checked_votes(&self, _node: &mut Node, _votes: &mut dyn Iterator<Item = &VersionedTransaction>) {}
     /// A vote transaction from gossip has valid signatures.
     fn verified_vote(&self, _node: &mut Node, _transaction: &VersionedTransaction) {}
     /// A peer sent a consensus message directly.
@@ -138,6 +140,8 @@ pub(super) trait Protocol: Sync {
     fn record(&self, node: &mut Node, id: u64, slot: Slot, mixin: Hash);
     /// Our block's bank is available again: executes the next batch, or ends the block.
     fn continue_block(&self, node: &mut Node);
+    /// Ends our block now, before its slot is over.
+    fn end_block(&self, node: &mut Node, slot: Slot);
     /// The bank of our block is frozen. The protocol passes it to [`Node::complete_own_block`].
     fn own_bank_frozen(&self, node: &mut Node, bank: Box<Bank>);
     /// A batch of our block was shredded into FEC sets with these Merkle roots.

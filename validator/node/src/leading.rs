@@ -25,6 +25,7 @@ pub(super) struct Leading {
     /// The own block that is being frozen.
     pub(super) freezing: Option<OwnBlock>,
     pub(super) broadcast: Broadcast,
+    pub(super) hurry: super::instant::Hurry,
     /// Set while the cluster has no leaders left.
     pub(super) leaderless: Option<Leaderless>,
 }

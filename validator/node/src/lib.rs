@@ -29,6 +29,7 @@ mod consensus;
 mod discard;
 mod from_gossip;
 mod holds;
+mod instant;
 mod intake;
 mod job;
 mod leading;
@@ -289,6 +290,7 @@ impl Node {
     fn finish(&mut self, out: &mut Effects<Effect>) {
         self.protocol.after_input(self);
         self.settle();
+        self.end_block_early();
         self.write_votes();
         self.write_transactions();
         self.publish();
@@ -344,6 +346,7 @@ impl Machine for Node {
             self.sync.machine.poll_timeout(),
             self.protocol.poll_timeout(self),
             self.gulfstream.poll_timeout(),
+            self.early_end(),
             self.leading.broadcast.poll_timeout(),
             self.disk.shred_buffer.poll_timeout(),
             Some(self.view.due()),

@@ -78,6 +78,11 @@ impl OwnBlock {
         self.over
     }
 
+    /// Whether it has a transaction that is not a vote.
+    pub(super) fn has_user_transactions(&self) -> bool {
+        self.recorded.iter().any(|(_, transactions)| *transactions > 0)
+    }
+
     /// When the last batch was taken, if only full ones may follow it for now.
     pub(super) fn gathers_since(&self) -> Option<Now> {
         self.gathers.then_some(self.taken)
@@ -115,6 +120,7 @@ impl Node {
     pub(super) fn produce(&mut self) {
         let is_vote_only =
             self.leading.block.as_ref().is_some_and(|block| self.protocol.is_vote_only(self, block.slot));
+        let is_instant = self.is_instant();
         let Some(block) = &mut self.leading.block else { return };
         let Some(bank) = block.ready(self.gulfstream.held()) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
@@ -131,7 +137,7 @@ impl Node {
         }
         for since in transactions.iter().filter(|each| !each.is_vote()).filter_map(VerifiedTransaction::held_since) {
             self.gulfstream.stages.note(Stage::Queue, self.now.since(since), 1);
-            block.gathers = true;
+            block.gathers = !is_instant;
         }
         block.taken = self.now;
         let bank = block.bank.take().expect("it was just looked at");

@@ -204,17 +204,7 @@ impl Event {
                 "skipped our leader slot: our last block has not propagated; if this continues, check that this node's \
                  shreds reach its peers"
             ),
-            Self::Diverged(found) => {
-                let voters: Vec<String> = found.voters.iter().map(ToString::to_string).collect();
-                tracing::error!(
-                    slot = %found.slot, ours = %found.ours, theirs = %found.theirs, stake = found.stake, total = found.total,
-                    voters = voters.join(" "),
-                    "bank hash mismatch: this node has stopped voting until the cluster agrees with its result; \
-                     compare its version and genesis with the other nodes, and restart the faulty side; if this node \
-                     still diverges, move its ledger aside with `sundog ledger renew`, and start it with \
-                     --fetch-snapshot true"
-                );
-            }
+            Self::Diverged(found) => log_divergence(found),
             Self::Abandoned { slot, hash, root } => tracing::error!(
                 %slot, %hash, %root,
                 "an optimistically confirmed block was not rooted: more than a third of the stake violated the voting \
@@ -237,4 +227,16 @@ impl Event {
             }
         }
     }
+}
+
+fn log_divergence(found: &Divergence) {
+    let voters: Vec<String> = found.voters.iter().map(ToString::to_string).collect();
+    tracing::error!(
+        slot = %found.slot, ours = %found.ours, theirs = %found.theirs, stake = found.stake, total = found.total,
+        voters = voters.join(" "),
+        "bank hash mismatch: this node has stopped voting until the cluster agrees with its result; \
+         compare its version and genesis with the other nodes, and restart the faulty side; if this node \
+         still diverges, move its ledger aside with `sundog ledger renew`, and start it with \
+         --fetch-snapshot true"
+    );
 }

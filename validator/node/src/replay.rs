@@ -76,7 +76,8 @@ pub struct Replayed {
 impl Start {
     /// The bank of a block of which nothing is executed yet.
     pub(super) fn child(parent: &Arc<Bank>, slot: Slot, leader: sundog_types::Pubkey) -> (Box<Bank>, ChainSoFar) {
-        let bank = Box::new(Bank::child(parent, slot, leader));
+        let mut bank = Box::new(Bank::child(parent, slot, leader));
+        bank.begin_replay();
         let ticks = TickPosition { height: bank.tick_height(), end: bank.max_tick_height(), hashes: 0 };
         (bank, ChainSoFar { hash: parent.last_blockhash(), ticks })
     }

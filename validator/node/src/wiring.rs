@@ -38,6 +38,8 @@ impl Node {
             Done::Vote(None) => self.counters.unsigned_votes += 1,
             Done::Transactions { id, results } => {
                 self.counters.checked += results.len() as u64;
+                let mut votes = results.iter().flatten().filter(|each| each.is_vote()).map(|vote| vote.transaction());
+                self.protocol.checked_votes(self, &mut votes);
                 self.gulf(sundog_gulfstream::Input::Checked { id, results });
                 self.produce();
             }

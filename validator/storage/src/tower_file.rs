@@ -152,7 +152,7 @@ mod tests {
     fn a_file_that_is_no_tower_is_refused() {
         let directory = tempfile::tempdir().expect("a directory");
         let file = TowerFile::new(directory.path(), &Pubkey::new_from_array([1; 32]));
-        file.save(&vec![0; 100_000]).expect("saved");
+        file.save(&vec![0; BYTES_MAX as usize + 1]).expect("saved");
         assert!(file.load().is_err());
     }
 }

@@ -195,6 +195,7 @@ impl Bank {
         self.own_statuses.contains(message)
             || self.statuses.contains(message, age.map(|age| age + 1))
             || self.statuses.landed_earlier(blockhash, message)
+            || age.is_none() && self.landed_long_ago(message)
     }
 
     /// Sanitises a transaction and resolves its address lookup tables.
@@ -239,8 +240,11 @@ impl Bank {
     /// account in that case.
     pub(super) fn price(&self, tx: &SanitizedTransaction) -> Option<(Option<Pubkey>, u64)> {
         let blockhash = tx.message().recent_blockhash();
-        if self.is_blockhash_valid(blockhash) {
+        if self.is_recent(blockhash) {
             return Some((None, self.queue.lamports_per_signature(blockhash)?));
+        }
+        if self.accepts_old_blockhash(tx) {
+            return Some((None, self.lamports_per_signature()));
         }
         self.nonce(tx).map(|(account, price)| (Some(account), price))
     }

@@ -11,6 +11,7 @@ mod first;
 mod freeze;
 mod gates;
 mod groups;
+mod instant;
 mod new;
 mod points;
 mod reads;
@@ -197,6 +198,7 @@ pub struct Bank {
     cheats: cheats::Cheats,
     markers: alpenglow::Markers,
     ranks: alpenglow::RankCache,
+    past: instant::Past,
 }
 
 impl Bank {

@@ -145,6 +145,7 @@ impl Bank {
             cheats: Cheats::default(),
             markers: Markers::default(),
             ranks: RankCache::default(),
+            past: super::instant::Past::default(),
         }
     }
 
@@ -208,6 +209,7 @@ impl Bank {
         bank.rewards = parent.rewards.clone();
         bank.lattice = parent.lattice.clone();
         bank.ranks = parent.ranks.clone();
+        bank.past = parent.past_for_child();
         if bank.is_alpenglow() {
             // A block has one tick, however many slots were skipped before it.
             bank.position.tick_height = bank.position.max_tick_height - 1;

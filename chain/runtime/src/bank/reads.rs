@@ -327,14 +327,18 @@ impl Bank {
     /// Whether a transaction with this blockhash could land in the next block.
     #[must_use]
     pub fn is_blockhash_valid(&self, hash: &Hash) -> bool {
+        self.is_recent(hash) || self.remembered_age(hash).is_some_and(|age| age <= self.blockhash_age_max())
+    }
+
+    pub(super) fn is_recent(&self, hash: &Hash) -> bool {
         self.queue.age(hash).is_some_and(|age| age <= PROCESSING_AGE_MAX)
     }
 
     /// The last block height at which a transaction with this blockhash can land.
     #[must_use]
     pub fn last_valid_block_height(&self, hash: &Hash) -> Option<u64> {
-        let age = self.queue.age(hash)?;
-        (self.position.block_height + PROCESSING_AGE_MAX).checked_sub(age)
+        let age = self.queue.age(hash).or_else(|| self.remembered_age(hash))?;
+        (self.position.block_height + self.blockhash_age_max()).checked_sub(age)
     }
 
     /// The slot and outcome of a transaction in one of this fork's recent blocks.

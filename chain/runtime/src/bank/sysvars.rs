@@ -98,7 +98,9 @@ impl Bank {
             timestamp: before.epoch_start_timestamp,
             times: &self.slot_times,
         };
-        if self.parameters.settings.clock_catches_up {
+        if self.is_instant() {
+            clock::median(samples)
+        } else if self.parameters.settings.clock_catches_up {
             clock::estimate_catching_up(slot, samples, start)
         } else {
             clock::estimate(slot, samples, start)

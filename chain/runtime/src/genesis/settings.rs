@@ -10,6 +10,9 @@ use solana_account::{Account, ReadableAccount};
 use solana_sdk_ids::sysvar;
 use sundog_types::Pubkey;
 
+/// What follows the other settings of an instant chain.
+const INSTANT: &[u8] = b"I";
+
 /// The ways in which a chain departs from Solana's rules. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -23,6 +26,10 @@ pub struct ChainSettings {
     /// Whether transactions on slot 0's blockhash pay fees. In Agave they are free, and clients that ask for a finalized
     /// blockhash get that one until the first root.
     pub fees_from_genesis: bool,
+    /// Whether leaders end their blocks early while transactions await finality (protocol/poh.md#instant-slots). It is
+    /// stored as one more byte, and only if set, so that other chains keep their genesis hash.
+    #[serde(skip)]
+    pub instant: bool,
 }
 
 impl ChainSettings {
@@ -49,12 +56,15 @@ impl ChainSettings {
     }
 
     /// Reads the account at [`Self::ADDRESS`]. Returns `None` if its format is unknown.
-    pub(crate) fn decode(account: Option<&impl ReadableAccount>) -> Option<Self> {
+    #[must_use]
+    pub fn decode(account: Option<&impl ReadableAccount>) -> Option<Self> {
         // Anybody can send lamports to the address, which creates a system account there.
         let Some(account) = account.filter(|account| sysvar::check_id(account.owner())) else {
             return Some(Self::default());
         };
-        let settings: Self = bincode::deserialize(account.data()).ok()?;
+        let mut rest = account.data();
+        let usual: Self = bincode::deserialize_from(&mut rest).ok()?;
+        let settings = Self { instant: rest == INSTANT, ..usual };
         (settings.encode() == account.data()).then_some(settings)
     }
 
@@ -67,6 +77,8 @@ impl ChainSettings {
     }
 
     fn encode(self) -> Vec<u8> {
-        bincode::serialize(&self).expect("plain values always encode")
+        let mut bytes = bincode::serialize(&self).expect("plain values always encode");
+        bytes.extend(INSTANT.iter().filter(|_| self.instant));
+        bytes
     }
 }

@@ -117,11 +117,13 @@ impl Ranks {
     /// The first check that fails.
     pub fn verify_votes(
         &self,
-        (plain, fallback): (Vote, Option<Vote>),
-        (signers, signature): (&Signers, &Signature),
+        votes: (Vote, Option<Vote>),
+        signed: (&Signers, &Signature),
         scheme: Scheme,
         shred_version: u16,
     ) -> Result<(), CertificateError> {
+        let (plain, fallback) = votes;
+        let (signers, signature) = signed;
         if signers.length() > self.members.len() || signers.fallback().is_some() && fallback.is_none() {
             return Err(CertificateError::Signers);
         }

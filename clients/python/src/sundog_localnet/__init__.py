@@ -63,6 +63,7 @@ class Localnet(Cheatcodes, FaultCommands):
         directory: str | os.PathLike[str] | None = None,
         validators: int | None = None,
         fast: bool = False,
+        instant: bool = False,
         faults: bool = False,
         cheatcodes: bool = False,
         fork: str | None = None,
@@ -77,6 +78,7 @@ class Localnet(Cheatcodes, FaultCommands):
         directory: a data directory to keep; by default a temporary directory that is removed at the end.
         validators: how many; by default 3.
         fast: slots of 100 ms instead of 400 ms.
+        instant: confirm and finalize transactions as fast as the validators can.
         faults: enables fault injection, which `partition`, `lag` and the other network and node faults need.
         cheatcodes: enables `set_account`, `time_travel` and the other cheatcodes.
         fork: the RPC URL of a cluster to fetch accounts from when they are first needed. Implies `cheatcodes`.
@@ -92,6 +94,7 @@ class Localnet(Cheatcodes, FaultCommands):
         self.directory = Path(directory or Path(temporary, "localnet")).absolute()
         command = [self._program, "localnet", "--dir", str(self.directory), "--rpc-port", str(rpc_port)]
         command += to_flags(validators=validators, fast=bool(fast), faults=bool(faults), cheatcodes=bool(cheatcodes))
+        command += to_flags(instant=bool(instant))
         command += to_flags(fork=fork, fork_cache=fork_cache and os.fspath(fork_cache))
         command += to_flags(snapshot=snapshot and os.fspath(snapshot))
         log = Path(temporary, "localnet.log")

@@ -21,6 +21,8 @@ use sundog_types::{Pubkey, Signature};
 pub(super) const BATCH_MAX: usize = 64;
 /// Connections to JSON-RPC, each of which waits for its answer: enough to keep a node busy.
 const CONNECTIONS: usize = 4;
+/// The same for single transactions, whose round trips add up.
+const PREFLIGHT_CONNECTIONS: usize = 16;
 /// Batches that wait for a connection, or for the leaders to allow more streams. When full, no more are made.
 const UNSENT_MAX: usize = 16;
 /// Answers that wait to be read. When full, the connections wait.
@@ -59,17 +61,23 @@ impl Carrier {
         Ok(Self::Quic(Dialer::new(port)))
     }
 
-    /// Sends with `sendTransaction`.
-    pub(super) fn rpc(url: &str) -> std::io::Result<Self> {
+    /// Sends with `sendTransaction`. With `preflight`, each transaction has a request of its own.
+    pub(super) fn rpc(url: &str, preflight: bool) -> std::io::Result<Self> {
         let (batches, unsent) = bounded::<Batch>(UNSENT_MAX);
         let (answered, answers) = bounded(ANSWERS_MAX);
-        for _ in 0..CONNECTIONS {
+        for _ in 0..if preflight { PREFLIGHT_CONNECTIONS } else { CONNECTIONS } {
             let (client, unsent, answered) = (Client::new(url), Receiver::clone(&unsent), answered.clone());
             std::thread::Builder::new().name("sender".into()).spawn(move || {
-                let options = json!({"encoding": "base64", "skipPreflight": true});
+                let options =
+                    json!({"encoding": "base64", "skipPreflight": !preflight, "preflightCommitment": "confirmed"});
                 for batch in unsent {
                     let calls: Vec<_> = batch.iter().map(|(_, bytes)| (base64(bytes), &options)).collect();
-                    let _ = answered.send((batch, client.call_each("sendTransaction", &calls).ok()));
+                    let accepted = if preflight {
+                        Some(calls.iter().map(|call| client.call("sendTransaction", &json!(call)).is_ok()).collect())
+                    } else {
+                        client.call_each("sendTransaction", &calls).ok()
+                    };
+                    let _ = answered.send((batch, accepted));
                 }
             })?;
         }

@@ -31,8 +31,19 @@ pub(super) fn strain(report: &Report) -> Option<&'static str> {
     signs.into_iter().find_map(|(is_seen, sign)| is_seen.then_some(sign))
 }
 
+/// Searches several times, and returns the search with the median knee.
+pub(super) fn median(
+    searches: u8,
+    first: u32,
+    mut run: impl FnMut(u32) -> anyhow::Result<Report>,
+) -> anyhow::Result<Knee> {
+    let mut found = (0..searches).map(|_| find(first, &mut run)).collect::<anyhow::Result<Vec<_>>>()?;
+    found.sort_by_key(|search| search.knee);
+    Ok(found.swap_remove((found.len() - 1) / 2))
+}
+
 /// Doubles the rate until it is too much, then narrows in.
-pub(super) fn find(first: u32, mut run: impl FnMut(u32) -> anyhow::Result<Report>) -> anyhow::Result<Knee> {
+fn find(first: u32, mut run: impl FnMut(u32) -> anyhow::Result<Report>) -> anyhow::Result<Knee> {
     let (mut knee, mut too_much, mut rate, mut runs) = (0, None, first, Vec::new());
     while runs.len() + 1 < RUNS_MAX {
         let report = run(rate)?;

@@ -1,9 +1,9 @@
 //! What the transactions of a run do, and the accounts that they need.
 
-use super::swap;
+use super::{budgeted, swap};
 use clap::ValueEnum;
 use serde::Serialize;
-use solana_instruction::Instruction;
+use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
 use solana_sdk_ids::bpf_loader_upgradeable as loader;
 use solana_signer::Signer as _;
@@ -14,10 +14,12 @@ use sundog_runtime::genesis::minimum_lamports;
 use sundog_types::{Hash, Pubkey, payments::signed};
 
 const TOKEN: Pubkey = Pubkey::from_str_const("TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA");
+const ASSOCIATED_TOKEN: Pubkey = Pubkey::from_str_const("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL");
 const MINT_BYTES: usize = 82;
 const TOKEN_ACCOUNT_BYTES: usize = 165;
 /// Accounts that receive lamports.
 const RECIPIENTS: u64 = 64;
+const RECIPIENTS_REALISTIC: u64 = 100_000;
 /// Pools that all traders share.
 const POOLS: usize = 4;
 /// The least that a transfer moves: enough for a new account. Up to as much again tells equal transfers apart.
@@ -40,6 +42,26 @@ pub(super) enum Load {
     Program,
     /// All three, in rotation.
     Mixed,
+    /// Of ten transactions, four pay SOL to one of 100,000 recipients, three pay tokens, two swap, and one creates an
+    /// associated token account through cross-program calls and pays into it. All set a compute budget; half are v0, half v1.
+    Realistic,
+}
+
+impl Load {
+    /// The number of fee payers, unless the user chooses one.
+    pub(super) const fn payers(self) -> u32 {
+        if matches!(self, Self::Realistic) { 10_000 } else { 16 }
+    }
+}
+
+/// What one transaction does.
+#[derive(Clone, Copy)]
+enum Deed {
+    Transfer,
+    Tokens,
+    Swap,
+    /// Pays tokens to a wallet that has no account for them yet.
+    FirstTokens,
 }
 
 /// The accounts of a user or of a pool.
@@ -99,31 +121,72 @@ impl Users {
     /// The next transaction.
     pub(super) fn next(&mut self, blockhash: Hash) -> VersionedTransaction {
         self.made += 1;
-        let (number, users) = (self.made, self.payers.len());
-        let (user, amount) = (number as usize % users, AMOUNT + number % AMOUNT);
-        let payer = &self.payers[user];
-        let pay = |to: Holder, amount| {
-            let from = self.holders[user].tokens;
-            let paid = token::transfer_checked(&TOKEN, &from, &self.mint, &to.tokens, &payer.pubkey(), &[], amount, 0);
+        let user = self.made as usize % self.payers.len();
+        // Each round shifts the mix by one, so that every payer does everything.
+        let turn = self.made + self.made / self.payers.len() as u64;
+        let deed = match (self.load, self.made % 3, turn % 10) {
+            (Load::Transfers, ..) | (Load::Mixed, 0, _) | (Load::Realistic, _, 0 | 3 | 6 | 9) => Deed::Transfer,
+            (Load::Tokens, ..) | (Load::Mixed, 1, _) | (Load::Realistic, _, 1 | 4 | 7) => Deed::Tokens,
+            (Load::Realistic, _, 5) => Deed::FirstTokens,
+            (Load::Program | Load::Mixed | Load::Realistic, ..) => Deed::Swap,
+        };
+        let instructions = self.instructions(user, deed);
+        if self.load != Load::Realistic {
+            return signed(&self.payers[user], &instructions, blockhash);
+        }
+        let units = if matches!(deed, Deed::FirstTokens) { 100_000 } else { 20_000 };
+        let sign = if (turn / 10).is_multiple_of(2) { budgeted::version_0 } else { budgeted::version_1 };
+        sign(&self.payers[user], &instructions, units, blockhash)
+    }
+
+    fn instructions(&self, user: usize, deed: Deed) -> Vec<Instruction> {
+        let number = self.made;
+        let amount = AMOUNT + number % AMOUNT;
+        let payer = self.payers[user].pubkey();
+        let pay = |to: Pubkey, amount| {
+            let paid =
+                token::transfer_checked(&TOKEN, &self.holders[user].tokens, &self.mint, &to, &payer, &[], amount, 0);
             paid.expect("it is the token program")
         };
-        let instructions = match (self.load, number % 3) {
-            (Load::Transfers, _) | (Load::Mixed, 0) => {
-                let mut to = [1; 32];
-                to[..8].copy_from_slice(&(number % RECIPIENTS).to_le_bytes());
-                vec![transfer(&payer.pubkey(), &to.into(), amount)]
+        match deed {
+            Deed::Transfer => {
+                // A prime step reaches every recipient, although only some numbers are transfers.
+                let recipient = match self.load {
+                    Load::Realistic => number * 7_919 / 10 % RECIPIENTS_REALISTIC,
+                    _ => number % RECIPIENTS,
+                };
+                vec![transfer(&payer, &wallet(recipient), amount)]
             }
-            (Load::Tokens, _) | (Load::Mixed, 1) => vec![pay(self.holders[user ^ 1], amount)],
-            (Load::Program | Load::Mixed, _) => {
-                let pool = self.holders[users + user % POOLS];
-                vec![
-                    pay(pool, SWAPPED),
-                    swap::swap(self.program, pool.state, self.holders[user].state, SWAPPED, number),
-                ]
+            Deed::Tokens => vec![pay(self.holders[user ^ 1].tokens, amount)],
+            Deed::Swap => {
+                let pool = self.holders[self.payers.len() + user % POOLS];
+                let swap = swap::swap(self.program, pool.state, self.holders[user].state, SWAPPED, number);
+                vec![pay(pool.tokens, SWAPPED), swap]
             }
-        };
-        signed(payer, &instructions, blockhash)
+            Deed::FirstTokens => {
+                let (tokens, create) = associated_account(payer, wallet(number), self.mint);
+                vec![create, pay(tokens, amount)]
+            }
+        }
     }
+}
+
+fn wallet(number: u64) -> Pubkey {
+    let mut address = [1; 32];
+    address[..8].copy_from_slice(&number.to_le_bytes());
+    address.into()
+}
+
+/// A wallet's associated token account, and the instruction that creates it.
+fn associated_account(payer: Pubkey, wallet: Pubkey, mint: Pubkey) -> (Pubkey, Instruction) {
+    const CREATE_IDEMPOTENT: u8 = 1;
+    let (address, _) =
+        Pubkey::find_program_address(&[wallet.as_ref(), TOKEN.as_ref(), mint.as_ref()], &ASSOCIATED_TOKEN);
+    let written = [AccountMeta::new(payer, true), AccountMeta::new(address, false)];
+    let read =
+        [wallet, mint, solana_sdk_ids::system_program::ID, TOKEN].map(|key| AccountMeta::new_readonly(key, false));
+    let accounts = written.into_iter().chain(read).collect();
+    (address, Instruction { program_id: ASSOCIATED_TOKEN, accounts, data: vec![CREATE_IDEMPOTENT] })
 }
 
 /// A new address, and the instruction that creates its account with no other signature than the faucet's.
@@ -140,13 +203,13 @@ mod tests {
     use solana_account::ReadableAccount as _;
     use std::sync::Arc;
 
-    #[test]
-    fn every_kind_of_transaction_succeeds_and_swaps_move_their_pool_along_its_curve() {
+    /// The users of a load, and the bank after their first transactions, which must all succeed.
+    fn played(load: Load, count: u64) -> (Users, Arc<sundog_runtime::Bank>) {
         let scene = Scene::new(1).expect("a chain");
         let (faucet, blockhash) = (&scene.payers[0], scene.root.last_blockhash());
-        let (mut users, rounds) = Users::new(Load::Mixed, faucet.pubkey(), 3, 24).expect("instructions");
+        let (mut users, rounds) = Users::new(load, faucet.pubkey(), 3, count).expect("instructions");
         let rounds = rounds.map(|round| round.iter().map(|each| signed(faucet, each, blockhash)).collect::<Vec<_>>());
-        let load = (0..24).map(|_| users.next(blockhash)).collect();
+        let load = (0..count).map(|_| users.next(blockhash)).collect();
         let last = rounds.into_iter().chain([load]).fold(Arc::clone(&scene.root), |parent, transactions| {
             let mut bank = child(&parent);
             let executed = bank.execute(transactions);
@@ -156,6 +219,19 @@ mod tests {
             bank.freeze();
             Arc::new(bank)
         });
+        (users, last)
+    }
+
+    #[test]
+    fn a_realistic_load_succeeds_and_creates_token_accounts() {
+        let (users, last) = played(Load::Realistic, 60);
+        let exists = |number: &u64| last.account(&associated_account(TOKEN, wallet(*number), users.mint).0).is_some();
+        assert_eq!((1..=60).filter(exists).count(), 4);
+    }
+
+    #[test]
+    fn every_kind_of_transaction_succeeds_and_swaps_move_their_pool_along_its_curve() {
+        let (users, last) = played(Load::Mixed, 24);
         let state = |holder: usize| last.account(&users.holders[holder].state).expect("it was made").data().to_vec();
         // The third user makes all eight swaps, and each yields just under what it pays.
         assert_eq!(state(3 + 2), [800_u64, 792].map(u64::to_le_bytes).concat());

@@ -1,5 +1,6 @@
 //! A cluster's transactions per second, as its clients see them: counted when confirmed.
 
+mod budgeted;
 mod carrier;
 mod confirmations;
 mod knee;
@@ -57,8 +58,9 @@ pub struct TpsArgs {
     #[arg(long, value_enum, default_value_t)]
     load: Load,
     /// Number of fee payers, used in rotation. A node verifies signatures faster for keys that it sees often.
-    #[arg(long, default_value_t = 16, value_parser = value_parser!(u32).range(1..=100_000))]
-    payers: u32,
+    /// Default: 16, or 10,000 with --load realistic.
+    #[arg(long, value_parser = value_parser!(u32).range(1..=100_000))]
+    payers: Option<u32>,
     /// Start the localnet with short slots.
     #[arg(long, conflicts_with = "url")]
     fast: bool,
@@ -71,6 +73,12 @@ pub struct TpsArgs {
     /// Raise the rate from --rate until latency or losses are too high, print that knee, then try twice the rate.
     #[arg(long)]
     find: bool,
+    /// With --find, search this many times and report the median.
+    #[arg(long, default_value_t = 1, requires = "find", value_parser = value_parser!(u8).range(1..=9))]
+    searches: u8,
+    /// Start the localnet under Alpenglow.
+    #[arg(long, conflicts_with = "url")]
+    alpenglow: bool,
 }
 
 pub fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
@@ -78,7 +86,8 @@ pub fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
         return measure(args, url, faucet, json);
     }
     let mut localnet = OwnLocalnet::new(None)?;
-    let cluster = localnet.start(args.fast.then_some("--fast").as_slice())?;
+    let flags = [args.fast.then_some("--fast"), args.alpenglow.then_some("--alpenglow")];
+    let cluster = localnet.start(&flags.into_iter().flatten().collect::<Vec<_>>())?;
     measure(args, &cluster.nodes[0].rpc, &localnet.layout.dir.join(&cluster.faucet), json)
 }
 
@@ -95,7 +104,7 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, json: bool) -> anyhow::Resu
         }
         return Ok(());
     }
-    let found = knee::find(args.rate, |rate| {
+    let found = knee::median(args.searches, args.rate, |rate| {
         let report = bench.run(rate)?;
         if !json {
             say(format_args!("{rate} tx/s: {}\n  {report}", knee::strain(&report).unwrap_or("sustained")));
@@ -133,11 +142,13 @@ impl<'a> Bench<'a> {
         let nodes =
             cluster.filter(|cluster| genesis == cluster.genesis_hash).map_or_else(Vec::new, |cluster| cluster.nodes);
         let per_second = if args.find { u64::from(knee::RATE_MAX) * knee::RUNS_MAX as u64 } else { args.rate.into() };
-        let (users, rounds) = Users::new(args.load, faucet.pubkey(), args.payers as usize, per_second * args.seconds)?;
+        let payers = args.payers.unwrap_or(args.load.payers()) as usize;
+        let transactions = per_second * args.seconds * u64::from(args.searches);
+        let (users, rounds) = Users::new(args.load, faucet.pubkey(), payers, transactions)?;
         setup::create(&client, &faucet, &rounds)?;
         let carrier = match args.by {
             By::Quic => Carrier::quic()?,
-            By::Rpc => Carrier::rpc(url)?,
+            By::Rpc | By::Preflight => Carrier::rpc(url, args.by == By::Preflight)?,
         };
         Ok(Self { args, client, carrier, users, nodes })
     }
@@ -146,7 +157,7 @@ impl<'a> Bench<'a> {
         let Self { args, client, carrier, users, nodes } = self;
         let (before, tip) = (Reading::of(nodes), Tip::ask(client)?);
         let (first_slot, started, time) = (tip.slot, Instant::now(), Duration::from_secs(args.seconds));
-        let deadline = started + time + if args.by == By::Rpc { DRAIN_TAKEN } else { DRAIN };
+        let deadline = started + time + if args.by != By::Quic { DRAIN_TAKEN } else { DRAIN };
         let ((newer, tips), (under_way, unfollowed)) = (flume::bounded(8), flume::bounded(UNFOLLOWED_MAX));
         let sender = Sender { users, carrier, tip, tips, under_way };
         let (seen, (sent, taken)) = std::thread::scope(|scope| {
@@ -166,7 +177,7 @@ impl<'a> Bench<'a> {
             rate_asked: rate,
             seconds: args.seconds,
             sent,
-            taken: (args.by == By::Rpc).then_some(Taken { expired: seen.expired, ..taken }),
+            taken: (args.by != By::Quic).then_some(Taken { expired: seen.expired, ..taken }),
             confirmed,
             failed: seen.failed,
             confirmed_per_second: confirmed as f64
@@ -181,6 +192,7 @@ impl<'a> Bench<'a> {
                 .cpu_since(&before)
                 .filter(|_| confirmed > 0)
                 .map(|s| s * 1e6 / confirmed as f64),
+            client_cpu_percent: after.client_percent_since(&before, elapsed),
             stages: after.stages_since(&before),
         })
     }

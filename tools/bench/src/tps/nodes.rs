@@ -1,6 +1,7 @@
 //! What the nodes of a localnet tell of a run: their processor time, and how long transactions waited where.
 
 use serde::Serialize;
+use std::time::Duration;
 use sundog_cluster::ClusterNode;
 use sundog_net::{client::Client, scrape::stage_counts};
 use sundog_platform::usage::cpu_seconds;
@@ -17,6 +18,7 @@ pub(super) struct StageTime {
 pub(super) struct Reading {
     /// The mean over the nodes. `None` where the system does not tell.
     cpu_seconds: Option<f64>,
+    client_cpu_seconds: Option<f64>,
     stages: [Counts; Stage::COUNT],
 }
 
@@ -29,12 +31,19 @@ impl Reading {
             }
         }
         let all: Option<f64> = nodes.iter().map(|node| node.pid.and_then(cpu_seconds)).sum();
-        Self { cpu_seconds: all.filter(|_| !nodes.is_empty()).map(|all| all / nodes.len() as f64), stages }
+        let mean = all.filter(|_| !nodes.is_empty()).map(|all| all / nodes.len() as f64);
+        Self { cpu_seconds: mean, client_cpu_seconds: cpu_seconds(std::process::id()), stages }
     }
 
     /// The processor time of a node since an earlier reading, seconds.
     pub(super) fn cpu_since(&self, before: &Self) -> Option<f64> {
         Some(self.cpu_seconds? - before.cpu_seconds?)
+    }
+
+    /// The share of all cores that this process has used since an earlier reading.
+    pub(super) fn client_percent_since(&self, before: &Self, elapsed: Duration) -> Option<f64> {
+        let cores = std::thread::available_parallelism().ok()?.get() as f64;
+        Some(100.0 * (self.client_cpu_seconds? - before.client_cpu_seconds?) / elapsed.as_secs_f64() / cores)
     }
 
     /// The stages that transactions went through since an earlier reading.

@@ -14,6 +14,8 @@ pub(super) enum By {
     Quic,
     /// Over JSON-RPC, batching transactions that are due together. The node retries the ones it accepts.
     Rpc,
+    /// Over JSON-RPC as wallets do: with preflight, and one transaction per request.
+    Preflight,
 }
 
 /// The results of a run.
@@ -42,6 +44,8 @@ pub(super) struct Report {
     pub slots_per_second: f64,
     /// All processor time of a node, divided by the confirmed transactions.
     pub node_us_per_transaction: Option<f64>,
+    /// The share of this machine's cores that the benchmark's own client used, in percent.
+    pub client_cpu_percent: Option<f64>,
     pub stages: Vec<StageTime>,
 }
 
@@ -64,6 +68,9 @@ impl fmt::Display for Report {
         if !self.stages.is_empty() {
             write!(f, "\n  median time in each stage:")?;
             self.stages.iter().try_for_each(|time| write!(f, "  {} {:.1} ms", time.stage, time.ms_p50))?;
+        }
+        if let Some(percent) = self.client_cpu_percent {
+            write!(f, "\n  this client: {percent:.0} % of the machine")?;
         }
         match self.node_us_per_transaction {
             Some(us) => write!(f, "\n  CPU time per node: {us:.0} µs per transaction"),

@@ -1,18 +1,23 @@
 //! Creates the accounts of a load.
 
-use super::{carrier::base64, confirmations::statuses, load::Rounds, tip::Tip};
+use super::{
+    carrier::base64,
+    confirmations::{STATUSES_MAX, statuses},
+    load::Rounds,
+    tip::Tip,
+};
 use anyhow::bail;
 use serde_json::json;
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
 use sundog_net::client::Client;
-use sundog_types::payments::signed;
+use sundog_types::{Signature, payments::signed};
 
 /// How long the transactions that are sent together may take.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// How many are sent together.
-const TOGETHER: usize = 256;
+const TOGETHER: usize = 1_024;
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
 /// Returns once all rounds are confirmed.
@@ -37,6 +42,10 @@ fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) ->
         }
         signatures.push(transaction.signatures[0]);
     }
+    signatures.chunks(STATUSES_MAX).try_for_each(|some| wait(client, some, deadline))
+}
+
+fn wait(client: &Client, signatures: &[Signature], deadline: Instant) -> anyhow::Result<()> {
     loop {
         let statuses = statuses(client, signatures.iter())?;
         if let Some(error) = statuses.iter().flatten().find_map(|status| status.as_ref().err()) {

@@ -11,8 +11,10 @@
 //! [`super::votes`] runs thousands of such seeds with consensus alone. Here, banks, shreds, repair, gossip and disks
 //! take part too.
 
+mod alpenglow;
 mod plan;
 
+pub use alpenglow::alpenglow_scenario;
 pub use plan::scenario;
 
 use super::{SimStage, World};

@@ -105,6 +105,8 @@ impl Node {
         let place = u32::try_from(slot.get() - window.first.get()).expect("a window has four slots");
         let handover = HANDOVER.min(self.config.slot * 7 / 25);
         let ends = window.since.after(self.config.slot * (place + 1) - handover);
+        // The time that hurried blocks have left over does not make the next one longer.
+        let ends = if self.is_instant() { ends.min(self.now.after(self.config.slot)) } else { ends };
         let bank = &self.slots.get(parent).expect("the parent is replayed").bank;
         let hash = bank.last_blockhash();
         let parent = BlockRef { slot: parent, id: bank.block_id().unwrap_or_default() };
@@ -137,7 +139,7 @@ impl Node {
         if self.now.reached(own.ends) || self.alpenglow.votor.current() > own.slot {
             return self.seal_own_block();
         }
-        if block.gathers_since().is_some_and(|taken| self.now.since(taken) >= tick) {
+        if block.gathers_since().is_some_and(|taken| self.now.reached(taken.after(tick))) {
             block.pass_tick(self.now.since(own.began).div_duration_f64(tick) as u64);
         }
         self.produce();
@@ -150,7 +152,7 @@ impl Node {
         self.recorded(id, &[entry]);
     }
 
-    fn seal_own_block(&mut self) {
+    pub(super) fn seal_own_block(&mut self) {
         let Some(bank) = self.leading.block.as_ref().and_then(|block| block.bank.as_ref()) else { return };
         let Some(own) = &self.alpenglow.leader.own else { return };
         let votor = &self.alpenglow.votor;

@@ -160,6 +160,10 @@ impl Protocol for Alpenglow {
         node.continue_own_block();
     }
 
+    fn end_block(&self, node: &mut Node, _slot: Slot) {
+        node.seal_own_block();
+    }
+
     fn own_bank_frozen(&self, node: &mut Node, bank: Box<Bank>) {
         node.send_footer(bank);
     }

@@ -111,6 +111,13 @@ impl Protocol for TowerBft {
         node.take_vote(from, transaction);
     }
 
+    /// An instant chain cannot wait for gossip to confirm a block.
+    fn checked_votes(&self, node: &mut Node, votes: &mut dyn Iterator<Item = &VersionedTransaction>) {
+        if node.is_instant() {
+            votes.for_each(|vote| node.vote_seen(vote));
+        }
+    }
+
     fn verified_vote(&self, node: &mut Node, transaction: &VersionedTransaction) {
         node.vote_in_gossip(transaction);
     }
@@ -160,6 +167,10 @@ impl Protocol for TowerBft {
 
     fn continue_block(&self, node: &mut Node) {
         node.absorb_ticks();
+    }
+
+    fn end_block(&self, node: &mut Node, slot: Slot) {
+        node.out.push(Effect::Poh(RecorderInput::Finish { generation: node.tower.timeline.generation, slot }));
     }
 
     fn own_bank_frozen(&self, node: &mut Node, bank: Box<Bank>) {

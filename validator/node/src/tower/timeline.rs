@@ -131,7 +131,8 @@ impl Node {
         let at = if continues {
             let before = self.tower.timeline.reset.expect("a block was made on a reset");
             let steps = slot.since(before.slot).map_or(0, |d| u32::try_from(d.get()).unwrap_or(u32::MAX));
-            before.at.after(self.config.slot * steps)
+            let on_time = before.at.after(self.config.slot * steps);
+            if self.is_instant() { on_time.min(self.now) } else { on_time }
         } else {
             self.sleep_recorder();
             self.now

@@ -2,7 +2,7 @@
 
 use crate::{Effect, Event, Job, Node, Socket};
 use solana_transaction::versioned::VersionedTransaction;
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc};
 use sundog_gulfstream::Source;
 use sundog_runtime::{Bank, VoteAccount};
 use sundog_tower::VoterState;
@@ -14,6 +14,9 @@ use sundog_types::{
 /// Leaders that a vote is sent to directly, in slots from now: the present one and the one two slots ahead
 /// (protocol/votes.md#casting).
 const VOTE_TO_SLOTS: [u64; 2] = [0, 2];
+
+/// The most other nodes that get a vote directly on an instant chain. The rest learn of it from gossip.
+const INSTANT_RECIPIENTS_MAX: usize = 64;
 
 /// A vote for a slot this far behind what the cluster votes for is not sent: it would be worthless by the time a leader
 /// had it, and a node that catches up would send one for every block. It binds the tower all the same.
@@ -61,17 +64,24 @@ impl Node {
         self.counters.votes += 1;
         self.gossip(sundog_gossip::Input::PublishVote { transaction: transaction.clone(), slot: last_slot });
         self.gulf(sundog_gulfstream::Input::Packets { source: Source::Vote, packets: vec![bytes.clone()] });
-        let at = self.clock_slot(self.now);
-        let mut sent = Vec::new();
-        for offset in VOTE_TO_SLOTS {
-            let Some(leader) = self.cluster.leaders.leader(at.saturating_add(offset)) else { continue };
-            let address = self.cluster.peers.iter().find(|p| p.identity == leader).and_then(|p| p.addresses.tpu_vote);
-            if let Some(to) = address.filter(|_| leader != self.config.identity && !sent.contains(&leader)) {
-                sent.push(leader);
-                self.out.push(Effect::SendUdp { socket: Socket::TpuVote, to, bytes: bytes.clone() });
-            }
+        for to in self.vote_recipients() {
+            self.out.push(Effect::SendUdp { socket: Socket::TpuVote, to, bytes: bytes.clone() });
         }
         self.vote_seen(&transaction);
+    }
+
+    /// Who gets a vote directly: the next leaders, and on an instant chain the other nodes too.
+    fn vote_recipients(&self) -> Vec<SocketAddr> {
+        let at = self.clock_slot(self.now);
+        let leader = |offset: &u64| self.cluster.leaders.leader(at.saturating_add(*offset));
+        let mut leaders: Vec<Pubkey> = VOTE_TO_SLOTS.iter().filter_map(leader).collect();
+        leaders.dedup();
+        let peers = &self.cluster.peers;
+        let others = peers.iter().filter(|peer| !leaders.contains(&peer.identity));
+        let others = others.take(if self.is_instant() { INSTANT_RECIPIENTS_MAX } else { 0 });
+        let leaders = leaders.iter().filter_map(|leader| peers.iter().find(|peer| peer.identity == *leader));
+        let recipients = leaders.chain(others).filter(|peer| peer.identity != self.config.identity);
+        recipients.filter_map(|peer| peer.addresses.tpu_vote).collect()
     }
 
     /// Takes a vote from gossip. Its signatures are checked only if the voter may vote. One in this node's name that others

@@ -53,8 +53,6 @@ use sundog_watch::Failure;
 
 /// What an airdrop pays at most: as devnet's faucets do, enough for any test.
 const AIRDROP_LAMPORTS_MAX: u64 = 1_000_000_000_000_000;
-/// For how many blocks the newest blockhash stays usable (protocol/transactions.md#age).
-const BLOCKHASH_BLOCKS: u64 = 150;
 
 /// The node as the RPC sees it: its published view, its ledger, and a way in for transactions.
 pub struct NodeChain {
@@ -186,7 +184,8 @@ impl Chain for NodeChain {
         });
         let (slot, status, commitment) = match recent {
             Some(found) => found,
-            None if search_history => {
+            // An instant chain can leave the status cache behind within seconds.
+            None if search_history || view.processed.is_instant() => {
                 let found = self.history.transaction(signature)?;
                 (found.slot, found.record.meta.status, self.history.commitment(found.slot)?)
             }
@@ -310,7 +309,7 @@ impl BankView for BankFacts {
     }
 
     fn latest_blockhash(&self) -> LatestBlockhash {
-        let last_valid_block_height = self.0.block_height() + BLOCKHASH_BLOCKS;
+        let last_valid_block_height = self.0.block_height() + self.0.blockhash_age_max();
         LatestBlockhash { hash: self.0.last_blockhash(), last_valid_block_height }
     }
 

@@ -56,9 +56,10 @@ pub(super) fn run_with(
     node: Node,
     mut recording: Writer,
     ends: &Ends,
-    (world, votes): (&World, Option<&Arc<Dialer>>),
+    outside: (&World, Option<&Arc<Dialer>>),
     mut effects: Vec<Effect>,
 ) {
+    let (world, votes) = outside;
     // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most urgent
     // job.
     let mut checks: [Vec<Job>; 2] = Default::default();

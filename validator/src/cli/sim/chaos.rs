@@ -179,9 +179,8 @@ fn scenario_of(args: &SimArgs, seed: u64) -> sundog_scenario::Scenario {
     let nodes = args.nodes.map(usize::from);
     if args.chaos.whole {
         let slots = args.slots.unwrap_or(ChaosConfig::default().slots);
-        let mut scenario = chaos::scenario(&ChaosConfig { seed, nodes, slots });
-        scenario.rules.set_protocol(args.alpenglow.then_some(sundog_scenario::Protocol::Alpenglow));
-        scenario
+        let draw = if args.alpenglow { chaos::alpenglow_scenario } else { chaos::scenario };
+        draw(&ChaosConfig { seed, nodes, slots })
     } else if args.alpenglow {
         crate::sim::votor::scenario(seed, nodes, args.slots.unwrap_or(ALPENGLOW_SLOTS))
     } else {

@@ -143,3 +143,37 @@ fn underfunded_genesis_accounts_survive_a_restart_and_cannot_pay_fees() {
         assert_eq!(run(&mut next(&bank), payment), Err(error));
     }
 }
+
+#[test]
+fn on_an_instant_chain_an_old_blockhash_pays_once_and_replay_needs_no_memory_of_it() {
+    let settings = ChainSettings { instant: true, ..ChainSettings::default() };
+    let first = chain(settings);
+    let pay = |lamports| unsigned(&[system::transfer(&FAUCET, &NODE, lamports)], &FAUCET, first.last_blockhash());
+    let mut bank = next(&first);
+    run(&mut bank, pay(1)).expect("it lands");
+    let old = (0..500).fold(finish(bank), |parent, _| {
+        parent.squash();
+        finish(next(&parent))
+    });
+    assert_eq!(old.last_valid_block_height(&first.last_blockhash()), Some(first.block_height() + 16_384));
+
+    let mut led = next(&old);
+    assert_eq!(run(&mut led, pay(1)).err(), Some(TransactionError::AlreadyProcessed));
+    let unknown = unsigned(&[memo()], &FAUCET, Hash::new_from_array([0xab; 32]));
+    assert_eq!(run(&mut led, unknown).err(), Some(TransactionError::BlockhashNotFound));
+    assert_eq!(run(&mut led, pay(2)).expect("it lands").fee, 5_000);
+
+    let forgetful = restarted(&old);
+    assert_eq!(run(&mut next(&forgetful), pay(1)).err(), Some(TransactionError::BlockhashNotFound));
+    let mut replayed = next(&forgetful);
+    replayed.begin_replay();
+    run(&mut replayed, pay(2)).expect("it lands");
+    assert_eq!(finish(replayed).hash(), finish(led).hash());
+}
+
+#[test]
+fn the_clock_of_an_instant_chain_ignores_how_many_slots_have_passed() {
+    let first = chain(ChainSettings { instant: true, ..ChainSettings::default() });
+    let later = (0..100).fold(with_vote(&first, CREATED + 1), |parent, _| finish(next(&parent)));
+    assert_eq!(later.clock().unix_timestamp, CREATED + 1);
+}

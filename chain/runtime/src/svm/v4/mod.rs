@@ -1,5 +1,6 @@
 //! The SVM of Agave 4.2.2, which executes as Agave 4.4 does under every gate that Sundog supports.
 
+mod heaps;
 mod processor;
 
 use super::{

@@ -119,6 +119,7 @@ impl Processor for BankProcessor {
             log_messages_bytes_limit: environment.settings.log_messages_bytes_limit.map(|bytes| bytes as usize),
             ..TransactionProcessingConfig::default()
         };
+        checks.iter().map(|checked| checked.budget.heap_bytes).max().into_iter().for_each(super::heaps::resize);
         let checks = checks.iter().map(|checked| Ok(self.details(checked))).collect();
         let callback = Callback { source, features: Some(environment.features) };
         let output =

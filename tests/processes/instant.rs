@@ -1,0 +1,51 @@
+//! `--instant` on a localnet. What happens is checked, and never how fast.
+
+use super::{
+    cheats::{SOL, account, address, call, faucet},
+    program::{Localnet, run, until},
+};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::json;
+use std::time::SystemTime;
+use sundog_types::{payments, transaction::encode_transaction};
+
+fn unix_seconds() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970").as_secs()
+}
+
+#[test]
+fn a_blockhash_and_a_status_outlive_hundreds_of_hurried_slots_and_the_clock_stays_real() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(directory.path(), &["--instant", "--cheatcodes", "--slots-per-epoch", "32"]);
+    localnet.wait_until_ready();
+    let latest = call(&localnet, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
+    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+    assert!(latest["value"]["lastValidBlockHeight"].as_u64() > Some(16_384), "{latest}");
+    let send = |lamports| {
+        let payment = payments::transfer(&faucet(&localnet), &address(7).parse().expect("base58"), lamports, blockhash);
+        let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
+        call(&localnet, 0, "sendTransaction", json!([BASE64_STANDARD.encode(encode_transaction(&payment)), config]))
+    };
+    let first = send(SOL).expect("it is accepted");
+    let mut cheated = unix_seconds();
+    while localnet.slot(0, "finalized") < 400 {
+        cheated = unix_seconds();
+        let cheat = json!([address(8), {"lamports": SOL + localnet.slot(0, "finalized")}]);
+        call(&localnet, 0, "surfnet_setAccount", cheat).expect("a cheat");
+    }
+    let clock = account(&localnet, 0, "SysvarC1ock11111111111111111111111111111111", "confirmed");
+    let time = clock["data"]["parsed"]["info"]["unixTimestamp"].as_u64().expect("a time");
+    assert!((cheated..=unix_seconds()).contains(&time), "{time} after {cheated}");
+
+    let status = call(&localnet, 0, "getSignatureStatuses", json!([[first]])).expect("a status");
+    assert_eq!(status["value"][0]["confirmationStatus"], "finalized");
+    assert!(send(SOL).is_err_and(|why| why.contains("already been processed")));
+    send(2 * SOL).expect("the blockhash is still valid");
+    until("all have both", || {
+        (0..3).all(|node| account(&localnet, node, &address(7), "finalized")["lamports"] == 3 * SOL)
+    });
+    localnet.down();
+
+    let refused = run(&localnet.arguments(&["--reset", "--instant", "--clock", "solana"]));
+    assert!(!refused.status.success() && refused.stderr.contains("--clock"), "{}", refused.stderr);
+}

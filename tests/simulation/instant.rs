@@ -1,0 +1,67 @@
+//! Instant slots under both protocols, in virtual time.
+
+use super::*;
+use sundog_types::{alpenglow::Scheme, payments, transaction::encode_transaction};
+use sundog_validator::{node::View, sim::Setup};
+
+const SOL: u64 = 1_000_000_000;
+const PAYEE: Pubkey = Pubkey::new_from_array([9; 32]);
+
+fn both(seed: u64) -> [World; 2] {
+    sundog_shell::log_to_stderr("off");
+    [Setup::default(), Setup::alpenglow(Scheme::StandIn)].map(|mut setup| {
+        setup.instant = true;
+        let mut world = World::with_setup(WorldConfig { seed, ..WorldConfig::default() }, setup);
+        assert!(world.run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).confirmed.slot().get() > 4)));
+        world
+    })
+}
+
+fn view(world: &World, host: usize) -> &View {
+    world.hosts[host].view.as_ref().expect("it has run")
+}
+
+/// Sends a payment through a node, and returns the balance that it leads to.
+fn pay(world: &mut World, host: usize) -> u64 {
+    let bank = &view(world, host).confirmed;
+    let balance = bank.balance(&PAYEE);
+    let payment = payments::transfer(&World::faucet(world.config.seed), &PAYEE, SOL, bank.last_blockhash());
+    world.submit(host, vec![encode_transaction(&payment).into()]);
+    balance + SOL
+}
+
+#[test]
+fn a_payment_is_confirmed_and_finalized_early_and_the_chain_then_keeps_its_usual_pace() {
+    for mut world in both(1) {
+        let slot = world.config.slot;
+        for host in [0, 1, 2, 0, 1, 2] {
+            let balance = pay(&mut world, host);
+            assert!(world.run_until(slot / 2, |world| view(world, host).confirmed.balance(&PAYEE) == balance));
+        }
+        // Packets take up to 10 ms here, so 35 slots take as long as a few usual ones.
+        assert!(world.run_until(slot * 16, |world| view(world, 2).finalized.balance(&PAYEE) == 6 * SOL));
+        run_for(&mut world, slot * 2);
+        let idle_from = view(&world, 0).confirmed.slot().get();
+        run_for(&mut world, slot * 20);
+        let tip = &view(&world, 0).confirmed;
+        assert!((19..=22).contains(&(tip.slot().get() - idle_from)), "{idle_from} to {}", tip.slot());
+        assert_eq!(tip.block_height(), tip.slot().get(), "no slot was skipped");
+    }
+}
+
+#[test]
+fn without_a_supermajority_nothing_is_hurried_and_with_it_the_payment_is_finalized() {
+    for mut world in both(2) {
+        let slot = world.config.slot;
+        world.kill(0);
+        let (before, balance) = (view(&world, 1).processed.slot().get(), pay(&mut world, 1));
+        run_for(&mut world, slot * 20);
+        assert!(view(&world, 1).processed.slot().get() <= before + 22);
+        world.start(0);
+        assert!(
+            world
+                .run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).finalized.balance(&PAYEE) == balance))
+        );
+        assert_eq!(world.violation(), None);
+    }
+}

@@ -1,0 +1,25 @@
+//! A seed's scenario for full validators under Alpenglow.
+
+use super::ChaosConfig;
+use std::collections::BTreeSet;
+use sundog_faults::{Order, Verb};
+use sundog_scenario::{Deed, Protocol, Scenario};
+
+/// Tower BFT's scenario for the seed, without the lies that would make a fifth of the stake Byzantine. Beyond that bound
+/// Alpenglow promises nothing: a leader with 40 % gets its own invalid block certified.
+#[must_use]
+pub fn alpenglow_scenario(config: &ChaosConfig) -> Scenario {
+    let mut scenario = super::scenario(config);
+    scenario.rules.set_protocol(Some(Protocol::Alpenglow));
+    let stakes = scenario.cluster.stakes.clone();
+    let mut liars = BTreeSet::new();
+    scenario.steps.retain(|step| {
+        let Some(Deed::Order(Order { verb: Verb::Fault(one), .. })) = &step.deed else { return true };
+        if !one.fault.is_lie() || liars.contains(&one.node) {
+            return true;
+        }
+        let byzantine: u64 = liars.iter().chain([&one.node]).map(|node| stakes[*node]).sum();
+        byzantine * 5 < stakes.iter().sum() && liars.insert(one.node)
+    });
+    scenario
+}

@@ -258,8 +258,7 @@ impl Gulfstream {
 
     /// Handles a client's transaction: holds it if this node leads soon, and forwards it unless this node leads next.
     fn client_sent(&mut self, now: Now, mut transaction: VerifiedTransaction) -> Result<(), DropReason> {
-        let distance = self.horizon.slots_to_own();
-        let alone = self.leading.is_some() || distance.is_some_and(|d| d <= HOLD_ONLY_SLOTS);
+        let alone = self.leads_next();
         let relayed = if alone { Ok(()) } else { self.relay(now, &mut transaction) };
         if alone || self.horizon.leads_soon() {
             self.hold(now, transaction);
@@ -320,6 +319,10 @@ impl Gulfstream {
         for transaction in leftovers {
             self.buffer.mark_forwarded(&transaction.signature());
         }
+    }
+
+    fn leads_next(&self) -> bool {
+        self.leading.is_some() || self.horizon.slots_to_own().is_some_and(|slots| slots <= HOLD_ONLY_SLOTS)
     }
 
     fn leads_now_or_soon(&self) -> bool {
@@ -384,6 +387,8 @@ impl Machine for Gulfstream {
                     self.pass_on_leftovers(now);
                 }
             }
+            Input::Overtaken if self.leads_next() => {}
+            Input::Overtaken => self.pass_on_leftovers(now),
             Input::Confirmed { after } => {
                 self.submissions.confirmed(self.baseline.excess(after, self.landings.per_block()))
             }

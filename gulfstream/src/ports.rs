@@ -61,6 +61,9 @@ pub enum Input {
         /// The transactions' first signatures.
         signatures: Vec<Signature>,
     },
+    /// The tip has moved sooner than the clock said. Transactions that were held for a slot of ours that is already over
+    /// go to the next leaders.
+    Overtaken,
 }
 
 /// What Gulf Stream asks for.

@@ -67,17 +67,19 @@ fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
     until("it follows", || client.slot("finalized").is_ok_and(|slot| slot >= goal));
     drop(joined);
 
+    let finalized = localnet.slot(0, "finalized");
     let said = localnet.ask(&["restart", "--hard-fork"]);
+    assert!(super::restart::number(&said, "restarted at slot") >= finalized, "{said}");
     assert!(said.contains("all nodes are rooting blocks again"), "{said}");
     finalize(&localnet, &[0, 1], 12);
     assert_eq!(account(&localnet, 1, &target, "finalized")["lamports"], 2 * SOL);
     localnet.down();
 
     let ledger = localnet.ledger(0).display().to_string();
-    for command in [&["ledger", "verify"][..], &["tower"], &["forks"]] {
-        let ended = run(&[command, &["--ledger", &ledger]].concat().into_iter().map(str::to_owned).collect::<Vec<_>>());
-        assert!(ended.status.success(), "{command:?}: {}", ended.stderr);
-    }
+    let offline = |command: [&str; 2]| run(&[command[0], command[1], &ledger].map(str::to_owned));
+    assert!(offline(["ledger", "verify"]).stdout.contains("intact"));
+    assert!(offline(["tower", "--ledger"]).stderr.contains("runs Alpenglow"));
+    assert!(offline(["forks", "--ledger"]).stdout.contains("[root]"));
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn balance(localnet: &Localnet, node: usize, address: &str, commitment: &str) ->
 }
 
 /// The number that follows `word` in a line.
-fn number(said: &str, word: &str) -> u64 {
+pub fn number(said: &str, word: &str) -> u64 {
     let rest = said.split_once(word).unwrap_or_else(|| panic!("`{word}` is not in {said}")).1;
     rest.trim_start().split(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse().ok()).expect("a number")
 }

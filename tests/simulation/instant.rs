@@ -1,8 +1,12 @@
 //! Instant slots under both protocols, in virtual time.
 
 use super::*;
+use sundog_gulfstream::Source;
 use sundog_types::{alpenglow::Scheme, payments, transaction::encode_transaction};
-use sundog_validator::{node::View, sim::Setup};
+use sundog_validator::{
+    node::{Input, View},
+    sim::Setup,
+};
 
 const SOL: u64 = 1_000_000_000;
 const PAYEE: Pubkey = Pubkey::new_from_array([9; 32]);
@@ -36,16 +40,33 @@ fn a_payment_is_confirmed_and_finalized_early_and_the_chain_then_keeps_its_usual
         let slot = world.config.slot;
         for host in [0, 1, 2, 0, 1, 2] {
             let balance = pay(&mut world, host);
-            assert!(world.run_until(slot / 2, |world| view(world, host).confirmed.balance(&PAYEE) == balance));
+            assert!(world.run_until(slot / 2, |world| {
+                (0..3).all(|host| view(world, host).confirmed.balance(&PAYEE) == balance)
+            }));
         }
         // Packets take up to 10 ms here, so 35 slots take as long as a few usual ones.
-        assert!(world.run_until(slot * 16, |world| view(world, 2).finalized.balance(&PAYEE) == 6 * SOL));
+        assert!(world.run_until(slot * 5, |world| view(world, 2).finalized.balance(&PAYEE) == 6 * SOL));
         run_for(&mut world, slot * 2);
         let idle_from = view(&world, 0).confirmed.slot().get();
         run_for(&mut world, slot * 20);
         let tip = &view(&world, 0).confirmed;
         assert!((19..=22).contains(&(tip.slot().get() - idle_from)), "{idle_from} to {}", tip.slot());
         assert_eq!(tip.block_height(), tip.slot().get(), "no slot was skipped");
+    }
+}
+
+#[test]
+fn no_transaction_from_a_tpu_client_waits_with_a_leader_whose_window_has_just_ended() {
+    for mut world in both(3) {
+        let blockhash = view(&world, 0).confirmed.last_blockhash();
+        for number in 0..400 {
+            let payment = payments::transfer(&World::faucet(3), &PAYEE, SOL + number, blockhash);
+            let packets = vec![encode_transaction(&payment).into()];
+            let input = Input::Transactions { source: Source::Client(None), packets };
+            world.deliver(number as usize % 3, Duration::from_millis(3 * number), input);
+        }
+        let all = 400 * SOL + (0..400).sum::<u64>();
+        assert!(world.run_until(Duration::from_millis(1_400), |world| view(world, 0).confirmed.balance(&PAYEE) == all));
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
     load::Rounds,
     tip::Tip,
 };
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use serde_json::json;
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
@@ -22,7 +22,19 @@ const ASK_EVERY: Duration = Duration::from_millis(100);
 
 /// Returns once all rounds are confirmed.
 pub(super) fn create(client: &Client, faucet: &Keypair, rounds: &Rounds) -> anyhow::Result<()> {
-    rounds.iter().flat_map(|round| round.chunks(TOGETHER)).try_for_each(|some| land(client, faucet, some))
+    rounds.iter().flat_map(|round| round.chunks(TOGETHER)).try_for_each(|some| land(client, faucet, some))?;
+    // Preflight can call a new program only from the next slot on.
+    let deployed = client.slot("confirmed")?;
+    let deadline = Instant::now() + PATIENCE;
+    while client.slot("confirmed")? == deployed {
+        ensure!(
+            Instant::now() < deadline,
+            "no block was confirmed for {} s; is the cluster healthy?",
+            PATIENCE.as_secs()
+        );
+        std::thread::sleep(ASK_EVERY);
+    }
+    Ok(())
 }
 
 fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) -> anyhow::Result<()> {

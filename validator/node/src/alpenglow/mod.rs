@@ -262,6 +262,7 @@ impl Node {
             self.config.slot = self.slots.root_bank().slot_time(current).duration;
             self.turbine(sundog_turbine::Input::Tip(current));
             self.tell_upcoming();
+            self.gulf(sundog_gulfstream::Input::Overtaken);
         }
     }
 

@@ -141,6 +141,9 @@ impl Node {
         self.tower.timeline.reset = Some(Reset { slot, at, mine });
         self.plan(slot.next());
         self.tell_upcoming();
+        if self.is_instant() {
+            self.gulf(sundog_gulfstream::Input::Overtaken);
+        }
         self.lead_timeout();
     }
 

@@ -7,10 +7,18 @@ use sundog_node::{blocks_above, way_back};
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::{store::FjallStore, tower_file::TowerFile};
 use sundog_tower::SavedTower;
-use sundog_types::{HardForks, Hash, Pubkey, Slot, shred::Shred, store::Store};
+use sundog_types::{HardForks, Hash, Pubkey, Slot, alpenglow::Vote, shred::Shred, store::Store};
 
 /// Rows removed in one batch.
 const PURGE_ROWS: usize = 4_096;
+
+/// The last block that a tower or an Alpenglow vote history has a vote for.
+fn last_voted(saved: &[u8], identity: &Pubkey) -> Option<Slot> {
+    match crate::node::History::decode(saved, identity) {
+        Ok(history) => history.votes().rfind(|vote| matches!(vote, Vote::Notarize(_))).map(|vote| vote.slot()),
+        Err(_) => SavedTower::decode(saved, identity).ok()?.lockouts.last_voted(),
+    }
+}
 
 /// Reads ledgers with the node's own code.
 pub struct NodeLedgers;
@@ -27,9 +35,8 @@ impl Ledgers for NodeLedgers {
                 blocks.insert(slot, parent);
             }
         }
-        let tower = TowerFile::new(ledger, identity).load()?;
-        let tower = tower.and_then(|bytes| SavedTower::decode(&bytes, identity).ok());
-        Ok(Survey { stake, root, blocks, voted: tower.and_then(|tower| tower.lockouts.last_voted()) })
+        let voted = TowerFile::new(ledger, identity).load()?.and_then(|bytes| last_voted(&bytes, identity));
+        Ok(Survey { stake, root, blocks, voted })
     }
 
     fn bank_hash(&self, ledger: &Path, forks: &HardForks, slot: Slot) -> anyhow::Result<Hash> {

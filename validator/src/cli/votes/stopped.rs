@@ -1,6 +1,6 @@
 //! What a stopped node has left: its tower file, and the blocks above its root with the votes in them.
 
-use crate::node::{fork_blocks, votes_of};
+use crate::node::{History, fork_blocks, votes_of};
 use anyhow::{Context as _, bail};
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
 use sundog_ledger::Ledger;
@@ -50,6 +50,12 @@ fn tower_of(path: &Path) -> anyhow::Result<Option<(Pubkey, Tower)>> {
         [] => Ok(None),
         [(identity, file)] => {
             let bytes = fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
+            if let Ok(history) = History::decode(&bytes, identity) {
+                bail!(
+                    "this chain runs Alpenglow, which has no towers; the node last voted in slot {}",
+                    history.last_slot()
+                );
+            }
             let saved = SavedTower::decode(&bytes, identity).with_context(|| file.display().to_string())?;
             // The file does not say which vote account it belongs to.
             Ok(Some((*identity, saved.tower(Pubkey::default()))))

@@ -33,12 +33,22 @@ pub(crate) struct Horizon {
     tip: Slot,
     /// The last tip that was reported, and when.
     reported_tip: Option<(Slot, Now)>,
+    /// Whole windows may pass while a transaction is on its way, so every known leader counts as a next one.
+    pub(crate) is_hurried: bool,
 }
 
 impl Horizon {
     /// For the node `me`, on a chain with slots of this duration.
     pub(crate) fn new(me: Pubkey, slot: Duration) -> Self {
-        Self { me, slot, leaders: Arc::default(), addresses: BTreeMap::new(), tip: Slot::ZERO, reported_tip: None }
+        Self {
+            me,
+            slot,
+            leaders: Arc::default(),
+            addresses: BTreeMap::new(),
+            tip: Slot::ZERO,
+            reported_tip: None,
+            is_hurried: false,
+        }
     }
 
     pub(crate) fn set_tip(&mut self, now: Now, tip: Slot) {
@@ -66,14 +76,14 @@ impl Horizon {
 
     /// Whether this node leads so soon that it holds the transactions it receives.
     pub(crate) fn leads_soon(&self) -> bool {
-        self.slots_to_own().is_some_and(|slots| slots < HOLD_SLOTS)
+        self.is_hurried || self.slots_to_own().is_some_and(|slots| slots < HOLD_SLOTS)
     }
 
     /// The next distinct leaders, which may include this node.
     pub(crate) fn next_leaders(&self) -> Vec<Pubkey> {
         let mut next = Vec::with_capacity(LEADERS_FANOUT);
         for (_, leader) in self.ahead() {
-            if next.len() == LEADERS_FANOUT {
+            if next.len() == LEADERS_FANOUT && !self.is_hurried {
                 break;
             }
             if !next.contains(leader) {

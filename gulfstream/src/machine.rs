@@ -84,6 +84,13 @@ impl Gulfstream {
         }
     }
 
+    /// For a chain whose blocks may end early: transactions go to every known leader, and each holds them until they land.
+    #[must_use]
+    pub fn with_instant_slots(mut self, is_instant: bool) -> Self {
+        self.horizon.is_hurried = is_instant;
+        self
+    }
+
     /// The machine's counters.
     #[must_use]
     pub fn metrics(&self) -> &Metrics {
@@ -551,6 +558,17 @@ mod tests {
     #[test]
     fn what_rpc_gets_is_held_too_if_this_node_is_one_of_them() {
         Cluster::new(&[2, 1, 3, 4]).check(None, &[(2, 8, 1)], 1);
+    }
+
+    #[test]
+    fn with_instant_slots_every_known_leader_gets_a_transaction_and_holds_it() {
+        let instant = || {
+            let cluster = Cluster::new(&[2, 3, 4]);
+            Cluster { gulfstream: cluster.gulfstream.with_instant_slots(true), ..cluster }
+        };
+        instant().check(Source::Client(None), &[(2, 7, 1), (3, 7, 1), (4, 7, 1)], 1);
+        instant().check(None, &[(2, 8, 1), (3, 8, 1), (4, 8, 1)], 0);
+        instant().check(Source::Forwarded(node(2)), &[], 1);
     }
 
     #[test]

@@ -228,7 +228,8 @@ impl Boot {
             protocol,
             tower,
             alpenglow,
-            gulfstream: Gulfstream::new(gulfstream, me, self.seed_for(b"gulfstream")),
+            gulfstream: Gulfstream::new(gulfstream, me, self.seed_for(b"gulfstream"))
+                .with_instant_slots(root.is_instant()),
             slots: Slots::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
             roots: Roots::new(root.slot()),
             leading: Leading::after(led),

@@ -233,6 +233,18 @@ fn far_beyond_the_root_blocks_hold_votes_alone_until_it_moves() {
 }
 
 #[test]
+fn a_node_that_leads_before_it_hears_any_vote_stops_leading_if_it_never_votes() {
+    let mut world = quick(807);
+    run_to_root(&mut world, 8);
+    let (tip, _) = away(&mut world, (20, false));
+    world.wire.kept = Some(Vec::new());
+    assert!(world.run_until(PATIENCE, |world| finalized(world, 0) >= tip.get() + 150), "{:?}", world.outcome());
+    let made = own(&world, 2);
+    assert!(made.last().is_some_and(|last| last.get() < tip.get() + 20), "it came back at {tip} and made {made:?}");
+    holds(&world);
+}
+
+#[test]
 fn a_node_that_does_not_vote_makes_no_block_while_the_others_go_on() {
     let mut world = quick(808);
     run_to_root(&mut world, 8);

@@ -41,6 +41,8 @@ impl Node {
     pub(super) fn leader_hold(&self, slot: Slot) -> Option<Hold> {
         let hold = |cause, why: &str| Some(Hold { cause, text: format!("does not lead: {why}") });
         let parent = self.tower.timeline.reset.map_or(self.slots.root(), |reset| reset.slot);
+        // A block made before the others' votes arrived does not entitle a node that never votes to lead for good.
+        let is_untried = self.leading.begun.is_none() || self.startup.first_vote.cast.is_none();
         if let Some(wait) = &self.startup.wait {
             hold(Cause::Starting, &wait.attendance.to_string())
         } else if self.startup.reexecuting.is_some() {
@@ -53,7 +55,7 @@ impl Node {
             hold(Cause::NoProgress, "it has reached the limit on unrooted blocks")
         } else if !self.tower.consensus.may_build(parent, slot) {
             hold(Cause::Propagation, "its last block has not propagated to more than a third of the stake")
-        } else if self.leading.begun.is_none() && self.startup.first_vote.waits(self.now, self.config.slot) {
+        } else if is_untried && self.startup.first_vote.waits(self.now, self.config.slot) {
             hold(Cause::Starting, "none of its votes has landed since it started")
         } else {
             None

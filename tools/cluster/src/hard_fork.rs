@@ -141,7 +141,7 @@ impl Localnet<'_> {
                     named()
                 )
             })?,
-            None => newest(&surveys)
+            None => newest(&surveys, self.plan.features.is_alpenglow())
                 .context("no slot is in the ledgers of 80% of the stake; wait for the lagging nodes to catch up")?,
         };
         let slot = block.slot;

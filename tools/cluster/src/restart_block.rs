@@ -52,13 +52,13 @@ pub fn possible(ledgers: &[NodeLedger]) -> Vec<Block> {
     all.into_iter().filter(held).collect()
 }
 
-/// The newest block that the last votes of more than two thirds of the stake support: no confirmed block is above it or
-/// on another fork. If the votes are divided, the newest of the blocks with the most stake behind them.
-pub fn newest(ledgers: &[NodeLedger]) -> Option<Block> {
+/// The newest block that the last votes of enough stake to confirm it support: no confirmed block is above it or on
+/// another fork. If the votes are divided, the newest of the blocks with the most stake behind them.
+pub fn newest(ledgers: &[NodeLedger], is_alpenglow: bool) -> Option<Block> {
     let total = stake_of(ledgers, |_| true);
     possible(ledgers).into_iter().max_by_key(|block| {
         let stake = stake_of(ledgers, |ledger| ledger.supports(*block));
-        let enough = stake * 3 > total * 2;
+        let enough = if is_alpenglow { stake * 5 >= total * 3 } else { stake * 3 > total * 2 };
         (enough, if enough { 0 } else { stake }, *block)
     })
 }
@@ -75,7 +75,7 @@ mod tests {
     }
 
     fn newest(ledgers: &[NodeLedger]) -> Option<Slot> {
-        super::newest(ledgers).map(|block| block.slot)
+        super::newest(ledgers, false).map(|block| block.slot)
     }
 
     const CHAIN: [(u64, u64); 4] = [(11, 10), (12, 11), (13, 12), (14, 13)];
@@ -84,6 +84,14 @@ mod tests {
     fn the_newest_block_that_two_thirds_stand_behind_is_chosen() {
         let surveys = [survey(1_000, &CHAIN, 14), survey(600, &CHAIN, 13), survey(400, &CHAIN, 12)];
         assert_eq!(newest(&surveys), Some(Slot::new(13)), "80 % voted for 13 or above, half for 14");
+    }
+
+    #[test]
+    fn under_alpenglow_three_fifths_finalize_a_block_so_it_is_kept() {
+        let surveys = [survey(600, &CHAIN, 14), survey(400, &CHAIN, 11)];
+        let chosen =
+            [false, true].map(|is_alpenglow| super::newest(&surveys, is_alpenglow).map(|block| block.slot.get()));
+        assert_eq!(chosen, [Some(11), Some(14)]);
     }
 
     #[test]
@@ -117,7 +125,7 @@ mod tests {
         };
         assert_eq!(newest(&[(1_000, 1), (600, 2), (400, 2)].map(with_version)), Some(Slot::new(13)));
         let ledgers = [(1_000, 1), (600, 1), (400, 2)].map(with_version);
-        let block = super::newest(&ledgers).expect("80 % agree");
+        let block = super::newest(&ledgers, false).expect("80 % agree");
         assert_eq!((block.slot.get(), ledgers.map(|ledger| ledger.holds(block))), (14, [true, true, false]));
     }
 }

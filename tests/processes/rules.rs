@@ -1,15 +1,22 @@
 //! Current programs and transactions on a localnet, and the flags that choose its rules.
 
-use super::program::{Localnet, run, until};
+use super::{
+    program::{Localnet, run, until},
+    state_sync::light,
+};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use parquet::{file::reader::SerializedFileReader, record::RowAccessor as _};
 use serde_json::{Value, json};
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
+use solana_system_interface::instruction::transfer;
+use std::{fs::File, path::Path};
 use sundog_net::client::Client;
 use sundog_storage::files::read_keypair;
 use sundog_tests::programs::{Deployment, sbpf_v3, version_1};
 use sundog_types::{Pubkey, transaction::encode_transaction};
+use yellowstone_grpc_proto::{prelude::SubscribeUpdateTransactionInfo, prost::Message as _};
 
 const MEMO: Pubkey = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr");
 
@@ -74,6 +81,43 @@ fn an_sbpf_v3_program_is_deployed_called_and_upgraded_by_version_1_transactions(
     assert_eq!(error(&call, &[]), Value::Null);
     assert_eq!(error(&deployment.upgrade(&sbpf_v3(7)), &[&buffer]), Value::Null);
     assert_eq!(error(&call, &[]), json!({"InstructionError": [0, {"Custom": 7}]}));
+}
+
+/// The transactions in a Parquet export, as the gRPC stream sent them.
+fn exported(directory: &Path) -> Vec<SubscribeUpdateTransactionInfo> {
+    let parts = directory.read_dir().expect("an export").map(|part| part.expect("an entry").path());
+    let files = parts.filter_map(|part| File::open(part.join("transactions.parquet")).ok());
+    let rows = files.flat_map(|file| SerializedFileReader::new(file).expect("Parquet"));
+    rows.map(|row| {
+        let row = row.expect("a row");
+        let protobuf = row.get_bytes(row.len() - 1).expect("the last column is binary");
+        SubscribeUpdateTransactionInfo::decode(protobuf.data()).expect("protobuf")
+    })
+    .collect()
+}
+
+#[test]
+fn a_large_version_1_transaction_is_proven_explained_streamed_and_exported() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(&directory.path().join("net"), &["--fast"]);
+    localnet.wait_until_ready();
+    let memo = Instruction::new_with_bytes(MEMO, &[b'm'; 2_500], Vec::new());
+    let transfer = transfer(&faucet(&localnet).pubkey(), &Pubkey::new_from_array([9; 32]), 7_000_000);
+    let landed = land(&localnet, 1, &signed(&localnet, &[memo.clone(), transfer], &[]));
+    let signature = landed["transaction"]["signatures"][0].as_str().expect("base58");
+
+    assert_eq!(light(&localnet, &["prove", signature, "--finalized"])["transfers"][0]["lamports"], 7_000_000);
+    let explained = run(&localnet.beside(&["explain", signature])).stdout;
+    assert!(explained.contains("2 system: transfer") && explained.contains("fee: 5100 lamports"), "{explained}");
+
+    let out = directory.path().join("parquet");
+    let slot = landed["slot"].to_string();
+    let ended = run(&localnet.beside(&["export", out.to_str().expect("UTF-8"), "--to-slot", &slot]));
+    assert!(ended.status.success(), "{}", ended.stderr);
+    let messages = exported(&out).into_iter().filter_map(|info| info.transaction?.message);
+    let version_1: Vec<_> = messages.filter_map(|message| Some((message.config?, message.instructions))).collect();
+    let [(config, instructions)] = &version_1[..] else { panic!("{version_1:?}") };
+    assert_eq!((config.priority_fee, &instructions[0].data), (Some(100), &memo.data));
 }
 
 #[test]

@@ -42,8 +42,11 @@ fn socket() -> UdpSocket {
     socket
 }
 
-/// The key of the one identity with stake.
+/// The key of an identity with stake.
 const STAKED: u8 = 99;
+/// The key of an identity whose stake is known only once `IS_DISCOVERED` is set.
+const DISCOVERED: u8 = 98;
+static IS_DISCOVERED: AtomicBool = AtomicBool::new(false);
 
 /// A peer: it accepts, and it dials.
 struct Peer {
@@ -74,8 +77,11 @@ impl Peer {
         let (lanes, ends) = Lanes::new();
         let dialer = Dialer::new(port.clone());
         let staked = key(STAKED).pubkey();
-        let stake =
-            move |peer: &sundog_types::Pubkey| PeerStake { stake: (*peer == staked).into(), ..PeerStake::default() };
+        let discovered = key(DISCOVERED).pubkey();
+        let stake = move |peer: &sundog_types::Pubkey| {
+            let is_staked = *peer == staked || (*peer == discovered && IS_DISCOVERED.load(Ordering::SeqCst));
+            PeerStake { stake: is_staked.into(), ..PeerStake::default() }
+        };
         tokio::spawn(Acceptor::new(port.clone(), Arc::new(lanes.clone()), Arc::new(stake), Arc::clone(&dialer)).run());
         (Self { address, port, dialer, lanes, traffic }, ends)
     }
@@ -363,6 +369,18 @@ async fn a_peer_that_takes_nothing_loses_its_shreds_and_then_its_connection_and_
     let lost: u64 =
         [Unsent::SlowPeer, Unsent::BackingOff, Unsent::Waiting].map(|w| sender.traffic.unsent(w)).iter().sum();
     assert!(lost as usize >= SENT / 2, "what waits is bounded: only {lost} of {SENT} were dropped");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_gets_the_staked_rate_as_soon_as_gossip_knows_it() {
+    let (receiver, _ends) = Peer::turbine(&key(2), QuicLimits { unstaked_per_second: 100, ..QuicLimits::DEFAULT });
+    let (sender, _ends) = Peer::turbine(&key(DISCOVERED), FAST);
+    sender.dialer.send(receiver.address, None, shred(0));
+    receiver.eventually("a shred", |traffic| traffic.counted(TrafficKind::TurbineQuicIn).0 == 1).await;
+    IS_DISCOVERED.store(true, Ordering::SeqCst);
+    (1..500).for_each(|number| sender.dialer.send(receiver.address, None, shred(number)));
+    receiver.eventually("shreds", |traffic| traffic.counted(TrafficKind::TurbineQuicIn).0 >= 100).await;
+    assert_eq!(receiver.traffic.refused(Refused::DatagramRate), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]

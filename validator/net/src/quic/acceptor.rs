@@ -144,8 +144,9 @@ impl Acceptor {
     }
 
     async fn datagrams(&self, connection: &Connection, peer: Pubkey, number: u64, bucket: &SharedBucket) {
-        let rate_of = || self.port.limits.rate((self.stake_of)(&peer));
-        let (mut rate, mut since) = (rate_of(), self.clock.now());
+        let mut stake = (self.stake_of)(&peer);
+        let mut rate = self.port.limits.rate(stake);
+        let mut since = self.clock.now();
         let is_votes = self.port.protocol == Protocol::Votes;
         let kind = if is_votes { TrafficKind::AlpenglowQuicIn } else { TrafficKind::TurbineQuicIn };
         while let Ok(datagram) = connection.read_datagram().await {
@@ -154,8 +155,14 @@ impl Acceptor {
             let bytes = Bytes::copy_from_slice(&datagram);
             self.port.traffic.count(kind, bytes.len());
             let now = self.clock.now();
-            if now.since(since) >= RATE_EVERY {
-                (rate, since) = (rate_of(), now);
+            let is_due = now.since(since) >= RATE_EVERY;
+            // A validator often connects before gossip has told us who it is, and must not lose its first blocks.
+            if is_due || stake.stake == 0 {
+                stake = (self.stake_of)(&peer);
+                rate = self.port.limits.rate(stake);
+            }
+            if is_due {
+                since = now;
                 lock(&self.guests).sends(number, false);
             }
             if !lock(bucket).take(now, rate) {

@@ -604,6 +604,23 @@ mod tests {
     }
 
     #[test]
+    fn leftovers_beyond_one_round_of_forwarding_follow_with_the_next_block() {
+        let mut cluster = Cluster::new(&[1, 2]);
+        cluster.give(T0, Input::Leading { slot: Some(Slot::new(3)) });
+        for lamports in 0..LEFTOVERS_MAX as u64 + 10 {
+            cluster.submit(samples::transfer(Sample { lamports, ..Sample::default() }), Some(0));
+        }
+        let sent = |cluster: &Cluster| cluster.sent.iter().map(|(_, _, count)| count).sum::<usize>();
+        cluster.give(slots(4), Input::Tip { slot: Slot::new(4), block_height: 3 });
+        cluster.give(slots(4), Input::Leading { slot: None });
+        assert_eq!(sent(&cluster), LEFTOVERS_MAX);
+        for _ in 0..2 {
+            cluster.give(slots(5), Input::Overtaken);
+            assert_eq!(sent(&cluster), LEFTOVERS_MAX + 10);
+        }
+    }
+
+    #[test]
     fn what_rpc_took_is_repeated_every_few_slots_until_it_lands() {
         let mut cluster = Cluster::new(&[2, 3]).check(None, &[(2, 8, 1), (3, 8, 1)], 0);
         cluster.sent.clear();

@@ -61,8 +61,8 @@ pub enum Input {
         /// The transactions' first signatures.
         signatures: Vec<Signature>,
     },
-    /// The tip has moved sooner than the clock said. Transactions that were held for a slot of ours that is already over
-    /// go to the next leaders.
+    /// A new block has moved the tip. Transactions that are still held for a slot of ours that is over go to the next
+    /// leaders: blocks can end early, and an overloaded leader has more leftovers than it forwards at once.
     Overtaken,
 }
 

@@ -42,7 +42,8 @@ impl Node {
         let hold = |cause, why: &str| Some(Hold { cause, text: format!("does not lead: {why}") });
         let parent = self.tower.timeline.reset.map_or(self.slots.root(), |reset| reset.slot);
         // A block made before the others' votes arrived does not entitle a node that never votes to lead for good.
-        let is_untried = self.leading.begun.is_none() || self.startup.first_vote.cast.is_none();
+        let never_voted = self.startup.first_vote.cast.is_none() && !self.config.replays_v2_recording;
+        let is_untried = self.leading.begun.is_none() || never_voted;
         if let Some(wait) = &self.startup.wait {
             hold(Cause::Starting, &wait.attendance.to_string())
         } else if self.startup.reexecuting.is_some() {

@@ -141,7 +141,7 @@ impl Node {
         self.tower.timeline.reset = Some(Reset { slot, at, mine });
         self.plan(slot.next());
         self.tell_upcoming();
-        if self.is_instant() {
+        if !self.config.replays_v2_recording {
             self.gulf(sundog_gulfstream::Input::Overtaken);
         }
         self.lead_timeout();

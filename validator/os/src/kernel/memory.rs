@@ -1,9 +1,65 @@
-//! Gives free memory of this process back to the system.
+//! The allocator, and giving free memory back to the system.
 #![allow(unsafe_code)]
 
+use mimalloc::MiMalloc;
+use std::alloc::{GlobalAlloc, Layout, System};
+
+/// The largest block that comes from mimalloc.
+const SMALL_BYTES: usize = 512;
+
+/// The allocator of the `sundog` command: mimalloc for small blocks, and the system's for the rest.
+///
+/// Threads free each other's small blocks all the time, which fragments glibc's heap until it takes a sixth of a loaded
+/// node's CPU time. mimalloc keeps pages for each thread and size, so using it for every size makes an idle node a
+/// quarter larger.
+pub struct Allocator;
+
+// SAFETY: a block is freed with the size that it was allocated with, so it returns to the allocator that it came from.
+// Both allocators keep the contract of `GlobalAlloc`, and every call passes on its caller's guarantees unchanged.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: see the `impl`.
+        unsafe { if layout.size() <= SMALL_BYTES { MiMalloc.alloc(layout) } else { System.alloc(layout) } }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: see the `impl`.
+        unsafe {
+            if layout.size() <= SMALL_BYTES { MiMalloc.alloc_zeroed(layout) } else { System.alloc_zeroed(layout) }
+        }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: see the `impl`.
+        unsafe {
+            if layout.size() <= SMALL_BYTES { MiMalloc.dealloc(block, layout) } else { System.dealloc(block, layout) }
+        }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: the caller guarantees that `size` and the alignment form a valid layout. A block that crosses
+        // `SMALL_BYTES` is copied to a new one from the other allocator, which it cannot overlap.
+        unsafe {
+            match (layout.size() <= SMALL_BYTES, size <= SMALL_BYTES) {
+                (true, true) => MiMalloc.realloc(block, layout, size),
+                (false, false) => System.realloc(block, layout, size),
+                _ => {
+                    let moved = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
+                    if !moved.is_null() {
+                        moved.copy_from_nonoverlapping(block, layout.size().min(size));
+                        self.dealloc(block, layout);
+                    }
+                    moved
+                }
+            }
+        }
+    }
+}
+
 /// Gives free pages back to the system: glibc keeps free memory that lies between allocated blocks. Takes some
-/// milliseconds after a load, and next to nothing at rest. Does nothing with other C libraries, which do not need it.
+/// milliseconds after a load, and next to nothing at rest.
 pub fn trim() {
+    mimalloc::collect(true);
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     {
         // SAFETY: it may be called at any time and from any thread; it takes no pointer, and touches nothing that is
@@ -32,6 +88,23 @@ pub fn share_arenas() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[global_allocator]
+    static ALLOCATOR: Allocator = Allocator;
+
+    #[test]
+    fn a_block_keeps_its_bytes_and_alignment_when_it_moves_between_the_allocators() {
+        #[derive(Clone, Copy, Debug, PartialEq)]
+        #[repr(align(64))]
+        struct Line(usize);
+        let mut lines = Vec::new();
+        for length in (1..4 * SMALL_BYTES / 64).chain((1..4 * SMALL_BYTES / 64).rev()) {
+            lines.resize(length, Line(length - 1));
+            lines.shrink_to_fit();
+            assert!(lines.as_ptr().is_aligned() && lines.iter().copied().eq((0..length).map(Line)), "{lines:?}");
+        }
+        assert!([SMALL_BYTES, SMALL_BYTES + 1].iter().all(|size| vec![0_u8; *size].iter().all(|byte| *byte == 0)));
+    }
 
     #[test]
     fn what_is_allocated_stays_as_it_is() {

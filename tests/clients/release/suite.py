@@ -106,6 +106,15 @@ class Install(InEmptyDirectory):
         self.assertEqual(self.run_as_user(sundog, "--version").split(), archive.name.split("-")[:2])
         self.check_command(sundog)
 
+    def test_every_package_has_the_licenses_of_the_linked_crates(self) -> None:
+        with zipfile.ZipFile(self.package("*.whl")) as wheel:
+            [notices] = [wheel.read(name) for name in wheel.namelist() if name.endswith("/THIRD-PARTY-NOTICES")]
+        self.assertRegex(notices.decode(), r"\nquinn [\d.]+: MIT OR Apache-2.0")
+        self.assertIn(b"Copyright (c) 2018 The quinn Developers", notices)
+        for pattern in ("*.tar.gz", "*.tgz"):
+            command = ["tar", "-xzOf", self.package(pattern)]
+            self.assertTrue(notices in subprocess.check_output(command), pattern)
+
     def test_every_package_has_its_checksum(self) -> None:
         packages = map(self.package, ("*.tar.gz", "*.whl", "*.tgz"))
         expected = [f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}" for path in packages]

@@ -155,10 +155,22 @@ impl Checker {
             let rivals = shares.iter().sum::<f64>() - strongest;
             let skip = share(Vote::Skip(*slot));
             let has_all = strongest + rivals + skip >= self.share(online.iter().copied()) - ROUNDING;
-            let falls_back =
-                strongest >= 40.0 || rivals + skip >= 40.0 - ROUNDING || strongest + skip >= 60.0 - ROUNDING;
+            let is_orphaned =
+                self.blocks_in(*slot).any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block));
+            let is_safe_to_notarize = !is_orphaned && (strongest >= 40.0 || strongest + skip >= 60.0 - ROUNDING);
+            let falls_back = is_safe_to_notarize || rivals + skip >= 40.0 - ROUNDING;
             let is_newest = self.finals.last().is_none_or(|block| block.slot <= *slot);
-            is_newest && has_all && rivals > ROUNDING && !falls_back
+            is_newest && has_all && (rivals > ROUNDING || is_orphaned) && !falls_back
+        })
+    }
+
+    /// Whether a block descends, within its window, from one that lost its slot to a notarized rival. A notarize fallback
+    /// vote needs a certified parent, and those who voted to finalize the rival can never certify that one.
+    fn is_orphaned(&self, block: BlockRef) -> bool {
+        let ancestors = std::iter::successors(Some(block), |block| self.parents.get(block).copied()).skip(1);
+        ancestors.take_while(|ancestor| ancestor.slot.get() / 4 == block.slot.get() / 4).any(|ancestor| {
+            !self.can_build_on(ancestor)
+                && self.blocks_in(ancestor.slot).any(|rival| self.backing(&[Vote::Notarize(rival)]) >= 60.0)
         })
     }
 
@@ -281,6 +293,21 @@ mod tests {
         assert!(!is_deadlocked([40, 21, 39], other));
         assert!(!is_deadlocked([39, 42, 19], other));
         assert!(!is_deadlocked([39, 22, 39], Vote::Skip(Slot::new(1))));
+    }
+
+    #[test]
+    fn votes_for_a_child_of_the_losing_block_are_a_deadlock_and_for_a_child_of_the_winner_are_not() {
+        let loser = BlockRef { id: Hash::from([1; 32]), ..block(4) };
+        let is_deadlocked = |parent: BlockRef| {
+            let mut checker = Checker::new(&[40, 38, 22], Slot::ZERO);
+            checker.block(block(5), parent);
+            let votes = [(0, loser), (1, block(4)), (2, block(4)), (0, block(5))];
+            votes.into_iter().for_each(|(node, block)| checker.record(node, Vote::Notarize(block)).unwrap());
+            checker.record(1, Vote::Skip(Slot::new(5))).unwrap();
+            checker.is_deadlocked(&[0, 1])
+        };
+        assert!(!is_deadlocked(block(4)));
+        assert!(is_deadlocked(loser));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use sundog_runtime::{Bank, VoteAccount};
 use sundog_tower::VoterState;
 use sundog_types::{
     Pubkey, Slot,
+    schedule::LEADER_WINDOW_SLOTS,
     vote::{self, ParsedVote, VoteOnWire},
 };
 
@@ -24,6 +25,9 @@ const STALE_VOTE_SLOTS: u64 = 256;
 
 /// The most voted-for slots that are requested at a time.
 const WANTED_MAX: usize = 64;
+
+/// How many leader windows at the end of the schedule are searched for a block. Offline leaders leave some empty.
+const WINDOWS_TRIED: u64 = 8;
 
 /// The most slots that are kept of another validator's tower: all of a valid one.
 const TOWER_SLOTS_MAX: usize = 32;
@@ -163,7 +167,8 @@ impl Node {
     ///
     /// Shreds of a slot beyond the leader schedule cannot be verified. For such a vote, the highest scheduled slot of its
     /// tower is wanted too: replaying it moves the root, which extends the schedule. On a halted cluster, no later vote
-    /// or shred would lead there.
+    /// or shred would lead there. Nor may the tower, whose later votes can have expired, so the last slots of the last
+    /// scheduled leader windows are tried as well.
     ///
     /// Older votes are ignored. Missing blocks are searched for from whatever is built on them. For a block that is
     /// dead, or of which parts of several versions are here, peers are asked for ancestor hashes, whatever the votes
@@ -175,8 +180,12 @@ impl Node {
         let staked = |(account, _): &(&Pubkey, &Slot)| stakes.of_vote_account(account) > 0;
         let newest = self.cluster.newest_votes.iter().filter(staked).map(|(_, slot)| *slot);
         let end = self.cluster.leaders.known_end();
-        let towers = self.cluster.distant_towers.values();
-        let on_the_way = towers.filter_map(|tower| tower.iter().copied().filter(|slot| *slot < end).max());
+        let towers = self.cluster.distant_towers.values().filter(|tower| tower.iter().any(|slot| *slot >= end));
+        let scheduled = towers.filter_map(|tower| tower.iter().copied().filter(|slot| *slot < end).max());
+        let on_the_way = scheduled.flat_map(|voted| {
+            let windows = (0..WINDOWS_TRIED).map(move |back| end.saturating_sub(1 + back * LEADER_WINDOW_SLOTS));
+            windows.filter(move |slot| *slot > voted).chain([voted])
+        });
         newest
             .chain(on_the_way)
             .filter(|slot| self.lacks(*slot))
@@ -240,7 +249,7 @@ mod tests {
     use solana_signer::Signer as _;
 
     #[test]
-    fn a_vote_beyond_the_leader_schedule_leads_to_the_highest_scheduled_slot_of_its_tower() {
+    fn a_vote_beyond_the_leader_schedule_leads_to_the_scheduled_slots_on_the_way_there() {
         let mut rig = crate::rig::Rig::with_genesis(&[1_000, 1], |genesis| genesis.slots_per_epoch = 32);
         assert_eq!(rig.node.cluster.leaders.known_end(), Slot::new(64));
         let voter = rig.keys[0].1.insecure_clone();
@@ -258,6 +267,7 @@ mod tests {
             rig.node.wanted().into_iter().map(Slot::get).collect::<Vec<_>>()
         };
         assert_eq!(wanted_after(&[(40, 3), (41, 2), (42, 1)]), [42]);
-        assert_eq!(wanted_after(&[(40, 8), (41, 7), (70, 6), (90, 1)]), [41, 90]);
+        assert_eq!(wanted_after(&[(40, 8), (41, 7), (70, 6), (90, 1)]), [41, 43, 47, 51, 55, 59, 63, 90]);
+        assert_eq!(wanted_after(&[(70, 6), (91, 1)]), [91], "bulk sync serves a node that is this far behind");
     }
 }

@@ -58,6 +58,9 @@ fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
     assert_eq!(light(&localnet, &["balance", &target])["lamports"], 2 * SOL);
 
     until("both serve a root", || (0..2).all(|node| !roots(&localnet, node).is_empty()));
+    // Slot 100 is due first, but the footers after it reward votes of the epoch before.
+    let offered: Vec<u64> = roots(&localnet, 0).iter().map(|root| root.slot.get()).collect();
+    assert!(offered.iter().all(|slot| slot % 32 >= 8), "{offered:?}");
     let checkpoint = light(&localnet, &["checkpoint"]);
     let place = directory.path().join("newcomer");
     let joined = Validator::new(&place, newcomer(&localnet, &place, checkpoint["checkpoint"].as_str()));

@@ -115,7 +115,8 @@ impl Taker {
         let since: Vec<Arc<Bank>> =
             chain.take_while(|bank| bank.slot().get() >= boundary && !bank.is_rooted()).collect();
         let is_in_time = since.last()?.parent_slot().get() < boundary;
-        let mut usable = since.into_iter().filter(|bank| !bank.rewards_pending());
+        // A newcomer could not replay the blocks after a bank that is still paying for the previous epoch.
+        let mut usable = since.into_iter().filter(|bank| !bank.rewards_pending() && !bank.rewards_previous_epoch());
         let due = if is_in_time { usable.next_back() } else { usable.next().filter(|_| boundary - last > stride) };
         // Our own block gets its id a moment after it is frozen.
         due.filter(|bank| bank.block_id().is_some())

@@ -160,6 +160,12 @@ impl Bank {
         (slot > Slot::ZERO && self.epoch_stakes(self.epoch_of(slot)).is_some()).then_some(slot)
     }
 
+    /// Whether the next footers may still prove votes of the previous epoch, whose stakes state sync does not transfer.
+    #[must_use]
+    pub fn rewards_previous_epoch(&self) -> bool {
+        self.is_alpenglow() && self.reward_slot().is_some_and(|slot| self.epoch_of(slot) < self.epoch_of(self.slot()))
+    }
+
     fn rewarded_by(&self, footer: &Footer) -> Result<Option<Proven>, MarkerError> {
         let proofs = reward_proofs(footer);
         let Some((first, _)) = proofs.first() else { return Ok(None) };

@@ -61,7 +61,7 @@ pub fn program_error(localnet: &Localnet, node: usize, program: &str) -> Value {
     call(localnet, node, "simulateTransaction", params).expect("a simulation")["value"]["err"].take()
 }
 
-fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
+pub fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
     let request = ureq::post(url(localnet, 0));
     let request = origin.into_iter().fold(request, |request, origin| request.header("origin", origin));
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});

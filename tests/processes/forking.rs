@@ -1,7 +1,7 @@
 //! `--fork`, against a second localnet and against a mock on loopback, and the `surfpool` link that Anchor starts.
 
 use super::{
-    cheats::{SOL, account, address, call, faucet, program_error, signed, start},
+    cheats::{SOL, account, address, call, faucet, post, program_error, signed, start},
     program::{program, until},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -12,6 +12,7 @@ use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
+    collections::BTreeMap,
     io::{BufRead as _, BufReader, Read as _, Write as _},
     net::{TcpListener, TcpStream},
     process::{Command, Stdio},
@@ -73,44 +74,95 @@ fn a_fork_imports_programs_and_tables_keeps_local_changes_and_runs_offline_from_
     source.down();
     let offline = start(&directory.path().join("fork"), &flags);
     assert_eq!(account(&offline, 0, &payee.to_string(), "finalized")["lamports"], 5 * SOL);
-    assert!(call(&offline, 0, "getBalance", json!([address(77)])).is_err_and(|why| why.contains("--fork")));
+    call(&offline, 0, "requestAirdrop", json!([address(77), SOL])).expect("a new keypair needs no source");
 }
 
-/// Reads one HTTP request, and returns the addresses that it asks for.
-fn asked(stream: &TcpStream) -> Option<Vec<String>> {
+/// Reads one HTTP request, and returns its call.
+fn read_call(stream: &TcpStream) -> Option<Value> {
     let mut reader = BufReader::new(stream);
     let head: Vec<String> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
     let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok())?;
-    let request: Value = serde_json::from_reader(reader.take(length)).ok()?;
-    serde_json::from_value(request["params"][0].clone()).ok()
+    serde_json::from_reader(reader.take(length)).ok()
+}
+
+/// Starts a source in epoch 925, and returns its URL. `respond` gives the result of each call for accounts, or `None`
+/// to refuse the API key.
+fn mock_source(mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}/?api-key=SECRETKEY", listener.local_addr().expect("it is bound"));
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let Some(call) = read_call(&stream) else { continue };
+            let result = match call["method"].as_str().expect("a method") {
+                "getSlot" => Some(json!(400_000_000)),
+                "getEpochSchedule" => Some(json!({"slotsPerEpoch": 432_000})),
+                method @ ("getMultipleAccounts" | "getProgramAccounts") => respond(method, &call["params"][0]),
+                _ => None,
+            };
+            let (status, body) = match result {
+                Some(result) => (200, json!({ "result": result }).to_string()),
+                None => (401, json!({"error": {"message": "bad key SECRETKEY"}}).to_string()),
+            };
+            let length = body.len();
+            let _ =
+                write!(stream, "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}");
+        }
+    });
+    url
+}
+
+fn owned_by_program(lamports: u64) -> Value {
+    json!({"lamports": lamports, "owner": address(9), "executable": false, "data": ["", "base64"]})
+}
+
+#[test]
+fn a_fork_continues_its_source_merges_scans_follows_streams_and_fetches_nothing_for_a_foreign_page() {
+    let accounts = Arc::new(Mutex::new(BTreeMap::from([1, 2, 3].map(|number| (address(number), SOL)))));
+    let served = Arc::clone(&accounts);
+    let url = mock_source(move |method, first| {
+        let served = served.lock().expect("a map");
+        if method == "getProgramAccounts" {
+            let row = |(key, lamports): (&String, &u64)| json!({"pubkey": key, "account": owned_by_program(*lamports)});
+            return Some(served.iter().map(row).collect());
+        }
+        let find = |key: &Value| served.get(key.as_str()?).copied().map(owned_by_program);
+        Some(json!({"value": Vec::from_iter(first.as_array()?.iter().map(find))}))
+    });
+    let directory = tempfile::tempdir().expect("a directory");
+    let fork = start(directory.path(), &["--fork", &url, "--instant", "--validators", "2"]);
+    let ask = |node, method, params| call(&fork, node, method, params).expect(method);
+    assert_eq!(ask(0, "getEpochInfo", json!([]))["epoch"], 925);
+    let foreign = post(&fork, Some("https://example.com"), "getBalance", json!([address(1)]));
+    assert_eq!(foreign["result"]["value"], 0);
+
+    ask(0, "surfnet_setAccount", json!([address(2), {"lamports": 5 * SOL}]));
+    ask(0, "surfnet_offlineAccount", json!([address(3)]));
+    let scanned = ask(1, "getProgramAccounts", json!([address(9)]));
+    let balances: Vec<_> = scanned.as_array().expect("a list").iter().map(|row| &row["account"]["lamports"]).collect();
+    assert_eq!(balances, [SOL, 5 * SOL]);
+
+    accounts.lock().expect("a map").values_mut().for_each(|lamports| *lamports = 2 * SOL);
+    let lamports = |number| account(&fork, 0, &address(number), "finalized")["lamports"].as_u64();
+    assert_eq!(lamports(1), Some(SOL));
+    ask(0, "surfnet_streamAccounts", json!([[{"pubkey": address(1)}]]));
+    ask(0, "surfnet_resetAccount", json!([address(3)]));
+    assert_eq!([1, 2, 3].map(lamports), [2 * SOL, 5 * SOL, 2 * SOL].map(Some));
+    let streamed = json!({"accounts": [{"pubkey": address(1), "includeOwnedAccounts": false}]});
+    assert_eq!(ask(0, "surfnet_getStreamedAccounts", json!([]))["value"], streamed);
 }
 
 #[test]
 fn a_source_is_asked_once_and_a_failing_or_hanging_one_fails_only_that_request() {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}/?api-key=SECRETKEY", listener.local_addr().expect("it is bound"));
     let requests = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&requests);
     let (release, released) = mpsc::sync_channel::<()>(0);
-    std::thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            let Some(addresses) = asked(&stream) else { continue };
-            seen.lock().expect("a list").extend(addresses.clone());
-            let found = json!({"lamports": SOL, "owner": address(9), "executable": false, "data": ["", "base64"]});
-            let value: Vec<_> = addresses.iter().map(|asked| (*asked == address(1)).then_some(&found)).collect();
-            let fails = addresses == [address(3)] || (addresses == [address(4)] && released.recv().is_err());
-            let (status, body) = if fails {
-                (401, json!({"error": {"message": "bad key SECRETKEY"}}))
-            } else {
-                (200, json!({"result": {"value": value}}))
-            };
-            let body = body.to_string();
-            let _ = write!(
-                stream,
-                "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
-                body.len()
-            );
-        }
+    let url = mock_source(move |_, first| {
+        let addresses: Vec<String> = serde_json::from_value(first.clone()).ok()?;
+        seen.lock().expect("a list").extend(addresses.clone());
+        let value: Vec<_> =
+            addresses.iter().map(|asked| (*asked == address(1)).then(|| owned_by_program(SOL))).collect();
+        let fails = addresses == [address(3)] || (addresses == [address(4)] && released.recv().is_err());
+        (!fails).then(|| json!({ "value": value }))
     });
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(directory.path(), &["--fork", &url]);

@@ -1,6 +1,6 @@
 //! What the RPC needs from a node whose chain has cheatcodes. Unlike the rest of [`Chain`](crate::Chain), it waits.
 
-use crate::{Commitment, RpcError};
+use crate::{Commitment, RpcError, fork_source::ForkSource};
 use sundog_cheats::{Cheat, Refusal};
 use sundog_types::{Pubkey, Slot};
 
@@ -39,7 +39,13 @@ pub trait Cheater: Send + Sync {
     /// Whether the node imports accounts from another cluster.
     fn forks(&self) -> bool;
 
-    /// Whether the source may have an account that this node's bank lacks. It does not wait.
+    /// The controls of the node's imports, whether or not it forks a cluster.
+    fn fork_source(&self) -> Option<&dyn ForkSource> {
+        None
+    }
+
+    /// Whether the source may have an account that this node's bank lacks, or a newer state of a streamed one. It does
+    /// not wait.
     fn is_missing(&self, address: &Pubkey, commitment: Commitment) -> bool;
 
     /// Imports the accounts that the source has, and waits until the bank with this commitment shows them.

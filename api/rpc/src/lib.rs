@@ -34,6 +34,7 @@ pub mod cheater;
 pub mod commitment;
 mod encoding;
 pub mod error;
+pub mod fork_source;
 mod methods;
 pub mod params;
 mod prices;

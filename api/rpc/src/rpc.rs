@@ -35,7 +35,7 @@ pub struct Reply {
 /// What the server knows about the sender of a body.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Caller {
-    /// Whether it is a web page from another machine. Such a page may read and send, but not cheat.
+    /// Whether it is a web page from another machine. Such a page may read and send, but not cheat or import.
     pub is_foreign: bool,
     /// Whether it may send cheatcodes in a body beyond the usual limit.
     pub may_send_large: bool,
@@ -53,6 +53,8 @@ pub struct Work {
     status: u16,
     /// The memory charged for calls that are not answered yet.
     parsed: Option<Charge>,
+    /// Whether its calls may fetch from a fork's source. A foreign web page must not spend the user's quota there.
+    may_import: bool,
 }
 
 impl Work {
@@ -60,7 +62,8 @@ impl Work {
     #[must_use]
     pub fn will_wait(&self, chain: &dyn Chain) -> bool {
         let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else { return false };
-        chain.cheater().is_some() && (call.is_cheat() || fork::missing(chain, method, params.as_ref()).is_some())
+        let imports = || self.may_import && fork::needs_source(chain, method, params.as_ref());
+        chain.cheater().is_some() && (call.is_cheat() || imports())
     }
 
     /// The reply, with the answers written so far.
@@ -165,7 +168,8 @@ impl Rpc {
             );
             *call = Call::Invalid { id: id.take(), error };
         }
-        Ok(Work { calls: calls.into_iter(), batch, text: Writer::new(purse, wanted), status: 200, parsed })
+        let text = Writer::new(purse, wanted);
+        Ok(Work { calls: calls.into_iter(), batch, text, status: 200, parsed, may_import: !caller.is_foreign })
     }
 
     /// Answers the next call. Returns `false` once there is none, or nobody waits any more.
@@ -193,7 +197,7 @@ impl Rpc {
             Call::Notification => return,
             Call::Invalid { id, error } => (id, Err(error)),
             Call::Method { id, method, params } => {
-                let prepared = fork::prepare(chain, &method, params.as_ref());
+                let prepared = if work.may_import { fork::prepare(chain, &method, params.as_ref()) } else { Ok(()) };
                 let written = prepared.and_then(|()| Params::new(params)).and_then(|params| {
                     text.raw(between)?;
                     text.raw(r#"{"jsonrpc":"2.0","result":"#)?;

@@ -6,7 +6,7 @@ use super::{
     plan::{Plan, make_genesis},
 };
 use crate::{
-    accounts::{Brought, Progress, wallet},
+    accounts::{Brought, Progress, SourceFacts, wallet},
     chain_settings, test_validator,
 };
 use anyhow::{Context as _, bail};
@@ -115,7 +115,12 @@ pub fn continues(layout: &Layout) -> bool {
 
 /// The plan that the arguments ask for in a directory, and what its genesis gets beside that if a new one is to be made,
 /// before anything in it is changed.
-pub fn asked(args: &LocalnetArgs, layout: &Layout, progress: &dyn Progress) -> anyhow::Result<(Plan, Option<Brought>)> {
+pub fn asked(
+    args: &LocalnetArgs,
+    layout: &Layout,
+    source: &SourceFacts,
+    progress: &dyn Progress,
+) -> anyhow::Result<(Plan, Option<Brought>)> {
     if !args.reset && test_validator::has_agave_ledger(layout) {
         let place = layout.dir.display();
         bail!(
@@ -126,14 +131,15 @@ pub fn asked(args: &LocalnetArgs, layout: &Layout, progress: &dyn Progress) -> a
     let wallet = wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref())?;
     let found = if args.reset { Found::Untried } else { Found::look(layout) };
     let plan = Plan::of(args, found.plan())?;
-    args.fork.check()?;
     if args.wants_cheatcodes() {
         chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some())?;
     }
     if found.plan().is_some() {
         return Ok((plan, None));
     }
-    let mut brought = args.accounts.read_and_clone(&plan.features, progress)?;
+    let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), progress)?;
+    brought.slots_per_epoch = source.slots_per_epoch().filter(|_| args.slots_per_epoch.is_none());
+    brought.epoch_warmup = source.warmup && brought.slots_per_epoch.is_some();
     brought.cheatcodes = args.wants_cheatcodes();
     if !args.accounts.has_mint() {
         brought.fund(wallet);
@@ -224,6 +230,7 @@ fn create(
         None => args.settings.for_localnet(),
     };
     chain_settings::store(settings, &mut brought);
+    plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
     plan.fit_stakes(args, &brought, notify);
     make_genesis(layout, plan, brought)
 }
@@ -265,10 +272,12 @@ mod tests {
     fn start(directory: &Path, line: &[&str]) -> Result<Vec<u64>, String> {
         let layout = Layout::new(directory);
         let args = parsed(line)?;
-        let prepared = asked(&args, &layout, &crate::accounts::Console::default()).and_then(|(_, brought)| {
-            let _claim = Claim::take(&layout, &Interrupt::default())?;
-            prepare(&args, &layout, brought, &|_| ())
-        });
+        let prepared = asked(&args, &layout, &Default::default(), &crate::accounts::Console::default()).and_then(
+            |(_, brought)| {
+                let _claim = Claim::take(&layout, &Interrupt::default())?;
+                prepare(&args, &layout, brought, &|_| ())
+            },
+        );
         prepared.map(|plan| plan.stakes).map_err(|error| format!("{error:#}"))
     }
 

@@ -11,6 +11,7 @@ use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use solana_account::Account;
 use solana_address::Address;
+use solana_epoch_schedule::EpochSchedule;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{
@@ -158,7 +159,12 @@ impl GenesisPlan {
     /// The same, given the stake account of each vote account.
     pub(crate) fn build_with(&self, stake: impl Fn(&Address) -> Address) -> anyhow::Result<GenesisConfig> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the system clock is set before 1970")?;
-        let genesis = self.under_rules(self.at(i64::try_from(now.as_secs())?, stake))?;
+        let mut genesis = self.under_rules(self.at(i64::try_from(now.as_secs())?, stake))?;
+        let with_warmup =
+            EpochSchedule::custom(self.slots_per_epoch, genesis.epoch_schedule.leader_schedule_slot_offset, true);
+        if self.brought.epoch_warmup && genesis.first_slot >= with_warmup.first_normal_slot {
+            genesis.epoch_schedule = with_warmup;
+        }
         let bytes = bincode::serialized_size(&genesis)?;
         let max = MAX_GENESIS_BYTES as u64;
         if bytes > max {

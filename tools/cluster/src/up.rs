@@ -40,7 +40,9 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let mut ports = Ports::new(args.rpc_port, &layout.dir);
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
     // Wrong arguments are reported before anything is changed.
-    let (asked, brought) = directory::asked(args, layout, &Console { quiet, interrupt: interrupt.clone() })?;
+    let fork = args.fork.open(layout, &|line| tell(called.reworded(line)))?;
+    let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
+    let (asked, brought) = directory::asked(args, layout, &source, &Console { quiet, interrupt: interrupt.clone() })?;
     args.features.without_effect(asked.features.rules).for_each(tell);
     for node in 0..asked.stakes.len() {
         ports.of(node)?;
@@ -59,7 +61,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
         (localnet.faults, localnet.bind, localnet.cluster.page) = (args.faults || is_live, args.bind_address, page);
         localnet.record_mib = args.record;
-        localnet.fork_source = args.fork.serve(layout)?;
+        localnet.fork_source = fork.map(|fork| fork.serve()).transpose()?;
         let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
         let session = Session {
             requests,

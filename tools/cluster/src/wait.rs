@@ -121,7 +121,8 @@ impl<'a> Background<'a> {
         directory::forget(layout);
         let log = File::create(layout.log()).with_context(|| format!("{}", layout.log().display()))?;
         let mut command = Command::new(env::current_exe().context("cannot locate this executable")?);
-        command.args(env::args_os().skip(1)).arg("--awaited");
+        crate::accounts::pass_arguments(&mut command);
+        command.arg("--awaited");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         // The name that the program was called by selects its defaults.
         #[cfg(unix)]

@@ -2,6 +2,7 @@
 
 use super::{
     address,
+    conceal::ENV_PREFIX,
     download::Download,
     lookup_table,
     remote::{Progress, Remote},
@@ -27,7 +28,7 @@ const CLUSTERS: [(&str, &str, &str); 4] = [
 #[derive(Args, Clone, Debug, Default)]
 pub struct CloneArgs {
     /// The cluster to clone from: a URL, or `mainnet-beta`, `testnet`, `devnet`, `localhost`, or the first letter of
-    /// one.
+    /// one. `env:NAME` reads the URL from that environment variable, which keeps an API key out of `ps`.
     #[arg(long, short, value_name = "URL")]
     url: Option<String>,
     /// Clone these accounts. Can be repeated.
@@ -74,7 +75,7 @@ impl CloneArgs {
         }
 
         // Rate limits count calls, so all flags share two rounds: the named accounts, then the ones they refer to.
-        let mut download = Download::new(Remote::new(&located(url), progress)?, MAX_GENESIS_BYTES);
+        let mut download = Download::new(Remote::new(&resolved(url)?, progress)?, MAX_GENESIS_BYTES);
         download.fetch(&[&named[..], &gates].concat())?;
         for address in &accounts {
             download.required("--clone", address)?;
@@ -106,12 +107,14 @@ impl CloneArgs {
         Ok((copies, self.clone_feature_set.then_some(active)))
     }
 
-    /// The slot at which the chain is to begin, if it was given. Without a number the cluster is asked.
-    pub fn first_slot(&self, progress: &dyn Progress) -> anyhow::Result<Option<u64>> {
+    /// The slot at which the chain is to begin, if it was given or a cluster is `forked` there. Without a number the
+    /// cluster is asked.
+    pub fn first_slot(&self, forked: Option<u64>, progress: &dyn Progress) -> anyhow::Result<Option<u64>> {
         match (self.warp_slot, &self.url) {
+            (None, _) | (Some(None), None) if forked.is_some() => Ok(forked),
             (Some(None), Some(url)) => {
                 let reached =
-                    Remote::new(&located(url), progress)?.call("getSlot", &json!([{"commitment": "finalized"}]))?;
+                    Remote::new(&resolved(url)?, progress)?.call("getSlot", &json!([{"commitment": "finalized"}]))?;
                 reached.as_u64().map(Some).context("the cluster at --url returned no slot; pass a slot to --warp-slot")
             }
             (Some(None), None) => {
@@ -148,8 +151,16 @@ fn addresses(given: &[String]) -> anyhow::Result<Vec<Address>> {
     given.iter().map(|text| address(text)).collect()
 }
 
+/// The URL that a flag's value stands for, which may name an environment variable.
+pub(super) fn resolved(given: &str) -> anyhow::Result<String> {
+    let Some(name) = given.trim().strip_prefix(ENV_PREFIX) else { return Ok(located(given)) };
+    let url = std::env::var(name).ok().filter(|url| !url.trim().is_empty());
+    // A mistyped value may be a key, so it is not quoted.
+    url.map(|url| located(&url)).context("the environment variable that --url names is not set; export it")
+}
+
 /// The URL that a name or an address without `http://` stands for.
-pub(super) fn located(url: &str) -> String {
+fn located(url: &str) -> String {
     let url = url.trim();
     let known = CLUSTERS.iter().find(|(name, letter, _)| url == *name || url == *letter);
     match known {

@@ -1,7 +1,7 @@
 //! Downloads accounts in batches, each account once.
 
 use super::{
-    dump,
+    ACCOUNT_BYTES_MAX, dump,
     remote::{Failure, Recovery, Remote},
 };
 use anyhow::{anyhow, ensure};
@@ -9,9 +9,10 @@ use serde_json::{Value, json};
 use solana_account::Account;
 use solana_address::Address;
 use std::collections::{BTreeMap, BTreeSet};
+use sundog_runtime::genesis::MAX_FIRST_SLOT;
 
 /// The most accounts that public clusters return in one response.
-const BATCH_MAX: usize = 100;
+pub const BATCH_MAX: usize = 100;
 
 /// The accounts downloaded so far.
 pub struct Download<'a> {
@@ -19,6 +20,11 @@ pub struct Download<'a> {
     requested: BTreeSet<Address>,
     /// The requested accounts that exist.
     pub accounts: BTreeMap<Address, Account>,
+    /// The context slot of each requested address's response.
+    pub slots: BTreeMap<Address, u64>,
+    /// The most addresses that the provider takes in one call, as far as is known.
+    pub batch_limit: usize,
+    /// The most addresses whose accounts fit one response, as far as is known.
     batch_size: usize,
     bytes: usize,
     bytes_max: usize,
@@ -31,6 +37,8 @@ impl<'a> Download<'a> {
             remote,
             requested: BTreeSet::new(),
             accounts: BTreeMap::new(),
+            slots: BTreeMap::new(),
+            batch_limit: BATCH_MAX,
             batch_size: BATCH_MAX,
             bytes: 0,
             bytes_max,
@@ -43,15 +51,22 @@ impl<'a> Download<'a> {
         let total = self.requested.len();
         let mut pending = new.as_slice();
         while !pending.is_empty() {
-            let (batch, rest) = pending.split_at(pending.len().min(self.batch_size));
+            let (batch, rest) = pending.split_at(pending.len().min(self.batch_size).min(self.batch_limit));
             let first = total - pending.len() + 1;
             let last = total - rest.len();
             let line = format!("cloning accounts {first} to {last} of {total} from {}", self.remote.endpoint);
             self.remote.progress.step(&line);
-            match self.fetch_batch(batch) {
-                Ok(()) => pending = rest,
-                Err(error) if batch.len() > 1 && is_too_large(&error) => self.batch_size = batch.len() / 2,
-                Err(error) => return Err(error),
+            let Err(error) = self.fetch_batch(batch) else {
+                pending = rest;
+                continue;
+            };
+            let failure = error.downcast_ref::<Failure>();
+            if let Some(limit) = failure.and_then(|failure| failure.batch_limit(batch.len())) {
+                self.batch_limit = limit;
+            } else if batch.len() > 1 && failure.is_some_and(|failure| failure.recovery == Recovery::SmallerBatch) {
+                self.batch_size = batch.len() / 2;
+            } else {
+                return Err(error);
             }
         }
         Ok(())
@@ -75,13 +90,15 @@ impl<'a> Download<'a> {
             values.len(),
             batch.len()
         );
+        let slot = context_slot(&result);
+        self.slots.extend(batch.iter().map(|address| (*address, slot)));
         for (address, value) in batch.iter().zip(values).filter(|(_, value)| !value.is_null()) {
-            let account = dump::decode(value)
-                .map_err(|why| anyhow!("account {address} cannot be cloned: {}", self.remote.quote(&why)))?;
+            let account = decode_remote(value)
+                .map_err(|why| anyhow!("account {address} is invalid: {}", self.remote.quote(&why)))?;
             self.bytes += account.data.len();
             ensure!(
                 self.bytes <= self.bytes_max,
-                "the cloned accounts exceed the {} MiB that a genesis can hold; clone fewer",
+                "these accounts exceed the limit of {} MiB; fetch or clone fewer",
                 self.bytes_max >> 20
             );
             self.accounts.insert(*address, account);
@@ -90,6 +107,20 @@ impl<'a> Download<'a> {
     }
 }
 
-fn is_too_large(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<Failure>().is_some_and(|failure| failure.recovery == Recovery::SmallerBatch)
+/// The slot in a result's context, or 0 if it has none that a chain can reach.
+pub fn context_slot(result: &Value) -> u64 {
+    result["context"]["slot"].as_u64().filter(|slot| *slot <= MAX_FIRST_SLOT).unwrap_or_default()
+}
+
+/// An account in another cluster's response.
+pub fn decode_remote(value: Value) -> Result<Account, String> {
+    // Decoding base58 takes quadratic time, and no call asks for it.
+    if !matches!(value["data"][1].as_str(), Some("base64" | "base64+zstd")) {
+        return Err("its data is not in base64; use another --url".to_owned());
+    }
+    let account = dump::decode(value)?;
+    if account.data.len() > ACCOUNT_BYTES_MAX {
+        return Err(dump::too_large());
+    }
+    Ok(account)
 }

@@ -1,11 +1,13 @@
 //! Accounts in files, as `solana account --output json` writes them.
 
+use super::ACCOUNT_BYTES_MAX;
 use anyhow::anyhow;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_account::Account;
-use solana_account_decoder::{UiAccount, UiAccountData};
+use solana_account_decoder::{UiAccount, UiAccountData, UiAccountEncoding};
 use solana_address::Address;
-use std::path::Path;
+use std::{io::Read as _, path::Path};
 use sundog_storage::{files::read_bytes, text::Text};
 
 /// The largest file: an account of 10 MiB takes 14 MiB in base64.
@@ -61,18 +63,40 @@ pub fn decode(mut value: Value) -> Result<Account, String> {
     if matches!(account.data, UiAccountData::Json(_)) {
         return Err(format!("its data is parsed JSON, not encoded bytes; {WRITE}"));
     }
-    if account.owner.parse::<Address>().is_err() {
+    let Ok(owner) = account.owner.parse::<Address>() else {
         return Err(format!("its `owner`, `{}`, is not an address", account.owner));
-    }
-    account
-        .to_account()
-        .ok_or_else(|| format!("its `data` is corrupt or does not match the declared encoding; {WRITE}"))
+    };
+    let corrupt = || format!("its `data` is corrupt or does not match the declared encoding; {WRITE}");
+    let data = match &account.data {
+        UiAccountData::Binary(text, UiAccountEncoding::Base64Zstd) => {
+            let data = decompress(text).ok_or_else(corrupt)?;
+            if data.len() > ACCOUNT_BYTES_MAX {
+                return Err(too_large());
+            }
+            data
+        }
+        data => data.decode().ok_or_else(corrupt)?,
+    };
+    let UiAccount { lamports, executable, rent_epoch, .. } = account;
+    Ok(Account { lamports, data, owner, executable, rent_epoch })
+}
+
+/// Decompresses at most one byte more than an account can hold. A few kilobytes of zstd can expand to gigabytes.
+fn decompress(text: &str) -> Option<Vec<u8>> {
+    let frame = BASE64_STANDARD.decode(text).ok()?;
+    let mut data = Vec::new();
+    zstd::Decoder::new(frame.as_slice()).ok()?.take(ACCOUNT_BYTES_MAX as u64 + 1).read_to_end(&mut data).ok()?;
+    Some(data)
+}
+
+pub fn too_large() -> String {
+    format!("its data exceeds the maximum account size of {ACCOUNT_BYTES_MAX} bytes")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use solana_account_decoder::{UiAccountEncoding, encode_ui_account};
+    use solana_account_decoder::encode_ui_account;
 
     const OWNER: &str = "TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA";
 

@@ -11,6 +11,7 @@ use url::Url;
 const KEY_CHARS_MIN: usize = 4;
 
 /// A parsed `--url`. It displays without its secrets.
+#[derive(Clone)]
 pub struct Endpoint(Url);
 
 impl Endpoint {

@@ -2,6 +2,7 @@
 
 mod address;
 mod clone;
+mod conceal;
 mod download;
 mod dump;
 mod endpoint;
@@ -12,11 +13,12 @@ mod remote;
 mod snapshot;
 
 pub use address::{address, wallet};
+pub use conceal::pass_arguments;
 pub use dump::decode;
-pub use fork::ForkArgs;
+pub use fork::{ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};
 #[cfg(test)]
-pub use {download::Download, lookup_table::tests::table, remote::Remote};
+pub use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};
 
 use super::genesis::lamports;
 use crate::feature_choice::FeatureChoice;
@@ -96,6 +98,10 @@ pub struct Brought {
     pub faucet_lamports: Option<u64>,
     /// The slot at which the chain begins.
     pub first_slot: u64,
+    /// The epoch length of a forked cluster, unless the user chose one.
+    pub slots_per_epoch: Option<u64>,
+    /// Whether that cluster's first epochs were shorter.
+    pub epoch_warmup: bool,
     /// Whether the faucet may cheat.
     pub cheatcodes: bool,
 }
@@ -134,6 +140,16 @@ impl AccountArgs {
 
     /// The same with what is copied from another cluster.
     pub fn read_and_clone(&self, features: &FeatureChoice, progress: &dyn Progress) -> anyhow::Result<Brought> {
+        self.read_for_fork(features, None, progress)
+    }
+
+    /// The same for a chain that starts at a forked cluster's slot, unless the flags name another.
+    pub fn read_for_fork(
+        &self,
+        features: &FeatureChoice,
+        forked_slot: Option<u64>,
+        progress: &dyn Progress,
+    ) -> anyhow::Result<Brought> {
         let mut brought = self.read()?;
         let (accounts, active) = self.cloned.fetch(features.rules, progress)?;
         // Accounts from files were made for this chain, and go before copies.
@@ -148,7 +164,7 @@ impl AccountArgs {
         for arguments in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
             program::check_loads(&arguments[1], &|gate| rules.activates(gate, &deactivated))?;
         }
-        brought.first_slot = self.cloned.first_slot(progress)?.unwrap_or_default();
+        brought.first_slot = self.cloned.first_slot(forked_slot, progress)?.unwrap_or_default();
         brought.backdate_tables();
         brought.settle()?;
         Ok(brought)

@@ -18,7 +18,10 @@ use ureq::{
 /// How long one response may take: programs have megabytes.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The largest response. The caller splits a batch that exceeds it.
-const RESPONSE_BYTES_MAX: u64 = 256 << 20;
+const RESPONSE_BYTES_MAX: u64 = 64 << 20;
+/// The most JSON values in a response: twice those of the largest scan. A value of two bytes can take hundreds once it
+/// is parsed.
+const RESPONSE_VALUES_MAX: usize = 250_000;
 /// How much of a server's error message is printed.
 const MESSAGE_CHARS_MAX: usize = 300;
 /// Retries of one call, as in Agave's client.
@@ -29,6 +32,10 @@ const BACKOFF: Duration = Duration::from_millis(500);
 const DELAY_MAX: Duration = Duration::from_secs(120);
 /// JSON-RPC errors that pass by themselves: a rate limit reported with HTTP 200, and a node that is behind.
 const TRANSIENT_CODES: [i64; 2] = [429, -32_005];
+/// JSON-RPC errors for parameters that the server rejects: Agave's, and QuickNode's for too many addresses.
+const PARAMETER_CODES: [i64; 2] = [-32_602, -32_615];
+/// JSON-RPC errors for a call that the server never serves: an unknown method, and a program that it does not index.
+const METHOD_CODES: [i64; 2] = [-32_601, -32_010];
 
 /// How cloning reports to the user and waits.
 pub trait Progress {
@@ -71,6 +78,34 @@ impl Progress for Console {
 pub struct Failure {
     message: String,
     pub recovery: Recovery,
+    /// The HTTP status, unless there was no response.
+    status: Option<u16>,
+    /// The JSON-RPC error's code and message.
+    code: Option<i64>,
+    reason: String,
+}
+
+impl Failure {
+    pub fn is_unreachable(&self) -> bool {
+        self.status.is_none() && self.recovery == Recovery::Nothing
+    }
+
+    pub fn rejects_parameters(&self) -> bool {
+        self.code.is_some_and(|code| PARAMETER_CODES.contains(&code))
+    }
+
+    /// Whether the provider does not offer the call, as many do not for scans.
+    pub fn refuses_method(&self) -> bool {
+        matches!(self.status, Some(403 | 405 | 410)) || self.code.is_some_and(|code| METHOD_CODES.contains(&code))
+    }
+
+    /// The batch limit to try next, if the provider may have refused `sent` addresses as too many. It is the number
+    /// in the provider's message, or else half.
+    pub fn batch_limit(&self, sent: usize) -> Option<usize> {
+        let mut numbers = self.reason.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
+        let named = numbers.find(|limit| (1..sent).contains(limit));
+        (sent > 1 && (self.status == Some(413) || self.rejects_parameters())).then(|| named.unwrap_or(sent / 2))
+    }
 }
 
 /// What may make a failed call succeed.
@@ -90,6 +125,26 @@ impl fmt::Display for Failure {
 
 impl std::error::Error for Failure {}
 
+/// The pooled connections to a cluster.
+pub struct Connection {
+    endpoint: Endpoint,
+    agent: ureq::Agent,
+}
+
+impl Connection {
+    /// Connects on first use. `timeout` limits the time of one response.
+    pub fn new(url: &str, timeout: Duration) -> anyhow::Result<Self> {
+        let endpoint = Endpoint::parse(url)?;
+        let roots = if endpoint.is_https() { trusted_roots()? } else { RootCerts::WebPki };
+        let config = ureq::Agent::config_builder()
+            .timeout_global(Some(timeout))
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .tls_config(TlsConfig::builder().root_certs(roots).build());
+        Ok(Self { endpoint, agent: config.build().into() })
+    }
+}
+
 /// A cluster to clone from.
 pub struct Remote<'a> {
     pub endpoint: Endpoint,
@@ -99,19 +154,12 @@ pub struct Remote<'a> {
 
 impl<'a> Remote<'a> {
     pub fn new(url: &str, progress: &'a dyn Progress) -> anyhow::Result<Self> {
-        Self::within(url, progress, TIMEOUT)
+        Ok(Self::over(&Connection::new(url, TIMEOUT)?, progress))
     }
 
-    /// The same with another limit on the time of one response.
-    pub fn within(url: &str, progress: &'a dyn Progress, timeout: Duration) -> anyhow::Result<Self> {
-        let endpoint = Endpoint::parse(url)?;
-        let roots = if endpoint.is_https() { trusted_roots()? } else { RootCerts::WebPki };
-        let config = ureq::Agent::config_builder()
-            .timeout_global(Some(timeout))
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .tls_config(TlsConfig::builder().root_certs(roots).build());
-        Ok(Self { endpoint, progress, agent: config.build().into() })
+    /// The same over connections that outlive it.
+    pub fn over(connection: &Connection, progress: &'a dyn Progress) -> Self {
+        Self { endpoint: connection.endpoint.clone(), progress, agent: connection.agent.clone() }
     }
 
     /// Calls a method. An error that was not retried is a [`Failure`].
@@ -146,6 +194,9 @@ impl<'a> Remote<'a> {
         let mut response = request.send(body).map_err(|error| self.transport_failure(&error))?;
         let bytes = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec();
         let bytes = bytes.map_err(|error| self.transport_failure(&error))?;
+        if bytes.iter().filter(|byte| matches!(byte, b',' | b'[' | b'{')).count() > RESPONSE_VALUES_MAX {
+            return Err(self.transport_failure(&ureq::Error::BodyExceedsLimit(bytes.len() as u64)));
+        }
         let mut reply: Value = serde_json::from_slice(&bytes).unwrap_or_default();
         if response.status().is_success() && !reply["result"].is_null() {
             return Ok(reply["result"].take());
@@ -170,7 +221,13 @@ impl<'a> Remote<'a> {
             None if status.is_success() => " without a JSON-RPC result".to_owned(),
             None => String::new(),
         };
-        Failure { message: format!("{} returned HTTP {status}{detail}{remedy}", self.endpoint), recovery }
+        Failure {
+            message: format!("{} returned HTTP {status}{detail}{remedy}", self.endpoint),
+            recovery,
+            status: Some(status.as_u16()),
+            code: error["code"].as_i64(),
+            reason: self.quote(error["message"].as_str().unwrap_or_default()),
+        }
     }
 
     fn transport_failure(&self, error: &ureq::Error) -> Failure {
@@ -182,7 +239,8 @@ impl<'a> Remote<'a> {
             _ if cause.contains("certificate") => (Recovery::Nothing, "; set SSL_CERT_FILE to trust a private CA"),
             _ => (Recovery::Nothing, "; check --url and the network"),
         };
-        Failure { message: format!("the request to {} failed ({cause}){remedy}", self.endpoint), recovery }
+        let message = format!("the request to {} failed ({cause}){remedy}", self.endpoint);
+        Failure { message, recovery, status: None, code: None, reason: String::new() }
     }
 
     /// Makes foreign text safe to print.

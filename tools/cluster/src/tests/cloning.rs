@@ -40,10 +40,10 @@ impl Recorder {
 }
 
 /// A status with optional header lines, and a body.
-type Response = (&'static str, Value);
+pub type Response = (&'static str, Value);
 
 /// Serves `respond(head, call)`, and returns the server's host and port.
-fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send + 'static) -> String {
+pub fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let host = listener.local_addr().expect("bound").to_string();
     std::thread::spawn(move || {
@@ -61,7 +61,7 @@ fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send + 'static) 
     host
 }
 
-fn lookup(accounts: &BTreeMap<Address, Account>, call: &Value) -> Response {
+pub fn lookup(accounts: &BTreeMap<Address, Account>, call: &Value) -> Response {
     let find = |name: &Value| accounts.get(&name.as_str()?.parse::<Address>().ok()?).map(encoded);
     let found: Vec<_> = call["params"][0].as_array().expect("addresses").iter().map(find).collect();
     ("200 OK", json!({"result": {"value": found}}))

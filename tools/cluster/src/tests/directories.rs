@@ -54,7 +54,7 @@ impl Project {
         let mut args = parsed(&[flags, &fixtures].concat()).map_err(anyhow::Error::msg)?;
         args.as_test_validator = self.as_test_validator;
         let layout = Layout::new(&self.file(""));
-        let (_, brought) = directory::asked(&args, &layout, &Console::default())?;
+        let (_, brought) = directory::asked(&args, &layout, &Default::default(), &Console::default())?;
         let plan = directory::prepare(&args, &layout, brought, &|line| self.notices.borrow_mut().push_str(line))?;
         files::write_json(&layout.plan(), &Plan { untried: false, ..plan.clone() })?;
         Ok(plan.stakes)

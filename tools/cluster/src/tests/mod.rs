@@ -2,6 +2,7 @@
 
 mod cloning;
 mod directories;
+mod forks;
 
 use crate::plan::tests::parsed;
 use serde_json::{Value, json};

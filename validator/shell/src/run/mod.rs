@@ -9,6 +9,7 @@ pub mod explain;
 mod exposition;
 pub mod feed;
 pub mod history;
+mod imports;
 pub mod joining;
 pub mod lanes;
 pub mod metrics;

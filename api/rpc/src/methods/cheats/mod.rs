@@ -2,6 +2,7 @@
 
 mod export;
 pub(crate) mod fork;
+pub(super) mod source;
 
 pub(super) use export::export_snapshot;
 
@@ -128,7 +129,8 @@ pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Val
     params.arity(1, 2)?;
     let address = take_address(&mut params, 0)?;
     let mut cheats = vec![Cheat::ResetAccount(address)];
-    if params.config::<ResetConfig>(1)?.include_owned_accounts == Some(true) {
+    let includes_owned = params.config::<ResetConfig>(1)?.include_owned_accounts == Some(true);
+    if includes_owned {
         chain.bank(Commitment::Processed).accounts_of(&address, &mut |owned, account| {
             cheats.extend((!cheater.is_protected(owned, account.owner())).then_some(Cheat::ResetAccount(*owned)));
             cheats.len() <= RESETS_MAX
@@ -137,6 +139,7 @@ pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Val
     if cheats.len() > RESETS_MAX {
         return Err(RpcError::too_many(RESETS_MAX));
     }
+    fork::forget(chain, address, includes_owned)?;
     apply(chain, &[], cheats)
 }
 

@@ -1,0 +1,62 @@
+//! Keeps API keys out of the process list, where every user of the machine can read a command line.
+
+use std::{env, ffi::OsString, process::Command};
+
+/// How a URL flag names an environment variable instead.
+pub const ENV_PREFIX: &str = "env:";
+/// The flags that take the URL of another cluster. Their short form is `-u`.
+const URL_FLAGS: [&str; 3] = ["--fork", "--url", "--rpc-url"];
+/// Short flags without a value, which may precede `u` in one word.
+const SWITCHES: [char; 3] = ['q', 'r', 'y'];
+
+/// Gives a command this process's arguments, with each cluster URL moved to its environment.
+pub fn pass_arguments(command: &mut Command) {
+    pass(command, env::args_os().skip(1));
+}
+
+fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
+    let mut follows_flag = false;
+    for (index, argument) in arguments.enumerate() {
+        let text = argument.to_str().unwrap_or_default();
+        let url = if follows_flag { Some(text) } else { attached_url(text) };
+        follows_flag = !follows_flag && url == Some("");
+        match url.filter(|url| !url.is_empty() && !url.starts_with(ENV_PREFIX)) {
+            Some(url) => {
+                let name = format!("SUNDOG_URL_{index}");
+                command.arg(format!("{}{ENV_PREFIX}{name}", &text[..text.len() - url.len()])).env(name, url);
+            }
+            None => {
+                command.arg(&argument);
+            }
+        }
+    }
+}
+
+/// What follows a URL flag in the same word. `None` for any other word.
+fn attached_url(word: &str) -> Option<&str> {
+    if word.starts_with("--") {
+        let (flag, url) = word.split_once('=').unwrap_or((word, ""));
+        return URL_FLAGS.contains(&flag).then_some(url);
+    }
+    let rest = word.strip_prefix('-')?.trim_start_matches(SWITCHES).strip_prefix('u')?;
+    Some(rest.strip_prefix('=').unwrap_or(rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_spelling_of_a_url_flag_moves_its_value_to_the_environment() {
+        let line = "--fork KEY --url=KEY -u KEY -ruKEY --rpc-url KEY --fork-cache file --fork env:MINE -lup";
+        let mut command = Command::new("sundog");
+        pass(&mut command, line.split(' ').map(OsString::from));
+        let shown: Vec<_> =
+            command.get_args().map(|word| word.to_string_lossy().replace("env:SUNDOG_URL_", "$")).collect();
+        assert_eq!(
+            shown.join(" "),
+            "--fork $1 --url=$2 -u $4 -ru$5 --rpc-url $7 --fork-cache file --fork env:MINE -lup"
+        );
+        assert_eq!(command.get_envs().filter(|(_, value)| value.is_some_and(|value| value == "KEY")).count(), 5);
+    }
+}

@@ -126,6 +126,9 @@ pub struct LocalnetArgs {
     /// free.
     #[arg(long, default_value_t = ports::RPC_PORT)]
     rpc_port: u16,
+    /// WebSocket port of node 0. Default: its JSON-RPC port + 1, where clients look for it.
+    #[arg(long, value_name = "PORT", conflicts_with = "agave")]
+    websocket_port: Option<u16>,
     /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
     #[arg(long, value_name = "IP", value_parser = notation::host)]
     bind_address: Option<IpAddr>,

@@ -42,6 +42,8 @@ const AGAVE_CLAIMS: usize = 3;
 pub struct Ports {
     /// Port of node 0's JSON-RPC; 0 for any.
     rpc: u16,
+    /// Port of node 0's WebSocket, if it is not the one above.
+    pub websocket: Option<u16>,
     /// Where the search for free ports begins.
     start: u16,
     /// The claims of nodes whose ports are not all given by convention.
@@ -57,7 +59,7 @@ impl Ports {
         let path = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
         let mix = |mixed: u16, byte: &u8| mixed.wrapping_mul(257).wrapping_add(u16::from(*byte)).rotate_left(3);
         let start = path.as_os_str().as_encoded_bytes().iter().fold(0, mix);
-        Self { rpc, start, claims: BTreeMap::new(), ranges: BTreeMap::new() }
+        Self { rpc, websocket: None, start, claims: BTreeMap::new(), ranges: BTreeMap::new() }
     }
 
     /// A node's ports, with the flags that set them. By convention node i serves JSON-RPC on 8899 + 10 i and gossips on
@@ -75,7 +77,12 @@ impl Ports {
             ports.push((flag, port));
         }
         for (place, (flag, by)) in (ports.len() as u16..).zip(TO_CLIENTS) {
-            let port = if self.rpc == 0 { self.claimed(node, place)? } else { above(self.rpc, by)? };
+            let usual = if self.rpc == 0 { None } else { Some(above(self.rpc, by)?) };
+            let port = match (self.websocket, usual) {
+                (Some(chosen), _) if (node, by) == (0, 1) => chosen,
+                (chosen, Some(usual)) if chosen != Some(usual) || (node, by) == (0, 0) => usual,
+                _ => self.claimed(node, place)?,
+            };
             ports.push((flag, port));
         }
         Ok(ports)
@@ -145,6 +152,14 @@ mod tests {
 
     fn ports_of(rpc: u16) -> Ports {
         Ports::new(rpc, Path::new("localnet"))
+    }
+
+    #[test]
+    fn a_chosen_websocket_port_displaces_the_port_that_would_have_had_its_number() {
+        let mut ports = Ports { websocket: Some(9_010), ..ports_of(9_000) };
+        assert_eq!(numbers(&mut ports, 0)[8..], [9_000, 9_010, 9_003, 9_004]);
+        let second = numbers(&mut ports, 1);
+        assert!(!second.contains(&9_010) && second.contains(&9_011), "{second:?}");
     }
 
     fn numbers(ports: &mut Ports, node: usize) -> Vec<u16> {

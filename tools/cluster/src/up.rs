@@ -38,6 +38,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         is_live.then(live::leave);
     })?;
     let mut ports = Ports::new(args.rpc_port, &layout.dir);
+    ports.websocket = args.websocket_port.filter(|port| *port != 0);
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
     // Wrong arguments are reported before anything is changed.
     let fork = args.fork.open(layout, &|line| tell(called.reworded(line)))?;

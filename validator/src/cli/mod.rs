@@ -89,6 +89,10 @@ fn arguments() -> Vec<OsString> {
     } else if sundog_cluster::is_called_as(surfpool::NAME) && !has_subcommand {
         arguments.insert(1, surfpool::NAME.into());
     }
+    if arguments.get(1).is_some_and(|word| word == surfpool::NAME) {
+        let rest = arguments.split_off(2);
+        arguments.extend(surfpool::set_aside_unknown_flags(rest));
+    }
     arguments
 }
 

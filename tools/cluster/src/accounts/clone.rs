@@ -40,6 +40,9 @@ pub struct CloneArgs {
     /// Clone these upgradeable programs and their program data. Can be repeated.
     #[arg(long, num_args = 1.., value_name = "ADDRESS", requires = "url")]
     clone_upgradeable_program: Vec<String>,
+    /// Clone these accounts, and the program data of those that are upgradeable programs. Can be repeated.
+    #[arg(long, num_args = 1.., value_name = "ADDRESS", requires = "url")]
+    clone_with_data: Vec<String>,
     /// Clone these address lookup tables and the accounts they reference, skipping any that do not exist. Can be
     /// repeated.
     #[arg(long = "deep-clone-address-lookup-table", num_args = 1.., value_name = "ADDRESS", requires = "url")]
@@ -66,8 +69,9 @@ impl CloneArgs {
         let Some(url) = &self.url else { return Ok(Default::default()) };
         let accounts = addresses(&self.accounts)?;
         let programs = addresses(&self.clone_upgradeable_program)?;
+        let with_data = addresses(&self.clone_with_data)?;
         let tables = addresses(&self.tables)?;
-        let named = [&accounts[..], &programs, &tables, &addresses(&self.maybe_clone)?].concat();
+        let named = [&accounts[..], &programs, &with_data, &tables, &addresses(&self.maybe_clone)?].concat();
         let known = rules.gates().iter().chain(Rules::default().gates()).filter(|_| self.clone_feature_set);
         let gates = Vec::from_iter(known.map(|gate| gate.id).collect::<BTreeSet<Address>>());
         if named.is_empty() && gates.is_empty() {
@@ -90,6 +94,10 @@ impl CloneArgs {
                 )
             })?);
         }
+        for address in &with_data {
+            referenced.extend(code_address(download.required("--clone-with-data", address)?));
+        }
+        let codes = referenced.len();
         for address in &tables {
             let entries = lookup_table::entries(download.required("--deep-clone-address-lookup-table", address)?);
             referenced.extend(
@@ -97,7 +105,7 @@ impl CloneArgs {
             );
         }
         download.fetch(&referenced)?;
-        for code in &referenced[..programs.len()] {
+        for code in &referenced[..codes] {
             download.required("--clone-upgradeable-program", code)?;
         }
 
@@ -132,6 +140,7 @@ impl CloneArgs {
         let parts = [
             ("--clone", &self.accounts),
             ("--clone-upgradeable-program", &self.clone_upgradeable_program),
+            ("--clone-with-data", &self.clone_with_data),
             ("--deep-clone-address-lookup-table", &self.tables),
         ];
         let mut unmet = Vec::new();

@@ -76,6 +76,9 @@ pub struct AccountArgs {
     /// Fund this address or keypair file with 10,000 SOL. Can be repeated.
     #[arg(long = "airdrop", value_name = "ADDRESS")]
     airdrops: Vec<String>,
+    /// What each --airdrop address gets instead.
+    #[arg(long, value_name = "LAMPORTS", requires = "airdrops")]
+    airdrop_lamports: Option<u64>,
     /// The address to fund with 500,000,000 SOL at genesis.
     #[arg(long, value_name = "ADDRESS")]
     mint: Option<String>,
@@ -129,10 +132,13 @@ impl AccountArgs {
         }
         let mint = self.mint.as_deref().map(address).transpose().context("--mint")?;
         let mut brought = Brought { accounts, faucet_lamports: self.faucet_sol, ..Brought::default() };
-        brought.fund(mint);
-        for given in &self.airdrops {
-            let account = Account { lamports: AIRDROP_LAMPORTS, ..Account::default() };
-            brought.accounts.entry(address(given).context("--airdrop")?).or_insert(account);
+        let airdrops = self.airdrops.iter().map(|given| address(given).context("--airdrop"));
+        let airdrops = airdrops.collect::<anyhow::Result<Vec<_>>>()?;
+        // The mint keeps its larger balance, unless an amount was asked for.
+        brought.fund(mint.filter(|mint| self.airdrop_lamports.is_none() || !airdrops.contains(mint)));
+        for recipient in airdrops {
+            let account = Account { lamports: self.airdrop_lamports.unwrap_or(AIRDROP_LAMPORTS), ..Account::default() };
+            brought.accounts.entry(recipient).or_insert(account);
         }
         brought.settle()?;
         Ok(brought)
@@ -189,7 +195,10 @@ impl AccountArgs {
             ("--account", Self { files: self.files.clone(), ..Self::default() }),
             ("--account-dir", Self { directories: self.directories.clone(), ..Self::default() }),
             ("--snapshot", Self { snapshots: self.snapshots.clone(), ..Self::default() }),
-            ("--airdrop", Self { airdrops: self.airdrops.clone(), ..Self::default() }),
+            (
+                "--airdrop",
+                Self { airdrops: self.airdrops.clone(), airdrop_lamports: self.airdrop_lamports, ..Self::default() },
+            ),
             ("--mint", Self { mint: self.mint.clone(), ..Self::default() }),
         ];
         let parts = parts.into_iter().map(|(flag, args)| part(flag, args)).collect::<anyhow::Result<Vec<_>>>()?;

@@ -145,6 +145,20 @@ fn all_flags_share_full_batches_and_clones_keep_their_lamports() {
 }
 
 #[test]
+fn clone_with_data_takes_plain_accounts_and_programs_alike_and_nothing_else() {
+    let mut served = poor_accounts(2);
+    served.extend(program_accounts(address(200), b"code", None));
+    let mut expected = served.clone();
+    expected.remove(&address(2));
+    let host = provider(move |_, call| lookup(&served, call));
+    let clone = |number| {
+        Recorder::default().clone_from_url(&host, &format!("--clone-with-data {} {}", address(1), address(number)))
+    };
+    assert_eq!(clone(200).map(|brought| brought.accounts), Ok(expected));
+    assert!(clone(3).is_err_and(|why| why.contains("no such account")));
+}
+
+#[test]
 fn an_oversized_batch_is_split_and_an_oversized_download_is_refused() {
     let host = provider(|_, call| match call["params"][0].get(5) {
         Some(_) => ("413 Big", Value::Null),

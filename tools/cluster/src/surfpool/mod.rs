@@ -1,0 +1,112 @@
+//! Stands in for Surfpool, which `anchor test` starts by default: `sundog surfpool start` and `sundog anchor`.
+
+mod ignored;
+mod start;
+#[cfg(test)]
+mod tests;
+
+pub use ignored::set_aside_unknown_flags;
+
+use crate::{
+    Cluster, Layout, Ledgers, LocalnetArgs, control,
+    workspace::{self, MANIFEST},
+};
+use anyhow::{Context as _, anyhow, ensure};
+use clap::{Args, Subcommand};
+use start::Start;
+use std::{env, ffi::OsString, path::Path, path::PathBuf, process::Command};
+use sundog_terminal::{
+    invocation::{self, Invocation},
+    tell,
+};
+
+/// The name under which Anchor looks for it.
+pub const NAME: &str = "surfpool";
+
+/// Arguments of `sundog surfpool`.
+#[derive(Args)]
+#[command(
+    version,
+    after_help = "Example:
+  sundog surfpool start --offline"
+)]
+pub struct SurfpoolArgs {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Subcommand)]
+enum Verb {
+    /// Start a new localnet with cheatcodes, and load the Anchor workspace's programs.
+    #[command(alias = "simnet")]
+    Start(Box<Start>),
+    /// Stop the localnet that `start` started in this workspace.
+    Stop {
+        /// Its JSON-RPC port, if several are running.
+        #[arg(long, short)]
+        port: Option<u16>,
+    },
+}
+
+/// The directory of the localnet on a port: the usual one, unless a localnet on another port is running there.
+fn directory(root: &Path, port: u16) -> PathBuf {
+    let usual = Layout::new(&workspace::localnet_dir(root));
+    let second = Layout::new(&usual.dir.with_file_name(format!("sundog-{port}")));
+    let has_other_port =
+        |cluster: Cluster| cluster.nodes.first().is_some_and(|node| !node.rpc.ends_with(&format!(":{port}")));
+    let is_taken = port != 0 && Cluster::read(&usual.cluster()).is_ok_and(has_other_port) && control::answers(&usual);
+    if is_taken || control::answers(&second) { second.dir } else { usual.dir }
+}
+
+fn localnet_args(flags: &[String]) -> anyhow::Result<LocalnetArgs> {
+    invocation::parse(flags).map_err(|error| anyhow!("{}", error.to_string().lines().next().unwrap_or_default()))
+}
+
+/// Runs `sundog surfpool`.
+pub fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
+    let root = workspace::root();
+    let flags = match &args.verb {
+        Verb::Start(start) => {
+            let directory = directory(&root, start.port);
+            let line = start.translate(&root, &directory)?;
+            if !start.is_waiting() {
+                let called = Invocation::of_this_process().in_directory(Some(&directory));
+                line.notices.iter().for_each(|notice| tell(called.reworded(notice)));
+            }
+            line.flags
+        }
+        Verb::Stop { port } => {
+            vec![format!("--dir={}", directory(&root, port.unwrap_or(0)).display()), "down".to_owned()]
+        }
+    };
+    crate::run(&localnet_args(&flags)?, ledgers)
+}
+
+/// Arguments of `sundog anchor`.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  sundog anchor test
+  sundog anchor test --skip-build")]
+pub struct AnchorArgs {
+    /// The arguments for `anchor`, such as `test`.
+    #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<OsString>,
+}
+
+/// Becomes `anchor`, with this program first on its `PATH` under the names of both validators that it can start.
+pub fn anchor(args: &AnchorArgs) -> anyhow::Result<()> {
+    let root = workspace::root();
+    ensure!(root.join(MANIFEST).exists(), "there is no {MANIFEST} here or above; run this in an Anchor workspace");
+    let links = root.join(".anchor/sundog-bin");
+    sundog_storage::files::make_directory(&links)?;
+    for name in [NAME, crate::test_validator::NAME] {
+        // The link of an earlier run may point to another build.
+        let _ = std::fs::remove_file(links.join(name));
+        std::os::unix::fs::symlink(env::current_exe()?, links.join(name))
+            .with_context(|| format!("cannot create links in {}", links.display()))?;
+    }
+    let path = env::join_paths([links].into_iter().chain(env::split_paths(&env::var_os("PATH").unwrap_or_default())))?;
+    let mut anchor = Command::new("anchor");
+    anchor.args(&args.arguments).env("PATH", path).current_dir(invocation::meant(Path::new(".")));
+    Err(std::os::unix::process::CommandExt::exec(&mut anchor)).context("`anchor` cannot be run; install the Anchor CLI")
+}

@@ -6,6 +6,7 @@
 
 mod alpenglow;
 mod gossip;
+mod idl;
 mod mutate;
 mod samples;
 

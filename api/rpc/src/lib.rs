@@ -13,7 +13,7 @@
 //!                   +---------------+ ---------------------------------------+
 //! ```
 //!
-//! [`Rpc`] has no state except its counters and is shared by all connections; [`Subscriptions`] is a
+//! [`Rpc`] has no state except its counters and recent profiles, and is shared by all connections; [`Subscriptions`] is a
 //! [`sundog_types::Machine`] that remembers who subscribed to what. Both read the node through [`chain::Chain`] alone,
 //! so a test needs no node. Wire formats use the published client types wherever there are any: what a stock client
 //! cannot read does not compile or fails a test.
@@ -35,9 +35,11 @@ pub mod commitment;
 mod encoding;
 pub mod error;
 pub mod fork_source;
+mod idls;
 mod methods;
 pub mod params;
 mod prices;
+mod profiles;
 pub mod request;
 pub mod rest;
 mod rpc;

@@ -8,6 +8,12 @@ pub const BODY_BYTES_MAX: usize = 50 * 1024;
 /// The same for a body of cheatcodes, which may hold the largest account in hex.
 pub const CHEAT_BODY_BYTES_MAX: usize = 2 * sundog_cheats::ACCOUNT_BYTES_MAX + BODY_BYTES_MAX;
 
+/// Whether a body names `surfnet_registerIdl` and is no larger than such a call can be.
+pub(crate) fn may_hold_idl(body: &[u8]) -> bool {
+    const METHOD: &[u8] = b"\"surfnet_registerIdl\"";
+    body.len() <= sundog_idl::IDL_BYTES_MAX + BODY_BYTES_MAX && body.windows(METHOD.len()).any(|bytes| bytes == METHOD)
+}
+
 /// What a body asks for.
 #[derive(Debug)]
 pub enum Body {

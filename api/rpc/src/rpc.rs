@@ -6,6 +6,7 @@ use crate::{
     error::RpcError,
     methods::{self, METHODS, Method, cheats::fork},
     params::Params,
+    profiles::Profiles,
     request::{self, BODY_BYTES_MAX, Body, CHEAT_BODY_BYTES_MAX, Call},
     text::{Text, Writer},
 };
@@ -93,6 +94,7 @@ pub struct Rpc {
     errors: AtomicU64,
     unknown: AtomicU64,
     calls: Vec<AtomicU64>,
+    profiles: Profiles,
 }
 
 impl Default for Rpc {
@@ -110,6 +112,7 @@ impl Rpc {
             errors: AtomicU64::new(0),
             unknown: AtomicU64::new(0),
             calls: METHODS.iter().map(|_| AtomicU64::new(0)).collect(),
+            profiles: Profiles::default(),
         }
     }
 
@@ -142,12 +145,13 @@ impl Rpc {
         count(&self.bodies);
         let too_large = || Reply { status: 413, body: Text::default() };
         let is_large = body.len() > BODY_BYTES_MAX;
-        // A large body must be one within the usual limit, apart from its hex digits.
+        // A large body must be one within the usual limit, apart from its hex digits, or else register an IDL.
+        let is_idl = is_large && request::may_hold_idl(body);
         let is_hex = || body.iter().filter(|byte| !byte.is_ascii_hexdigit()).count() <= BODY_BYTES_MAX;
-        if is_large && !(caller.may_send_large && body.len() <= CHEAT_BODY_BYTES_MAX && is_hex()) {
+        if is_large && !(caller.may_send_large && body.len() <= CHEAT_BODY_BYTES_MAX && (is_idl || is_hex())) {
             return Err(too_large());
         }
-        let parsed = purse.take(if is_large {
+        let parsed = purse.take(if is_large && !is_idl {
             2 * TIMES_WHEN_PARSED * BODY_BYTES_MAX + body.len()
         } else {
             TIMES_WHEN_PARSED * body.len()
@@ -229,6 +233,7 @@ impl Rpc {
         match METHODS[index].1 {
             Method::Short(run) => text.json(&run(chain, params)?),
             Method::Long(run) => run(chain, params, text),
+            Method::Profiling(run) => run(chain, &self.profiles, params, text),
         }
     }
 

@@ -29,7 +29,15 @@ export const DIFFERENCES = [
   {
     what: 'a transaction sets the `rentEpoch` of a rent-exempt account that it writes to the maximum',
     why: 'Agave does so too; Surfpool leaves it at 0',
-    where: [{ call: '"balances"', field: /^\d\.rentEpoch$/, reference: 0, sundog: U64_MAX }],
+    where: [
+      { call: '"balances"', field: /^\d\.rentEpoch$/, reference: 0, sundog: U64_MAX },
+      { field: /\.accountChange\.data\.rentEpoch$/, reference: 0, sundog: U64_MAX },
+    ],
+  },
+  {
+    what: "the accounts of builtin programs have Agave's names and `rentEpoch`",
+    why: 'Surfpool has those of LiteSVM',
+    where: [{ field: /readonlyAccountStates\.(1{32}\.(data\.0|space|rentEpoch)|ComputeBudget1+\.rentEpoch)$/ }],
   },
   {
     what: 'program data keeps its size when the upgrade authority is removed',

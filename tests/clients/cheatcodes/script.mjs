@@ -1,32 +1,17 @@
 // The cheatcode calls that Surfpool and Sundog must agree on. After changing them, run record.mjs.
 
-import { createHash } from 'node:crypto';
-import { Keypair, PublicKey, SYSVAR_CLOCK_PUBKEY, SystemProgram, TransactionInstruction } from '@solana/web3.js';
+import { PublicKey, SYSVAR_CLOCK_PUBKEY, SystemProgram, TransactionInstruction } from '@solana/web3.js';
 import { NOOP_PROGRAM } from '../noop.mjs';
+import { clones, idls, localSignatures, profiles } from './inspection.mjs';
+import { LOADER, MINT_DATA, SOL, TOKEN, TOKEN_2022, addresses, associated, derive, keypair } from './keys.mjs';
 import { Transcript } from './transcript.mjs';
 
 /** Time travel converts between slots and time, so both clusters need the same pace. The epoch is Surfpool's. */
 export const [SLOT_MS, SLOTS_PER_EPOCH] = [100, 432_000];
 
-const SOL = 1_000_000_000;
 const U64_MAX = 2n ** 64n - 1n;
 const HOUR_S = 3600;
-const TOKEN = new PublicKey('TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA');
-const TOKEN_2022 = new PublicKey('TokenzQdBNbLqP5VEhdkAS6EPFLC1PHnBqCXEpPxuEb');
-const ASSOCIATED_TOKEN = new PublicKey('ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL');
 const WRAPPED_SOL = new PublicKey('So11111111111111111111111111111111111111112');
-const LOADER = new PublicKey('BPFLoaderUpgradeab1e11111111111111111111111');
-/** An initialized mint with six decimals, no supply and no authorities. */
-const MINT_DATA = `${'00'.repeat(44)}0601${'00'.repeat(36)}`;
-
-/** @type {(name: string) => Keypair} */
-const keypair = (name) => Keypair.fromSeed(createHash('sha256').update(name).digest());
-/** @type {(...names: string[]) => PublicKey[]} */
-const addresses = (...names) => names.map((name) => keypair(name).publicKey);
-/** @type {(program: PublicKey, ...seeds: PublicKey[]) => PublicKey} */
-const derive = (program, ...seeds) => PublicKey.findProgramAddressSync(seeds.map((seed) => seed.toBuffer()), program)[0];
-/** @type {(owner: PublicKey, mint: PublicKey, program?: PublicKey) => PublicKey} */
-const associated = (owner, mint, program = TOKEN) => derive(ASSOCIATED_TOKEN, owner, program, mint);
 
 /** @param {Transcript} t */
 async function accounts(t) {
@@ -243,5 +228,6 @@ export async function run(url) {
   };
   // Each of Sundog's cheats waits for finality, so topics that share no account run side by side.
   const independent = [accounts, badAccounts, tokens, tokenKinds, spending, programs, chunks, resets, snapshots];
-  return Object.fromEntries([...(await Promise.all(independent.map(play))), await play(clock)]);
+  const played = await Promise.all([...independent, idls, profiles, clones].map(play));
+  return Object.fromEntries([...played, await play(localSignatures), await play(clock)]);
 }

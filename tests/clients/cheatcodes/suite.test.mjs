@@ -8,6 +8,7 @@ import * as compare from '../answers/compare.mjs';
 import { covers } from '../answers/differences.mjs';
 import { DIFFERENCES } from './differences.mjs';
 import { SLOTS_PER_EPOCH, SLOT_MS, run } from './script.mjs';
+import './extras.test.mjs';
 
 const surfpool = JSON.parse(readFileSync(new URL('surfpool-1.5.0.json', import.meta.url), 'utf8'));
 const explained = DIFFERENCES.flatMap(({ where }) => where);

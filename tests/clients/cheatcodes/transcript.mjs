@@ -64,23 +64,33 @@ export class Transcript {
   }
 
   /**
-   * Sends a transaction and records its outcome once it is finalized.
+   * Signs a transaction that the first signer pays for, and returns it in base64.
+   * @param {import('@solana/web3.js').Keypair[]} signers
+   * @param {import('@solana/web3.js').TransactionInstruction[]} instructions
+   */
+  async sign(signers, ...instructions) {
+    const { result: latest } = await this.request('getLatestBlockhash', [{ commitment: 'confirmed' }]);
+    const transaction = new Transaction({ feePayer: signers[0].publicKey, ...latest.value }).add(...instructions);
+    transaction.sign(...signers);
+    return transaction.serialize().toString('base64');
+  }
+
+  /**
+   * Sends a transaction, records its outcome once it is finalized, and returns its signature.
    * @param {string} step
    * @param {import('@solana/web3.js').Keypair} payer
-   * @param {import('@solana/web3.js').TransactionInstruction} instruction
+   * @param {import('@solana/web3.js').TransactionInstruction[]} instructions
    */
-  async send(step, payer, instruction) {
-    const { result: latest } = await this.request('getLatestBlockhash', [{ commitment: 'confirmed' }]);
-    const transaction = new Transaction({ feePayer: payer.publicKey, ...latest.value }).add(instruction);
-    transaction.sign(payer);
+  async send(step, payer, ...instructions) {
     const config = { encoding: 'base64', preflightCommitment: 'confirmed' };
-    const sent = await this.request('sendTransaction', [transaction.serialize().toString('base64'), config]);
+    const sent = await this.request('sendTransaction', [await this.sign([payer], ...instructions), config]);
     if (sent.error) return this.record(step, { rejected: sent.error.data?.err ?? sent.error });
     const { err } = await until(step, FINALIZED_MS, async () => {
       const [status] = (await this.request('getSignatureStatuses', [[sent.result]])).result.value;
       return status?.confirmationStatus === 'finalized' ? status : undefined;
     });
     this.record(step, { err });
+    return sent.result;
   }
 }
 

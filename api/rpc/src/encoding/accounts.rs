@@ -1,7 +1,7 @@
 //! Accounts as text.
 
 use super::{older, tokens::Token};
-use crate::{chain::BankView, error::RpcError};
+use crate::{chain::BankView, error::RpcError, idls};
 use base64::{Engine, display::Base64Display, prelude::BASE64_STANDARD};
 use serde::{Serialize, Serializer, ser::SerializeStruct};
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -109,12 +109,14 @@ pub(crate) fn show_account<'a>(
     Ok(Shown { account, data })
 }
 
-/// What the account holds, if it belongs to a program that the reference's decoder knows.
+/// What the account holds, if it belongs to a program that Agave's decoder knows or that has a registered IDL.
 fn parsed(bank: &dyn BankView, address: &Pubkey, account: &AccountSharedData) -> Option<ParsedAccount> {
     let owner = account.owner();
     let token = is_known_spl_token_id(owner).then(|| Token::held(bank, account.data())).flatten();
     let additional = AccountAdditionalDataV3 { spl_token_additional_data: token.map(|token| token.shown) };
-    let mut parsed = parse_account_data_v3(address, owner, account.data(), Some(additional)).ok()?;
+    let Ok(mut parsed) = parse_account_data_v3(address, owner, account.data(), Some(additional)) else {
+        return idls::parse_account(bank, account);
+    };
     if bank.follows_3_1() {
         older::complete(&mut parsed, account.data());
     }

@@ -22,13 +22,14 @@ use crate::{
     chain::{BankView, Chain},
     error::RpcError,
     params::Params,
+    profiles::Profiles,
     text::Writer,
 };
 use serde_json::{Value, json};
 use solana_account::ReadableAccount as _;
 use solana_clock::Clock;
 
-use Method::{Long, Short};
+use Method::{Long, Profiling, Short};
 
 /// How a method is run.
 pub(crate) enum Method {
@@ -36,6 +37,8 @@ pub(crate) enum Method {
     Short(fn(&dyn Chain, Params) -> Result<Value, RpcError>),
     /// Its result may be long, and is written piece by piece.
     Long(fn(&dyn Chain, Params, &mut Writer) -> Result<(), RpcError>),
+    /// A long one that makes or reads transaction profiles.
+    Profiling(fn(&dyn Chain, &Profiles, Params, &mut Writer) -> Result<(), RpcError>),
 }
 
 /// Every method, sorted by name.
@@ -86,12 +89,13 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("getTokenSupply", Short(tokens::get_token_supply)),
     ("getTransaction", Long(transactions::get_transaction)),
     ("getTransactionCount", Short(bank::get_transaction_count)),
+    ("getTransactionsForAddress", Long(cheats::address_history::get_transactions_for_address)),
     ("getVersion", Short(cluster::get_version)),
     ("getVoteAccounts", Short(votes::get_vote_accounts)),
     ("isBlockhashValid", Short(bank::is_blockhash_valid)),
     ("minimumLedgerSlot", Short(blocks::minimum_ledger_slot)),
     ("requestAirdrop", Short(send::request_airdrop)),
-    ("sendTransaction", Short(send::send_transaction)),
+    ("sendTransaction", Profiling(send::send_transaction)),
     ("simulateTransaction", Long(send::simulate_transaction)),
     ("sundog_getAnchor", Short(proofs::get_anchor)),
     ("sundog_getCertificate", Long(proofs::get_certificate)),
@@ -102,11 +106,18 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("sundog_getStakes", Long(proofs::get_stakes)),
     ("sundog_getTower", Short(votes::get_tower)),
     ("sundog_getWriteSet", Long(proofs::get_write_set)),
+    ("surfnet_cloneProgramAccount", Short(cheats::clone::clone_program_account)),
     ("surfnet_exportSnapshot", Long(cheats::export_snapshot)),
+    ("surfnet_getActiveIdl", Long(cheats::idls::get_active_idl)),
+    ("surfnet_getLocalSignatures", Long(cheats::signatures::get_local_signatures)),
+    ("surfnet_getProfileResultsByTag", Profiling(cheats::profiles::get_profile_results_by_tag)),
     ("surfnet_getStreamedAccounts", Short(cheats::source::get_streamed_accounts)),
     ("surfnet_getSurfnetInfo", Short(cheats::get_surfnet_info)),
+    ("surfnet_getTransactionProfile", Profiling(cheats::profiles::get_transaction_profile)),
     ("surfnet_offlineAccount", Short(cheats::source::offline_account)),
     ("surfnet_pauseClock", Short(cheats::pause_clock)),
+    ("surfnet_profileTransaction", Profiling(cheats::profiles::profile_transaction)),
+    ("surfnet_registerIdl", Short(cheats::idls::register_idl)),
     ("surfnet_resetAccount", Short(cheats::reset_account)),
     ("surfnet_resumeClock", Short(cheats::resume_clock)),
     ("surfnet_setAccount", Short(cheats::set_account)),

@@ -13,6 +13,7 @@ use crate::{
     },
     error::{self, RpcError},
     params::{Params, bank_at, bank_of, parse_addresses, parse_hash},
+    profiles::Profiles,
     text::Writer,
 };
 use serde_json::{Value, json};
@@ -32,7 +33,12 @@ use std::fmt::Display;
 use sundog_types::{Signature, executed::StatusMeta};
 
 /// `sendTransaction`
-pub(super) fn send_transaction(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+pub(super) fn send_transaction(
+    chain: &dyn Chain,
+    profiles: &Profiles,
+    mut params: Params,
+    answer: &mut Writer,
+) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let text: String = params.take(0)?;
     let config: RpcSendTransactionConfig = params.config(1)?;
@@ -43,7 +49,8 @@ pub(super) fn send_transaction(chain: &dyn Chain, mut params: Params) -> Result<
         None => Commitment::default(),
     };
     let bank = bank_at(chain, commitment, config.min_context_slot)?;
-    let (signature, _) = sanitize(&*bank, &decoded.transaction)?;
+    let (signature, loaded) = sanitize(&*bank, &decoded.transaction)?;
+    let mut simulated = None;
     if !config.skip_preflight {
         let simulation = if chain.is_signed(&decoded.transaction) {
             healthy(chain)?;
@@ -52,6 +59,7 @@ pub(super) fn send_transaction(chain: &dyn Chain, mut params: Params) -> Result<
             Simulation::refused(TransactionError::SignatureFailure)
         };
         preflight(&simulation, &decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
+        simulated = Some(simulation);
     }
     let submission = Submission {
         last_valid_block_height: bank.last_valid_block_height(decoded.transaction.message.recent_blockhash()),
@@ -60,12 +68,18 @@ pub(super) fn send_transaction(chain: &dyn Chain, mut params: Params) -> Result<
         retries_max: config.max_retries,
     };
     chain.submit(submission).map_err(|refusal| RpcError::busy(refusal.to_string()))?;
-    Ok(json!(signature.to_string()))
+    if chain.cheater().is_some() {
+        profiles.keep_sent(&*bank, (&decoded.transaction, &loaded), simulated);
+    }
+    answer.json(&signature.to_string())
 }
 
 /// Checks that the parts of a transaction agree with each other and that its lookup tables are there. Returns the
 /// signature that identifies it, and the addresses from the tables.
-fn sanitize(bank: &dyn BankView, transaction: &VersionedTransaction) -> Result<(Signature, LoadedAddresses), RpcError> {
+pub(super) fn sanitize(
+    bank: &dyn BankView,
+    transaction: &VersionedTransaction,
+) -> Result<(Signature, LoadedAddresses), RpcError> {
     let invalid = |why: &dyn Display| RpcError::invalid_params(format!("invalid transaction: {why}"));
     transaction.sanitize().map_err(|error| invalid(&error))?;
     let signature = transaction.signatures.first().copied().ok_or_else(|| invalid(&"it has no signature"))?;

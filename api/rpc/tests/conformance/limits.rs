@@ -70,6 +70,18 @@ fn a_body_that_is_too_long_is_not_read() {
 }
 
 #[test]
+fn only_an_idl_may_be_a_large_body_that_is_not_hexadecimal() {
+    let is_read = |method: &str, bytes: usize| {
+        let body = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": ["z".repeat(bytes)] }).to_string();
+        let caller = sundog_rpc::Caller { is_foreign: false, may_send_large: true };
+        Rpc::new().begin_for(caller, body.as_bytes(), &purse(), std::sync::Weak::new()).is_ok()
+    };
+    assert!(is_read("surfnet_registerIdl", 2 << 20));
+    assert!(!is_read("surfnet_registerIdl", 3 << 20));
+    assert!(!is_read("surfnet_setAccount", BODY_BYTES_MAX * 2));
+}
+
+#[test]
 fn a_batch_is_answered_however_many_calls_the_body_has_room_for() {
     let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "getSlot" });
     let calls = BODY_BYTES_MAX / (call.to_string().len() + 1) - 1;

@@ -1,7 +1,12 @@
 //! Cheatcodes, with the names and shapes of Surfpool's methods (guides/cheatcodes.md).
 
+pub(super) mod address_history;
+pub(super) mod clone;
 mod export;
 pub(crate) mod fork;
+pub(super) mod idls;
+pub(super) mod profiles;
+pub(super) mod signatures;
 pub(super) mod source;
 
 pub(super) use export::export_snapshot;

@@ -1,0 +1,416 @@
+//! `getTransactionsForAddress`: an address's history with filters and a cursor. Kit and Surfpool 1.7 have it, and Agave
+//! does not, so only chains with cheatcodes serve it.
+
+use super::{cheater, take_address};
+use crate::{
+    Chain, Commitment, History, RpcError,
+    chain::AddressWindow,
+    encoding::{
+        tokens::token_account,
+        transactions::{Shape, encode_transaction},
+    },
+    error::{FILTER_TRANSACTION_NOT_FOUND, SCAN_ERROR},
+    params::{Params, at_least_confirmed, bank_at, parse_signature},
+    text::Writer,
+};
+use serde::Deserialize;
+use serde_json::json;
+use solana_account::ReadableAccount as _;
+use solana_rpc_client_types::config::{CommitmentConfig, UiTransactionEncoding};
+use solana_transaction_status::{TransactionConfirmationStatus, TransactionDetails};
+use std::collections::BTreeSet;
+use sundog_cheats::token::{TOKEN, TOKEN_2022};
+use sundog_ledger::AddressRecord;
+use sundog_types::{
+    Pubkey,
+    bounded::{BoundedMap, Evict},
+    executed::{ExecutedTransaction, TokenBalance},
+};
+
+/// The most results in a page of signatures, and of full transactions. A higher limit is lowered to these.
+const SIGNATURES_MAX: usize = 1_000;
+const TRANSACTIONS_MAX: usize = 100;
+/// The most entries of the address index that one call reads. Beyond that, it fails.
+const SCANNED_MAX: usize = 100_000;
+
+/// A transaction's slot and its index in the block.
+type Position = (u64, u32);
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Config {
+    transaction_details: Option<Details>,
+    sort_order: Option<Order>,
+    limit: Option<usize>,
+    pagination_token: Option<String>,
+    #[serde(flatten)]
+    commitment: Option<CommitmentConfig>,
+    min_context_slot: Option<u64>,
+    encoding: Option<UiTransactionEncoding>,
+    max_supported_transaction_version: Option<u8>,
+    filters: Option<Filters>,
+}
+
+#[derive(Deserialize, PartialEq)]
+#[serde(rename_all = "camelCase")]
+enum Details {
+    Signatures,
+    Full,
+}
+
+#[derive(Deserialize, PartialEq)]
+#[serde(rename_all = "camelCase")]
+enum Order {
+    Asc,
+    Desc,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Filters {
+    slot: Option<Bounds<u64>>,
+    block_time: Option<Bounds<i64>>,
+    signature: Option<Bounds<String>>,
+    status: Option<Status>,
+    token_accounts: Option<TokenAccounts>,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum Status {
+    Any,
+    Succeeded,
+    Failed,
+}
+
+/// Which transactions count that name only a token account of the address.
+#[derive(Clone, Copy, Deserialize, PartialEq)]
+#[serde(rename_all = "camelCase")]
+enum TokenAccounts {
+    None,
+    All,
+    BalanceChanged,
+}
+
+#[derive(Default, Deserialize)]
+struct Bounds<T> {
+    eq: Option<T>,
+    gt: Option<T>,
+    gte: Option<T>,
+    lt: Option<T>,
+    lte: Option<T>,
+}
+
+impl<T: Ord> Bounds<T> {
+    fn is_too_low(&self, value: &T) -> bool {
+        self.gt.as_ref().is_some_and(|bound| value <= bound)
+            || self.gte.iter().chain(&self.eq).any(|bound| value < bound)
+    }
+
+    fn contains(&self, value: &T) -> bool {
+        let is_too_high = self.lt.as_ref().is_some_and(|bound| value >= bound)
+            || self.lte.iter().chain(&self.eq).any(|bound| value > bound);
+        !is_too_high && !self.is_too_low(value)
+    }
+}
+
+/// Collects one page from the histories of one or more addresses.
+struct Search<'a> {
+    history: &'a dyn History,
+    at_least: Commitment,
+    is_ascending: bool,
+    limit: usize,
+    slots: Bounds<u64>,
+    times: Bounds<i64>,
+    /// The signature filter and the cursor.
+    positions: Bounds<Position>,
+    status: Status,
+    scanned: usize,
+    /// The first `limit` matches in the requested order.
+    page: BoundedMap<Position, AddressRecord>,
+}
+
+impl<'a> Search<'a> {
+    fn new(history: &'a dyn History, config: &Config, filters: Filters, limit: usize) -> Result<Self, RpcError> {
+        let is_ascending = config.sort_order == Some(Order::Asc);
+        let locate = |signature: Option<&String>| signature.map(|text| position_of(history, text)).transpose();
+        let named = filters.signature.unwrap_or_default();
+        let mut positions = Bounds {
+            eq: locate(named.eq.as_ref())?,
+            gt: locate(named.gt.as_ref())?,
+            gte: locate(named.gte.as_ref())?,
+            lt: locate(named.lt.as_ref())?,
+            lte: locate(named.lte.as_ref())?,
+        };
+        match locate(config.pagination_token.as_ref())? {
+            Some(cursor) if is_ascending => positions.gt = positions.gt.max(Some(cursor)),
+            Some(cursor) => positions.lt = Some(positions.lt.map_or(cursor, |bound| bound.min(cursor))),
+            None => {}
+        }
+        Ok(Self {
+            history,
+            at_least: at_least_confirmed(config.commitment)?,
+            is_ascending,
+            limit,
+            slots: filters.slot.unwrap_or_default(),
+            times: filters.block_time.unwrap_or_default(),
+            positions,
+            status: filters.status.unwrap_or(Status::Any),
+            scanned: 0,
+            page: BoundedMap::new(limit, if is_ascending { Evict::Highest } else { Evict::Lowest }),
+        })
+    }
+
+    /// Visits an address's history, newest first, until `visit` returns `false`.
+    fn scan(
+        &mut self,
+        address: &Pubkey,
+        mut visit: impl FnMut(&mut Self, AddressRecord) -> bool,
+    ) -> Result<(), RpcError> {
+        let mut window = AddressWindow { before: None, until: None, at_least: self.at_least, limit: SIGNATURES_MAX };
+        loop {
+            let records = self.history.signatures_of(address, &window);
+            let is_last = records.len() < window.limit;
+            self.scanned += records.len().max(1);
+            if self.scanned > SCANNED_MAX {
+                let why = format!(
+                    "The search reads more than {SCANNED_MAX} transactions; raise `filters.slot.gte`, or use \
+                     getSignaturesForAddress"
+                );
+                return Err(RpcError::new(SCAN_ERROR, why));
+            }
+            window.before = records.last().map(|record| record.signature);
+            if !records.into_iter().all(|record| visit(self, record)) || is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Adds an address's transactions that pass the filters and `is_wanted`.
+    fn collect(&mut self, address: &Pubkey, is_wanted: impl Fn(&AddressRecord) -> bool) -> Result<(), RpcError> {
+        self.scan(address, |search, record| {
+            let position = (record.slot.get(), record.index);
+            if search.is_past_the_page(position) {
+                return false;
+            }
+            if search.passes(&record, position) && is_wanted(&record) {
+                search.page.insert(position, record);
+            }
+            true
+        })
+    }
+
+    /// Whether neither this position nor an older one can be on the page.
+    fn is_past_the_page(&self, position: Position) -> bool {
+        let is_full = !self.is_ascending && self.page.len() == self.limit;
+        let is_older = self.page.first_key_value().is_some_and(|(oldest, _)| position < *oldest);
+        (is_full && is_older) || self.slots.is_too_low(&position.0) || self.positions.is_too_low(&position)
+    }
+
+    fn passes(&self, record: &AddressRecord, position: Position) -> bool {
+        let has_status = match self.status {
+            Status::Any => true,
+            Status::Succeeded => record.err.is_none(),
+            Status::Failed => record.err.is_some(),
+        };
+        let is_in_time = self.times.contains(&record.block_time.unwrap_or_default());
+        has_status && is_in_time && self.slots.contains(&position.0) && self.positions.contains(&position)
+    }
+
+    /// Adds the transactions of an owner's token accounts.
+    fn collect_tokens(&mut self, chain: &dyn Chain, owner: &Pubkey, which: TokenAccounts) -> Result<(), RpcError> {
+        let mut accounts = BTreeSet::new();
+        let bank = chain.bank(self.at_least);
+        for program in [TOKEN, TOKEN_2022] {
+            bank.accounts_of(&program, &mut |address, account| {
+                if token_account(account.data()).is_some_and(|token| token.owner == *owner) {
+                    accounts.insert(*address);
+                }
+                accounts.len() <= SCANNED_MAX
+            });
+        }
+        // The owner signed for the accounts that it has closed or given away since.
+        let history = self.history;
+        self.scan(owner, |_, record| {
+            if let Some(found) = history.transaction(&record.signature) {
+                let owned = found.record.meta.pre_token_balances.iter().filter(|balance| balance.owner == *owner);
+                accounts.extend(owned.filter_map(|balance| found.record.addresses().nth(balance.account_index.into())));
+            }
+            true
+        })?;
+        for account in accounts {
+            self.collect(&account, |record| {
+                history.transaction(&record.signature).is_some_and(|found| moves_tokens(&found.record, owner, which))
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn moves_tokens(executed: &ExecutedTransaction, owner: &Pubkey, which: TokenAccounts) -> bool {
+    let amounts = |balances: &[TokenBalance]| -> Vec<_> {
+        let owned = balances.iter().filter(|balance| balance.owner == *owner);
+        owned.map(|balance| (balance.account_index, balance.amount)).collect()
+    };
+    let (before, after) = (amounts(&executed.meta.pre_token_balances), amounts(&executed.meta.post_token_balances));
+    before != after || (which == TokenAccounts::All && !before.is_empty())
+}
+
+/// The position of a signature, or the one in a cursor of the form `SLOT:INDEX`, which RPC providers use.
+fn position_of(history: &dyn History, text: &str) -> Result<Position, RpcError> {
+    if let Some((Ok(slot), Ok(index))) = text.split_once(':').map(|(slot, index)| (slot.parse(), index.parse())) {
+        return Ok((slot, index));
+    }
+    let signature = parse_signature(text)?;
+    let not_found = || RpcError::new(FILTER_TRANSACTION_NOT_FOUND, format!("Transaction {signature} not found"));
+    history.transaction(&signature).map(|found| (found.slot.get(), found.index)).ok_or_else(not_found)
+}
+
+pub(in crate::methods) fn get_transactions_for_address(
+    chain: &dyn Chain,
+    mut params: Params,
+    text: &mut Writer,
+) -> Result<(), RpcError> {
+    cheater(chain)?;
+    params.arity(1, 2)?;
+    let address = take_address(&mut params, 0)?;
+    let mut config: Config = params.config(1)?;
+    let is_full = config.transaction_details == Some(Details::Full);
+    let limit = config.limit.unwrap_or(usize::MAX).min(if is_full { TRANSACTIONS_MAX } else { SIGNATURES_MAX });
+    if limit == 0 {
+        return Err(RpcError::invalid_params("invalid limit, must be at least 1"));
+    }
+    let shape = Shape {
+        encoding: config.encoding.unwrap_or(UiTransactionEncoding::Json),
+        details: TransactionDetails::Full,
+        max_version: config.max_supported_transaction_version,
+        rewards: true,
+    };
+    let shape = if is_full { Some(shape.check(chain)?) } else { None };
+
+    let filters = config.filters.take().unwrap_or_default();
+    let token_accounts = filters.token_accounts.filter(|which| *which != TokenAccounts::None);
+    let mut search = Search::new(chain.history(), &config, filters, limit)?;
+    bank_at(chain, search.at_least, config.min_context_slot)?;
+    search.collect(&address, |_| true)?;
+    if let Some(which) = token_accounts {
+        search.collect_tokens(chain, &address, which)?;
+    }
+
+    let mut page: Vec<&AddressRecord> = search.page.values().collect();
+    if !search.is_ascending {
+        page.reverse();
+    }
+    let cursor = page.get(limit - 1).map(|last| last.signature.to_string());
+    text.raw(r#"{"data":"#)?;
+    text.list(page, |text, record| write_entry(chain.history(), record, shape.as_ref(), text))?;
+    text.raw(r#","paginationToken":"#)?;
+    text.json(&cursor)?;
+    text.raw("}")
+}
+
+/// Writes a transaction in the given shape, or else its signature and status.
+fn write_entry(
+    history: &dyn History,
+    record: &AddressRecord,
+    shape: Option<&Shape>,
+    text: &mut Writer,
+) -> Result<(), RpcError> {
+    text.raw("{")?;
+    text.fields(&json!({"slot": record.slot.get(), "transactionIndex": record.index, "blockTime": record.block_time}))?;
+    text.raw(",")?;
+    if let Some(shape) = shape {
+        let purged = || RpcError::internal("The ledger was purged during the search; retry");
+        let found = history.transaction(&record.signature).ok_or_else(purged)?;
+        text.fields(&encode_transaction(&found.record, shape)?)?;
+    } else {
+        text.fields(&json!({
+            "signature": record.signature.to_string(),
+            "err": record.err,
+            "memo": record.memo,
+            "confirmationStatus": history.commitment(record.slot).map(TransactionConfirmationStatus::from),
+        }))?;
+    }
+    text.raw("}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::Value;
+    use std::ops::RangeInclusive;
+    use sundog_ledger::{Block, Located};
+    use sundog_types::{Signature, Slot};
+
+    /// A history of so many transactions, numbered from 0, two in each slot. The number is also the signature.
+    struct Numbered(u64);
+
+    fn number(signature: &Signature) -> u64 {
+        u64::from_le_bytes(*signature.as_array().first_chunk().expect("8 of 64 bytes"))
+    }
+
+    impl History for Numbered {
+        fn commitment(&self, _: Slot) -> Option<Commitment> {
+            Some(Commitment::Finalized)
+        }
+        fn block(&self, _: Slot) -> Option<Block> {
+            None
+        }
+        fn block_time(&self, _: Slot) -> Option<i64> {
+            None
+        }
+        fn slots(&self, _: RangeInclusive<u64>, _: Commitment, _: usize) -> Vec<Slot> {
+            Vec::new()
+        }
+        fn first_available(&self) -> Slot {
+            Slot::ZERO
+        }
+        fn transaction(&self, _: &Signature) -> Option<Located> {
+            None
+        }
+        fn signatures_of(&self, _: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
+            let record = |number: u64| {
+                let mut signature = [0; 64];
+                signature[..8].copy_from_slice(&number.to_le_bytes());
+                let (slot, index, block_time) = (Slot::new(number / 2), (number % 2) as u32, Some(number as i64 / 2));
+                AddressRecord { signature: signature.into(), slot, index, err: None, memo: None, block_time }
+            };
+            (0..window.before.as_ref().map_or(self.0, number)).rev().take(window.limit).map(record).collect()
+        }
+    }
+
+    /// The numbers on a page of three, lowest first.
+    fn page(transactions: u64, config: Value) -> Result<Vec<u64>, i64> {
+        let mut config: Config = serde_json::from_value(config).expect("a configuration");
+        let (history, filters) = (Numbered(transactions), config.filters.take().unwrap_or_default());
+        let mut search = Search::new(&history, &config, filters, 3).map_err(|error| error.code)?;
+        search.collect(&Pubkey::default(), |_| true).map_err(|error| error.code)?;
+        Ok(search.page.values().map(|record| number(&record.signature)).collect())
+    }
+
+    #[test]
+    fn a_page_continues_after_its_cursor_in_either_order() {
+        assert_eq!(page(2_500, json!({})), Ok(vec![2_497, 2_498, 2_499]));
+        assert_eq!(page(2_500, json!({"paginationToken": "5:1"})), Ok(vec![8, 9, 10]));
+        assert_eq!(page(2_500, json!({"sortOrder": "asc"})), Ok(vec![0, 1, 2]));
+        assert_eq!(page(2_500, json!({"sortOrder": "asc", "paginationToken": "5:0"})), Ok(vec![11, 12, 13]));
+        assert_eq!(page(9, json!({"paginationToken": "1".repeat(64)})), Err(FILTER_TRANSACTION_NOT_FOUND));
+    }
+
+    #[test]
+    fn all_filters_must_hold() {
+        let filtered = |filters| page(20, json!({"filters": filters}));
+        assert_eq!(filtered(json!({"slot": {"gt": 3, "lt": 5}})), Ok(vec![8, 9]));
+        assert_eq!(filtered(json!({"slot": {"gte": 3}, "blockTime": {"lte": 3}})), Ok(vec![6, 7]));
+        assert_eq!(filtered(json!({"blockTime": {"eq": 2}, "signature": {"gt": "2:0"}})), Ok(vec![5]));
+        assert_eq!(filtered(json!({"status": "failed"})), Ok(vec![]));
+    }
+
+    #[test]
+    fn a_search_that_reads_too_much_fails_and_a_narrower_one_works() {
+        assert_eq!(page(1_000_000, json!({})), Ok(vec![999_997, 999_998, 999_999]));
+        assert_eq!(page(1_000_000, json!({"sortOrder": "asc"})), Err(SCAN_ERROR));
+        let narrow = json!({"sortOrder": "asc", "filters": {"slot": {"gte": 499_000}}});
+        assert_eq!(page(1_000_000, narrow), Ok(vec![998_000, 998_001, 998_002]));
+    }
+}

@@ -1,0 +1,44 @@
+//! `surfnet_getLocalSignatures`: the newest transactions that clients sent.
+
+use super::cheater;
+use crate::{Chain, Commitment, RpcError, methods::write_with_context, params::Params, text::Writer};
+use solana_rpc_client_types::response::RpcLogsResponse;
+use sundog_types::{executed::ExecutedTransaction, vote::is_simple_vote};
+
+const DEFAULT_LIMIT: usize = 50;
+/// The most blocks that are searched, since most hold only votes: two hours of 400 ms slots.
+const BLOCKS_MAX: usize = 18_000;
+
+/// Whether Surfpool would have a transaction too. It has no votes, and its cheats are not transactions.
+fn is_from_client(executed: &ExecutedTransaction) -> bool {
+    let transaction = &executed.transaction;
+    !is_simple_vote(transaction) && !transaction.message.static_account_keys().contains(&sundog_cheats::PROGRAM)
+}
+
+pub(in crate::methods) fn get_local_signatures(
+    chain: &dyn Chain,
+    mut params: Params,
+    text: &mut Writer,
+) -> Result<(), RpcError> {
+    cheater(chain)?;
+    params.arity(0, 1)?;
+    let limit = params.take::<Option<usize>>(0)?.unwrap_or(DEFAULT_LIMIT);
+    let tip = chain.bank(Commitment::Processed).slot();
+    let history = chain.history();
+    let mut next = Some(tip);
+    let blocks = std::iter::from_fn(|| {
+        let block = history.block(next?)?;
+        next = Some(block.meta.parent).filter(|parent| *parent < block.slot);
+        Some(block)
+    });
+    let newest = blocks.take(BLOCKS_MAX).flat_map(|block| block.transactions.into_iter().rev());
+    write_with_context(chain, tip.get(), text, |text| {
+        text.list(newest.filter(is_from_client).take(limit), |text, executed| {
+            text.json(&RpcLogsResponse {
+                signature: executed.signature().to_string(),
+                err: executed.meta.status.err().map(Into::into),
+                logs: executed.meta.logs.unwrap_or_default(),
+            })
+        })
+    })
+}

@@ -1,0 +1,321 @@
+//! Profiles: what a transaction and each of its instructions cost and change.
+//!
+//! A profile comes from simulations, so it is not chain state, and only the node that made it has it. As in Surfpool, an
+//! instruction's profile is the difference between the transaction up to that instruction and the one before it.
+
+use crate::{BankView, chain::Simulation};
+use solana_account::{AccountSharedData, ReadableAccount as _};
+use solana_message::{VersionedMessage, v0::LoadedAddresses};
+use solana_transaction::versioned::VersionedTransaction;
+use solana_transaction_error::TransactionError;
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+use sundog_ledger::Located;
+use sundog_types::{Pubkey, Signature, executed::StatusMeta};
+
+/// The most profiles of simulated transactions, and of sent ones, and the most bytes of each kind. The oldest are
+/// evicted. Surfpool keeps 200.
+const PROFILES_MAX: usize = 1_000;
+const BYTES_MAX: usize = 32 << 20;
+
+type Accounts = BTreeMap<Pubkey, Option<AccountSharedData>>;
+
+/// An account before and after a step.
+#[derive(Clone, Debug)]
+pub(crate) struct Change {
+    pub(crate) before: Option<AccountSharedData>,
+    pub(crate) after: Option<AccountSharedData>,
+}
+
+/// What a transaction or one instruction did.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Step {
+    pub(crate) compute_units: u64,
+    pub(crate) logs: Vec<String>,
+    pub(crate) error: Option<TransactionError>,
+    /// Empty if it failed.
+    pub(crate) changes: BTreeMap<Pubkey, Change>,
+}
+
+impl Step {
+    fn of_meta(meta: &StatusMeta) -> Self {
+        Self {
+            compute_units: meta.compute_units.unwrap_or(0),
+            logs: meta.logs.clone().unwrap_or_default(),
+            error: meta.status.clone().err(),
+            changes: BTreeMap::new(),
+        }
+    }
+
+    /// The outcome of a simulation, with its changes to the accounts in `before`.
+    fn of_simulation(simulation: &Simulation, before: &Accounts) -> Self {
+        let mut step = match &simulation.outcome {
+            Ok(meta) => Self::of_meta(meta),
+            Err(error) => Self { error: Some(error.clone()), ..Self::default() },
+        };
+        if step.error.is_some() {
+            return step;
+        }
+        for (address, before) in before {
+            let after = match simulation.accounts.iter().find(|(key, _)| key == address) {
+                Some((_, after)) if after.lamports() == 0 => None,
+                Some((_, after)) if !before.as_ref().is_some_and(|before| is_untouched(before, after)) => {
+                    Some(after.clone())
+                }
+                _ => before.clone(),
+            };
+            step.changes.insert(*address, Change { before: before.clone(), after });
+        }
+        step
+    }
+
+    fn bytes(&self) -> usize {
+        let accounts = self.changes.values().flat_map(|change| change.before.iter().chain(&change.after));
+        let data: usize = accounts.map(|account| account.data().len()).sum();
+        let logs: usize = self.logs.iter().map(|line| line.len() + size_of::<String>()).sum();
+        data + logs + self.changes.len() * size_of::<(Pubkey, Change)>()
+    }
+}
+
+/// Loading a writable account sets its rent epoch, but the bank stores only the accounts that a program changed.
+fn is_untouched(before: &AccountSharedData, after: &AccountSharedData) -> bool {
+    (before.lamports(), before.owner(), before.data()) == (after.lamports(), after.owner(), after.data())
+}
+
+/// The profile of one transaction.
+#[derive(Clone, Debug)]
+pub(crate) struct Profile {
+    /// A UUID, or the signature of a transaction that was sent.
+    pub(crate) key: String,
+    pub(crate) slot: u64,
+    pub(crate) transaction: Step,
+    /// Empty if unknown.
+    pub(crate) instructions: Vec<Step>,
+    /// The existing accounts that the transaction only reads.
+    pub(crate) readonly: BTreeMap<Pubkey, AccountSharedData>,
+    /// The lamports of its accounts beforehand, in the transaction's order.
+    balances: Vec<u64>,
+}
+
+impl Profile {
+    /// Profiles a sanitized transaction, given its simulation on the same bank.
+    pub(crate) fn new(
+        key: String,
+        bank: &dyn BankView,
+        (transaction, loaded): (&VersionedTransaction, &LoadedAddresses),
+        simulation: &Simulation,
+    ) -> Self {
+        let message = &transaction.message;
+        let keys: Vec<Pubkey> = [message.static_account_keys(), &loaded.writable, &loaded.readonly].concat();
+        let before: Accounts = keys.iter().map(|key| (*key, bank.account(key))).collect();
+        let mut readonly = BTreeMap::new();
+        for (index, key) in keys.iter().enumerate() {
+            if !message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>) {
+                readonly.extend(before[key].clone().map(|account| (*key, account)));
+            }
+        }
+        Self {
+            key,
+            slot: bank.slot().get(),
+            transaction: Step::of_simulation(simulation, &before),
+            balances: simulation.outcome.as_ref().map(|meta| meta.pre_balances.clone()).unwrap_or_default(),
+            instructions: profile_instructions(bank, (transaction, &keys), simulation, before),
+            readonly,
+        }
+    }
+
+    /// The profile of a transaction in a block. The ledger has its outcome but no accounts, so the details come from
+    /// the profile that was made when it was sent, as far as that agrees with the ledger.
+    pub(crate) fn of_landed(located: &Located, sent: Option<&Self>) -> Self {
+        let meta = &located.record.meta;
+        let mut profile = Self {
+            key: located.record.signature().to_string(),
+            slot: located.slot.get(),
+            transaction: Step::of_meta(meta),
+            instructions: Vec::new(),
+            readonly: BTreeMap::new(),
+            balances: meta.pre_balances.clone(),
+        };
+        let outcome = |step: &Step| (step.compute_units, step.logs.clone(), step.error.clone());
+        let Some(sent) = sent.filter(|sent| outcome(&sent.transaction) == outcome(&profile.transaction)) else {
+            return profile;
+        };
+        if sent.balances == profile.balances {
+            return Self { slot: profile.slot, ..sent.clone() };
+        }
+        profile.instructions = sent.instructions.clone();
+        profile.instructions.iter_mut().for_each(|step| step.changes.clear());
+        profile
+    }
+
+    fn bytes(&self) -> usize {
+        let readonly: usize = self.readonly.values().map(|account| account.data().len()).sum();
+        size_of::<Self>()
+            + readonly
+            + self.instructions.iter().chain([&self.transaction]).map(Step::bytes).sum::<usize>()
+    }
+}
+
+fn profile_instructions(
+    bank: &dyn BankView,
+    (transaction, keys): (&VersionedTransaction, &[Pubkey]),
+    whole: &Simulation,
+    mut accounts: Accounts,
+) -> Vec<Step> {
+    let instructions = transaction.message.instructions();
+    let mut steps: Vec<Step> = Vec::new();
+    let (mut units_so_far, mut logs_so_far) = (0, 0);
+    for (index, instruction) in instructions.iter().enumerate() {
+        let named = instruction.accounts.iter().chain([&instruction.program_id_index]);
+        let named = named.filter_map(|index| keys.get(usize::from(*index)));
+        let before: Accounts = named.map(|key| (*key, accounts[key].clone())).collect();
+        let mut step = if index + 1 == instructions.len() {
+            Step::of_simulation(whole, &before)
+        } else {
+            Step::of_simulation(&bank.simulate(&prefix(transaction, index + 1)), &before)
+        };
+        if step.error == Some(TransactionError::AlreadyProcessed) {
+            // This prefix has landed as a transaction of its own, so the bank does not run it.
+            return Vec::new();
+        }
+        step.compute_units = step.compute_units.saturating_sub(units_so_far);
+        step.logs.drain(..logs_so_far.min(step.logs.len()));
+        units_so_far += step.compute_units;
+        logs_so_far += step.logs.len();
+        accounts.extend(step.changes.iter().map(|(address, change)| (*address, change.after.clone())));
+        steps.push(step);
+    }
+    steps
+}
+
+/// The transaction with only its first instructions.
+fn prefix(transaction: &VersionedTransaction, instructions: usize) -> VersionedTransaction {
+    let mut prefix = transaction.clone();
+    match &mut prefix.message {
+        VersionedMessage::Legacy(message) => message.instructions.truncate(instructions),
+        VersionedMessage::V0(message) => message.instructions.truncate(instructions),
+        VersionedMessage::V1(message) => message.instructions.truncate(instructions),
+    }
+    prefix
+}
+
+#[derive(Debug)]
+struct Entry {
+    tag: String,
+    bytes: usize,
+    profile: Arc<Profile>,
+}
+
+/// The newest profiles, oldest first.
+#[derive(Debug, Default)]
+struct Recent {
+    entries: VecDeque<Entry>,
+    bytes: usize,
+}
+
+impl Recent {
+    fn push(&mut self, tag: String, profile: Arc<Profile>) {
+        let bytes = tag.len() + profile.bytes();
+        if bytes > BYTES_MAX {
+            return;
+        }
+        while self.entries.len() == PROFILES_MAX || self.bytes + bytes > BYTES_MAX {
+            self.bytes -= self.entries.pop_front().expect("an empty queue has room").bytes;
+        }
+        self.bytes += bytes;
+        self.entries.push_back(Entry { tag, bytes, profile });
+    }
+
+    /// The oldest match: a transaction that is sent again may have landed meanwhile.
+    fn find(&self, key: &str) -> Option<Arc<Profile>> {
+        self.entries.iter().find(|entry| entry.profile.key == key).map(|entry| Arc::clone(&entry.profile))
+    }
+}
+
+/// The profiles that a node keeps. The two kinds are apart, so that traffic does not evict what a test has tagged.
+#[derive(Debug, Default)]
+pub(crate) struct Profiles {
+    simulated: Mutex<Recent>,
+    sent: Mutex<Recent>,
+    keys: AtomicU64,
+}
+
+fn lock(recent: &Mutex<Recent>) -> MutexGuard<'_, Recent> {
+    recent.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Profiles {
+    /// A version 4 UUID that no other profile of the cluster has.
+    pub(crate) fn new_key(&self, node: &Pubkey, transaction: &VersionedTransaction) -> String {
+        let count = self.keys.fetch_add(1, Ordering::Relaxed).to_le_bytes();
+        let hash = blake3::keyed_hash(node.as_array(), &[&count, transaction.message.hash().as_ref()].concat());
+        let hex = hash.to_hex();
+        format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[12..15], &hex[15..18], &hex[18..30])
+    }
+
+    pub(crate) fn keep_simulated(&self, tag: Option<String>, profile: Arc<Profile>) {
+        lock(&self.simulated).push(tag.unwrap_or_else(|| profile.key.clone()), profile);
+    }
+
+    /// Profiles a sanitized transaction that a client has sent. `preflight` is its simulation, if it had one.
+    pub(crate) fn keep_sent(
+        &self,
+        bank: &dyn BankView,
+        (transaction, loaded): (&VersionedTransaction, &LoadedAddresses),
+        preflight: Option<Simulation>,
+    ) {
+        let simulation = preflight.unwrap_or_else(|| bank.simulate(transaction));
+        if simulation.outcome.is_ok() {
+            let profile = Profile::new(transaction.signatures[0].to_string(), bank, (transaction, loaded), &simulation);
+            lock(&self.sent).push(String::new(), Arc::new(profile));
+        }
+    }
+
+    pub(crate) fn simulated(&self, key: &str) -> Option<Arc<Profile>> {
+        lock(&self.simulated).find(key)
+    }
+
+    pub(crate) fn sent(&self, signature: &Signature) -> Option<Arc<Profile>> {
+        lock(&self.sent).find(&signature.to_string())
+    }
+
+    /// The simulated profiles with a tag, oldest first.
+    pub(crate) fn tagged(&self, tag: &str) -> Vec<Arc<Profile>> {
+        let simulated = lock(&self.simulated);
+        simulated.entries.iter().filter(|entry| entry.tag == tag).map(|entry| Arc::clone(&entry.profile)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn profile(key: usize, log_bytes: usize) -> Arc<Profile> {
+        Arc::new(Profile {
+            key: key.to_string(),
+            slot: 0,
+            transaction: Step { logs: vec!["x".repeat(log_bytes)], ..Step::default() },
+            instructions: Vec::new(),
+            readonly: BTreeMap::new(),
+            balances: Vec::new(),
+        })
+    }
+
+    #[test]
+    fn the_oldest_profiles_are_evicted_by_count_and_by_size() {
+        let profiles = Profiles::default();
+        let keep = |key, bytes| profiles.keep_simulated(Some("tag".to_owned()), profile(key, bytes));
+        let kept = || profiles.tagged("tag").iter().map(|profile| profile.key.clone()).collect::<Vec<_>>();
+        (0..=PROFILES_MAX).for_each(|key| keep(key, 0));
+        assert_eq!((kept().len(), kept()[0].as_str()), (PROFILES_MAX, "1"));
+
+        (1..=3).for_each(|key| keep(key, BYTES_MAX * 2 / 5));
+        keep(4, BYTES_MAX);
+        assert_eq!(kept(), ["2", "3"]);
+    }
+}

@@ -32,7 +32,11 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("api/rpc", Io::No, "chain/types chain/cheats chain/idl chain/ledger chain/light"),
     ("api/geyser", Io::Yes, "chain/types chain/ledger api/rpc"),
     ("api/export", Io::Yes, "chain/types"),
-    ("validator/node", Io::No, "protocols chain/types chain/ledger chain/runtime tools/faults tools/watch"),
+    (
+        "validator/node",
+        Io::No,
+        "protocols chain/types chain/cheats chain/ledger chain/runtime tools/faults tools/watch",
+    ),
     ("validator/os", Io::Yes, "chain/types tools/watch"),
     ("validator/storage", Io::Yes, "chain/ gossip validator/os"),
     (

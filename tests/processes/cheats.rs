@@ -27,7 +27,7 @@ pub fn start(directory: &Path, flags: &[&str]) -> Localnet {
     localnet
 }
 
-fn url(localnet: &Localnet, node: usize) -> String {
+pub fn url(localnet: &Localnet, node: usize) -> String {
     format!("http://{}", localnet.bound(node).rpc)
 }
 
@@ -69,14 +69,17 @@ pub fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Val
 }
 
 /// Waits until these nodes have all finalized a slot that is new now, and checks that they agree on its bank hash.
-fn assert_agreement(localnet: &Localnet, nodes: usize) {
+pub fn assert_agreement(localnet: &Localnet, nodes: usize) {
+    let ancestors = |node, commitment| {
+        let mut hashes = account(localnet, node, "SysvarS1otHashes111111111111111111111111111", commitment);
+        serde_json::from_value::<Vec<Value>>(hashes["data"]["parsed"]["info"].take()).expect("a list")
+    };
+    let newest = ancestors(0, "confirmed").remove(0);
     let slot = localnet.slot(0, "confirmed");
     until("every node finalizes", || (0..nodes).all(|node| localnet.slot(node, "finalized") > slot));
-    let hash = |node| {
-        let hashes = account(localnet, node, "SysvarS1otHashes111111111111111111111111111", "finalized");
-        hashes["data"]["parsed"]["info"].as_array().expect("a list").iter().find(|each| each["slot"] == slot).cloned()
-    };
-    assert!(hash(0).is_some() && (1..nodes).all(|node| hash(node) == hash(0)));
+    for node in 0..nodes {
+        assert!(ancestors(node, "finalized").contains(&newest), "node {node} lacks {newest}");
+    }
 }
 
 #[test]
@@ -130,7 +133,8 @@ fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_
         ("setAccount", json!([target, {"lamports": 1, "data": "AQ=="}])),
         ("setAccount", json!([target, {"lamports": -1}])),
         ("setAccount", json!([target, {"lamports": u64::MAX}])),
-        ("setAccount", json!([target, {"lamports": 1, "owner": "Vote111111111111111111111111111111111111111"}])),
+        ("setAccount", json!([target, {"lamports": 1, "owner": "Sysvar1111111111111111111111111111111111111"}])),
+        ("setAccount", json!([localnet.cluster()["nodes"][1]["vote_account"], {"lamports": 1}])),
         ("setAccount", json!([target, {"lamports": 1, "data": "00".repeat(ACCOUNT_BYTES_MAX + 1)}])),
         ("setAccount", json!([identity, {"lamports": 0}])),
         ("setAccount", json!([CLOCK, {"data": "00"}])),

@@ -18,6 +18,7 @@ mod joining;
 mod kept;
 #[cfg(feature = "full")]
 mod kills;
+mod latest;
 #[cfg(feature = "full")]
 mod leaders;
 #[cfg(feature = "full")]

@@ -7,7 +7,7 @@ use crate::{
     updates::{self, Updates},
 };
 use std::sync::{Arc, Weak};
-use sundog_rpc::{BankView, Commitment, subscriptions::FrozenBlock};
+use sundog_rpc::{BankView, Commitment, chain::Timeline, subscriptions::FrozenBlock};
 use sundog_types::{Hash, Slot};
 use tokio::sync::watch;
 use yellowstone_grpc_proto::tonic::Status;
@@ -25,6 +25,10 @@ pub trait Source: Send + Sync {
     /// The chain's genesis hash, which `GetVersion` reports.
     fn genesis_hash(&self) -> Option<Hash> {
         None
+    }
+    /// How clients number the ledger's slots. The other methods and the journal use the ledger's.
+    fn timeline(&self) -> Arc<Timeline> {
+        Arc::default()
     }
 }
 
@@ -63,6 +67,7 @@ impl Reader {
         let from = from.filter(|_| self.filters.slots.is_empty() && !self.filters.wants_content());
         self.filters = Arc::new(filters);
         if let Some(from) = from {
+            let from = self.source.timeline().ledger_slot_from(from);
             (self.position, self.from, self.next) = (None, [from; 3], Some(from));
         }
     }
@@ -82,15 +87,23 @@ impl Reader {
         if slot < self.from[event.reached.map_or(self.filters.level, |(level, _)| level) as usize] {
             return Ok(updates::none());
         }
+        let timeline = self.timeline_at(event.reached.map(|(_, hash)| hash));
         let mut content = updates::none();
         if let Some((_, hash)) = event.reached.filter(|(level, _)| *level == self.filters.level) {
             if self.filters.wants_content() {
                 let block = self.block(slot, &hash).ok_or_else(|| self.lagged())?;
-                content = updates::of_block(&self.filters, block, event.update.bank_id());
+                content = updates::of_block(&self.filters, block, event.update.bank_id(), &timeline);
             }
             self.next = Some(slot.next());
         }
-        Ok(Box::new(content.chain(updates::of_event(&self.filters, event))))
+        Ok(Box::new(content.chain(updates::of_event(&self.filters, event, &timeline))))
+    }
+
+    /// The timeline as of the block with this bank hash, which is streamed before the node builds on it.
+    fn timeline_at(&self, bank_hash: Option<Hash>) -> Arc<Timeline> {
+        let block = bank_hash.and_then(|hash| self.journal.borrow().block(&hash));
+        let written = block.and_then(|block| Timeline::written_by(&block.details.writes));
+        written.map_or_else(|| self.source.timeline(), Arc::new)
     }
 
     /// The next block that the journal has forgotten. If there is none, the journal takes over.
@@ -111,15 +124,17 @@ impl Reader {
             None => return Err(Status::unavailable(format!("the block of slot {slot} cannot be read now; try again"))),
         };
         let (bank_id, mut statuses) = (self.journal.borrow().bank_id(slot), Vec::new());
+        let timeline = self.source.timeline();
         for level in Commitment::ALL.into_iter().filter(|level| *level <= reached) {
             statuses.extend(updates::of_event(
                 &self.filters,
                 Event::reached(slot, block.meta.parent, bank_id, level, hash),
+                &timeline,
             ));
             self.from[level as usize] = slot.next();
         }
         self.next = Some(slot.next());
-        Ok(Box::new(updates::of_block(&self.filters, block, bank_id).chain(statuses)))
+        Ok(Box::new(updates::of_block(&self.filters, block, bank_id, &timeline).chain(statuses)))
     }
 
     /// Goes on in the journal, at the first event from number `first` on that the ledger has not covered.
@@ -142,7 +157,7 @@ impl Reader {
 
     /// Stock clients reconnect on this code.
     pub(crate) fn lagged(&self) -> Status {
-        Status::internal(match self.next {
+        Status::internal(match self.next.map(|next| self.source.timeline().number(next)) {
             Some(next) => {
                 format!("lagged: this stream missed the slots from {next} on; subscribe again with from_slot {next}")
             }
@@ -151,7 +166,8 @@ impl Reader {
     }
 
     fn too_old(&self, from: Slot) -> Status {
-        let first = self.source.first_kept();
+        let timeline = self.source.timeline();
+        let [from, first] = [from, self.source.first_kept()].map(|slot| timeline.number(slot));
         Status::out_of_range(format!("broadcast from {from} is not available, last available: {first}"))
     }
 }

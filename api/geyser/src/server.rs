@@ -16,6 +16,7 @@ use futures_util::{
 use serde_json::json;
 use std::sync::Arc;
 use sundog_rpc::{BankView, Budget, Purse, budget::BUDGET_BYTES};
+use sundog_types::Slot;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::{Semaphore, watch},
@@ -111,6 +112,11 @@ impl Calls {
         Ok(Subscription { reader, requests, overflow: Arc::clone(&self.overflow), permit })
     }
 
+    /// The number by which clients know a ledger slot.
+    fn number(&self, slot: Slot) -> u64 {
+        self.source.timeline().number(slot).get()
+    }
+
     fn bank(&self, commitment: Option<i32>) -> Result<Arc<dyn BankView>, Status> {
         Ok(self.source.newest_bank(filters::level(commitment).map_err(Status::invalid_argument)?))
     }
@@ -148,7 +154,7 @@ impl Geyser for Calls {
         &self,
         _: Request<proto::SubscribeReplayInfoRequest>,
     ) -> Answer<proto::SubscribeReplayInfoResponse> {
-        Ok(proto::SubscribeReplayInfoResponse { first_available: Some(self.source.first_kept().get()) }.into())
+        Ok(proto::SubscribeReplayInfoResponse { first_available: Some(self.number(self.source.first_kept())) }.into())
     }
 
     async fn ping(&self, request: Request<proto::PingRequest>) -> Answer<proto::PongResponse> {
@@ -160,7 +166,7 @@ impl Geyser for Calls {
         request: Request<proto::GetLatestBlockhashRequest>,
     ) -> Answer<proto::GetLatestBlockhashResponse> {
         let bank = self.bank(request.get_ref().commitment)?;
-        let (slot, latest) = (bank.slot().get(), bank.latest_blockhash());
+        let (slot, latest) = (self.number(bank.slot()), bank.latest_blockhash());
         let (blockhash, last_valid_block_height) = (latest.hash.to_string(), latest.last_valid_block_height);
         Ok(proto::GetLatestBlockhashResponse { slot, blockhash, last_valid_block_height }.into())
     }
@@ -174,7 +180,7 @@ impl Geyser for Calls {
     }
 
     async fn get_slot(&self, request: Request<proto::GetSlotRequest>) -> Answer<proto::GetSlotResponse> {
-        Ok(proto::GetSlotResponse { slot: self.bank(request.get_ref().commitment)?.slot().get() }.into())
+        Ok(proto::GetSlotResponse { slot: self.number(self.bank(request.get_ref().commitment)?.slot()) }.into())
     }
 
     async fn is_blockhash_valid(
@@ -183,7 +189,7 @@ impl Geyser for Calls {
     ) -> Answer<proto::IsBlockhashValidResponse> {
         let bank = self.bank(request.get_ref().commitment)?;
         let valid = request.get_ref().blockhash.parse().is_ok_and(|hash| bank.last_valid_block_height(&hash).is_some());
-        Ok(proto::IsBlockhashValidResponse { slot: bank.slot().get(), valid }.into())
+        Ok(proto::IsBlockhashValidResponse { slot: self.number(bank.slot()), valid }.into())
     }
 
     async fn get_version(&self, _: Request<proto::GetVersionRequest>) -> Answer<proto::GetVersionResponse> {

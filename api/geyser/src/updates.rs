@@ -7,8 +7,8 @@ use crate::{
 };
 use solana_account::ReadableAccount as _;
 use std::{sync::Arc, time::SystemTime};
-use sundog_rpc::subscriptions::FrozenBlock;
-use sundog_types::{block::AccountWrite, vote::is_simple_vote};
+use sundog_rpc::{chain::Timeline, subscriptions::FrozenBlock};
+use sundog_types::{Slot, block::AccountWrite, vote::is_simple_vote};
 use yellowstone_grpc_proto::prelude::{self as proto, SubscribeUpdate, subscribe_update::UpdateOneof as Kind};
 
 pub(crate) type Updates = Box<dyn Iterator<Item = SubscribeUpdate> + Send>;
@@ -28,7 +28,10 @@ fn matched<T>(filters: &Named<T>, passes: impl Fn(&T) -> bool, make: impl FnOnce
     (!names.is_empty()).then(|| update(names, make()))
 }
 
-pub(crate) fn of_event(filters: &Filters, Event { update, reached }: Event) -> Option<SubscribeUpdate> {
+pub(crate) fn of_event(filters: &Filters, event: Event, timeline: &Timeline) -> Option<SubscribeUpdate> {
+    let Event { mut update, reached } = event;
+    update.slot = timeline.number(Slot::new(update.slot)).get();
+    update.parent = update.parent.map(|parent| timeline.number(Slot::new(parent)).get());
     let passes = |filter: &proto::SubscribeRequestFilterSlots| match reached {
         Some((level, _)) => level == filters.level || !filter.filter_by_commitment(),
         None => filter.interslot_updates() && !filter.filter_by_commitment(),
@@ -36,7 +39,7 @@ pub(crate) fn of_event(filters: &Filters, Event { update, reached }: Event) -> O
     matched(&filters.slots, passes, || Kind::Slot(update))
 }
 
-pub(crate) fn of_block(filters: &Arc<Filters>, block: Arc<FrozenBlock>, bank_id: u64) -> Updates {
+pub(crate) fn of_block(filters: &Arc<Filters>, block: Arc<FrozenBlock>, bank_id: u64, timeline: &Timeline) -> Updates {
     type Make = fn(&Content, usize) -> Option<SubscribeUpdate>;
     let sections: [(usize, Make); 6] = [
         (block.details.writes.len(), Content::account),
@@ -51,8 +54,14 @@ pub(crate) fn of_block(filters: &Arc<Filters>, block: Arc<FrozenBlock>, bank_id:
         .entries
         .iter()
         .scan(0, |start, entry| Some(std::mem::replace(start, *start + entry.transactions)));
-    let content =
-        Content { slot: block.slot.get(), starts: starts.collect(), filters: Arc::clone(filters), block, bank_id };
+    let content = Content {
+        slot: timeline.number(block.slot).get(),
+        parent: timeline.number(block.meta.parent).get(),
+        starts: starts.collect(),
+        filters: Arc::clone(filters),
+        block,
+        bank_id,
+    };
     let places = sections.into_iter().flat_map(|(count, make)| (0..count).map(move |index| (make, index)));
     Box::new(places.filter_map(move |(make, index)| make(&content, index)))
 }
@@ -61,6 +70,7 @@ struct Content {
     filters: Arc<Filters>,
     block: Arc<FrozenBlock>,
     slot: u64,
+    parent: u64,
     bank_id: u64,
     /// The position of each entry's first transaction.
     starts: Vec<usize>,
@@ -178,7 +188,7 @@ impl Content {
             }),
             block_time: Some(proto::UnixTimestamp { timestamp: meta.block_time }),
             block_height: Some(proto::BlockHeight { block_height: meta.block_height }),
-            parent_slot: meta.parent.get(),
+            parent_slot: self.parent,
             parent_blockhash: meta.previous_blockhash.to_string(),
             executed_transaction_count: self.block.transactions.len() as u64,
             entries_count: self.block.details.entries.len() as u64,

@@ -17,6 +17,7 @@ use sundog_types::{
     Epoch, Hash, Pubkey, Signature, Slot, executed::StatusMeta, peer::Peer, schedule::Leaders, stakes::EpochStakes,
 };
 
+pub use sundog_cheats::Timeline;
 pub use sundog_types::health::{Health, Leaderless};
 
 /// What never changes while a node runs.
@@ -138,6 +139,24 @@ pub trait Chain: Send + Sync {
     /// What sends cheats, if the chain has cheatcodes and this node has the authority's key.
     fn cheater(&self) -> Option<&dyn crate::cheater::Cheater> {
         None
+    }
+
+    /// How the slots of this chain's banks and history differ from the ledger's, which [`Self::leaders`], votes and
+    /// [events](crate::ChainEvent) use.
+    fn timeline(&self) -> Arc<Timeline> {
+        Arc::default()
+    }
+    /// The same node with ledger slots and strict commitments, if this chain departs from those.
+    fn ledger_view(&self) -> Option<Arc<dyn Chain>> {
+        None
+    }
+    /// Whether reads at `finalized` get confirmed data, and preflight runs on the newest bank.
+    fn reads_latest(&self) -> bool {
+        false
+    }
+    /// The commitment of the data that a read at `requested` gets. Signature statuses do not follow it.
+    fn served(&self, requested: Commitment) -> Commitment {
+        if self.reads_latest() { requested.min(Commitment::Confirmed) } else { requested }
     }
 
     /// Tells the node that preflight refused a transaction, so that it can explain that later.
@@ -263,6 +282,14 @@ impl Simulation {
 pub trait BankView: Send + Sync {
     /// The block's slot.
     fn slot(&self) -> Slot;
+    /// The block's slot in the ledger, which differs after time travel.
+    fn ledger_slot(&self) -> Slot {
+        self.slot()
+    }
+    /// The slot that programs see, which differs while the clock is paused.
+    fn clock_slot(&self) -> Slot {
+        self.slot()
+    }
     /// How many blocks are before it on its fork.
     fn block_height(&self) -> u64;
     /// Transactions executed since genesis.

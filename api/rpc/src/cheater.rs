@@ -1,8 +1,9 @@
 //! What the RPC needs from a node whose chain has cheatcodes. Unlike the rest of [`Chain`](crate::Chain), it waits.
 
 use crate::{Commitment, RpcError, fork_source::ForkSource};
+use solana_transaction::versioned::VersionedTransaction;
 use sundog_cheats::{Cheat, Refusal};
-use sundog_types::{Pubkey, Slot};
+use sundog_types::{Pubkey, Signature, Slot};
 
 /// Why cheats did not take effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,12 +27,22 @@ impl From<CheatError> for RpcError {
 
 /// Sends cheats, and imports accounts from a fork's source.
 pub trait Cheater: Send + Sync {
-    /// Applies cheats together, and waits until they are finalized on this node. Returns the Clock sysvar's slot in
-    /// their block.
+    /// Applies cheats together, and waits until reads at every commitment show them on this node. Returns the Clock
+    /// sysvar's slot in their block.
     ///
     /// # Errors
-    /// If they are refused, or the cluster does not finalize them.
+    /// If they are refused, or the cluster does not get that far.
     fn apply(&self, cheats: Vec<Cheat>) -> Result<Slot, CheatError>;
+
+    /// What lands clients' transactions the way Surfpool's clients expect.
+    fn landing(&self) -> Option<&dyn Landing> {
+        None
+    }
+
+    /// The cheats that put every account back as the genesis has it, in groups to apply in order.
+    fn network_reset(&self) -> Vec<Vec<Cheat>> {
+        Vec::new()
+    }
 
     /// Whether cheats must leave an account alone.
     fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> bool;
@@ -53,4 +64,31 @@ pub trait Cheater: Send + Sync {
     /// # Errors
     /// If the source or the cluster fails.
     fn import(&self, addresses: &[Pubkey], commitment: Commitment) -> Result<(), CheatError>;
+}
+
+/// What a chain with cheatcodes does for its clients' transactions.
+pub trait Landing: Send + Sync {
+    /// Whether `sendTransaction` responds only once the transaction is confirmed.
+    fn confirms_sends(&self) -> bool;
+
+    /// Waits for one more block if the newest is too new to simulate this transaction on.
+    fn prepare_preflight(&self, transaction: &VersionedTransaction);
+
+    /// Waits a few seconds at most for a transaction to be confirmed.
+    fn await_confirmation(&self, signature: &Signature);
+
+    /// Asks the leaders to finalize a transaction at once. It does not wait.
+    fn request_finality(&self, signature: &Signature);
+
+    /// Notes that a client has polled the status of a transaction that is confirmed and not finalized.
+    fn note_poll(&self, signature: &Signature);
+
+    /// Signs with the cheat authority's key for each signer whose signature is invalid.
+    ///
+    /// # Errors
+    /// If the transaction is a vote, or consensus depends on such a signer.
+    fn impersonate(&self, transaction: &mut VersionedTransaction) -> Result<(), CheatError>;
+
+    /// The time of this machine, in seconds since the Unix epoch.
+    fn wall_clock(&self) -> i64;
 }

@@ -72,6 +72,12 @@ impl Call {
         matches!(self, Self::Method { method, .. } if method.starts_with(crate::methods::cheats::PREFIX))
     }
 
+    /// Whether it sends a transaction that needs no valid signatures.
+    pub(crate) fn impersonates(&self) -> bool {
+        let Self::Method { method, params: Some(params), .. } = self else { return false };
+        method == "sendTransaction" && params[1]["skipSigVerify"] == true
+    }
+
     /// The call that a value is. `None` if it has no fields, or an id that no call can have.
     fn new(value: Value) -> Option<Self> {
         let Value::Object(mut fields) = value else { return None };

@@ -100,7 +100,7 @@ fn latest_block(chain: &dyn Chain) -> Option<Value> {
     Some(json!({
         "slot": slot.get(),
         "parentSlot": block.meta.parent.get(),
-        "leader": chain.leaders().leader(slot).map(|leader| leader.to_string()),
+        "leader": chain.leaders().leader(chain.timeline().ledger_slot_from(slot)).map(|leader| leader.to_string()),
         "blockHeight": block.meta.block_height,
         "blockTime": block.meta.block_time,
         "blockhash": block.meta.blockhash.to_string(),

@@ -64,7 +64,7 @@ impl Work {
     pub fn will_wait(&self, chain: &dyn Chain) -> bool {
         let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else { return false };
         let imports = || self.may_import && fork::needs_source(chain, method, params.as_ref());
-        chain.cheater().is_some() && (call.is_cheat() || imports())
+        chain.cheater().is_some() && (call.is_cheat() || methods::may_wait(chain, method) || imports())
     }
 
     /// The reply, with the answers written so far.
@@ -165,7 +165,7 @@ impl Rpc {
         if is_large && calls.iter().any(|call| matches!(call, Call::Method { .. }) && !call.is_cheat()) {
             return Err(too_large());
         }
-        for call in calls.iter_mut().filter(|call| caller.is_foreign && call.is_cheat()) {
+        for call in calls.iter_mut().filter(|call| caller.is_foreign && (call.is_cheat() || call.impersonates())) {
             let Call::Method { id, .. } = call else { continue };
             let error = RpcError::invalid_request(
                 "Cheatcodes are refused from a foreign Origin; serve the page from localhost",
@@ -230,6 +230,9 @@ impl Rpc {
             return Err(RpcError::method_not_found());
         };
         count(&self.calls[index]);
+        // Proofs, towers and forks are about consensus, which knows no time travel.
+        let ledger_view = if method.starts_with("sundog_") { chain.ledger_view() } else { None };
+        let chain = ledger_view.as_deref().unwrap_or(chain);
         match METHODS[index].1 {
             Method::Short(run) => text.json(&run(chain, params)?),
             Method::Long(run) => run(chain, params, text),

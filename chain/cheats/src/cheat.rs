@@ -34,6 +34,14 @@ pub enum Cheat {
     SetProgramAuthority { program: Pubkey, authority: Option<Pubkey> },
     /// Creates an account from another cluster, unless it exists or was closed on this chain.
     Import { address: Pubkey, account: AccountChange },
+    /// Like [`Self::SetAccount`], but a new account without a balance gets the rent-exempt minimum, so that it exists.
+    PutAccount { address: Pubkey, change: AccountChange },
+    /// Sets the Clock sysvar's timestamp, also to the past, and moves its slot forward to `slot`.
+    SetClock { slot: u64, timestamp: i64 },
+    /// Moves the Clock sysvar forward to where a fork's source is. A time that was paused or set back stays.
+    CatchUp { slot: u64, timestamp: i64 },
+    /// Removes these accounts and tombstones, and undoes all changes to the clock. Protected accounts stay.
+    ResetNetwork { remove: Vec<Pubkey> },
 }
 
 /// New values for an account. Fields that are `None` keep theirs.
@@ -87,8 +95,8 @@ pub enum Destination {
 #[non_exhaustive]
 pub enum Refusal {
     #[error(
-        "consensus depends on account {0}; cheats cannot change sysvars, builtins, feature gates, vote and stake \
-         accounts, validator identities or the faucet"
+        "consensus depends on account {0}; cheats cannot change sysvars, builtins, feature gates, the faucet, or \
+         the identity, vote account and active stake of this cluster's validators"
     )]
     Protected(Pubkey),
     #[error("account {0} would exceed the maximum account size of {ACCOUNT_BYTES_MAX} bytes")]

@@ -1,6 +1,6 @@
 //! Time travel. The Clock sysvar runs ahead of the ledger by an offset, so no slot has to be skipped.
 
-use crate::{Destination, PROGRAM, Refusal, own_account, plan::Draft};
+use crate::{Destination, PROGRAM, Refusal, TIMELINE, Timeline, own_account, plan::Draft};
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount};
 use solana_clock::Clock;
@@ -13,6 +13,8 @@ use sundog_types::Pubkey;
 pub const LEDGER_CLOCK: Pubkey = Pubkey::from_str_const("SundogC1ock11111111111111111111111111111111");
 /// The end of the year 9999. Date libraries fail on later timestamps.
 const TIMESTAMP_MAX: i64 = 253_402_300_799;
+/// The highest slot that a cheat can set. JavaScript rounds larger numbers.
+const SLOT_MAX: u64 = 1 << 53;
 
 /// How slots convert to time and to epochs.
 #[derive(Clone, Debug)]
@@ -80,6 +82,51 @@ impl Offset {
         let leader_schedule_epoch = pace.schedule.get_leader_schedule_epoch(slot);
         Clock { slot, epoch_start_timestamp, epoch, leader_schedule_epoch, unix_timestamp }
     }
+
+    /// Like [`Self::show`], on a chain whose timeline may have paused the slot as well.
+    #[must_use]
+    pub fn show_on(&self, timeline: Option<&Timeline>, before: &Clock, pace: &Pace) -> Clock {
+        match timeline.and_then(Timeline::paused_at) {
+            Some(slot) => Self { ledger: Clock { slot, ..self.ledger }, slots: 0, ..*self }.show(before, pace),
+            None => self.show(before, pace),
+        }
+    }
+}
+
+/// The clock's state while a cheat changes it.
+struct Travel {
+    /// The Clock sysvar before the cheat.
+    shown: Clock,
+    offset: Offset,
+    timeline: Option<Timeline>,
+}
+
+impl Travel {
+    /// Moves the slot forward. A slot that has passed changes nothing.
+    fn reach_slot(&mut self, slot: u64) -> Result<(), Refusal> {
+        if slot > SLOT_MAX {
+            return Err(Refusal::TooFar);
+        }
+        let distance = slot.saturating_sub(self.offset.ledger.slot + self.offset.slots);
+        self.offset.slots += distance;
+        let Some(timeline) = &mut self.timeline else { return Ok(()) };
+        if distance > 0 {
+            timeline.jump(self.offset.ledger.slot, self.offset.slots);
+        }
+        timeline.paused_at = timeline.paused_at.map(|paused| paused.max(slot));
+        Ok(())
+    }
+
+    fn add_seconds(&mut self, seconds: i64) {
+        self.offset.seconds = self.offset.seconds.saturating_add(seconds);
+        self.offset.paused_at = self.offset.paused_at.map(|timestamp| timestamp.saturating_add(seconds));
+    }
+
+    fn set_time(&mut self, timestamp: i64) {
+        self.offset.seconds = timestamp.saturating_sub(self.offset.ledger.unix_timestamp);
+        self.offset.paused_at = self.offset.paused_at.map(|_| timestamp);
+        self.shown.epoch_start_timestamp = self.shown.epoch_start_timestamp.min(timestamp);
+    }
 }
 
 impl Draft<'_> {
@@ -87,24 +134,30 @@ impl Draft<'_> {
         self.get(&sysvar::clock::ID).and_then(|clock| bincode::deserialize(&clock.data).ok()).unwrap_or_default()
     }
 
-    fn offset(&self) -> Offset {
+    fn read_clock(&self) -> Travel {
+        let shown = self.shown_clock();
         let stored = self.get(&LEDGER_CLOCK).as_ref().and_then(Offset::read);
-        stored.unwrap_or_else(|| Offset { ledger: self.shown_clock(), ..Offset::default() })
+        let offset = stored.unwrap_or_else(|| Offset { ledger: shown.clone(), ..Offset::default() });
+        Travel { shown, offset, timeline: self.get(&TIMELINE).as_ref().and_then(Timeline::read) }
     }
 
-    fn set_offset(&mut self, offset: &Offset) -> Result<(), Refusal> {
-        let clock = offset.show(&self.shown_clock(), &self.state.pace());
+    fn write_clock(&mut self, travel: &Travel) -> Result<(), Refusal> {
+        let clock = travel.offset.show_on(travel.timeline.as_ref(), &travel.shown, &self.state.pace());
         if clock.unix_timestamp > TIMESTAMP_MAX {
             return Err(Refusal::TooFar);
         }
         let data = bincode::serialize(&clock).expect("plain numbers always encode");
         self.put(sysvar::clock::ID, Account { data, ..self.get(&sysvar::clock::ID).unwrap_or_default() });
-        self.put(LEDGER_CLOCK, offset.to_account());
+        self.put(LEDGER_CLOCK, travel.offset.to_account());
+        if let Some(timeline) = &travel.timeline {
+            self.put(TIMELINE, timeline.to_account());
+        }
         Ok(())
     }
 
     pub(crate) fn travel(&mut self, destination: Destination) -> Result<(), Refusal> {
-        let now = self.shown_clock();
+        let mut travel = self.read_clock();
+        let now = &travel.shown;
         let pace = self.state.pace();
         let to_slot = |slot: u64| {
             let slots = slot.saturating_sub(now.slot);
@@ -118,18 +171,54 @@ impl Draft<'_> {
                 (pace.slots(seconds), seconds)
             }
         };
-        let mut offset = self.offset();
-        offset.slots = offset.slots.saturating_add(slots);
-        offset.seconds = offset.seconds.saturating_add(seconds);
-        offset.paused_at = offset.paused_at.map(|timestamp| timestamp.saturating_add(seconds));
-        self.set_offset(&offset)
+        travel.reach_slot(travel.shown.slot.saturating_add(slots))?;
+        travel.add_seconds(seconds);
+        self.write_clock(&travel)
     }
 
     pub(crate) fn pause(&mut self, pauses: bool) -> Result<(), Refusal> {
-        let now = self.shown_clock().unix_timestamp;
-        let mut offset = self.offset();
-        offset.seconds = now.saturating_sub(offset.ledger.unix_timestamp);
-        offset.paused_at = pauses.then_some(now);
-        self.set_offset(&offset)
+        let mut travel = self.read_clock();
+        let now = travel.shown.unix_timestamp;
+        travel.offset.seconds = now.saturating_sub(travel.offset.ledger.unix_timestamp);
+        travel.offset.paused_at = pauses.then_some(now);
+        if let Some(timeline) = &mut travel.timeline {
+            timeline.paused_at = pauses.then_some(travel.shown.slot);
+        }
+        self.write_clock(&travel)
+    }
+
+    pub(crate) fn set_clock(&mut self, slot: u64, timestamp: i64) -> Result<(), Refusal> {
+        let mut travel = self.read_clock();
+        travel.reach_slot(slot)?;
+        travel.set_time(timestamp);
+        self.write_clock(&travel)
+    }
+
+    pub(crate) fn catch_up(&mut self, slot: u64, timestamp: i64) -> Result<(), Refusal> {
+        let mut travel = self.read_clock();
+        let keeps_time = travel.offset.paused_at.is_some() || travel.offset.seconds < 0;
+        let seconds = if keeps_time { 0 } else { timestamp.saturating_sub(travel.shown.unix_timestamp).max(0) };
+        if slot <= travel.shown.slot && seconds == 0 {
+            return Ok(());
+        }
+        travel.reach_slot(slot)?;
+        travel.add_seconds(seconds);
+        self.write_clock(&travel)
+    }
+
+    /// Returns to the ledger's own slot and time.
+    pub(crate) fn reset_clock(&mut self) -> Result<(), Refusal> {
+        let mut travel = self.read_clock();
+        let ledger = travel.offset.ledger;
+        if let Some(timeline) = &mut travel.timeline {
+            if let Some(mut slot_hashes) = self.get(&sysvar::slot_hashes::ID) {
+                timeline.slot_hashes_to_ledger(&mut slot_hashes.data);
+                self.put(sysvar::slot_hashes::ID, slot_hashes);
+            }
+            timeline.restart(ledger.slot);
+        }
+        travel.shown = ledger.clone();
+        travel.offset = Offset { ledger, ..Offset::default() };
+        self.write_clock(&travel)
     }
 }

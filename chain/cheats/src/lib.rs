@@ -20,22 +20,26 @@
 
 mod cheat;
 pub mod clock;
+pub mod detached;
 mod payload;
 mod plan;
 pub mod program;
 #[cfg(test)]
 mod tests;
+mod timeline;
 pub mod token;
 
 pub use cheat::{AccountChange, Cheat, Destination, Refusal, TokenChange};
 /// Account data as Surfpool's methods take it.
 pub use hex::{decode as from_hex, encode as to_hex};
 pub use payload::{CHEATS_BYTES_MAX, Payload};
-pub use plan::{State, Writes, check, is_protected, plan, tombstone, was_closed};
+pub use plan::{State, Writes, check, is_protected, is_tombstone, plan, tombstone, was_closed};
+pub use timeline::{TIMELINE, Timeline};
 
 use sha2::{Digest as _, Sha256};
 use solana_account::{Account, ReadableAccount};
 use solana_sdk_ids::native_loader;
+use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::Pubkey;
 
 /// The program that cheat transactions call. Its account names the authority, and only a genesis can create it.
@@ -50,10 +54,24 @@ pub fn program_account(authority: &Pubkey) -> Account {
     Account { lamports: 1, data, owner: native_loader::ID, executable: true, rent_epoch: u64::MAX }
 }
 
+/// The accounts that give a new chain cheatcodes, with one slot numbering for programs and clients.
+#[must_use]
+pub fn genesis_accounts(authority: &Pubkey) -> [(Pubkey, Account); 2] {
+    [(PROGRAM, program_account(authority)), (TIMELINE, Timeline::default().to_account())]
+}
+
 /// The authority that the account at [`PROGRAM`] names. Lamports sent to that address create no authority.
 #[must_use]
 pub fn authority(program: &impl ReadableAccount) -> Option<Pubkey> {
     Pubkey::try_from(program.data()).ok().filter(|_| native_loader::check_id(program.owner()))
+}
+
+/// Whether a transaction calls the cheat program. On a chain with cheatcodes, only cheats can.
+#[must_use]
+pub fn is_cheat(transaction: &VersionedTransaction) -> bool {
+    let message = &transaction.message;
+    let [instruction] = message.instructions() else { return false };
+    message.static_account_keys().get(usize::from(instruction.program_id_index)) == Some(&PROGRAM)
 }
 
 /// The address of one of the program's own accounts. Nobody has its private key.

@@ -35,6 +35,12 @@ pub enum Payload {
     },
     /// Applies the cheats in a sender's first `parts` parts, which must have this SHA-256, and removes the parts.
     Finish { sender: u64, parts: u16, digest: [u8; 32] },
+    /// Applies the encoded cheats in this zstd frame.
+    ApplyCompressed(#[serde(with = "as_bytes")] Vec<u8>),
+    /// Like [`Self::Finish`], for parts that make up a zstd frame.
+    FinishCompressed { sender: u64, parts: u16, digest: [u8; 32] },
+    /// Changes nothing, and asks the leaders of an instant chain to finalize this block at once.
+    Finalize,
 }
 
 fn options() -> impl Options {
@@ -43,6 +49,17 @@ fn options() -> impl Options {
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     options().deserialize(bytes).ok()
+}
+
+/// The cheats in a zstd frame. It is not unpacked beyond the limit.
+pub(crate) fn decompress(frame: &[u8]) -> Option<Vec<Cheat>> {
+    decode(&zstd::bulk::decompress(frame, CHEATS_BYTES_MAX).ok()?)
+}
+
+/// Splits bytes into the payloads that stage them.
+fn stage(bytes: &[u8], sender: u64) -> Vec<Payload> {
+    let part = |(index, bytes): (u16, &[u8])| Payload::Stage { sender, index, bytes: bytes.to_vec() };
+    (0..).zip(bytes.chunks(PART_BYTES)).map(part).collect()
 }
 
 pub(crate) fn part_address(sender: u64, index: u16) -> Pubkey {
@@ -59,16 +76,38 @@ impl Payload {
         if bytes.len() <= PART_BYTES {
             return Ok((Vec::new(), Self::Apply(cheats)));
         }
-        let stage = |(index, bytes): (u16, &[u8])| Self::Stage { sender, index, bytes: bytes.to_vec() };
-        let parts: Vec<Self> = (0..).zip(bytes.chunks(PART_BYTES)).map(stage).collect();
+        let parts = stage(&bytes, sender);
         let finish = Self::Finish { sender, parts: parts.len() as u16, digest: Sha256::digest(&bytes).into() };
         Ok((parts, finish))
     }
 
-    /// Whether this is a [`Self::Finish`] whose first part is staged. Applying it removes that part.
+    /// Like [`Self::of`], but compresses large cheats. Every part is signed, shredded and stored by every node, and
+    /// programs shrink to about a quarter.
+    ///
+    /// # Errors
+    /// If the cheats exceed [`CHEATS_BYTES_MAX`] before compression.
+    pub fn compressed(cheats: Vec<Cheat>, sender: u64) -> Result<(Vec<Self>, Self), Refusal> {
+        let bytes = options().serialize(&cheats).or(Err(Refusal::TooLarge))?;
+        if bytes.len() <= PART_BYTES {
+            return Ok((Vec::new(), Self::Apply(cheats)));
+        }
+        let frame = match zstd::bulk::compress(&bytes, zstd::DEFAULT_COMPRESSION_LEVEL) {
+            Ok(frame) if frame.len() < bytes.len() => frame,
+            _ => return Self::of(cheats, sender),
+        };
+        if frame.len() <= PART_BYTES {
+            return Ok((Vec::new(), Self::ApplyCompressed(frame)));
+        }
+        let parts = stage(&frame, sender);
+        let digest = Sha256::digest(&frame).into();
+        let finish = Self::FinishCompressed { sender, parts: parts.len() as u16, digest };
+        Ok((parts, finish))
+    }
+
+    /// Whether this finishes an upload whose first part is staged. Applying it removes that part.
     #[must_use]
     pub fn is_staged(&self, state: &dyn State) -> bool {
-        let Self::Finish { sender, .. } = self else { return false };
+        let (Self::Finish { sender, .. } | Self::FinishCompressed { sender, .. }) = self else { return false };
         state.account(&part_address(*sender, 0)).is_some_and(|part| *part.owner() == PROGRAM)
     }
 

@@ -1,20 +1,21 @@
 //! Computes the account writes of a payload, without changing anything.
 
 use crate::{
-    ACCOUNT_BYTES_MAX, AccountChange, Cheat, PROGRAM, Payload, Refusal,
+    ACCOUNT_BYTES_MAX, AccountChange, Cheat, PROGRAM, Payload, Refusal, TIMELINE,
     clock::{LEDGER_CLOCK, Pace},
+    detached::{self, is_staking_program},
     own_account, own_address,
     payload::{self, CHEATS_BYTES_MAX, PART_BYTES, part_address},
     program,
 };
 use sha2::{Digest as _, Sha256};
 use solana_account::{Account, AccountSharedData, ReadableAccount};
-use solana_sdk_ids::{address_lookup_table, feature, native_loader, stake, sysvar, vote};
+use solana_sdk_ids::{address_lookup_table, feature, native_loader, sysvar};
 use std::{collections::BTreeMap, ops::Range};
 use sundog_types::Pubkey;
 
-/// The owners of accounts that consensus depends on.
-const PROTECTED_OWNERS: [Pubkey; 6] = [sysvar::ID, native_loader::ID, feature::ID, vote::ID, stake::ID, PROGRAM];
+/// The owners of accounts that consensus always depends on.
+const PROTECTED_OWNERS: [Pubkey; 4] = [sysvar::ID, native_loader::ID, feature::ID, PROGRAM];
 /// The highest total supply, in lamports. The rest of a `u64` is left for inflation.
 const SUPPLY_MAX: u64 = 17_000_000_000_000_000_000;
 /// Where a lookup table holds the slot of its last extension.
@@ -31,6 +32,10 @@ pub trait State {
     /// Whether consensus depends on an address whatever its owner is, as on a validator's identity.
     fn is_reserved(&self, address: &Pubkey) -> bool;
     fn pace(&self) -> Pace;
+    /// Whether a vote or stake account at this address carries weight in consensus.
+    fn is_staked(&self, _address: &Pubkey) -> bool {
+        true
+    }
 }
 
 /// New accounts by address. One without lamports is removed.
@@ -39,8 +44,12 @@ pub type Writes = BTreeMap<Pubkey, Account>;
 /// Whether cheats must leave an address alone, given the account that it has or would get.
 #[must_use]
 pub fn is_protected(state: &dyn State, address: &Pubkey, owner: Option<&Pubkey>) -> bool {
-    let has_protected_owner = owner.is_some_and(|owner| PROTECTED_OWNERS.contains(owner));
-    has_protected_owner || [PROGRAM, LEDGER_CLOCK].contains(address) || state.is_reserved(address)
+    let has_protected_owner = match owner {
+        Some(owner) if is_staking_program(owner) => state.is_staked(address),
+        Some(owner) => PROTECTED_OWNERS.contains(owner),
+        None => false,
+    };
+    has_protected_owner || [PROGRAM, LEDGER_CLOCK, TIMELINE].contains(address) || state.is_reserved(address)
 }
 
 /// The account that records that `address` was closed, so that a fork does not bring it back.
@@ -49,20 +58,29 @@ pub fn tombstone(address: &Pubkey) -> (Pubkey, Account) {
     (own_address("closed", address.as_ref()), own_account(Vec::new()))
 }
 
+/// Whether an account is a [`tombstone`]. The program's other accounts all have data.
+#[must_use]
+pub fn is_tombstone(account: &impl ReadableAccount) -> bool {
+    *account.owner() == PROGRAM && account.data().is_empty()
+}
+
 /// Whether an account was ever closed on this chain.
 #[must_use]
 pub fn was_closed(state: &dyn State, address: &Pubkey) -> bool {
     state.account(&tombstone(address).0).is_some_and(|account| *account.owner() == PROGRAM)
 }
 
-/// Whether a payload may be part of a block. Staged cheats are not read: a leader that cannot finish a check within its
-/// slot would repeat it in every slot, and include no vote meanwhile.
+/// Whether a payload may be part of a block. Staged and compressed cheats are not read: a leader that cannot finish a
+/// check within its slot would repeat it in every slot, and include no vote meanwhile.
 ///
 /// # Errors
 /// If it would not take effect.
 pub fn check(state: &dyn State, payload: &Payload) -> Result<(), Refusal> {
     match payload {
-        Payload::Finish { .. } => payload.is_staged(state).then_some(()).ok_or(Refusal::Incomplete),
+        Payload::Finish { .. } | Payload::FinishCompressed { .. } => {
+            payload.is_staged(state).then_some(()).ok_or(Refusal::Incomplete)
+        }
+        Payload::ApplyCompressed(_) => Ok(()),
         _ => plan(state, payload).map(drop),
     }
 }
@@ -74,14 +92,21 @@ pub fn check(state: &dyn State, payload: &Payload) -> Result<(), Refusal> {
 pub fn plan(state: &dyn State, payload: &Payload) -> Result<Writes, Refusal> {
     let mut draft = Draft { state, writes: Writes::new() };
     match payload {
-        Payload::Apply(cheats) => cheats.iter().try_for_each(|cheat| draft.apply(cheat))?,
+        Payload::Apply(cheats) => draft.apply_all(cheats)?,
         Payload::Stage { index, bytes, .. } if usize::from(*index) * PART_BYTES + bytes.len() > CHEATS_BYTES_MAX => {
             return Err(Refusal::TooLarge);
         }
         Payload::Stage { sender, index, bytes } => draft.put(part_address(*sender, *index), own_account(bytes.clone())),
         Payload::Finish { sender, parts, digest } => {
-            draft.take_parts(*sender, *parts, digest)?.iter().try_for_each(|cheat| draft.apply(cheat))?;
+            let bytes = draft.take_parts(*sender, *parts, digest)?;
+            draft.apply_all(&payload::decode::<Vec<Cheat>>(&bytes).ok_or(Refusal::Incomplete)?)?;
         }
+        Payload::ApplyCompressed(frame) => draft.apply_all(&payload::decompress(frame).ok_or(Refusal::Incomplete)?)?,
+        Payload::FinishCompressed { sender, parts, digest } => {
+            let frame = draft.take_parts(*sender, *parts, digest)?;
+            draft.apply_all(&payload::decompress(&frame).ok_or(Refusal::Incomplete)?)?;
+        }
+        Payload::Finalize => {}
     }
     let change = |(address, account): (&Pubkey, &Account)| {
         i128::from(account.lamports) - i128::from(state.account(address).map_or(0, |before| before.lamports()))
@@ -121,6 +146,10 @@ impl Draft<'_> {
         }
         self.backdate(&mut account);
         if account.lamports > 0 {
+            if is_staking_program(&account.owner) {
+                let (marker, empty) = detached::marker(&address);
+                self.put(marker, empty);
+            }
             self.put(address, account);
         } else if before.is_some() {
             self.put(address, Account::default());
@@ -141,14 +170,18 @@ impl Draft<'_> {
         }
     }
 
-    fn take_parts(&mut self, sender: u64, parts: u16, digest: &[u8; 32]) -> Result<Vec<Cheat>, Refusal> {
+    fn take_parts(&mut self, sender: u64, parts: u16, digest: &[u8; 32]) -> Result<Vec<u8>, Refusal> {
         let mut bytes = Vec::new();
         for address in (0..parts).map(|index| part_address(sender, index)) {
             bytes.extend(self.get(&address).filter(|part| part.owner == PROGRAM).ok_or(Refusal::Incomplete)?.data);
             self.put(address, Account::default());
         }
         let is_whole = Sha256::digest(&bytes)[..] == digest[..];
-        is_whole.then(|| payload::decode(&bytes)).flatten().ok_or(Refusal::Incomplete)
+        is_whole.then_some(bytes).ok_or(Refusal::Incomplete)
+    }
+
+    fn apply_all(&mut self, cheats: &[Cheat]) -> Result<(), Refusal> {
+        cheats.iter().try_for_each(|cheat| self.apply(cheat))
     }
 
     fn apply(&mut self, cheat: &Cheat) -> Result<(), Refusal> {
@@ -170,7 +203,29 @@ impl Draft<'_> {
             Cheat::SetProgramAuthority { program, authority } => self.set_program_authority(*program, *authority),
             Cheat::Import { address, .. } if self.get(address).is_some() || was_closed(self.state, address) => Ok(()),
             Cheat::Import { address, account } => self.set_account(*address, account),
+            Cheat::PutAccount { address, change } => self.put_account(*address, change),
+            Cheat::SetClock { slot, timestamp } => self.set_clock(*slot, *timestamp),
+            Cheat::CatchUp { slot, timestamp } => self.catch_up(*slot, *timestamp),
+            Cheat::ResetNetwork { remove } => self.reset_network(remove),
         }
+    }
+
+    fn put_account(&mut self, address: Pubkey, change: &AccountChange) -> Result<(), Refusal> {
+        if change.lamports.is_some() || *change == AccountChange::default() || self.get(&address).is_some() {
+            return self.set_account(address, change);
+        }
+        let lamports = self.state.minimum_balance(change.data.as_ref().map_or(0, Vec::len)).max(1);
+        self.set_account(address, &AccountChange { lamports: Some(lamports), ..change.clone() })
+    }
+
+    fn reset_network(&mut self, remove: &[Pubkey]) -> Result<(), Refusal> {
+        for address in remove {
+            let Some(account) = self.state.account(address) else { continue };
+            if is_tombstone(&account) || !is_protected(self.state, address, Some(account.owner())) {
+                self.put(*address, Account::default());
+            }
+        }
+        self.reset_clock()
     }
 
     fn set_account(&mut self, address: Pubkey, change: &AccountChange) -> Result<(), Refusal> {

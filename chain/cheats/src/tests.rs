@@ -141,6 +141,37 @@ fn the_largest_account_is_staged_in_transactions_that_fit_and_appears_only_when_
 }
 
 #[test]
+fn data_for_a_new_address_is_stored_with_the_rent_exempt_minimum() {
+    let mut state = Accounts::new();
+    let put = |change| Cheat::PutAccount { address: A, change };
+    state.apply(put(AccountChange::default())).unwrap();
+    assert_eq!(state.account(&A), None);
+    for data in [vec![1, 2], vec![3; 50]] {
+        state.apply(put(AccountChange { data: Some(data.clone()), ..AccountChange::default() })).unwrap();
+        assert_eq!((&state.0[&A].data, state.0[&A].lamports), (&data, state.minimum_balance(2)));
+    }
+}
+
+#[test]
+fn large_cheats_are_compressed_if_that_helps_and_a_frame_beyond_the_limit_is_refused() {
+    let noise = |length: usize| -> Vec<u8> {
+        (0..length as u32 / 32).flat_map(|block| sha2::Sha256::digest(block.to_le_bytes())).collect()
+    };
+    let padded = [noise(8_000), vec![0; 1 << 20]].concat();
+    for (data, part_count) in [(vec![0; 1 << 20], 0), (padded, 3), (noise(1 << 20), 274)] {
+        let (parts, last) = Payload::compressed(vec![set(A, Some(1), Some(&data), None)], 7).unwrap();
+        assert_eq!(parts.len(), part_count);
+        let mut state = Accounts::new();
+        parts.iter().for_each(|part| state.land(part).unwrap());
+        assert_eq!(check(&state, &last), Ok(()));
+        state.land(&last).unwrap();
+        assert!(state.0[&A].data == data && state.0.len() == 2);
+    }
+    let bomb = zstd::bulk::compress(&vec![0; CHEATS_BYTES_MAX + 1], 1).unwrap();
+    assert_eq!(Accounts::new().land(&Payload::ApplyCompressed(bomb)), Err(Refusal::Incomplete));
+}
+
+#[test]
 fn slot_epoch_and_time_travel_together_and_never_back() {
     let mut state = Accounts::new();
     let mut after = |cheat| {
@@ -243,13 +274,16 @@ proptest! {
     #[test]
     fn a_payload_survives_a_round_trip_and_no_damage_to_it_panics(
         data in prop::collection::vec(any::<u8>(), 0..64),
-        damage in prop::collection::vec((0..400_usize, any::<u8>()), 1..4),
+        damage in prop::collection::vec((0..500_usize, any::<u8>()), 1..4),
     ) {
         let payload = Payload::Apply(vec![
             set(A, Some(1), Some(&data), Some(token::TOKEN_2022)),
             Cheat::SetTokenAccount { owner: B, mint: A, program: token::TOKEN_2022, change: TokenChange::default() },
             Cheat::WriteProgram { program: B, offset: 0, bytes: data, authority: None },
             Cheat::TimeTravel(Destination::Slot(99)),
+            Cheat::SetClock { slot: 120, timestamp: 5 },
+            Cheat::CatchUp { slot: 130, timestamp: NOW },
+            Cheat::ResetNetwork { remove: vec![A] },
         ]);
         let signed = payload.sign(&Keypair::new_from_array([1; 32]), Hash::default(), 0);
         let mut bytes = signed.message.instructions()[0].data.clone();
@@ -259,6 +293,7 @@ proptest! {
             let at = at % bytes.len();
             bytes[at] = byte;
         }
+        prop_assert!(plan(&Accounts::new(), &Payload::ApplyCompressed(bytes.clone())).is_err());
         if let Some(Ok(writes)) = Payload::read(&bytes).map(|damaged| plan(&Accounts::new(), &damaged)) {
             prop_assert!(!writes.contains_key(&IDENTITY));
         }

@@ -65,4 +65,4 @@ pub use inflation::InflationRate;
 pub use rules::{FEATURE_SET, Rules};
 pub use status_cache::Status;
 pub use svm::{Cost, LAMPORTS_PER_SIGNATURE, Quote};
-pub use transaction::verify_signatures;
+pub use transaction::{verify_signatures, verify_signatures_under};

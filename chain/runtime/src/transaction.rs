@@ -5,7 +5,10 @@ use solana_address_lookup_table_interface::state::{AddressLookupTable, LookupTab
 use solana_message::v0::{LoadedAddresses, MessageAddressTableLookup};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::AddressLoaderError;
-use sundog_types::{Pubkey, sign::Verifier};
+use sundog_types::{
+    Pubkey,
+    sign::{Verifier, impersonation},
+};
 
 /// Transactions whose signatures are verified together. A batch takes a few milliseconds at most, so that threads can share
 /// the work of a block.
@@ -46,4 +49,25 @@ pub fn verify_signatures(transactions: &[VersionedTransaction], verifier: &Verif
     };
     let chunks = transactions.par_chunks(VERIFIED_TOGETHER).enumerate();
     chunks.find_map_first(bad).map_or(Ok(()), Err)
+}
+
+/// Like [`verify_signatures`], on a chain whose genesis may name a cheat authority that can sign for other accounts.
+///
+/// # Errors
+/// If a signature is missing, or is neither its signer's nor the authority's.
+pub fn verify_signatures_under(
+    authority: Option<Pubkey>,
+    transactions: &[VersionedTransaction],
+    verifier: &Verifier,
+) -> Result<(), usize> {
+    let mut start = 0;
+    while let Err(index) = verify_signatures(&transactions[start..], verifier) {
+        start += index;
+        if !authority.is_some_and(|authority| impersonation::is_authorized(&authority, &transactions[start], verifier))
+        {
+            return Err(start);
+        }
+        start += 1;
+    }
+    Ok(())
 }

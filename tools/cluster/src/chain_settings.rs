@@ -14,6 +14,16 @@ pub enum ClockRule {
     Solana,
 }
 
+/// What RPC serves at `finalized`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Reads {
+    /// Confirmed state, as tests for Surfpool expect. Preflight runs on the newest bank, and an airdrop returns once it
+    /// is confirmed.
+    Latest,
+    /// Finalized state, as Agave does.
+    Strict,
+}
+
 /// Execution settings of a new chain.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Execution (all nodes)")]
@@ -37,6 +47,13 @@ pub struct SettingsArgs {
     /// key becomes the authority that signs these changes.
     #[arg(long)]
     pub(crate) cheatcodes: bool,
+    /// What RPC serves at `finalized`. Signature statuses always report real finality. Default: latest with --cheatcodes
+    /// and --instant, else strict.
+    #[arg(long, value_enum, value_name = "RULE")]
+    reads: Option<Reads>,
+    /// Respond to `sendTransaction` once the transaction is confirmed, as Surfpool does. It needs --reads latest.
+    #[arg(long)]
+    confirm_sends: bool,
 }
 
 /// Parses a limit. Scripts pass huge numbers to mean "unlimited", so those saturate.
@@ -54,6 +71,25 @@ impl SettingsArgs {
         settings.compute_unit_limit = self.compute_unit_limit;
         settings.log_messages_bytes_limit = self.log_messages_bytes_limit;
         settings
+    }
+
+    /// Adds what the flags ask of RPC, which depends on whether the chain has cheatcodes.
+    pub fn with_reads(&self, mut settings: ChainSettings, has_cheatcodes: bool) -> ChainSettings {
+        settings.reads_latest = self.reads_latest(has_cheatcodes);
+        settings.confirms_sends = self.confirm_sends;
+        settings
+    }
+
+    fn reads_latest(&self, has_cheatcodes: bool) -> bool {
+        self.reads.map_or(has_cheatcodes && self.instant, |reads| reads == Reads::Latest)
+    }
+
+    /// Refuses flags that a new chain cannot honor.
+    pub fn check_reads(&self, has_cheatcodes: bool) -> anyhow::Result<()> {
+        let reads_latest = self.reads_latest(has_cheatcodes);
+        ensure!(has_cheatcodes || !reads_latest, "--reads latest needs a chain with cheatcodes; add --cheatcodes");
+        ensure!(reads_latest || !self.confirm_sends, "--confirm-sends needs --cheatcodes and --reads latest");
+        Ok(())
     }
 
     /// The settings of a localnet without Agave nodes.
@@ -81,6 +117,8 @@ impl SettingsArgs {
         let flags = [
             ("--clock", self.clock.is_some_and(|rule| (rule == ClockRule::Wall) != kept.clock_catches_up)),
             ("--instant", self.instant && !kept.instant),
+            ("--reads", self.reads.is_some_and(|reads| (reads == Reads::Latest) != kept.reads_latest)),
+            ("--confirm-sends", self.confirm_sends && !kept.confirms_sends),
             ("--compute-unit-limit", differs(self.compute_unit_limit, kept.compute_unit_limit)),
             ("--log-messages-bytes-limit", differs(self.log_messages_bytes_limit, kept.log_messages_bytes_limit)),
         ];

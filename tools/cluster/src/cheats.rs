@@ -1,10 +1,12 @@
 //! Cheatcodes from the command line. They are the RPC calls that a test would make.
 
 use crate::{Cluster, Layout};
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, bail};
 use clap::Args;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -17,6 +19,10 @@ use sundog_types::Pubkey;
 
 /// A node reports a halted cluster long before this.
 const TIMEOUT: Duration = Duration::from_secs(900);
+/// The account data in one response of an export. With the largest account on top, it fits a node's memory budget.
+const PAGE_BYTES: usize = 16 << 20;
+/// How often an export of several pages is read before it gives up.
+const READINGS_MAX: usize = 4;
 
 /// Arguments of `sundog localnet export-snapshot`.
 #[derive(Args)]
@@ -31,10 +37,10 @@ pub struct ExportArgs {
 fn client(layout: &Layout) -> anyhow::Result<Client> {
     let cluster = Cluster::read(&layout.cluster())?;
     let node = cluster.own_awake().next().context("no node is running; `sundog localnet restart 0` starts one")?;
-    Ok(Client::patient(&node.rpc, TIMEOUT))
+    Ok(Client::patient(&node.rpc, TIMEOUT).as_app())
 }
 
-/// Applies a cheat, and says so once it is finalized.
+/// Applies a cheat, and says so once it has had its effect.
 pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     let mut cheating = cheating.clone();
     if let Cheating::WriteProgram { code, .. } = &mut cheating
@@ -45,8 +51,8 @@ pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     let (method, params) = call_of(cheating.cheat()?)?;
     let result = client(layout)?.call(&format!("surfnet_{method}"), &params)?;
     match result["absoluteSlot"].as_u64() {
-        Some(slot) => say(format_args!("finalized; the Clock sysvar was at slot {slot}, in epoch {}", result["epoch"])),
-        None => say("finalized"),
+        Some(slot) => say(format_args!("applied; the Clock sysvar was at slot {slot}, in epoch {}", result["epoch"])),
+        None => say("applied"),
     }
     Ok(())
 }
@@ -85,10 +91,77 @@ fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
 
 /// Writes the chain's accounts to a file for `--snapshot`.
 pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
+    let client = client(layout)?;
     let filter = json!({"includeProgramAccounts": args.programs, "excludeSysvars": true, "excludeFeatureGates": true});
-    let result = client(layout)?.call("surfnet_exportSnapshot", &json!([{"filter": filter}]))?;
-    let accounts = result["value"].as_object().ok_or_else(|| anyhow!("the node returned no accounts"))?;
-    files::write_json(&meant(&args.file), accounts)?;
+    let accounts = settled(|after| {
+        let config =
+            json!({"filter": filter, "page": {"after": after.map(|key| key.to_string()), "bytes": PAGE_BYTES}});
+        let page: Page = client.call_as("surfnet_exportSnapshot", &json!([config]))?;
+        Ok(page.value)
+    })?;
+    files::write_json(&meant(&args.file), &accounts)?;
     say(format_args!("wrote {} accounts to {}; load them with --snapshot", accounts.len(), args.file.display()));
     Ok(())
+}
+
+/// Accounts by address, in the JSON of a snapshot.
+type Accounts = BTreeMap<String, Value>;
+
+#[derive(Deserialize)]
+struct Page {
+    value: Accounts,
+}
+
+/// Reads all pages, and returns their accounts and how many pages had any.
+fn read_pages(page: &mut impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>) -> anyhow::Result<(Accounts, usize)> {
+    let mut accounts = Accounts::new();
+    let mut pages = 0;
+    let mut after = None;
+    loop {
+        let found = page(after)?;
+        let last = found.keys().filter_map(|key| key.parse().ok()).max();
+        // A node of an older release ignores the page, and sends everything again.
+        if last <= after {
+            return Ok((accounts, pages));
+        }
+        after = last;
+        pages += 1;
+        accounts.extend(found);
+    }
+}
+
+/// The accounts of one moment. Pages come from different blocks, so several count only once two readings agree.
+fn settled(mut page: impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>) -> anyhow::Result<Accounts> {
+    let mut earlier = None;
+    for _ in 0..READINGS_MAX {
+        let (accounts, pages) = read_pages(&mut page)?;
+        if pages <= 1 || earlier.as_ref() == Some(&accounts) {
+            return Ok(accounts);
+        }
+        earlier = Some(accounts);
+    }
+    bail!("the accounts keep changing while they are exported; stop the programs that send transactions, and try again")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Exports two pages. Each request first moves a lamport between them, until `transfers` are made.
+    fn export_during(transfers: u64) -> anyhow::Result<Vec<Value>> {
+        let keys = [1, 2].map(|byte| Pubkey::new_from_array([byte; 32]));
+        let mut moved = 0;
+        let accounts = settled(|after| {
+            moved = transfers.min(moved + 1);
+            let next = keys.into_iter().zip([100 - moved, moved]).find(|(key, _)| Some(*key) > after);
+            Ok(next.map(|(key, lamports)| (key.to_string(), json!(lamports))).into_iter().collect())
+        })?;
+        Ok(accounts.into_values().collect())
+    }
+
+    #[test]
+    fn an_export_in_pages_shows_one_moment_or_fails() {
+        assert_eq!(export_during(2).expect("the chain comes to rest"), [98, 2]);
+        assert!(export_during(99).is_err_and(|why| why.to_string().contains("keep changing")));
+    }
 }

@@ -137,6 +137,7 @@ pub fn asked(
     if found.plan().is_some() {
         return Ok((plan, None));
     }
+    args.settings.check_reads(args.wants_cheatcodes())?;
     let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), progress)?;
     brought.slots_per_epoch = source.slots_per_epoch().filter(|_| args.slots_per_epoch.is_none());
     brought.epoch_warmup = source.warmup && brought.slots_per_epoch.is_some();
@@ -227,7 +228,7 @@ fn create(
 ) -> anyhow::Result<()> {
     let settings = match plan.agave {
         Some(_) => args.settings.shared_with_agave(notify),
-        None => args.settings.for_localnet(),
+        None => args.settings.with_reads(args.settings.for_localnet(), brought.cheatcodes),
     };
     chain_settings::store(settings, &mut brought);
     plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);

@@ -215,8 +215,9 @@ impl GenesisPlan {
         genesis.hashes_per_tick = self.hashes_per_tick;
         genesis.inflation = self.inflation.rates();
         genesis.brought.clone_from(&self.brought.accounts);
-        let cheats = (sundog_cheats::PROGRAM, sundog_cheats::program_account(&self.faucet));
-        genesis.brought.extend(self.brought.cheatcodes.then_some(cheats));
+        if self.brought.cheatcodes {
+            genesis.brought.extend(sundog_cheats::genesis_accounts(&self.faucet));
+        }
         genesis.first_slot = self.brought.first_slot;
         genesis.faucet_lamports = self.brought.faucet_lamports.unwrap_or(genesis.faucet_lamports);
         genesis
@@ -258,7 +259,9 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         plan.brought.cheatcodes = true;
     }
     // Any client may join a cluster that is assembled by hand.
-    chain_settings::store(args.settings.settings(ClockRule::Solana), &mut plan.brought);
+    let settings = args.settings.settings(ClockRule::Solana);
+    args.settings.check_reads(args.settings.cheatcodes)?;
+    chain_settings::store(args.settings.with_reads(settings, args.settings.cheatcodes), &mut plan.brought);
     if args.hashes_per_tick.is_none() {
         plan.hashes_per_tick = chain_settings::instant_hashes_per_tick(&plan.brought).or(plan.hashes_per_tick);
     }

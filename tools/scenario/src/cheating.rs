@@ -122,7 +122,11 @@ impl Cheating {
 
     /// The cheat as the one transaction that a step sends.
     pub(crate) fn payload(&self) -> Result<Payload, Refusal> {
-        match Payload::of(vec![self.cheat()?], 0) {
+        let cheat = match self.cheat()? {
+            Cheat::SetAccount { address, change } => Cheat::PutAccount { address, change },
+            cheat => cheat,
+        };
+        match Payload::of(vec![cheat], 0) {
             Ok((parts, payload)) if parts.is_empty() => Ok(payload),
             _ => refuse!("a step's cheat must fit one transaction; write at most 3,700 bytes at a time"),
         }

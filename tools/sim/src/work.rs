@@ -27,8 +27,11 @@ pub(super) struct Work {
 }
 
 impl Work {
-    pub(super) fn new(scheme: Scheme) -> Self {
-        Self { verifier: Verifier::default().with_scheme(scheme), ..Self::default() }
+    pub(super) fn new(scheme: Scheme, cheat_authority: Option<Pubkey>) -> Self {
+        Self {
+            verifier: Verifier::default().with_scheme(scheme).with_cheat_authority(cheat_authority),
+            ..Self::default()
+        }
     }
 
     /// Whether each signature is valid. Forged ones are remembered too, since floods bring many.

@@ -103,8 +103,8 @@ impl World {
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let hosts = super::host::hosts(&config, &mut rng);
         let mut genesis = super::host::genesis(&config, &hosts, setup.alpenglow.is_some());
-        let program = || sundog_cheats::program_account(&solana_signer::Signer::pubkey(&Self::faucet(config.seed)));
-        genesis.accounts.extend(setup.cheatcodes.then(|| (sundog_cheats::PROGRAM, program())));
+        let cheat_authority = setup.cheatcodes.then(|| solana_signer::Signer::pubkey(&Self::faucet(config.seed)));
+        genesis.accounts.extend(cheat_authority.iter().flat_map(sundog_cheats::genesis_accounts));
         let mut settings = ChainSettings::default();
         settings.instant = setup.instant;
         genesis.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
@@ -119,7 +119,7 @@ impl World {
             rng,
             links: Links::default(),
             wire: Wire::default(),
-            work: Work::new(setup.alpenglow.unwrap_or_default()),
+            work: Work::new(setup.alpenglow.unwrap_or_default(), cheat_authority),
             halt: None,
             film: None,
             faults: sundog_faults::Network::default(),

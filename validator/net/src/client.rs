@@ -6,6 +6,8 @@ use std::time::Duration;
 
 /// The longest answer, in bytes: a hundred accounts can have several megabytes each.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;
+/// The request header that asks for [`sundog_rpc::Chain::ledger_view`]. Other servers ignore it.
+pub(crate) const LEDGER_VIEW: &str = "sundog-ledger-view";
 
 /// A call that failed.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +69,7 @@ struct Answer<T> {
 pub struct Client {
     agent: ureq::Agent,
     url: String,
+    wants_ledger_view: bool,
 }
 
 impl Client {
@@ -80,7 +83,14 @@ impl Client {
     #[must_use]
     pub fn patient(url: &str, patience: Duration) -> Self {
         let config = ureq::Agent::config_builder().timeout_global(Some(patience)).http_status_as_error(false).build();
-        Self { agent: config.into(), url: url.to_owned() }
+        Self { agent: config.into(), url: url.to_owned(), wants_ledger_view: true }
+    }
+
+    /// The same client, with the responses that an app gets. Otherwise it sees ledger slots and strict commitments even
+    /// on a chain with cheatcodes, as the logs and metrics do.
+    #[must_use]
+    pub fn as_app(self) -> Self {
+        Self { wants_ledger_view: false, ..self }
     }
 
     /// Calls a method.
@@ -121,7 +131,11 @@ impl Client {
     fn post<T: DeserializeOwned>(&self, request: &impl Serialize) -> Result<T, CallError> {
         let exchange = || {
             let request = serde_json::to_vec(request)?;
-            let mut response = self.agent.post(&self.url).content_type("application/json").send(request)?;
+            let mut post = self.agent.post(&self.url).content_type("application/json");
+            if self.wants_ledger_view {
+                post = post.header(LEDGER_VIEW, "1");
+            }
+            let mut response = post.send(request)?;
             Ok(serde_json::from_slice(&response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()?)?)
         };
         exchange().map_err(|e: ureq::Error| CallError::unreachable(&self.url, &e))

@@ -85,6 +85,8 @@ fn preflight(asked: &HeaderMap) -> Response {
 
 async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Response {
     let is_foreign = waiting::is_foreign(request.headers());
+    let wants_ledger_view = request.headers().contains_key(crate::client::LEDGER_VIEW);
+    let chain = shared.chain.ledger_view().filter(|_| wants_ledger_view).unwrap_or_else(|| Arc::clone(&shared.chain));
     let body = request.into_body();
     // What the client declared, before any of it is read.
     let declared = body.size_hint().lower();
@@ -103,7 +105,7 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     let waits = Arc::new(());
     let mut stage = Stage::Read(body, Caller { is_foreign, may_send_large }, Arc::downgrade(&waits));
     loop {
-        let (rpc, chain, paid_by) = (Arc::clone(&shared.rpc), Arc::clone(&shared.chain), Arc::clone(client));
+        let (rpc, chain, paid_by) = (Arc::clone(&shared.rpc), Arc::clone(&chain), Arc::clone(client));
         let will_wait = matches!(stage, Stage::Waits(_));
         let run = move || stage.go_on(&rpc, &*chain, &paid_by);
         let next = if will_wait {

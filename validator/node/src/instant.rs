@@ -5,6 +5,7 @@
 
 use crate::Node;
 use std::time::Duration;
+use sundog_runtime::Bank;
 use sundog_types::{Now, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
 /// Empty blocks are hurried only this long after the last transaction. A test that sends one transaction after the
@@ -14,7 +15,7 @@ const PAUSE: Duration = Duration::from_millis(25);
 /// What decides whether a block is hurried.
 #[derive(Default)]
 pub(super) struct Hurry {
-    /// The newest block with a transaction that is not a vote, and when it was frozen.
+    /// The newest block that awaits finality, and when it was frozen.
     busy: Option<(Slot, Now)>,
     /// Our last block that was told to end.
     ended: Option<Slot>,
@@ -25,9 +26,15 @@ impl Node {
         self.slots.root_bank().is_instant()
     }
 
-    pub(super) fn note_busy(&mut self, slot: Slot, block: &[ExecutedTransaction]) {
-        if self.is_instant() && block.iter().any(|each| !is_simple_vote(&each.transaction)) {
-            self.leading.hurry.busy = Some((slot, self.now));
+    pub(super) fn note_busy(&mut self, bank: &Bank, block: &[ExecutedTransaction]) {
+        // Clients that read the latest state seldom need finality, and its 32 slots would age their deadlines.
+        let awaits_finality = if bank.cheats().reads_latest() {
+            bank.cheats().asks_for_finality()
+        } else {
+            block.iter().any(|each| !is_simple_vote(&each.transaction))
+        };
+        if self.is_instant() && awaits_finality {
+            self.leading.hurry.busy = Some((bank.slot(), self.now));
         }
     }
 

@@ -172,7 +172,8 @@ impl Stretch<'_> {
         if let Some(index) = pending.iter().position(|transaction| !fits_size_limit(transaction)) {
             return invalid(&number(index), &"it is longer than its version allows");
         }
-        if let Err(index) = sundog_runtime::verify_signatures(pending, self.verifier) {
+        if let Err(index) = sundog_runtime::verify_signatures_under(self.bank.cheat_authority(), pending, self.verifier)
+        {
             return invalid(&number(index), &"it failed signature verification");
         }
         let executed = self.bank.execute(std::mem::take(pending));
@@ -187,9 +188,11 @@ impl Stretch<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::payments::transfer;
+    use crate::{payments::transfer, rig::Rig};
     use solana_keypair::Keypair;
     use solana_message::VersionedMessage;
+    use solana_signer::Signer as _;
+    use sundog_types::{Pubkey, sign::impersonation};
 
     #[test]
     fn a_transaction_that_no_packet_holds_is_no_part_of_a_block() {
@@ -204,5 +207,44 @@ mod tests {
         let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
         message.instructions[0].data.push(0);
         assert!(!fits_size_limit(&transaction));
+    }
+
+    /// Replays a call that the faucet pays for, and that `signer` signs in the faucet's place.
+    fn replay_impersonation(authority: Option<&Keypair>, signer: &Keypair, program: Pubkey) -> Result<(), String> {
+        let rig = Rig::with_genesis(&[1_000], |genesis| {
+            genesis.brought.extend(authority.iter().flat_map(|key| sundog_cheats::genesis_accounts(&key.pubkey())));
+        });
+        let parent = rig.node.slots.root_bank();
+        let faucet = Keypair::new_from_array([201; 32]);
+        let call = solana_instruction::Instruction::new_with_bytes(program, &[], Vec::new());
+        let mut transaction = crate::payments::signed(&faucet, &[call], parent.last_blockhash());
+        transaction.signatures[0] = sundog_types::Signature::default();
+        // Even a verifier that trusts the signer must not decide for the chain.
+        let verifier = Verifier::without_memory().with_cheat_authority(Some(signer.pubkey()));
+        assert_eq!(impersonation::sign(signer, &mut transaction, &verifier), [faucet.pubkey()]);
+        let mut stretch = Stretch {
+            bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
+            chain: ChainSoFar {
+                hash: Hash::default(),
+                ticks: TickPosition { height: parent.tick_height(), end: parent.tick_height(), hashes: 0 },
+            },
+            committed: Vec::new(),
+            entries: Vec::new(),
+            verifier: &verifier,
+        };
+        stretch.commit(&mut vec![transaction])
+    }
+
+    #[test]
+    fn a_block_with_an_impersonation_is_valid_only_if_the_genesis_names_its_signer_and_it_is_no_vote() {
+        let [authority, other] = [7, 8].map(|byte| Keypair::new_from_array([byte; 32]));
+        let (system, vote) = (Pubkey::default(), Pubkey::from_str_const("Vote111111111111111111111111111111111111111"));
+        assert_eq!(replay_impersonation(Some(&authority), &authority, system), Ok(()));
+        for (named, signer, program) in
+            [(None, &authority, system), (Some(&authority), &other, system), (Some(&authority), &authority, vote)]
+        {
+            let replayed = replay_impersonation(named, signer, program);
+            assert!(replayed.is_err_and(|why| why.contains("failed signature verification")));
+        }
     }
 }

@@ -66,7 +66,7 @@ impl Node {
         let executed = std::mem::take(&mut self.slots.record_mut(slot).executed);
         self.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
         self.count_block(slot, &executed);
-        self.note_busy(slot, &executed);
+        self.note_busy(&bank, &executed);
         if !mine {
             self.counters.propagation_ms += tally.ms;
             self.counters.propagated += 1;

@@ -119,7 +119,8 @@ impl Slots {
     }
 
     /// The root's bank.
-    pub(super) fn root_bank(&self) -> &Arc<Bank> {
+    #[must_use]
+    pub fn root_bank(&self) -> &Arc<Bank> {
         &self.get(self.root).expect("the root is frozen").bank
     }
 

@@ -24,7 +24,7 @@ const ACCOUNT_BYTES_MAX: usize = 10 * 1024 * 1024;
 pub(super) fn get_slot(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 1)?;
     let config: RpcContextConfig = params.config(0)?;
-    Ok(json!(bank_of(chain, config.commitment, config.min_context_slot)?.slot().get()))
+    Ok(json!(bank_of(chain, config.commitment, config.min_context_slot)?.clock_slot().get()))
 }
 
 /// `getBlockHeight`
@@ -95,7 +95,8 @@ pub(super) fn get_block_commitment(chain: &dyn Chain, mut params: Params) -> Res
     let slot = Slot::new(params.take(0)?);
     let voters = chain.bank(Commitment::Processed).vote_accounts();
     let total_stake = voters.iter().map(|vote| vote.stake).fold(0, u64::saturating_add);
-    let commitment = chain.history().commitment(slot).map(|_| stake_by_depth(&voters, slot));
+    let commitment =
+        chain.history().commitment(slot).map(|_| stake_by_depth(&voters, chain.timeline().ledger_slot_from(slot)));
     to_json(RpcBlockCommitment { commitment, total_stake })
 }
 

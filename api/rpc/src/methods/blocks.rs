@@ -13,6 +13,7 @@ use solana_rpc_client_types::config::{
     RpcBlockConfig, RpcBlocksConfigWrapper, RpcContextConfig, RpcEncodingConfigWrapper, TransactionDetails,
     UiTransactionEncoding,
 };
+use solana_transaction::versioned::TransactionVersion;
 use solana_transaction_status::UiConfirmedBlock;
 use sundog_ledger::{Block, SlotMeta};
 use sundog_types::{Slot, executed::ExecutedTransaction};
@@ -37,9 +38,18 @@ pub(super) fn get_block(chain: &dyn Chain, mut params: Params, text: &mut Writer
     }
     .check(chain)?;
     let commitment = at_least_confirmed(config.commitment)?;
-    let block = block_at(chain, slot, commitment)?;
+    let block = block_at(chain, slot, chain.served(commitment))?;
     let _held = text.borrow(TRANSACTION_BYTES * block.transactions.len())?;
-    write_block(text, &block.meta, &block.transactions.iter().collect::<Vec<_>>(), &shape)
+    let shown: Vec<_> = block.transactions.iter().filter(|executed| is_listed(executed, &shape)).collect();
+    write_block(text, &block.meta, &shown, &shape)
+}
+
+/// Whether a block lists this transaction. Cheats have version 1, and must not make a block unreadable for a client
+/// that knows only older versions.
+pub(crate) fn is_listed(executed: &ExecutedTransaction, shape: &Shape) -> bool {
+    let is_version_1 = executed.transaction.version() == TransactionVersion::Number(1);
+    let is_cheat = is_version_1 && executed.meta.status.is_ok() && sundog_cheats::is_cheat(&executed.transaction);
+    !is_cheat || shape.max_version >= Some(1)
 }
 
 /// Writes a block with these of its transactions.

@@ -33,7 +33,7 @@ pub(super) fn get_epoch_info(chain: &dyn Chain, mut params: Params) -> Result<Va
     params.arity(0, 1)?;
     let config: RpcContextConfig = params.config(0)?;
     let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
-    let slot = bank.slot().get();
+    let slot = bank.clock_slot().get();
     let leaders = chain.leaders();
     let schedule = leaders.epoch_schedule();
     let (epoch, slot_index) = schedule.get_epoch_and_slot_index(slot);
@@ -65,7 +65,7 @@ pub(super) fn get_epoch_schedule(chain: &dyn Chain, mut params: Params) -> Resul
 pub(super) fn get_slot_leader(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 1)?;
     let config: RpcContextConfig = params.config(0)?;
-    let slot = bank_of(chain, config.commitment, config.min_context_slot)?.slot();
+    let slot = bank_of(chain, config.commitment, config.min_context_slot)?.ledger_slot();
     let leader = chain.leaders().leader(slot);
     let leader =
         leader.ok_or_else(|| RpcError::internal(format!("Internal error: no leader known for slot {slot}")))?;
@@ -80,9 +80,10 @@ pub(super) fn get_slot_leaders(chain: &dyn Chain, mut params: Params) -> Result<
         return Err(RpcError::invalid_params(format!("Invalid limit; max {SLOT_LEADERS_MAX}")));
     }
     let leaders = chain.leaders();
+    let timeline = chain.timeline();
     let slots = (start..start.saturating_add(limit)).map(Slot::new);
     let named = slots.map(|slot| {
-        let leader = leaders.leader(slot).ok_or_else(|| {
+        let leader = leaders.leader(timeline.ledger_slot_from(slot)).ok_or_else(|| {
             let epoch = leaders.epoch(slot);
             RpcError::invalid_params(format!("Invalid slot range: leader schedule for epoch {epoch} is unavailable"))
         })?;
@@ -99,27 +100,42 @@ pub(super) fn get_leader_schedule(chain: &dyn Chain, mut params: Params, text: &
     let only = config.identity.as_deref().map(parse_address).transpose()?;
     let slot = slot.map_or_else(|| chain.bank(Commitment::of(config.commitment)).slot(), Slot::new);
     let leaders = chain.leaders();
-    let epoch = leaders.epoch(slot);
-    let Some(schedule) = leaders.schedule(epoch) else {
-        return text.raw("null");
-    };
-    let mut keys = Arc::clone(schedule);
-    if config.key_by_vote_account == Some(true) {
-        let stakes = [Commitment::Processed, Commitment::Finalized].map(|level| chain.bank(level).epoch_stakes(epoch));
-        let Some(stakes) = stakes.into_iter().flatten().next() else { return text.raw("null") };
-        keys = Arc::new(LeaderSchedule::of_vote_accounts(epoch, schedule.len(), &stakes));
-    }
+    let epochs = leaders.epoch_schedule();
+    let epoch = leaders.epoch(slot).get();
+    let first = Slot::new(epochs.get_first_slot_in_epoch(epoch));
+    let timeline = chain.timeline();
+    // After time travel, an epoch's slots lie in more than one of the ledger's epochs.
+    let mut schedules = BTreeMap::new();
     let mut by_key = BTreeMap::<String, Vec<u64>>::new();
-    for (index, (leader, key)) in (0u64..).zip(schedule.iter().zip(keys.iter())) {
-        if only.is_none_or(|only| only == leader) {
+    for index in 0..epochs.get_slots_in_epoch(epoch) {
+        let slot = timeline.ledger_slot_from(first.saturating_add(index));
+        let (epoch, at) = epochs.get_epoch_and_slot_index(slot.get());
+        let by_vote_account = config.key_by_vote_account == Some(true);
+        let known = schedules.entry(epoch).or_insert_with(|| keyed_schedule(chain, Epoch::new(epoch), by_vote_account));
+        let Some([identities, keys]) = known else { continue };
+        if let Some(key) = keys.get(at).filter(|_| only.is_none() || only == identities.get(at)) {
             by_key.entry(key.to_string()).or_default().push(index);
         }
+    }
+    if schedules.values().all(Option::is_none) {
+        return text.raw("null");
     }
     if let Some(identity) = only.filter(|_| by_key.is_empty() && !chain.node().follows_3_1()) {
         let message = format!("Node {identity} was not in the leader schedule for specified epoch");
         return Err(RpcError::new(IDENTITY_NOT_SCHEDULED, message));
     }
     text.json(&by_key)
+}
+
+/// The leaders of one of the ledger's epochs, and the keys that a response names them by.
+fn keyed_schedule(chain: &dyn Chain, epoch: Epoch, by_vote_account: bool) -> Option<[Arc<LeaderSchedule>; 2]> {
+    let schedule = Arc::clone(chain.leaders().schedule(epoch)?);
+    if !by_vote_account {
+        return Some([Arc::clone(&schedule), schedule]);
+    }
+    let stakes = Commitment::ALL.into_iter().find_map(|level| chain.bank(level).epoch_stakes(epoch))?;
+    let keys = Arc::new(LeaderSchedule::of_vote_accounts(epoch, schedule.len(), &stakes));
+    Some([schedule, keys])
 }
 
 /// `getBlockProduction`
@@ -147,8 +163,9 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
     let mut by_identity = BTreeMap::<String, (u64, u64)>::new();
     let made = chain.history().slots(first..=last, commitment, PRODUCTION_SLOTS_MAX as usize);
     let mut epoch: Option<(Epoch, &LeaderSchedule)> = None;
+    let timeline = chain.timeline();
     for slot in first..=last {
-        let (number, index) = schedule.get_epoch_and_slot_index(slot);
+        let (number, index) = schedule.get_epoch_and_slot_index(timeline.ledger_slot_from(Slot::new(slot)).get());
         if epoch.is_none_or(|(known, _)| known.get() != number) {
             epoch = leaders.schedule(Epoch::new(number)).map(|s| (Epoch::new(number), s.as_ref()));
         }

@@ -4,7 +4,7 @@ mod accounts;
 pub(crate) use accounts::{View, check_filters, passes};
 mod bank;
 mod blocks;
-pub(crate) use blocks::write_block;
+pub(crate) use blocks::{is_listed, write_block};
 pub(crate) mod cheats;
 mod cluster;
 pub(crate) use cluster::get_version;
@@ -12,6 +12,7 @@ mod epoch;
 mod inflation;
 mod proofs;
 mod send;
+pub(crate) use send::may_wait;
 mod supply;
 pub(crate) use supply::circulating_supply;
 mod tokens;
@@ -119,6 +120,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("surfnet_profileTransaction", Profiling(cheats::profiles::profile_transaction)),
     ("surfnet_registerIdl", Short(cheats::idls::register_idl)),
     ("surfnet_resetAccount", Short(cheats::reset_account)),
+    ("surfnet_resetNetwork", Short(cheats::reset_network)),
     ("surfnet_resumeClock", Short(cheats::resume_clock)),
     ("surfnet_setAccount", Short(cheats::set_account)),
     ("surfnet_setProgramAuthority", Short(cheats::set_program_authority)),

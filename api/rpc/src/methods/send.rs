@@ -4,6 +4,7 @@ use super::{cluster::healthy, to_json, write_with_context};
 use crate::{
     budget::Charge,
     chain::{AirdropRefusal, BankView, Chain, Simulation, Submission},
+    cheater::{Cheater, Landing},
     commitment::Commitment,
     encoding::{
         accounts::encode_account,
@@ -12,7 +13,7 @@ use crate::{
         wire::{DecodedTransaction, decode_transaction},
     },
     error::{self, RpcError},
-    params::{Params, bank_at, bank_of, parse_addresses, parse_hash},
+    params::{Params, bank_at, parse_addresses, parse_hash},
     profiles::Profiles,
     text::Writer,
 };
@@ -29,8 +30,43 @@ use solana_rpc_client_types::{
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use solana_transaction_status::parse_ui_inner_instructions;
-use std::fmt::Display;
+use std::{fmt::Display, sync::Arc};
 use sundog_types::{Signature, executed::StatusMeta};
+
+/// What lands transactions, on a chain whose clients read the latest state.
+fn landing(chain: &dyn Chain) -> Option<&dyn Landing> {
+    if chain.reads_latest() { chain.cheater()?.landing() } else { None }
+}
+
+/// Whether a method may wait for the cluster on this chain.
+pub(crate) fn may_wait(chain: &dyn Chain, method: &str) -> bool {
+    matches!(method, "sendTransaction" | "simulateTransaction" | "requestAirdrop") && landing(chain).is_some()
+}
+
+/// The bank that a transaction is simulated on.
+fn preflight_bank(
+    chain: &dyn Chain,
+    transaction: &VersionedTransaction,
+    requested: Commitment,
+    min_context_slot: Option<u64>,
+) -> Result<Arc<dyn BankView>, RpcError> {
+    let Some(landing) = landing(chain) else { return bank_at(chain, requested, min_context_slot) };
+    landing.prepare_preflight(transaction);
+    // A block can be confirmed before this node builds on it.
+    let [processed, confirmed] = [Commitment::Processed, Commitment::Confirmed].map(|level| chain.bank(level));
+    let newest =
+        if confirmed.ledger_slot() > processed.ledger_slot() { Commitment::Confirmed } else { Commitment::Processed };
+    bank_at(chain, newest, min_context_slot)
+}
+
+/// Signs for the signers that a transaction lacks. A chain without cheatcodes ignores the option, as Agave does.
+fn impersonate(chain: &dyn Chain, decoded: &mut DecodedTransaction) -> Result<(), RpcError> {
+    if let Some(landing) = chain.cheater().and_then(Cheater::landing) {
+        landing.impersonate(&mut decoded.transaction)?;
+        decoded.bytes = sundog_types::transaction::encode_transaction(&decoded.transaction);
+    }
+    Ok(())
+}
 
 /// `sendTransaction`
 pub(super) fn send_transaction(
@@ -41,14 +77,19 @@ pub(super) fn send_transaction(
 ) -> Result<(), RpcError> {
     params.arity(1, 2)?;
     let text: String = params.take(0)?;
+    let skips_signatures = params.field::<Value>(1, "skipSigVerify")? == Some(Value::Bool(true));
     let config: RpcSendTransactionConfig = params.config(1)?;
-    let decoded = decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
+    let mut decoded =
+        decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
+    if skips_signatures {
+        impersonate(chain, &mut decoded)?;
+    }
     let commitment = match config.preflight_commitment {
         _ if config.skip_preflight => Commitment::Processed,
         Some(level) => level.into(),
         None => Commitment::default(),
     };
-    let bank = bank_at(chain, commitment, config.min_context_slot)?;
+    let bank = preflight_bank(chain, &decoded.transaction, commitment, config.min_context_slot)?;
     let (signature, loaded) = sanitize(&*bank, &decoded.transaction)?;
     let mut simulated = None;
     if !config.skip_preflight {
@@ -61,6 +102,9 @@ pub(super) fn send_transaction(
         preflight(&simulation, &decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
         simulated = Some(simulation);
     }
+    // A transaction that no block can hold is not waited for.
+    let can_land = || chain.is_signed(&decoded.transaction) && bank.simulate(&decoded.transaction).outcome.is_ok();
+    let confirms = landing(chain).filter(|landing| landing.confirms_sends() && (!config.skip_preflight || can_land()));
     let submission = Submission {
         last_valid_block_height: bank.last_valid_block_height(decoded.transaction.message.recent_blockhash()),
         bytes: decoded.bytes,
@@ -70,6 +114,9 @@ pub(super) fn send_transaction(
     chain.submit(submission).map_err(|refusal| RpcError::busy(refusal.to_string()))?;
     if chain.cheater().is_some() {
         profiles.keep_sent(&*bank, (&decoded.transaction, &loaded), simulated);
+    }
+    if let Some(landing) = confirms {
+        landing.await_confirmation(&signature);
     }
     answer.json(&signature.to_string())
 }
@@ -147,7 +194,7 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
     }
     let mut decoded =
         decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
-    let bank = bank_of(chain, config.commitment, config.min_context_slot)?;
+    let bank = preflight_bank(chain, &decoded.transaction, Commitment::of(config.commitment), config.min_context_slot)?;
     let mut replacement = None;
     if config.replace_recent_blockhash {
         let latest = bank.latest_blockhash();
@@ -234,5 +281,8 @@ pub(super) fn request_airdrop(chain: &dyn Chain, mut params: Params) -> Result<V
         AirdropRefusal::Refused(why) => RpcError::internal(why),
         AirdropRefusal::Busy(refusal) => RpcError::busy(refusal.to_string()),
     })?;
+    if let Some(landing) = landing(chain) {
+        landing.await_confirmation(&signature);
+    }
     Ok(json!(signature.to_string()))
 }

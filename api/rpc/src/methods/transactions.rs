@@ -3,6 +3,7 @@
 use super::write_with_context;
 use crate::{
     chain::{AddressWindow, Chain},
+    cheater::Cheater,
     commitment::Commitment,
     encoding::transactions::{Shape, encode_transaction},
     error::{FILTER_TRANSACTION_NOT_FOUND, RpcError},
@@ -46,8 +47,12 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
     let is_asked = config.commitment.is_some() && !chain.node().follows_3_1();
     let at_least = if is_asked { Commitment::of(config.commitment) } else { Commitment::Processed };
     bank_at(chain, at_least, config.min_context_slot)?;
+    let landing = chain.cheater().and_then(Cheater::landing);
     let statuses = signatures.iter().map(|signature| {
         let found = chain.signature_status(signature, config.search_transaction_history)?;
+        if let (Commitment::Confirmed, Some(landing)) = (found.commitment, landing) {
+            landing.note_poll(signature);
+        }
         (found.commitment >= at_least).then_some(())?;
         Some(TransactionStatus {
             slot: found.slot.get(),
@@ -76,7 +81,7 @@ pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut 
         rewards: true,
     }
     .check(chain)?;
-    let commitment = at_least_confirmed(config.commitment)?;
+    let commitment = chain.served(at_least_confirmed(config.commitment)?);
     bank_at(chain, commitment, min_context_slot)?;
     let history = chain.history();
     let Some(found) = history.transaction(&signature) else {
@@ -106,7 +111,7 @@ pub(super) fn get_signatures_for_address(
     if limit == 0 || limit > SIGNATURES_FOR_ADDRESS_MAX {
         return Err(RpcError::invalid_params(format!("Invalid limit; max {SIGNATURES_FOR_ADDRESS_MAX}")));
     }
-    let at_least = at_least_confirmed(config.commitment)?;
+    let at_least = chain.served(at_least_confirmed(config.commitment)?);
     bank_at(chain, at_least, config.min_context_slot)?;
     let window = AddressWindow {
         before: config.before.as_deref().map(parse_signature).transpose()?,

@@ -28,12 +28,17 @@ pub(super) fn get_vote_accounts(chain: &dyn Chain, mut params: Params) -> Result
     let keep_unstaked = config.keep_unstaked_delinquents.unwrap_or(false);
     let bank = chain.bank(Commitment::of(config.commitment));
     // Before slot `distance` no vote can be too old, so any vote will do.
-    let oldest = bank.slot().get().saturating_sub(distance);
+    let oldest = bank.ledger_slot().get().saturating_sub(distance);
     let wanted = bank.vote_accounts().into_iter().filter(|vote| only.is_none_or(|only| vote.vote_account == only));
     let bps = |vote: &VoteAccountFacts| bank.commission_bps(&vote.vote_account).filter(|_| !bank.follows_3_1());
-    let (current, mut delinquent): (Vec<_>, Vec<_>) =
+    let (mut current, mut delinquent): (Vec<_>, Vec<_>) =
         wanted.map(|vote| vote_account_info(&vote, bps(&vote))).partition(|vote| vote.last_vote > oldest);
     delinquent.retain(|vote| keep_unstaked || vote.activated_stake > 0);
+    let timeline = chain.timeline();
+    for vote in current.iter_mut().chain(&mut delinquent) {
+        vote.last_vote = timeline.number(Slot::new(vote.last_vote)).get();
+        vote.root_slot = timeline.number(Slot::new(vote.root_slot)).get();
+    }
     to_json(RpcVoteAccountStatus { current, delinquent })
 }
 

@@ -6,7 +6,7 @@ use crate::{
     commitment::Commitment,
     encoding::transactions::Shape,
     error::RpcError,
-    methods::write_block,
+    methods::{is_listed, write_block},
     params::{Params, at_least_confirmed, named},
     text::Writer,
 };
@@ -51,7 +51,8 @@ impl BlockFilter {
     }
 
     fn shows(&self, executed: &ExecutedTransaction) -> bool {
-        self.mentions.is_none_or(|key| executed.addresses().any(|address| *address == key))
+        is_listed(executed, &self.shape)
+            && self.mentions.is_none_or(|key| executed.addresses().any(|address| *address == key))
     }
 
     /// Writes the value of the notification: the block, or that it has a transaction which the subscriber cannot read.

@@ -8,7 +8,7 @@ mod written;
 
 use crate::{
     budget::{Budget, Purse},
-    chain::Chain,
+    chain::{Chain, Timeline},
     commitment::Commitment,
     error::RpcError,
     methods::get_version,
@@ -24,7 +24,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
-use sundog_types::{Effects, Machine, Now, Pubkey};
+use sundog_types::{Effects, Machine, Now, Pubkey, Slot};
 use topic::{Moment, Next, Topic, slot_update};
 use written::Written;
 
@@ -194,24 +194,29 @@ impl Subscriptions {
     }
 
     fn tell(&mut self, now: Now, event: &ChainEvent, out: &mut Effects<SubscriptionEffect>) {
-        if let Some(update) = slot_update(now, event) {
+        // A block that travels in time is announced before the node builds on it.
+        let written =
+            if let ChainEvent::Frozen(block) = event { Timeline::written_by(&block.details.writes) } else { None };
+        let timeline = written.map_or_else(|| self.chain.timeline(), Arc::new);
+        let number = |slot: &Slot| timeline.number(*slot).get();
+        if let Some(update) = slot_update(now, event, &timeline) {
             self.notify_all("slotsUpdates", &update, out);
         }
         match event {
             ChainEvent::Created { slot, parent, root } => {
-                let info = json!({ "slot": slot.get(), "parent": parent.get(), "root": root.get() });
+                let info = json!({ "slot": number(slot), "parent": number(parent), "root": number(root) });
                 self.notify_all("slot", &info, out);
             }
-            ChainEvent::Rooted(slot) => self.notify_all("root", &json!(slot.get()), out),
+            ChainEvent::Rooted(slot) => self.notify_all("root", &json!(number(slot)), out),
             ChainEvent::Frozen(block) => {
-                self.received(block, out);
+                self.received(block, number(&block.slot), out);
                 // Until it is final, its transactions would be most of a busy node's memory.
                 self.news.keep(if self.reads_transactions() { Arc::clone(block) } else { block.with(Vec::new()) });
             }
             ChainEvent::Vote { vote, signature } => {
                 let vote = RpcVote {
                     vote_pubkey: vote.vote_account.to_string(),
-                    slots: vote.slots.iter().map(|(slot, _)| *slot).collect(),
+                    slots: vote.slots.iter().map(|(slot, _)| number(&Slot::new(*slot))).collect(),
                     hash: vote.hash.to_string(),
                     timestamp: vote.timestamp,
                     signature: signature.to_string(),
@@ -279,7 +284,8 @@ impl Subscriptions {
         let (chain, shared, alive) = (Arc::clone(&self.chain), Arc::clone(&self.shared), Arc::clone(&self.alive));
         for commitment in Commitment::ALL {
             let bank = chain.bank(commitment);
-            let mut fresh = self.news.advance(commitment, bank.slot());
+            let mut fresh = self.news.advance(commitment, bank.ledger_slot());
+            renumber(&mut fresh.blocks, &chain.timeline());
             for block in fresh.blocks.iter_mut().filter(|block| block.entries > 0 && block.transactions.is_empty()) {
                 if let Some(stored) = self.reads_transactions().then(|| chain.history().block(block.slot)).flatten() {
                     *block = block.with(stored.transactions);
@@ -309,8 +315,8 @@ impl Subscriptions {
     }
 
     /// Tells subscribers who asked for it that their transaction has arrived in a block.
-    fn received(&mut self, block: &FrozenBlock, out: &mut Effects<SubscriptionEffect>) {
-        let result = json!({ "context": { "slot": block.slot.get() }, "value": "receivedSignature" }).to_string();
+    fn received(&mut self, block: &FrozenBlock, slot: u64, out: &mut Effects<SubscriptionEffect>) {
+        let result = json!({ "context": { "slot": slot }, "value": "receivedSignature" }).to_string();
         self.each(out, |topic, notice| {
             if topic.receives(block) {
                 notice(topic.name(), &mut |text| text.raw(&result));
@@ -337,6 +343,19 @@ impl Machine for Subscriptions {
 
     fn poll_timeout(&self) -> Option<Now> {
         None
+    }
+}
+
+/// Gives blocks the slot numbers that clients see.
+fn renumber(blocks: &mut [Arc<FrozenBlock>], timeline: &Timeline) {
+    for block in blocks {
+        let slot = timeline.number(block.slot);
+        let parent = timeline.number(block.meta.parent);
+        if (slot, parent) != (block.slot, block.meta.parent) {
+            let block = Arc::make_mut(block);
+            block.slot = slot;
+            block.meta.parent = parent;
+        }
     }
 }
 

@@ -6,7 +6,8 @@ use super::{
     written::{State, Written, state},
 };
 use crate::{
-    chain::{BankView, Chain},
+    chain::{BankView, Chain, Timeline},
+    cheater::Cheater,
     commitment::Commitment,
     error::RpcError,
     methods::{View, check_filters, passes},
@@ -212,10 +213,16 @@ impl Topic {
                 changed_accounts(moment, written, program, filters, *view)
             }
             Self::Signature { signature, commitment, .. } if *commitment == moment.commitment => {
-                let status = moment.chain.signature_status(signature, false);
-                let Some(status) = status.filter(|status| status.commitment >= *commitment) else {
+                let Some(status) = moment.chain.signature_status(signature, false) else {
                     return Notifications::default();
                 };
+                if status.commitment < *commitment {
+                    let landing = moment.chain.cheater().and_then(Cheater::landing);
+                    if let (Commitment::Confirmed, Some(landing)) = (status.commitment, landing) {
+                        landing.request_finality(signature);
+                    }
+                    return Notifications::default();
+                }
                 let err = status.status.err().map(Into::into);
                 let Some(text) = written.write(|text| text.json(&ProcessedSignatureResult { err })) else {
                     // The next moment tries again.
@@ -261,7 +268,7 @@ impl Seen {
 impl LogFilter {
     fn wants(&self, executed: &ExecutedTransaction) -> bool {
         match self {
-            Self::All => !is_simple_vote(&executed.transaction),
+            Self::All => !is_simple_vote(&executed.transaction) && !sundog_cheats::is_cheat(&executed.transaction),
             Self::AllWithVotes => true,
             Self::Mentions(key) => executed.addresses().any(|address| address == key),
         }
@@ -295,18 +302,19 @@ fn changed_accounts(
 }
 
 /// What `slotsUpdatesSubscribe` reports about an event.
-pub(super) fn slot_update(now: Now, event: &ChainEvent) -> Option<Value> {
+pub(super) fn slot_update(now: Now, event: &ChainEvent, timeline: &Timeline) -> Option<Value> {
     let timestamp = now.unix_ms;
+    let number = |slot: &Slot| timeline.number(*slot).get();
     let update = match event {
-        ChainEvent::FirstShred(slot) => SlotUpdate::FirstShredReceived { slot: slot.get(), timestamp },
-        ChainEvent::Completed(slot) => SlotUpdate::Completed { slot: slot.get(), timestamp },
+        ChainEvent::FirstShred(slot) => SlotUpdate::FirstShredReceived { slot: number(slot), timestamp },
+        ChainEvent::Completed(slot) => SlotUpdate::Completed { slot: number(slot), timestamp },
         ChainEvent::Created { slot, parent, .. } => {
-            SlotUpdate::CreatedBank { slot: slot.get(), parent: parent.get(), timestamp }
+            SlotUpdate::CreatedBank { slot: number(slot), parent: number(parent), timestamp }
         }
-        ChainEvent::Frozen(block) => SlotUpdate::Frozen { slot: block.slot.get(), timestamp, stats: stats(block) },
-        ChainEvent::Dead { slot, why } => SlotUpdate::Dead { slot: slot.get(), timestamp, err: why.clone() },
-        ChainEvent::Confirmed(slot) => SlotUpdate::OptimisticConfirmation { slot: slot.get(), timestamp },
-        ChainEvent::Rooted(slot) => SlotUpdate::Root { slot: Slot::get(*slot), timestamp },
+        ChainEvent::Frozen(block) => SlotUpdate::Frozen { slot: number(&block.slot), timestamp, stats: stats(block) },
+        ChainEvent::Dead { slot, why } => SlotUpdate::Dead { slot: number(slot), timestamp, err: why.clone() },
+        ChainEvent::Confirmed(slot) => SlotUpdate::OptimisticConfirmation { slot: number(slot), timestamp },
+        ChainEvent::Rooted(slot) => SlotUpdate::Root { slot: number(slot), timestamp },
         ChainEvent::Moved | ChainEvent::Vote { .. } => return None,
     };
     serde_json::to_value(update).ok()

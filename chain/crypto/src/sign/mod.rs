@@ -5,6 +5,7 @@
 //! before it is signed.
 
 mod frequent;
+pub mod impersonation;
 pub(crate) mod strict;
 mod verifier;
 

@@ -47,6 +47,7 @@ pub struct Verifier {
     /// `None` without memory, and where keys cannot have tables.
     frequent: Option<Frequent>,
     scheme: Scheme,
+    cheat_authority: Option<Pubkey>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,13 +78,31 @@ impl Verifier {
         };
         let shards = if memory == Memory::None { 0 } else { SHARDS };
         let frequent = (memory > Memory::None && Table::is_possible()).then(Frequent::new);
-        Self { shards: (0..shards).map(|_| Mutex::new(shard())).collect(), memory, frequent, scheme: Scheme::Bls }
+        Self {
+            shards: (0..shards).map(|_| Mutex::new(shard())).collect(),
+            memory,
+            frequent,
+            scheme: Scheme::Bls,
+            cheat_authority: None,
+        }
     }
 
     /// This verifier, for a cluster that signs Alpenglow's votes in another way.
     #[must_use]
     pub fn with_scheme(self, scheme: Scheme) -> Self {
         Self { scheme, ..self }
+    }
+
+    /// This verifier, for a chain whose genesis names this key as its cheat authority.
+    #[must_use]
+    pub fn with_cheat_authority(self, cheat_authority: Option<Pubkey>) -> Self {
+        Self { cheat_authority, ..self }
+    }
+
+    /// Whether the chain's cheat authority has signed for those signers of a transaction who did not.
+    #[must_use]
+    pub fn is_impersonation(&self, transaction: &VersionedTransaction) -> bool {
+        self.cheat_authority.is_some_and(|authority| super::impersonation::is_authorized(&authority, transaction, self))
     }
 
     /// How Alpenglow's votes are signed.

@@ -1,56 +1,20 @@
 //! Checks cheat transactions, and applies them at the end of their block (protocol/cheats.md).
 
-use super::Bank;
+use super::{Bank, CheatState, cheat_state::payload};
 use crate::genesis::ChainSettings;
 use solana_account::{Account, AccountSharedData, ReadableAccount};
-use solana_message::compiled_instruction::CompiledInstruction;
-use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable};
-use solana_transaction::{sanitized::SanitizedTransaction, versioned::VersionedTransaction};
+use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable, stake};
+use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
 use sundog_cheats::{
-    PROGRAM, Payload, State,
-    clock::{LEDGER_CLOCK, Offset, Pace},
+    PROGRAM, Refusal, State, Writes,
+    clock::{LEDGER_CLOCK, Pace},
+    detached,
 };
 use sundog_types::Pubkey;
+use svm_stake::state::StakeStateV2;
 
 const LOADERS: [Pubkey; 3] = [bpf_loader::ID, bpf_loader_deprecated::ID, bpf_loader_upgradeable::ID];
-
-/// What a bank knows about cheats. On a chain without them it stays empty.
-#[derive(Default)]
-pub(super) struct Cheats {
-    pub(super) authority: Option<Pubkey>,
-    /// How far the Clock sysvar's slot is ahead of the bank's.
-    pub(super) slots_ahead: u64,
-    /// The cheats that this block has committed. The block's cost limit bounds them.
-    landed: Vec<Payload>,
-}
-
-impl Cheats {
-    /// Reads them from a chain's accounts.
-    pub(super) fn read(account: &dyn Fn(&Pubkey) -> Option<AccountSharedData>) -> Self {
-        let authority = account(&PROGRAM).as_ref().and_then(sundog_cheats::authority);
-        let offset = account(&LEDGER_CLOCK).as_ref().and_then(Offset::read);
-        Self { authority, slots_ahead: offset.map_or(0, |offset| offset.slots), landed: Vec::new() }
-    }
-
-    pub(super) const fn for_child(&self) -> Self {
-        Self { authority: self.authority, slots_ahead: self.slots_ahead, landed: Vec::new() }
-    }
-
-    /// Remembers a transaction that succeeded, if it is a cheat.
-    pub(super) fn commit(&mut self, transaction: &VersionedTransaction) {
-        let message = &transaction.message;
-        let payload = |authority| payload(&authority, message.static_account_keys(), message.instructions());
-        self.landed.extend(self.authority.and_then(payload));
-    }
-}
-
-/// The payload of a message that the authority pays for and that holds nothing but a cheat.
-fn payload(authority: &Pubkey, keys: &[Pubkey], instructions: &[CompiledInstruction]) -> Option<Payload> {
-    let [instruction] = instructions else { return None };
-    let is_cheat = keys.first() == Some(authority) && *instruction.program_id(keys) == PROGRAM;
-    is_cheat.then(|| Payload::read(&instruction.data)).flatten()
-}
 
 /// A bank as cheats see it.
 struct Seen<'a> {
@@ -86,6 +50,23 @@ impl State for Seen<'_> {
     fn pace(&self) -> Pace {
         self.bank.pace()
     }
+
+    /// It does not ask `stakes` for the account, since those change with every transaction of the block.
+    fn is_staked(&self, address: &Pubkey) -> bool {
+        let Bank { stakes, epoch_stakes, position, .. } = self.bank;
+        if epoch_stakes.values().any(|stakes| stakes.by_vote_account.contains_key(address)) {
+            return true;
+        }
+        let Some(account) = self.account(address) else { return false };
+        if !detached::is_staking_program(account.owner()) || detached::is_detached(&|key| self.account(key), address) {
+            return false;
+        }
+        let state =
+            bincode::deserialize::<StakeStateV2>(account.data()).ok().filter(|_| stake::check_id(account.owner()));
+        let delegation = state.and_then(|state| state.delegation());
+        // Rewards that are still to be paid expect their accounts as they were.
+        self.bank.rewards_pending() || delegation.is_some_and(|each| stakes.status(&each, position.epoch).effective > 0)
+    }
 }
 
 impl Bank {
@@ -93,6 +74,12 @@ impl Bank {
     #[must_use]
     pub const fn cheat_authority(&self) -> Option<Pubkey> {
         self.cheats.authority
+    }
+
+    /// What cheats have done to this fork, apart from its accounts.
+    #[must_use]
+    pub const fn cheats(&self) -> &CheatState {
+        &self.cheats
     }
 
     /// This bank as the state that [`sundog_cheats::plan`] reads.
@@ -111,9 +98,12 @@ impl Bank {
         }
         let payload = payload(authority, message.static_account_keys(), message.instructions());
         let parent = Seen { bank: self, before: !self.is_frozen() };
-        payload
-            .and_then(|payload| sundog_cheats::check(&parent, &payload).ok())
-            .ok_or(TransactionError::InvalidProgramForExecution)
+        match payload.map(|payload| sundog_cheats::check(&parent, &payload)) {
+            // Another cheat may cause these after the sender's own check. If the leader dropped the transaction, it
+            // would be sent again until it expires, and could take effect long after its sender gave up.
+            Some(Ok(()) | Err(Refusal::Supply | Refusal::NotUpgradeable(_))) => Ok(()),
+            _ => Err(TransactionError::InvalidProgramForExecution),
+        }
     }
 
     pub(super) fn apply_cheats(&mut self) {
@@ -121,23 +111,74 @@ impl Bank {
             return;
         }
         let closed = self.changed_accounts().filter(|(_, account)| account.lamports() == 0);
-        let tombstones: Vec<_> = closed.map(|(address, _)| sundog_cheats::tombstone(address)).collect();
-        for (address, account) in tombstones {
+        let mut markers: Vec<_> = closed.map(|(address, _)| sundog_cheats::tombstone(address)).collect();
+        markers.extend(std::mem::take(&mut self.cheats.detached).iter().map(detached::marker));
+        for (address, account) in markers {
             self.store_minted(address, account);
         }
-        let mut is_svm_stale = false;
-        for payload in std::mem::take(&mut self.cheats.landed) {
+        let mut has_new_program = false;
+        let mut has_new_clock = false;
+        for (signature, payload) in std::mem::take(&mut self.cheats.landed) {
             // This fails if staged parts are damaged, or if the block has made a cheat impossible since its check.
-            let writes = sundog_cheats::plan(&self.cheat_state(), &payload).unwrap_or_default();
-            for (address, account) in writes {
-                let owners = [self.account(&address).map(|before| *before.owner()), Some(account.owner)];
-                is_svm_stale |= address == LEDGER_CLOCK || owners.iter().flatten().any(|owner| LOADERS.contains(owner));
-                self.store_minted(address, account);
+            let planned = sundog_cheats::plan(&self.cheat_state(), &payload);
+            match planned {
+                Ok(writes) => {
+                    has_new_clock |= writes.contains_key(&LEDGER_CLOCK);
+                    has_new_program |= self.store_writes(writes);
+                }
+                Err(refusal) => self.cheats.refuse(signature, refusal),
             }
         }
-        if is_svm_stale {
-            self.cheats = Cheats::read(&|address| self.account(address));
+        let slots_ahead = self.cheats.slots_ahead;
+        if has_new_clock {
+            let stored = CheatState::read(&|address| self.account(address));
+            self.cheats.set_clock(stored);
+        }
+        if has_new_program || slots_ahead != self.cheats.slots_ahead {
             self.svm = self.fresh_svm();
+        } else if has_new_clock {
+            self.read_sysvars(&self.svm);
+        }
+    }
+
+    /// Stores what a cheat writes, and returns whether that changes a program.
+    fn store_writes(&mut self, writes: Writes) -> bool {
+        let mut changes_program = false;
+        // Markers go first, so that a stake account is detached before the stakes see it.
+        let (markers, others): (Vec<_>, Vec<_>) = writes.into_iter().partition(|(_, account)| account.owner == PROGRAM);
+        for (address, account) in markers.into_iter().chain(others) {
+            let owners = [self.account(&address).map(|before| *before.owner()), Some(account.owner)];
+            changes_program |= owners.iter().flatten().any(|owner| LOADERS.contains(owner));
+            self.store_minted(address, account);
+        }
+        changes_program
+    }
+
+    /// Whether consensus ignores this account although it is a vote or stake account.
+    pub(super) fn is_detached(&self, address: &Pubkey, account: &AccountSharedData) -> bool {
+        self.cheats.authority.is_some()
+            && detached::is_staking_program(account.owner())
+            && (self.cheats.detached.contains(address) || detached::is_detached(&|key| self.account(key), address))
+    }
+
+    /// Detaches the stake that a transaction splits off, or moves out of, a detached account. Active stake stays.
+    pub(super) fn spread_detachment(&mut self, writes: &[(Pubkey, AccountSharedData)]) {
+        if self.cheats.authority.is_none() {
+            return;
+        }
+        let is_stake = |account: &AccountSharedData| stake::check_id(account.owner());
+        if !writes.iter().any(|(_, account)| is_stake(account)) {
+            return;
+        }
+        // A split or merge may close its source, so the marker counts whatever the account has become.
+        let is_source =
+            |key: &Pubkey| self.cheats.detached.contains(key) || detached::is_detached(&|key| self.account(key), key);
+        if writes.iter().any(|(key, _)| is_source(key)) {
+            for (key, account) in writes {
+                if is_stake(account) && !self.cheat_state().is_staked(key) {
+                    self.cheats.detached.insert(*key);
+                }
+            }
         }
     }
 

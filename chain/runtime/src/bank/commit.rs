@@ -36,6 +36,7 @@ impl Bank {
             }
         } else {
             self.count_cost(&outcome.cost, outcome.locked.iter());
+            self.spread_detachment(&outcome.writes);
             outcome.writes.into_iter().for_each(|(key, account)| self.store(key, account));
         }
         self.committing = None;

@@ -285,7 +285,7 @@ impl AddressLoader for &Bank {
             if !address_lookup_table::check_id(table.owner()) {
                 return Err(AddressLoaderError::InvalidAccountOwner);
             }
-            let known = |slot| self.slot_hashes().iter().any(|(known, _)| *known == slot);
+            let known = |slot| self.shown_slot_hashes().iter().any(|(known, _)| *known == slot);
             let addresses = transaction::pick(table.data(), lookup, self.shown_slot(), &known)?;
             loaded.writable.extend(addresses.writable);
             loaded.readonly.extend(addresses.readonly);

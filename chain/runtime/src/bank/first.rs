@@ -49,6 +49,6 @@ impl Bank {
         clock.unix_timestamp = zero.clock().unix_timestamp;
         clock.epoch_start_timestamp = clock.unix_timestamp.saturating_sub(i64::try_from(seconds).unwrap_or(i64::MAX));
         self.write_sysvar(sysvar::clock::ID, &clock, 0);
-        self.svm.read_sysvars(self);
+        self.read_sysvars(&self.svm);
     }
 }

@@ -9,7 +9,7 @@
 use super::{
     Bank,
     execute::{ExecuteOptions, Ready},
-    travel::needs_ledger_clock,
+    travel::ClockView,
 };
 use crate::{
     layers::{Accounts, Seeded},
@@ -157,17 +157,14 @@ impl<'a> Group<'a> {
         let (indexes, (transactions, checks)): (Vec<usize>, (Vec<SanitizedTransaction>, Vec<Checked>)) =
             self.waiting.drain(..).unzip();
         let bank = self.batch.bank;
-        if bank.cheats.slots_ahead == 0 {
+        let is_paused = bank.cheats.is_paused();
+        if bank.cheats.slots_ahead == 0 && !is_paused {
             return self.execute(&bank.svm, &indexes, &transactions, &checks);
         }
         let mut start = 0;
-        for run in transactions.chunk_by(|a, b| needs_ledger_clock(a) == needs_ledger_clock(b)) {
+        for run in transactions.chunk_by(|a, b| ClockView::of(a, is_paused) == ClockView::of(b, is_paused)) {
             // A program that an earlier run changed must not come from the shared cache, nor get into it.
-            let own = if needs_ledger_clock(&run[0]) {
-                Some(bank.ledger_svm())
-            } else {
-                self.deployed.then(|| bank.fresh_svm())
-            };
+            let own = bank.svm_for(ClockView::of(&run[0], is_paused), self.deployed);
             let range = start..start + run.len();
             start = range.end;
             self.execute(own.as_ref().unwrap_or(&bank.svm), &indexes[range.clone()], run, &checks[range]);

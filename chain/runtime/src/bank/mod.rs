@@ -1,6 +1,7 @@
 //! A bank: the state of one fork after (or during) one block.
 
 mod alpenglow;
+mod cheat_state;
 mod cheats;
 mod commission;
 mod commit;
@@ -26,6 +27,7 @@ mod upgrades;
 
 pub use crate::stakes::VoteAccount;
 pub use alpenglow::MarkerError;
+pub use cheat_state::CheatState;
 pub use execute::Executed;
 pub use new::BankError;
 pub use saved::RestoreError;
@@ -195,7 +197,7 @@ pub struct Bank {
     /// Counts commits, so that a batch cannot be committed if the bank has changed since it was executed.
     generation: u64,
     svm: Svm,
-    cheats: cheats::Cheats,
+    cheats: CheatState,
     markers: alpenglow::Markers,
     ranks: alpenglow::RankCache,
     past: instant::Past,
@@ -223,7 +225,11 @@ impl Bank {
 
     /// Stores an account in this block.
     fn store(&mut self, key: Pubkey, account: AccountSharedData) {
-        self.stakes.follow(&key, &account);
+        if self.is_detached(&key, &account) {
+            self.stakes.follow(&key, &AccountSharedData::default());
+        } else {
+            self.stakes.follow(&key, &account);
+        }
         self.put(key, account, OnceLock::new());
     }
 

@@ -1,9 +1,8 @@
 //! Creates banks: from the genesis, and from their parents.
 
 use super::{
-    Bank, Fees, Parameters, Position,
+    Bank, CheatState, Fees, Parameters, Position,
     alpenglow::{Markers, RankCache},
-    cheats::Cheats,
     room::Room,
 };
 use crate::{
@@ -78,7 +77,7 @@ impl Bank {
         for (key, account) in bank.features.native_accounts() {
             bank.add_native(key, account);
         }
-        bank.cheats = Cheats::read(&|key| bank.account(key));
+        bank.cheats = CheatState::read(&|key| bank.account(key));
         bank.fix_first_stakes();
         bank.update_stake_history();
         bank.update_clock(None);
@@ -142,7 +141,7 @@ impl Bank {
             hash: None,
             block_id: OnceLock::new(),
             generation: 0,
-            cheats: Cheats::default(),
+            cheats: CheatState::default(),
             markers: Markers::default(),
             ranks: RankCache::default(),
             past: super::instant::Past::default(),

@@ -235,8 +235,12 @@ impl Bank {
         let history = read(&sysvar::stake_history::ID);
         let history = history.and_then(|history| bincode::deserialize(history.data()).ok()).unwrap_or_default();
         let mut stakes = Stakes::new(saved.position.epoch, history, new::warmup(&features, &parameters));
-        staking.iter().for_each(|(key, account)| stakes.follow(key, account));
-        let cheats = super::cheats::Cheats::read(&read);
+        let cheats = super::CheatState::read(&read);
+        for (key, account) in &staking {
+            if cheats.authority.is_none() || !sundog_cheats::detached::is_detached(&read, key) {
+                stakes.follow(key, account);
+            }
+        }
         let svm = Svm::new(saved.position.slot + cheats.slots_ahead, saved.position.epoch, &features);
         let mut bank = Self::new(saved.position, Arc::new(parameters), features, accounts, svm);
         bank.rooted = true.into();

@@ -109,8 +109,9 @@ impl Bank {
 
     /// Adds the parent at the front of SlotHashes.
     pub(super) fn update_slot_hashes(&mut self) {
-        let mut hashes = self.slot_hashes();
-        hashes.insert(0, (self.position.parent_slot, self.position.parent_hash));
+        let mut hashes = self.shown_slot_hashes();
+        let parent = self.cheats.timeline().map_or(self.parent_slot(), |timeline| timeline.number(self.parent_slot()));
+        hashes.insert(0, (parent.get(), self.position.parent_hash));
         hashes.truncate(SLOT_HASHES_MAX);
         self.write_sysvar(sysvar::slot_hashes::ID, &hashes, SLOT_HASHES_BYTES);
     }
@@ -118,6 +119,11 @@ impl Bank {
     /// The recent ancestors and their bank hashes, newest first.
     #[must_use]
     pub fn slot_hashes(&self) -> Vec<(u64, Hash)> {
+        bincode::deserialize(&self.ledger_slot_hashes()).unwrap_or_default()
+    }
+
+    /// The same as programs see them, which differs after time travel.
+    pub(super) fn shown_slot_hashes(&self) -> Vec<(u64, Hash)> {
         self.sysvar(&sysvar::slot_hashes::ID)
     }
 

@@ -10,30 +10,23 @@ use crate::{
 };
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_clock::Clock;
-use solana_sdk_ids::{compute_budget, system_program, sysvar, vote};
+use solana_sdk_ids::{address_lookup_table, bpf_loader_upgradeable, compute_budget, system_program, sysvar, vote};
 use solana_transaction::sanitized::SanitizedTransaction;
 use sundog_cheats::clock::{LEDGER_CLOCK, Offset, Pace};
 use sundog_types::Pubkey;
 use svm_stake::stake_history::{MAX_ENTRIES, StakeHistoryEntry};
 
-/// A bank with other data in one sysvar.
-struct WithSysvar<'a> {
+/// A bank with other data in some sysvars.
+struct WithSysvars<'a> {
     bank: &'a Bank,
-    address: Pubkey,
-    data: Vec<u8>,
+    data: Vec<(Pubkey, Vec<u8>)>,
 }
 
-impl<'a> WithSysvar<'a> {
-    fn new(bank: &'a Bank, address: Pubkey, value: &impl serde::Serialize) -> Self {
-        Self { bank, address, data: bincode::serialize(value).expect("plain values always encode") }
-    }
-}
-
-impl Source for WithSysvar<'_> {
+impl Source for WithSysvars<'_> {
     fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
         let (mut account, slot) = Source::account(self.bank, key)?;
-        if *key == self.address && account.data() != self.data {
-            account.set_data_from_slice(&self.data);
+        if let Some((_, data)) = self.data.iter().find(|(address, data)| address == key && account.data() != data) {
+            account.set_data_from_slice(data);
         }
         Some((account, slot))
     }
@@ -43,11 +36,36 @@ impl Source for WithSysvar<'_> {
     }
 }
 
-/// Whether a transaction calls the vote program and no deployed program.
-pub(super) fn needs_ledger_clock(tx: &SanitizedTransaction) -> bool {
-    let programs = || tx.message().program_instructions_iter().map(|(program, _)| program);
-    programs().any(vote::check_id)
-        && programs().all(|id| [vote::ID, system_program::ID, compute_budget::ID].contains(id))
+fn encode(value: &impl serde::Serialize) -> Vec<u8> {
+    bincode::serialize(value).expect("plain values always encode")
+}
+
+/// Which slots a transaction sees in its sysvars.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ClockView {
+    /// Those of the sysvar accounts.
+    Shown,
+    /// The ledger's, for a transaction that calls the vote program and no deployed program.
+    Ledger,
+    /// The block's number in place of a paused slot, for a transaction that deploys a program or changes a lookup
+    /// table. Both record the slot and work only after it, and the program cache tells forks apart by it.
+    Running,
+}
+
+impl ClockView {
+    pub(super) fn of(tx: &SanitizedTransaction, is_paused: bool) -> Self {
+        let programs = || tx.message().program_instructions_iter().map(|(program, _)| program);
+        let records_slot = |key: &Pubkey| [bpf_loader_upgradeable::ID, address_lookup_table::ID].contains(key);
+        if programs().any(vote::check_id)
+            && programs().all(|id| [vote::ID, system_program::ID, compute_budget::ID].contains(id))
+        {
+            Self::Ledger
+        } else if is_paused && tx.message().account_keys().iter().any(records_slot) {
+            Self::Running
+        } else {
+            Self::Shown
+        }
+    }
 }
 
 /// A history of the epochs before `epoch` in which any stake warms up or cools down within one epoch. The stake program
@@ -65,7 +83,7 @@ impl Bank {
         Pace { slot: self.slot_times.at(self.position.slot).duration, schedule: self.parameters.epoch_schedule.clone() }
     }
 
-    /// The slot that programs see.
+    /// The block's number, which is the slot that programs see unless the clock is paused.
     pub(super) const fn shown_slot(&self) -> u64 {
         self.position.slot + self.cheats.slots_ahead
     }
@@ -83,18 +101,49 @@ impl Bank {
     pub(super) fn set_clock(&mut self, ledger: Clock) {
         let Some(offset) = self.clock_offset() else { return self.write_sysvar(sysvar::clock::ID, &ledger, 0) };
         let offset = Offset { ledger, ..offset };
-        self.write_sysvar(sysvar::clock::ID, &offset.show(&self.clock(), &self.pace()), 0);
+        let shown = offset.show_on(self.cheats.timeline().map(AsRef::as_ref), &self.clock(), &self.pace());
+        self.write_sysvar(sysvar::clock::ID, &shown, 0);
         self.store_minted(LEDGER_CLOCK, offset.to_account());
+    }
+
+    /// The data of the SlotHashes sysvar, with ledger slots.
+    pub(super) fn ledger_slot_hashes(&self) -> Vec<u8> {
+        let mut data = self.account(&sysvar::slot_hashes::ID).unwrap_or_default().data().to_vec();
+        if let Some(timeline) = self.cheats.timeline() {
+            timeline.slot_hashes_to_ledger(&mut data);
+        }
+        data
+    }
+
+    /// The sysvars that differ from their accounts for a transaction with this view.
+    fn sysvars_for(&self, view: ClockView) -> WithSysvars<'_> {
+        let mut data = Vec::new();
+        if view == ClockView::Ledger {
+            data.push((sysvar::clock::ID, encode(&self.ledger_clock())));
+            data.push((sysvar::slot_hashes::ID, self.ledger_slot_hashes()));
+            return WithSysvars { bank: self, data };
+        }
+        let mut epoch = self.parameters.epoch_schedule.get_epoch(self.shown_slot());
+        if self.cheats.is_paused() {
+            let mut clock = self.clock();
+            if let (ClockView::Running, Some(offset)) = (view, self.clock_offset()) {
+                clock = offset.show(&clock, &self.pace());
+                data.push((sysvar::clock::ID, encode(&clock)));
+            }
+            epoch = clock.epoch;
+        }
+        // A fork begins in its source's epoch, and has no history for the stake that it imports.
+        let is_short = (self.stakes.history.len() as u64) < epoch.min(MAX_ENTRIES as u64);
+        let is_elsewhere = self.cheats.slots_ahead > 0 || epoch != self.position.epoch;
+        if is_elsewhere || is_short && self.cheats.timeline().is_some() {
+            data.push((sysvar::stake_history::ID, encode(&instant_history(epoch))));
+        }
+        WithSysvars { bank: self, data }
     }
 
     /// Gives an SVM the sysvars that programs see.
     pub(super) fn read_sysvars(&self, svm: &Svm) {
-        let epoch = self.parameters.epoch_schedule.get_epoch(self.shown_slot());
-        if self.cheats.slots_ahead == 0 {
-            svm.read_sysvars(self);
-        } else {
-            svm.read_sysvars(&WithSysvar::new(self, sysvar::stake_history::ID, &instant_history(epoch)));
-        }
+        svm.read_sysvars(&self.sysvars_for(ClockView::Shown));
     }
 
     /// An SVM for this bank that has compiled no program yet.
@@ -104,10 +153,17 @@ impl Bank {
         svm
     }
 
-    /// An SVM for the transactions that [need the ledger's clock](needs_ledger_clock).
-    pub(super) fn ledger_svm(&self) -> Svm {
-        let svm = self.svm.sibling(self.position.epoch);
-        svm.read_sysvars(&WithSysvar::new(self, sysvar::clock::ID, &self.ledger_clock()));
-        svm
+    /// The SVM for transactions with this view, if the bank's own does not serve. Votes call no deployed program, so
+    /// they never need a cache of their own.
+    pub(super) fn svm_for(&self, view: ClockView, needs_own_cache: bool) -> Option<Svm> {
+        let svm = match view {
+            ClockView::Shown | ClockView::Running if needs_own_cache => {
+                Svm::new(self.shown_slot(), self.position.epoch, &self.features)
+            }
+            ClockView::Shown => return None,
+            ClockView::Ledger | ClockView::Running => self.svm.sibling(self.position.epoch),
+        };
+        svm.read_sysvars(&self.sysvars_for(view));
+        Some(svm)
     }
 }

@@ -10,8 +10,10 @@ use solana_account::{Account, ReadableAccount};
 use solana_sdk_ids::sysvar;
 use sundog_types::Pubkey;
 
-/// What follows the other settings of an instant chain.
-const INSTANT: &[u8] = b"I";
+/// The letters that follow the other settings, in this order, for the settings that are on.
+const INSTANT: u8 = b'I';
+const READS_LATEST: u8 = b'L';
+const CONFIRMS_SENDS: u8 = b'S';
 
 /// The ways in which a chain departs from Solana's rules. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +32,13 @@ pub struct ChainSettings {
     /// stored as one more byte, and only if set, so that other chains keep their genesis hash.
     #[serde(skip)]
     pub instant: bool,
+    /// Whether RPC serves confirmed state at `finalized`, and runs preflight on the newest bank. Leaders of an instant
+    /// chain then rush to finality only on request. It needs cheatcodes, and is stored like `instant`.
+    #[serde(skip)]
+    pub reads_latest: bool,
+    /// Whether `sendTransaction` responds once the transaction is confirmed. It is stored like `instant`.
+    #[serde(skip)]
+    pub confirms_sends: bool,
 }
 
 impl ChainSettings {
@@ -64,7 +73,12 @@ impl ChainSettings {
         };
         let mut rest = account.data();
         let usual: Self = bincode::deserialize_from(&mut rest).ok()?;
-        let settings = Self { instant: rest == INSTANT, ..usual };
+        let settings = Self {
+            instant: rest.contains(&INSTANT),
+            reads_latest: rest.contains(&READS_LATEST),
+            confirms_sends: rest.contains(&CONFIRMS_SENDS),
+            ..usual
+        };
         (settings.encode() == account.data()).then_some(settings)
     }
 
@@ -78,7 +92,9 @@ impl ChainSettings {
 
     fn encode(self) -> Vec<u8> {
         let mut bytes = bincode::serialize(&self).expect("plain values always encode");
-        bytes.extend(INSTANT.iter().filter(|_| self.instant));
+        bytes.extend(self.instant.then_some(INSTANT));
+        bytes.extend(self.reads_latest.then_some(READS_LATEST));
+        bytes.extend(self.confirms_sends.then_some(CONFIRMS_SENDS));
         bytes
     }
 }

@@ -39,7 +39,7 @@ pub struct Start {
     /// Slot duration, in milliseconds. Default: 400.
     #[arg(long, short = 't', value_name = "MS")]
     slot_time: Option<u64>,
-    /// With `transaction`, runs `sundog localnet --instant`.
+    /// In either mode, a transaction ends its block at once, and an idle chain keeps its pace.
     #[arg(long, short, value_parser = ["clock", "transaction", "manual"], value_name = "MODE")]
     block_production_mode: Option<String>,
     /// Fork no cluster, even if one is named.
@@ -121,10 +121,14 @@ impl Start {
     /// Translates the flags for a localnet in `directory`, started in the workspace at `root`.
     pub fn translate(&self, root: &Path, directory: &Path) -> anyhow::Result<Translation> {
         let mut line = Translation::default();
-        line.flags.extend(["--reset", "--cheatcodes", "--faults"].map(str::to_owned));
+        line.flags.extend(["--reset", "--cheatcodes", "--instant", "--confirm-sends", "--faults"].map(str::to_owned));
         line.flags.push(format!("--dir={}", directory.display()));
         self.add_runtime(&mut line.flags);
-        line.flags.extend(self.source().map(|url| format!("--fork={url}")));
+        line.flags.push(match self.source() {
+            Some(url) => format!("--fork={url}"),
+            // Tests compute slots and times from Surfpool's epochs, which are as long as mainnet's.
+            None => "--slots-per-epoch=432000".to_owned(),
+        });
         line.flags.extend(self.snapshot.iter().map(|file| format!("--snapshot={file}")));
         self.add_airdrops(&mut line);
         let mut without_effect = self.without_effect();
@@ -155,7 +159,6 @@ impl Start {
         let log_bytes = self.log_bytes_limit.map(|bytes| if bytes == 0 { u64::MAX } else { bytes });
         flags.extend(log_bytes.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));
         let switches = [
-            ("--instant", self.block_production_mode.as_deref() == Some("transaction")),
             ("--no-tui", self.no_tui || self.ci),
             ("--quiet", self.has_log_level("none") || self.ci),
             ("--wait", self.daemon),

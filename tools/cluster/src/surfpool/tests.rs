@@ -22,7 +22,8 @@ fn translated(root: &Path, line: &str) -> Result<(String, String), String> {
     let line = start.translate(root, Path::new("net")).map_err(|why| format!("{why:#}"))?;
     Plan::of(&localnet_args(&line.flags).expect("the localnet takes them"), None).expect("they are consistent");
     let short = |text: String| text.replace(&format!("{}/", root.display()), "").replace("--upgradeable-program", "P");
-    let flags = line.flags.join(" ").replace("--reset --cheatcodes --faults --dir=net ", "");
+    let flags = line.flags.join(" ").replace("--reset --cheatcodes --instant --confirm-sends --faults --dir=net ", "");
+    let flags = flags.replace(" --slots-per-epoch=432000", "");
     Ok((short(flags.replace("--rpc-port=8899", "").trim().to_owned()), short(line.notices.join("\n"))))
 }
 
@@ -45,7 +46,7 @@ fn flags_with_a_counterpart_act() {
         --disable-instruction-profiling --max-profiles 1 --feature deprecate_rent_exemption_threshold \
         --legacy-anchor-compatibility";
     for (line, expected) in [
-        (anchor, format!("--instant --no-tui --quiet --activate-feature={rent}")),
+        (anchor, format!("--no-tui --quiet --activate-feature={rent}")),
         ("--offline --rpc-url http://127.0.0.1:1 --ci -y", "--no-tui --quiet".to_owned()),
         (
             "-u http://127.0.0.1:1 -p 9000 -w 9100",

@@ -93,6 +93,7 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
         node.replay_v2_recording();
     }
     player.played.root = node.slots().root();
+    player.verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let mut driven = Driven::new(node);
     let ending = loop {
         effects.drain(..).try_for_each(|effect| player.carry_out(effect))?;

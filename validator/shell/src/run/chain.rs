@@ -2,10 +2,11 @@
 
 use crate::run::{
     airdrops::{self, Airdrops},
-    cheats::Cheats,
+    cheats::{Cheats, bank_at},
     history::LedgerHistory,
     joining,
     lanes::Lane,
+    new_view::NewView,
     shell::Shell,
 };
 use bytes::Bytes;
@@ -25,6 +26,7 @@ use std::{
         atomic::{AtomicU64, Ordering},
     },
 };
+use sundog_cheats::Timeline;
 use sundog_geyser::Journal;
 use sundog_ledger::Ledger;
 use sundog_light::prove::Evidence;
@@ -40,7 +42,7 @@ use sundog_rpc::{
     cheater::Cheater,
     votes::{ForksFacts, TowerFacts},
 };
-use sundog_runtime::{Bank, Rules};
+use sundog_runtime::{Bank, GenesisConfig, Rules};
 use sundog_storage::{rooted::Rooted, snapshots};
 use sundog_types::{
     Epoch, Hash, Pubkey, Signature, Slot,
@@ -68,7 +70,10 @@ pub struct NodeChain {
     prices: Prices,
     /// Where the node's snapshots are.
     pub(super) snapshots: PathBuf,
-    shell: Shell,
+    /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
+    pub(super) genesis: Option<Arc<GenesisConfig>>,
+    pub(super) new_view: NewView,
+    pub(super) shell: Shell,
 }
 
 impl NodeChain {
@@ -93,7 +98,20 @@ impl NodeChain {
         let handed_in = AtomicU64::new(0);
         let prices = Prices::default();
         let cheats = Cheats::new(None);
-        Self { facts, history, journal, faucet, cheats, airdrops, handed_in, prices, snapshots: PathBuf::new(), shell }
+        Self {
+            facts,
+            history,
+            journal,
+            faucet,
+            cheats,
+            airdrops,
+            handed_in,
+            prices,
+            snapshots: PathBuf::new(),
+            genesis: None,
+            new_view: NewView::default(),
+            shell,
+        }
     }
 
     /// The same with snapshots in a directory.
@@ -104,6 +122,19 @@ impl NodeChain {
     /// The same with the URL of a fork's accounts.
     pub(super) fn with_fork(self, source: Option<String>) -> Self {
         Self { cheats: Cheats::new(source), ..self }
+    }
+
+    /// The same with the genesis, which is kept only if cheats can return to it.
+    pub(super) fn with_genesis(self, genesis: &Arc<GenesisConfig>) -> Self {
+        let has_cheatcodes = genesis.accounts.contains_key(&sundog_cheats::PROGRAM);
+        Self { genesis: has_cheatcodes.then(|| Arc::clone(genesis)), ..self }
+    }
+
+    /// How clients number the blocks of the fork that this node is on.
+    pub(super) fn client_timeline(&self) -> Arc<Timeline> {
+        let view = self.view();
+        let newest = if view.confirmed.slot() > view.processed.slot() { &view.confirmed } else { &view.processed };
+        newest.cheats().timeline().cloned().unwrap_or_default()
     }
 
     pub(super) fn view(&self) -> Arc<View> {
@@ -136,13 +167,8 @@ impl Chain for NodeChain {
     }
 
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView> {
-        let view = self.view();
-        let bank = match commitment {
-            Commitment::Processed => &view.processed,
-            Commitment::Confirmed => &view.confirmed,
-            Commitment::Finalized => &view.finalized,
-        };
-        Arc::new(BankFacts(Arc::clone(bank)))
+        let bank = Arc::clone(bank_at(&self.view(), commitment));
+        Arc::new(BankFacts { slot: bank.slot(), clock_slot: bank.slot(), bank })
     }
 
     fn history(&self) -> &dyn History {
@@ -227,7 +253,8 @@ impl Chain for NodeChain {
 
     /// By the node's own verifier, which then need not check them again.
     fn is_signed(&self, transaction: &VersionedTransaction) -> bool {
-        self.shell.verifier.first_unsigned(std::slice::from_ref(transaction)).is_none()
+        let verifier = &self.shell.verifier;
+        verifier.first_unsigned(std::slice::from_ref(transaction)).is_none() || verifier.is_impersonation(transaction)
     }
 
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
@@ -277,60 +304,82 @@ impl Chain for NodeChain {
 }
 
 /// A bank as the RPC sees it.
-struct BankFacts(Arc<Bank>);
+pub(super) struct BankFacts {
+    bank: Arc<Bank>,
+    slot: Slot,
+    clock_slot: Slot,
+}
+
+impl BankFacts {
+    /// A bank with the number that clients know its block by.
+    pub(super) fn numbered(bank: &Arc<Bank>) -> Self {
+        let timeline = bank.cheats().timeline();
+        let slot = timeline.map_or(bank.slot(), |timeline| timeline.number(bank.slot()));
+        let clock_slot = timeline.and_then(|timeline| timeline.paused_at()).map_or(slot, Slot::new);
+        Self { bank: Arc::clone(bank), slot, clock_slot }
+    }
+}
 
 impl BankView for BankFacts {
     fn slot(&self) -> Slot {
-        self.0.slot()
+        self.slot
+    }
+
+    fn ledger_slot(&self) -> Slot {
+        self.bank.slot()
+    }
+
+    fn clock_slot(&self) -> Slot {
+        self.clock_slot
     }
 
     fn block_height(&self) -> u64 {
-        self.0.block_height()
+        self.bank.block_height()
     }
 
     fn transaction_count(&self) -> u64 {
-        self.0.transaction_count()
+        self.bank.transaction_count()
     }
 
     fn capitalization(&self) -> u64 {
-        self.0.capitalization()
+        self.bank.capitalization()
     }
 
     fn account(&self, address: &Pubkey) -> Option<AccountSharedData> {
-        self.0.account(address).filter(|account| account.lamports() > 0)
+        self.bank.account(address).filter(|account| account.lamports() > 0)
     }
 
     fn accounts(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.0.visit(visit);
+        self.bank.visit(visit);
     }
 
     fn accounts_of(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.0.visit_owned(owner, visit);
+        self.bank.visit_owned(owner, visit);
     }
 
     fn latest_blockhash(&self) -> LatestBlockhash {
-        let last_valid_block_height = self.0.block_height() + self.0.blockhash_age_max();
-        LatestBlockhash { hash: self.0.last_blockhash(), last_valid_block_height }
+        let last_valid_block_height = self.bank.block_height() + self.bank.blockhash_age_max();
+        LatestBlockhash { hash: self.bank.last_blockhash(), last_valid_block_height }
     }
 
     fn last_valid_block_height(&self, blockhash: &Hash) -> Option<u64> {
-        self.0.last_valid_block_height(blockhash).filter(|_| self.0.is_blockhash_valid(blockhash))
+        self.bank.last_valid_block_height(blockhash).filter(|_| self.bank.is_blockhash_valid(blockhash))
     }
 
     fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
-        self.0.fee_for_message(message)
+        self.bank.fee_for_message(message)
     }
 
     fn minimum_balance(&self, data_len: usize) -> u64 {
-        self.0.rent_minimum(data_len)
+        self.bank.rent_minimum(data_len)
     }
 
     fn stake_minimum_delegation(&self) -> u64 {
-        self.0.stake_minimum_delegation()
+        self.bank.stake_minimum_delegation()
     }
 
     fn inflation(&self) -> Inflation {
-        let (inflation, now) = (self.0.inflation(), self.0.inflation_rate());
+        let (inflation, now) = (self.bank.inflation(), self.bank.inflation_rate());
         Inflation {
             initial: inflation.initial,
             terminal: inflation.terminal,
@@ -342,7 +391,7 @@ impl BankView for BankFacts {
     }
 
     fn vote_accounts(&self) -> Vec<VoteAccountFacts> {
-        let epoch = self.0.current_epoch_stakes();
+        let epoch = self.bank.current_epoch_stakes();
         let facts = |account: sundog_runtime::VoteAccount| VoteAccountFacts {
             in_epoch: epoch.of_vote_account(&account.pubkey) > 0,
             vote_account: account.pubkey,
@@ -353,27 +402,27 @@ impl BankView for BankFacts {
             votes: account.lockouts.iter().map(|(slot, count)| (Slot::new(*slot), *count)).collect(),
             root: account.root.map(Slot::new),
         };
-        self.0.vote_accounts().into_iter().map(facts).collect()
+        self.bank.vote_accounts().into_iter().map(facts).collect()
     }
 
     fn commission_bps(&self, vote_account: &Pubkey) -> Option<u16> {
-        self.0.commission_in_bps(vote_account)
+        self.bank.commission_in_bps(vote_account)
     }
 
     fn epoch_stakes(&self, epoch: Epoch) -> Option<Arc<EpochStakes>> {
-        self.0.epoch_stakes(epoch)
+        self.bank.epoch_stakes(epoch)
     }
 
     fn follows_3_1(&self) -> bool {
-        self.0.rules() == Rules::V3_1
+        self.bank.rules() == Rules::V3_1
     }
 
     fn load_addresses(&self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
-        AddressLoader::load_addresses(&*self.0, lookups)
+        AddressLoader::load_addresses(&*self.bank, lookups)
     }
 
     fn simulate(&self, transaction: &VersionedTransaction) -> Simulation {
-        let simulation = self.0.simulate(transaction.clone(), None);
+        let simulation = self.bank.simulate(transaction.clone(), None);
         Simulation {
             outcome: simulation.outcome,
             loaded_accounts_data_size: simulation.loaded_bytes,

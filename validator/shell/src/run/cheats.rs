@@ -1,12 +1,14 @@
 //! Sends cheats as transactions and waits for them. It runs on the threads of RPC calls, never on the node's.
 
-use crate::run::{chain::NodeChain, imports::Imports};
-use solana_keypair::Keypair;
+use crate::run::{chain::NodeChain, imports::Imports, network_reset};
+use solana_transaction::versioned::VersionedTransaction;
+use solana_transaction_error::TransactionError;
 use std::{
+    collections::VecDeque,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use sundog_cheats::{Cheat, Payload, Refusal};
+use sundog_cheats::{CHEATS_BYTES_MAX, Cheat, Payload};
 use sundog_node::View;
 use sundog_platform::lock;
 use sundog_rpc::{
@@ -15,11 +17,11 @@ use sundog_rpc::{
     cheater::{CheatError, Cheater},
     fork_source::ForkSource,
 };
-use sundog_runtime::Bank;
-use sundog_types::{Pubkey, Signature, Slot, transaction::encode_transaction};
+use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
+use sundog_types::{Pubkey, Slot, transaction::encode_transaction};
 
-/// How often a waiting call looks at the node's view.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+/// How often a cheat that has not landed is checked for whether it still can.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// The cluster counts as halted once it has confirmed nothing for both this time and this many slots.
 const HALT_TIME: Duration = Duration::from_secs(10);
 const HALT_SLOTS: u32 = 25;
@@ -41,8 +43,56 @@ impl Cheats {
     }
 }
 
-/// A transaction on its way, and the last block height at which it can land.
-type Sent = (Signature, u64);
+/// A cheat transaction on its way.
+struct Sent {
+    transaction: VersionedTransaction,
+    last_valid_block_height: u64,
+}
+
+/// A cheat that has had its effect.
+pub(super) struct Landed {
+    slot: Slot,
+    /// The bank that showed it.
+    bank: Arc<Bank>,
+}
+
+impl Landed {
+    /// The Clock sysvar's slot in its block.
+    pub(super) fn clock_slot(&self) -> Slot {
+        let is_paused = self.bank.cheats().timeline().is_some_and(|timeline| timeline.paused_at().is_some());
+        let later_slots = if is_paused { 0 } else { self.bank.slot().get() - self.slot.get() };
+        Slot::new(self.bank.clock().slot.saturating_sub(later_slots))
+    }
+}
+
+/// Refuses cheats that the faucet cannot pay for. Leaders would drop them until they expire.
+fn check_fees(bank: &Bank, authority: &Pubkey, transactions: usize) -> Result<(), CheatError> {
+    let needed = bank.rent_minimum(0) + LAMPORTS_PER_SIGNATURE * transactions as u64;
+    let balance = bank.balance(authority);
+    if balance >= needed {
+        return Ok(());
+    }
+    Err(CheatError::Failed(format!(
+        "The faucet pays for cheats, and has {balance} lamports where this one needs {needed}; transfer SOL to \
+         {authority}, or start over with --reset"
+    )))
+}
+
+/// Splits cheats, each with the bytes of its data, in order, into groups that each fit one write.
+pub(super) fn grouped(cheats: Vec<(usize, Cheat)>) -> Vec<Vec<Cheat>> {
+    let mut groups: Vec<Vec<Cheat>> = Vec::new();
+    let mut room = 0;
+    for (data_bytes, cheat) in cheats {
+        let bytes = data_bytes + size_of::<Cheat>();
+        if bytes > room {
+            groups.push(Vec::new());
+            room = CHEATS_BYTES_MAX;
+        }
+        room = room.saturating_sub(bytes);
+        groups.last_mut().expect("the first cheat starts a group").push(cheat);
+    }
+    groups
+}
 
 pub(super) fn bank_at(view: &View, commitment: Commitment) -> &Arc<Bank> {
     match commitment {
@@ -57,6 +107,7 @@ impl NodeChain {
     fn wait<T>(&self, mut poll: impl FnMut(&View) -> Option<Result<T, CheatError>>) -> Result<T, CheatError> {
         let mut progress = [(Slot::ZERO, Instant::now()); 2];
         loop {
+            let seen = self.new_view.generation();
             let view = self.view();
             if let Some(result) = poll(&view) {
                 return result;
@@ -75,62 +126,116 @@ impl NodeChain {
                     )));
                 }
             }
-            std::thread::sleep(LOOK_EVERY);
+            self.new_view.wait(seen);
         }
     }
 
-    fn send(&self, authority: &Keypair, payload: &Payload) -> Result<Sent, CheatError> {
-        self.wait(|view| {
-            let blockhash = view.confirmed.last_blockhash();
-            let last_valid = view.confirmed.last_valid_block_height(&blockhash)?;
-            let transaction = payload.sign(authority, blockhash, rand::random());
-            let signature = transaction.signatures[0];
-            let bytes = encode_transaction(&transaction);
-            let submission =
-                Submission { bytes, signature, last_valid_block_height: Some(last_valid), retries_max: None };
-            self.submit(submission).ok().map(|()| Ok((signature, last_valid)))
-        })
-    }
-
-    /// Waits until a transaction has reached a commitment, and returns its slot.
-    fn landed(&self, (signature, last_valid): Sent, commitment: Commitment) -> Result<Slot, CheatError> {
-        self.wait(|view| match bank_at(view, commitment).signature_status(&signature) {
-            Some((slot, Ok(()))) => Some(Ok(Slot::new(slot))),
-            Some((_, Err(error))) => Some(Err(CheatError::Failed(format!("The cheat transaction failed: {error}")))),
-            None if bank_at(view, commitment).block_height() > last_valid => Some(Err(CheatError::Failed(format!(
-                "The cheat expired and changed nothing; `sundog explain {signature}` says why"
-            )))),
-            None => None,
-        })
-    }
-
-    pub(super) fn land(&self, cheats: Vec<Cheat>, commitment: Commitment) -> Result<Slot, CheatError> {
+    /// Sends a payload, unless the node has no room for it.
+    fn try_send(&self, view: &View, payload: &Payload) -> Option<Sent> {
         let authority = self.faucet.as_ref().expect("a node without the authority's key takes no cheats");
+        let blockhash = view.confirmed.last_blockhash();
+        let last_valid_block_height = view.confirmed.last_valid_block_height(&blockhash)?;
+        let transaction = payload.sign(authority, blockhash, rand::random());
+        let submission = Submission {
+            bytes: encode_transaction(&transaction),
+            signature: transaction.signatures[0],
+            last_valid_block_height: Some(last_valid_block_height),
+            retries_max: None,
+        };
+        self.submit(submission).ok()?;
+        Some(Sent { transaction, last_valid_block_height })
+    }
+
+    fn send(&self, payload: &Payload) -> Result<Sent, CheatError> {
+        self.wait(|view| self.try_send(view, payload).map(Ok))
+    }
+
+    /// Asks the leaders to finalize all that has landed, and says whether the request left. Other chains do not need
+    /// one, or cannot hurry.
+    pub(super) fn request_finality(&self) -> bool {
+        let view = self.view();
+        let is_on_request = view.confirmed.is_instant() && view.confirmed.cheats().reads_latest();
+        !is_on_request || self.try_send(&view, &Payload::Finalize).is_some()
+    }
+
+    /// Waits until a cheat has had its effect in a bank with this commitment.
+    fn landed(&self, sent: &Sent, commitment: Commitment) -> Result<Landed, CheatError> {
+        let signature = sent.transaction.signatures[0];
+        let failed = |why: String| Some(Err(CheatError::Failed(why)));
+        let mut checked = Instant::now();
+        self.wait(|view| {
+            let bank = bank_at(view, commitment);
+            match bank.signature_status(&signature) {
+                Some((_, Err(error))) => return failed(format!("The cheat transaction failed: {error}")),
+                Some((slot, Ok(()))) => {
+                    let landed = Landed { slot: Slot::new(slot), bank: Arc::clone(bank) };
+                    return Some(bank.cheats().refusal(&signature).map_or(Ok(landed), |why| Err(why.clone().into())));
+                }
+                None => {}
+            }
+            if bank.block_height() > sent.last_valid_block_height {
+                return failed(format!("The cheat expired and changed nothing; `sundog explain {signature}` says why"));
+            }
+            if checked.elapsed() < CHECK_EVERY {
+                return None;
+            }
+            checked = Instant::now();
+            match view.confirmed.simulate(sent.transaction.clone(), None).outcome {
+                Ok(_) | Err(TransactionError::AlreadyProcessed | TransactionError::BlockhashNotFound) => None,
+                Err(error) => {
+                    failed(format!("The cheat cannot land, because the chain has changed since it was sent: {error}"))
+                }
+            }
+        })
+    }
+
+    /// Stages the parts of a large write, with a bounded number of them on the way.
+    fn stage(&self, parts: &[Payload]) -> Result<(), CheatError> {
+        let mut in_flight = VecDeque::new();
+        for part in parts {
+            if in_flight.len() == PARTS_IN_FLIGHT
+                && let Some(oldest) = in_flight.pop_front()
+            {
+                self.landed(&oldest, Commitment::Confirmed)?;
+            }
+            in_flight.push_back(self.send(part)?);
+        }
+        in_flight.iter().try_for_each(|sent| self.landed(sent, Commitment::Confirmed).map(drop))
+    }
+
+    pub(super) fn land(&self, cheats: Vec<Cheat>, commitment: Commitment) -> Result<Landed, CheatError> {
+        let bank = Arc::clone(&self.view().processed);
         let whole = Payload::Apply(cheats);
-        sundog_cheats::plan(&self.view().processed.cheat_state(), &whole)?;
+        sundog_cheats::plan(&bank.cheat_state(), &whole)?;
         let Payload::Apply(cheats) = whole else { unreachable!("it was made above") };
         let sender = u64::from_le_bytes(*self.node().identity.as_array().first_chunk().expect("8 of 32 bytes"));
-        let (parts, last) = Payload::of(cheats, sender)?;
+        let (parts, last) = Payload::compressed(cheats, sender)?;
+        check_fees(&bank, &bank.cheat_authority().unwrap_or_default(), parts.len() + 1)?;
+        drop(bank);
         let upload = (!parts.is_empty()).then(|| lock(&self.cheats.upload));
-        for window in parts.chunks(PARTS_IN_FLIGHT) {
-            let sent: Vec<Sent> = window.iter().map(|part| self.send(authority, part)).collect::<Result<_, _>>()?;
-            sent.into_iter().try_for_each(|sent| self.landed(sent, Commitment::Confirmed).map(drop))?;
-        }
-        let sent = self.send(authority, &last)?;
-        self.landed(sent, Commitment::Confirmed)?;
-        if last.is_staged(&self.view().confirmed.cheat_state()) {
-            return Err(CheatError::Failed(Refusal::Incomplete.to_string()));
-        }
+        self.stage(&parts)?;
+        let sent = self.send(&last)?;
+        let confirmed = self.landed(&sent, Commitment::Confirmed)?;
         drop(upload);
-        self.landed(sent, commitment)
+        if commitment < Commitment::Finalized {
+            return Ok(confirmed);
+        }
+        self.request_finality();
+        self.landed(&sent, commitment)
     }
 }
 
 impl Cheater for NodeChain {
     fn apply(&self, cheats: Vec<Cheat>) -> Result<Slot, CheatError> {
-        let slot = self.land(cheats, Commitment::Finalized)?;
-        let bank = Arc::clone(&self.view().finalized);
-        Ok(Slot::new(slot.get() + (bank.clock().slot - bank.slot().get())))
+        Ok(self.land(cheats, Commitment::Finalized)?.clock_slot())
+    }
+
+    fn network_reset(&self) -> Vec<Vec<Cheat>> {
+        let view = self.view();
+        self.genesis
+            .as_deref()
+            .map(|genesis| network_reset::plan(genesis, &view.confirmed, &view.peers))
+            .unwrap_or_default()
     }
 
     fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> bool {

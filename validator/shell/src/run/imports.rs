@@ -2,16 +2,19 @@
 //!
 //! The localnet, not the node, remembers which accounts the source lacks or are offline, so all nodes agree on that.
 
-use crate::run::{chain::NodeChain, cheats::bank_at};
+use crate::run::{
+    chain::NodeChain,
+    cheats::{bank_at, grouped},
+};
 use solana_account::{Account, ReadableAccount as _};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Mutex,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use sundog_cheats::{AccountChange, CHEATS_BYTES_MAX, Cheat, State, is_protected, program, token, was_closed};
+use sundog_cheats::{AccountChange, Cheat, State, is_protected, program, token, was_closed};
 use sundog_net::fork::{BATCH_MAX, Fetched, Link, Rule, Upstream};
-use sundog_platform::lock;
+use sundog_platform::{clock::unix_ms, lock};
 use sundog_rpc::{
     Commitment,
     cheater::CheatError,
@@ -40,11 +43,15 @@ struct Import {
 }
 
 impl Import {
-    fn into_cheat(self) -> Cheat {
-        let Self { address, account, slot, replaces } = self;
-        tracing::debug!(%address, source_slot = slot, "importing an account");
+    /// The cheat, with the bytes of its data.
+    fn into_cheat(self) -> (usize, Cheat) {
+        let Self { address, account, replaces, .. } = self;
+        let bytes = account.data.len();
         let change = AccountChange::from(account);
-        if replaces { Cheat::SetAccount { address, change } } else { Cheat::Import { address, account: change } }
+        (
+            bytes,
+            if replaces { Cheat::SetAccount { address, change } } else { Cheat::Import { address, account: change } },
+        )
     }
 }
 
@@ -103,11 +110,18 @@ impl Imports {
         addresses: &[Pubkey],
         commitment: Commitment,
     ) -> Result<(), CheatError> {
-        let imports = self.gather(&bank_at(&chain.view(), commitment).cheat_state(), addresses)?;
-        let mut groups = grouped(imports).into_iter().peekable();
+        let bank = Arc::clone(bank_at(&chain.view(), commitment));
+        let imports = self.gather(&bank.cheat_state(), addresses)?;
+        let mut cheats = Vec::new();
+        // Programs fail on an account that was last updated after their Clock. A chain without a timeline keeps its slots.
+        if let (Some(slot), Some(_)) = (imports.iter().map(|import| import.slot).max(), bank.cheats().timeline()) {
+            cheats.push((0, Cheat::CatchUp { slot, timestamp: (unix_ms() / 1_000).cast_signed() }));
+        }
+        cheats.extend(imports.into_iter().map(Import::into_cheat));
+        let mut groups = grouped(cheats).into_iter().peekable();
         while let Some(group) = groups.next() {
             let commitment = if groups.peek().is_some() { Commitment::Confirmed } else { commitment };
-            chain.land(group.into_iter().map(Import::into_cheat).collect(), commitment)?;
+            chain.land(group, commitment)?;
         }
         Ok(())
     }
@@ -166,7 +180,8 @@ impl Imports {
     }
 }
 
-/// Checks what the source has at an address. `None` if it has no account there.
+/// Checks what the source has at an address. `None` if it has no account there, or one that each chain maintains
+/// itself, such as a feature gate.
 fn admit(state: &dyn State, address: Pubkey, fetched: Fetched) -> Result<Option<Import>, CheatError> {
     let Some(forked) = fetched.account.filter(|forked| forked.lamports > 0) else { return Ok(None) };
     let Some((owner, data)) = forked.decode() else {
@@ -175,30 +190,11 @@ fn admit(state: &dyn State, address: Pubkey, fetched: Fetched) -> Result<Option<
         )));
     };
     if is_protected(state, &address, Some(&owner)) {
-        return Err(CheatError::Failed(format!(
-            "Account {address} cannot enter a running chain, because consensus depends on accounts of its owner \
-             {owner}; load it at genesis with --clone"
-        )));
+        return Ok(None);
     }
     let account =
         Account { lamports: forked.lamports, data, owner, executable: forked.executable, rent_epoch: u64::MAX };
     Ok(Some(Import { address, account, slot: fetched.slot, replaces: false }))
-}
-
-/// Splits imports, in order, into groups that each fit one atomic write.
-fn grouped(imports: Vec<Import>) -> Vec<Vec<Import>> {
-    let mut groups: Vec<Vec<Import>> = Vec::new();
-    let mut room = 0;
-    for import in imports {
-        let bytes = import.account.data.len() + size_of::<Cheat>();
-        if bytes > room {
-            groups.push(Vec::new());
-            room = CHEATS_BYTES_MAX;
-        }
-        room = room.saturating_sub(bytes);
-        groups.last_mut().expect("the first import starts a group").push(import);
-    }
-    groups
 }
 
 impl ForkSource for Imports {

@@ -2,7 +2,7 @@
 
 use crate::{
     config::Settings,
-    run::{chain::NodeChain, feed::Feed, metrics, pages, streams, validator::guard},
+    run::{chain::NodeChain, client_view::ClientView, feed::Feed, metrics, pages, streams, validator::guard},
 };
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
@@ -72,7 +72,7 @@ impl Readers {
             let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_SILENCE, &sources.traffic)?;
             guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
         }
-        let chain: Arc<dyn Chain> = chain;
+        let chain: Arc<dyn Chain> = Arc::new(ClientView::new(chain));
         let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;
         let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;

@@ -5,6 +5,7 @@ use crate::run::{
     feed::News,
 };
 use std::sync::Arc;
+use sundog_cheats::Timeline;
 use sundog_geyser::{Journal, Server, Source};
 use sundog_net::{capped::Capped, grpc};
 use sundog_rpc::{
@@ -24,6 +25,7 @@ pub async fn follow(chain: Arc<NodeChain>, mut news: Receiver<News>) {
                 }
             }
             Ok(News::Moved) => {
+                chain.new_view.notify();
                 let bank = &chain.view().finalized;
                 chain.journal.send_if_modified(|journal| journal.finalize(bank.slot(), bank.hash()));
             }
@@ -59,11 +61,15 @@ impl Source for NodeChain {
     }
 
     fn first_kept(&self) -> Slot {
-        self.history.first_available()
+        self.history.first_available().max(self.client_timeline().first_slot())
     }
 
     fn newest_bank(&self, level: Commitment) -> Arc<dyn BankView> {
         self.bank(level)
+    }
+
+    fn timeline(&self) -> Arc<Timeline> {
+        self.client_timeline()
     }
 
     fn genesis_hash(&self) -> Option<Hash> {

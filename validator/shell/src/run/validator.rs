@@ -53,7 +53,7 @@ use sundog_storage::{
     store::{FjallStore, OpenError},
     tower_file::TowerFile,
 };
-use sundog_types::{Pubkey, Slot, store::Store};
+use sundog_types::{Pubkey, Slot, sign::Verifier, store::Store};
 use tokio::{runtime::Handle, sync::mpsc};
 
 /// How long it may take to tell peers that the process ends, for each of the two QUIC ports.
@@ -151,7 +151,8 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
     let (node, effects) = boot.start(now)?;
     tracing::info!(identity = %identity.pubkey(), genesis = %genesis.hash(), root = %node.slots().root(), role, ?bound, "validator started");
     let (lanes, ends) = Lanes::new();
-    let shell = Shell::new(clock, lanes, faults);
+    let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
+    let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
     let node = Begun { node, effects, ends, recording };
     let parts = Parts { node, genesis, store, disk, identity, faucet, chain, known_peers, recorder, tower_file };
     let (mut running, failed) = parts.start(shell, settings, sockets, readers)?;
@@ -327,7 +328,8 @@ impl Parts {
         end_on_failure(&self.store, fail.clone());
         let snapshots = settings.ledger.as_deref().map(snapshots::directory).unwrap_or_default();
         let chain = NodeChain::new(shell.clone(), self.chain, self.identity.pubkey(), ledger.clone(), self.faucet);
-        let chain = Arc::new(chain.with_snapshots(snapshots.clone()).with_fork(settings.fork_source.clone()));
+        let chain = chain.with_snapshots(snapshots.clone()).with_genesis(&self.genesis);
+        let chain = Arc::new(chain.with_fork(settings.fork_source.clone()));
         readers.spawn(streams::follow(Arc::clone(&chain), feed.subscribe()));
         let node_thread = self.node.run(world, dialer(2), watch("node"))?;
         let entrypoints = settings.entrypoints.as_deref().unwrap_or_default();

@@ -112,8 +112,9 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
     let first_shred = ledger.shred_slots(Slot::ZERO, 1)?.pop().unwrap_or(Slot::new(u64::MAX));
     let is_cut = ledger.data_shred(first_shred, sundog_types::ShredIndex::ZERO).is_ok_and(|shred| shred.is_none());
     let (lowest, verifier) = (lowest.max(first_shred.saturating_add(is_cut.into())), Verifier::of_keys());
+    let authority = bank.cheat_authority();
     while let Some(expected) = next.filter(|expected| expected.slot >= lowest) {
-        let (parent, transactions) = expected.check(&ledger, &verifier).map_err(|error| {
+        let (parent, transactions) = expected.check(&ledger, &verifier, authority).map_err(|error| {
             // Rows cannot be removed from a file that cannot be read.
             report.damaged_slot =
                 Some(expected.slot).filter(|_| !matches!(error.downcast_ref(), Some(LedgerError::Store(_))));
@@ -136,7 +137,12 @@ struct Expected {
 
 impl Expected {
     /// Returns what the block says of its parent, and how many transactions it has.
-    fn check(&self, ledger: &Ledger, verifier: &Verifier) -> anyhow::Result<(Self, usize)> {
+    fn check(
+        &self,
+        ledger: &Ledger,
+        verifier: &Verifier,
+        authority: Option<sundog_types::Pubkey>,
+    ) -> anyhow::Result<(Self, usize)> {
         let (Block { meta, transactions, .. }, details) =
             ledger.whole_block(self.slot)?.context("part of the block is missing")?;
         let SlotMeta { parent, blockhash, previous_blockhash, bank_hash, rooted, .. } = meta;
@@ -155,7 +161,7 @@ impl Expected {
             recorded.iter().eq(transactions.iter().map(|each| &each.transaction)),
             "its results do not match its transactions"
         );
-        sundog_runtime::verify_signatures(&recorded, verifier)
+        sundog_runtime::verify_signatures_under(authority, &recorded, verifier)
             .map_err(|index| anyhow!("transaction {index} is not signed"))?;
         let bank_hash = details.header.map(|header| header.parent_hash);
         Ok((Self { slot: parent, blockhash: previous_blockhash, bank_hash }, recorded.len()))

@@ -1,6 +1,6 @@
 //! `surfnet_exportSnapshot`: the chain's accounts, in the form that `--snapshot` loads.
 
-use super::{address, cheater};
+use super::{address, cheater, optional_address};
 use crate::{
     Chain, Commitment, RpcError, encoding::accounts::encode_account, methods::write_with_context, params::Params,
     text::Writer,
@@ -12,6 +12,7 @@ use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_account_decoder::{UiAccountData, UiAccountEncoding};
 use solana_sdk_ids::{bpf_loader_upgradeable, feature, sysvar};
 use std::collections::BTreeSet;
+use sundog_cheats::detached::is_staking_program;
 use sundog_types::Pubkey;
 
 #[derive(Default, Deserialize)]
@@ -20,7 +21,21 @@ struct Config {
     scope: Option<Value>,
     filter: Option<Filter>,
     include_parsed_accounts: Option<bool>,
+    page: Option<Page>,
 }
+
+/// Sundog's own option, for states that exceed one response. An empty page is the last.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Page {
+    /// The last address of the page before, in the order of their bytes.
+    after: Option<String>,
+    /// The page ends with the account that takes it to this size.
+    bytes: usize,
+}
+
+/// What an entry takes beside its data, in bytes.
+const ENTRY_BYTES: usize = 200;
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -56,11 +71,15 @@ pub(in crate::methods) fn export_snapshot(
         sysvar::ID => filter.exclude_sysvars != Some(true),
         feature::ID => filter.exclude_feature_gates != Some(true),
         // The validators' own accounts would be stake that never votes on the chain that loads them.
-        owner if cheater.is_protected(address, &owner) => false,
+        owner if is_staking_program(&owner) || cheater.is_protected(address, &owner) => false,
         owner if account.executable() || owner == bpf_loader_upgradeable::ID => {
             filter.include_program_accounts == Some(true)
         }
         _ => true,
+    };
+    let (after, mut room) = match config.page {
+        Some(page) => (optional_address(page.after)?, page.bytes),
+        None => (None, usize::MAX),
     };
     let bank = chain.bank(Commitment::Processed);
     let entry = |address: &Pubkey, account: &AccountSharedData| {
@@ -79,12 +98,13 @@ pub(in crate::methods) fn export_snapshot(
         let mut written = text.raw("{");
         let mut separator = "";
         bank.accounts(&mut |address, account| {
-            if written.is_ok() && is_wanted(address, account) {
+            if written.is_ok() && Some(*address) > after && is_wanted(address, account) {
+                room = room.saturating_sub(ENTRY_BYTES + account.data().len());
                 written =
                     text.raw(&format!("{separator}\"{address}\":")).and_then(|()| text.json(&entry(address, account)));
                 separator = ",";
             }
-            written.is_ok()
+            written.is_ok() && room > 0
         });
         written.and_then(|()| text.raw("}"))
     })

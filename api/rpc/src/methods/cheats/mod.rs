@@ -8,16 +8,19 @@ pub(super) mod idls;
 pub(super) mod profiles;
 pub(super) mod signatures;
 pub(super) mod source;
+mod time;
 
 pub(super) use export::export_snapshot;
+pub(super) use time::{pause_clock, resume_clock, time_travel};
 
-use super::{clock, with_context};
+use super::with_context;
 use crate::{Chain, Commitment, RpcError, cheater::Cheater, params::Params};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_account::ReadableAccount as _;
-use sundog_cheats::{AccountChange, Cheat, Destination, TokenChange, token};
-use sundog_types::{Pubkey, Slot};
+use solana_sdk_ids::sysvar;
+use sundog_cheats::{AccountChange, Cheat, TokenChange, token};
+use sundog_types::Pubkey;
 
 /// How the names of these methods begin.
 pub(crate) const PREFIX: &str = "surfnet_";
@@ -53,7 +56,7 @@ fn clearable(text: Option<String>) -> Result<Option<Option<Pubkey>>, RpcError> {
     text.map(|text| optional_address(Some(text).filter(|text| text != "null"))).transpose()
 }
 
-fn hex(text: &str) -> Result<Vec<u8>, RpcError> {
+fn hex(text: impl AsRef<[u8]>) -> Result<Vec<u8>, RpcError> {
     sundog_cheats::from_hex(text).map_err(|why| RpcError::invalid_params(format!("Invalid hex data provided: {why}")))
 }
 
@@ -69,10 +72,34 @@ fn apply(chain: &dyn Chain, needed: &[Pubkey], cheats: Vec<Cheat>) -> Result<Val
 #[serde(rename_all = "camelCase")]
 struct AccountUpdate {
     lamports: Option<u64>,
-    data: Option<String>,
+    data: Option<HexData>,
     owner: Option<String>,
     executable: Option<bool>,
-    rent_epoch: Option<u64>,
+    rent_epoch: Option<serde_json::Number>,
+}
+
+/// Hex digits, as a string or as a list of their character codes. Scripts send an empty list for no data.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "data must be a string of hex digits")]
+enum HexData {
+    Text(String),
+    Codes(Vec<u8>),
+}
+
+impl HexData {
+    fn decode(self) -> Result<Vec<u8>, RpcError> {
+        match self {
+            Self::Text(text) => hex(text),
+            Self::Codes(codes) => hex(codes),
+        }
+    }
+}
+
+/// JavaScript rounds the rent epoch of a rent-exempt account up to 2^64 when it reads it, and writes that back.
+fn rent_epoch(number: &serde_json::Number) -> Result<u64, RpcError> {
+    let rounded = number.as_f64().filter(|number| *number == u64::MAX as f64).map(|_| u64::MAX);
+    let invalid = || RpcError::invalid_params(format!("Invalid params: invalid rentEpoch {number}, expected u64."));
+    number.as_u64().or(rounded).ok_or_else(invalid)
 }
 
 /// `surfnet_setAccount`
@@ -80,11 +107,20 @@ pub(super) fn set_account(chain: &dyn Chain, mut params: Params) -> Result<Value
     cheater(chain)?;
     params.arity(2, 2)?;
     let address = take_address(&mut params, 0)?;
-    let AccountUpdate { lamports, data, owner, executable, rent_epoch } = params.take(1)?;
-    let data = data.as_deref().map(hex).transpose()?;
-    let change = AccountChange { lamports, data, owner: optional_address(owner)?, executable, rent_epoch };
-    let is_whole = lamports == Some(0) || (lamports.is_some() && change.data.is_some() && change.owner.is_some());
-    apply(chain, (!is_whole).then_some(address).as_slice(), vec![Cheat::SetAccount { address, change }])
+    let update: AccountUpdate = params.take(1)?;
+    let change = AccountChange {
+        lamports: update.lamports,
+        data: update.data.map(HexData::decode).transpose()?,
+        owner: optional_address(update.owner)?,
+        executable: update.executable,
+        rent_epoch: update.rent_epoch.as_ref().map(rent_epoch).transpose()?,
+    };
+    if let (sysvar::clock::ID, Some(data)) = (address, &change.data) {
+        return apply(chain, &[], vec![time::set_clock(chain, data)?]);
+    }
+    let has_all = change.lamports.is_some() && change.data.is_some() && change.owner.is_some();
+    let is_whole = has_all || change.lamports == Some(0);
+    apply(chain, (!is_whole).then_some(address).as_slice(), vec![Cheat::PutAccount { address, change }])
 }
 
 #[derive(Deserialize)]
@@ -95,6 +131,7 @@ struct TokenUpdate {
     delegate: Option<String>,
     delegated_amount: Option<u64>,
     close_authority: Option<String>,
+    confidential: Option<Value>,
 }
 
 /// `surfnet_setTokenAccount`
@@ -104,6 +141,10 @@ pub(super) fn set_token_account(chain: &dyn Chain, mut params: Params) -> Result
     let owner = take_address(&mut params, 0)?;
     let mint = take_address(&mut params, 1)?;
     let update: TokenUpdate = params.take(2)?;
+    if update.confidential.is_some() {
+        let why = "Invalid params: `confidential` is not supported; write the account with surfnet_setAccount";
+        return Err(RpcError::invalid_params(why));
+    }
     let program = optional_address(params.take(3)?)?.unwrap_or(token::TOKEN);
     let state = |name: String| {
         let number = token::STATES.iter().position(|state| *state == name);
@@ -153,7 +194,7 @@ pub(super) fn write_program(chain: &dyn Chain, mut params: Params) -> Result<Val
     cheater(chain)?;
     params.arity(3, 4)?;
     let program = take_address(&mut params, 0)?;
-    let bytes = hex(&params.take::<String>(1)?)?;
+    let bytes = hex(params.take::<String>(1)?)?;
     let offset = params.take(2)?;
     let authority = optional_address(params.take(3)?)?;
     apply(chain, &[program], vec![Cheat::WriteProgram { program, offset, bytes, authority }])
@@ -168,62 +209,19 @@ pub(super) fn set_program_authority(chain: &dyn Chain, mut params: Params) -> Re
     apply(chain, &[program], vec![Cheat::SetProgramAuthority { program, authority }])
 }
 
-#[derive(Deserialize)]
-enum Travel {
-    /// In milliseconds.
-    #[serde(rename = "absoluteTimestamp")]
-    Timestamp(u64),
-    #[serde(rename = "absoluteSlot")]
-    Slot(u64),
-    #[serde(rename = "absoluteEpoch")]
-    Epoch(u64),
-}
-
-/// `surfnet_timeTravel`
-pub(super) fn time_travel(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    cheater(chain)?;
-    params.arity(0, 1)?;
-    let now = clock(&*chain.bank(Commitment::Processed)).unwrap_or_default();
-    let now_ms = now.unix_timestamp.cast_unsigned().saturating_mul(1_000);
-    let (what, target, current, destination) = match params.take(0)? {
-        Some(Travel::Timestamp(ms)) => ("timestamp", ms, now_ms, Destination::Timestamp((ms / 1_000).cast_signed())),
-        Some(Travel::Slot(slot)) => ("slot", slot, now.slot, Destination::Slot(slot)),
-        Some(Travel::Epoch(epoch)) => ("epoch", epoch, now.epoch, Destination::Epoch(epoch)),
-        None => ("slot", now.slot, now.slot, Destination::Slot(now.slot)),
-    };
-    if target < current {
-        let why = format!("Cannot travel to past {what}: target={target}, current={current}");
-        return Err(RpcError::internal("Internal error").with_data(json!(why)));
+/// `surfnet_resetNetwork`
+pub(super) fn reset_network(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    let cheater = cheater(chain)?;
+    params.arity(0, 0)?;
+    let mut groups = cheater.network_reset();
+    let last = groups.pop().ok_or_else(RpcError::method_not_found)?;
+    if let Some(source) = cheater.fork_source() {
+        source.start_over()?;
     }
-    change_clock(chain, Cheat::TimeTravel(destination))
-}
-
-/// `surfnet_pauseClock`
-pub(super) fn pause_clock(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    params.arity(0, 0)?;
-    change_clock(chain, Cheat::PauseClock)
-}
-
-/// `surfnet_resumeClock`
-pub(super) fn resume_clock(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    params.arity(0, 0)?;
-    change_clock(chain, Cheat::ResumeClock)
-}
-
-/// Responds like `getEpochInfo`, with the slot that the Clock sysvar had when the cheat took effect.
-fn change_clock(chain: &dyn Chain, cheat: Cheat) -> Result<Value, RpcError> {
-    let slot: Slot = cheater(chain)?.apply(vec![cheat])?;
-    let bank = chain.bank(Commitment::Finalized);
-    let leaders = chain.leaders();
-    let (epoch, index) = leaders.epoch_schedule().get_epoch_and_slot_index(slot.get());
-    Ok(json!({
-        "absoluteSlot": slot.get(),
-        "blockHeight": bank.block_height(),
-        "epoch": epoch,
-        "slotIndex": index,
-        "slotsInEpoch": leaders.epoch_schedule().get_slots_in_epoch(epoch),
-        "transactionCount": bank.transaction_count(),
-    }))
+    for group in groups {
+        cheater.apply(group)?;
+    }
+    apply(chain, &[], last)
 }
 
 /// `surfnet_getSurfnetInfo`. Anchor waits until no runbook is unfinished, so the start of the cluster counts as one.

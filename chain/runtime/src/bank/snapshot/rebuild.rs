@@ -20,7 +20,10 @@ use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
+use sundog_cheats::{
+    TIMELINE, Timeline,
+    clock::{LEDGER_CLOCK, Offset},
+};
 use sundog_types::{
     Epoch, HardForks, Hash, Pubkey, Slot,
     header::Header,
@@ -102,7 +105,7 @@ impl<'a> Rebuild<'a> {
         if restarted > forks.last().map_or(0, Slot::get) {
             return Err(SnapshotError::HardFork(restarted));
         }
-        let ancestors: Vec<(u64, Hash)> = self.sysvar(&sysvar::slot_hashes::ID)?;
+        let ancestors = self.ancestors()?;
         // A hard fork at the first block changes that block's hash.
         let is_rehashed = forks.iter().any(|(fork, _)| fork <= self.genesis.slot());
         let first = ancestors.iter().find(|(slot, _)| *slot == self.genesis.position.slot);
@@ -153,6 +156,17 @@ impl<'a> Rebuild<'a> {
     fn sysvar<T: DeserializeOwned>(&self, key: &Pubkey) -> Result<T, SnapshotError> {
         let value = self.accounts.get(key).and_then(|(account, _)| bincode::deserialize(account.data()).ok());
         value.ok_or(SnapshotError::Malformed("a sysvar is missing"))
+    }
+
+    /// The entries of SlotHashes, with ledger slots even after time travel.
+    fn ancestors(&self) -> Result<Vec<(u64, Hash)>, SnapshotError> {
+        let mut ancestors: Vec<(u64, Hash)> = self.sysvar(&sysvar::slot_hashes::ID)?;
+        if let Some(timeline) = self.accounts.get(&TIMELINE).and_then(|(account, _)| Timeline::read(&account)) {
+            for (slot, _) in &mut ancestors {
+                *slot = timeline.ledger_slot_from(Slot::new(*slot)).get();
+            }
+        }
+        Ok(ancestors)
     }
 
     /// The blockhashes that can still be used, newest first, with their prices.

@@ -13,11 +13,11 @@ use solana_transaction_error::TransactionError;
 use solana_vote_interface::{instruction::tower_sync, state::TowerSync};
 use sundog_cheats::{AccountChange, Cheat, Destination, PROGRAM, Payload};
 
-const TARGET: Pubkey = address(50);
-const SOL: u64 = 1_000_000_000;
-const YEAR: i64 = 365 * 86_400;
+pub(super) const TARGET: Pubkey = address(50);
+pub(super) const SOL: u64 = 1_000_000_000;
+pub(super) const YEAR: i64 = 365 * 86_400;
 
-fn authority() -> Keypair {
+pub(super) fn authority() -> Keypair {
     Keypair::new_from_array([6; 32])
 }
 
@@ -28,39 +28,39 @@ fn open(names_authority: bool) -> Bank {
     next(&start_under(&keyed(Rules::V4_4, &genesis), &genesis))
 }
 
-fn signed(bank: &Bank, signer: &Keypair, cheat: Cheat) -> VersionedTransaction {
+pub(super) fn signed(bank: &Bank, signer: &Keypair, cheat: Cheat) -> VersionedTransaction {
     Payload::Apply(vec![cheat]).sign(signer, bank.last_blockhash(), 0)
 }
 
 /// Ends the bank's block with a cheat, and opens the next.
-fn after(mut bank: Bank, cheat: Cheat) -> Bank {
+pub(super) fn after(mut bank: Bank, cheat: Cheat) -> Bank {
     let transaction = signed(&bank, &authority(), cheat);
     assert_eq!(run(&mut bank, transaction).unwrap().status, Ok(()));
     next(&finish(bank))
 }
 
-fn status(bank: &mut Bank, instructions: &[Instruction]) -> Result<(), TransactionError> {
+pub(super) fn status(bank: &mut Bank, instructions: &[Instruction]) -> Result<(), TransactionError> {
     let transaction = unsigned(instructions, &FAUCET, bank.last_blockhash());
     run(bank, transaction)?.status
 }
 
-fn fund(address: Pubkey, lamports: u64) -> Cheat {
+pub(super) fn fund(address: Pubkey, lamports: u64) -> Cheat {
     Cheat::SetAccount { address, change: AccountChange { lamports: Some(lamports), ..AccountChange::default() } }
 }
 
-fn write_program(code: u8) -> Cheat {
+pub(super) fn write_program(code: u8) -> Cheat {
     Cheat::WriteProgram { program: TARGET, offset: 0, bytes: v3_program(code), authority: Some(FAUCET) }
 }
 
-fn call(bank: &mut Bank) -> Result<(), TransactionError> {
+pub(super) fn call(bank: &mut Bank) -> Result<(), TransactionError> {
     status(bank, &[Instruction::new_with_bytes(TARGET, &[], Vec::new())])
 }
 
-const fn custom(code: u32) -> Result<(), TransactionError> {
+pub(super) const fn custom(code: u32) -> Result<(), TransactionError> {
     Err(TransactionError::InstructionError(0, InstructionError::Custom(code)))
 }
 
-fn a_year_later(bank: Bank) -> Bank {
+pub(super) fn a_year_later(bank: Bank) -> Bank {
     let timestamp = bank.clock().unix_timestamp + YEAR;
     after(bank, Cheat::TimeTravel(Destination::Timestamp(timestamp)))
 }

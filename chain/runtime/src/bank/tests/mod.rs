@@ -3,11 +3,13 @@
 mod behaviour;
 mod cheats;
 mod collectors;
+mod detached;
 mod first;
 mod misc;
 mod plain;
 mod rules;
 mod settings;
+mod timeline;
 mod vote_program;
 
 use super::*;

@@ -178,7 +178,10 @@ fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_witho
     }
     assert_eq!(ports(), before);
     assert_agreement(&localnet, 3);
-    assert!(run(&localnet.arguments(&["restore", "other"])).stderr.contains("no save named other"));
+    assert!(run(&localnet.arguments(&["restore", "other"])).stderr.contains("other; choose one of: funded"));
+    std::fs::write(directory.path().join("net/saved-states/funded/node-2/0.jnl"), "").expect("a truncated journal");
+    assert!(run(&localnet.arguments(&["restore", "funded"])).stderr.contains("the save funded is damaged"));
+    assert_agreement(&localnet, 3);
 
     let file = directory.path().join("accounts.json").to_string_lossy().into_owned();
     assert!(localnet.ask(&["export-snapshot", &file]).starts_with("wrote "));

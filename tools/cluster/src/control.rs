@@ -20,6 +20,8 @@ const ANSWER_BYTES_MAX: u64 = 1 << 20;
 const REQUESTS_MAX: usize = 16;
 /// How long either side waits for a line.
 const WAIT: Duration = Duration::from_secs(60);
+/// How long to wait for a command that copies or replays whole ledgers.
+const LEDGERS_WAIT: Duration = Duration::from_secs(900);
 /// How long to wait for a sign that the process is there.
 const HELLO_WAIT: Duration = Duration::from_secs(2);
 
@@ -189,7 +191,10 @@ pub fn page(layout: &Layout) -> anyhow::Result<Remote> {
 
 /// Asks the process that runs the cluster.
 pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
-    let answer = match exchange(read(layout)?, request, WAIT) {
+    let is_slow = matches!(request, Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. });
+    // A suspended localnet is reported after the usual time.
+    let wait = if is_slow && answers(layout) { LEDGERS_WAIT } else { WAIT };
+    let answer = match exchange(read(layout)?, request, wait) {
         Err(Unanswered::Absent(error)) => return Err(error).context(absent(layout)),
         Err(Unanswered::Silent) => bail!(
             "the localnet in {} is not responding; it may have just exited, be suspended (Ctrl-Z; `fg` resumes it), \

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     accounts::{Brought, Progress, SourceFacts, wallet},
-    chain_settings, test_validator,
+    chain_settings, saves, test_validator,
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
@@ -184,6 +184,7 @@ pub fn prepare(
     brought: Option<Brought>,
     notify: &dyn Fn(&str),
 ) -> anyhow::Result<Plan> {
+    saves::Store::new(layout).recover()?;
     let found = if args.reset { Found::Untried } else { Found::look(layout) };
     let mut plan = Plan::of(args, found.plan())?;
     let place = layout.dir.display();

@@ -7,6 +7,7 @@ use super::{
     node_process::NodeProcess,
     plan::Plan,
     ports::{self, Ports},
+    saves,
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
@@ -146,6 +147,8 @@ impl<'a> Localnet<'a> {
 
     /// Starts nodes side by side and waits for their addresses. Those that choose them themselves are not waited for.
     pub fn start(&mut self, nodes: &[usize]) -> anyhow::Result<()> {
+        // No node may start while only some ledgers are restored.
+        saves::Store::new(self.layout).finish_restore()?;
         // A node without a ledger needs an entrypoint that has one.
         let mut nodes = nodes.to_vec();
         nodes.sort_by_cached_key(|node| !FjallStore::is_at(&self.layout.of_node(*node, "ledger")));

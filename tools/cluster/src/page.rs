@@ -9,6 +9,7 @@ use std::{
 };
 use sundog_net::page::Remote;
 use sundog_platform::clock::unix_ms;
+use sundog_storage::files;
 use sundog_terminal::{invocation::meant, live, say, tell};
 use sundog_watch::{Journal, Note, Recording, What, Who};
 
@@ -43,7 +44,11 @@ pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
     let (remote, interrupt) = (control::page(layout)?, Interrupt::listen(|| {})?);
     // Nobody should learn only after an hour that the file cannot be written.
     let file = meant(&args.file);
+    let existed = file.symlink_metadata().is_ok();
     std::fs::File::options().append(true).create(true).open(&file).with_context(|| unwritable(&file))?;
+    if !existed {
+        std::fs::remove_file(&file).with_context(|| unwritable(&file))?;
+    }
     write_replay(&args.file, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?)
 }
 
@@ -80,7 +85,7 @@ pub(crate) fn gather(
 /// Writes a recording as a page, and says so.
 pub fn write_replay(file: &Path, recording: &Recording) -> anyhow::Result<()> {
     let page = sundog_watch::page::replay(recording);
-    std::fs::write(meant(file), &page).with_context(|| unwritable(file))?;
+    files::write_whole(&meant(file), page.as_bytes()).with_context(|| unwritable(file))?;
     tell(format_args!("wrote {} ({} KB); open it in a browser", file.display(), page.len() / 1_000));
     Ok(())
 }

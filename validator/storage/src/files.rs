@@ -8,6 +8,7 @@ use crate::{
 use serde::Serialize;
 use solana_keypair::Keypair;
 use std::{
+    ffi::OsString,
     fs,
     io::{self, ErrorKind, Read as _, Write as _},
     path::{Path, PathBuf},
@@ -132,7 +133,13 @@ pub fn read_keypair(path: &Path) -> Result<Keypair, FileError> {
 /// If the file exists and `overwrite` is not set, or cannot be written.
 pub fn write_keypair(path: &Path, keypair: &Keypair, overwrite: bool) -> Result<(), FileError> {
     let text = serde_json::to_string(&keypair.to_bytes().to_vec()).expect("numbers serialise");
-    write_private(path, &text, overwrite)
+    if overwrite {
+        return replace(path, text.as_bytes(), Access::Private);
+    }
+    create(path, text.as_bytes(), Access::Private).map_err(|source| match source.kind() {
+        ErrorKind::AlreadyExists => FileError::Exists(path.into()),
+        _ => FileError::Io { path: path.into(), source },
+    })
 }
 
 /// Writes facts as JSON, to a file that only its owner can read and that is complete as soon as it appears.
@@ -140,22 +147,54 @@ pub fn write_keypair(path: &Path, keypair: &Keypair, overwrite: bool) -> Result<
 /// # Errors
 /// If it cannot be written.
 pub fn write_secret(path: &Path, facts: &impl Serialize) -> Result<(), FileError> {
-    let new = path.with_extension("new");
-    let _ = fs::remove_file(&new);
-    write_private(&new, &serde_json::to_string_pretty(facts).expect("facts serialise"), false)?;
-    fs::rename(&new, path).map_err(io_error(path))
+    replace(path, serde_json::to_string_pretty(facts).expect("facts serialise").as_bytes(), Access::Private)
 }
 
-fn write_private(path: &Path, text: &str, overwrite: bool) -> Result<(), FileError> {
+/// Who may read a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    /// Only its owner.
+    Private,
+    /// Whoever could read the file that it replaces.
+    Unchanged,
+}
+
+/// Writes a file that must not exist yet, and removes it again if the write fails.
+fn create(path: &Path, bytes: &[u8], access: Access) -> io::Result<()> {
     let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true).create_new(!overwrite);
+    options.write(true).create_new(true);
     #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(path).map_err(|source| match source.kind() {
-        ErrorKind::AlreadyExists => FileError::Exists(path.into()),
-        _ => FileError::Io { path: path.into(), source },
-    })?;
-    file.write_all(text.as_bytes()).map_err(io_error(path))
+    if access == Access::Private {
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    }
+    options.open(path)?.write_all(bytes).inspect_err(|_| drop(fs::remove_file(path)))
+}
+
+/// The hidden file that becomes `path`. The next write removes one that a kill left behind.
+fn draft_of(path: &Path) -> PathBuf {
+    let mut name = OsString::from(".");
+    name.push(path.file_name().unwrap_or_default());
+    name.push(".draft");
+    path.with_file_name(name)
+}
+
+/// Replaces a file atomically, so a kill or a full disk leaves the old content.
+fn replace(path: &Path, bytes: &[u8], access: Access) -> Result<(), FileError> {
+    let old = fs::metadata(path).ok();
+    // A rename would destroy a device or a pipe.
+    if old.as_ref().is_some_and(|old| !old.is_file()) {
+        return fs::write(path, bytes).map_err(io_error(path));
+    }
+    // A symbolic link keeps pointing to its file.
+    let target = fs::canonicalize(path).unwrap_or_else(|_| path.into());
+    let draft = draft_of(&target);
+    let _ = fs::remove_file(&draft);
+    create(&draft, bytes, access).map_err(io_error(path))?;
+    if let Some(old) = old.filter(|_| access == Access::Unchanged) {
+        // Some file systems have no permissions.
+        let _ = fs::set_permissions(&draft, old.permissions());
+    }
+    fs::rename(&draft, &target).inspect_err(|_| drop(fs::remove_file(&draft))).map_err(io_error(path))
 }
 
 /// Reads a genesis, also from the archive in which clusters publish theirs.
@@ -187,9 +226,7 @@ pub fn read_genesis(path: &Path) -> Result<GenesisConfig, FileError> {
 /// # Errors
 /// If it cannot be written.
 pub fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
-    let new = path.with_extension("new");
-    fs::write(&new, bytes).map_err(io_error(&new))?;
-    fs::rename(&new, path).map_err(io_error(path))
+    replace(path, bytes, Access::Unchanged)
 }
 
 /// Writes facts as JSON, to a file that is complete as soon as it appears.
@@ -223,6 +260,36 @@ mod tests {
         write_keypair(&path, &keypair, false).expect("written");
         assert_eq!(read_keypair(&path).expect("read").pubkey(), keypair.pubkey());
         assert!(matches!(write_keypair(&path, &keypair, false), Err(FileError::Exists(_))));
+    }
+
+    #[test]
+    fn a_write_that_fails_leaves_the_old_file_and_the_next_one_removes_its_draft() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("id.json");
+        write_whole(&path, b"old").expect("written");
+        // A directory in the way of the draft stands in for a full disk.
+        fs::create_dir(draft_of(&path)).expect("made");
+        assert!(write_whole(&path, b"new").is_err() && write_keypair(&path, &Keypair::new(), true).is_err());
+        assert_eq!(fs::read(&path).expect("read"), b"old");
+        fs::remove_dir(draft_of(&path)).and_then(|()| fs::write(draft_of(&path), b"half")).expect("a draft");
+        write_whole(&path, b"new").expect("written");
+        assert_eq!(fs::read(&path).expect("read"), b"new");
+        assert_eq!(fs::read_dir(directory.path()).expect("listed").count(), 1);
+    }
+
+    #[test]
+    fn a_replaced_file_keeps_its_links_permissions_and_neighbors_and_a_key_becomes_private() {
+        use std::os::unix::fs::{PermissionsExt as _, symlink};
+        let directory = tempfile::tempdir().expect("a directory");
+        let [path, link, neighbor] = ["a.json", "link.json", "a.new"].map(|name| directory.path().join(name));
+        let mode = || fs::metadata(&path).expect("it is there").permissions().mode() & 0o777;
+        fs::write(&path, b"old").and_then(|()| fs::write(&neighbor, b"mine")).expect("written");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).expect("changed");
+        symlink(&path, &link).expect("linked");
+        write_whole(&link, b"new").expect("written");
+        assert_eq!((fs::read(&path).expect("read"), mode()), (b"new".to_vec(), 0o640));
+        write_keypair(&path, &Keypair::new(), true).expect("written");
+        assert_eq!((fs::read(&neighbor).expect("read"), mode()), (b"mine".to_vec(), 0o600));
     }
 
     #[test]

@@ -87,7 +87,7 @@ pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
         );
     }
     let graph = Graph::new(&cluster.nodes, &pages);
-    std::fs::write(file, svg::draw(&graph))
+    sundog_storage::files::write_whole(file, svg::draw(&graph).as_bytes())
         .with_context(|| format!("cannot write {}; choose a file in an existing directory", file.display()))?;
     if json {
         say_json(&graph);

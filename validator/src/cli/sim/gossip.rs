@@ -2,9 +2,7 @@
 
 use super::report::{Measurement, Output};
 use crate::sim::gossip::{self, Plan, Row};
-use anyhow::Context as _;
 use clap::Args;
-use std::fs;
 
 /// Maximum number of parallel runs: the largest takes some 4 GB of memory.
 const RUNS_MAX: usize = 2;
@@ -79,7 +77,7 @@ pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
     let rows = args.output.make(&measurement, &args.plans())?;
     if let Some(path) = &args.output.write {
         let picture = path.with_extension("svg");
-        fs::write(&picture, gossip::plot(&rows)).with_context(|| format!("cannot write {}", picture.display()))?;
+        sundog_storage::files::write_whole(&picture, gossip::plot(&rows).as_bytes())?;
     }
     Ok(())
 }

@@ -90,7 +90,7 @@ impl Page {
     /// Writes the page with this table.
     fn write(&self, table: &str) -> anyhow::Result<()> {
         let text = self.place.insert(&self.text, table).expect("it was opened with its place");
-        fs::write(&self.path, text).with_context(|| format!("cannot write {}", self.path.display()))
+        Ok(sundog_storage::files::write_whole(&self.path, text.as_bytes())?)
     }
 }
 

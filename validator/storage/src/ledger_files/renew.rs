@@ -7,6 +7,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// The directory in which the other ledger's copy is assembled.
+const INCOMING: &str = "incoming";
+
 /// Why a ledger is not renewed.
 #[derive(Debug, thiserror::Error)]
 pub enum RenewError {
@@ -35,7 +38,11 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
         return Err(RenewError::Nothing(ledger.into()));
     }
     let _held = held(ledger)?;
-    let copied = from.map(intact).transpose()?;
+    // The copy is complete before any file moves, so a full disk changes nothing.
+    let incoming = ledger.join(INCOMING);
+    let _ = fs::remove_dir_all(&incoming);
+    let copied = from.map(|other| copy_ledger(other, &incoming)).transpose();
+    let copied = copied.inspect_err(|_| drop(fs::remove_dir_all(&incoming)))?;
     let aside = (1..).map(|number| ledger.join(format!("aside-{number}"))).find(|path| !path.exists());
     let aside = aside.expect("some number is free");
     fs::create_dir(&aside).map_err(failed(&aside))?;
@@ -43,10 +50,24 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
         let path = ledger.join(&name);
         fs::rename(&path, aside.join(&name)).map_err(failed(&path))?;
     }
-    if let Some((other, _held, names)) = copied {
-        names.iter().try_for_each(|name| copy(&other.join(name), &ledger.join(name)))?;
+    if let Some(names) = copied {
+        for name in names {
+            let path = ledger.join(&name);
+            fs::rename(incoming.join(&name), &path).map_err(failed(&path))?;
+        }
+        fs::remove_dir(&incoming).map_err(failed(&incoming))?;
     }
     Ok(aside)
+}
+
+/// Copies the database's files of an intact ledger into a new directory, and returns their names.
+fn copy_ledger(other: &Path, to: &Path) -> Result<Vec<String>, RenewError> {
+    let (other, _held, names) = intact(other)?;
+    fs::create_dir(to).map_err(failed(to))?;
+    for name in &names {
+        copy(&other.join(name), &to.join(name))?;
+    }
+    Ok(names)
 }
 
 /// Whether a directory has any of a database's files, damaged or not.

@@ -286,6 +286,11 @@ fn a_ledger_that_is_set_aside_begins_anew_or_as_a_copy_and_the_tower_stays() {
     let aside = renew(&ours, None).expect("set aside");
     assert!(aside.join("0.jnl").exists());
     assert_eq!(rows(&FjallStore::open(&ours).expect("a new one")), Rows::new());
+    // A file that cannot be read stands in for a disk that fills during the copy.
+    std::os::unix::fs::symlink("nowhere", other.join("keyspaces/0/unreadable")).expect("linked");
+    assert!(renew(&ours, Some(&other)).is_err());
+    assert!(FjallStore::is_at(&ours) && !ours.join("aside-2").exists() && !ours.join("incoming").exists());
+    fs::remove_file(other.join("keyspaces/0/unreadable")).expect("removed");
     renew(&ours, Some(&other)).expect("copied");
     assert_eq!(Some(&digest(&rows(&FjallStore::open(&ours).expect("a copy")))), held.last());
     assert_eq!(fs::read(ours.join("tower-1_9-x.bin")).expect("it stays"), b"promises");

@@ -234,7 +234,7 @@ export class Localnet {
    */
   restart(node: number, options?: { voteWithoutTower?: boolean }): Promise<void>;
 
-  /** Restarts the whole cluster from a slot. Default: the latest that more than two thirds of the stake support. */
+  /** Restarts the whole cluster from a slot. Default: the latest confirmed one. */
   hardFork(slot?: U64): Promise<void>;
 
   /** Suspends a node's process. */

@@ -69,6 +69,46 @@ fn a_localnet_is_restarted_from_one_block_on_another_shred_version_and_keeps_wha
     localnet.down();
 }
 
+#[test]
+fn a_hard_fork_keeps_a_payment_that_a_stopped_node_missed_and_names_it_when_a_slot_rolls_it_back() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(directory.path(), &["--fast"]);
+    localnet.wait_until_ready();
+    let pay = |address: &str| {
+        let signature = localnet.call(0, "requestAirdrop", &json!([address, 7_000_000_000_u64])).expect("a payment");
+        until("it is confirmed", || balance(&localnet, 0, address, "confirmed") > 0);
+        signature.as_str().expect("base58").to_owned()
+    };
+    let hard_fork = |slot: &[&str]| run(&localnet.arguments(&[&["restart", "--hard-fork"], slot].concat()));
+    let [kept, lost] = [1, 2].map(|byte| sundog_types::Pubkey::new_from_array([byte; 32]).to_string());
+    localnet.ask(&["kill", "1"]);
+    pay(&kept);
+    localnet.ask(&["kill", "2"]);
+    let waiting = hard_fork(&[]);
+    assert!(waiting.stdout.contains("every confirmed block was kept"), "{}{}", waiting.stdout, waiting.stderr);
+    assert!(!waiting.status.success() && waiting.stderr.contains("start node 1 with"), "{}", waiting.stderr);
+    localnet.ask(&["restart", "1"]);
+    localnet.ask(&["restart", "2"]);
+    until("every node has the payment", || (0..3).all(|node| balance(&localnet, node, &kept, "finalized") > 0));
+
+    // Only a block that is not rooted yet can be rolled back, so the cluster halts right after the payment.
+    let signature = pay(&lost);
+    localnet.ask(&["kill", "1"]);
+    let status = localnet.call(0, "getSignatureStatuses", &json!([[signature]])).expect("a status");
+    let slot = status["value"][0]["slot"].as_u64().expect("a slot");
+    let options = json!({"commitment": "confirmed", "transactionDetails": "none"});
+    let parent = localnet.call(0, "getBlock", &json!([slot, options])).expect("a block")["parentSlot"].to_string();
+    let rolled_back = hard_fork(&[&parent]);
+    let is_named = rolled_back.stdout.contains("with 1 user transaction") && rolled_back.stdout.contains(&signature);
+    assert!(is_named || rolled_back.stderr.contains("is rooted"), "{}{}", rolled_back.stdout, rolled_back.stderr);
+
+    localnet.ask(&["kill", "0"]);
+    localnet.ask(&["kill", "2"]);
+    let refused = hard_fork(&[]);
+    assert!(!refused.status.success() && refused.stderr.contains("no running node"), "{}", refused.stderr);
+    localnet.down();
+}
+
 /// Starts a validator that has the genesis but does not know of the hard fork, and returns how it ended.
 fn stranger_on_the_old_version(localnet: &Localnet, directory: &std::path::Path) -> String {
     std::fs::create_dir_all(directory).expect("a directory");

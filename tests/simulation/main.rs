@@ -18,6 +18,7 @@ mod found_out;
 mod gaps;
 #[cfg(feature = "full")]
 mod gossip;
+mod hard_fork;
 mod hearsay;
 mod hostile;
 mod instant;

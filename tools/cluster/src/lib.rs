@@ -48,7 +48,6 @@ pub mod page;
 mod parted;
 mod plan;
 mod ports;
-mod restart_block;
 mod saves;
 mod stage;
 mod status;

@@ -381,8 +381,10 @@ impl<'a> Localnet<'a> {
 
     /// Records a hard fork for all later starts. Nodes started next wait for it until `wait` is cleared.
     pub fn agree(&mut self, slot: u64, hash: Hash) -> anyhow::Result<()> {
-        self.plan.hard_forks.push(slot);
-        self.wait = Some((slot, hash));
-        Ok(files::write_json(&self.layout.plan(), &self.plan)?)
+        let mut plan = self.plan.clone();
+        plan.hard_forks.push(slot);
+        files::write_json(&self.layout.plan(), &plan)?;
+        (self.plan, self.wait) = (plan, Some((slot, hash)));
+        Ok(())
     }
 }

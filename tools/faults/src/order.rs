@@ -23,8 +23,8 @@ enum Other {
         #[arg(value_parser = notation::node, required_unless_present = "hard_fork", conflicts_with = "hard_fork")]
         node: Option<usize>,
         /// Perform a cluster restart: stop all nodes and start them from this slot with a new shred version, as
-        /// operators do after a halt. With no value, use the latest slot that more than two thirds of the stake
-        /// support.
+        /// operators do after a halt. With no value, use the latest confirmed slot. An earlier slot rolls back
+        /// confirmed transactions, which are listed.
         #[arg(long, value_name = "SLOT", num_args = 0..=1)]
         hard_fork: Option<Option<u64>>,
         /// Let the node vote even if its tower file is missing or stale, once its observable lockouts have expired.

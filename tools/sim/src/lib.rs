@@ -30,6 +30,7 @@ mod film;
 mod fork;
 pub mod gossip;
 mod halt;
+mod hard_fork;
 mod host;
 mod judge;
 mod links;

@@ -1,12 +1,9 @@
 //! Carries out the verbs of `sundog localnet` in a world of whole nodes.
 
-use super::{Play as _, World};
+use super::{Play as _, World, hard_fork};
 use solana_signer::Signer as _;
 use std::sync::Arc;
 use sundog_faults::{Act, Fault, File, Network, Refusal, Verb, refuse};
-use sundog_ledger::{Ledger, MemoryStore};
-use sundog_node::RestartOrder;
-use sundog_types::Slot;
 
 impl World {
     /// Carries out a verb. A world has all its machines from the start, so `add` is left to whoever made it.
@@ -22,7 +19,7 @@ impl World {
         self.set_faults(faults);
         match *verb {
             Verb::Act(node, act) => self.act_on(node, act),
-            Verb::HardFork(slot) => return self.hard_fork(slot.map(Slot::new)),
+            Verb::HardFork(slot) => return self.hard_fork(slot),
             _ => {}
         }
         Ok(())
@@ -81,13 +78,18 @@ impl World {
             Act::PowerCut { writes } => host.disk.writes_left = Some(writes),
             Act::Lose { what: File::Tower } => host.tower = None,
             Act::Lose { what: File::Votes } => host.tower.clone_from(&host.disk.old_tower),
-            Act::Lose { what: File::Ledger } => host.store = Arc::default(),
+            Act::Lose { what: File::Ledger } => {
+                host.store = Arc::default();
+                self.undo(&Fault::Corrupt.of(number));
+            }
             Act::Restart { vote_without_tower } => {
                 host.tower_policy.vote_without = vote_without_tower;
                 host.disk.old_tower.clone_from(&host.tower);
                 self.stop(number);
                 let others = (0..self.hosts.len()).filter(|other| self.hosts[*other].node.is_some());
-                let reached = others.min_by_key(|other| !self.engine.cuts.connects(number, *other));
+                let hears =
+                    |other: usize| self.hosts[other].pause.is_none() && self.engine.cuts.connects(number, other);
+                let reached = others.min_by_key(|other| !hears(*other));
                 self.hosts[number].entrypoint = reached.unwrap_or_default();
                 // Memory has no checksums. That those of the files find a wrong byte is shown on a localnet.
                 let damage = self.faults.has(number, Fault::Corrupt).then(|| "the ledger is damaged".to_owned());
@@ -108,29 +110,17 @@ impl World {
         self.kill(host);
     }
 
-    /// Restarts the running nodes from a slot, or from the newest that is confirmed.
-    fn hard_fork(&mut self, slot: Option<Slot>) -> Result<(), Refusal> {
-        let confirmed = self.hosts.iter().filter_map(|host| Some(host.view.as_ref()?.confirmed.slot())).max();
-        let slot = slot.or(confirmed).unwrap_or_default();
-        let ran: Vec<usize> = (0..self.hosts.len()).filter(|host| self.hosts[*host].node.is_some()).collect();
-        ran.iter().for_each(|host| self.stop(*host));
-        let root = |store: &Arc<MemoryStore>| Ledger::new(Arc::<MemoryStore>::clone(store)).root().ok().flatten();
-        if self.hosts.iter().any(|host| root(&host.store) > Some(slot))
-            || self.hosts.iter().all(|host| !host.blocks.contains_key(&slot))
-        {
-            refuse!(
-                "the nodes cannot roll back to slot {slot}; choose a block at or above their roots, or omit the slot"
-            );
+    /// Restarts the running nodes from a slot, or from the newest that is confirmed. After a refusal they start again as
+    /// they were.
+    fn hard_fork(&mut self, slot: Option<u64>) -> Result<(), Refusal> {
+        let mut running: Vec<usize> = (0..self.hosts.len()).filter(|host| self.hosts[*host].node.is_some()).collect();
+        running.iter().for_each(|host| self.stop(*host));
+        let prepared = hard_fork::prepare(self, &running, slot);
+        if let Ok(fork) = &prepared {
+            running.sort_by_key(|host| !fork.holders.contains(host));
         }
-        for host in &mut self.hosts {
-            host.blocks.retain(|at, _| *at <= slot);
-            host.parents.retain(|at, _| *at <= slot);
-            let hard_forks = [&host.restart.hard_forks[..], &[slot]].concat();
-            host.restart =
-                RestartOrder { hard_forks, wait_at: host.blocks.contains_key(&slot).then_some(slot), bank_hash: None };
-        }
-        ran.into_iter().for_each(|host| self.act_on(host, Act::RESTART));
+        running.into_iter().for_each(|host| self.act_on(host, Act::RESTART));
         self.hosts.iter_mut().for_each(|host| host.restart.wait_at = None);
-        Ok(())
+        prepared.map(drop)
     }
 }

@@ -12,7 +12,7 @@ use sundog_types::{Now, Pubkey, Slot, peer::Peer};
 
 /// The cluster goes on once this much of the stake is online, in percent (protocol/votes.md#levels): more than the two
 /// thirds that it needs, as some of it will not come back at once.
-pub const SUPERMAJORITY_PERCENT: u128 = 80;
+pub const SUPERMAJORITY_PERCENT: u128 = sundog_faults::hard_fork::SUPERMAJORITY_PERCENT as u128;
 /// A node that was not heard of for longer than this counts as offline: contact infos are renewed twice in that time.
 const SEEN_WITHIN: Duration = Duration::from_secs(15);
 /// How often the log says who is online.

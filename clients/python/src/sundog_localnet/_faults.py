@@ -38,7 +38,7 @@ class FaultCommands(ABC):
         self._run("restart", node, vote_without_tower=vote_without_tower)
 
     def hard_fork(self, slot: int | None = None) -> None:
-        """Restarts the whole cluster from a slot; by default the latest that over two thirds of the stake support."""
+        """Restarts the whole cluster from a slot; by default the latest confirmed one."""
         self._run("restart", hard_fork=True if slot is None else slot)
 
     def pause(self, node: int, *, duration: str | None = None) -> None:

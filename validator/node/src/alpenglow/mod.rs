@@ -51,6 +51,9 @@ impl Protocol for Alpenglow {
     fn start(&self, node: &mut Node, _root: &Arc<Bank>) {
         let restored = std::mem::take(&mut node.alpenglow.start.restored);
         node.queue.extend(restored.into_iter().map(Queued::Votor));
+        if let Some(restart) = node.alpenglow.start.pending_restart {
+            node.votor(Input::AbstainThrough(restart));
+        }
     }
 
     /// [`Node::start_voting`] checks for this after every input.

@@ -23,6 +23,8 @@ pub(super) struct Start {
     /// Set until this run casts a vote, while votes on the chain may show that the history is missing or stale.
     pub(super) is_unproven: bool,
     pub(super) abstains_through: Option<Slot>,
+    /// The slot of a hard fork whose block this node has yet to fetch. Nothing up to there is open to a vote.
+    pub(super) pending_restart: Option<Slot>,
     /// The last slot that the saved history covers.
     pub(super) last_saved: Slot,
 }
@@ -75,6 +77,7 @@ impl Boot {
         let first_slot = Slot::new(self.genesis.first_slot);
         let id = origin.root.block_id().filter(|_| slot != first_slot).unwrap_or_default();
         let mut state = State::new(origin, BlockRef { slot, id }, first_slot, history.unwrap_or_default());
+        state.start.pending_restart = origin.restarts.forks.last().filter(|restart| *restart > slot);
         let voters = self.voter.iter().flat_map(|voter| &voter.keys);
         state.keys = voters.map(|key| Arc::new(Keypair::derive(&**key))).collect();
         state.start.is_unproven = self.voter.is_some() && !is_void && !self.tower_policy.vote_without;

@@ -9,6 +9,7 @@ mod vote_view;
 mod voting;
 mod witness;
 
+pub(crate) use start::saved_votes;
 pub use sundog_tower::{Divergence, SavedError};
 #[cfg(test)]
 pub(crate) use timeline::MISSING_SLOTS_MAX;

@@ -7,6 +7,12 @@ use sundog_runtime::Bank;
 use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedTower, Versions};
 use sundog_types::{HardForks, Pubkey, Slot};
 
+/// The slots of a tower file's root and votes, ascending. `None` if it is not this identity's tower.
+pub(crate) fn saved_votes(saved: &[u8], identity: &Pubkey) -> Option<Vec<Slot>> {
+    let lockouts = SavedTower::decode(saved, identity).ok()?.lockouts;
+    Some(lockouts.root().into_iter().chain(lockouts.votes().iter().map(|vote| vote.slot)).collect())
+}
+
 impl State {
     /// The state on a chain with another protocol. It gets no inputs.
     pub(crate) fn idle(origin: &Origin<'_>) -> Self {

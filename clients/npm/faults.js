@@ -1,7 +1,12 @@
 // A method for each fault command of `sundog localnet`. index.d.ts documents them.
 
+import { warnUnknown } from './warnings.js';
+
 /** @typedef {import('./index.js').Localnet} Api */
 /** @typedef {import('./index.js').FaultOptions} FaultOptions */
+
+/** The option that most faults share, with its flag. */
+const TIMED = { duration: 'for' };
 
 /** Builds command lines, which a subclass runs. */
 export class FaultCommands {
@@ -11,28 +16,28 @@ export class FaultCommands {
   }
 
   /** @type {Api['kill']} */
-  async kill(node, { duration } = {}) {
-    await this.#run('kill', [node], { for: duration });
+  async kill(node, options) {
+    await this.#run('kill', [node], options);
   }
 
   /** @type {Api['stopNode']} */
-  async stopNode(node, { duration } = {}) {
-    await this.#run('stop', [node], { for: duration });
+  async stopNode(node, options) {
+    await this.#run('stop', [node], options);
   }
 
   /** @type {Api['restart']} */
-  async restart(node, { voteWithoutTower } = {}) {
-    await this.#run('restart', [node], { 'vote-without-tower': voteWithoutTower });
+  async restart(node, options) {
+    await this.#run('restart', [node], options, { voteWithoutTower: 'vote-without-tower' });
   }
 
   /** @type {Api['hardFork']} */
   async hardFork(slot) {
-    await this.#run('restart', [], { 'hard-fork': slot ?? true });
+    await this.#run('restart', [], { slot: slot ?? true }, { slot: 'hard-fork' });
   }
 
   /** @type {Api['pause']} */
-  async pause(node, { duration } = {}) {
-    await this.#run('pause', [node], { for: duration });
+  async pause(node, options) {
+    await this.#run('pause', [node], options);
   }
 
   /** @type {Api['resume']} */
@@ -48,21 +53,21 @@ export class FaultCommands {
   /** @param {(readonly number[] | FaultOptions)[]} groups */
   async partition(...groups) {
     const options = /** @type {FaultOptions | undefined} */ (groups.find((group) => !Array.isArray(group)));
-    await this.#run('partition', groups.filter(Array.isArray), { for: options?.duration });
+    await this.#run('partition', groups.filter(Array.isArray), options);
   }
 
   /** @type {Api['link']} */
-  async link(from, to, options = {}) {
-    await this.#run('link', [from, to], {
-      'one-way': options.oneWay,
-      protocol: options.protocols,
-      block: options.block,
-      loss: options.lossPercent,
-      delay: options.delayMs,
-      jitter: options.jitterMs,
-      duplicate: options.duplicatePercent,
-      rate: options.rateKbit,
-      for: options.duration,
+  async link(from, to, options) {
+    await this.#run('link', [from, to], options, {
+      oneWay: 'one-way',
+      protocols: 'protocol',
+      block: 'block',
+      lossPercent: 'loss',
+      delayMs: 'delay',
+      jitterMs: 'jitter',
+      duplicatePercent: 'duplicate',
+      rateKbit: 'rate',
+      ...TIMED,
     });
   }
 
@@ -72,102 +77,110 @@ export class FaultCommands {
   }
 
   /** @type {Api['equivocate']} */
-  async equivocate(node, { to, duration } = {}) {
-    await this.#run('equivocate', [node], { to, for: duration });
+  async equivocate(node, options) {
+    await this.#run('equivocate', [node], options, { to: 'to', ...TIMED });
   }
 
   /** @type {Api['spoil']} */
-  async spoil(node, how, { duration } = {}) {
-    await this.#run('spoil', [node, how], { for: duration });
+  async spoil(node, how, options) {
+    await this.#run('spoil', [node, how], options);
   }
 
   /** @type {Api['skip']} */
-  async skip(node, { duration } = {}) {
-    await this.#run('skip', [node], { for: duration });
+  async skip(node, options) {
+    await this.#run('skip', [node], options);
   }
 
   /** @type {Api['withhold']} */
-  async withhold(node, what, { duration } = {}) {
-    await this.#run('withhold', [node, what], { for: duration });
+  async withhold(node, what, options) {
+    await this.#run('withhold', [node, what], options);
   }
 
   /** @type {Api['flood']} */
-  async flood(kind, { from, rate, price, duration } = {}) {
-    await this.#run('flood', [kind], { from, rate, price, for: duration });
+  async flood(kind, options) {
+    await this.#run('flood', [kind], options, { from: 'from', rate: 'rate', price: 'price', ...TIMED });
   }
 
   /** @type {Api['skew']} */
-  async skew(node, ms, { duration } = {}) {
-    await this.#run('skew', [node, ms], { for: duration });
+  async skew(node, ms, options) {
+    await this.#run('skew', [node, ms], options);
   }
 
   /** @type {Api['slowDisk']} */
-  async slowDisk(node, ms, { duration } = {}) {
-    await this.#run('slow-disk', [node, ms], { for: duration });
+  async slowDisk(node, ms, options) {
+    await this.#run('slow-disk', [node, ms], options);
   }
 
   /** @type {Api['fullDisk']} */
-  async fullDisk(node, { duration } = {}) {
-    await this.#run('full-disk', [node], { for: duration });
+  async fullDisk(node, options) {
+    await this.#run('full-disk', [node], options);
   }
 
   /** @type {Api['corrupt']} */
-  async corrupt(node, { duration } = {}) {
-    await this.#run('corrupt', [node], { for: duration });
+  async corrupt(node, options) {
+    await this.#run('corrupt', [node], options);
   }
 
   /** @type {Api['foreign']} */
-  async foreign(node, { duration } = {}) {
-    await this.#run('foreign', [node], { for: duration });
+  async foreign(node, options) {
+    await this.#run('foreign', [node], options);
   }
 
   /** @type {Api['lag']} */
-  async lag(node, slots, { duration } = {}) {
-    await this.#run('lag', [node, slots], { for: duration });
+  async lag(node, slots, options) {
+    await this.#run('lag', [node, slots], options);
   }
 
   /** @type {Api['hangUp']} */
-  async hangUp(node, { duration } = {}) {
-    await this.#run('hang-up', [node], { for: duration });
+  async hangUp(node, options) {
+    await this.#run('hang-up', [node], options);
   }
 
   /** @type {Api['truncate']} */
-  async truncate(node, percent, { duration } = {}) {
-    await this.#run('truncate', [node, percent], { for: duration });
+  async truncate(node, percent, options) {
+    await this.#run('truncate', [node, percent], options);
   }
 
   /** @type {Api['diverge']} */
-  async diverge(node, { duration } = {}) {
-    await this.#run('diverge', [node], { for: duration });
+  async diverge(node, options) {
+    await this.#run('diverge', [node], options);
   }
 
   /** @type {Api['forge']} */
-  async forge(node, { duration } = {}) {
-    await this.#run('forge', [node], { for: duration });
+  async forge(node, options) {
+    await this.#run('forge', [node], options);
   }
 
   /** @type {Api['downgrade']} */
-  async downgrade(node, { duration } = {}) {
-    await this.#run('downgrade', [node], { for: duration });
+  async downgrade(node, options) {
+    await this.#run('downgrade', [node], options);
   }
 
   /**
    * @param {string} command
    * @param {unknown[]} positionals
-   * @param {Record<string, unknown>} options
+   * @param {object} options
+   * @param {Record<string, string>} flagNames The flag of each option that the command has.
    */
-  #run(command, positionals, options = {}) {
-    return this.order(command, ...positionals.filter((word) => word !== undefined).map(String), ...toFlags(options));
+  #run(command, positionals, options = {}, flagNames = TIMED) {
+    warnUnknown(options, Object.keys(flagNames));
+    const words = positionals.filter((word) => word !== undefined).map(String);
+    return this.order(command, ...words, ...toFlags(options, flagNames));
   }
 }
 
 /**
  * Leaves out what is unset, so that the defaults are the binary's. A list becomes comma-separated.
- * @param {Record<string, unknown>} options
+ * @param {object} options
+ * @param {Record<string, string>} flagNames The flag of each option.
  * @returns {string[]}
  */
-export function toFlags(options) {
-  return Object.entries(options)
-    .filter(([, value]) => value !== undefined && value !== false)
-    .map(([name, value]) => (value === true ? `--${name}` : `--${name}=${value}`));
+export function toFlags(options, flagNames) {
+  const flags = [];
+  for (const [name, flag] of Object.entries(flagNames)) {
+    const value = Reflect.get(options, name);
+    if (value === true) flags.push(`--${flag}`);
+    else if (value !== undefined && value !== false) flags.push(`--${flag}=${value}`);
+  }
+  return flags;
 }

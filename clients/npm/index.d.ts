@@ -10,6 +10,8 @@ export interface LocalnetOptions {
   fast?: boolean;
   /** Confirm and finalize transactions as fast as the validators can. */
   instant?: boolean;
+  /** Runs Alpenglow instead of Tower BFT. Default: false. */
+  alpenglow?: boolean;
   /** Enables fault injection, which `partition`, `lag` and the other network and node faults need. Default: false. */
   faults?: boolean;
   /** Enables `setAccount`, `timeTravel` and the other cheatcodes. Default: false. */

@@ -8,10 +8,12 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { LocalnetError } from './error.js';
-import { FaultCommands, toFlags } from './faults.js';
+import { FaultCommands } from './faults.js';
 import { parse, stringify } from './json.js';
+import { startFlags } from './options.js';
 import { findProgram, run } from './program.js';
 import { base58, hex, integer } from './values.js';
+import { warnIgnored, warnUnknown } from './warnings.js';
 
 export { LocalnetError };
 
@@ -26,6 +28,14 @@ const ASK_EVERY_MS = 50;
 const EXIT_MS = 30_000;
 /** How many of the program's last lines an error quotes. */
 const LAST_LINES = 20;
+const SNAPSHOT_OPTIONS = [
+  'file',
+  'includeProgramAccounts',
+  'includeAccounts',
+  'excludeAccounts',
+  'excludeSysvars',
+  'excludeFeatureGates',
+];
 
 export class Localnet extends FaultCommands {
   directory;
@@ -66,30 +76,19 @@ export class Localnet extends FaultCommands {
    * @param {string} program
    * @param {LocalnetOptions} options
    */
-  constructor(program, { directory, rpcPort = 0, flags = [], timeoutMs = 120_000, ...options }) {
+  constructor(program, options) {
     super();
+    const { directory, timeoutMs = 120_000 } = options;
     const temporary = mkdtempSync(join(tmpdir(), 'sundog-localnet-'));
     this.#temporary = temporary;
     this.directory = directory === undefined ? join(temporary, 'localnet') : resolve(directory);
     this.#program = program;
     this.#timeoutMs = timeoutMs;
-    const command = [program, 'localnet', '--dir', this.directory, '--rpc-port', String(rpcPort)];
-    command.push(
-      ...toFlags({
-        validators: options.validators,
-        fast: Boolean(options.fast),
-        instant: Boolean(options.instant),
-        faults: Boolean(options.faults),
-        cheatcodes: Boolean(options.cheatcodes),
-        fork: options.fork,
-        'fork-cache': options.forkCache,
-        snapshot: options.snapshot,
-      }),
-    );
+    const command = [program, 'localnet', '--dir', this.directory, ...startFlags(options)];
     const log = join(temporary, 'localnet.log');
     const output = openSync(log, 'a');
     this.#log = openSync(log, 'r');
-    this.#keeper = spawn(process.execPath, [KEEPER, temporary, ...command, ...flags], {
+    this.#keeper = spawn(process.execPath, [KEEPER, temporary, ...command], {
       // In a session of its own, it outlives Ctrl-C for as long as it takes to stop the localnet.
       detached: true,
       stdio: ['pipe', output, output],
@@ -143,7 +142,9 @@ export class Localnet extends FaultCommands {
   }
 
   /** @type {Api['setAccount']} */
-  async setAccount(address, { lamports, data, owner, executable, rentEpoch }) {
+  async setAccount(address, fields) {
+    warnUnknown(fields, ['lamports', 'data', 'owner', 'executable', 'rentEpoch']);
+    const { lamports, data, owner, executable, rentEpoch } = fields;
     await this.#cheat('setAccount', base58(address), {
       lamports: integer('lamports', lamports),
       data: data === undefined ? undefined : hex('data', data),
@@ -154,7 +155,9 @@ export class Localnet extends FaultCommands {
   }
 
   /** @type {Api['setTokenAccount']} */
-  async setTokenAccount(owner, mint, { amount, state, delegate, delegatedAmount, closeAuthority, tokenProgram } = {}) {
+  async setTokenAccount(owner, mint, fields = {}) {
+    warnUnknown(fields, ['amount', 'state', 'delegate', 'delegatedAmount', 'closeAuthority', 'tokenProgram']);
+    const { amount, state, delegate, delegatedAmount, closeAuthority, tokenProgram } = fields;
     const update = {
       amount: integer('amount', amount),
       state,
@@ -166,12 +169,16 @@ export class Localnet extends FaultCommands {
   }
 
   /** @type {Api['resetAccount']} */
-  async resetAccount(address, { includeOwnedAccounts } = {}) {
+  async resetAccount(address, options = {}) {
+    warnUnknown(options, ['includeOwnedAccounts']);
+    const { includeOwnedAccounts } = options;
     await this.#cheat('resetAccount', base58(address), { includeOwnedAccounts });
   }
 
   /** @type {Api['writeProgram']} */
-  async writeProgram(program, code, { offset = 0, authority } = {}) {
+  async writeProgram(program, code, options = {}) {
+    warnUnknown(options, ['offset', 'authority']);
+    const { offset = 0, authority } = options;
     await this.#cheat('writeProgram', base58(program), hex('code', code), integer('offset', offset), base58(authority));
   }
 
@@ -181,7 +188,9 @@ export class Localnet extends FaultCommands {
   }
 
   /** @type {Api['timeTravel']} */
-  async timeTravel({ timestampMs, slot, epoch }) {
+  async timeTravel(target) {
+    warnUnknown(target, ['timestampMs', 'slot', 'epoch']);
+    const { timestampMs, slot, epoch } = target;
     return this.#cheat('timeTravel', {
       absoluteTimestamp: integer('timestampMs', timestampMs),
       absoluteSlot: integer('slot', slot),
@@ -200,7 +209,9 @@ export class Localnet extends FaultCommands {
   }
 
   /** @type {Api['exportSnapshot']} */
-  async exportSnapshot({ file, includeAccounts, excludeAccounts, ...switches } = {}) {
+  async exportSnapshot(options = {}) {
+    warnUnknown(options, SNAPSHOT_OPTIONS);
+    const { file, includeAccounts, excludeAccounts, ...switches } = options;
     const filter = { ...switches, includeAccounts: includeAccounts?.map(base58), excludeAccounts: excludeAccounts?.map(base58) };
     const { value } = await this.#cheat('exportSnapshot', { scope: 'network', filter });
     if (file !== undefined) await writeFile(file, stringify(value));
@@ -253,6 +264,7 @@ export class Localnet extends FaultCommands {
       if (Date.now() > deadline) throw this.#failed(`the localnet was not ready within ${this.#timeoutMs / 1000} s`);
       await sleep(ASK_EVERY_MS);
     }
+    warnIgnored(this.#output());
   }
 
   /** What the program has printed until now. */

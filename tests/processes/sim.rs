@@ -8,6 +8,14 @@ fn chaos(arguments: &str) -> Ended {
 }
 
 #[test]
+fn flags_that_chaos_does_not_use_are_named() {
+    let said = chaos("--slots 50 --seeds 0..1 --seed 1 --loss 0 --slots-per-epoch 64").stderr;
+    for flag in ["--seed", "--loss", "--slots-per-epoch"] {
+        assert!(said.contains(&format!("{flag} has no effect")), "{said}");
+    }
+}
+
+#[test]
 fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_one_is() {
     let held = chaos("--nodes 5 --seeds 0..3");
     assert_eq!(held.status.code(), Some(0), "{}", held.stderr);

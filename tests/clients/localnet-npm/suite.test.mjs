@@ -10,6 +10,7 @@ import { Localnet, LocalnetError } from 'sundog-localnet';
 import { until } from '../cluster.mjs';
 import './cheats.test.mjs';
 import './faults.test.mjs';
+import './options.test.mjs';
 
 const SOL = 1_000_000_000;
 /** Nobody has its key. */

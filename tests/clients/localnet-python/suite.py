@@ -14,6 +14,7 @@ from unittest import mock
 # unittest finds the test cases of the other files by these names.
 from cheats import Cheats
 from faults import Faults
+from options import Options
 from sundog_localnet import Localnet, LocalnetError
 
 SOL = 1_000_000_000

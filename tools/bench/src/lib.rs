@@ -48,9 +48,9 @@ pub struct BenchArgs {
     /// Print JSON.
     #[arg(long, global = true)]
     json: bool,
-    /// Duration of each measurement, in seconds.
-    #[arg(long, global = true, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=60))]
-    measure: u64,
+    /// Duration of each measurement, in seconds. Default: 2.
+    #[arg(long, global = true, value_parser = clap::value_parser!(u64).range(1..=60))]
+    measure: Option<u64>,
     #[command(subcommand)]
     what: What,
 }
@@ -199,7 +199,12 @@ pub(crate) fn resident_bytes() -> Option<usize> {
 
 /// Runs the benchmark that the arguments name, and prints its figures.
 pub fn run(args: BenchArgs) -> anyhow::Result<()> {
-    let stretch = Duration::from_secs(args.measure);
+    let stretch = Duration::from_secs(args.measure.unwrap_or(2));
+    if args.measure.is_some() && matches!(args.what, What::Join(_) | What::Growth(_) | What::Tps(_)) {
+        sundog_terminal::tell(
+            "--measure has no effect on benchmarks of a whole cluster; see their own flags in --help",
+        );
+    }
     let parts = match args.what {
         What::Poh => parts::poh(),
         What::Verify => parts::verify()?,

@@ -1,6 +1,6 @@
 //! How the other verbs reach the process that runs the cluster: one line of JSON in each direction, on loopback.
 
-use super::Layout;
+use super::{Layout, ignored::Flags};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -99,6 +99,9 @@ struct ControlFile {
     pid: u32,
     /// The URL of the page.
     page: Option<String>,
+    /// The flags that last until the localnet stops.
+    #[serde(default)]
+    run_flags: Flags,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -129,7 +132,8 @@ pub fn token() -> String {
 /// Listens for requests with this token until the process ends.
 pub fn listen(layout: &Layout, token: String, page: Option<String>) -> anyhow::Result<Receiver<PendingRequest>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for the control connection")?;
-    let file = ControlFile { port: listener.local_addr()?.port(), token: token.clone(), pid: std::process::id(), page };
+    let (port, pid) = (listener.local_addr()?.port(), std::process::id());
+    let file = ControlFile { port, token: token.clone(), pid, page, run_flags: Flags::new() };
     sundog_storage::files::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
     std::thread::Builder::new().name("control".into()).spawn(move || {
@@ -179,6 +183,16 @@ fn absent(layout: &Layout) -> String {
 fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
     let absent = || absent(layout);
     serde_json::from_slice(&std::fs::read(layout.control()).with_context(absent)?).with_context(absent)
+}
+
+/// Records the flags of the localnet that this process runs, for a later `--wait` to compare.
+pub fn record_run_flags(layout: &Layout, run_flags: Flags) -> anyhow::Result<()> {
+    Ok(sundog_storage::files::write_secret(&layout.control(), &ControlFile { run_flags, ..read(layout)? })?)
+}
+
+/// The flags that the running localnet recorded.
+pub fn run_flags(layout: &Layout) -> anyhow::Result<Flags> {
+    Ok(read(layout)?.run_flags)
 }
 
 /// The page of the localnet that runs in this directory.

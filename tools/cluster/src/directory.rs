@@ -7,10 +7,9 @@ use super::{
 };
 use crate::{
     accounts::{Brought, Progress, SourceFacts, wallet},
-    chain_settings, saves, test_validator,
+    chain_settings, ignored, saves, test_validator,
 };
 use anyhow::{Context as _, bail};
-use solana_signer::Signer as _;
 use std::{
     fs::{self, File, TryLockError},
     io::ErrorKind,
@@ -149,23 +148,19 @@ pub fn asked(
 }
 
 /// Checks the arguments against the genesis of an existing localnet, and names the ones that have no effect on it.
-fn check_genesis(args: &LocalnetArgs, layout: &Layout, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
-    let faucet = files::read_keypair(&layout.faucet())?.pubkey();
+fn check_genesis(args: &LocalnetArgs, layout: &Layout, plan: &Plan, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
     let genesis = files::read_genesis(&layout.genesis())?;
     let settings = ChainSettings::of(&genesis)?;
     if genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
         chain_settings::check_cheatcodes(Rules::of(&genesis), args.agave.is_some())?;
     } else if args.wants_cheatcodes() {
-        bail!(
-            "{} was created without cheatcodes, which --fork needs too; pass --reset to start over",
-            layout.dir.display()
-        );
+        let why = if args.settings.cheatcodes { "" } else { ", which --fork needs" };
+        bail!("{} was created without cheatcodes{why}; pass --reset to start over", layout.dir.display());
     }
     if args.agave.is_some() {
         chain_settings::check_agave_can_join(settings)?;
     }
-    let mut unmet = args.accounts.unmet(&genesis, &faucet)?;
-    unmet.extend(args.settings.unmet(settings));
+    let unmet = ignored::by_genesis(args, layout, plan, &genesis)?;
     if !unmet.is_empty() {
         notify(&format!(
             "{} resumes with its original settings; ignored: {}; pass --reset to start over",
@@ -198,7 +193,7 @@ pub fn prepare(
              it, pass --reset to start over, or use another --dir"
         ),
         Found::Localnet(_) => {
-            check_genesis(args, layout, notify)?;
+            check_genesis(args, layout, &plan, notify)?;
             files::write_json(&layout.plan(), &plan)?;
         }
         Found::Unreadable => bail!(

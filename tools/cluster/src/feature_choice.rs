@@ -154,6 +154,17 @@ impl FeatureChoice {
         self.activated.contains(&ALPENGLOW_GATE.to_string())
     }
 
+    /// The flags that can ask for this choice, where an existing chain differs from it.
+    pub(crate) fn flags_unmet_by(&self, kept: &Self) -> impl Iterator<Item = &'static str> + use<> {
+        let flags = [
+            ("--like", self.like != kept.like),
+            ("--alpenglow", !kept.is_alpenglow()),
+            ("--activate-feature", !self.activated.is_subset(&kept.activated)),
+            ("--deactivate-feature", !self.deactivated.is_subset(&kept.deactivated)),
+        ];
+        flags.into_iter().filter(|(_, is_unmet)| *is_unmet).map(|(flag, _)| flag)
+    }
+
     /// The slot time of a chain for which none is given, in milliseconds.
     pub const fn default_slot_ms(&self) -> u64 {
         if self.like.is_some() { MAINNET_SLOT_MS } else { SLOT_MS }

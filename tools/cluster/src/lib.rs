@@ -33,6 +33,7 @@ pub mod features;
 pub mod genesis;
 mod hard_fork;
 mod hub;
+mod ignored;
 mod interrupt;
 mod layout;
 pub mod member;
@@ -99,7 +100,7 @@ Examples:
   sundog localnet --validators 4 --fast --reset
   sundog localnet kill 2        (from another terminal)
   sundog localnet page          (from another terminal)
-  sundog localnet --wait && npm test; sundog localnet down
+  (trap 'sundog localnet down' EXIT; sundog localnet --wait && npm test)
   sundog localnet --faults      (then: sundog localnet partition 0,1 2; sundog localnet heal)
   sundog localnet lag 2 20 --for 30s        (from another terminal)
   sundog localnet --rpc-port 0 --dir OTHER        (a second cluster alongside the first)
@@ -107,6 +108,8 @@ Examples:
   sundog localnet --validators 4 --agave ~/agave/bin=2        (two validators of each client)"
 )]
 pub struct LocalnetArgs {
+    #[command(flatten)]
+    given: ignored::Given,
     /// The localnet's directory. Default: localnet, or test-ledger when invoked as solana-test-validator.
     #[arg(long, short = 'l', visible_alias = "ledger", value_name = "DIR", global = true)]
     dir: Option<PathBuf>,
@@ -173,7 +176,8 @@ pub struct LocalnetArgs {
     #[arg(long)]
     seconds: Option<u64>,
     /// Start in the background and return when all nodes are ready, or fail after this many seconds. If a localnet is
-    /// already running in DIR, wait for that one. Stop it with `sundog localnet down`.
+    /// already running in DIR, wait for that one, and warn about flags that it lacks. Stop it with
+    /// `sundog localnet down`.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60", conflicts_with = "seconds")]
     wait: Option<u64>,
     /// Another process is waiting for this localnet and reads only its warnings and errors.
@@ -257,7 +261,10 @@ pub fn run(args: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let done = match (&args.verb, args.wait) {
         (None, Some(seconds)) if !args.awaited => wait::run(args, seconds, &layout, &called),
         (None, _) => up::run(args, &layout, &called, ledgers),
-        (Some(verb), _) => verb.run(&layout, &called),
+        (Some(verb), _) => {
+            args.given.beside_command().into_iter().for_each(sundog_terminal::tell);
+            verb.run(&layout, &called)
+        }
     };
     done.map_err(|error| anyhow::anyhow!(called.reworded(&format!("{error:#}"))))
 }

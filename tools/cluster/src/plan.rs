@@ -6,6 +6,7 @@ use crate::{
     chain_settings,
     feature_choice::FeatureChoice,
     genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL},
+    ignored::Flags,
     outside_stake, pace, test_validator,
 };
 use anyhow::{Context as _, anyhow, bail};
@@ -50,6 +51,9 @@ pub struct Plan {
     /// The slots at which the cluster was restarted with a hard fork, which every node is told.
     #[serde(default)]
     pub hard_forks: Vec<u64>,
+    /// The flags that shaped the genesis, but cannot be read back from it.
+    #[serde(default, skip_serializing_if = "Flags::is_empty")]
+    pub genesis_flags: Flags,
     /// Whether the next start begins anew: no block was ever confirmed, or a reset was cut short.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub untried: bool,
@@ -118,6 +122,7 @@ impl Plan {
             limit_ledger_size: data_shreds.or_else(|| kept.and_then(|kept| kept.limit_ledger_size)),
             agave,
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
+            genesis_flags: kept.map_or_else(|| args.given.genesis_flags(), |kept| kept.genesis_flags.clone()),
             untried: kept.is_none_or(|kept| kept.untried),
         })
     }

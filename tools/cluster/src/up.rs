@@ -40,6 +40,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let mut ports = Ports::new(args.rpc_port, &layout.dir);
     ports.websocket = args.websocket_port.filter(|port| *port != 0);
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
+    args.given.unused_url().into_iter().for_each(tell);
     // Wrong arguments are reported before anything is changed.
     let fork = args.fork.open(layout, &|line| tell(called.reworded(line)))?;
     let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
@@ -53,6 +54,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let page = format!("http://{}", listener.local_addr()?);
     let hub = Hub::start(listener, token.clone(), layout, called)?;
     let requests = control::listen(layout, token, Some(page.clone()))?;
+    control::record_run_flags(layout, args.given.run_flags(args.faults || is_live))?;
     let terminal = match (quiet, is_live) {
         (true, _) => Terminal::silent(called.clone()),
         (_, true) => Terminal::live(called.clone(), Arc::clone(&hub)),

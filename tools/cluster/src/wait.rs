@@ -1,7 +1,7 @@
 //! `--wait`: a localnet in the background, for scripts that go on once it is ready.
 
 use super::{
-    Cluster, Layout, LocalnetArgs, control, diagnosis, directory, interrupt::Interrupt, node_process::signal,
+    Cluster, Layout, LocalnetArgs, control, diagnosis, directory, ignored, interrupt::Interrupt, node_process::signal,
     terminal::Terminal, watch::Watch,
 };
 use anyhow::{Context as _, bail};
@@ -14,7 +14,7 @@ use std::{
 };
 use sundog_platform::kernel::process::Signal;
 use sundog_storage::files;
-use sundog_terminal::invocation::Invocation;
+use sundog_terminal::{invocation::Invocation, tell};
 use sundog_watch::{Condition, Diagnosis};
 
 /// How often to look whether it is ready.
@@ -39,6 +39,7 @@ pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocati
             if let Some(degraded) = diagnosis::fetch(layout).filter(|found| found.state != Condition::Healthy) {
                 terminal.warn(&degraded.to_string());
             }
+            ignored::beside_running(args, layout).iter().for_each(|line| tell(called.reworded(line)));
             terminal.say("it was already running and keeps its settings and accounts; `sundog localnet down` stops it");
         }
         (Ok(()), Some(background)) => {

@@ -2,11 +2,12 @@
 
 use anyhow::ensure;
 use clap::Args;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use sundog_cluster::{
     Cluster, ClusterNode, Layout,
     member::{USUAL_DIR, awake},
 };
+use sundog_terminal::tell;
 
 /// A localnet node, or any node by URL.
 #[derive(Args)]
@@ -31,6 +32,9 @@ impl Asked {
     /// The URL at which the node serves something.
     pub fn url(&self, service: fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
         if let Some(url) = self.url.as_deref().map(str::trim) {
+            if self.dir != Path::new(USUAL_DIR) {
+                tell("--dir has no effect with --url");
+            }
             return Ok(if url.contains("://") { url.to_owned() } else { format!("http://{url}") });
         }
         let cluster = Cluster::read(&Layout::new(&self.dir).cluster())?;

@@ -15,6 +15,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+import warnings
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -33,6 +34,8 @@ LAMPORTS_PER_SOL = 1_000_000_000
 ASK_EVERY_S = 0.05
 # How many of the program's last lines an error quotes.
 LAST_LINES = 20
+# The program's lines about flags that it accepts but does not apply.
+IGNORED_FLAGS = re.compile(r"^.*(?:; ignored: --| has no effect).*$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -64,6 +67,7 @@ class Localnet(Cheatcodes, FaultCommands):
         validators: int | None = None,
         fast: bool = False,
         instant: bool = False,
+        alpenglow: bool = False,
         faults: bool = False,
         cheatcodes: bool = False,
         fork: str | None = None,
@@ -79,6 +83,7 @@ class Localnet(Cheatcodes, FaultCommands):
         validators: how many; by default 3.
         fast: slots of 100 ms instead of 400 ms.
         instant: confirm and finalize transactions as fast as the validators can.
+        alpenglow: runs Alpenglow instead of Tower BFT.
         faults: enables fault injection, which `partition`, `lag` and the other network and node faults need.
         cheatcodes: enables `set_account`, `time_travel` and the other cheatcodes.
         fork: the RPC URL of a cluster to fetch accounts from when they are first needed. Implies `cheatcodes`.
@@ -94,7 +99,7 @@ class Localnet(Cheatcodes, FaultCommands):
         self.directory = Path(directory or Path(temporary, "localnet")).absolute()
         command = [self._program, "localnet", "--dir", str(self.directory), "--rpc-port", str(rpc_port)]
         command += to_flags(validators=validators, fast=bool(fast), faults=bool(faults), cheatcodes=bool(cheatcodes))
-        command += to_flags(instant=bool(instant))
+        command += to_flags(instant=bool(instant), alpenglow=bool(alpenglow))
         command += to_flags(fork=fork, fork_cache=fork_cache and os.fspath(fork_cache))
         command += to_flags(snapshot=snapshot and os.fspath(snapshot))
         log = Path(temporary, "localnet.log")
@@ -113,6 +118,8 @@ class Localnet(Cheatcodes, FaultCommands):
         atexit.register(self.stop)
         try:
             self._wait_until_ready()
+            for line in IGNORED_FLAGS.findall(self._output()):
+                warnings.warn(line, stacklevel=2)
         except BaseException:
             self.stop()
             raise

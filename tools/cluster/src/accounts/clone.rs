@@ -161,7 +161,7 @@ fn addresses(given: &[String]) -> anyhow::Result<Vec<Address>> {
 }
 
 /// The URL that a flag's value stands for, which may name an environment variable.
-pub(super) fn resolved(given: &str) -> anyhow::Result<String> {
+pub fn resolved(given: &str) -> anyhow::Result<String> {
     let Some(name) = given.trim().strip_prefix(ENV_PREFIX) else { return Ok(located(given)) };
     let url = std::env::var(name).ok().filter(|url| !url.trim().is_empty());
     // A mistyped value may be a key, so it is not quoted.

@@ -13,6 +13,7 @@ mod remote;
 mod snapshot;
 
 pub use address::{address, wallet};
+pub use clone::resolved;
 pub use conceal::pass_arguments;
 pub use dump::decode;
 pub use fork::{ForkArgs, SourceFacts};

@@ -109,6 +109,9 @@ pub fn run(args: &LightArgs) -> anyhow::Result<()> {
         ),
     }
     let is_proof = !matches!(args.verb, Verb::Checkpoint { .. });
+    if !is_proof && (args.genesis.is_some() || !args.checkpoint.is_empty()) {
+        tell("--genesis and --checkpoint have no effect here: `checkpoint` verifies nothing");
+    }
     if is_proof && !wallet.is_anchored() {
         tell(
             "warning: this checkpoint has no block, so another chain with the same validator keys would also verify; \

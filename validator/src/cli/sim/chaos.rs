@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use std::{fmt::Display, ops::Range, path::PathBuf};
 use sundog_scenario::Without;
-use sundog_terminal::{say, say_json};
+use sundog_terminal::{say, say_json, tell};
 
 /// What goes wrong in the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -93,13 +93,21 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         !args.alpenglow || args.chaos.whole || args.page.is_none(),
         "under Alpenglow only full validators have a dashboard; add --whole, or omit --page"
     );
+    for (flag, is_given) in [("--loss", args.loss.is_some()), ("--slots-per-epoch", args.slots_per_epoch.is_some())] {
+        if is_given {
+            tell(format_args!("{flag} has no effect in chaos, which sets up its own cluster and network"));
+        }
+    }
+    if args.seed.is_some() && args.chaos.seeds.is_some() {
+        tell("--seed has no effect with --seeds");
+    }
     let draw = |seed| scenario_of(args, seed);
     let scenario = match args.chaos.seeds.clone() {
         // Of whole nodes, a range of one seed is told as that seed.
         Some(seeds) if !args.chaos.whole || seeds.end - seeds.start > 1 || args.chaos.progress.is_some() => {
             return search::run(args, &seeds, draw);
         }
-        seeds => draw(seeds.map_or(args.seed, |seeds| seeds.start)),
+        seeds => draw(seeds.map_or(args.seed(), |seeds| seeds.start)),
     };
     args.chaos.out.iter().try_for_each(|path| search::write(path, &scenario))?;
     let Trial { scenario, outcome, broken, halt, .. } = Trial::of(scenario);

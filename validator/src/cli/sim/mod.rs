@@ -24,9 +24,9 @@ use sundog_types::{Slot, alpenglow::Scheme};
 pub struct SimArgs {
     #[command(subcommand)]
     what: Option<Sim>,
-    /// Seed for all randomness.
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
+    /// Seed for all randomness. Default: 1.
+    #[arg(long)]
+    seed: Option<u64>,
     /// Number of validators. Default: 3, or 4 to 6 in chaos, depending on the seed. The first three have stakes of
     /// 1000, 600 and 400 and the rest have 100; in chaos, stakes are random.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=200))]
@@ -43,15 +43,21 @@ pub struct SimArgs {
     alpenglow: bool,
     #[command(flatten)]
     chaos: chaos::ChaosArgs,
-    /// Percentage of datagrams lost.
-    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=90))]
-    loss: u32,
-    /// Slots per epoch.
-    #[arg(long, default_value_t = 8_192, value_parser = clap::value_parser!(u64).range(32..=1_000_000))]
-    slots_per_epoch: u64,
+    /// Percentage of datagrams lost. Default: 0.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(0..=90))]
+    loss: Option<u32>,
+    /// Slots per epoch. Default: 8,192.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(32..=1_000_000))]
+    slots_per_epoch: Option<u64>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
+}
+
+impl SimArgs {
+    fn seed(&self) -> u64 {
+        self.seed.unwrap_or(1)
+    }
 }
 
 /// What a machine is taken to have if it does not say.
@@ -93,13 +99,13 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     let (nodes, slots) = (args.nodes.unwrap_or(3).into(), args.slots.unwrap_or(40));
     fits(nodes, sundog_platform::usage::machine_bytes())?;
     let stakes = [1_000, 600, 400].into_iter().chain(std::iter::repeat(100)).take(nodes).collect();
-    let network = Network { loss_ppm: args.loss * 10_000, ..Network::default() };
+    let network = Network { loss_ppm: args.loss.unwrap_or(0) * 10_000, ..Network::default() };
     let config = WorldConfig {
-        seed: args.seed,
+        seed: args.seed(),
         stakes,
         network,
         on_violation: OnViolation::Stop,
-        slots_per_epoch: args.slots_per_epoch,
+        slots_per_epoch: args.slots_per_epoch.unwrap_or(8_192),
         ..WorldConfig::default()
     };
     // Rooting a slot takes 32 votes after it; four times that, plus a minute, is generous on a bad network.
@@ -131,7 +137,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     if let Some(path) = &args.page {
         page::write(path, &mut world, broken.clone())?;
     }
-    chaos::verdict(args.seed, broken.as_ref())
+    chaos::verdict(args.seed(), broken.as_ref())
 }
 
 #[cfg(test)]

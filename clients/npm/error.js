@@ -1,3 +1,5 @@
-export class LocalnetError extends Error {
+class LocalnetError extends Error {
   name = 'LocalnetError';
 }
+
+module.exports = { LocalnetError };

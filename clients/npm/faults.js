@@ -1,6 +1,8 @@
 // A method for each fault command of `sundog localnet`. index.d.ts documents them.
 
-import { warnUnknown } from './warnings.js';
+const { LocalnetError } = require('./error.js');
+const { warnUnknown } = require('./warnings.js');
+const { reworded } = require('./wording.js');
 
 /** @typedef {import('./index.js').Localnet} Api */
 /** @typedef {import('./index.js').FaultOptions} FaultOptions */
@@ -9,7 +11,7 @@ import { warnUnknown } from './warnings.js';
 const TIMED = { duration: 'for' };
 
 /** Builds command lines, which a subclass runs. */
-export class FaultCommands {
+class FaultCommands {
   /** @type {Api['order']} */
   async order(command) {
     throw new TypeError(`a subclass must run ${command}`);
@@ -162,10 +164,15 @@ export class FaultCommands {
    * @param {object} options
    * @param {Record<string, string>} flagNames The flag of each option that the command has.
    */
-  #run(command, positionals, options = {}, flagNames = TIMED) {
+  async #run(command, positionals, options = {}, flagNames = TIMED) {
     warnUnknown(options, Object.keys(flagNames));
     const words = positionals.filter((word) => word !== undefined).map(String);
-    return this.order(command, ...words, ...toFlags(options, flagNames));
+    try {
+      await this.order(command, ...words, ...toFlags(options, flagNames));
+    } catch (error) {
+      const names = new Map(Object.entries(flagNames).map(([name, flag]) => [`--${flag}`, name]));
+      throw new LocalnetError(reworded(/** @type {Error} */ (error).message, [], names));
+    }
   }
 }
 
@@ -175,7 +182,7 @@ export class FaultCommands {
  * @param {Record<string, string>} flagNames The flag of each option.
  * @returns {string[]}
  */
-export function toFlags(options, flagNames) {
+function toFlags(options, flagNames) {
   const flags = [];
   for (const [name, flag] of Object.entries(flagNames)) {
     const value = Reflect.get(options, name);
@@ -184,3 +191,5 @@ export function toFlags(options, flagNames) {
   }
   return flags;
 }
+
+module.exports = { FaultCommands, toFlags };

@@ -4,6 +4,8 @@
 export interface LocalnetOptions {
   /** A data directory to keep. Default: a temporary directory that is removed at the end. */
   directory?: string;
+  /** Deletes the localnet in `directory` instead of resuming it. Default: false. */
+  reset?: boolean;
   /** How many validators. Default: 3. */
   validators?: number;
   /** Slots of 100 ms instead of 400 ms. Default: false. */
@@ -22,6 +24,10 @@ export interface LocalnetOptions {
   forkCache?: string;
   /** A file from `exportSnapshot`, whose accounts are loaded at genesis. */
   snapshot?: string;
+  /** Programs to load at genesis, by address or keypair file: a `.so` file, optionally with an upgrade authority. */
+  programs?: Readonly<Record<string, string | URL | { file: string | URL; authority?: Address | null }>>;
+  /** Accounts to load at genesis, by address: their fields, or a file from `solana account --output json`. */
+  accounts?: Readonly<Record<string, string | URL | (AccountUpdate & { lamports: U64 })>>;
   /** Port of node 0's JSON-RPC; node i has this + 10 i. Default: 0, which means free ports. */
   rpcPort?: number;
   /** Extra flags for `sundog localnet`, such as `['--slots-per-epoch', '128']`. */
@@ -42,6 +48,26 @@ export interface LocalnetNode {
   websocket: string;
   /** URL of its Yellowstone gRPC. */
   grpc: string;
+}
+
+/** A node's progress. The slots are `null` if it does not respond. */
+export interface NodeStatus {
+  name: string;
+  /** `ok`, `down`, or the error from `getHealth`. */
+  health: string;
+  processed: number | null;
+  confirmed: number | null;
+  finalized: number | null;
+}
+
+/** The cluster's diagnosis, as `sundog localnet status` prints it. */
+export interface Status {
+  state: 'starting' | 'healthy' | 'degraded' | 'halted';
+  /** Root causes come first. `cause` is a stable name, such as `stake_offline`. */
+  causes: { cause: string; text: string }[];
+  /** The commands that fix it, in order. */
+  fix: string[];
+  nodes: NodeStatus[];
 }
 
 /** A base58 string, or a `PublicKey`. */
@@ -178,6 +204,24 @@ export class Localnet {
 
   /** All nodes, including stopped ones. */
   readonly nodes: LocalnetNode[];
+
+  /** Node 0's JSON-RPC URL. */
+  readonly rpcUrl: string;
+
+  /** Node 0's WebSocket URL. */
+  readonly wsUrl: string;
+
+  /** The dashboard's URL. */
+  readonly dashboardUrl: string;
+
+  /** Whether the cluster is healthy, and why not. Takes a second. */
+  status(): Promise<Status>;
+
+  /**
+   * Says why a transaction failed or where it went, as text. Without a signature, lists the recent failures.
+   * `idls` are Anchor IDL files that name instructions and errors, besides those in `target/idl`.
+   */
+  explain(signature?: string, options?: { idls?: readonly string[] }): Promise<string>;
 
   /**
    * Pays lamports to an address, 1 SOL unless told otherwise, and waits until that is confirmed.

@@ -1,28 +1,29 @@
 // Starts `sundog localnet` for a test suite and controls it. index.d.ts documents the API.
+//
+// The package is CommonJS, because Jest's default setup cannot load ES modules. Node lets them import it by name.
 
-import { spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { LocalnetError } from './error.js';
-import { FaultCommands } from './faults.js';
-import { parse, stringify } from './json.js';
-import { startFlags } from './options.js';
-import { findProgram, run } from './program.js';
-import { base58, hex, integer } from './values.js';
-import { warnIgnored, warnUnknown } from './warnings.js';
-
-export { LocalnetError };
+const { spawn } = require('node:child_process');
+const { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } = require('node:fs');
+const { writeFile } = require('node:fs/promises');
+const { tmpdir } = require('node:os');
+const { join, resolve } = require('node:path');
+const { setTimeout: sleep } = require('node:timers/promises');
+const { LocalnetError } = require('./error.js');
+const { FaultCommands } = require('./faults.js');
+const { parse, stringify } = require('./json.js');
+const { startFlags } = require('./options.js');
+const { findProgram, run } = require('./program.js');
+const { base58, hex, integer } = require('./values.js');
+const { warnIgnored, warnUnknown } = require('./warnings.js');
+const { reworded } = require('./wording.js');
 
 /** @typedef {import('./index.js').Localnet} Api */
 /** @typedef {import('./index.js').LocalnetNode} LocalnetNode */
 /** @typedef {import('./index.js').LocalnetOptions} LocalnetOptions */
 
-const KEEPER = fileURLToPath(new URL('keeper.js', import.meta.url));
+const KEEPER = join(__dirname, 'keeper.js');
 const LAMPORTS_PER_SOL = 1_000_000_000;
+const ADDRESS = /^[1-9A-HJ-NP-Za-km-z]{32,44}$/;
 const ASK_EVERY_MS = 50;
 /** How long the localnet may take to stop when this process exits. */
 const EXIT_MS = 30_000;
@@ -37,10 +38,11 @@ const SNAPSHOT_OPTIONS = [
   'excludeFeatureGates',
 ];
 
-export class Localnet extends FaultCommands {
+class Localnet extends FaultCommands {
   directory;
   #program;
   #timeoutMs;
+  #flags;
   /** Removed by the keeper, last of all. */
   #temporary;
   #keeper;
@@ -84,7 +86,14 @@ export class Localnet extends FaultCommands {
     this.directory = directory === undefined ? join(temporary, 'localnet') : resolve(directory);
     this.#program = program;
     this.#timeoutMs = timeoutMs;
-    const command = [program, 'localnet', '--dir', this.directory, ...startFlags(options)];
+    this.#flags = options.flags ?? [];
+    const command = [program, 'localnet', '--dir', this.directory];
+    try {
+      command.push(...startFlags(options, temporary));
+    } catch (error) {
+      rmSync(temporary, { recursive: true });
+      throw error;
+    }
     const log = join(temporary, 'localnet.log');
     const output = openSync(log, 'a');
     this.#log = openSync(log, 'r');
@@ -117,6 +126,41 @@ export class Localnet extends FaultCommands {
     return this.#cluster().nodes.map(({ name, identity, rpc, websocket, grpc }) => ({ name, identity, rpc, websocket, grpc }));
   }
 
+  get rpcUrl() {
+    return this.nodes[0].rpc;
+  }
+
+  get wsUrl() {
+    return this.nodes[0].websocket;
+  }
+
+  get dashboardUrl() {
+    return this.#cluster().page;
+  }
+
+  /** @type {Api['status']} */
+  async status() {
+    /** @type {(import('./index.js').NodeStatus & { cluster: any })[]} */
+    const report = JSON.parse(await this.order('status', '--json', '--measure=1'));
+    if (!report[0].cluster) throw new LocalnetError('the localnet has no diagnosis yet; try again in a moment');
+    const { state, causes, fix } = report[0].cluster;
+    const nodes = report.map(({ name, health, processed, confirmed, finalized }) => ({
+      name,
+      health,
+      processed,
+      confirmed,
+      finalized,
+    }));
+    return { state, causes, fix, nodes };
+  }
+
+  /** @type {Api['explain']} */
+  async explain(signature, options = {}) {
+    warnUnknown(options, ['idls']);
+    const idls = (options.idls ?? []).map((file) => `--idl=${file}`);
+    return this.#command(['explain', ...(signature === undefined ? [] : [signature]), ...idls]);
+  }
+
   /** @type {Api['add']} */
   async add() {
     const index = this.nodes.length;
@@ -126,6 +170,9 @@ export class Localnet extends FaultCommands {
 
   /** @type {Api['fund']} */
   async fund(address, lamports = LAMPORTS_PER_SOL) {
+    if (!ADDRESS.test(base58(address) ?? '')) {
+      throw new LocalnetError(`cannot fund "${address}", which is not an address; pass base58 text or a PublicKey`);
+    }
     const node = this.#runningNode('fund an address');
     const deadline = Date.now() + this.#timeoutMs;
     const amount = typeof lamports === 'bigint' ? lamports : Number(lamports);
@@ -234,14 +281,19 @@ export class Localnet extends FaultCommands {
 
   /** @type {Api['order']} */
   async order(verb, ...words) {
-    const command = ['localnet', verb, ...words.map(String), '--dir', this.directory];
+    return this.#command(['localnet', verb, ...words.map(String)]);
+  }
+
+  /** @param {string[]} words */
+  async #command(words) {
+    const command = [...words, '--dir', this.directory];
     try {
       // Logs are longer than node takes by default.
       const { stdout } = await run(this.#program, command, { maxBuffer: Infinity });
       return stdout.trimEnd();
     } catch (error) {
       const { stderr, message } = /** @type {Error & { stderr?: string }} */ (error);
-      throw new LocalnetError(stderr?.trim().replace(/^error: /, '') || message);
+      throw new LocalnetError(reworded(stderr?.trim().replace(/^error: /, '') || message, words));
     }
   }
 
@@ -264,7 +316,7 @@ export class Localnet extends FaultCommands {
       if (Date.now() > deadline) throw this.#failed(`the localnet was not ready within ${this.#timeoutMs / 1000} s`);
       await sleep(ASK_EVERY_MS);
     }
-    warnIgnored(this.#output());
+    warnIgnored(this.#output(), this.#flags);
   }
 
   /** What the program has printed until now. */
@@ -276,12 +328,12 @@ export class Localnet extends FaultCommands {
   /** @param {string} what */
   #failed(what) {
     const last = this.#output().trimEnd().split('\n').slice(-LAST_LINES).join('\n');
-    return new LocalnetError(`${what}; the program's last lines:\n${last}`);
+    return new LocalnetError(`${what}; the program's last lines:\n${reworded(last, this.#flags)}`);
   }
 
   /**
    * What `cluster.json` says now: nodes come, go and move while the localnet runs.
-   * @returns {{ nodes: (LocalnetNode & { pid: number | null })[], network?: { paused: number[] } }}
+   * @returns {{ nodes: (LocalnetNode & { pid: number | null })[], page: string, network?: { paused: number[] } }}
    */
   #cluster() {
     try {
@@ -325,6 +377,9 @@ export class Localnet extends FaultCommands {
     const { result, error } = parse(text);
     if (!error) return result;
     // Time travel reports "Internal error", with the cause in `data`.
-    throw new LocalnetError(`${method}: ${error.message}${typeof error.data === 'string' ? `: ${error.data}` : ''}`);
+    const cause = typeof error.data === 'string' ? `: ${error.data}` : '';
+    throw new LocalnetError(reworded(`${method}: ${error.message}${cause}`));
   }
 }
+
+module.exports = { Localnet, LocalnetError };

@@ -1,6 +1,6 @@
 // JSON with exact 64-bit integers. `JSON.parse` rounds above 2^53, and `JSON.stringify` refuses a bigint.
 
-import { randomUUID } from 'node:crypto';
+const { randomUUID } = require('node:crypto');
 
 /** Marks a string that stands for an integer. It is random so that no real string can pass for one. */
 const MARK = randomUUID();
@@ -13,7 +13,7 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
  * @param {unknown} value
  * @returns {string}
  */
-export function stringify(value) {
+function stringify(value) {
   return JSON.stringify(value, (_, item) => (typeof item === 'bigint' ? MARK + item : item)).replace(MARKED, '$1');
 }
 
@@ -22,7 +22,7 @@ export function stringify(value) {
  * @param {string} text
  * @returns {any}
  */
-export function parse(text) {
+function parse(text) {
   const marked = text.replace(STRING_OR_NUMBER, (token) =>
     /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${MARK}${token}"` : token,
   );
@@ -30,3 +30,5 @@ export function parse(text) {
     typeof item === 'string' && item.startsWith(MARK) ? BigInt(item.slice(MARK.length)) : item,
   );
 }
+
+module.exports = { stringify, parse };

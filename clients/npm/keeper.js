@@ -3,8 +3,8 @@
 // The test process holds the other end of this one's input. That closes however the process ends, also when it is
 // killed and can clean up nothing itself.
 
-import { spawn } from 'node:child_process';
-import { rmSync } from 'node:fs';
+const { spawn } = require('node:child_process');
+const { rmSync } = require('node:fs');
 
 /** The program kills nodes that take longer than 10 s to stop, so it has ended by then. */
 const STOP_MS = 30_000;

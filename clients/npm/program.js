@@ -1,19 +1,18 @@
 // Finds the `sundog` binary.
 
-import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { LocalnetError } from './error.js';
+const { execFile } = require('node:child_process');
+const { existsSync } = require('node:fs');
+const { resolve } = require('node:path');
+const { promisify } = require('node:util');
+const { LocalnetError } = require('./error.js');
 
 /** Only a platform package has this file. */
-const BUNDLED = fileURLToPath(new URL('bin/sundog', import.meta.url));
+const BUNDLED = resolve(__dirname, 'bin/sundog');
 
-export const run = promisify(execFile);
+const run = promisify(execFile);
 
 /** The bundled binary comes before `PATH`, because its version matches this package. */
-export async function findProgram() {
+async function findProgram() {
   const named = process.env.SUNDOG_PROGRAM || (existsSync(BUNDLED) ? BUNDLED : 'sundog');
   const program = named.includes('/') ? resolve(named) : named;
   try {
@@ -27,3 +26,5 @@ export async function findProgram() {
   }
   return program;
 }
+
+module.exports = { run, findProgram };

@@ -1,5 +1,7 @@
 // Warns about options that have no effect. Throwing would break suites that pass them today.
 
+const { reworded } = require('./wording.js');
+
 /** The binary's lines about flags that it accepts but does not apply. */
 const IGNORED_FLAGS = /^.*(?:; ignored: --| has no effect).*$/gm;
 
@@ -12,7 +14,7 @@ function warn(message) {
  * @param {object} options
  * @param {readonly string[]} known
  */
-export function warnUnknown(options, known) {
+function warnUnknown(options, known) {
   for (const [name, value] of Object.entries(options)) {
     if (value !== undefined && !known.includes(name)) {
       warn(`ignored the unknown option "${name}"; the options here are ${known.join(', ')}`);
@@ -20,7 +22,12 @@ export function warnUnknown(options, known) {
   }
 }
 
-/** @param {string} output What the binary printed while it started. */
-export function warnIgnored(output) {
-  for (const line of output.match(IGNORED_FLAGS) ?? []) warn(line);
+/**
+ * @param {string} output What the binary printed while it started.
+ * @param {readonly string[]} typed The option `flags`.
+ */
+function warnIgnored(output, typed) {
+  for (const line of output.match(IGNORED_FLAGS) ?? []) warn(reworded(line, typed));
 }
+
+module.exports = { warnUnknown, warnIgnored };

@@ -1,11 +1,14 @@
 // Every option either has its effect, or is named in a warning.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Localnet } from 'sundog-localnet';
+import { NOOP_PROGRAM } from '../noop.mjs';
+
+const [FIXED, UPGRADEABLE, WALLET, DUMPED] = [...'2345'].map((digit) => digit + 'aE476sH92Vz7DMPyq5WLPkrKWivxeuTKEFKd2sZZcde');
 
 async function call({ rpc }, method, ...params) {
   const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
@@ -31,11 +34,54 @@ test('alpenglow is applied, and options that are not are named in warnings', asy
   const resumed = await Localnet.start({ ...options, instant: true, cheatCodes: true });
   try {
     assert.match(warnings(), /unknown option "cheatCodes"; .*cheatcodes/);
-    assert.match(warnings(), /original settings; ignored: .*instant/);
+    assert.match(warnings(), /original settings; ignored: `instant: true`; pass `reset: true`/);
     await assert.rejects(resumed.setAccount(resumed.nodes[0].identity, { lamport: 1 }));
     await resumed.pause(0, { for: '1s' });
     assert.match(warnings(), /unknown option "lamport"[^]*unknown option "for"; the options here are duration/);
   } finally {
     await resumed.stop();
   }
+});
+
+test('programs and accounts are in the genesis, and status, explain and errors speak for the package', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'sundog-options-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const [program, dump] = ['noop.so', 'dump.json'].map((name) => join(directory, name));
+  writeFileSync(program, NOOP_PROGRAM);
+  writeFileSync(dump, JSON.stringify({ account: { lamports: 7e9, data: ['', 'base64'], owner: FIXED, executable: false } }));
+  const localnet = await Localnet.start({
+    validators: 1,
+    instant: true,
+    programs: { [FIXED]: program, [UPGRADEABLE]: { file: program, authority: WALLET } },
+    accounts: { [WALLET]: { lamports: 5_000_000_000n, data: Uint8Array.of(1, 2, 3), owner: FIXED }, [DUMPED]: dump },
+  });
+  t.after(() => localnet.stop());
+  const account = async (address) =>
+    (await call({ rpc: localnet.rpcUrl }, 'getAccountInfo', address, { encoding: 'jsonParsed' })).value;
+  const authority = async (address) => (await account((await account(address)).data.parsed.info.programData)).data.parsed.info.authority;
+  assert.equal((await account(FIXED)).executable, true);
+  assert.equal(await authority(UPGRADEABLE), WALLET);
+  const { lamports, data, owner } = await account(WALLET);
+  assert.deepEqual([lamports, data[0], owner, (await account(DUMPED)).lamports], [5e9, 'AQID', FIXED, 7e9]);
+  assert.equal(localnet.wsUrl, localnet.nodes[0].websocket);
+  assert.ok((await fetch(localnet.dashboardUrl)).ok);
+  assert.match(await localnet.explain(await localnet.fund(DUMPED)), /transfer/);
+
+  await assert.rejects(localnet.fund('nope'), /"nope", which is not an address/);
+  await assert.rejects(localnet.partition([0]), /start it with `faults: true`$/);
+  await assert.rejects(localnet.pauseClock(), /`cheatcodes: true, reset: true`/);
+  await assert.rejects(localnet.link(0, 1, { delayMs: 'x' }), /^[^\n]*for `delayMs`[^\n]*$/);
+  await localnet.kill(0);
+  await assert.rejects(localnet.kill(0), /`restart\(0\)` starts it/);
+  const { state, nodes } = await localnet.status();
+  assert.notEqual(state, 'healthy');
+  assert.deepEqual(nodes, [{ name: 'node-0', health: 'down', processed: null, confirmed: null, finalized: null }]);
+});
+
+test('a start with a wrong option names that option', async () => {
+  await assert.rejects(Localnet.start({ validators: 99 }), /for `validators`/);
+  await assert.rejects(Localnet.start({ programs: { [FIXED]: 'absent.so' } }), /`programs` .*absent\.so/);
+  await assert.rejects(Localnet.start({ programs: ['vault.so'] }), /`programs` must be an object/);
+  await assert.rejects(Localnet.start({ accounts: { [WALLET]: {} } }), /`accounts` has no lamports/);
+  await assert.rejects(Localnet.start({ flags: ['--validators=99'] }), /--validators/);
 });

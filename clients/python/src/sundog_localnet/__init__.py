@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,7 +17,7 @@ import time
 import urllib.error
 import urllib.request
 import warnings
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
@@ -25,12 +26,16 @@ from typing import Any
 from ._cheats import Account, Cheatcodes, EpochInfo
 from ._error import LocalnetError
 from ._faults import FaultCommands, to_flags
+from ._genesis import File, Program, account_flags, program_flags
 from ._program import find_program
+from ._status import Cause, NodeStatus, Status, parse_status
+from ._wording import reworded
 
-__all__ = ["Account", "EpochInfo", "Localnet", "LocalnetError", "Node"]
+__all__ = ["Account", "Cause", "EpochInfo", "Localnet", "LocalnetError", "Node", "NodeStatus", "Program", "Status"]
 
 KEEPER = Path(__file__).with_name("keeper.py")
 LAMPORTS_PER_SOL = 1_000_000_000
+ADDRESS = re.compile("[1-9A-HJ-NP-Za-km-z]{32,44}")
 ASK_EVERY_S = 0.05
 # How many of the program's last lines an error quotes.
 LAST_LINES = 20
@@ -64,6 +69,7 @@ class Localnet(Cheatcodes, FaultCommands):
         self,
         *,
         directory: str | os.PathLike[str] | None = None,
+        reset: bool = False,
         validators: int | None = None,
         fast: bool = False,
         instant: bool = False,
@@ -73,6 +79,8 @@ class Localnet(Cheatcodes, FaultCommands):
         fork: str | None = None,
         fork_cache: str | os.PathLike[str] | None = None,
         snapshot: str | os.PathLike[str] | None = None,
+        programs: Mapping[Any, File | Program] | None = None,
+        accounts: Mapping[Any, File | Account] | None = None,
         rpc_port: int = 0,
         flags: Iterable[str] = (),
         timeout_s: float = 120,
@@ -80,6 +88,7 @@ class Localnet(Cheatcodes, FaultCommands):
         """Starts a localnet, and waits until every node is ready.
 
         directory: a data directory to keep; by default a temporary directory that is removed at the end.
+        reset: deletes the localnet in `directory` instead of resuming it.
         validators: how many; by default 3.
         fast: slots of 100 ms instead of 400 ms.
         instant: confirm and finalize transactions as fast as the validators can.
@@ -89,6 +98,8 @@ class Localnet(Cheatcodes, FaultCommands):
         fork: the RPC URL of a cluster to fetch accounts from when they are first needed. Implies `cheatcodes`.
         fork_cache: a file that keeps the accounts fetched by `fork`, so that the next run works offline.
         snapshot: a file from `export_snapshot`, whose accounts are loaded at genesis.
+        programs: programs to load at genesis, by address or keypair file: a `.so` file, or a `Program`.
+        accounts: accounts to load at genesis, by address: an `Account`, or a file from `solana account --output json`.
         rpc_port: port of node 0's JSON-RPC; node i has this + 10 i. 0 means free ports.
         flags: extra flags for `sundog localnet`, such as `["--slots-per-epoch", "128"]`.
         timeout_s: how long the start, and later each `fund` or cheatcode, may take.
@@ -99,16 +110,22 @@ class Localnet(Cheatcodes, FaultCommands):
         self.directory = Path(directory or Path(temporary, "localnet")).absolute()
         command = [self._program, "localnet", "--dir", str(self.directory), "--rpc-port", str(rpc_port)]
         command += to_flags(validators=validators, fast=bool(fast), faults=bool(faults), cheatcodes=bool(cheatcodes))
-        command += to_flags(instant=bool(instant), alpenglow=bool(alpenglow))
+        command += to_flags(instant=bool(instant), alpenglow=bool(alpenglow), reset=bool(reset))
         command += to_flags(fork=fork, fork_cache=fork_cache and os.fspath(fork_cache))
         command += to_flags(snapshot=snapshot and os.fspath(snapshot))
+        try:
+            command += program_flags(programs or {}) + account_flags(accounts or {}, temporary)
+        except BaseException:
+            shutil.rmtree(temporary)
+            raise
+        self._flags = list(flags)
         log = Path(temporary, "localnet.log")
         with log.open("wb") as output:
             # It can be read until it is closed, even after it is removed.
             self._log = log.open(errors="replace")
             # In a session of its own, the keeper outlives Ctrl-C for as long as it takes to stop the localnet.
             self._keeper = subprocess.Popen(
-                [sys.executable, "-I", str(KEEPER), temporary, *command, *flags],
+                [sys.executable, "-I", str(KEEPER), temporary, *command, *self._flags],
                 stdin=subprocess.PIPE,
                 stdout=output,
                 stderr=subprocess.STDOUT,
@@ -119,7 +136,7 @@ class Localnet(Cheatcodes, FaultCommands):
         try:
             self._wait_until_ready()
             for line in IGNORED_FLAGS.findall(self._output()):
-                warnings.warn(line, stacklevel=2)
+                warnings.warn(reworded(line, self._flags), stacklevel=2)
         except BaseException:
             self.stop()
             raise
@@ -140,6 +157,33 @@ class Localnet(Cheatcodes, FaultCommands):
             for node in self._cluster()["nodes"]
         ]
 
+    @property
+    def rpc_url(self) -> str:
+        """Node 0's JSON-RPC URL."""
+        return self.nodes[0].rpc
+
+    @property
+    def ws_url(self) -> str:
+        """Node 0's WebSocket URL."""
+        return self.nodes[0].websocket
+
+    @property
+    def dashboard_url(self) -> str:
+        """The dashboard's URL."""
+        return str(self._cluster()["page"])
+
+    def status(self) -> Status:
+        """Whether the cluster is healthy, and why not. Takes a second."""
+        return parse_status(json.loads(self.order("status", "--json", "--measure=1")))
+
+    def explain(self, signature: object = None, *, idls: Iterable[File] = ()) -> str:
+        """Says why a transaction failed or where it went, as text. Without a signature, lists the recent failures.
+
+        idls: Anchor IDL files that name instructions and errors, besides those in `target/idl`.
+        """
+        subject = [] if signature is None else [str(signature)]
+        return self._command("explain", *subject, *(f"--idl={os.fspath(file)}" for file in idls))
+
     def add(self) -> Node:
         """Adds an unstaked node, such as an RPC node, and returns it. It catches up by itself within seconds."""
         index = len(self.nodes)
@@ -151,6 +195,8 @@ class Localnet(Cheatcodes, FaultCommands):
 
         The address is its base58 text, or an object that prints as that, such as a `Pubkey` of `solders`.
         """
+        if not ADDRESS.fullmatch(str(address)):
+            raise LocalnetError(f'cannot fund "{address}", which is not an address; pass base58 text or a Pubkey')
         node = self._running_node("fund an address")
         deadline = time.monotonic() + self._timeout_s
         signature: str = self._request(node["rpc"], "requestAirdrop", [str(address), lamports])
@@ -174,10 +220,14 @@ class Localnet(Cheatcodes, FaultCommands):
 
     def order(self, verb: str, *words: str | int) -> str:
         """Runs any `sundog localnet` command, such as `order("logs", 2, "-n", 100)`. Returns its output."""
-        command = [self._program, "localnet", verb, *map(str, words), "--dir", str(self.directory)]
+        return self._command("localnet", verb, *map(str, words))
+
+    def _command(self, *words: str) -> str:
+        command = [self._program, *words, "--dir", str(self.directory)]
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
         if done.returncode != 0:
-            raise LocalnetError(done.stderr.strip().removeprefix("error: ") or f"{verb} ended with {done.returncode}")
+            why = reworded(done.stderr.strip().removeprefix("error: "), words)
+            raise LocalnetError(why or f"{' '.join(words)} ended with {done.returncode}")
         return done.stdout.rstrip()
 
     def stop(self) -> None:
@@ -211,7 +261,7 @@ class Localnet(Cheatcodes, FaultCommands):
 
     def _failed(self, what: str) -> LocalnetError:
         last = "\n".join(self._output().splitlines()[-LAST_LINES:])
-        return LocalnetError(f"{what}; the program's last lines:\n{last}")
+        return LocalnetError(f"{what}; the program's last lines:\n{reworded(last, self._flags)}")
 
     def _cluster(self) -> Any:
         """What `cluster.json` says now: nodes come, go and move while the localnet runs."""
@@ -246,5 +296,5 @@ class Localnet(Cheatcodes, FaultCommands):
         if error := answer.get("error"):
             # Time travel reports "Internal error", with the cause in `data`.
             cause = f": {error['data']}" if isinstance(error.get("data"), str) else ""
-            raise LocalnetError(f"{method}: {error['message']}{cause}")
+            raise LocalnetError(reworded(f"{method}: {error['message']}{cause}"))
         return answer["result"]

@@ -14,14 +14,14 @@ Bytes = bytes | bytearray | memoryview
 
 @dataclass(frozen=True)
 class Account:
-    """An account in a snapshot. `set_account(address, **vars(account))` writes it back."""
+    """An account in a snapshot, or for the option `accounts`. `set_account(address, **vars(account))` writes it."""
 
     lamports: int
-    data: bytes
-    owner: str
+    data: bytes = b""
+    owner: str = "11111111111111111111111111111111"
     """The owning program, base58."""
-    executable: bool
-    rent_epoch: int
+    executable: bool = False
+    rent_epoch: int = 0
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import Literal
 
+from ._error import LocalnetError
+from ._wording import FAULT_OPTIONS, reworded
+
 Endpoint = int | Literal["all"]
 Flaw = Literal["hash", "ticks", "transaction", "erasure"]
 Flood = Literal["transactions", "heavy", "programs", "duplicates", "votes", "gossip", "proofs", "repair", "shreds"]
@@ -178,7 +181,11 @@ class FaultCommands(ABC):
         self._run("heal")
 
     def _run(self, command: str, *positionals: object, duration: str | None = None, **options: object) -> None:
-        self.order(command, *map(_word, positionals), *to_flags(**options, **{"for": duration}))
+        try:
+            self.order(command, *map(_word, positionals), *to_flags(**options, **{"for": duration}))
+        except LocalnetError as error:
+            names = FAULT_OPTIONS | {"--rate": "rate_kbit" if command == "link" else "rate"}
+            raise LocalnetError(reworded(str(error), options=names)) from None
 
 
 def to_flags(**options: object) -> list[str]:

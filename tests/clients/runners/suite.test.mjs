@@ -1,0 +1,22 @@
+// The npm package in the default setups of Jest and Vitest, with two parallel workers each.
+
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { cpSync, rmSync } from 'node:fs';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+
+// Both runners would transform a linked package, but they load an installed one as it is.
+rmSync('node_modules/sundog-localnet', { recursive: true, force: true });
+cpSync('../../../clients/npm', 'node_modules/sundog-localnet', { recursive: true });
+
+for (const [runner, ...flags] of [
+  ['jest', '--roots=jest', '--maxWorkers=2', '--json'],
+  ['vitest', 'run', '--dir=vitest', '--maxWorkers=2', '--reporter=json'],
+]) {
+  test(`${runner} runs a localnet in each worker, and exits by itself`, async () => {
+    const { stdout, stderr } = await promisify(execFile)(`node_modules/.bin/${runner}`, flags);
+    assert.equal(JSON.parse(stdout).numPassedTests, 2, stderr);
+    assert.doesNotMatch(stderr, /failed to exit|did not exit|close timed out/);
+  });
+}

@@ -1,0 +1,2 @@
+// The same tests in a second worker.
+import './first.test.mjs';

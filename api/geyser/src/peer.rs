@@ -19,6 +19,10 @@ pub trait Peer: Send + Sync {
     fn is_busy(&self) -> bool;
     /// Waits until the connection has to make room for a new one.
     fn evicted(&self) -> BoxFuture<'_, ()>;
+    /// Waits until the server shuts down, which ends the client's streams with `UNAVAILABLE`.
+    fn server_closing(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::pending())
+    }
 }
 
 /// A client that is limited in memory only.

@@ -54,10 +54,11 @@ impl Subscription {
         let (output, mut pieces) = mpsc::channel(1);
         let mut pings = tokio::time::interval(PING_EVERY);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let task = Task { reader, overflow, peer, encoding, pings, output: output.clone() };
+        let task = Task { reader, overflow, peer: Arc::clone(&peer), encoding, pings, output: output.clone() };
         tokio::spawn(async move {
             tokio::select! {
                 () = output.closed() => {}
+                () = peer.server_closing() => drop(output.send(Err(shutting_down(()))).await),
                 Err(status) = task.run(requests) => drop(output.send(Err(status)).await),
             }
         });

@@ -43,7 +43,7 @@ function call() {
 /** A socket that is told of many accounts, and the times at which it is. */
 async function subscriber(accounts) {
   const socket = new WebSocket(first.websocket);
-  const told = { accepted: 0, at: [] };
+  const told = { socket, accepted: 0, at: [] };
   socket.on('message', (data) => {
     if (String(data).includes('"accountNotification"')) told.at.push(performance.now());
     else told.accepted += 1;
@@ -80,4 +80,4 @@ const slots = new Set(await Promise.all(signatures.map((signature) => node.confi
 const count = () => subscribers.reduce((sum, told) => sum + told.at.length, 0);
 await until('all notifications', FINALIZED_MS, () => (count() >= SOCKETS * SUBSCRIPTIONS ? true : undefined));
 say(`notifications of ${slots.size} blocks`, sorted(subscribers.flatMap((told) => told.at.map((at) => at - sent))));
-process.exit(0);
+for (const { socket } of subscribers) socket.close();

@@ -67,6 +67,11 @@ impl Capped {
         self.listener.local_addr()
     }
 
+    /// Its places, through which its connections are closed at shutdown.
+    pub fn places(&self) -> Arc<Places> {
+        Arc::clone(&self.places)
+    }
+
     /// The next connection, and where it comes from.
     pub async fn accept(&mut self) -> (Connection, SocketAddr) {
         loop {

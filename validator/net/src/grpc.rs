@@ -37,6 +37,10 @@ impl Peer for Caller {
     fn evicted(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.seat.asked_to_leave())
     }
+
+    fn server_closing(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.seat.server_closing())
+    }
 }
 
 /// Serves gRPC until the runtime ends.
@@ -60,7 +64,10 @@ mod tests {
     use sundog_rpc::{BankView, ChainEvent, Commitment, subscriptions::FrozenBlock};
     use sundog_types::{Hash, Slot};
     use tokio::{net::TcpStream, sync::watch};
-    use yellowstone_grpc_proto::geyser::{self as proto, geyser_client::GeyserClient};
+    use yellowstone_grpc_proto::{
+        geyser::{self as proto, geyser_client::GeyserClient},
+        tonic::Code,
+    };
 
     struct EmptyLedger;
 
@@ -106,5 +113,26 @@ mod tests {
 
         journal.send_if_modified(|journal| journal.note(&ChainEvent::FirstShred(Slot::new(1))));
         while updates.message().await.expect("it is still connected").expect("an update").filters != ["all"] {}
+    }
+
+    #[tokio::test]
+    async fn a_stream_ends_with_unavailable_at_shutdown_and_its_connection_closes() {
+        let (listener, address) = listen(2).await;
+        let places = listener.places();
+        let journal = watch::Sender::new(Journal::new(Slot::ZERO));
+        let server = Server::start(journal.subscribe(), Arc::new(EmptyLedger), String::new()).await;
+        tokio::spawn(serve(listener, server, Budget::new(1 << 20)));
+        let mut client = GeyserClient::connect(format!("http://{address}")).await.expect("it connects");
+        let requests = stream::iter([proto::SubscribeRequest::default()]);
+        let mut updates = client.subscribe(requests).await.expect("a stream").into_inner();
+        places.close();
+        let status = loop {
+            match updates.message().await {
+                Ok(update) => assert!(update.is_some(), "a stream must not end as if it were complete"),
+                Err(status) => break status,
+            }
+        };
+        assert_eq!((status.code(), status.message()), (Code::Unavailable, "the node is shutting down"));
+        places.emptied().await;
     }
 }

@@ -3,6 +3,7 @@
 
 use crate::{
     capped::{Capped, Connection},
+    half_close::HalfClosable,
     places::{Held, Seat},
 };
 use axum::{Router, body::Bytes, response::Response};
@@ -27,6 +28,8 @@ const BUFFER_BYTES_MAX: usize = 64 << 10;
 const UNDER_WAY: Duration = Duration::from_millis(5);
 /// How long a connection that is asked to leave may take to finish sending a request.
 const LAST_REQUEST_WAIT: Duration = Duration::from_secs(5);
+/// How long a request may go without a response after its client has stopped sending, before it is canceled.
+const HALF_CLOSE_GRACE: Duration = Duration::from_secs(2);
 
 /// Answers requests until the runtime ends. `router` makes each connection's router from its remote address and its
 /// place.
@@ -37,16 +40,18 @@ pub async fn serve(
     loop {
         let (connection, from) = listener.accept().await;
         let router = router(from, &connection.seat());
-        tokio::spawn(converse(connection, router));
+        tokio::spawn(converse(connection, router, HALF_CLOSE_GRACE));
     }
 }
 
 /// Answers the requests of one connection, which is not idle from the arrival of a request until its answer is written.
-async fn converse(connection: Connection, router: Router) {
+async fn converse(connection: Connection, router: Router, half_close_grace: Duration) {
     let seat = connection.seat();
     let router = TowerToHyperService::new(router);
+    let requests = Arc::new(());
+    let connection = HalfClosable::new(connection, Arc::downgrade(&requests), half_close_grace);
     let service = service_fn(|request: Request<Incoming>| {
-        let held = seat.hold();
+        let held = (seat.hold(), Arc::clone(&requests));
         let answer = router.call(request);
         async move { answer.await.map(|response: Response| response.map(|body| Attended { body, _held: held })) }
     });
@@ -67,7 +72,7 @@ async fn converse(connection: Connection, router: Router) {
 /// The body of an answer, which keeps its connection from counting as idle.
 struct Attended<B> {
     body: B,
-    _held: Held,
+    _held: (Held, Arc<()>),
 }
 
 impl<B: Body<Data = Bytes> + Unpin> Body for Attended<B> {
@@ -90,12 +95,15 @@ impl<B: Body<Data = Bytes> + Unpin> Body for Attended<B> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::traffic::{Refused, Traffic};
+    use crate::{
+        capped::tests::listen,
+        traffic::{Refused, Traffic},
+    };
     use axum::routing::get;
     use tokio::{
         io::{AsyncReadExt as _, AsyncWriteExt as _},
         net::{TcpListener, TcpStream},
-        sync::Semaphore,
+        sync::{Semaphore, mpsc, oneshot},
     };
 
     /// A server with this many places: `/` answers at once, `/slow` once there is a permit.
@@ -188,5 +196,57 @@ mod tests {
         for client in &mut busy {
             assert_eq!(answer(client).await, (200, "done".into()));
         }
+    }
+
+    /// A client that has sent a request, and the channel that supplies the response once the handler has started.
+    async fn pending_request(grace: Duration) -> (TcpStream, oneshot::Sender<Vec<u8>>, Capped) {
+        let (mut listener, address) = listen(1).await;
+        let (started, mut handlers) = mpsc::channel(1);
+        let handler = move || async move {
+            let (respond, response) = oneshot::channel::<Vec<u8>>();
+            started.send(respond).await.expect("the test waits");
+            response.await.expect("the test responds")
+        };
+        let mut client = TcpStream::connect(address).await.expect("connects");
+        tokio::spawn(converse(listener.accept().await.0, Router::new().route("/", get(handler)), grace));
+        ask(&mut client, "/").await;
+        (client, handlers.recv().await.expect("the handler starts"), listener)
+    }
+
+    async fn read_to_end(mut client: TcpStream) -> String {
+        let mut response = String::new();
+        client.read_to_string(&mut response).await.expect("no reset");
+        response
+    }
+
+    #[tokio::test]
+    async fn a_client_that_closes_its_sending_side_gets_the_whole_response_and_then_the_end() {
+        for bytes in [0, 5, 16 << 20] {
+            let (mut client, respond, _listener) = pending_request(Duration::from_secs(3_600)).await;
+            client.shutdown().await.expect("it is open");
+            // The server sees the end of the input before it has a response.
+            tokio::task::yield_now().await;
+            tokio::task::yield_now().await;
+            respond.send(vec![b'a'; bytes]).expect("the request was not canceled");
+            let response = read_to_end(client).await;
+            assert_eq!(response.split_once("\r\n\r\n").expect("a head").1.len(), bytes);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_request_is_canceled_and_its_place_is_freed_when_its_client_disconnects() {
+        let (client, mut respond, listener) = pending_request(Duration::from_millis(1)).await;
+        drop(client);
+        respond.closed().await;
+        listener.places().emptied().await;
+    }
+
+    #[tokio::test]
+    async fn a_request_in_flight_at_shutdown_is_answered_before_its_connection_closes() {
+        let (client, respond, listener) = pending_request(HALF_CLOSE_GRACE).await;
+        listener.places().close();
+        respond.send(b"done".to_vec()).expect("the request was not canceled");
+        assert!(read_to_end(client).await.ends_with("done"));
+        listener.places().emptied().await;
     }
 }

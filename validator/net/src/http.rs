@@ -17,6 +17,7 @@ use axum::{
 use hyper::body::Body as _;
 use std::{
     convert::Infallible,
+    error::Error,
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
@@ -63,7 +64,7 @@ async fn answer(State(shared): State<Shared>, Extension(client): Extension<Arc<C
         Method::POST => call(&shared, &client, request).await,
         Method::GET | Method::HEAD => page(&shared, &client, request.into_parts().0.uri).await,
         Method::OPTIONS => preflight(request.headers()),
-        _ => StatusCode::METHOD_NOT_ALLOWED.into_response(),
+        _ => (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET, HEAD, POST, OPTIONS")]).into_response(),
     };
     response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     response
@@ -93,13 +94,14 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     let may_send_large = declared > BODY_BYTES_MAX as u64 && !is_foreign && shared.chain.cheater().is_some();
     let limit = if may_send_large { CHEAT_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
     if declared > limit as u64 {
-        return StatusCode::PAYLOAD_TOO_LARGE.into_response();
+        return refuse_body(StatusCode::PAYLOAD_TOO_LARGE);
     }
     let _room = if may_send_large { shared.large_bodies.acquire().await.ok() } else { None };
     let body = match tokio::time::timeout(BODY_WAIT, axum::body::to_bytes(body, limit)).await {
         Ok(Ok(body)) => body,
-        Ok(Err(_)) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
-        Err(_) => return StatusCode::REQUEST_TIMEOUT.into_response(),
+        Ok(Err(error)) if is_malformed(&error) => return refuse_body(StatusCode::BAD_REQUEST),
+        Ok(Err(_)) => return refuse_body(StatusCode::PAYLOAD_TOO_LARGE),
+        Err(_) => return refuse_body(StatusCode::REQUEST_TIMEOUT),
     };
     // Dropped with this future when the client disconnects; the work then ends, too.
     let waits = Arc::new(());
@@ -127,6 +129,17 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
             Err(refusal) => return refusal,
         }
     }
+}
+
+/// Refuses a request whose body was not read to its end. The connection cannot be reused, and the client must know that.
+fn refuse_body(status: StatusCode) -> Response {
+    (status, [(header::CONNECTION, "close")]).into_response()
+}
+
+/// Whether a body was truncated or badly chunked, as opposed to too long.
+fn is_malformed(error: &axum::Error) -> bool {
+    let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
+    causes.any(<dyn Error>::is::<hyper::Error>)
 }
 
 /// How far a request has got.

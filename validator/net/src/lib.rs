@@ -22,6 +22,7 @@ pub mod client;
 pub mod faults;
 pub mod fork;
 pub mod grpc;
+mod half_close;
 pub mod host;
 pub mod http;
 pub mod inbox;

@@ -7,7 +7,10 @@ use std::{
     time::Duration,
 };
 use sundog_platform::lock;
-use tokio::{sync::Notify, time::timeout};
+use tokio::{
+    sync::{Notify, watch},
+    time::timeout,
+};
 
 /// How long a newcomer waits for a connection that was asked to leave, before the next one is asked.
 const ASK_WAIT: Duration = Duration::from_millis(50);
@@ -19,6 +22,7 @@ pub struct Places {
     capacity: usize,
     state: Mutex<State>,
     freed: Notify,
+    is_closing: watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -62,7 +66,12 @@ impl Places {
     /// A server's places, all of them free.
     #[must_use]
     pub fn new(capacity: usize) -> Arc<Self> {
-        Arc::new(Self { capacity, state: Mutex::default(), freed: Notify::new() })
+        Arc::new(Self {
+            capacity,
+            state: Mutex::default(),
+            freed: Notify::new(),
+            is_closing: watch::Sender::new(false),
+        })
     }
 
     /// A place, if one is free.
@@ -92,6 +101,22 @@ impl Places {
             let _ = timeout(ASK_WAIT, freed).await;
         }
         self.take()
+    }
+
+    /// Asks every connection to leave, now and from now on, because the server is shutting down.
+    pub fn close(&self) {
+        self.is_closing.send_replace(true);
+    }
+
+    /// Waits until no place is taken.
+    pub async fn emptied(&self) {
+        loop {
+            let freed = self.freed.notified();
+            if lock(&self.state).seats.is_empty() {
+                return;
+            }
+            freed.await;
+        }
     }
 
     /// Asks the connection that has been idle for longest to leave; false if none is idle.
@@ -135,9 +160,21 @@ impl Seat {
         lock(&self.places.state).seats.get(&self.number).is_some_and(|taken| taken.held > 0)
     }
 
-    /// Waits until another connection needs the place.
+    /// Waits until another connection needs the place, or the server shuts down.
     pub async fn asked_to_leave(&self) {
-        self.leave.notified().await;
+        tokio::select! {
+            () = self.leave.notified() => {}
+            () = self.server_closing() => {}
+        }
+    }
+
+    /// Waits until the server shuts down.
+    pub(crate) async fn server_closing(&self) {
+        let _ = self.places.is_closing.subscribe().wait_for(|is_closing| *is_closing).await;
+    }
+
+    pub(crate) fn is_server_closing(&self) -> bool {
+        *self.places.is_closing.borrow()
     }
 
     /// Gives the place back before this is dropped.

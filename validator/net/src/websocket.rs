@@ -9,7 +9,7 @@ use axum::{
     Extension, Router,
     body::{Body, Bytes},
     extract::{Request, State},
-    http::StatusCode,
+    http::{StatusCode, header},
     response::{IntoResponse as _, Response},
 };
 use dashmap::DashMap;
@@ -18,6 +18,7 @@ use futures_util::{Sink, SinkExt as _, Stream, StreamExt as _};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use std::{
+    io::ErrorKind,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
@@ -39,6 +40,7 @@ use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
         self, Message,
+        error::ProtocolError,
         handshake::server::create_response_with_body,
         protocol::{
             CloseFrame, Role, WebSocketConfig,
@@ -63,6 +65,8 @@ const NEEDED: &str = "this client's unread notifications use memory that other c
 const FRAME_BYTES: usize = 32 * 1024;
 /// The read buffer of every WebSocket, in bytes: requests are short.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
+/// Unsent bytes of a WebSocket: a frame, and the pongs for a client that pings without reading.
+const WRITE_BUFFER_BYTES_MAX: usize = 2 * FRAME_BYTES;
 /// How long the closing handshake may take.
 const GOODBYE: Duration = Duration::from_secs(2);
 /// Inputs that may wait for the subscriptions' thread. Each WebSocket has at most one message among them.
@@ -240,7 +244,8 @@ async fn upgrade(
 ) -> Response {
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
         let why = "this is the WebSocket port; JSON-RPC over HTTP is one port lower";
-        return (StatusCode::UPGRADE_REQUIRED, why).into_response();
+        let supported = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
+        return (StatusCode::UPGRADE_REQUIRED, supported, why).into_response();
     };
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
@@ -255,6 +260,7 @@ async fn converse(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0)
+        .max_write_buffer_size(WRITE_BUFFER_BYTES_MAX)
         .max_message_size(Some(MESSAGE_BYTES_MAX))
         .max_frame_size(Some(MESSAGE_BYTES_MAX));
     let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
@@ -265,43 +271,70 @@ async fn converse(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
     sockets.open.insert(connection, open);
     sockets.tell(SubscriptionInput::Opened(connection)).await;
     let (mut sink, mut stream) = socket.split();
-    tokio::select! {
-        () = read(&mut stream, connection, &state, sockets) => {}
-        _ = write(&mut sink, texts, &state, sockets) => {}
-        () = state.cut.notified() => {}
-        () = seat.asked_to_leave() => {}
-    }
+    let farewell = tokio::select! {
+        () = state.cut.notified() => state.why.get().map(|why| close_frame(CloseCode::Again, why)),
+        () = seat.asked_to_leave() => Some(if seat.is_server_closing() {
+            close_frame(CloseCode::Away, "the node is shutting down")
+        } else {
+            close_frame(CloseCode::Again, NO_ROOM)
+        }),
+        result = read(&mut stream, connection, &state, sockets) => result.err().as_ref().and_then(close_frame_for),
+        Err(error) = write(&mut sink, texts, &state, sockets) => close_frame_for(&error),
+    };
     sockets.open.remove(&connection);
     sockets.tell(SubscriptionInput::Closed(connection)).await;
     let Ok(mut socket) = sink.reunite(stream) else { return };
-    let why = state.why.get().map(|why| CloseFrame { code: CloseCode::Again, reason: (*why).into() });
     let goodbye = async {
-        let _ = socket.close(why).await;
+        if farewell.is_some() {
+            let _ = socket.close(farewell).await;
+        }
+        // The library queues its reply to a client's close frame, and only a flush sends it.
+        let _ = socket.flush().await;
         let _ = socket.get_mut().shutdown().await;
     };
     let _ = timeout(GOODBYE, goodbye).await;
 }
 
-/// Hands in messages one at a time, each after the one before has been answered.
+fn close_frame(code: CloseCode, reason: &str) -> CloseFrame {
+    CloseFrame { code, reason: reason.into() }
+}
+
+/// The close frame for an error (RFC 6455, section 7.4.1), unless the client is gone.
+fn close_frame_for(error: &tungstenite::Error) -> Option<CloseFrame> {
+    use tungstenite::Error;
+    match error {
+        Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => None,
+        Error::Protocol(_) => Some(close_frame(CloseCode::Protocol, "a frame violates the WebSocket protocol")),
+        Error::Utf8(_) => Some(close_frame(CloseCode::Invalid, "text must be valid UTF-8")),
+        Error::Capacity(_) => {
+            Some(close_frame(CloseCode::Size, &format!("a message can be at most {MESSAGE_BYTES_MAX} bytes")))
+        }
+        Error::Io(error) if error.kind() == ErrorKind::TimedOut => {
+            Some(close_frame(CloseCode::Policy, "this client was idle or did not read for too long"))
+        }
+        _ => None,
+    }
+}
+
+/// Hands in messages one at a time, each after the one before has been answered, until the client closes.
 async fn read(
     stream: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
     connection: u64,
     state: &SocketState,
     sockets: &Sockets,
-) {
-    while let Some(Ok(message)) = stream.next().await {
+) -> tungstenite::Result<()> {
+    while let Some(message) = stream.next().await {
         // Some clients send their text in binary frames.
-        let text = match message {
+        let text = match message? {
             Message::Text(text) => text.to_string(),
             Message::Binary(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
-            Message::Close(_) => return,
+            Message::Close(_) => break,
         };
-        if sockets.inputs.try_send(SubscriptionInput::Text { connection, text }).is_err() {
-            return;
-        }
+        sockets.tell(SubscriptionInput::Text { connection, text }).await;
         state.answered.notified().await;
     }
+    Ok(())
 }
 
 /// Writes what is to be sent, as long as the client takes it.

@@ -6,7 +6,7 @@ use crate::{
 };
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
-use sundog_net::{capped::Capped, http, served::Served, traffic::Traffic, websocket};
+use sundog_net::{capped::Capped, http, places::Places, served::Served, traffic::Traffic, websocket};
 use sundog_platform::kernel::{handles, priority};
 use sundog_rpc::{Budget, Chain, Rpc};
 use tokio::{
@@ -26,6 +26,8 @@ const GRPC_CONNECTIONS_MIN: usize = 80;
 const HTTP_SILENCE: Duration = Duration::from_secs(60);
 /// How long a WebSocket or a gRPC connection without subscriptions may be silent.
 const WEBSOCKET_SILENCE: Duration = Duration::from_secs(3_600);
+/// How long a shutdown waits for clients to take their last responses.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Threads that read the disk: one for each call that runs, as many for the metrics, streams and downloads, and one for taking
 /// snapshots.
 const BLOCKING_THREADS_MAX: usize = 2 * http::CALLS_MAX + 1;
@@ -57,25 +59,39 @@ impl Readers {
     pub fn serve(
         self,
         settings: &Settings,
-        [rpc, websocket, metrics]: [TcpListener; 3],
+        listeners: [TcpListener; 3],
         runtime: &Handle,
         fail: &mpsc::Sender<anyhow::Error>,
     ) -> io::Result<()> {
+        self.start(settings, listeners, runtime, fail).map(drop)
+    }
+
+    /// The same, and returns the connections that are to be closed at shutdown.
+    pub(super) fn start(
+        self,
+        settings: &Settings,
+        [rpc, websocket, metrics]: [TcpListener; 3],
+        runtime: &Handle,
+        fail: &mpsc::Sender<anyhow::Error>,
+    ) -> io::Result<ClientConnections> {
         let _inside = runtime.enter();
         // The sockets and the ledger need handles, too: without one, nothing can be written.
         let connections = handles::raise().saturating_sub(OTHER_HANDLES) / 2;
         let [websockets, calls] =
             [settings.websockets_max(), settings.rpc_connections_max()].map(|max| max.min(connections));
         let Self { chain, files, grpc, feed, sources } = self;
+        let mut places = Vec::new();
         if let Some(grpc) = grpc {
             let spare = 2 * connections - websockets - calls;
             let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_SILENCE, &sources.traffic)?;
+            places.push(grpc.places());
             guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
         }
         let chain: Arc<dyn Chain> = Arc::new(ClientView::new(chain));
         let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;
         let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;
+        places.extend([rpc.places(), websocket.places()]);
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
         let serving = http::serve(rpc, (Arc::new(Rpc::new()), Arc::clone(&chain)), files, Arc::clone(&budget));
         let closing = feed.clone().closing();
@@ -89,7 +105,29 @@ impl Readers {
         });
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
         guard(fail, "metrics", pages::serve(metrics, sources));
-        Ok(())
+        Ok(ClientConnections(places))
+    }
+}
+
+/// The JSON-RPC, WebSocket and gRPC connections of a node.
+pub(super) struct ClientConnections(Vec<Arc<Places>>);
+
+impl ClientConnections {
+    /// Tells every client that the node is shutting down. Requests in flight are still answered.
+    pub(super) fn close(&self) {
+        for places in &self.0 {
+            places.close();
+        }
+    }
+
+    /// Waits briefly for the connections to close.
+    pub(super) async fn closed(&self) {
+        let emptied = async {
+            for places in &self.0 {
+                places.emptied().await;
+            }
+        };
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, emptied).await;
     }
 }
 

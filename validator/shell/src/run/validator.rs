@@ -14,7 +14,7 @@ use crate::{
         metrics,
         peer_keeper::Keeper,
         peer_stake,
-        readers::{self, Readers},
+        readers::{self, ClientConnections, Readers},
         recorder,
         shell::Shell,
         snapshot_taker::Taker,
@@ -263,6 +263,7 @@ struct Running {
     node: JoinHandle<()>,
     storage: JoinHandle<()>,
     known_peers: Keeper,
+    clients: ClientConnections,
 }
 
 impl Running {
@@ -273,6 +274,7 @@ impl Running {
             return;
         }
         self.feed.close();
+        self.clients.close();
         // Any input wakes the node's thread.
         let _ = self.lanes.answer(Input::Durable { id: 0 });
         let _ = self.node.join();
@@ -282,6 +284,7 @@ impl Running {
         for port in &self.quic {
             port.closed(GOODBYE).await;
         }
+        self.clients.closed().await;
     }
 }
 
@@ -349,9 +352,9 @@ impl Parts {
         readers.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
         let lanes = sources.lanes.clone();
         let served = Readers { chain, files, grpc: sockets.grpc, feed: feed.clone(), sources };
-        served.serve(settings, [sockets.rpc, sockets.websocket, sockets.metrics], readers, &fail)?;
+        let clients = served.start(settings, [sockets.rpc, sockets.websocket, sockets.metrics], readers, &fail)?;
         let (stop, store, node, storage) = (stopped, self.store, node_thread, storage_thread);
-        Ok((Running { stop, store, feed, lanes, quic, node, storage, known_peers }, failed))
+        Ok((Running { stop, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
     }
 }
 

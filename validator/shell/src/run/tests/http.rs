@@ -77,3 +77,37 @@ async fn a_body_that_is_too_long_gets_a_status_and_no_reset() {
     let (head, _) = ask(address, "POST / HTTP/1.1", &vec![b' '; 4 << 20]).await;
     assert!(head.starts_with("HTTP/1.1 413"), "{head}");
 }
+
+/// Sends these bytes, and returns everything that arrives until the server closes the connection.
+async fn exchange(address: SocketAddr, request: &str) -> String {
+    let mut stream = TcpStream::connect(address).await.expect("connects");
+    stream.write_all(request.as_bytes()).await.expect("no reset");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.expect("no reset");
+    response
+}
+
+#[tokio::test]
+async fn a_refused_body_gets_the_status_for_its_mistake_and_the_close_is_announced() {
+    let (address, _) = served().await;
+    let chunked = "POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n";
+    let mistakes = [
+        (format!("{chunked}nonsense\r\n"), "400"),
+        (format!("{chunked}10000\r\n{}\r\n", " ".repeat(0x1_0000)), "413"),
+        ("POST / HTTP/1.1\r\ncontent-length: 99999\r\nexpect: 100-continue\r\n\r\n".to_owned(), "413"),
+    ];
+    for (request, status) in mistakes {
+        let response = exchange(address, &request).await;
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{response}");
+        assert!(response.contains("connection: close"), "{response}");
+    }
+}
+
+#[tokio::test]
+async fn pipelined_requests_are_answered_in_order_and_http_1_0_closes_the_connection() {
+    let (address, _) = served().await;
+    let response = exchange(address, "PUT / HTTP/1.1\r\n\r\nOPTIONS / HTTP/1.0\r\n\r\n").await;
+    let (first, second) = response.split_once("\r\n\r\n").expect("two responses");
+    assert!(first.starts_with("HTTP/1.1 405") && first.contains("allow: GET, HEAD, POST, OPTIONS"), "{first}");
+    assert!(second.starts_with("HTTP/1.0 204"), "{second}");
+}

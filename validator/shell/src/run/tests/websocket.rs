@@ -16,7 +16,16 @@ use tokio::{io::AsyncReadExt as _, net::TcpStream};
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::{
     WebSocketStream,
-    tungstenite::{Message, protocol::frame::coding::CloseCode},
+    tungstenite::{
+        Message,
+        protocol::{
+            CloseFrame,
+            frame::{
+                Frame,
+                coding::{CloseCode, Data, OpCode},
+            },
+        },
+    },
 };
 
 type Client = WebSocketStream<TcpStream>;
@@ -40,6 +49,89 @@ async fn hear(client: &mut Client) -> Value {
     serde_json::from_str(message.to_text().expect("text")).expect("JSON")
 }
 
+/// Expects a close frame and then the end of the TCP stream, and returns the frame's code.
+async fn close_code(client: &mut Client) -> Option<CloseCode> {
+    let message = client.next().await;
+    let Some(Ok(Message::Close(frame))) = message else { panic!("no close frame, but {message:?}") };
+    assert_eq!(client.get_mut().read(&mut [0; 1]).await.expect("no reset"), 0);
+    frame.map(|frame| frame.code)
+}
+
+fn root_subscribe() -> String {
+    json!({ "jsonrpc": "2.0", "id": 1, "method": "rootSubscribe" }).to_string()
+}
+
+fn fragment(bytes: &[u8], kind: Data, is_final: bool) -> Message {
+    Message::Frame(Frame::message(bytes.to_vec(), OpCode::Data(kind), is_final))
+}
+
+#[tokio::test]
+async fn a_close_frame_is_echoed() {
+    let (address, _feed) = served(8).await;
+    let reserved = (Some(CloseCode::Abnormal), Some(CloseCode::Protocol));
+    let echoed = [Some(CloseCode::Normal), Some(CloseCode::Library(4_000)), None].map(|code| (code, code));
+    for (sent, expected) in echoed.into_iter().chain([reserved]) {
+        let mut client = connect(address).await;
+        client.send(Message::text(root_subscribe())).await.expect("sent");
+        hear(&mut client).await;
+        client.close(sent.map(|code| CloseFrame { code, reason: "".into() })).await.expect("sent");
+        assert_eq!(close_code(&mut client).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_ping_between_fragments_is_answered_and_so_is_the_message() {
+    let (address, _feed) = served(2).await;
+    let mut client = connect(address).await;
+    let call = root_subscribe();
+    let (start, rest) = call.as_bytes().split_at(9);
+    client.send(fragment(start, Data::Text, false)).await.expect("sent");
+    client.send(Message::Ping("hello".into())).await.expect("sent");
+    assert_eq!(client.next().await.expect("it is open").expect("no error"), Message::Pong("hello".into()));
+    client.send(fragment(rest, Data::Continue, true)).await.expect("sent");
+    assert_eq!(hear(&mut client).await["result"], json!(0));
+}
+
+#[tokio::test]
+async fn a_bad_frame_gets_the_close_code_for_its_mistake() {
+    let (address, _feed) = served(8).await;
+    let half = [b' '; 30 << 10];
+    let mistakes = [
+        (vec![fragment(b"{}", Data::Continue, true)], CloseCode::Protocol),
+        (vec![fragment(b"{}", Data::Reserved(3), true)], CloseCode::Protocol),
+        (vec![Message::Ping(vec![0; 126].into())], CloseCode::Protocol),
+        (vec![fragment(b"\xff", Data::Text, true)], CloseCode::Invalid),
+        (vec![Message::text(" ".repeat(60 << 10))], CloseCode::Size),
+        (vec![fragment(&half, Data::Text, false), fragment(&half, Data::Continue, true)], CloseCode::Size),
+    ];
+    for (frames, code) in mistakes {
+        let mut client = connect(address).await;
+        for frame in frames {
+            client.send(frame).await.expect("sent");
+        }
+        assert_eq!(close_code(&mut client).await, Some(code));
+    }
+}
+
+#[tokio::test]
+async fn a_subscriber_that_disconnects_is_dropped_and_the_others_hear_of_a_shutdown() {
+    let (capped, address) = listen(2).await;
+    let places = capped.places();
+    let chain = Arc::new(chain::tests::idle(Pubkey::default()));
+    tokio::spawn(serve(capped, chain, Budget::new(BUDGET_BYTES), Feed::new(Pubkey::default()), 2));
+    let mut clients = [connect(address).await, connect(address).await];
+    for client in &mut clients {
+        client.send(Message::text(root_subscribe())).await.expect("sent");
+        hear(client).await;
+    }
+    let [leaves, stays] = &mut clients;
+    leaves.get_mut().shutdown().await.expect("it is open");
+    assert_eq!(leaves.get_mut().read(&mut [0; 1]).await.expect("no reset"), 0);
+    places.close();
+    assert_eq!(close_code(stays).await, Some(CloseCode::Away));
+    places.emptied().await;
+}
+
 #[tokio::test]
 async fn a_subscriber_keeps_its_place_and_hears_what_happens() {
     let (address, feed) = served(2).await;
@@ -49,7 +141,7 @@ async fn a_subscriber_keeps_its_place_and_hears_what_happens() {
     assert_eq!(hear(&mut subscriber).await["result"], json!(0));
     let mut idle = connect(address).await;
     let _third = connect(address).await;
-    assert!(!matches!(idle.next().await, Some(Ok(Message::Text(_)))), "it gave way");
+    assert_eq!(close_code(&mut idle).await, Some(CloseCode::Again), "it gave way");
     feed.event(Event::Rooted { slot: Slot::new(7) });
     assert_eq!(hear(&mut subscriber).await["params"], json!({ "result": 7, "subscription": 0 }));
 }
@@ -95,4 +187,5 @@ async fn whoever_speaks_plain_http_is_told_where_to_go() {
     let mut answer = String::new();
     client.read_to_string(&mut answer).await.expect("no reset");
     assert!(answer.starts_with("HTTP/1.1 426") && answer.ends_with("one port lower"), "{answer}");
+    assert!(answer.contains("upgrade: websocket") && answer.contains("sec-websocket-version: 13"), "{answer}");
 }

@@ -1,10 +1,11 @@
 //! HTTP around the pure RPC: limits and turns. Nothing here knows a method.
 
 use crate::{
+    calls::Calls,
     capped::Capped,
     host,
     served::{Found, Served},
-    turns::{Client, Clients, TURN, Turn, Turns},
+    turns::{Client, Clients, TURN},
     waiting::{self, LARGE_BODIES_MAX, WAITING_MAX},
 };
 use axum::{
@@ -30,8 +31,6 @@ const BODY_BYTES_MAX: usize = 50 * 1024;
 const BODY_WAIT: Duration = Duration::from_secs(30);
 /// Calls that run at the same time: one reads the disk while another encodes.
 pub const CALLS_MAX: usize = 2;
-/// How long a call waits for a turn.
-const TURN_WAIT: Duration = Duration::from_secs(10);
 
 /// What every request needs.
 #[derive(Clone)]
@@ -39,7 +38,7 @@ struct Shared {
     rpc: Arc<Rpc>,
     chain: Arc<dyn Chain>,
     files: Arc<Served>,
-    turns: Arc<Turns>,
+    calls: Arc<Calls>,
     waiting: Arc<Semaphore>,
     large_bodies: Arc<Semaphore>,
 }
@@ -53,7 +52,7 @@ pub async fn serve(
     budget: Arc<Budget>,
 ) -> std::io::Result<()> {
     let [waiting, large_bodies] = [WAITING_MAX, LARGE_BODIES_MAX].map(|max| Arc::new(Semaphore::new(max)));
-    let shared = Shared { rpc, chain, files, turns: Turns::new(CALLS_MAX), waiting, large_bodies };
+    let shared = Shared { rpc, chain, files, calls: Calls::new(CALLS_MAX), waiting, large_bodies };
     let router = Router::new().fallback(answer).with_state(shared);
     let clients = Clients::new(&budget);
     host::serve(listener, |from, _| router.clone().layer(Extension(clients.at(from)))).await
@@ -205,12 +204,5 @@ async fn in_turn<T: Send + 'static>(
     client: &Arc<Client>,
     run: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Response> {
-    let Ok(turn) = tokio::time::timeout(TURN_WAIT, shared.turns.take(client)).await else {
-        return Err((StatusCode::TOO_MANY_REQUESTS, [(header::RETRY_AFTER, "1")]).into_response());
-    };
-    let done = tokio::task::spawn_blocking(move || {
-        let _turn: Turn = turn;
-        run()
-    });
-    done.await.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+    shared.calls.run(client, run).await.ok_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }

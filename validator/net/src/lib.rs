@@ -16,6 +16,7 @@
 //! The node, and the rules of any protocol.
 
 pub mod bound;
+mod calls;
 pub mod capped;
 pub mod catching_up;
 pub mod client;

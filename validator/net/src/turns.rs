@@ -70,25 +70,72 @@ impl Clients {
     }
 }
 
-/// Gives turns to clients.
-#[derive(Debug)]
-pub struct Turns(Mutex<State>);
+/// A position in a [`FairQueue`]: the client's clock, and then the order of arrival.
+pub(crate) type Ticket = (u64, u64);
 
+/// Requests that wait for one of a few turns.
 #[derive(Debug)]
-struct State {
+pub(crate) struct FairQueue<T> {
     free: usize,
-    /// The clock of the client that went last, in microseconds.
+    /// The clock that a client has if it has used no more than its share, in microseconds.
     clock: u64,
-    /// The clients that wait, by clock and then by order of arrival.
-    waiting: BTreeMap<(u64, u64), Waiting>,
+    waiting: BTreeMap<Ticket, (Arc<Client>, T)>,
     arrivals: u64,
 }
 
-#[derive(Debug)]
-struct Waiting {
-    client: Arc<Client>,
-    give: oneshot::Sender<Turn>,
+impl<T> FairQueue<T> {
+    pub(crate) fn new(at_once: usize) -> Self {
+        Self { free: at_once, clock: 0, waiting: BTreeMap::new(), arrivals: 0 }
+    }
+
+    /// Returns the request if its turn starts now. Otherwise queues it.
+    pub(crate) fn enter(&mut self, client: &Arc<Client>, request: T) -> Result<T, Ticket> {
+        let at = client.clock.load(Ordering::Relaxed).max(self.clock);
+        // The turn is charged in advance, so that a client that asks for many at once does not get them all before the
+        // others.
+        client.clock.store(at + micros(TURN), Ordering::Relaxed);
+        if self.free > 0 {
+            self.free -= 1;
+            self.clock = at;
+            return Ok(request);
+        }
+        self.arrivals += 1;
+        let ticket = (at, self.arrivals);
+        self.waiting.insert(ticket, (Arc::clone(client), request));
+        Err(ticket)
+    }
+
+    /// Removes a request if it still waits, and refunds its advance.
+    pub(crate) fn withdraw(&mut self, ticket: Ticket) {
+        if let Some((client, _)) = self.waiting.remove(&ticket) {
+            self.charge(&client, Duration::ZERO);
+        }
+    }
+
+    /// Replaces the advance for a turn with the time that it used.
+    pub(crate) fn charge(&mut self, client: &Client, used: Duration) {
+        let clock = client.clock.load(Ordering::Relaxed) + micros(used);
+        client.clock.store(clock.saturating_sub(micros(TURN)), Ordering::Relaxed);
+        // Waiting earns a share of the time. Otherwise a steady flow of new clients would starve one that is ahead.
+        if !self.waiting.is_empty() {
+            self.clock += micros(used).div_ceil(self.waiting.len() as u64 + 1);
+        }
+    }
+
+    /// Ends a turn, and returns the request that gets it next.
+    pub(crate) fn pass_on(&mut self) -> Option<(Arc<Client>, T)> {
+        let Some(((clock, _), next)) = self.waiting.pop_first() else {
+            self.free += 1;
+            return None;
+        };
+        self.clock = self.clock.max(clock);
+        Some(next)
+    }
 }
+
+/// Gives turns to clients.
+#[derive(Debug)]
+pub struct Turns(Mutex<FairQueue<oneshot::Sender<Turn>>>);
 
 /// A turn, which ends when this is dropped.
 #[derive(Debug)]
@@ -102,7 +149,7 @@ pub struct Turn {
 impl Turns {
     /// At most `at_once` turns at the same time.
     pub fn new(at_once: usize) -> Arc<Self> {
-        Arc::new(Self(Mutex::new(State { free: at_once, clock: 0, waiting: BTreeMap::new(), arrivals: 0 })))
+        Arc::new(Self(Mutex::new(FairQueue::new(at_once))))
     }
 
     fn turn(self: &Arc<Self>, client: Arc<Client>) -> Turn {
@@ -111,39 +158,18 @@ impl Turns {
 
     /// Waits for a turn of this client.
     pub async fn take(self: &Arc<Self>, client: &Arc<Client>) -> Turn {
-        let client = Arc::clone(client);
-        let given = {
-            let mut state = lock(&self.0);
-            let at = client.clock.load(Ordering::Relaxed).max(state.clock);
-            // The turn is charged in advance, so that a client that asks for many at once does not get them all before
-            // the others.
-            client.clock.store(at + micros(TURN), Ordering::Relaxed);
-            if state.free > 0 {
-                (state.free, state.clock) = (state.free - 1, at);
-                return self.turn(client);
-            }
-            state.arrivals += 1;
-            let place = (at, state.arrivals);
-            let (give, given) = oneshot::channel();
-            state.waiting.insert(place, Waiting { client, give });
-            given
-        };
+        let (give, given) = oneshot::channel();
+        if lock(&self.0).enter(client, give).is_ok() {
+            return self.turn(Arc::clone(client));
+        }
         given.await.expect("whoever has a turn passes it on")
     }
 
     /// Passes a turn that ended on to the next client.
     fn pass_on(self: &Arc<Self>) {
         loop {
-            let next = {
-                let mut state = lock(&self.0);
-                let Some(((clock, _), next)) = state.waiting.pop_first() else {
-                    state.free += 1;
-                    return;
-                };
-                state.clock = state.clock.max(clock);
-                next
-            };
-            let Err(mut unused) = next.give.send(self.turn(next.client)) else { return };
+            let Some((client, give)) = lock(&self.0).pass_on() else { return };
+            let Err(mut unused) = give.send(self.turn(client)) else { return };
             // The client has disconnected.
             unused.turns = None;
         }
@@ -153,11 +179,7 @@ impl Turns {
 impl Drop for Turn {
     fn drop(&mut self) {
         let Some(turns) = self.turns.take() else { return };
-        let used = micros(self.since.elapsed());
-        let state = lock(&turns.0);
-        let clock = self.client.clock.load(Ordering::Relaxed) + used;
-        self.client.clock.store(clock.saturating_sub(micros(TURN)), Ordering::Relaxed);
-        drop(state);
+        lock(&turns.0).charge(&self.client, self.since.elapsed());
         turns.pass_on();
     }
 }
@@ -232,5 +254,23 @@ mod tests {
         assert!(Arc::ptr_eq(&first, &at([10, 0, 0, 1], 2)));
         assert!(!Arc::ptr_eq(&first, &at([10, 0, 0, 2], 1)));
         assert!(!Arc::ptr_eq(&at([127, 0, 0, 1], 1), &at([127, 0, 0, 1], 1)));
+    }
+
+    #[test]
+    fn a_steady_flow_of_new_clients_does_not_starve_a_client_that_is_ahead() {
+        let (budget, mut queue) = (Budget::new(0), FairQueue::new(1));
+        let mut running = Client::new(&budget);
+        let ahead = Client::new(&budget);
+        ahead.clock.store(micros(10 * TURN), Ordering::Relaxed);
+        assert!(queue.enter(&running, "new").is_ok() && queue.enter(&ahead, "ahead").is_err());
+        let mut served = Vec::new();
+        for _ in 0..40 {
+            assert!(queue.enter(&Client::new(&budget), "new").is_err());
+            queue.charge(&running, TURN);
+            let (client, name) = queue.pass_on().expect("somebody waits");
+            running = client;
+            served.push(name);
+        }
+        assert_eq!(served.iter().position(|name| *name == "ahead"), Some(30));
     }
 }

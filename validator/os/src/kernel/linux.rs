@@ -8,8 +8,9 @@ use rustix::{
 };
 use std::{fs, os::unix::process::CommandExt as _, process::Command};
 
-/// A thread this much nicer gets a tenth of a contended core.
-const NICER: i32 = 10;
+/// A thread this much nicer has half the weight of a normal one. It yields to every process on the machine, not only to
+/// our other threads, so a larger value lets a busy test runner starve RPC.
+const NICER: i32 = 3;
 
 pub(crate) struct Linux;
 

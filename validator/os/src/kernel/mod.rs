@@ -11,6 +11,7 @@ pub mod parent;
 pub mod priority;
 pub mod process;
 pub mod stdio;
+pub mod thread;
 
 #[cfg(target_os = "linux")]
 pub(crate) use linux::Linux as System;

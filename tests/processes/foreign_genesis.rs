@@ -79,6 +79,13 @@ fn identities_vote_on_a_genesis_of_the_reference_and_inflation_pays_them() {
         let amounts: Vec<_> = (0..3).map(|number| rewards[number]["amount"].as_u64()).collect();
         assert_eq!(amounts[0], Some(0), "{rewards}");
         assert!(amounts[1] > Some(0) && amounts[2] > amounts[1], "{rewards}");
+        let first = rewards[0]["effectiveSlot"].as_u64().expect("the slot that paid");
+        let blocks = ask(node, "getBlocksWithLimit", json!([first, 2])).expect("it answers");
+        let partitions = |index: usize| {
+            let block = ask(node, "getBlock", json!([blocks[index], { "transactionDetails": "none" }]));
+            block.expect("it is finalized")["numRewardPartitions"].as_u64()
+        };
+        assert_eq!([partitions(0), partitions(1)], [Some(1), None]);
         let rate = ask(node, "getInflationRate", json!([])).expect("it answers");
         assert!(rate["total"].as_f64() > Some(0.07), "{rate}");
     }

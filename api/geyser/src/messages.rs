@@ -2,6 +2,7 @@
 
 use solana_account_decoder::{parse_account_data::SplTokenAdditionalDataV2, parse_token::token_amount_to_ui_amount_v3};
 use solana_message::VersionedMessage;
+use sundog_rpc::rewards::CommissionUnit;
 use sundog_types::{
     executed::{ExecutedTransaction, InnerInstructions, Reward, RewardKind, StatusMeta, TokenBalance},
     vote::is_simple_vote,
@@ -116,7 +117,7 @@ fn token_balance(balance: &TokenBalance) -> proto::TokenBalance {
     }
 }
 
-pub(crate) fn reward(reward: &Reward) -> proto::Reward {
+pub(crate) fn reward(reward: &Reward, unit: CommissionUnit) -> proto::Reward {
     let kind = match reward.kind {
         RewardKind::Fee => proto::RewardType::Fee,
         RewardKind::Rent => proto::RewardType::Rent,
@@ -130,7 +131,7 @@ pub(crate) fn reward(reward: &Reward) -> proto::Reward {
         lamports: reward.lamports,
         post_balance: reward.post_balance,
         reward_type: kind.into(),
-        commission: reward.commission.map(|percent| percent.to_string()).unwrap_or_default(),
-        commission_bps: String::new(),
+        commission: unit.percent(reward).map(|percent| percent.to_string()).unwrap_or_default(),
+        commission_bps: unit.basis_points(reward).map(|bps| bps.to_string()).unwrap_or_default(),
     }
 }

@@ -92,7 +92,7 @@ impl Reader {
         if let Some((_, hash)) = event.reached.filter(|(level, _)| *level == self.filters.level) {
             if self.filters.wants_content() {
                 let block = self.block(slot, &hash).ok_or_else(|| self.lagged())?;
-                content = updates::of_block(&self.filters, block, event.update.bank_id(), &timeline);
+                content = updates::of_block(&*self.source, &self.filters, block, event.update.bank_id(), &timeline);
             }
             self.next = Some(slot.next());
         }
@@ -134,7 +134,7 @@ impl Reader {
             self.from[level as usize] = slot.next();
         }
         self.next = Some(slot.next());
-        Ok(Box::new(updates::of_block(&self.filters, block, bank_id, &timeline).chain(statuses)))
+        Ok(Box::new(updates::of_block(&*self.source, &self.filters, block, bank_id, &timeline).chain(statuses)))
     }
 
     /// Goes on in the journal, at the first event from number `first` on that the ledger has not covered.

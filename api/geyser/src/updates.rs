@@ -1,13 +1,19 @@
 //! The updates that a block or an event gives under some filters. Each is made when the client is ready for it.
 
 use crate::{
+    Source,
     filters::{Filters, Named},
     journal::Event,
     messages::{self, bytes},
 };
 use solana_account::ReadableAccount as _;
 use std::{sync::Arc, time::SystemTime};
-use sundog_rpc::{chain::Timeline, subscriptions::FrozenBlock};
+use sundog_rpc::{
+    Commitment,
+    chain::Timeline,
+    rewards::{self, CommissionUnit},
+    subscriptions::FrozenBlock,
+};
 use sundog_types::{Slot, block::AccountWrite, vote::is_simple_vote};
 use yellowstone_grpc_proto::prelude::{self as proto, SubscribeUpdate, subscribe_update::UpdateOneof as Kind};
 
@@ -39,7 +45,13 @@ pub(crate) fn of_event(filters: &Filters, event: Event, timeline: &Timeline) -> 
     matched(&filters.slots, passes, || Kind::Slot(update))
 }
 
-pub(crate) fn of_block(filters: &Arc<Filters>, block: Arc<FrozenBlock>, bank_id: u64, timeline: &Timeline) -> Updates {
+pub(crate) fn of_block(
+    source: &dyn Source,
+    filters: &Arc<Filters>,
+    block: Arc<FrozenBlock>,
+    bank_id: u64,
+    timeline: &Timeline,
+) -> Updates {
     type Make = fn(&Content, usize) -> Option<SubscribeUpdate>;
     let sections: [(usize, Make); 6] = [
         (block.details.writes.len(), Content::account),
@@ -54,6 +66,7 @@ pub(crate) fn of_block(filters: &Arc<Filters>, block: Arc<FrozenBlock>, bank_id:
         .entries
         .iter()
         .scan(0, |start, entry| Some(std::mem::replace(start, *start + entry.transactions)));
+    let unit = CommissionUnit::of_block(block.slot, &block.meta.rewards, || source.newest_bank(Commitment::Processed));
     let content = Content {
         slot: timeline.number(block.slot).get(),
         parent: timeline.number(block.meta.parent).get(),
@@ -61,6 +74,7 @@ pub(crate) fn of_block(filters: &Arc<Filters>, block: Arc<FrozenBlock>, bank_id:
         filters: Arc::clone(filters),
         block,
         bank_id,
+        unit,
     };
     let places = sections.into_iter().flat_map(|(count, make)| (0..count).map(move |index| (make, index)));
     Box::new(places.filter_map(move |(make, index)| make(&content, index)))
@@ -72,6 +86,7 @@ struct Content {
     slot: u64,
     parent: u64,
     bank_id: u64,
+    unit: CommissionUnit,
     /// The position of each entry's first transaction.
     starts: Vec<usize>,
 }
@@ -179,12 +194,13 @@ impl Content {
 
     fn meta(&self) -> proto::SubscribeUpdateBlockMeta {
         let meta = &self.block.meta;
+        let partitions = rewards::partitions(meta, &self.block.details);
         proto::SubscribeUpdateBlockMeta {
             slot: self.slot,
             blockhash: meta.blockhash.to_string(),
             rewards: Some(proto::Rewards {
-                rewards: meta.rewards.iter().map(messages::reward).collect(),
-                num_partitions: None,
+                rewards: meta.rewards.iter().map(|reward| messages::reward(reward, self.unit)).collect(),
+                num_partitions: partitions.map(|num_partitions| proto::NumPartitions { num_partitions }),
             }),
             block_time: Some(proto::UnixTimestamp { timestamp: meta.block_time }),
             block_height: Some(proto::BlockHeight { block_height: meta.block_height }),

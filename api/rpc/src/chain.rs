@@ -349,6 +349,10 @@ pub trait History: Send + Sync {
     fn block(&self, slot: Slot) -> Option<Block>;
     /// The time of the block of `slot`, in seconds since the Unix epoch. Slot 0 has the genesis time.
     fn block_time(&self, slot: Slot) -> Option<i64>;
+    /// The number of blocks that pay stake rewards after the block of `slot`, if it is the first of its epoch.
+    fn reward_partitions(&self, _slot: Slot) -> Option<u64> {
+        None
+    }
     /// The slots within `range` whose blocks have at least this commitment, ascending, at most `limit`.
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot>;
     /// The first slot from which everything is still stored.

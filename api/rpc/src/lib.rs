@@ -42,6 +42,7 @@ mod prices;
 mod profiles;
 pub mod request;
 pub mod rest;
+pub mod rewards;
 mod rpc;
 pub mod subscriptions;
 pub mod text;

@@ -18,7 +18,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 use sundog_ledger::{Block, SlotMeta};
-use sundog_rpc::{BankView, ChainEvent, Commitment, subscriptions::FrozenBlock};
+use sundog_rpc::{BankView, ChainEvent, Commitment, chain::Timeline, subscriptions::FrozenBlock};
 use sundog_types::{
     Hash, Pubkey, Slot,
     block::{AccountWrite, BlockDetails},
@@ -232,7 +232,9 @@ async fn a_stream_too_many_is_refused_until_one_ends() {
 /// For each update of a block, the names of its filters.
 fn passing(request: SubscribeRequest, block: FrozenBlock) -> Vec<String> {
     let filters = Arc::new(Filters::new(request).expect("it is valid"));
-    updates::of_block(&filters, Arc::new(block), 0).map(|update| update.filters.join(" ")).collect()
+    updates::of_block(&*Node::new(), &filters, Arc::new(block), 0, &Timeline::default())
+        .map(|update| update.filters.join(" "))
+        .collect()
 }
 
 fn with(conditions: Vec<Filter>) -> proto::SubscribeRequestFilterAccounts {
@@ -338,5 +340,22 @@ fn a_wrong_request_is_refused_with_its_cause() {
         ),
     ] {
         assert!(Filters::new(request).is_err_and(|why| why.contains(cause)), "{cause}");
+    }
+}
+
+#[test]
+fn only_the_first_block_of_an_epoch_states_its_reward_partitions() {
+    let filters = Arc::new(slots_and_blocks(Commitment::Processed));
+    for (block_height, expected) in [(9, Some(3)), (10, None)] {
+        let mut sysvar = write(1, bincode::serialize(&(10_u64, 3_u64)).expect("two numbers"), None);
+        sysvar.address = Pubkey::from_str_const("SysvarEpochRewards1111111111111111111111111");
+        let mut block = block(32, 31);
+        block.meta.block_height = block_height;
+        block.details = Arc::new(BlockDetails { writes: vec![sysvar], ..BlockDetails::default() });
+        let update = updates::of_block(&*Node::new(), &filters, Arc::new(block), 0, &Timeline::default())
+            .next()
+            .expect("an update");
+        let Some(Kind::BlockMeta(meta)) = update.update_oneof else { panic!("not the block's metadata") };
+        assert_eq!(meta.rewards.expect("rewards").num_partitions.map(|count| count.num_partitions), expected);
     }
 }

@@ -1,6 +1,7 @@
 //! On-chain data as text: accounts, tokens and transactions.
 
 pub(crate) mod accounts;
+pub(crate) mod instructions;
 mod older;
 pub(crate) mod tokens;
 pub(crate) mod transactions;

@@ -1,7 +1,7 @@
 //! Transactions and their outcomes as text: the reference's own encoder, given what the ledger keeps.
 
-use super::tokens::plain_amount;
-use crate::{chain::Chain, error::RpcError};
+use super::{instructions::revise_transaction, tokens::plain_amount};
+use crate::{chain::Chain, error::RpcError, rewards::CommissionUnit};
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_transaction_context::transaction::TransactionReturnData;
 use solana_transaction_status::{
@@ -43,6 +43,7 @@ impl Shape {
 /// # Errors
 /// If it has a version that the caller does not know.
 pub(crate) fn encode_transaction(
+    chain: &dyn Chain,
     executed: &ExecutedTransaction,
     shape: &Shape,
 ) -> Result<EncodedTransactionWithStatusMeta, RpcError> {
@@ -50,6 +51,8 @@ pub(crate) fn encode_transaction(
         transaction: executed.transaction.clone(),
         meta: stored(recorded(&executed.meta)),
     };
+    let is_revised = shape.encoding == UiTransactionEncoding::JsonParsed && !chain.node().follows_3_1();
+    let source = is_revised.then(|| transaction.clone());
     // The encoder shows accounts alone only for the transactions of a block.
     let block = ConfirmedBlock {
         previous_blockhash: String::new(),
@@ -70,7 +73,11 @@ pub(crate) fn encode_transaction(
         .encode_with_options(shape.encoding, options)
         .map_err(|EncodeError::UnsupportedTransactionVersion(version)| RpcError::unsupported_version(version))?;
     let mut transactions = encoded.transactions.unwrap_or_default();
-    transactions.pop().ok_or_else(|| RpcError::internal("these details show no transactions"))
+    let mut shown = transactions.pop().ok_or_else(|| RpcError::internal("these details show no transactions"))?;
+    if let Some(source) = source {
+        revise_transaction(&mut shown, &source);
+    }
+    Ok(shown)
 }
 
 /// The outcome of a transaction as the reference records it.
@@ -127,7 +134,7 @@ fn token_balance(balance: &TokenBalance) -> TransactionTokenBalance {
 }
 
 /// What was paid out with a block.
-pub(crate) fn encode_rewards(rewards: &[Reward]) -> Vec<solana_transaction_status::Reward> {
+pub(crate) fn encode_rewards(rewards: &[Reward], unit: CommissionUnit) -> Vec<solana_transaction_status::Reward> {
     let shown = rewards.iter().map(|reward| solana_transaction_status::Reward {
         pubkey: reward.pubkey.to_string(),
         lamports: reward.lamports,
@@ -141,8 +148,8 @@ pub(crate) fn encode_rewards(rewards: &[Reward]) -> Vec<solana_transaction_statu
             // The library is older than this kind, so the block's writer names it.
             RewardKind::VatDebit => None,
         },
-        commission: reward.commission,
-        commission_bps: None,
+        commission: unit.percent(reward),
+        commission_bps: unit.basis_points(reward),
     });
     shown.collect()
 }

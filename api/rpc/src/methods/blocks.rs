@@ -6,6 +6,7 @@ use crate::{
     encoding::transactions::{Shape, encode_rewards, encode_transaction},
     error::{self, RpcError},
     params::{Params, at_least_confirmed, bank_at},
+    rewards::CommissionUnit,
     text::Writer,
 };
 use serde_json::{Value, json};
@@ -40,8 +41,8 @@ pub(super) fn get_block(chain: &dyn Chain, mut params: Params, text: &mut Writer
     let commitment = at_least_confirmed(config.commitment)?;
     let block = block_at(chain, slot, chain.served(commitment))?;
     let _held = text.borrow(TRANSACTION_BYTES * block.transactions.len())?;
-    let shown: Vec<_> = block.transactions.iter().filter(|executed| is_listed(executed, &shape)).collect();
-    write_block(text, &block.meta, &shown, &shape)
+    let transactions = block.transactions.iter().filter(|executed| is_listed(executed, &shape)).collect();
+    write_block(chain, text, ShownBlock { slot, meta: &block.meta, transactions }, &shape)
 }
 
 /// Whether a block lists this transaction. Cheats have version 1, and must not make a block unreadable for a client
@@ -52,13 +53,21 @@ pub(crate) fn is_listed(executed: &ExecutedTransaction, shape: &Shape) -> bool {
     !is_cheat || shape.max_version >= Some(1)
 }
 
-/// Writes a block with these of its transactions.
+/// A block with those of its transactions that a client is shown.
+pub(crate) struct ShownBlock<'a> {
+    pub(crate) slot: Slot,
+    pub(crate) meta: &'a SlotMeta,
+    pub(crate) transactions: Vec<&'a ExecutedTransaction>,
+}
+
+/// Writes a block.
 pub(crate) fn write_block(
+    chain: &dyn Chain,
     text: &mut Writer,
-    meta: &SlotMeta,
-    transactions: &[&ExecutedTransaction],
+    block: ShownBlock<'_>,
     shape: &Shape,
 ) -> Result<(), RpcError> {
+    let ShownBlock { slot, meta, transactions } = block;
     text.raw("{")?;
     match shape.details {
         TransactionDetails::None => {}
@@ -70,18 +79,19 @@ pub(crate) fn write_block(
         }
         TransactionDetails::Full | TransactionDetails::Accounts => {
             text.raw(r#""transactions":"#)?;
-            text.list(transactions, |text, record| text.json(&encode_transaction(record, shape)?))?;
+            text.list(transactions, |text, record| text.json(&encode_transaction(chain, record, shape)?))?;
             text.raw(",")?;
         }
     }
+    let unit = CommissionUnit::of_block(slot, &meta.rewards, || chain.bank(Commitment::Processed));
     let fields = UiConfirmedBlock {
         previous_blockhash: meta.previous_blockhash.to_string(),
         blockhash: meta.blockhash.to_string(),
         parent_slot: meta.parent.get(),
         transactions: None,
         signatures: None,
-        rewards: shape.rewards.then(|| encode_rewards(&meta.rewards)),
-        num_reward_partitions: None,
+        rewards: shape.rewards.then(|| encode_rewards(&meta.rewards, unit)),
+        num_reward_partitions: chain.history().reward_partitions(slot),
         block_time: Some(meta.block_time),
         block_height: Some(meta.block_height),
     };

@@ -9,6 +9,7 @@ use crate::{
     commitment::Commitment,
     error::{EPOCH_REWARDS_PERIOD_ACTIVE, RpcError},
     params::{Params, at_least_confirmed, bank_of, parse_addresses},
+    rewards::CommissionUnit,
     text::Writer,
 };
 use serde_json::{Value, json};
@@ -109,6 +110,7 @@ fn paid_for(
     for (place, slot) in slots.into_iter().enumerate() {
         let Some(block) = chain.history().block(slot) else { break };
         let rewards = block.meta.rewards.iter();
+        let unit = CommissionUnit::of_block(slot, &block.meta.rewards, || chain.bank(Commitment::Processed));
         let before = paid.len();
         for reward in rewards.filter(|reward| {
             matches!(reward.kind, RewardKind::Staking | RewardKind::Voting | RewardKind::DeactivatedStake)
@@ -118,8 +120,8 @@ fn paid_for(
                 effective_slot: slot.get(),
                 amount: reward.lamports.unsigned_abs(),
                 post_balance: reward.post_balance,
-                commission: reward.commission,
-                commission_bps: None,
+                commission: unit.percent(reward),
+                commission_bps: unit.basis_points(reward),
             });
         }
         if place > 0 && paid.len() == before {

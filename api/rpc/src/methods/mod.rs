@@ -4,7 +4,7 @@ mod accounts;
 pub(crate) use accounts::{View, check_filters, passes};
 mod bank;
 mod blocks;
-pub(crate) use blocks::{is_listed, write_block};
+pub(crate) use blocks::{ShownBlock, is_listed, write_block};
 pub(crate) mod cheats;
 mod cluster;
 pub(crate) use cluster::get_version;

@@ -8,6 +8,7 @@ use crate::{
     commitment::Commitment,
     encoding::{
         accounts::encode_account,
+        instructions::revise_inner,
         tokens::token_balance,
         transactions::recorded,
         wire::{DecodedTransaction, decode_transaction},
@@ -29,7 +30,7 @@ use solana_rpc_client_types::{
 };
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
-use solana_transaction_status::parse_ui_inner_instructions;
+use solana_transaction_status::{InnerInstructions, parse_ui_inner_instructions};
 use std::{fmt::Display, sync::Arc};
 use sundog_types::{Signature, executed::StatusMeta};
 
@@ -99,7 +100,7 @@ pub(super) fn send_transaction(
         } else {
             Simulation::refused(TransactionError::SignatureFailure)
         };
-        preflight(&simulation, &decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
+        preflight(chain, &simulation, &decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
         simulated = Some(simulation);
     }
     // A transaction that no block can hold is not waited for.
@@ -137,7 +138,7 @@ pub(super) fn sanitize(
 }
 
 /// Refuses a transaction that would fail if it landed now.
-fn preflight(simulation: &Simulation, decoded: &DecodedTransaction) -> Result<(), RpcError> {
+fn preflight(chain: &dyn Chain, simulation: &Simulation, decoded: &DecodedTransaction) -> Result<(), RpcError> {
     let Some(err) = simulation.error() else {
         return Ok(());
     };
@@ -148,13 +149,14 @@ fn preflight(simulation: &Simulation, decoded: &DecodedTransaction) -> Result<()
         pre_token_balances: None,
         post_token_balances: None,
         loaded_addresses: None,
-        ..simulation_result(simulation, decoded, false)
+        ..simulation_result(chain, simulation, decoded, false)
     };
     Err(RpcError::new(error::PREFLIGHT_FAILURE, message).with_data(to_json(data)?))
 }
 
 /// A simulation in its wire format, without the parts that are only sent on request.
 fn simulation_result(
+    chain: &dyn Chain,
     simulation: &Simulation,
     decoded: &DecodedTransaction,
     inner: bool,
@@ -164,7 +166,14 @@ fn simulation_result(
     let meta = recorded(&simulation.outcome.clone().unwrap_or_else(|error| refused(&error)));
     let keys = AccountKeys::new(decoded.transaction.message.static_account_keys(), Some(&meta.loaded_addresses));
     let groups = inner.then(|| meta.inner_instructions.unwrap_or_default());
-    let parsed = |groups: Vec<_>| groups.into_iter().map(|group| parse_ui_inner_instructions(group, &keys)).collect();
+    let parse = |group: InnerInstructions| {
+        let mut shown = parse_ui_inner_instructions(group.clone(), &keys);
+        if !chain.node().follows_3_1() {
+            revise_inner(&mut shown, &group, &keys);
+        }
+        shown
+    };
+    let parsed = |groups: Vec<_>| groups.into_iter().map(parse).collect();
     let balances = |balances: Vec<_>| balances.into_iter().map(Into::into).collect();
     RpcSimulateTransactionResult {
         err: meta.status.err().map(Into::into),
@@ -211,7 +220,7 @@ pub(super) fn simulate_transaction(chain: &dyn Chain, mut params: Params, answer
         bank.simulate(&decoded.transaction)
     };
     let mut held = answer.borrow(0)?;
-    let mut result = simulation_result(&simulation, &decoded, config.inner_instructions);
+    let mut result = simulation_result(chain, &simulation, &decoded, config.inner_instructions);
     result.replacement_blockhash = replacement;
     if simulation.outcome.as_ref().is_err_and(|error| *error != TransactionError::SignatureFailure) {
         let keys = AccountKeys::new(decoded.transaction.message.static_account_keys(), Some(&loaded));

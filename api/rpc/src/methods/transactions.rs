@@ -92,7 +92,7 @@ pub(super) fn get_transaction(chain: &dyn Chain, mut params: Params, text: &mut 
     }
     text.json(&EncodedConfirmedTransactionWithStatusMeta {
         slot: found.slot.get(),
-        transaction: encode_transaction(&found.record, &shape)?,
+        transaction: encode_transaction(chain, &found.record, &shape)?,
         block_time: history.block_time(found.slot),
         transaction_index: Some(found.index).filter(|_| !chain.node().follows_3_1()),
     })

@@ -6,7 +6,7 @@ use crate::{
     commitment::Commitment,
     encoding::transactions::Shape,
     error::RpcError,
-    methods::{is_listed, write_block},
+    methods::{ShownBlock, is_listed, write_block},
     params::{Params, at_least_confirmed, named},
     text::Writer,
 };
@@ -56,7 +56,7 @@ impl BlockFilter {
     }
 
     /// Writes the value of the notification: the block, or that it has a transaction which the subscriber cannot read.
-    pub(super) fn write(&self, text: &mut Writer, block: &FrozenBlock) -> Result<(), RpcError> {
+    pub(super) fn write(&self, chain: &dyn Chain, text: &mut Writer, block: &FrozenBlock) -> Result<(), RpcError> {
         let slot = block.slot.get();
         let shown: Vec<_> = block.transactions.iter().filter(|executed| self.shows(executed)).collect();
         if let Some(version) = shown.iter().find_map(|executed| self.unknown_version(executed)) {
@@ -64,7 +64,8 @@ impl BlockFilter {
             return text.json(&RpcBlockUpdate { slot, block: None, err });
         }
         text.raw(&format!(r#"{{"slot":{slot},"block":"#))?;
-        write_block(text, &block.meta, &shown, &self.shape)?;
+        let shown = ShownBlock { slot: block.slot, meta: &block.meta, transactions: shown };
+        write_block(chain, text, shown, &self.shape)?;
         text.raw(r#","err":null}"#)
     }
 

@@ -202,7 +202,7 @@ impl Topic {
             }
             Self::Block { filter, commitment } if *commitment == moment.commitment => {
                 let wanted = moment.blocks.iter().filter(|block| filter.wants(block));
-                Notifications::all(wanted.map(|block| (block.slot, written.block(block, filter))))
+                Notifications::all(wanted.map(|block| (block.slot, written.block(moment.chain, block, filter))))
             }
             Self::Logs { filter, commitment } if *commitment == moment.commitment => {
                 let transactions = moment.blocks.iter().flat_map(|block| &block.transactions);

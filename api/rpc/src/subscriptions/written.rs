@@ -3,7 +3,7 @@
 use super::{FrozenBlock, blocks::BlockFilter};
 use crate::{
     budget::Purse,
-    chain::BankView,
+    chain::{BankView, Chain},
     error::RpcError,
     methods::View,
     text::{Text, Writer},
@@ -81,11 +81,11 @@ impl<'a> Written<'a> {
     }
 
     /// A block as a subscriber wants it. `None` if there is no memory.
-    pub(super) fn block(&mut self, block: &FrozenBlock, filter: &BlockFilter) -> Option<Text> {
+    pub(super) fn block(&mut self, chain: &dyn Chain, block: &FrozenBlock, filter: &BlockFilter) -> Option<Text> {
         if let Some((_, text)) = self.blocks.get(&block.slot).filter(|(last, _)| last == filter) {
             return Some(text.clone());
         }
-        let text = self.write(|text| filter.write(text, block))?;
+        let text = self.write(|text| filter.write(chain, text, block))?;
         self.blocks.insert(block.slot, (*filter, text.clone()));
         Some(text)
     }

@@ -3,6 +3,7 @@
 mod answers;
 mod fake;
 mod hostile;
+mod instructions;
 mod limits;
 mod parsed;
 mod shapes;

@@ -101,3 +101,29 @@ fn a_root_from_a_snapshot_has_a_time_without_a_block() {
     fake.set_bank(Commitment::Finalized, bank_with_clock());
     assert_eq!(fake.result("getBlockTime", json!([160])), 1_000);
 }
+
+#[test]
+fn a_commission_is_in_basis_points_from_the_slot_in_which_that_gate_is_active() {
+    let gate = "Eg7tXEwMZzS98xaZ1YHUbdRHsaYZiCsSaR6sKgxreoaj".parse().expect("an address");
+    let percent = (json!(5), None);
+    let cases = [
+        (Some(160_u64), Some(5), (json!(null), Some(json!(500)))),
+        (Some(161), Some(5), percent.clone()),
+        (None, Some(5), percent),
+        // With `custom_commission_collector`, as on mainnet, rewards state no commission at all.
+        (Some(0), None, (json!(null), None)),
+    ];
+    for (activated_at, commission, expected) in cases {
+        let mut fake = Fake::default();
+        let reward = Reward { pubkey: key(50), lamports: 7, post_balance: 9, kind: RewardKind::Staking, commission };
+        fake.blocks.get_mut(&Slot::new(160)).expect("a block").1.meta.rewards = vec![reward];
+        let mut bank = FakeBank::new(162);
+        bank.accounts.insert(gate, account(1, encode(&activated_at), key(1)));
+        fake.set_bank(Commitment::Processed, bank);
+        let in_block = &fake.result("getBlock", json!([160, { "transactionDetails": "none" }]))["rewards"][0];
+        let by_address = &fake.result("getInflationReward", json!([[key(50).to_string()]]))[0];
+        for shown in [in_block, by_address] {
+            assert_eq!((shown["commission"].clone(), shown.get("commissionBps").cloned()), expected);
+        }
+    }
+}

@@ -156,6 +156,10 @@ impl History for ClientView {
         self.ledger.history.block_time(self.timeline().ledger_slot(number)?)
     }
 
+    fn reward_partitions(&self, number: Slot) -> Option<u64> {
+        self.ledger.history.reward_partitions(self.timeline().ledger_slot(number)?)
+    }
+
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
         let timeline = self.timeline();
         let start = timeline.ledger_slot_from(Slot::new(*range.start())).max(timeline.first_slot());

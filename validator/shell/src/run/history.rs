@@ -4,7 +4,7 @@ use arc_swap::ArcSwapOption;
 use std::{ops::RangeInclusive, sync::Arc};
 use sundog_ledger::{AddressRecord, Block, Ledger, Located, Page};
 use sundog_node::View;
-use sundog_rpc::{Commitment, History, chain::AddressWindow};
+use sundog_rpc::{Commitment, History, chain::AddressWindow, rewards};
 pub use sundog_storage::rooted::readable;
 use sundog_storage::{queued::Queued, rooted::Rooted};
 use sundog_types::{Pubkey, Signature, Slot};
@@ -48,6 +48,16 @@ impl History for LedgerHistory {
 
     fn block_time(&self, slot: Slot) -> Option<i64> {
         readable(self.written().slot_meta(slot))?.filter(|meta| meta.executed()).map(|meta| meta.block_time)
+    }
+
+    fn reward_partitions(&self, slot: Slot) -> Option<u64> {
+        let leaders = Arc::clone(&self.view.load_full()?.leaders);
+        // Reading a block's writes is expensive, and only the first block of an epoch can have partitions.
+        if leaders.epoch(readable(self.written().slot_meta(slot))??.parent) == leaders.epoch(slot) {
+            return None;
+        }
+        let (block, details) = readable(self.ledger.whole_block(slot))??;
+        rewards::partitions(&block.meta, &details)
     }
 
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {

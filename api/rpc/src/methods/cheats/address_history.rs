@@ -303,7 +303,7 @@ pub(in crate::methods) fn get_transactions_for_address(
     }
     let cursor = page.get(limit - 1).map(|last| last.signature.to_string());
     text.raw(r#"{"data":"#)?;
-    text.list(page, |text, record| write_entry(chain.history(), record, shape.as_ref(), text))?;
+    text.list(page, |text, record| write_entry(chain, record, shape.as_ref(), text))?;
     text.raw(r#","paginationToken":"#)?;
     text.json(&cursor)?;
     text.raw("}")
@@ -311,7 +311,7 @@ pub(in crate::methods) fn get_transactions_for_address(
 
 /// Writes a transaction in the given shape, or else its signature and status.
 fn write_entry(
-    history: &dyn History,
+    chain: &dyn Chain,
     record: &AddressRecord,
     shape: Option<&Shape>,
     text: &mut Writer,
@@ -321,14 +321,14 @@ fn write_entry(
     text.raw(",")?;
     if let Some(shape) = shape {
         let purged = || RpcError::internal("The ledger was purged during the search; retry");
-        let found = history.transaction(&record.signature).ok_or_else(purged)?;
-        text.fields(&encode_transaction(&found.record, shape)?)?;
+        let found = chain.history().transaction(&record.signature).ok_or_else(purged)?;
+        text.fields(&encode_transaction(chain, &found.record, shape)?)?;
     } else {
         text.fields(&json!({
             "signature": record.signature.to_string(),
             "err": record.err,
             "memo": record.memo,
-            "confirmationStatus": history.commitment(record.slot).map(TransactionConfirmationStatus::from),
+            "confirmationStatus": chain.history().commitment(record.slot).map(TransactionConfirmationStatus::from),
         }))?;
     }
     text.raw("}")

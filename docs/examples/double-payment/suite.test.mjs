@@ -39,12 +39,13 @@ describe('a payment of 1 SOL', { concurrency: true, timeout: 300_000 }, () => {
     await until(t, async () => (await createSolanaRpc(lagging.rpc).getSlot().send()) > 0n);
     // Node 1 keeps serving RPC, but receives no more blocks.
     await localnet.partition([0], [1]);
-    const pool = loadBalancer(healthy.rpc, lagging.rpc);
+    // Left on the lagging node, the naive sender would pay again at every expiry, for as long as the catch-up takes.
+    const untilPaidTwice = async () => ((await solPaid(payments.naive)) < 2n ? lagging.rpc : healthy.rpc);
 
-    const senders = Promise.all([corrected.pay(pool, payments.corrected), naive.pay(pool, payments.naive)]);
-    await until(t, async () => (await solPaid(payments.naive)) > 1n);
-    await localnet.heal();
-    await senders;
+    await Promise.all([
+      corrected.pay(loadBalancer(healthy.rpc, async () => lagging.rpc), payments.corrected),
+      naive.pay(loadBalancer(healthy.rpc, untilPaidTwice), payments.naive).then(() => localnet.heal()),
+    ]);
 
     assert.equal(await solPaid(payments.naive), 2n);
     assert.equal(await solPaid(payments.corrected), 1n);
@@ -70,13 +71,13 @@ async function setUp(t) {
 }
 
 /**
- * A load balancer at its unluckiest: every status request goes to the lagging node.
+ * A load balancer that picks another node for status requests.
  * @param {string} healthy
- * @param {string} lagging
+ * @param {() => Promise<string>} statusNode
  */
-function loadBalancer(healthy, lagging) {
-  return createSolanaRpcFromTransport((request) => {
-    const url = request.payload.method === 'getSignatureStatuses' ? lagging : healthy;
+function loadBalancer(healthy, statusNode) {
+  return createSolanaRpcFromTransport(async (request) => {
+    const url = request.payload.method === 'getSignatureStatuses' ? await statusNode() : healthy;
     return createDefaultRpcTransport({ url })(request);
   });
 }

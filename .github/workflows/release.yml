@@ -20,8 +20,8 @@ jobs:
     container: ${{ matrix.container }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
         with: { node-version: 22 }
       - if: runner.os == 'Linux'
         run: apt-get update -qq && apt-get install -qq --yes --no-install-recommends python3-pip python3-venv
@@ -29,7 +29,7 @@ jobs:
         run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - run: deploy/release
       - run: SUNDOG_RELEASE=$PWD/target/dist tests/clients/run release
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: sundog-${{ matrix.platform }}
           path: target/dist

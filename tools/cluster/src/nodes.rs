@@ -271,8 +271,10 @@ impl<'a> Localnet<'a> {
             command.args(["--faults", "true", "--fault-rules"]).arg(self.rules(node));
         }
         for (flag, port) in self.ports.of(node)? {
-            let is_taken =
-                || std::net::TcpListener::bind((self.bind.unwrap_or(Ipv4Addr::LOCALHOST.into()), port)).is_err();
+            let is_taken = || {
+                sundog_net::sockets::bind_exclusively((self.bind.unwrap_or(Ipv4Addr::LOCALHOST.into()), port).into())
+                    .is_err()
+            };
             command.arg(flag).arg(if flag == ports::GRPC && is_taken() { 0 } else { port }.to_string());
         }
         Ok(command)

@@ -90,7 +90,7 @@ impl Ports {
 
     /// Opens the port of the page, always on loopback. If the usual one is taken, any will do.
     pub fn page(&self) -> anyhow::Result<TcpListener> {
-        let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+        let bind = |port| sundog_net::sockets::bind_exclusively((Ipv4Addr::LOCALHOST, port).into());
         bind(if self.rpc == RPC_PORT { PAGE_PORT } else { 0 })
             .or_else(|_| bind(0))
             .context("no free port for the dashboard")

@@ -12,9 +12,10 @@
 //!                 +-- a node's
 //! ```
 
+use crate::sockets::bind_exclusively;
 use anyhow::bail;
 use std::{
-    net::{Ipv4Addr, TcpListener, UdpSocket},
+    net::{Ipv4Addr, UdpSocket},
     ops::Range,
 };
 
@@ -89,7 +90,7 @@ impl PortClaim {
         let held = UdpSocket::bind((Ipv4Addr::LOCALHOST, first + PORTS))?;
         for port in first..first + PORTS {
             UdpSocket::bind((Ipv4Addr::LOCALHOST, port))?;
-            TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+            bind_exclusively((Ipv4Addr::LOCALHOST, port).into())?;
         }
         Ok(Self { first, _held: held })
     }
@@ -105,7 +106,7 @@ fn outgoing(file: &str) -> u16 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
+    use std::{collections::BTreeSet, net::TcpListener};
 
     fn ports(claim: &PortClaim) -> Vec<u16> {
         (0..PORTS).map(|place| claim.port(place)).collect()

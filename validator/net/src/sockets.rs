@@ -3,8 +3,9 @@
 use crate::bound::Bound;
 use anyhow::bail;
 use std::{
-    net::{IpAddr, SocketAddr, TcpListener, UdpSocket},
+    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket},
     sync::Once,
+    time::Duration,
 };
 
 /// The buffers that each UDP socket asks for, so that a burst of shreds survives a busy moment.
@@ -13,6 +14,8 @@ const BUFFER_BYTES: usize = 4 << 20;
 const BUFFER_SYSCTL: &str = if cfg!(target_os = "macos") { "kern.ipc.maxsockbuf" } else { "net.core.rmem_max" };
 /// How many UDP ports offered by the system are tried for TCP, too.
 const TWINS_TRIED: usize = 64;
+/// How long a local server may take to accept a connection, when a port is checked.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The ports to bind. The system picks a free one for `None`, except that gRPC is then off.
 #[derive(Clone, Copy, Debug, Default)]
@@ -155,10 +158,32 @@ fn udp(at: SocketAddr, key: &str) -> anyhow::Result<UdpSocket> {
 }
 
 fn tcp(at: SocketAddr, key: &str) -> anyhow::Result<TcpListener> {
-    // The standard library sets SO_REUSEADDR, so that a restarted node gets its port back at once.
-    let listener = TcpListener::bind(at).map_err(|error| refused(error, at, key))?;
+    let listener = bind_exclusively(at).map_err(|error| refused(error, at, key))?;
     listener.set_nonblocking(true)?;
     Ok(listener)
+}
+
+/// Binds a TCP port on which no other server accepts connections.
+///
+/// The standard library sets `SO_REUSEADDR`, so that a restarted node gets its port back at once. On macOS that also
+/// lets a loopback listener coexist with a wildcard one, and take its clients.
+///
+/// # Errors
+/// If the port is in use or not permitted.
+pub fn bind_exclusively(at: SocketAddr) -> std::io::Result<TcpListener> {
+    if cfg!(target_os = "macos") && at.port() != 0 && is_served(at) {
+        return Err(std::io::ErrorKind::AddrInUse.into());
+    }
+    TcpListener::bind(at)
+}
+
+/// Whether a server on this machine accepts connections to an address. An address of another machine is never dialed.
+fn is_served(mut at: SocketAddr) -> bool {
+    if at.ip().is_unspecified() {
+        at.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    let is_local = UdpSocket::bind((at.ip(), 0)).is_ok();
+    is_local && TcpStream::connect_timeout(&at, PROBE_TIMEOUT).is_ok()
 }
 
 /// A UDP socket and a TCP listener with the same port number.
@@ -178,7 +203,6 @@ fn twins(at: SocketAddr, key: &str) -> anyhow::Result<(UdpSocket, TcpListener)> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::Ipv4Addr;
 
     const IP: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
@@ -214,5 +238,13 @@ mod tests {
         let ports = Ports { serve_repair: Some(port), ..Ports::default() };
         let error = Sockets::bind(ports, IP).err().expect("the TCP port is taken").to_string();
         assert!(error.contains(&port.to_string()) && error.contains("--serve-repair-port"), "{error}");
+    }
+
+    #[test]
+    fn a_port_of_a_wildcard_listener_is_not_taken_over_on_loopback() {
+        let other = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0)).expect("a free port");
+        let at = SocketAddr::new(IP, other.local_addr().expect("bound").port());
+        assert!(is_served(at));
+        assert_eq!(bind_exclusively(at).expect_err("it is taken").kind(), std::io::ErrorKind::AddrInUse);
     }
 }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
     fs::{self, File},
+    net::TcpListener,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -16,7 +17,7 @@ use sundog_shell::config::Settings;
 use sundog_storage::snapshots::archive;
 use sundog_types::Pubkey;
 
-const RELEASES: [&str; 2] = ["66ceb08", "d02fcc5"];
+const RELEASES: [&str; 3] = ["66ceb08", "d02fcc5", "6de65a5f"];
 
 fn released(release: &str, file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(file)
@@ -64,20 +65,96 @@ fn the_localnet_that_66ceb08_wrote_opens_whole_and_answers_as_it_did() {
 
 #[test]
 fn the_localnet_that_d02fcc5_wrote_opens_whole_and_answers_as_it_did() {
+    opens_and_runs_every_command("d02fcc5");
+}
+
+#[test]
+fn the_localnet_that_6de65a5f_wrote_opens_whole_and_answers_as_it_did() {
+    opens_and_runs_every_command("6de65a5f");
+}
+
+#[test]
+fn the_alpenglow_localnet_that_6de65a5f_wrote_opens_whole() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = reopen("d02fcc5", directory.path());
-    let promised = facts("d02fcc5", "answers.json");
+    let mut localnet = open("6de65a5f", "alpenglow", directory.path());
+    assert!(localnet.call(0, "getAgGenesisCert", &json!([])).is_some_and(|certificate| !certificate.is_null()));
+    localnet.down();
+}
+
+#[test]
+fn the_time_travel_and_the_save_of_6de65a5f_keep_their_slots_and_their_clock() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = open("6de65a5f", "cheats", directory.path());
+    let wrote = facts("6de65a5f", "cheats.json");
+    has_traveled(&localnet, &wrote["clock"]);
+    localnet.ask(&["restore", "traveled"]);
+    let saved = &wrote["saves"]["traveled"];
+    for node in 0..3 {
+        holds_everything(&localnet, node, saved);
+    }
+    has_traveled(&localnet, &saved["clock"]);
+    knows_every_method(&localnet, &facts("6de65a5f", "answers.json")["cheat methods"]);
+    localnet.down();
+}
+
+/// Asserts that the Clock sysvar is as far ahead of the slots that clients see as it was.
+fn has_traveled(localnet: &Localnet, wrote: &Value) {
+    let params = json!([solana_sdk_ids::sysvar::clock::ID.to_string(), {"encoding": "jsonParsed"}]);
+    let response = localnet.call(0, "getAccountInfo", &params).expect("a response");
+    let clock = &response["value"]["data"]["parsed"]["info"];
+    let [clock_slot, slot] = [clock, &response["context"]].map(|value| value["slot"].as_u64().expect("a slot"));
+    assert_eq!((&json!(clock_slot - slot), &clock["epoch"]), (&wrote["slots_ahead"], &wrote["epoch"]));
+    assert!(clock["unixTimestamp"].as_i64() >= wrote["unix_timestamp"].as_i64(), "{clock}");
+}
+
+#[test]
+fn the_account_snapshot_that_6de65a5f_exported_loads() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let snapshot = released("6de65a5f", "account-snapshot.json");
+    serves_the_released_accounts(directory.path(), &["--snapshot", snapshot.to_str().expect("UTF-8")]);
+}
+
+#[test]
+fn the_fork_cache_that_6de65a5f_wrote_works_offline() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let cache = directory.path().join("cache.jsonl");
+    fs::copy(released("6de65a5f", "fork-cache.jsonl"), &cache).expect("a copy");
+    let source = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = format!("http://{}", source.local_addr().expect("bound"));
+    // The source hangs up on everyone, so only the cache can supply the accounts.
+    std::thread::spawn(move || source.incoming().for_each(drop));
+    let flags = ["--fork", &url, "--fork-cache", cache.to_str().expect("UTF-8")];
+    serves_the_released_accounts(&directory.path().join("localnet"), &flags);
+}
+
+fn serves_the_released_accounts(directory: &Path, flags: &[&str]) {
+    let mut localnet = Localnet::start(directory, &[&["--instant", "--validators", "1"], flags].concat());
+    localnet.wait_until_ready();
+    for (address, wrote) in facts("6de65a5f", "accounts.json").as_object().expect("by address") {
+        let params = json!([address, {"commitment": "confirmed", "encoding": "base64"}]);
+        let response = crate::cheats::call(&localnet, 0, "getAccountInfo", params).expect("a response");
+        for field in ["lamports", "owner", "data", "executable"] {
+            assert_eq!(response["value"][field], wrote[field], "{field} of {address}");
+        }
+    }
+    localnet.down();
+}
+
+fn opens_and_runs_every_command(release: &str) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = reopen(release, directory.path());
+    let promised = facts(release, "answers.json");
     let address = Pubkey::new_from_array([9; 32]).to_string();
     let signature = localnet.call(0, "requestAirdrop", &json!([address, 1_000_000_000])).expect("the faucet pays");
     let variables = [
         ("$DIR", directory.path().display().to_string()),
-        ("$RELEASE", released("d02fcc5", "").display().to_string()),
+        ("$RELEASE", released(release, "").display().to_string()),
         ("$ADDRESS", address),
         ("$SIGNATURE", signature.as_str().expect("base58").to_owned()),
     ];
     prints_every_key(&promised["while running"], &variables);
     serves_every_route(&localnet, &promised["routes"]);
-    let data = facts("d02fcc5", "data.json");
+    let data = facts(release, "data.json");
     let checkpoint = data["checkpoint"].as_str().expect("text");
     let ended = run(&localnet.beside(&["light", "follow", "--count", "1", "--checkpoint", checkpoint]));
     assert!(ended.status.success(), "{}", ended.stderr);
@@ -117,46 +194,60 @@ fn serves_every_route(localnet: &Localnet, routes: &Value) {
 }
 
 #[test]
-fn the_snapshot_that_d02fcc5_took_loads_with_the_same_bank_hash() {
-    let wrote = facts("d02fcc5", "localnet.json");
+fn the_snapshots_that_releases_took_load_with_the_same_bank_hash() {
+    ["d02fcc5", "6de65a5f"].into_iter().for_each(loads_its_snapshot);
+}
+
+fn loads_its_snapshot(release: &str) {
+    let wrote = facts(release, "localnet.json");
     let genesis = wrote["genesis"].as_str().expect("text").parse().expect("a hash");
     let mut import = Import::new(Arc::new(MemoryStore::new()), genesis);
-    let file = File::open(released("d02fcc5", "snapshot.tar.zst")).expect("a file");
+    let file = File::open(released(release, "snapshot.tar.zst")).expect("a file");
     archive::unpack(file, &mut import).expect("it unpacks");
     let bank = import.finish().expect("it is complete").bank;
     let loaded = json!({"slot": bank.slot(), "bank_hash": bank.hash().to_string()});
-    assert_eq!(loaded, facts("d02fcc5", "data.json")["snapshot"]);
+    assert_eq!(loaded, facts(release, "data.json")["snapshot"]);
     for (address, lamports) in wrote["balances"].as_object().expect("by address") {
         assert_eq!(*lamports, bank.balance(&address.parse().expect("an address")), "{address}");
     }
 }
 
 #[test]
-fn the_recording_that_d02fcc5_made_replays_to_its_end() {
-    let file = released("d02fcc5", "recording.bin").display().to_string();
+fn the_recordings_that_releases_made_replay_to_their_end() {
+    ["d02fcc5", "6de65a5f"].into_iter().for_each(replays_its_recording);
+}
+
+fn replays_its_recording(release: &str) {
+    let file = released(release, "recording.bin").display().to_string();
     let ended = run(&["replay", &file, "--json"].map(str::to_owned));
     assert!(ended.status.success(), "{}", ended.stderr);
     let replayed: Value = serde_json::from_str(&ended.stdout).expect("JSON");
-    for (key, value) in facts("d02fcc5", "data.json")["recording"].as_object().expect("by name") {
+    for (key, value) in facts(release, "data.json")["recording"].as_object().expect("by name") {
         assert_eq!(replayed[0][key], *value, "{key}");
     }
 }
 
 /// Starts the localnet that a release wrote, and checks its data and its responses.
 fn reopen(release: &str, directory: &Path) -> Localnet {
-    let archive = File::open(released(release, "localnet.tar.zst")).expect("a file");
+    let localnet = open(release, "localnet", directory);
+    answers_every_key(release, &localnet);
+    localnet
+}
+
+/// Starts the localnet in `NAME.tar.zst`, and checks that it holds what `NAME.json` lists and keeps finalizing.
+fn open(release: &str, name: &str, directory: &Path) -> Localnet {
+    let archive = File::open(released(release, &format!("{name}.tar.zst"))).expect("a file");
     let archive = zstd::Decoder::new(archive).expect("compressed by zstd");
     tar::Archive::new(archive).unpack(directory).expect("room for it");
     let mut localnet = Localnet::start(directory, &["--no-tui"]);
     localnet.wait_until_ready();
-    let wrote = facts(release, "localnet.json");
+    let wrote = facts(release, &format!("{name}.json"));
     for node in 0..3 {
         holds_everything(&localnet, node, &wrote);
     }
     let finalized = localnet.slot(0, "finalized");
     assert!(Some(finalized) >= wrote["finalized"].as_u64(), "{finalized}");
     until("every node finalizes on", || (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 4));
-    answers_every_key(release, &localnet);
     localnet
 }
 
@@ -210,7 +301,11 @@ fn answers_every_key(release: &str, localnet: &Localnet) {
     holds("metrics", &metric_page(metrics).lines().map(name).collect());
     let page = metric_page(&metrics.replace("/metrics", "/gossip"));
     holds("gossip page", &keys(&serde_json::from_str(&page).expect("JSON"), ""));
-    for method in promised["methods"].as_array().expect("a list") {
+    knows_every_method(localnet, &promised["methods"]);
+}
+
+fn knows_every_method(localnet: &Localnet, methods: &Value) {
+    for method in methods.as_array().expect("a list") {
         let method = method.as_str().expect("a name");
         assert!(localnet.knows_method(0, method), "the RPC no longer has {method}");
     }

@@ -17,6 +17,7 @@ use std::{
     net::{TcpListener, TcpStream},
     process::{Command, Stdio},
     sync::{Arc, Mutex, mpsc},
+    time::Duration,
 };
 use sundog_cheats::to_hex;
 use sundog_net::client::Client;
@@ -46,7 +47,7 @@ fn a_fork_imports_programs_and_tables_keeps_local_changes_and_runs_offline_from_
             ("setAccount", json!([lookup.to_string(), {"lamports": SOL, "owner": owner, "data": table(&payee)}])),
             ("writeProgram", json!([address(2), to_hex(sbpf_v3(9)) + &"00".repeat(20_000), 0])),
         ] {
-            let client = Client::patient(&source_url, std::time::Duration::from_secs(300));
+            let client = Client::patient(&source_url, Duration::from_secs(300));
             scope.spawn(move || client.call(&format!("surfnet_{method}"), &params).expect("a cheat"));
         }
     });
@@ -176,8 +177,7 @@ fn a_source_is_asked_once_and_a_failing_or_hanging_one_fails_only_that_request()
     assert!(refused.contains("401") && !refused.contains("SECRETKEY"), "{refused}");
 
     let rpc = format!("http://{}", localnet.bound(0).rpc);
-    let read =
-        move || Client::patient(&rpc, std::time::Duration::from_secs(300)).call("getBalance", &json!([address(4)]));
+    let read = move || Client::patient(&rpc, Duration::from_secs(300)).call("getBalance", &json!([address(4)]));
     let hanging = [read.clone(), read.clone(), read].map(std::thread::spawn);
     until("the source hangs", || times(4) > 0);
     let payer = faucet(&localnet);
@@ -192,6 +192,37 @@ fn a_source_is_asked_once_and_a_failing_or_hanging_one_fails_only_that_request()
     let names =
         std::fs::read_dir(directory.path()).expect("a directory").map(|entry| entry.expect("an entry").file_name());
     assert!(!format!("{:?}{:?}", names.collect::<Vec<_>>(), localnet.log(0)).contains("SECRETKEY"));
+}
+
+#[test]
+fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop() {
+    let url = mock_source(|_, _| Some(json!({"value": [owned_by_program(SOL)]})));
+    let directory = tempfile::tempdir().expect("a directory");
+    let root = directory.path();
+    let surfpool = |line: &str| {
+        let mut command = Command::new(program());
+        command.arg("surfpool").args(line.split(' ')).current_dir(root).stdin(Stdio::null());
+        command.output().expect("it starts")
+    };
+    let started =
+        surfpool(&format!("start -p 0 -u {url} -b transaction --daemon --ci --watch -a {} -q 7000000", address(2)));
+    let notices = String::from_utf8_lossy(&started.stderr);
+    assert!(started.status.success(), "{notices}");
+    // Nothing may fail from here until the daemon is stopped.
+    let read = |name: &str| std::fs::read(root.join(".anchor/sundog").join(name)).unwrap_or_default();
+    let [cluster, control] =
+        ["cluster.json", "control.json"].map(|name| serde_json::from_slice::<Value>(&read(name)).unwrap_or_default());
+    let client = Client::patient(cluster["nodes"][0]["rpc"].as_str().unwrap_or_default(), Duration::from_secs(300));
+    let balances =
+        [1, 2].map(|number| client.call("getBalance", &json!([address(number)])).unwrap_or_default()["value"].take());
+    let command_line = std::fs::read_to_string(format!("/proc/{}/cmdline", control["pid"])).unwrap_or_default();
+    assert!(surfpool("stop").status.success());
+
+    assert_eq!(balances, [SOL, 7_000_000]);
+    assert_eq!(notices.matches("--watch").count(), 1, "{notices}");
+    if cfg!(target_os = "linux") {
+        assert!(command_line.contains("--daemon") && !command_line.contains("SECRETKEY"), "{command_line}");
+    }
 }
 
 #[test]

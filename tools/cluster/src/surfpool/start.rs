@@ -133,7 +133,11 @@ impl Start {
         self.add_airdrops(&mut line);
         let mut without_effect = self.without_effect();
         without_effect.extend(self.add_features(&mut line.flags));
-        self.add_workspace(root, &mut line)?;
+        let workspace = Workspace::read(root)?;
+        if self.artifacts_path.is_some() && workspace.is_none() {
+            without_effect.push("--artifacts-path (there is no Anchor.toml)".to_owned());
+        }
+        self.add_workspace(workspace.as_ref(), &mut line)?;
         if !without_effect.is_empty() {
             line.notices.push(format!("these options have no effect here: {}", without_effect.join(", ")));
         }
@@ -216,14 +220,13 @@ impl Start {
         unknown
     }
 
-    fn add_workspace(&self, root: &Path, line: &mut Translation) -> anyhow::Result<()> {
-        let workspace = Workspace::read(root)?;
-        let wallet = workspace.as_ref().and_then(Workspace::wallet);
+    fn add_workspace(&self, workspace: Option<&Workspace>, line: &mut Translation) -> anyhow::Result<()> {
+        let wallet = workspace.and_then(Workspace::wallet);
         let authority = wallet.as_deref().unwrap_or("none");
         line.flags.extend(wallet.iter().map(|wallet| format!("--mint={wallet}")));
         let suites: Vec<PathBuf> = self.anchor_test_config_path.iter().map(|path| meant(path)).collect();
-        let fixtures = Fixtures::read(workspace.as_ref().map(Workspace::manifest), &suites)?;
-        if let Some(workspace) = workspace.as_ref().filter(|_| !self.no_deploy) {
+        let fixtures = Fixtures::read(workspace.map(Workspace::manifest), &suites)?;
+        if let Some(workspace) = workspace.filter(|_| !self.no_deploy) {
             let artifacts = self.artifacts_path.as_deref().map(meant);
             let mut notify = |notice| line.notices.push(notice);
             for (address, file) in workspace.programs(artifacts, &fixtures, &mut notify) {

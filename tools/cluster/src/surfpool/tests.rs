@@ -84,6 +84,10 @@ fn other_flags_get_one_notice_without_their_values() {
     assert_eq!(translated(root.path(), line), Ok(("--no-tui".to_owned(), notice.to_owned())));
     let (flags, notices) = translated(root.path(), "--offline -k missing.json").expect("accepted");
     assert!(flags.is_empty() && notices.starts_with("skipping an airdrop"), "{notices}");
+    assert!(
+        translated(root.path(), "--offline --artifacts-path out")
+            .is_ok_and(|(_, notice)| notice.contains("Anchor.toml"))
+    );
     assert!(translated(root.path(), "--offline --port many").is_err());
 }
 

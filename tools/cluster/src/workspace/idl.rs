@@ -23,15 +23,18 @@ pub fn read_json(path: &Path) -> anyhow::Result<Value> {
 
 /// The IDLs that `anchor build` has written. One that cannot be read only leaves names out.
 pub fn idls(root: &Path) -> Idls {
-    let workspace = Workspace::read(root).ok().flatten();
-    let target = workspace.as_ref().map_or_else(|| root.join("target"), Workspace::target_dir);
+    idls_of(root, Workspace::read(root).ok().flatten().as_ref())
+}
+
+fn idls_of(root: &Path, workspace: Option<&Workspace>) -> Idls {
+    let target = workspace.map_or_else(|| root.join("target"), Workspace::target_dir);
     let mut idls = Idls::default();
     for path in files_in(&target.join("idl"), "json").iter().take(IDLS_MAX) {
         let Ok(mut idl @ Value::Object(_)) = read_json(path) else { continue };
         // Anchor 0.29 adds the address only when it deploys.
         if idl["address"].is_null() && idl["metadata"]["address"].is_null() {
             let name = path.file_stem().unwrap_or_default().to_string_lossy();
-            let given = workspace.as_ref().and_then(|workspace| workspace.address_of(&name, &target.join("deploy")));
+            let given = workspace.and_then(|workspace| workspace.address_of(&name, &target.join("deploy")));
             idl["address"] =
                 json!(given.and_then(|given| crate::accounts::address(&given).ok()).map(|it| it.to_string()));
         }
@@ -98,11 +101,10 @@ mod tests {
             files::make_directory(root.join(name).parent().expect("the root")).expect("a directory");
             std::fs::write(root.join(name), text).expect("a file");
         }
-        let workspace = Workspace::read(root).expect("valid").expect("a workspace");
-        // The variable would win over the file, and name a real build's directory.
-        if std::env::var_os("CARGO_TARGET_DIR").is_some() {
-            return assert_ne!(workspace.target_dir(), root.join("target"));
-        }
+        let mut workspace = Workspace::read(root).expect("valid").expect("a workspace");
+        workspace.moved_target = Some("elsewhere".into());
+        assert_eq!(workspace.target_dir(), root.join("elsewhere"));
+        workspace.moved_target = None;
         files::make_directory(&root.join("out/idl")).expect("a directory");
         std::fs::write(root.join("out/idl/vault.json"), idl.to_string()).expect("a file");
 
@@ -110,7 +112,7 @@ mod tests {
         let error = json!({"text": "0x1771", "code": 6001});
         let explanation = json!({"error": error, "instructions": [call], "logs": [], "fee": 0, "balances": []});
         let mut answer = Answer { node: Who::ALL, facts: json!({"rejection": {"explanation": explanation}}) };
-        idls(root).annotate_answer(&mut answer);
+        idls_of(root, Some(&workspace)).annotate_answer(&mut answer);
         let named = &answer.facts["rejection"]["explanation"];
         assert_eq!([&named["instructions"][0]["name"], &named["error"]["name"]], ["swapV2", "Locked"]);
     }

@@ -10,12 +10,14 @@ use manifest::Manifest;
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ffi::OsString,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 use sundog_terminal::invocation::meant;
 
 pub const MANIFEST: &str = "Anchor.toml";
+const TARGET_VARIABLE: &str = "CARGO_TARGET_DIR";
 
 /// The nearest directory with an `Anchor.toml`, or else the current one.
 pub fn root() -> PathBuf {
@@ -42,13 +44,19 @@ fn files_in(directory: &Path, extension: &str) -> Vec<PathBuf> {
 pub struct Workspace {
     root: PathBuf,
     manifest: Manifest,
+    /// The target directory that the environment names.
+    moved_target: Option<OsString>,
 }
 
 impl Workspace {
     /// `None` if the directory has no `Anchor.toml`.
     pub fn read(root: &Path) -> anyhow::Result<Option<Self>> {
         let path = root.join(MANIFEST);
-        path.exists().then(|| Ok(Self { root: root.to_owned(), manifest: Manifest::read(&path)? })).transpose()
+        if !path.exists() {
+            return Ok(None);
+        }
+        let moved_target = std::env::var_os(TARGET_VARIABLE).filter(|path| !path.is_empty());
+        Ok(Some(Self { root: root.to_owned(), manifest: Manifest::read(&path)?, moved_target }))
     }
 
     pub const fn manifest(&self) -> &Manifest {
@@ -63,12 +71,13 @@ impl Workspace {
 
     /// Where the workspace is built. Like Anchor, it asks Cargo, which has several settings for that.
     fn target_dir(&self) -> PathBuf {
-        if let Some(moved) = std::env::var_os("CARGO_TARGET_DIR").filter(|path| !path.is_empty()) {
+        if let Some(moved) = &self.moved_target {
             return self.root.join(moved);
         }
         let ask_cargo = || {
             let mut cargo = Command::new("cargo");
             cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]).current_dir(&self.root);
+            cargo.env_remove(TARGET_VARIABLE);
             // A toolchain file must not make this download a compiler.
             let output = cargo.env("RUSTUP_AUTO_INSTALL", "0").stdin(Stdio::null()).output().ok()?;
             serde_json::from_slice::<Value>(&output.stdout).ok()?["target_directory"].as_str().map(PathBuf::from)

@@ -87,9 +87,13 @@ class Localnet extends FaultCommands {
     this.#program = program;
     this.#timeoutMs = timeoutMs;
     this.#flags = options.flags ?? [];
+    // A fork's URL can hold an API key, and every user of the machine can read a command line.
+    const hidesFork = typeof options.fork === 'string' && !options.fork.startsWith('env:');
+    const fork = hidesFork ? 'env:SUNDOG_FORK_URL' : options.fork;
+    const secrets = hidesFork ? { SUNDOG_FORK_URL: options.fork } : {};
     const command = [program, 'localnet', '--dir', this.directory];
     try {
-      command.push(...startFlags(options, temporary));
+      command.push(...startFlags({ ...options, fork }, temporary));
     } catch (error) {
       rmSync(temporary, { recursive: true });
       throw error;
@@ -102,7 +106,7 @@ class Localnet extends FaultCommands {
       detached: true,
       stdio: ['pipe', output, output],
       // What a test runner has node load or measure is for the tests.
-      env: { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' },
+      env: { ...process.env, ...secrets, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' },
     });
     closeSync(output);
     this.#pipe = /** @type {import('node:net').Socket} */ (this.#keeper.stdin);

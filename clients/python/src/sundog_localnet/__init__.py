@@ -111,6 +111,11 @@ class Localnet(Cheatcodes, FaultCommands):
         command = [self._program, "localnet", "--dir", str(self.directory), "--rpc-port", str(rpc_port)]
         command += to_flags(validators=validators, fast=bool(fast), faults=bool(faults), cheatcodes=bool(cheatcodes))
         command += to_flags(instant=bool(instant), alpenglow=bool(alpenglow), reset=bool(reset))
+        environment = dict(os.environ)
+        if isinstance(fork, str) and not fork.startswith("env:"):
+            # A fork's URL can hold an API key, and every user of the machine can read a command line.
+            environment["SUNDOG_FORK_URL"] = fork
+            fork = "env:SUNDOG_FORK_URL"
         command += to_flags(fork=fork, fork_cache=fork_cache and os.fspath(fork_cache))
         command += to_flags(snapshot=snapshot and os.fspath(snapshot))
         try:
@@ -130,6 +135,7 @@ class Localnet(Cheatcodes, FaultCommands):
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,
+                env=environment,
             )
         self._printed = ""
         atexit.register(self.stop)

@@ -89,6 +89,7 @@ class Install(InEmptyDirectory):
         [metadata] = self.project.glob("venv/lib/*/site-packages/sundog_localnet-*.dist-info/METADATA")
         (self.project / "test_readme.py").write_text(first_test(metadata.read_text()))
         self.assertIn("Ran 1 test", self.run_as_user("venv/bin/python", "-m", "unittest", "test_readme"))
+        self.assertIn("[pytest11]", metadata.with_name("entry_points.txt").read_text())
         self.check_command(self.project / "venv/bin/sundog")
 
     def test_the_npm_package_passes_the_test_in_its_readme_and_installs_the_command(self) -> None:

@@ -1,7 +1,7 @@
 // Anchor's client against a running cluster. Its programs are whatever an IDL describes, here the SPL token program.
 
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import anchor from '@anchor-lang/core';
 import { Connection, Keypair, LAMPORTS_PER_SOL, SystemProgram } from '@solana/web3.js';
 import { FINALIZED_MS, cluster, within } from '../cluster.mjs';
@@ -26,11 +26,6 @@ before(async () => {
   const latest = await connection.getLatestBlockhash();
   const signature = await connection.requestAirdrop(payer.publicKey, 10 * LAMPORTS_PER_SOL);
   await within('the airdrop', FINALIZED_MS, connection.confirmTransaction({ signature, ...latest }));
-});
-
-after(() => {
-  // The library has no way to close a connection for good but this.
-  connection._rpcWebSocket?.close();
 });
 
 describe('anchor', () => {
@@ -65,7 +60,9 @@ describe('anchor', () => {
       program.account.tokens.subscribe(destination.publicKey, 'confirmed').on('change', resolve);
     });
     // Nothing tells that the node has heard of this, but it hears of what comes after it later.
-    await within('a slot', FINALIZED_MS, new Promise((resolve) => connection.onSlotChange(resolve)));
+    let listener;
+    await within('a slot', FINALIZED_MS, new Promise((resolve) => (listener = connection.onSlotChange(resolve))));
+    await connection.removeSlotChangeListener(listener);
     const accounts = { source: source.publicKey, destination: destination.publicKey, owner: payer.publicKey };
     await within('a transfer', FINALIZED_MS, program.methods.transfer(new BN(250)).accounts(accounts).rpc());
     assert.equal((await within('the change', FINALIZED_MS, changed)).amount.toNumber(), 250);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import {
   ComputeBudgetProgram,
   Connection,
@@ -83,11 +83,6 @@ before(async () => {
   early = await until('a blockhash', FINALIZED_MS, () => first.getLatestBlockhash('confirmed'));
 });
 
-after(() => {
-  // The library has no way to close a connection for good but this.
-  for (const connection of connections) connection._rpcWebSocket?.close();
-});
-
 describe('web3.js', () => {
   test('every node is healthy and of one cluster', async () => {
     for (const [index, connection] of connections.entries()) {
@@ -157,14 +152,19 @@ describe('web3.js', () => {
 
   test('slots, roots and accounts are heard of over every WebSocket', async () => {
     for (const [index, connection] of connections.entries()) {
-      const heard = (what, subscribe) =>
-        within(`${what} of node ${index}`, FINALIZED_MS, new Promise((resolve) => subscribe(resolve)));
-      const slot = await heard('a slot', (resolve) => connection.onSlotChange(resolve));
+      const heard = (what, subscribe, remove) => {
+        let id;
+        const first = new Promise((resolve) => (id = subscribe(resolve)));
+        return within(`${what} of node ${index}`, FINALIZED_MS, first).finally(() => connection[remove](id));
+      };
+      const slot = await heard('a slot', (resolve) => connection.onSlotChange(resolve), 'removeSlotChangeListener');
       assert.ok(slot.slot > slot.root);
-      assert.ok(Number.isInteger(await heard('a root', (resolve) => connection.onRootChange(resolve))));
+      const root = await heard('a root', (resolve) => connection.onRootChange(resolve), 'removeRootChangeListener');
+      assert.ok(Number.isInteger(root));
 
       const to = Keypair.generate().publicKey;
-      const account = heard('an account', (resolve) => connection.onAccountChange(to, resolve, { commitment: 'confirmed' }));
+      const watch = (resolve) => connection.onAccountChange(to, resolve, { commitment: 'confirmed' });
+      const account = heard('an account', watch, 'removeAccountChangeListener');
       const sent = sendAndConfirmTransaction(first, transfer(payer, to, LAMPORTS_PER_SOL / 10), [payer]);
       await within('transfer', FINALIZED_MS, sent);
       expected -= LAMPORTS_PER_SOL / 10 + FEE;

@@ -2,10 +2,17 @@
 
 use super::*;
 use sundog_gulfstream::Source;
+use sundog_scenario::{Protocol, Scenario};
 use sundog_types::{alpenglow::Scheme, payments, transaction::encode_transaction};
 use sundog_validator::{
     node::{Input, View},
-    sim::Setup,
+    sim::{
+        Setup,
+        chaos::{self, ChaosConfig},
+        search::Trial,
+        votes::{self, VotesConfig},
+        votor,
+    },
 };
 
 const SOL: u64 = 1_000_000_000;
@@ -84,5 +91,40 @@ fn without_a_supermajority_nothing_is_hurried_and_with_it_the_payment_is_finaliz
                 .run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).finalized.balance(&PAYEE) == balance))
         );
         assert_eq!(world.violation(), None);
+    }
+}
+
+#[test]
+fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
+    for protocol in Protocol::ALL {
+        let seconds = |is_instant: bool| {
+            let file = format!("slots = 80\nload.rate = 20\ncluster = {{ slot-ms = 400, instant = {is_instant} }}");
+            let mut scenario: Scenario = file.parse().expect("a scenario");
+            scenario.rules.set_protocol(Some(protocol));
+            let (_, report, _) = chaos::play(&scenario);
+            assert!(report.broken.is_none() && report.transfers.landed > 0, "{report:?}");
+            report.seconds
+        };
+        assert!(seconds(true) * 4.0 < seconds(false), "{protocol}");
+    }
+}
+
+#[test]
+fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
+    let config = ChaosConfig { seed: 2, slots: 50, ..ChaosConfig::default() };
+    let scenarios = [
+        votes::scenario(&VotesConfig::default()),
+        votor::scenario(1, None, 60),
+        chaos::scenario(&config),
+        chaos::alpenglow_scenario(&config),
+    ];
+    for usual in scenarios {
+        let mut instant = usual.clone();
+        chaos::make_instant(&mut instant);
+        let from_file: Scenario = instant.to_string().parse().expect("the search's files can be read");
+        assert!(from_file.is_instant());
+        let [usual, instant] = [usual, from_file].map(Trial::of);
+        assert_eq!(instant.broken, None, "{}", instant.scenario);
+        assert_ne!(format!("{:?}", instant.outcome), format!("{:?}", usual.outcome));
     }
 }

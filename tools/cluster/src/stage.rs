@@ -53,6 +53,7 @@ impl LocalStage {
             records.then_some("--record"),
             scenario.cheats().then_some("--cheatcodes"),
             scenario.is_alpenglow().then_some("--alpenglow"),
+            scenario.is_instant().then_some("--instant"),
         ];
         let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
         let (faucet, (nodes, calls)) = (files::read_keypair(&localnet.layout.faucet())?, Default::default());

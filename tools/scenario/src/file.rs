@@ -1,13 +1,13 @@
 //! What a scenario file holds. docs/guides/scenarios.md describes each key.
 
-use crate::{Consensus, Deed, Rule, halt::RulesTable};
+use crate::{Consensus, Deed, Rule, halt::RulesTable, instant::ScenarioFile};
 use serde::{Deserialize, Serialize};
-use std::{fmt, str::FromStr, time::Duration};
+use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
 use sundog_faults::{Order, Refusal, Span, Verb, in_words};
 
 /// A cluster, what happens to it, and what must hold.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(from = "ScenarioFile", into = "ScenarioFile")]
 pub struct Scenario {
     pub title: String,
     pub about: String,
@@ -17,7 +17,6 @@ pub struct Scenario {
     pub sim: Sim,
     pub consensus: Option<Consensus>,
     pub load: Option<Load>,
-    #[serde(rename = "step", alias = "steps")]
     pub steps: Vec<Step>,
     pub rules: Rules,
 }
@@ -144,6 +143,23 @@ impl Scenario {
     #[must_use]
     pub fn cheats(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.deed, Some(Deed::Cheat(_))))
+    }
+
+    /// The stake of all nodes that equivocate or make invalid blocks at some point, in the unit of `cluster.stakes`.
+    #[must_use]
+    pub fn byzantine_stake(&self) -> u64 {
+        let mut nodes = BTreeSet::new();
+        if let Some(consensus) = &self.consensus {
+            nodes.extend(consensus.equivocate.iter().chain(&consensus.twin).chain(&consensus.free_voter));
+        }
+        for verb in self.verbs() {
+            if let Verb::Fault(order) = verb
+                && order.fault.is_lie()
+            {
+                nodes.insert(order.node);
+            }
+        }
+        nodes.into_iter().filter_map(|node| self.cluster.stakes.get(node)).sum()
     }
 
     /// Its nodes, with those that are added.

@@ -26,6 +26,7 @@ mod facts;
 mod file;
 mod forks;
 mod halt;
+mod instant;
 mod measures;
 mod picture;
 mod play;

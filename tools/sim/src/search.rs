@@ -51,6 +51,13 @@ impl Trial {
         })
     }
 
+    /// Whether Tower BFT halted with more than a third of the stake Byzantine, where no BFT protocol guarantees progress.
+    #[must_use]
+    pub fn halted_over_a_third(&self) -> bool {
+        let total: u64 = self.scenario.cluster.stakes.iter().sum();
+        self.halt.is_some() && !self.scenario.is_alpenglow() && self.scenario.byzantine_stake() * 3 > total
+    }
+
     fn play(scenario: Scenario) -> Self {
         if scenario.consensus.is_some() {
             let (outcome, coverage) = if scenario.is_alpenglow() {
@@ -89,6 +96,9 @@ pub struct Search {
     /// Seeds that ended in a halt that the protocol permits.
     #[serde(default)]
     pub halted: u64,
+    /// How many of those [had over a third of the stake Byzantine](Trial::halted_over_a_third).
+    #[serde(default)]
+    pub halted_over_a_third: u64,
     /// Seeds that recovered later than the lockouts at the heal allowed.
     #[serde(default)]
     pub slow: u64,
@@ -110,6 +120,7 @@ impl Search {
             (sums.seeds, sums.slots, sums.votes) = (sums.seeds + 1, sums.slots + slots, sums.votes + votes);
             let late = late && trial.broken.is_none();
             self.halted += u64::from(trial.halt.is_some());
+            self.halted_over_a_third += u64::from(trial.halted_over_a_third());
             self.slow += u64::from(late && trial.halt.is_none());
             sums.late += u64::from(late);
             sums.versions += u64::from(trial.halt == Some(Standstill::Versions));
@@ -179,6 +190,21 @@ mod tests {
                     assert_eq!(scenario.check(), Ok(()), "{scenario}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn halts_with_over_a_third_of_the_stake_byzantine_are_counted_separately() {
+        let mut search = Search::default();
+        let mut trial = Trial::of(votes::scenario(&votes::VotesConfig { seed: 15, ..Default::default() }));
+        assert!(trial.halt.is_some());
+        for (stakes, counts) in [("[1, 1, 1]", (1, 0)), ("[34, 33, 33]", (2, 1))] {
+            let file = format!(
+                "cluster.stakes = {stakes}\nsim.seed = 15\nstep = [{{ do = 'spoil 0' }}, {{ do = 'equivocate 0' }}]"
+            );
+            trial.scenario = file.parse().unwrap();
+            search.take(15, &mut trial);
+            assert_eq!((search.halted, search.halted_over_a_third), counts);
         }
     }
 

@@ -34,7 +34,7 @@ impl SimStage {
         let setup = Setup {
             cheatcodes: scenario.cheats(),
             alpenglow: scenario.is_alpenglow().then_some(Scheme::StandIn),
-            instant: false,
+            instant: scenario.is_instant(),
         };
         let config = WorldConfig {
             seed: scenario.sim.seed,

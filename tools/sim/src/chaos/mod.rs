@@ -12,9 +12,11 @@
 //! take part too.
 
 mod alpenglow;
+mod instant;
 mod plan;
 
 pub use alpenglow::alpenglow_scenario;
+pub use instant::make_instant;
 pub use plan::scenario;
 
 use super::{SimStage, World};

@@ -22,6 +22,7 @@ mod exchange;
 mod film;
 mod host;
 mod outcome;
+mod pace;
 mod plan;
 mod replay;
 mod shreds;

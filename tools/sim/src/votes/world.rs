@@ -7,6 +7,7 @@ use super::{
     film::Taker,
     host::{Host, Unsigned},
     outcome::VotesOutcome,
+    pace::Pace,
     plan::{Lie, Plan, Seat, Step},
 };
 use crate::{
@@ -36,6 +37,8 @@ pub(super) const SLOT: Duration = Duration::from_millis(400);
 const START: Now = Now { mono_us: 0, unix_ms: 1_700_000_000_000 };
 /// All events happen at multiples of this time.
 const GRAIN: Duration = Duration::from_millis(1);
+/// How often a leader checks whether it can end its slot early.
+const HURRY_EVERY: Duration = Duration::from_millis(10);
 /// The greatest delay once all faults have healed.
 const HEALED_DELAY: Duration = Duration::from_millis(200);
 /// How often a forking leader makes a second version of a block, in percent.
@@ -84,6 +87,7 @@ pub(super) struct VotesWorld {
     pub(super) engine: Engine<Event>,
     pub(super) film: Option<Film<Taker>>,
     coverage: Coverage,
+    pace: Pace,
 }
 
 /// Runs a seed.
@@ -142,6 +146,7 @@ impl VotesWorld {
             equivocating: BTreeSet::new(),
             film: None,
             coverage: Coverage::default(),
+            pace: Pace::new(scenario.is_instant(), plan.hosts.len()),
             plan,
             chain,
             rng,
@@ -157,11 +162,22 @@ impl VotesWorld {
         let mut slot = 0;
         while self.judge.broken.is_none() && !self.is_over(slot) {
             slot += 1;
-            self.run_for(SLOT);
+            self.run_slot(slot);
             self.begin_slot(slot);
             self.film_slot(slot);
         }
         slot
+    }
+
+    /// Runs until the block of this slot is due.
+    fn run_slot(&mut self, slot: u64) {
+        if !self.pace.is_instant {
+            return self.run_for(SLOT);
+        }
+        let began = self.engine.now();
+        let leader = self.plan.leader(slot);
+        self.run_looking(SLOT, HURRY_EVERY, |world| world.pace.confirmed[leader].get() + 1 >= slot);
+        self.pace.end_slot(self.engine.now().since(began));
     }
 
     pub(super) fn seat(&self, host: usize) -> &Seat {
@@ -219,6 +235,10 @@ impl VotesWorld {
         this.versions = Versions::default();
         this.received.iter_mut().for_each(Vec::clear);
         self.outcome.crashes += 1;
+        if self.pace.is_instant {
+            // The host may be back before its last write would have completed.
+            self.engine.forget(host);
+        }
     }
 
     /// Whether messages from one host reach another at the moment.
@@ -228,7 +248,7 @@ impl VotesWorld {
 
     /// The slot that the clock is in.
     pub(super) fn slot(&self) -> u64 {
-        (self.engine.now().since(START).as_micros() / SLOT.as_micros()) as u64
+        self.pace.slot(self.engine.now().since(START))
     }
 
     /// Sends a message over several hops. Whether it arrives is decided when it does.
@@ -405,8 +425,11 @@ impl Play for VotesWorld {
                 Effect::Vote { vote, .. } => self.cast(host, vote),
                 Effect::Root { slot } => self.root(host, slot),
                 Effect::OtherVersion { slot, hash } => self.other_version(host, slot, hash),
-                Effect::Confirmed { slot, hash } if self.is_honest(host) => {
-                    self.judge.hear(|judge| judge.confirmed(host, slot, hash));
+                Effect::Confirmed { slot, hash } => {
+                    self.pace.confirmed[host] = self.pace.confirmed[host].max(slot);
+                    if self.is_honest(host) {
+                        self.judge.hear(|judge| judge.confirmed(host, slot, hash));
+                    }
                 }
                 Effect::Diverged(found) if self.is_honest(host) => {
                     let slot = found.slot;

@@ -144,24 +144,29 @@ impl Checker {
         })
     }
 
+    /// Whether any slot from the last final one on [is deadlocked](Self::is_deadlocked_at).
+    #[must_use]
+    #[deprecated = "the cluster may have passed that slot; use `is_deadlocked_at` with the slot that blocks"]
+    pub fn is_deadlocked(&self, online: &[usize]) -> bool {
+        let from = self.finals.last().map_or(Slot::ZERO, |block| block.slot);
+        self.votes.range(from..).any(|(slot, _)| self.is_deadlocked_at(*slot, online))
+    }
+
     /// Whether a leader's two blocks have split the first votes of these nodes so that no fallback rule applies. The
     /// rules cannot do better: for all that each side knows, the missing votes fast-finalized the other side's block.
     #[must_use]
-    pub fn is_deadlocked(&self, online: &[usize]) -> bool {
+    pub fn is_deadlocked_at(&self, slot: Slot, online: &[usize]) -> bool {
         let share = |vote: Vote| self.share(self.voters(vote).filter(|voter| online.contains(voter)));
-        self.votes.keys().any(|slot| {
-            let shares: Vec<f64> = self.blocks_in(*slot).map(|block| share(Vote::Notarize(block))).collect();
-            let strongest = shares.iter().copied().fold(0.0, f64::max);
-            let rivals = shares.iter().sum::<f64>() - strongest;
-            let skip = share(Vote::Skip(*slot));
-            let has_all = strongest + rivals + skip >= self.share(online.iter().copied()) - ROUNDING;
-            let is_orphaned =
-                self.blocks_in(*slot).any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block));
-            let is_safe_to_notarize = !is_orphaned && (strongest >= 40.0 || strongest + skip >= 60.0 - ROUNDING);
-            let falls_back = is_safe_to_notarize || rivals + skip >= 40.0 - ROUNDING;
-            let is_newest = self.finals.last().is_none_or(|block| block.slot <= *slot);
-            is_newest && has_all && (rivals > ROUNDING || is_orphaned) && !falls_back
-        })
+        let shares: Vec<f64> = self.blocks_in(slot).map(|block| share(Vote::Notarize(block))).collect();
+        let strongest = shares.iter().copied().fold(0.0, f64::max);
+        let rivals = shares.iter().sum::<f64>() - strongest;
+        let skip = share(Vote::Skip(slot));
+        let has_all = strongest + rivals + skip >= self.share(online.iter().copied()) - ROUNDING;
+        let is_orphaned =
+            self.blocks_in(slot).any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block));
+        let is_safe_to_notarize = !is_orphaned && (strongest >= 40.0 || strongest + skip >= 60.0 - ROUNDING);
+        let falls_back = is_safe_to_notarize || rivals + skip >= 40.0 - ROUNDING;
+        has_all && (rivals > ROUNDING || is_orphaned) && !falls_back
     }
 
     /// Whether a block descends, within its window, from one that lost its slot to a notarized rival. A notarize fallback
@@ -253,6 +258,17 @@ impl Checker {
     }
 }
 
+/// The slot that keeps the next leader from starting: the first one after the newest certified block that has no skip
+/// certificate.
+pub(super) fn blocking_slot(finalized: Slot, certified: &BTreeSet<Claim>) -> Slot {
+    let blocks = certified.iter().filter(|claim| !matches!(claim, Claim::Skip(_)));
+    let mut slot = blocks.map(|claim| claim.slot()).fold(finalized, Slot::max).next();
+    while certified.contains(&Claim::Skip(slot)) {
+        slot = slot.next();
+    }
+    slot
+}
+
 fn contradicts(one: Vote, other: Vote) -> bool {
     match one {
         Vote::Notarize(block) => {
@@ -287,7 +303,7 @@ mod tests {
         let is_deadlocked = |stakes: [u64; 3], second: Vote| {
             let mut checker = Checker::new(&stakes, Slot::ZERO);
             checker.vote(0, Vote::Notarize(block(1))).and_then(|()| checker.vote(1, second)).unwrap();
-            checker.is_deadlocked(&[0, 1])
+            checker.is_deadlocked_at(Slot::new(1), &[0, 1])
         };
         assert!(is_deadlocked([39, 22, 39], other));
         assert!(!is_deadlocked([40, 21, 39], other));
@@ -304,10 +320,26 @@ mod tests {
             let votes = [(0, loser), (1, block(4)), (2, block(4)), (0, block(5))];
             votes.into_iter().for_each(|(node, block)| checker.record(node, Vote::Notarize(block)).unwrap());
             checker.record(1, Vote::Skip(Slot::new(5))).unwrap();
-            checker.is_deadlocked(&[0, 1])
+            checker.is_deadlocked_at(Slot::new(5), &[0, 1])
         };
         assert!(!is_deadlocked(block(4)));
         assert!(is_deadlocked(loser));
+    }
+
+    #[test]
+    fn a_split_excuses_a_halt_only_in_the_slot_that_blocks() {
+        let mut checker = Checker::new(&[39, 22, 39], Slot::ZERO);
+        checker.record(0, Vote::Notarize(block(2))).unwrap();
+        checker.record(1, Vote::Notarize(BlockRef { id: Hash::from([1; 32]), ..block(2) })).unwrap();
+        let is_excused = |claims: &[Claim]| {
+            checker.is_deadlocked_at(blocking_slot(Slot::ZERO, &claims.iter().copied().collect()), &[0, 1])
+        };
+        let [skip_1, skip_2] = [1, 2].map(|slot| Claim::Skip(Slot::new(slot)));
+        assert!(is_excused(&[skip_1]));
+        assert!(is_excused(&[Claim::Notarize(block(1))]));
+        assert!(!is_excused(&[]), "the cluster is stuck before the split");
+        assert!(!is_excused(&[skip_1, skip_2]), "the split slot was skipped");
+        assert!(!is_excused(&[skip_1, Claim::NotarizeFallback(block(2))]), "one of its blocks was certified");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! A cluster of Votors. Blocks are only names with parents, and a block brings its ancestors along.
 
-use super::Checker;
+use super::{Checker, checker::blocking_slot};
 use crate::{
     Network, Play,
     cast::START,
@@ -18,8 +18,8 @@ use std::{
 use sundog_faults::{Act, Flow, Verb};
 use sundog_scenario::{Consensus, RECOVERS, Scenario};
 use sundog_types::{
-    Effects, Hash, Pubkey, Slot,
-    alpenglow::{self, BlockRef, Key, Member, Message, Ranks, Scheme, Signature},
+    Effects, Hash, Now, Pubkey, Slot,
+    alpenglow::{self, BlockRef, Claim, Key, Member, Message, Ranks, Scheme, Signature},
 };
 use sundog_votor::{Config, Effect, EpochRanks, History, Input, Votor, window_of};
 
@@ -29,6 +29,10 @@ pub(super) const SIGNATURE: Signature = Signature([0; 192]);
 /// round of faulty leaders on a lossy network.
 const RECOVERY_SLOTS: u32 = 300;
 const FETCH_EVERY: Duration = Duration::from_millis(150);
+/// With instant slots, how often a leader checks whether it can end its block early.
+const HURRY_EVERY: Duration = Duration::from_millis(10);
+/// With instant slots, the share of blocks that have a reason to end early.
+const HURRIED_SHARE: f64 = 0.8;
 
 /// A key for each of the most nodes that a scenario has. Deriving them would be most of a run's work.
 static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
@@ -45,6 +49,12 @@ pub(super) enum Event {
         slot: Slot,
         parent: BlockRef,
     },
+    /// A leader's block ends once its parent is final, or at the usual time.
+    Hurry {
+        slot: Slot,
+        parent: BlockRef,
+        due: Now,
+    },
     Signed(alpenglow::Vote),
     Saved(u64, Vec<u8>),
 }
@@ -59,6 +69,8 @@ pub(super) struct Host {
     root: BlockRef,
     led: Slot,
     fetching: BTreeSet<BlockRef>,
+    /// The certificates that it has sent since its start.
+    certified: BTreeSet<Claim>,
     pub(super) lied: BTreeSet<Slot>,
 }
 
@@ -70,6 +82,7 @@ pub(super) struct World {
     ranks: Arc<Ranks>,
     plan: Consensus,
     slot: Duration,
+    is_instant: bool,
     faults: sundog_faults::Network,
     checker: Checker,
     outcome: VotesOutcome,
@@ -130,6 +143,7 @@ impl World {
             ranks: Arc::new(Ranks::new(stakes.iter().enumerate().map(member).collect())),
             plan,
             slot: scenario.slot(),
+            is_instant: scenario.is_instant(),
             faults: sundog_faults::Network::default(),
             checker,
             outcome: VotesOutcome { seed: scenario.sim.seed, stakes: stakes.clone(), lying, ..VotesOutcome::default() },
@@ -162,6 +176,7 @@ impl World {
         let (votor, effects) = Votor::new(config, self.engine.now(), host.root, history.unwrap_or_default());
         host.votor = Some(votor);
         host.fetching.clear();
+        host.certified.clear();
         let replayed: Vec<BlockRef> = host.held.iter().filter(|block| block.slot > host.root.slot).copied().collect();
         let own = self.ranks.of_node(&me).filter(|_| !is_liar);
         let slots = Slot::ZERO..Slot::new(u64::MAX);
@@ -190,7 +205,7 @@ impl World {
         self.outcome.allowed = Some(RECOVERY_SLOTS.into());
         self.outcome.recovered_in = done.then_some(passed);
         let online: u64 = correct.iter().map(|host| self.outcome.stakes[*host]).sum();
-        if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked(&correct) {
+        if !done && self.outcome.standstill.is_none() && self.is_deadlocked(&correct) {
             // The one halt that the protocol permits. It must end when the offline stake returns.
             self.outcome.standstill = Some(Standstill::Deadlock);
             (0..self.hosts.len()).for_each(|host| self.start(host));
@@ -201,6 +216,13 @@ impl World {
             );
             self.judge(|_| Err(Violation::Alpenglow { rule: RECOVERS, why }));
         }
+    }
+
+    /// Whether the slot at which these hosts are stuck is one that the protocol cannot decide.
+    fn is_deadlocked(&self, online: &[usize]) -> bool {
+        let finalized = online.iter().map(|host| self.finalized(*host)).max().unwrap_or_default();
+        let claims = online.iter().flat_map(|host| &self.hosts[*host].certified).copied().collect();
+        self.checker.is_deadlocked_at(blocking_slot(finalized, &claims), online)
     }
 
     fn finalized(&self, host: usize) -> Slot {
@@ -281,7 +303,16 @@ impl World {
             return;
         };
         if slot.next() < window_of(slot).end {
-            self.engine.push(self.slot, host, Event::Lead { slot: slot.next(), parent: block });
+            self.begin_block(host, slot.next(), block, self.slot);
+        }
+    }
+
+    fn begin_block(&mut self, host: usize, slot: Slot, parent: BlockRef, takes: Duration) {
+        if self.is_instant && self.rng.gen_bool(HURRIED_SHARE) {
+            let due = self.engine.now().after(takes);
+            self.engine.push(HURRY_EVERY, host, Event::Hurry { slot, parent, due });
+        } else {
+            self.engine.push(takes, host, Event::Lead { slot, parent });
         }
     }
 
@@ -290,6 +321,9 @@ impl World {
             Message::Vote(vote, _) => checker.vote(host, *vote),
             Message::Certificate(certificate) => checker.certificate(host, certificate.claim),
         });
+        if let Message::Certificate(certificate) = message {
+            self.hosts[host].certified.insert(certificate.claim);
+        }
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
             if !self.is_liar(host) || self.rng.gen_bool(0.3) {
                 self.send(host, to, Duration::ZERO, Event::Message(host, Box::new(message.clone())));
@@ -333,6 +367,14 @@ impl Play for World {
             Event::Block(block) => self.replay(host, block),
             Event::Fetch(block) => self.fetch(host, block),
             Event::Lead { slot, parent } => self.lead(host, slot, parent),
+            Event::Hurry { slot, parent, due } => {
+                let is_ready = self.finalized(host) >= parent.slot && self.hosts[host].held.contains(&parent);
+                if is_ready || self.engine.now().reached(due) {
+                    self.lead(host, slot, parent);
+                } else {
+                    self.engine.push(HURRY_EVERY, host, event);
+                }
+            }
             Event::Signed(vote) => self.input(host, Input::Signed { vote, signature: SIGNATURE }),
             Event::Saved(id, bytes) => {
                 self.hosts[host].file = Some(bytes);
@@ -356,7 +398,7 @@ impl Play for World {
                     let leader = self.plan.leaders[slot.get() as usize / 4 % self.plan.leaders.len()];
                     if leader == host && slot > self.hosts[host].led {
                         self.hosts[host].led = slot;
-                        self.engine.push(self.slot * 6 / 7, host, Event::Lead { slot, parent });
+                        self.begin_block(host, slot, parent, self.slot * 6 / 7);
                     }
                 }
                 Effect::Finalized { block, .. } => {

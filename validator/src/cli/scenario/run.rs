@@ -62,6 +62,9 @@ pub struct RunArgs {
     /// Run under Alpenglow instead of Tower BFT. Scenarios that apply only to Tower BFT are left out.
     #[arg(long, conflicts_with = "compare")]
     alpenglow: bool,
+    /// End blocks early while transactions await finality, like `instant = true` under `[cluster]`.
+    #[arg(long)]
+    instant: bool,
     /// Run under both protocols, and compare time to finality, skipped slots, rolled-back blocks and recovery time.
     #[arg(long)]
     compare: bool,
@@ -151,6 +154,9 @@ impl RunArgs {
         for Found { name, scenario, .. } in &mut found {
             scenario.sim.seed = self.seed.unwrap_or(scenario.sim.seed);
             scenario.cluster.slot_ms = self.slot_ms.unwrap_or(scenario.cluster.slot_ms);
+            if self.instant {
+                scenario.set_instant(true);
+            }
             scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
             if let Some(what) = scenario.simulated().filter(|_| self.on == On::Localnet) {
                 bail!("{name}: only the simulator supports `{what}`; pass --on sim");

@@ -32,6 +32,9 @@ pub struct ChaosArgs {
     /// on the seed.
     #[arg(long, requires = "scenario", conflicts_with = "without")]
     pub(super) whole: bool,
+    /// Use instant slots, as `sundog localnet --instant` does. Full validators also get a stream of transfers.
+    #[arg(long, requires = "scenario")]
+    instant: bool,
     /// Disable a consensus check, to confirm that the search finds the violations it prevents.
     #[arg(long, requires = "scenario", value_enum)]
     without: Option<Without>,
@@ -63,6 +66,7 @@ impl ChaosArgs {
         let flags = [
             args.alpenglow.then(|| "--alpenglow ".to_owned()),
             self.whole.then(|| "--whole ".to_owned()),
+            self.instant.then(|| "--instant ".to_owned()),
             args.nodes.map(|nodes| format!("--nodes {nodes} ")),
             args.slots.map(|slots| format!("--slots {slots} ")),
             without.map(|check| format!("--without {} ", check.get_name())),
@@ -110,7 +114,9 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         seeds => draw(seeds.map_or(args.seed(), |seeds| seeds.start)),
     };
     args.chaos.out.iter().try_for_each(|path| search::write(path, &scenario))?;
-    let Trial { scenario, outcome, broken, halt, .. } = Trial::of(scenario);
+    let trial = Trial::of(scenario);
+    let halted_over_a_third = trial.halted_over_a_third();
+    let Trial { scenario, outcome, broken, halt, .. } = trial;
     let why = broken.map(|(broken, _)| broken.why);
     match &args.page {
         Some(path) if args.chaos.whole => page::write(path, &mut chaos::play(&scenario).2, why.clone())?,
@@ -118,10 +124,13 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         None => {}
     }
     match &outcome {
-        _ if args.json => say_json(&SeedJson::new(&outcome, halt)),
+        _ if args.json => say_json(&SeedJson::new(&outcome, halt, halted_over_a_third)),
         Outcome::Alone(outcome) => tell_alone(outcome),
         Outcome::Whole(outcome) => tell_whole(outcome, halt),
         Outcome::Panicked { .. } => {}
+    }
+    if halted_over_a_third && !args.json {
+        say("over a third of the stake was Byzantine, which is more than Tower BFT tolerates");
     }
     verdict(scenario.sim.seed, why.as_ref())
 }
@@ -132,14 +141,16 @@ struct SeedJson<'a> {
     #[serde(flatten)]
     outcome: &'a Outcome,
     halted: bool,
+    halted_over_a_third: bool,
     /// Only for full validators: a consensus-only outcome has this key already.
     #[serde(skip_serializing_if = "Option::is_none")]
     standstill: Option<Standstill>,
 }
 
 impl<'a> SeedJson<'a> {
-    fn new(outcome: &'a Outcome, halt: Option<Standstill>) -> Self {
-        Self { outcome, halted: halt.is_some(), standstill: halt.filter(|_| matches!(outcome, Outcome::Whole(_))) }
+    fn new(outcome: &'a Outcome, halt: Option<Standstill>, halted_over_a_third: bool) -> Self {
+        let standstill = halt.filter(|_| matches!(outcome, Outcome::Whole(_)));
+        Self { outcome, halted: halt.is_some(), halted_over_a_third, standstill }
     }
 }
 
@@ -185,7 +196,7 @@ fn scenario_of(args: &SimArgs, seed: u64) -> sundog_scenario::Scenario {
     /// Alpenglow decides a slot within the slot, so short runs already meet every rule.
     const ALPENGLOW_SLOTS: u64 = 60;
     let nodes = args.nodes.map(usize::from);
-    if args.chaos.whole {
+    let mut scenario = if args.chaos.whole {
         let slots = args.slots.unwrap_or(ChaosConfig::default().slots);
         let draw = if args.alpenglow { chaos::alpenglow_scenario } else { chaos::scenario };
         draw(&ChaosConfig { seed, nodes, slots })
@@ -195,7 +206,11 @@ fn scenario_of(args: &SimArgs, seed: u64) -> sundog_scenario::Scenario {
         let usual = VotesConfig::default();
         let slots = args.slots.unwrap_or(usual.slots);
         votes::scenario(&VotesConfig { seed, nodes, without: args.chaos.without, slots, ..usual })
+    };
+    if args.chaos.instant {
+        chaos::make_instant(&mut scenario);
     }
+    scenario
 }
 
 #[cfg(test)]

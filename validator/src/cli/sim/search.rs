@@ -32,6 +32,7 @@ struct Found<'a> {
     #[serde(flatten)]
     sums: Sums,
     halted: u64,
+    halted_over_a_third: u64,
     slow: u64,
     branches: BTreeMap<String, bool>,
     paths: usize,
@@ -70,9 +71,9 @@ pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scen
     }
     let Search { sums, coverage, .. } = &progress.search;
     let (sums, branches, paths, broken) = (*sums, coverage.branches(), coverage.paths(), progress.broken());
-    let Search { halted, slow, .. } = progress.search;
-    let found =
-        Found { sums, halted, slow, branches, paths, broken, first: first.as_ref().map(|first| &first.trial.outcome) };
+    let Search { halted, halted_over_a_third, slow, .. } = progress.search;
+    let outcome = first.as_ref().map(|first| &first.trial.outcome);
+    let found = Found { sums, halted, halted_over_a_third, slow, branches, paths, broken, first: outcome };
     if args.json {
         say_json(&found)
     } else {
@@ -120,6 +121,11 @@ impl Found<'_> {
         say(format_args!(
             "{seeds} seeds  {slots} slots  {votes} votes  {late} late: {slow} slow, {halted} halted{versions}"
         ));
+        if *halted > 0 && !is_alpenglow {
+            let over = self.halted_over_a_third;
+            let within = halted.saturating_sub(over);
+            say(format_args!("halts: {within} with at most a third of the stake Byzantine, {over} with more"));
+        }
         // Branch coverage is recorded for Tower BFT only.
         if is_alpenglow {
             return say(format_args!("{variations} variations  {} broken", self.broken));

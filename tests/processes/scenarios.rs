@@ -119,3 +119,17 @@ fn the_replay_of_a_simulated_run_explains_each_transaction_that_it_lists() {
         }
     }
 }
+
+#[test]
+fn a_comparison_covers_the_faults_and_the_same_period_under_both_protocols() {
+    let ended = scenario("run faults/power-cuts block-left-behind --compare --json", &[]);
+    let rows: Vec<Value> = serde_json::from_str(&ended.stdout).expect(&ended.stderr);
+    let [tower, alpenglow, left_behind] = &rows[..] else { panic!("three runs: {}", ended.stdout) };
+    assert_eq!(tower["period_ms"], alpenglow["period_ms"]);
+    for row in [tower, alpenglow] {
+        let last_block = row["blocks"].as_array().and_then(|blocks| blocks.last()?[0].as_u64()).expect("a block");
+        assert!(Some(last_block + 200) > row["period_ms"].as_u64(), "{row}");
+        assert!(row["skipped_slots"] != 0 && row["recovery_ms"].is_u64() && row["undecided_blocks"] == 0, "{row}");
+    }
+    assert!(left_behind["rolled_back_blocks"].as_u64() > Some(0), "{left_behind}");
+}

@@ -45,7 +45,7 @@ pub use deed::Deed;
 pub use file::{At, Cluster, Load, Rules, Scenario, Sim, Step};
 pub use halt::NO_HALT;
 pub use measures::Measures;
-pub use play::{play, play_measured};
+pub use play::{play, play_compared, play_measured};
 pub use protocol::Protocol;
 pub use read::FileError;
 pub use report::{Broken, Check, Report, Transfers, Verdict, junit};

@@ -63,8 +63,23 @@ impl SimStage {
     /// Like [`Self::play`], and also measures what the failure cost.
     pub fn play_measured(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str)) -> (Report, Measures) {
         let (report, measures) = sundog_scenario::play_measured(scenario, self, tell);
+        (self.labeled(report), measures)
+    }
+
+    /// Plays the scenario with [`sundog_scenario::play_compared`].
+    pub fn play_compared(
+        &mut self,
+        scenario: &Scenario,
+        tell: &dyn Fn(u64, &str),
+        period_ms: u64,
+    ) -> (Report, Measures) {
+        let (report, measures) = sundog_scenario::play_compared(scenario, self, tell, period_ms);
+        (self.labeled(report), measures)
+    }
+
+    fn labeled(&self, report: Report) -> Report {
         let history = Some(self.world.history().to_string());
-        (Report { on: "sim", seed: Some(scenario.sim.seed), history, ..report }, measures)
+        Report { on: "sim", seed: Some(self.world.config.seed), history, ..report }
     }
 
     /// The failure of a recovery, naming the nodes that stopped voting over a bank hash mismatch.

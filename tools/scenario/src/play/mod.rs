@@ -66,8 +66,29 @@ pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)
     play_measured(scenario, stage, tell).0
 }
 
-/// Like [`play`], and also measures what the failure cost.
+/// Like [`play`], and also measures the blocks that are finalized or rolled back by the end of the scenario. Under Tower
+/// BFT that leaves out at least the last 32, so use [`play_compared`] for figures that include the faults.
 pub fn play_measured(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)) -> (Report, Measures) {
+    play_for(scenario, stage, tell, None)
+}
+
+/// Like [`play_measured`], but runs on until every block of the scenario is finalized or rolled back. The figures cover
+/// at least `period_ms`, so that they can be compared with those of a longer run.
+pub fn play_compared(
+    scenario: &Scenario,
+    stage: &mut dyn Stage,
+    tell: &dyn Fn(u64, &str),
+    period_ms: u64,
+) -> (Report, Measures) {
+    play_for(scenario, stage, tell, Some(period_ms))
+}
+
+fn play_for(
+    scenario: &Scenario,
+    stage: &mut dyn Stage,
+    tell: &dyn Fn(u64, &str),
+    period_min_ms: Option<u64>,
+) -> (Report, Measures) {
     let facts = Facts { picture: Picture::new(scenario.nodes()), client: Client::new(stage.faucet()), stage };
     let (report, clock, faults, timers, always, loaded, event) = Default::default();
     let failed = vec![false; scenario.nodes()];
@@ -82,10 +103,16 @@ pub fn play_measured(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u
     let invariants = [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS];
     let rules = rules.map(Rule::to_string).chain(invariants.map(str::to_owned));
     run.report.rules = rules.map(|rule| Check { rule, verdict: Verdict::Unchecked }).collect();
-    match run.all() {
-        Ok(()) => invariants.iter().for_each(|rule| run.report.note(rule, Verdict::Held)),
-        Err(broken) => run.report.fail(broken),
-    }
+    let period_ms = match run.all().and_then(|()| run.finish_period(period_min_ms)) {
+        Ok(period_ms) => {
+            invariants.iter().for_each(|rule| run.report.note(rule, Verdict::Held));
+            period_ms
+        }
+        Err(broken) => {
+            run.report.fail(broken);
+            run.gauge.now()
+        }
+    };
     run.diagnose();
     let report = Report {
         slot: run.clock.slot,
@@ -93,7 +120,7 @@ pub fn play_measured(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u
         transfers: run.facts.client.transfers,
         ..run.report
     };
-    (report, run.gauge.finish())
+    (report, run.gauge.finish(period_ms))
 }
 
 impl Run<'_> {

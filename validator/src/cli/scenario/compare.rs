@@ -34,15 +34,27 @@ pub(super) fn rows(found: &[Found], reports: &[Report], measures: Vec<Measures>)
 pub(super) fn text(rows: &[Row]) -> String {
     let mut text = String::new();
     for runs in rows.chunk_by(|one, other| one.scenario == other.scenario) {
+        if runs.iter().all(|run| run.measures.period_ms == 0) {
+            let _ = writeln!(
+                text,
+                "\n{}: nothing was measured; --compare needs full validators",
+                printable(&runs[0].scenario)
+            );
+            continue;
+        }
         let mut line = |label: &str, cell: &dyn Fn(&Row) -> String| {
             let cells: String = runs.iter().map(|run| format!("{:>12}", cell(run))).collect();
             let _ = writeln!(text, "{label:<28}{cells}");
         };
         line(&format!("\n{:<28}", printable(&runs[0].scenario)), &|run| run.protocol.to_string());
+        line("period measured", &|run| time(Some(run.measures.period_ms)));
         line("time to finality, median", &|run| time(run.measures.finality_median_ms));
         line("time to finality, longest", &|run| time(run.measures.finality_max_ms));
         line("skipped slots", &|run| run.measures.skipped_slots.to_string());
         line("rolled-back blocks", &|run| run.measures.rolled_back_blocks.to_string());
+        if runs.iter().any(|run| run.measures.undecided_blocks > 0) {
+            line("blocks never finalized", &|run| run.measures.undecided_blocks.to_string());
+        }
         line("recovery time", &|run| time(run.measures.recovery_ms));
         text += &plot(runs);
     }
@@ -60,7 +72,8 @@ fn time(ms: Option<u64>) -> String {
 /// The time to finality of the blocks made at each moment, on one scale for both protocols.
 fn plot(runs: &[Row]) -> String {
     let blocks = || runs.iter().flat_map(|run| &run.measures.blocks);
-    let Some((end, longest)) = blocks().map(|(at, _)| at + 1).max().zip(blocks().map(|(_, ms)| *ms).max()) else {
+    let end = runs.iter().map(|run| run.measures.period_ms + 1).max();
+    let Some((end, longest)) = end.zip(blocks().map(|(_, ms)| *ms).max()) else {
         return String::new();
     };
     let mut text = format!(

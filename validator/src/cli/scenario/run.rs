@@ -66,6 +66,7 @@ pub struct RunArgs {
     #[arg(long)]
     instant: bool,
     /// Run under both protocols, and compare time to finality, skipped slots, rolled-back blocks and recovery time.
+    /// Each run continues until the blocks of the whole scenario are finalized or rolled back.
     #[arg(long)]
     compare: bool,
 }
@@ -90,15 +91,14 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
         let name = if taken.insert(name.clone()) { name } else { format!("{name}-{number}") };
         (one, dir.as_ref().map(|dir| dir.join(name)))
     });
-    let runs = placed
-        .collect::<Vec<_>>()
-        .into_par_iter()
-        .with_max_len(1)
-        .map(|(one, place)| player.play(one, place.as_deref()));
+    let placed: Vec<_> = placed.collect();
+    let groups: Vec<_> = placed.chunk_by(|(one, _), (other, _)| args.compare && one.name == other.name).collect();
+    let runs = groups.into_par_iter().with_max_len(1).map(|group| player.play_group(group));
     let pool = rayon::ThreadPoolBuilder::new()
         .num_threads(args.jobs.unwrap_or((args.on == On::Localnet).into()).into())
         .build()?;
-    let (reports, measures): (Vec<Report>, Vec<Measures>) = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
+    let played: Vec<_> = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
+    let (reports, measures): (Vec<Report>, Vec<Measures>) = played.into_iter().flatten().unzip();
     let compared = args.compare.then(|| compare::rows(&found, &reports, measures));
     if let Some(dir) = dir {
         files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
@@ -188,8 +188,31 @@ impl RunArgs {
 }
 
 impl Player<'_> {
-    /// `place`: where its files go, without an extension.
-    fn play(&self, Found { name, scenario, .. }: &Found, place: Option<&Path>) -> anyhow::Result<(Report, Measures)> {
+    /// Plays the runs of one scenario. Steps wait for the cluster, so the runs differ in length, and all are measured over
+    /// the longest.
+    fn play_group(&self, runs: &[(&Found, Option<PathBuf>)]) -> anyhow::Result<Vec<(Report, Measures)>> {
+        let mut period_ms = 0;
+        let mut played = Vec::new();
+        for (one, place) in runs {
+            let (report, measures) = self.play(one, place.as_deref(), period_ms)?;
+            period_ms = period_ms.max(measures.period_ms);
+            played.push((report, measures));
+        }
+        // A seed repeats its history, so an earlier and shorter run can be extended. A localnet's cannot.
+        for ((one, _), (report, measures)) in runs.iter().zip(&mut played) {
+            if self.args.on == On::Sim && report.broken.is_none() && (1..period_ms).contains(&measures.period_ms) {
+                let (longer, longer_measures) =
+                    SimStage::new(&one.scenario).play_compared(&one.scenario, &|_, _| {}, period_ms);
+                *report = Report { name: report.name.clone(), ..longer };
+                *measures = longer_measures;
+            }
+        }
+        Ok(played)
+    }
+
+    /// `place`: where its files go, without an extension. `period_ms`: the least that `--compare` measures.
+    fn play(&self, found: &Found, place: Option<&Path>, period_ms: u64) -> anyhow::Result<(Report, Measures)> {
+        let Found { name, scenario, .. } = found;
         let tell = |slot: u64, line: &str| {
             if self.tells {
                 say(format_args!("slot {slot:>4}  {}", printable(line)));
@@ -213,7 +236,11 @@ impl Player<'_> {
                     stage.cluster.nodes[0].rpc, stage.cluster.page
                 ),
             );
-            (report, measures) = sundog_scenario::play_measured(scenario, &mut stage, &tell);
+            (report, measures) = if self.args.compare {
+                sundog_scenario::play_compared(scenario, &mut stage, &tell, period_ms)
+            } else {
+                sundog_scenario::play_measured(scenario, &mut stage, &tell)
+            };
             report.on = "localnet";
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
             // A localnet that has ended has no page, and the report says why.
@@ -229,7 +256,11 @@ impl Player<'_> {
             html.map(|html| page::write_alone(&html, scenario)).transpose()?;
         } else {
             let mut stage = SimStage::new(scenario);
-            (report, measures) = stage.play_measured(scenario, &tell);
+            (report, measures) = if self.args.compare {
+                stage.play_compared(scenario, &tell, period_ms)
+            } else {
+                stage.play_measured(scenario, &tell)
+            };
             html.map(|html| page::write_with(&html, &mut stage.world, why(&report), &report.signatures()))
                 .transpose()?;
         }
@@ -237,13 +268,19 @@ impl Player<'_> {
         if let Some(protocol) = scenario.rules.protocol().filter(|_| self.args.compare) {
             report.name += &format!(" under {protocol}");
         }
-        match report.broken {
-            None if !self.args.json && report.has_allowed_halt() => say(format_args!("halted  {}", line(&report))),
-            None if !self.args.json => say(format_args!("ok      {}", line(&report))),
-            Some(_) if !self.args.json && !self.tells => say(format_args!("FAILED  {}", line(&report))),
-            _ => {}
+        if !self.args.json {
+            self.say_verdict(&report);
         }
         Ok((report, measures))
+    }
+
+    fn say_verdict(&self, report: &Report) {
+        match report.broken {
+            None if report.has_allowed_halt() => say(format_args!("halted  {}", line(report))),
+            None => say(format_args!("ok      {}", line(report))),
+            Some(_) if !self.tells => say(format_args!("FAILED  {}", line(report))),
+            Some(_) => {}
+        }
     }
 }
 

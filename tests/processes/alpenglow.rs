@@ -35,7 +35,7 @@ fn the_path_follows_the_stake_online_and_a_halt_is_diagnosed_and_ends() {
     localnet.ask(&["kill", "0"]);
     until("the halt is diagnosed", || {
         let status = run(&localnet.arguments(&["status"])).stdout;
-        status.contains("halted") && status.contains("60 %")
+        status.contains("halted") && status.contains("60 %") && status.contains("consensus: Alpenglow")
     });
     localnet.ask(&["restart", "0"]);
     finalize(&localnet, &[0, 1, 2], 8);

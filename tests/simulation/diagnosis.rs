@@ -1,9 +1,10 @@
 //! After any fault and `heal`, the default cluster recovers, or its diagnosis names commands that bring it back.
 
+use std::time::Duration;
 use sundog_faults::{Network, Order, Verb};
 use sundog_scenario::{Scenario, Stage as _};
 use sundog_validator::sim::SimStage;
-use sundog_watch::{Cause, Condition, Diagnosis, Glance};
+use sundog_watch::{Cause, Condition, Diagnosis, Glance, Protocol};
 
 /// Every fault command. N is the node, and P are its peers.
 const FAULTS: &str = "partition N|link N all --block|link N all --one-way --block|link N all --loss 60|kill N|stop N|\
@@ -11,6 +12,8 @@ const FAULTS: &str = "partition N|link N all --block|link N all --one-way --bloc
     withhold N votes|flood --from N --rate 20|skew N +60000|slow-disk N 2000|full-disk N|lag N 40|hang-up N|\
     truncate N 90|diverge N|forge N|downgrade N|stop N; corrupt N|stop N; foreign N|stop N; lose N tower|\
     stop N; lose N votes|stop N; lose N ledger";
+
+const ALPENGLOW: &str = "[rules]\nprotocol = 'alpenglow'";
 
 struct Operator {
     stage: SimStage,
@@ -22,9 +25,13 @@ fn verb(command: &str) -> Verb {
 }
 
 impl Operator {
-    fn new(cluster: &str) -> Self {
+    fn at_genesis(cluster: &str) -> Self {
         let scenario: Scenario = format!("title = 'a'\nslots = 1\n[cluster]\n{cluster}").parse().expect("a scenario");
-        let mut operator = Self { stage: SimStage::new(&scenario), glance: Glance::default() };
+        Self { stage: SimStage::new(&scenario), glance: Glance::default() }
+    }
+
+    fn new(cluster: &str) -> Self {
+        let mut operator = Self::at_genesis(cluster);
         assert_eq!(operator.wait(12).to_string(), "the cluster is healthy");
         operator
     }
@@ -125,6 +132,53 @@ fn a_cluster_that_ran_out_of_leaders_needs_a_hard_fork() {
     assert_eq!(halt.causes[0].cause, Cause::NoLeaderSchedule, "{halt:#}");
     assert_eq!(halt.fix[1..], ["sundog localnet restart 2", "sundog localnet restart --hard-fork"]);
     assert_eq!(operator.recover("no leaders").len(), 1);
+}
+
+#[test]
+fn an_alpenglow_cluster_that_skipped_all_known_leaders_needs_a_hard_fork() {
+    let mut operator = Operator::new(&format!("nodes = 1\nslots-per-epoch = 32\n{ALPENGLOW}"));
+    operator.run("skip 0");
+    assert!((0..100).any(|_| operator.wait(10).has(Cause::NoLeaderSchedule)), "{:#}", operator.glance.diagnosis());
+    operator.run("heal");
+    let halt = operator.wait(4);
+    assert_eq!((halt.state, halt.causes[0].cause), (Condition::Halted, Cause::NoLeaderSchedule), "{halt:#}");
+    assert_eq!(halt.fix, ["sundog localnet restart --hard-fork"]);
+    assert_eq!(operator.recover("no leaders").len(), 1);
+}
+
+#[test]
+fn under_alpenglow_stake_that_runs_is_never_called_offline() {
+    for (fault, cause) in [
+        ("partition 0", Cause::Partition),
+        ("link 0 all --block", Cause::Partition),
+        ("withhold 0 votes", Cause::InjectedFault),
+        ("kill 0", Cause::StakeOffline),
+    ] {
+        let mut operator = Operator::new(ALPENGLOW);
+        operator.run(fault);
+        let halt = operator.wait(160);
+        assert_eq!((halt.state, halt.causes[0].cause), (Condition::Halted, cause), "{fault}: {halt:#}");
+        if cause != Cause::StakeOffline {
+            assert!(!halt.has(Cause::StakeOffline), "{fault}: {halt:#}");
+            operator.run("heal");
+            assert!((0..40).all(|_| !operator.wait(1).has(Cause::StakeOffline)), "{fault}, healed");
+        }
+    }
+}
+
+#[test]
+fn a_new_cluster_is_starting_until_it_is_healthy_and_names_its_protocol() {
+    for (file, protocol) in [("", Protocol::Tower), (ALPENGLOW, Protocol::Alpenglow)] {
+        let mut operator = Operator::at_genesis(file);
+        let mut headlines = Vec::new();
+        for _ in 0..200 {
+            operator.glance.take(operator.stage.wait(Duration::from_millis(10)).expect("no invariant breaks"));
+            headlines.push(operator.glance.diagnosis().headline());
+        }
+        headlines.dedup();
+        assert_eq!(headlines, ["starting", "healthy"]);
+        assert_eq!(operator.glance.diagnosis().protocol, Some(protocol));
+    }
 }
 
 #[test]

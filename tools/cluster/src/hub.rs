@@ -8,9 +8,15 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::page::{self, Control, Outcome, Remote, Site, Source, Stock};
-use sundog_platform::{clock::unix_ms, lock, usage::Gauge};
+use sundog_platform::{
+    clock::unix_ms,
+    lock,
+    usage::{Gauge, load_average},
+};
 use sundog_terminal::invocation::Invocation;
-use sundog_watch::{About, Answer, Batch, Journal, Member, Note, Question, State, What, Who, explanation::Idls};
+use sundog_watch::{
+    About, Answer, Batch, Journal, Member, Note, OverloadWatch, Question, State, What, Who, explanation::Idls,
+};
 
 /// Notes that are kept: ten minutes of three nodes, in 5 MB.
 const NOTES_MAX: usize = 32_768;
@@ -18,6 +24,8 @@ const NOTES_MAX: usize = 32_768;
 const WATCHED_EVERY: Duration = Duration::from_millis(200);
 /// How often they are asked otherwise, and how long after a reader's last question that begins.
 const UNWATCHED_EVERY: Duration = Duration::from_secs(3);
+/// How often the load average is read. The kernel updates it no faster.
+const LOAD_EVERY: Duration = Duration::from_secs(5);
 
 /// How long IDLs are used before they are read again, since a build rewrites them.
 const IDLS_FRESH: Duration = Duration::from_secs(5);
@@ -53,7 +61,19 @@ impl Hub {
         let hub =
             Arc::new(Self { layout: layout.clone(), called: called.clone(), token, gathered, idls: Mutex::default() });
         page::serve(listener, Arc::<Self>::clone(&hub))?;
+        let watcher = Arc::clone(&hub);
+        thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
         Ok(hub)
+    }
+
+    fn watch_load(&self) {
+        let mut watch = OverloadWatch::default();
+        while let Some((load, cpus)) = load_average() {
+            if let Some(event) = watch.update(unix_ms(), load, cpus) {
+                self.event(event);
+            }
+            thread::sleep(LOAD_EVERY);
+        }
     }
 
     /// Adds an event.

@@ -132,6 +132,9 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
                 end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
             ));
         }
+        if let Some(protocol) = diagnosis.as_ref().and_then(|diagnosis| diagnosis.protocol) {
+            say(format_args!("consensus: {protocol}"));
+        }
         match diagnosis {
             Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),
             None => say("the cluster's state is unknown: the localnet process returned no diagnosis"),

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use sundog_net::client::Client;
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;
+use sundog_watch::Protocol;
 
 /// How often to ask the nodes while the cluster starts and runs.
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -25,6 +26,7 @@ pub struct Watch {
     faucet: String,
     /// The slot at which the chain begins.
     first_slot: u64,
+    protocol: Protocol,
     /// `None` under Solana's drift rule, which may take hours to catch up.
     clock: Option<ClockWait>,
     asked: Option<Instant>,
@@ -43,7 +45,8 @@ impl Watch {
         let faucet = files::read_keypair(&layout.faucet())?.pubkey().to_string();
         let genesis = files::read_genesis(&layout.genesis())?;
         let clock = ChainSettings::of(&genesis)?.clock_catches_up.then(|| ClockWait::new(genesis.slot_duration()));
-        Ok(Self { clock, ..Self::new(started, faucet, genesis.first_slot) })
+        let protocol = if genesis.is_alpenglow() { Protocol::Alpenglow } else { Protocol::Tower };
+        Ok(Self { clock, protocol, ..Self::new(started, faucet, genesis.first_slot) })
     }
 
     /// A watch that has seen nothing yet.
@@ -53,6 +56,7 @@ impl Watch {
             started,
             faucet,
             first_slot,
+            protocol: Protocol::Tower,
             clock,
             asked,
             confirmed: false,
@@ -108,8 +112,10 @@ impl Watch {
                         if terminal.is_read() { format!("  stake {stake:>5}  {identity}") } else { String::new() };
                     terminal.say(format_args!("{name}{details}  rpc {rpc}"));
                 }
-                terminal.say(format_args!("localnet ready after {seconds:.1} s"));
-                terminal.waits_for("waiting for the first root (32 votes deep)");
+                terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
+                if self.protocol == Protocol::Tower {
+                    terminal.waits_for("waiting for the first root (32 votes deep)");
+                }
             }
             return;
         }

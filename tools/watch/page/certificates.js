@@ -40,6 +40,15 @@ function roundsOf(node, at) {
 }
 
 /**
+ * A node reports `notarized` for any block that may be built on, even if that took fallback votes.
+ * @param {Round} round
+ * @returns {[string, string]} The label and its color.
+ */
+function outcomeOfRound({ outcome, notarize }) {
+  return outcome === 'notarized' && notarize < 600 ? ['notarize fallback', 'warn'] : ROUND_OUTCOMES[outcome];
+}
+
+/**
  * A bar that fills with stake, and a mark at each threshold.
  * @param {Elements} elements
  * @param {number} share
@@ -68,7 +77,7 @@ export function certificatesView({ moment, nodes, ui, set }, elements) {
     button(name, () => set({ tower: name }), { 'aria-pressed': String(name === chosen.name) });
   const row = (/** @type {Round} */ round) => [
     round.slot,
-    badge(...ROUND_OUTCOMES[round.outcome]),
+    badge(...outcomeOfRound(round)),
     ...CERTIFICATES.map(([key, , thresholds]) => stakeMeter(elements, round[key], thresholds)),
   ];
   const heads = ['slot', 'outcome', ...CERTIFICATES.map(([, name]) => name)];

@@ -31,7 +31,7 @@ function timeWords({ about }, at) {
 function summary({ past, moment }) {
   const facts = { slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: moment.confirmed, finalized: moment.finalized };
   return h('header', {},
-    h('div', {}, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title)),
+    h('div', {}, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title, past.protocol && ` · ${past.protocol}`)),
     h('dl', {}, Object.entries(facts).map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', { id: name }, value ?? '–')))));
 }
 
@@ -44,7 +44,7 @@ function diagnosisAt({ past, moment, ui }) {
 /** The diagnosis and the active faults. Folded, it has two lines, so that the view stays put while causes come and go. */
 function statusBanner(context) {
   const { past, moment, source, ui, set } = context;
-  const { state, since_slot: since, causes, fix } = diagnosisAt(context);
+  const { state, since_slot: since, causes, fix, starting } = diagnosisAt(context);
   const faults = moment.faults();
   // An injected fault already has its badge, unless there is nothing else to say.
   const ranked = causes.toSorted((a, b) => (a.cause === 'injected_fault') - (b.cause === 'injected_fault'));
@@ -56,9 +56,11 @@ function statusBanner(context) {
   const more = { class: 'link', 'aria-expanded': String(isOpen) };
   const toggle = hidden > 0 && button(isOpen ? 'less' : `${hidden} more`, () => set({ isStatusOpen: !isOpen }), more);
   const noFaults = source.isLive && !past.about.acts ? 'injected faults are not visible from one node' : 'no active faults';
-  return h('section', { id: 'diagnosis', class: `banner ${CONDITION_COLOURS[state] ?? 'grey'}`, 'aria-label': 'Diagnosis' },
+  const headline = starting ? 'starting' : `${state ?? 'state unknown'}${Number.isInteger(since) ? ` since slot ${since}` : ''}`;
+  const colour = (!starting && CONDITION_COLOURS[state]) || 'grey';
+  return h('section', { id: 'diagnosis', class: `banner ${colour}`, 'aria-label': 'Diagnosis' },
     h('div', { class: 'row' },
-      h('h2', {}, `Cluster ${state ?? 'state unknown'}${Number.isInteger(since) ? ` since slot ${since}` : ''}`),
+      h('h2', {}, `Cluster ${headline}`),
       faults.slice(0, isOpen ? Infinity : FAULTS_SHOWN).map((fault) => badge(fault, 'fault warn')),
       !faults.length && h('span', { class: 'grey' }, noFaults),
       fix.length > 0 && h('span', { class: 'grey' }, 'Fix: ', h('code', {}, fix.join(' && ')))),

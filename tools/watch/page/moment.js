@@ -41,7 +41,8 @@ class Moment {
   #injected(node) {
     const { groups } = this.network;
     const side = sum(this.past.nodes.filter(({ place }) => groups[place] === groups[node.place]).map(({ share }) => share));
-    if (groups.length && 3 * side <= 200) return 'partitioned';
+    const isTooSmall = this.past.isAlpenglow ? side < 60 : 3 * side <= 200;
+    if (groups.length && isTooSmall) return 'partitioned';
     return faultsOf(this.network, node).length ? 'faulty' : undefined;
   }
 

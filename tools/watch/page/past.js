@@ -61,6 +61,8 @@ class Past {
   diagnoses = new Series();
   broken;
   isAlpenglow = false;
+  /** The name of the consensus protocol, once a note has shown it. */
+  protocol;
   first = Infinity;
   last = 0;
 
@@ -87,6 +89,8 @@ class Past {
     if (kind === 'state') this.first = Math.min(this.first, at);
     this.last = Math.max(this.last, at);
     this.isAlpenglow ||= kind === 'round';
+    if (this.isAlpenglow) this.protocol = 'Alpenglow';
+    else if (kind === 'vote' && facts.tower.length) this.protocol = 'Tower BFT';
     if (kind === 'event') this.#event(at, node, facts);
     else if (kind === 'broken') this.events.add((this.broken = { at, words: `Invariant violated: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));

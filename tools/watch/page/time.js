@@ -36,19 +36,24 @@ function timeView({ moment, nodes, width }) {
     h('g', {}, ['confirmed', 'finalized'].map((fate, row) => wave(fate, moment[fate], x, top + 10 + row * 20))),
     nodes.map((node, row) => voteRow(moment, node, { x, y: top + 62 + row * 24, width })));
   return {
-    main: [timeLegend(), drawn],
+    main: [timeLegend(moment.past), drawn],
     tables: [validatorTable(moment, nodes), h('div', {}, rivals.length > 1 && forkTable(rivals)), slotTable(moment, slots)],
   };
 }
 
-function timeLegend() {
+function timeLegend({ isAlpenglow }) {
   const block = (fate, words) => [blockMark([10, 10], fate), words ?? fate];
+  // Alpenglow confirms a block by finalizing it.
+  const decided = isAlpenglow
+    ? [block('finalized', 'finalized by a certificate')]
+    : [block('confirmed', 'confirmed by ⅔ of the stake'), block('finalized')];
+  const lockouts = isAlpenglow ? [] : [[blockingMark([10, 10], 9), 'vote whose lockout blocks the node']];
   return legend(
-    block('open', 'processed'), block('confirmed', 'confirmed by ⅔ of the stake'), block('finalized'), block('abandoned'),
+    block('open', 'processed'), ...decided, block('abandoned'),
     [box([4, 9], 12, 3, 'bad'), 'skipped'],
-    [voteMark([10, 10], 'A'), 'vote on fork A'],
+    [voteMark([10, 10], 'A'), isAlpenglow ? 'notarize vote on fork A' : 'vote on fork A'],
     [withheldMark([10, 10]), 'withheld vote'],
-    [blockingMark([10, 10], 9), 'vote whose lockout blocks the node']);
+    ...lockouts);
 }
 
 function blockMark([x, y], fate) {

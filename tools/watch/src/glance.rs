@@ -1,6 +1,8 @@
 //! The cluster as it is now, from its notes.
 
-use crate::{About, Batch, Network, Note, Pace, State, Usage, Vote, What, Who, diagnosis::Progress};
+use crate::{
+    About, Batch, Network, Note, Pace, Protocol, State, Usage, Vote, What, Who, diagnosis::Progress, overload,
+};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Events that are kept: more than a tall terminal shows.
@@ -30,8 +32,12 @@ pub struct Glance {
     /// For members that have reported their state.
     pub(crate) progress: BTreeMap<Who, Progress>,
     pub(crate) unhealthy_since: Option<u64>,
-    /// Set by the first note that only Alpenglow makes.
-    pub(crate) is_alpenglow: bool,
+    /// Whether the cluster was ever healthy after all its members had reported.
+    pub(crate) has_started: bool,
+    /// Set by the first note that only one protocol makes.
+    pub(crate) protocol: Option<Protocol>,
+    /// How the machine is overloaded, while it is.
+    pub(crate) overload: Option<String>,
 }
 
 impl Glance {
@@ -54,6 +60,12 @@ impl Glance {
 
     fn note(&mut self, Note { at, node, what }: Note) {
         let of = if let What::Vote(vote) = &what { vote.voter } else { node };
+        match &what {
+            What::Round(_) => self.protocol = Some(Protocol::Alpenglow),
+            What::Vote(vote) if !vote.tower.is_empty() => self.protocol = Some(Protocol::Tower),
+            What::Event(words) if node == Who::ALL => overload::follow(&mut self.overload, words),
+            _ => {}
+        }
         match (what, self.rows.get_mut(&of)) {
             (What::Leaders { from, leaders }, _) => self.leaders.extend((from..=u64::MAX).zip(leaders)),
             (What::Network(network), _) => {
@@ -79,7 +91,6 @@ impl Glance {
             {
                 row.vote = Some(vote);
             }
-            (What::Round(_), _) => self.is_alpenglow = true,
             _ => {}
         }
     }

@@ -34,6 +34,8 @@ pub enum Cause {
     Behind,
     /// Blocks are not being confirmed or finalized.
     NoProgress,
+    /// The machine has far more work than CPUs. A diagnosis lists it among the root causes.
+    OverloadedMachine,
 }
 
 impl fmt::Display for Cause {

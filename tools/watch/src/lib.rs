@@ -26,10 +26,11 @@ mod journal;
 mod meter;
 mod network;
 mod note;
+mod overload;
 pub mod page;
 mod question;
 
-pub use diagnosis::{Condition, Diagnosis, Finding};
+pub use diagnosis::{Condition, Diagnosis, Finding, Protocol};
 pub use failures::{Failure, FailureKind, Failures};
 pub use glance::{Glance, Row};
 pub use hold::{Cause, Hold};
@@ -37,4 +38,5 @@ pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Pace, Totals};
 pub use network::{Link, Network};
 pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
+pub use overload::OverloadWatch;
 pub use question::{Answer, Question, Recording};

@@ -157,6 +157,10 @@ pub(super) trait Protocol: Sync {
     fn shown_slot(&self, node: &Node) -> Slot {
         self.clock_slot(node, node.now)
     }
+    /// Whether the chain has used up the slots before `end`, the first one without a known leader.
+    fn has_reached(&self, node: &Node, end: Slot) -> bool {
+        node.slots.highest().saturating_add(super::leading::ROUNDS_SLOTS) >= end
+    }
     /// What readers see in place of a tower.
     fn report(&self, _node: &Node) -> Option<alpenglow::Report> {
         None

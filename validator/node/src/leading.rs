@@ -78,7 +78,7 @@ impl Node {
         let patience = self.config.slot * ROUNDS_SLOTS as u32;
         let ended = self.slots.record(self.slots.highest()).and_then(|record| record.ended);
         let stands = self.now.since(ended.unwrap_or(self.startup.started)) > patience;
-        let at_end = self.slots.highest().saturating_add(ROUNDS_SLOTS) >= from && self.voted_beyond(1) < Some(from);
+        let at_end = self.protocol.has_reached(self, from) && self.voted_beyond(1) < Some(from);
         let found = (stands && at_end).then_some(Leaderless { from, root: self.roots.tower });
         if std::mem::replace(&mut self.leading.leaderless, found) != found {
             self.out.extend(found.map(|found| Effect::Event(Event::Leaderless(found))));

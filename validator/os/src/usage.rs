@@ -39,6 +39,11 @@ pub fn machine_bytes() -> Option<u64> {
     System::machine_bytes()
 }
 
+/// This machine's load average of the last minute, and its number of CPUs.
+pub fn load_average() -> Option<(f64, usize)> {
+    System::load_average()
+}
+
 /// The space that a directory takes.
 pub fn disk_bytes(directory: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(directory) else { return 0 };
@@ -69,6 +74,12 @@ mod tests {
         assert!((BLOCK..2 * BLOCK).contains(&resident), "{resident}");
         assert!(machine_bytes() > Some(resident));
         drop(block);
+    }
+
+    #[test]
+    fn the_load_average_comes_with_at_least_the_cpus_that_this_process_can_use() {
+        let (load, cpus) = load_average().expect("the system reports it");
+        assert!(load >= 0.0 && cpus >= std::thread::available_parallelism().expect("a number").get());
     }
 
     #[test]

@@ -17,7 +17,7 @@ impl Run<'_> {
         let stopped = (0..nodes).filter(|node| self.facts.stage.life(*node) != Life::Runs);
         let (paused, down) = stopped.partition(|node| self.facts.stage.life(*node) == Life::Paused);
         let network = Network { paused, ..self.faults.shown(nodes, down) };
-        batch.notes.retain(|note| matches!(note.what, What::State(_)));
+        batch.notes.retain(|note| matches!(note.what, What::State(_) | What::Round(_)));
         if network != self.glance.network {
             batch.notes.insert(0, Note { at: 0, node: Who::ALL, what: What::Network(Box::new(network)) });
         }

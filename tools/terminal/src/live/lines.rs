@@ -71,7 +71,8 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     ));
     let latency =
         pace.latency_ms.map_or_else(|| "nothing is being confirmed".to_owned(), |ms| format!("latency {ms} ms"));
-    lines.push(fitted([format!("{} tx/s", pace.tps), latency, format!("skipped {} %", pace.skipped_percent)], columns));
+    let figures = [format!("{} tx/s", pace.tps), latency, format!("skipped {} %", pace.skipped_percent)];
+    lines.push(fitted(figures.into_iter().chain(diagnosis.protocol.map(|protocol| protocol.to_string())), columns));
     let turns = glance.leaders.range(state.clock..).filter(|(slot, _)| **slot == state.clock || *slot % 4 == 0);
     let when = |slot: u64| if slot == state.clock { "leader".to_owned() } else { format!("{slot}:") };
     lines.push(fitted(turns.map(|(slot, leader)| format!("{} {}", when(*slot), glance.name(*leader))), columns));
@@ -86,6 +87,7 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     let is_halted = diagnosis.state == Condition::Halted;
     let verdict = match diagnosis.state {
         Condition::Healthy => Vec::new(),
+        Condition::Degraded if diagnosis.starting => wrapped(&diagnosis.to_string(), columns, Style::new()),
         Condition::Degraded => wrapped(&diagnosis.to_string(), columns, Color::Yellow.into()),
         Condition::Halted => wrapped(&diagnosis.to_string(), columns, Color::Red.into()),
     };

@@ -1,6 +1,6 @@
 //! Collects what is wrong with a cluster.
 
-use super::{Finding, Progress};
+use super::{Finding, Progress, Protocol};
 use crate::{Cause, Glance, Hold};
 use std::collections::BTreeMap;
 
@@ -14,6 +14,10 @@ const DELINQUENT_SLOTS: u64 = 128;
 impl Glance {
     pub(super) fn nodes(&self) -> std::ops::Range<usize> {
         0..self.about.members.len()
+    }
+
+    fn is_alpenglow(&self) -> bool {
+        self.protocol == Some(Protocol::Alpenglow)
     }
 
     fn stake(&self, nodes: impl IntoIterator<Item = usize>) -> u128 {
@@ -45,7 +49,7 @@ impl Glance {
     pub(super) fn cannot_confirm(&self) -> bool {
         let total = self.stake(self.nodes());
         let connected = self.connected_stake();
-        total > 0 && if self.is_alpenglow { connected * 5 < total * 3 } else { connected * 3 <= total * 2 }
+        total > 0 && if self.is_alpenglow() { connected * 5 < total * 3 } else { connected * 3 <= total * 2 }
     }
 
     pub(super) fn findings(&self, progress: &Progress, is_halted: bool) -> Vec<Finding> {
@@ -71,12 +75,16 @@ impl Glance {
         if self.progress.is_empty() {
             found.push(general(Cause::Starting, "no node has reported yet".to_owned()));
         } else if is_halted && found.is_empty() {
-            let needed = if self.is_alpenglow { "60 %" } else { "two thirds" };
+            let needed = if self.is_alpenglow() { "60 %" } else { "two thirds" };
             found.push(general(Cause::NoProgress, format!("no block gets votes from {needed} of the stake")));
         } else if !is_halted && !progress.finalizes() {
             found.push(general(Cause::NoProgress, format!("nothing was finalized after slot {}", progress.finalized)));
         }
-        found.sort_by_key(|finding| finding.cause);
+        // A cluster that keeps up is healthy, however busy its machine is.
+        if let Some(text) = self.overload.clone().filter(|_| !found.is_empty()) {
+            found.push(general(Cause::OverloadedMachine, text));
+        }
+        found.sort_by_key(|finding| rank(finding.cause));
         found.truncate(FINDINGS_MAX);
         found
     }
@@ -104,8 +112,20 @@ impl Glance {
         Some(Finding { cause, node: None, text: format!("{list} ({} % of the stake)", self.percent(stake)) })
     }
 
+    /// An Alpenglow node cannot tell stake that is offline from stake that is out of reach. If every validator responds, the
+    /// stake is offline only if it stays silent long after all faults have ended.
+    fn is_silence_a_symptom(&self) -> bool {
+        let all_respond = self.nodes().all(|node| self.responds(node) && self.row(node).state.is_some());
+        self.is_alpenglow() && all_respond && (self.has_faults() || !self.is_idle())
+    }
+
     fn problems(&self, node: usize, is_halted: bool) -> Vec<Hold> {
         let mut holds: Vec<Hold> = self.row(node).state.iter().flat_map(|state| state.holds()).collect();
+        if self.is_silence_a_symptom() {
+            for hold in holds.iter_mut().filter(|hold| hold.cause == Cause::StakeOffline) {
+                hold.cause = Cause::NoProgress;
+            }
+        }
         let (cause, text) = match self.trouble(node) {
             Some("stranded") => (Cause::Stranded, "needs blocks that no peer still has"),
             Some("catching up") => (Cause::Behind, "is catching up"),
@@ -119,4 +139,9 @@ impl Glance {
         }
         holds
     }
+}
+
+/// Sorts root causes before symptoms. A new cause goes to the end of the enum, so that released ones keep their numbers.
+fn rank(cause: Cause) -> (Cause, Cause) {
+    if cause == Cause::OverloadedMachine { (Cause::Starting, cause) } else { (cause, cause) }
 }

@@ -24,6 +24,24 @@ pub enum Condition {
     Halted,
 }
 
+/// A cluster's consensus protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Protocol {
+    Tower,
+    Alpenglow,
+}
+
+impl fmt::Display for Protocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Tower => "Tower BFT",
+            Self::Alpenglow => "Alpenglow",
+        })
+    }
+}
+
 /// A problem of the cluster or of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -45,6 +63,12 @@ pub struct Diagnosis {
     pub causes: Vec<Finding>,
     /// Commands to run in this order. Empty if the cluster may recover by itself, or is no localnet.
     pub fix: Vec<String>,
+    /// Whether the cluster is degraded only because its nodes are starting. People are shown "starting" instead.
+    #[serde(default)]
+    pub starting: bool,
+    /// `None` until a vote has shown it.
+    #[serde(default)]
+    pub protocol: Option<Protocol>,
 }
 
 impl Diagnosis {
@@ -59,6 +83,7 @@ impl Diagnosis {
     pub fn headline(&self) -> String {
         let state = match self.state {
             Condition::Healthy => "healthy",
+            Condition::Degraded if self.starting => return "starting".to_owned(),
             Condition::Degraded => "degraded",
             Condition::Halted => "halted",
         };
@@ -101,13 +126,22 @@ impl Glance {
         let progress = self.best_progress();
         let is_halted = progress.has_stopped() || self.cannot_confirm();
         let causes = self.findings(&progress, is_halted);
-        let mut diagnosis = Diagnosis { state: Condition::Healthy, since_slot: None, causes, fix: Vec::new() };
+        let mut diagnosis = Diagnosis {
+            state: Condition::Healthy,
+            since_slot: None,
+            causes,
+            fix: Vec::new(),
+            starting: false,
+            protocol: self.protocol,
+        };
         if is_halted {
             diagnosis.state = Condition::Halted;
             diagnosis.since_slot = Some(progress.confirmed);
         } else if !diagnosis.causes.is_empty() {
             diagnosis.state = Condition::Degraded;
             diagnosis.since_slot = Some(self.unhealthy_since.unwrap_or(progress.clock));
+            let is_normal = |finding: &Finding| matches!(finding.cause, Cause::Starting | Cause::OverloadedMachine);
+            diagnosis.starting = !self.has_started && diagnosis.causes.iter().all(is_normal);
         }
         diagnosis.fix = self.remedy(&diagnosis);
         diagnosis
@@ -125,5 +159,6 @@ impl Glance {
     /// Remembers when the cluster stopped being healthy.
     pub(crate) fn track_health(&mut self) {
         self.unhealthy_since = self.diagnosis().since_slot;
+        self.has_started |= self.unhealthy_since.is_none() && self.progress.len() == self.about.members.len();
     }
 }

@@ -37,15 +37,19 @@ impl Glance {
         commands.iter().map(|command| format!("sundog localnet {command}")).collect()
     }
 
-    fn undo_faults(&self) -> Vec<String> {
+    pub(super) fn has_faults(&self) -> bool {
         let network = &self.network;
-        let has_faults = network.partition().is_some() || !network.links.is_empty() || !network.faults.is_empty();
-        let revive = |node| format!("{} {node}", if network.paused.contains(&node) { "resume" } else { "restart" });
-        let offline = self.nodes().filter(|node| !self.responds(*node));
-        has_faults.then(|| "heal".to_owned()).into_iter().chain(offline.map(revive)).collect()
+        network.partition().is_some() || !network.links.is_empty() || !network.faults.is_empty()
     }
 
-    fn is_idle(&self) -> bool {
+    fn undo_faults(&self) -> Vec<String> {
+        let network = &self.network;
+        let revive = |node| format!("{} {node}", if network.paused.contains(&node) { "resume" } else { "restart" });
+        let offline = self.nodes().filter(|node| !self.responds(*node));
+        self.has_faults().then(|| "heal".to_owned()).into_iter().chain(offline.map(revive)).collect()
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
         self.progress.values().all(|progress| progress.idle_slots >= PERMANENT_SLOTS)
     }
 }

@@ -92,3 +92,22 @@ fn a_full_diagnosis_keeps_the_root_causes() {
     let causes = glance.diagnosis().causes;
     assert_eq!((causes.len(), causes[0].cause), (findings::FINDINGS_MAX, Cause::LostTower));
 }
+
+#[test]
+fn an_overloaded_machine_is_named_before_its_symptoms_and_only_if_there_are_any() {
+    let mut glance = localnet();
+    let event = crate::OverloadWatch::default().update(0, 70.0, 2).expect("an overload");
+    note(&mut glance, 0, Who::ALL, What::Event(event));
+    assert_eq!(glance.diagnosis().state, Condition::Healthy);
+    advance(&mut glance, 60, 58, Some(Cause::Lockout));
+    let text = glance.diagnosis().to_string();
+    assert!(text.contains("since slot 60; overloaded machine: the load average is 70 on 2 CPUs"), "{text}");
+}
+
+#[test]
+fn a_node_that_starts_again_degrades_a_cluster_that_was_healthy() {
+    let mut glance = localnet();
+    advance(&mut glance, 51, 50, None);
+    advance(&mut glance, 60, 59, Some(Cause::Starting));
+    assert_eq!(glance.diagnosis().headline(), "degraded since slot 60");
+}

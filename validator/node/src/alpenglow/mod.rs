@@ -194,6 +194,11 @@ impl Protocol for Alpenglow {
         node.slot_by_clock(node.now)
     }
 
+    /// Skip certificates use up slots for good, however far back the last block is.
+    fn has_reached(&self, node: &Node, end: Slot) -> bool {
+        node.alpenglow.votor.current() >= end
+    }
+
     fn report(&self, node: &Node) -> Option<Report> {
         Some(Report::of(node))
     }

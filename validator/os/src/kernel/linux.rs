@@ -42,6 +42,14 @@ impl Backend for Linux {
         Some(kibibytes * 1_024)
     }
 
+    fn load_average() -> Option<(f64, usize)> {
+        let load = fs::read_to_string("/proc/loadavg").ok()?.split_whitespace().next()?.parse().ok()?;
+        // A container sees the load of the whole host, so its own CPU quota is the wrong measure.
+        let stat = fs::read_to_string("/proc/stat").ok()?;
+        let cpus = stat.lines().filter(|line| line.starts_with("cpu") && !line.starts_with("cpu ")).count();
+        (cpus > 0).then_some((load, cpus))
+    }
+
     fn is_running(pid: u32) -> bool {
         stat(pid).is_some_and(|fields| fields.first().is_some_and(|state| state != "Z" && state != "X"))
     }

@@ -32,6 +32,10 @@ impl Backend for MacOs {
         Some(system.total_memory())
     }
 
+    fn load_average() -> Option<(f64, usize)> {
+        Some((System::load_average().one, std::thread::available_parallelism().ok()?.get()))
+    }
+
     fn is_running(pid: u32) -> bool {
         inspect(pid, Process::status).is_some_and(|status| status != ProcessStatus::Zombie)
     }

@@ -37,6 +37,9 @@ pub(crate) trait Backend {
     /// Physical memory of the machine.
     fn machine_bytes() -> Option<u64>;
 
+    /// The load average of the last minute, and the number of CPUs that it applies to.
+    fn load_average() -> Option<(f64, usize)>;
+
     /// Whether a process exists and is not a zombie.
     fn is_running(pid: u32) -> bool;
 

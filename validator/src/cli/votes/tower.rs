@@ -6,7 +6,7 @@ use std::{
     fmt::Write as _,
     time::{SystemTime, UNIX_EPOCH},
 };
-use sundog_rpc::votes::{TowerFacts, TowerVote};
+use sundog_rpc::votes::{LastDecision, TowerFacts, TowerVote};
 use sundog_terminal::{
     screen::{Room, folded},
     table::{Column, Table},
@@ -26,6 +26,7 @@ const STACK_LINES_MIN: usize = 5;
 #[command(after_help = "\
 A vote of depth n has a lockout of 2^n slots: the validator cannot vote on another fork until the vote's slot plus its
 lockout. A new vote deepens the votes below it by one where the stack allows; the oldest of 31 becomes the root.
+Alpenglow has no tower, so there this shows only the node's last vote and its finalized slot.
 
 Examples:
   sundog tower                                        (node 0 of the running localnet)
@@ -53,12 +54,20 @@ fn now() -> i64 {
 /// everything except the last decision, which matters most to someone watching.
 fn page(facts: &TowerFacts, names: &Names<'_>, now: i64, room: Room) -> String {
     let fold = |text: &str| -> Vec<String> { text.lines().flat_map(|line| folded(line, room.columns)).collect() };
+    if let Some(decision) = facts.decision.as_ref().filter(|decision| decision.verdict == "alpenglow") {
+        return fold(&under_alpenglow(facts, decision, names)).join("\n") + "\n";
+    }
     let (whose, decided) = (fold(&whose(facts, names)), fold(&decided(facts, now)));
     let left = room.lines.saturating_sub(whose.len() + decided.len() + GAPS);
     let parts =
         if left < STACK_LINES_MIN { vec![decided] } else { vec![whose, stack(facts, left, room.columns), decided] };
     let parts = parts.iter().filter(|part| !part.is_empty()).map(|part| part.join("\n"));
     parts.collect::<Vec<_>>().join("\n\n") + "\n"
+}
+
+fn under_alpenglow(facts: &TowerFacts, decision: &LastDecision, names: &Names<'_>) -> String {
+    let (whose, root) = (whose(facts, names), facts.root.unwrap_or_default());
+    format!("{whose}\nconsensus     {}\nfinalized     {root}\nbuilds on     {}", decision.why, decision.builds_on)
 }
 
 fn whose(facts: &TowerFacts, names: &Names<'_>) -> String {
@@ -174,7 +183,7 @@ fn age(seconds: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_rpc::votes::{Abstention, LastDecision};
+    use sundog_rpc::votes::Abstention;
 
     fn vote(slot: u64, depth: u32) -> TowerVote {
         TowerVote { slot, confirmation_count: depth, expires: slot + (1 << depth) }
@@ -217,6 +226,21 @@ heaviest      9: not voting (switch): it is on another fork
 builds on     8: the heaviest block on the last voted fork, as the node cannot switch forks yet
 ";
         assert_eq!(page(&facts(), &Names(None), 1_007, Room::WHOLE), expected);
+    }
+
+    #[test]
+    fn under_alpenglow_a_voting_node_shows_its_last_vote_and_no_table_of_lockouts() {
+        let why = "Alpenglow has no tower or lockouts; its last vote is finalize in slot 8".to_owned();
+        let decision = LastDecision { verdict: "alpenglow".into(), why, builds_on: 8, ..LastDecision::default() };
+        let facts = TowerFacts { votes: Vec::new(), decision: Some(decision), ..facts() };
+        let expected = "\
+node          Node
+vote account  Account
+consensus     Alpenglow has no tower or lockouts; its last vote is finalize in slot 8
+finalized     4
+builds on     8
+";
+        assert_eq!(page(&facts, &Names(None), 0, Room::WHOLE), expected);
     }
 
     /// A full tower of a node whose last decision has a long explanation.

@@ -8,6 +8,7 @@ mod brought;
 mod catching_up;
 mod cheats;
 mod epochs;
+mod explain;
 mod foreign_genesis;
 mod forking;
 mod gossip;

@@ -162,6 +162,11 @@ pub trait Chain: Send + Sync {
     /// Tells the node that preflight refused a transaction, so that it can explain that later.
     fn rejected(&self, _transaction: &VersionedTransaction, _simulation: &Simulation) {}
 
+    /// The port on which the node serves its metrics and its dashboard, if it does.
+    fn metrics_port(&self) -> Option<u16> {
+        None
+    }
+
     /// The slot of the newest snapshot that this node serves.
     fn newest_snapshot(&self) -> Option<Slot>;
     /// The outcome of a transaction. Searches the recent blocks of the processed fork, and the rooted history too if

@@ -365,6 +365,18 @@ describe('the page from another source', () => {
     await replay.close();
   });
 
+  test('names the protocol, and has no lockouts in the legend under Alpenglow', async () => {
+    for (const [protocol, flags] of [['Tower BFT', []], ['Alpenglow', ['--alpenglow']]]) {
+      const file = join(scratch, `${protocol}.html`);
+      await sundog('sim', '--slots', '4', ...flags, '--page', file);
+      const replay = await open(pathToFileURL(file).href);
+      await shows(`· ${protocol}`, replay);
+      const legend = await replay.getByRole('group', { name: 'Legend' }).textContent();
+      assert.deepEqual(['lockout', '⅔', 'certificate'].filter((word) => legend.includes(word)), flags.length ? ['certificate'] : ['lockout', '⅔']);
+      await replay.close();
+    }
+  });
+
   test('marks the rule that a simulation broke, and steps backwards and forwards', async () => {
     const [file, search] = [join(scratch, 'broken.html'), ['sim', '--scenario', 'chaos', '--without', 'lockout']];
     const [, seed, rule] = (await sundog(...search, '--seeds', '0..20', '--out', join(scratch, 'shrunk.toml')).catch((failed) => failed)).stderr.match(/seed (\d+): (.*)/);

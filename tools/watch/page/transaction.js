@@ -16,6 +16,9 @@ const OUTCOMES = {
 /** The signature in what was pasted, which may be a link to an explorer or a line of a log. */
 const signatureIn = (text) => text?.match(/(?<!\w)[1-9A-HJ-NP-Za-km-z]{64,88}(?!\w)/)?.[0];
 
+/** Whether a reason only says that the blockhash is too old, as `Failure::is_expiry` does. An earlier reason says more. */
+const isExpiry = (why) => /^(Blockhash not found|its blockhash expired)/.test(why);
+
 /** When a node first took a block's slot, or a later one, for confirmed or finalized. Slots repeat after a hard fork. */
 function reachedAt(past, level, { at, key: [slot] }) {
   const reached = ({ state }) => state.between(at - 1, Infinity).find((item) => item[level] >= slot)?.at ?? Infinity;
@@ -81,12 +84,14 @@ function outcomeOf({ blocks, steps, rejections }) {
     const [{ slot, explanation }] = blocks;
     return { kind: 'abandoned', words: `It has not landed: its block, slot ${slot}, was abandoned.`, explanation };
   }
+  // Among equally good reasons, the later ones come from retries.
+  const [dropped] = steps.filter(({ blame }) => blame).sort((a, b) => b.blame - a.blame || a.at - b.at);
+  const hasReason = ({ explanation }) => !isExpiry(explanation.error?.text);
+  const rejection = rejections.findLast(hasReason) ?? (dropped ? undefined : rejections.at(-1));
   // A client may send it again without preflight, or to a node with a different state.
-  const rejection = rejections.at(-1);
   if (rejection && steps.every(({ at }) => at <= rejection.at)) {
     return { kind: 'rejected', words: `${rejection.words}, so it was not forwarded and paid no fee.`, explanation: rejection.explanation };
   }
-  const dropped = steps.filter(({ blame }) => blame).sort((a, b) => a.blame - b.blame).at(-1);
   if (dropped) return { kind: 'dropped', words: `It has not landed: ${dropped.words}.` };
   if (steps.length) return { kind: 'pending', words: 'It is on its way to a leader.' };
   return { kind: 'unknown', words: 'No node has a record of it. It was not sent here, was malformed, or has been purged.' };
@@ -97,7 +102,7 @@ function outcomeBanner({ kind, words, explanation }) {
   const error = explanation?.error;
   const code = Number.isInteger(error?.code) && h('span', { class: 'grey' }, ` (error ${error.code}, 0x${error.code.toString(16)})`);
   return h('div', { id: 'outcome', role: 'status', class: `banner ${colour}` },
-    h('h3', {}, title, error && `: ${error.name ?? error.text}`),
+    h('h3', {}, title, error && `: ${error.name ?? error.message ?? error.text}`),
     error?.name && h('p', {}, error.message ?? error.text, code),
     h('p', {}, words));
 }
@@ -163,8 +168,9 @@ function executionColumns({ kind, explanation: { instructions, logs, compute_uni
         : remark('No program logged anything.'),
     ],
     [
-      h('dl', { class: 'costs' },
-        cost('compute units', units === null ? '–' : figure(units)),
+      // Preflight can refuse a transaction without running it, and then has no figures.
+      balances.length > 0 && h('dl', { class: 'costs' },
+        cost(kind === 'rejected' ? 'compute units, simulated' : 'compute units', units === null ? '–' : figure(units)),
         cost(suffix ? 'fee, not charged' : 'fee', `${figure(fee)} lamports`)),
       balanceTables(balances, suffix),
     ],
@@ -190,7 +196,7 @@ function transactionStory({ past, set }, answers) {
 function failuresOf({ past, moment }, answers) {
   const reports = answers.flatMap(({ facts }) => facts).filter(({ at }) => at <= moment.at || moment.at >= past.last);
   const bySignature = Map.groupBy(reports.sort((a, b) => a.at - b.at), ({ signature }) => signature);
-  const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.at(-1);
+  const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.findLast(({ why }) => !isExpiry(why)) ?? same.at(-1);
   return [...bySignature.values()].map(decisive).sort((a, b) => b.at - a.at);
 }
 
@@ -216,7 +222,7 @@ function failureList(context) {
     const now = outcomeOf(traceOf(past, source.askWhenIdle(`transaction/${signature}`) ?? []));
     const later = { succeeded: 'succeeded', processed: 'processed', abandoned: 'rolled back' }[now.kind];
     const name = now.kind === kind && now.explanation?.error?.name;
-    const reason = h('span', { class: 'why' }, name && [h('b', {}, name), ': '], why);
+    const reason = h('span', { class: 'why' }, name && !why.includes(name) && [h('b', {}, name), ': '], why);
     const outcome = later ? badge(`${kind}, then ${later}`, 'grey') : badge(kind, 'bad');
     return [signatureButton(context, signature), outcome, h('time', {}, timeWords(past, at)), slot ?? '', reason];
   };

@@ -29,6 +29,25 @@ pub struct ExplainedError {
     pub message: Option<String>,
 }
 
+impl Explanation {
+    /// The error in one line. Instructions are numbered as in [`Call::path`], from 1, whereas the RPC counts from 0.
+    #[must_use]
+    pub fn error_line(&self) -> Option<String> {
+        let error = self.error.as_ref()?;
+        let code = error.code.map(|code| format!(" ({code})")).unwrap_or_default();
+        let words = match (&error.name, &error.message) {
+            (Some(name), Some(message)) => format!("{name}{code}: {message}"),
+            (Some(name), None) => format!("{name}{code}"),
+            (None, Some(message)) => message.clone(),
+            (None, None) => return Some(error.text.clone()),
+        };
+        Some(match self.instructions.iter().rfind(|call| call.failed) {
+            Some(call) => format!("instruction {}: {words}", call.path),
+            None => words,
+        })
+    }
+}
+
 /// An instruction in the tree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
@@ -105,7 +124,7 @@ impl Idls {
         let has_code = |listed: &&Value| error.code.is_some_and(|code| listed["code"] == code);
         if let Some(listed) = idl["errors"].as_array().into_iter().flatten().find(has_code) {
             error.name = text(&listed["name"]);
-            error.message = text(&listed["msg"]);
+            error.message = text(&listed["msg"]).or(error.message.take());
         }
     }
 }

@@ -40,6 +40,13 @@ fn as_text<S: Serializer>(signature: &Signature, serializer: S) -> Result<S::Ok,
 }
 
 impl Failure {
+    /// Whether a reason only says that a transaction's blockhash is too old. Any transaction that is retried for long
+    /// enough ends that way, so an earlier reason says more.
+    #[must_use]
+    pub fn is_expiry(why: &str) -> bool {
+        ["Blockhash not found", "its blockhash expired"].iter().any(|words| why.starts_with(words))
+    }
+
     /// The failure of a transaction whose simulation has an error.
     #[must_use]
     pub fn rejected(at: u64, simulated: ExecutedTransaction) -> Self {
@@ -54,9 +61,16 @@ impl Failure {
 pub struct Failures(VecDeque<Failure>);
 
 impl Failures {
-    /// Adds a failure, in place of an earlier one of the same transaction and kind.
+    /// Adds a failure, in place of an earlier one of the same transaction and kind. An [expiry](Failure::is_expiry)
+    /// replaces nothing.
     pub fn push(&mut self, failure: Failure) {
-        self.0.retain(|known| (known.kind, &known.signature) != (failure.kind, &failure.signature));
+        let is_same = |known: &Failure| known.kind == failure.kind && known.signature == failure.signature;
+        if let Some(earlier) = self.0.iter().position(is_same) {
+            if Failure::is_expiry(&failure.why) {
+                return;
+            }
+            self.0.remove(earlier);
+        }
         let mut same_kind = self.0.iter().enumerate().filter(|(_, known)| known.kind == failure.kind).map(|(at, _)| at);
         if let Some(oldest) = same_kind.next().filter(|_| same_kind.count() + 1 >= KIND_MAX) {
             self.0.remove(oldest);
@@ -94,5 +108,27 @@ mod tests {
         (1..=100).chain([100, 99]).for_each(|number| failures.push(failure(number, FailureKind::Dropped)));
         let kept: Vec<u64> = failures.iter().map(|failure| failure.at).collect();
         assert_eq!(kept, [0].into_iter().chain(37..=98).chain([100, 99]).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn an_expiry_never_replaces_the_real_reason() {
+        let kept = |reasons: [&str; 2]| {
+            let mut failures = Failures::default();
+            for why in reasons.map(str::to_owned) {
+                let signature = Signature::default();
+                failures.push(Failure {
+                    at: 0,
+                    signature,
+                    kind: FailureKind::Dropped,
+                    slot: None,
+                    why,
+                    simulated: None,
+                });
+            }
+            failures.iter().map(|failure| failure.why.clone()).collect::<Vec<_>>()
+        };
+        assert_eq!(kept(["no funds", "Blockhash not found"]), ["no funds"]);
+        assert_eq!(kept(["no funds", "its blockhash expired before it landed"]), ["no funds"]);
+        assert_eq!(kept(["Blockhash not found", "no funds"]), ["no funds"]);
     }
 }

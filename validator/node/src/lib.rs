@@ -27,6 +27,7 @@ mod catch_up;
 mod checks;
 mod consensus;
 mod discard;
+mod fee_payer;
 mod from_gossip;
 mod holds;
 mod instant;
@@ -58,6 +59,7 @@ mod wiring;
 
 pub use alpenglow::{History, HistoryError, VoteCheck};
 pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
+pub use fee_payer::fee_payer_problem;
 pub use from_gossip::ProofCheck;
 pub use job::{Done, Job, ShredJob};
 pub use observer::Observer;

@@ -1,6 +1,7 @@
 //! Turns a node's effects into notes for those who watch. It stands beside the node, which knows nothing of it.
 
 use super::{Effect, Event, View, Witness};
+use solana_transaction_error::TransactionError;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
@@ -62,7 +63,7 @@ impl Observer {
                         executed.transaction.signatures[0],
                         FailureKind::Failed,
                         Some(block.slot.get()),
-                        error.to_string(),
+                        error_words(error),
                     ))
                 };
                 block.transactions.iter().rev().filter_map(failed).take(FAILURES_MAX).collect()
@@ -161,6 +162,14 @@ impl Observer {
         {
             self.witness.made(*slot, meta.parent);
         }
+    }
+}
+
+/// An error with its instruction counted from 1, as the dashboard and `explain` count them.
+fn error_words(error: &TransactionError) -> String {
+    match error {
+        TransactionError::InstructionError(index, error) => format!("instruction {}: {error}", u16::from(*index) + 1),
+        error => error.to_string(),
     }
 }
 

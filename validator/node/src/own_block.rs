@@ -1,6 +1,6 @@
 //! The block that this node is making: ticks and transactions go in, until its last tick, or until it is given up.
 
-use super::{Effect, Frozen, Node, job::Job};
+use super::{Effect, Frozen, Node, fee_payer_problem, job::Job};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::time::Duration;
@@ -10,6 +10,8 @@ use sundog_types::{Hash, Now, Slot, TickHeight, entry::Entry, stages::Stage, vot
 
 /// Transactions executed at a time: small enough that a batch is recorded within a tick or two.
 const BATCH_TRANSACTIONS: usize = 64;
+/// The most rejections of a batch that name their fee payer, so that a flood of unfunded payers does not slow the leader.
+const DETAILED_MAX: usize = 16;
 /// Bytes of transactions executed at a time: they fill one FEC set.
 const BATCH_BYTES: usize = 28_000;
 /// The most bytes in an entry: the batch, and what comes before it.
@@ -156,8 +158,9 @@ impl Node {
             self.gulfstream.give_back(left);
             return;
         };
-        block.bank = Some(bank);
+        let bank = block.bank.insert(bank);
         block.left.extend(left);
+        let mut rejected = 0;
         for (transaction, error) in transactions.iter().zip(executed.rejections()) {
             let Some(error) = error else { continue };
             tracing::debug!(slot = %block.slot, %error, "a transaction cannot be included in this block");
@@ -165,7 +168,12 @@ impl Node {
             let step = match error {
                 _ if transaction.is_vote() => continue,
                 TransactionError::AlreadyProcessed => Step::Dropped(DropReason::Duplicate),
-                error => Step::Rejected(error.to_string().into()),
+                error => {
+                    rejected += 1;
+                    let problem =
+                        (rejected <= DETAILED_MAX).then(|| fee_payer_problem(bank, transaction.transaction(), &error));
+                    Step::Rejected(problem.flatten().unwrap_or_else(|| error.to_string()).into())
+                }
             };
             self.gulfstream.trail.mark(transaction.signature(), step);
         }

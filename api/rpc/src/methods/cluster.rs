@@ -89,6 +89,12 @@ pub(super) fn get_identity(chain: &dyn Chain, mut params: Params) -> Result<Valu
     Ok(json!({ "identity": chain.node().identity.to_string() }))
 }
 
+/// `sundog_getMetricsPort`
+pub(super) fn get_metrics_port(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    params.arity(0, 0)?;
+    Ok(json!(chain.metrics_port()))
+}
+
 /// `getGenesisHash`
 pub(super) fn get_genesis_hash(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;

@@ -104,6 +104,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("sundog_getForks", Short(votes::get_forks)),
     ("sundog_getHeaders", Long(proofs::get_headers)),
     ("sundog_getInclusion", Long(proofs::get_inclusion)),
+    ("sundog_getMetricsPort", Short(cluster::get_metrics_port)),
     ("sundog_getStakes", Long(proofs::get_stakes)),
     ("sundog_getTower", Short(votes::get_tower)),
     ("sundog_getWriteSet", Long(proofs::get_write_set)),

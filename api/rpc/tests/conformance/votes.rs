@@ -48,7 +48,7 @@ fn a_node_that_follows_has_nulls_and_nobody_may_give_parameters() {
     for absent in ["voteAccount", "root", "votedHash", "landed", "decision", "abstained"] {
         assert!(following.get(absent).is_some_and(serde_json::Value::is_null), "{absent} is there, and null");
     }
-    for method in ["sundog_getTower", "sundog_getForks"] {
+    for method in ["sundog_getTower", "sundog_getForks", "sundog_getMetricsPort"] {
         assert_eq!(Fake::default().error(method, json!([1]))["code"], -32602);
     }
 }

@@ -22,7 +22,7 @@ use solana_transaction_error::AddressLoaderError;
 use std::{
     path::PathBuf,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -51,7 +51,6 @@ use sundog_types::{
     schedule::Leaders,
     stakes::EpochStakes,
 };
-use sundog_watch::Failure;
 
 /// What an airdrop pays at most: as devnet's faucets do, enough for any test.
 const AIRDROP_LAMPORTS_MAX: u64 = 1_000_000_000_000_000;
@@ -73,6 +72,8 @@ pub struct NodeChain {
     /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
     pub(super) genesis: Option<Arc<GenesisConfig>>,
     pub(super) new_view: NewView,
+    /// The port of the node's metrics and dashboard.
+    pub(super) metrics_port: OnceLock<u16>,
     pub(super) shell: Shell,
 }
 
@@ -110,6 +111,7 @@ impl NodeChain {
             snapshots: PathBuf::new(),
             genesis: None,
             new_view: NewView::default(),
+            metrics_port: OnceLock::new(),
             shell,
         }
     }
@@ -187,8 +189,13 @@ impl Chain for NodeChain {
     fn rejected(&self, transaction: &VersionedTransaction, simulation: &Simulation) {
         let refused = |error| StatusMeta { status: Err(error), ..StatusMeta::default() };
         let meta = simulation.outcome.clone().unwrap_or_else(refused);
-        let failure = Failure::rejected(unix_ms(), ExecutedTransaction { transaction: transaction.clone(), meta });
+        let simulated = ExecutedTransaction { transaction: transaction.clone(), meta };
+        let failure = super::trace::rejection(unix_ms(), simulated, &self.view());
         lock(&self.shell.notes).failures.push(failure);
+    }
+
+    fn metrics_port(&self) -> Option<u16> {
+        self.metrics_port.get().copied()
     }
 
     fn newest_snapshot(&self) -> Option<Slot> {

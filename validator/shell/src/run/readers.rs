@@ -81,6 +81,8 @@ impl Readers {
             [settings.websockets_max(), settings.rpc_connections_max()].map(|max| max.min(connections));
         let Self { chain, files, grpc, feed, sources } = self;
         let mut places = Vec::new();
+        let metrics_port = metrics.local_addr()?.port();
+        chain.metrics_port.get_or_init(|| metrics_port);
         if let Some(grpc) = grpc {
             let spare = 2 * connections - websockets - calls;
             let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_SILENCE, &sources.traffic)?;

@@ -1,5 +1,8 @@
 //! Explains an executed transaction: its instruction tree, its error by name, and its balances.
 
+mod funds;
+
+use funds::Evidence;
 use solana_instruction::error::InstructionError;
 use solana_message::{AccountKeys, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, stake, system_program};
@@ -10,6 +13,7 @@ use solana_transaction_status::parse_instruction;
 use spl_token_2022_interface::error::TokenError;
 use std::fmt::{Debug, Display};
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
+use sundog_runtime::Bank;
 use sundog_types::{
     Pubkey,
     executed::{ExecutedTransaction, StatusMeta, TokenBalance},
@@ -23,14 +27,24 @@ const BUDGET_INSTRUCTIONS: [&str; 5] =
 
 /// The explanation of a transaction that ran, or that preflight refused.
 #[must_use]
-pub fn explain(ExecutedTransaction { transaction, meta }: &ExecutedTransaction) -> Explanation {
+pub fn explain(executed: &ExecutedTransaction) -> Explanation {
+    explain_with(executed, None)
+}
+
+/// Like [`explain`]. With a bank, an error about rent also states the minimum balance.
+pub(super) fn explain_with(
+    ExecutedTransaction { transaction, meta }: &ExecutedTransaction,
+    bank: Option<&Bank>,
+) -> Explanation {
     let keys = AccountKeys::new(transaction.message.static_account_keys(), Some(&meta.loaded_addresses));
     let logs = meta.logs.clone().unwrap_or_default();
     let mut instructions = Vec::new();
+    let mut calls = Vec::new();
     for (index, instruction) in transaction.message.instructions().iter().enumerate() {
         let first = instructions.len();
         let mut path = vec![index + 1];
         instructions.push(call(&keys, instruction, &path));
+        calls.push(instruction.clone());
         let groups = meta.inner_instructions.iter().flatten().filter(|group| usize::from(group.index) == index);
         for inner in groups.flat_map(|group| &group.instructions) {
             let height = (inner.stack_height.unwrap_or(2) as usize).clamp(2, path.len() + 1);
@@ -42,13 +56,27 @@ pub fn explain(ExecutedTransaction { transaction, meta }: &ExecutedTransaction) 
                 inner.accounts.clone(),
             );
             instructions.push(call(&keys, &compiled, &path));
+            calls.push(compiled);
         }
         if matches!(meta.status, Err(TransactionError::InstructionError(failed, _)) if usize::from(failed) == index) {
             mark_failed(&mut instructions[first..], &logs);
         }
     }
-    let culprit = instructions.iter().rfind(|call| call.failed).and_then(|call| call.program.parse().ok());
-    let error = meta.status.as_ref().err().map(|error| name_error(error, culprit, &logs));
+    let culprit = instructions.iter().rposition(|call| call.failed);
+    let program = culprit.and_then(|culprit| instructions[culprit].program.parse().ok());
+    let evidence = Evidence { keys: &keys, meta, calls: &calls };
+    let error = meta.status.as_ref().err().map(|error| {
+        let named = name_error(error, program, &logs);
+        let shortfall = match (error, program, named.name.as_deref()) {
+            (TransactionError::InsufficientFundsForRent { account_index }, ..) => evidence.rent(*account_index, bank),
+            (_, Some(system_program::ID), Some("ResultWithNegativeLamports")) => {
+                culprit.and_then(|call| evidence.lamports(call))
+            }
+            (_, Some(TOKEN | TOKEN_2022), Some("InsufficientFunds")) => culprit.and_then(|call| evidence.tokens(call)),
+            _ => None,
+        };
+        ExplainedError { message: shortfall.or(named.message), ..named }
+    });
     Explanation {
         error,
         instructions,
@@ -111,9 +139,15 @@ fn name_error(error: &TransactionError, program: Option<Pubkey>, logs: &[String]
             (Some(*code), known)
         }
         TransactionError::InstructionError(_, error) => (None, Some(named(error))),
+        TransactionError::DuplicateInstruction(index) => {
+            let message = format!("instruction {} repeats an earlier one", u16::from(*index) + 1);
+            (None, Some(("DuplicateInstruction".to_owned(), message)))
+        }
         error => (None, Some(named(error))),
     };
     let (name, message) = known.unzip();
+    // The RPC's text counts instructions from 0, so readers get a message for every error.
+    let message = message.or_else(|| code.map(|code| InstructionError::Custom(code).to_string()));
     ExplainedError { text: error.to_string(), code, name, message }
 }
 
@@ -210,6 +244,36 @@ mod tests {
         assert_eq!(marked(&explanation), ["2"]);
         let error = explanation.error.expect("it failed");
         assert_eq!((error.name.as_deref(), error.message.as_deref()), (Some("TooLate"), Some("It ended")));
+    }
+
+    #[test]
+    fn an_unknown_error_names_its_instruction_by_the_number_in_the_tree() {
+        let line = failed(7, &[]).error_line();
+        assert_eq!(line.as_deref(), Some("instruction 2: custom program error: 0x7"));
+    }
+
+    #[test]
+    fn a_token_transfer_states_the_missing_amount_only_if_no_earlier_instruction_touched_the_account() {
+        let source = Pubkey::new_from_array([5; 32]);
+        let line = |transfers: u8| {
+            let data = [&[3][..], &250_u64.to_le_bytes()].concat();
+            let transfer = Instruction::new_with_bytes(TOKEN, &data, vec![AccountMeta::new(source, false)]);
+            let instructions = vec![transfer; transfers.into()];
+            let transaction = payments::signed(&Keypair::new_from_array([1; 32]), &instructions, Hash::default());
+            let before =
+                TokenBalance { account_index: 1, mint: APP, owner: APP, program_id: TOKEN, amount: 100, decimals: 2 };
+            let meta = StatusMeta {
+                status: Err(TransactionError::InstructionError(transfers - 1, InstructionError::Custom(1))),
+                pre_token_balances: vec![before],
+                ..StatusMeta::default()
+            };
+            explain(&ExecutedTransaction { transaction, meta }).error_line().expect("it failed")
+        };
+        assert_eq!(
+            line(1),
+            format!("instruction 1: InsufficientFunds (1): {source} has 1 tokens and needs 2.5 (1.5 missing)")
+        );
+        assert!(line(2).ends_with("had 1 tokens before the transaction, and this instruction takes 2.5"));
     }
 
     #[test]

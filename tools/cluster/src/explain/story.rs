@@ -1,0 +1,154 @@
+//! What became of one transaction, from the answers of all nodes.
+
+use super::text;
+use anyhow::bail;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+use std::cmp::Reverse;
+use sundog_watch::{
+    Answer,
+    explanation::{Balance, Call, Explanation},
+};
+
+/// What became of a transaction, according to the node that knows the most.
+pub(super) struct Story {
+    status: &'static str,
+    headline: String,
+    slot: Value,
+    explanation: Value,
+}
+
+impl Story {
+    pub(super) fn of(answers: &[(String, Answer)]) -> anyhow::Result<Self> {
+        let all = |key: &'static str| {
+            answers.iter().flat_map(move |(name, answer)| {
+                answer.facts[key].as_array().into_iter().flatten().map(move |each| (name, each))
+            })
+        };
+        let rank = |block: &Value| ["open", "confirmed", "finalized"].iter().position(|fate| block["fate"] == *fate);
+        let landed =
+            all("blocks").map(|(_, block)| block).filter(|block| rank(block).is_some()).max_by_key(|block| rank(block));
+        let rejected = answers.iter().find(|(_, answer)| answer.facts["rejection"].is_object());
+        let cause = all("steps").max_by_key(|(_, step)| (step["blame"].as_u64(), Reverse(step["at"].as_u64())));
+        let (status, headline, explanation) = match (landed, rejected, cause) {
+            (Some(block), ..) => {
+                let status = if block["error"].is_null() { "succeeded" } else { "failed" };
+                let fate = if block["fate"] == "open" { "not confirmed yet" } else { text(&block["fate"]) };
+                (status, format!("{status} in slot {}, which is {fate}", block["slot"]), &block["explanation"])
+            }
+            (None, _, Some((name, step))) if step["blame"] != 0 => {
+                ("dropped", format!("dropped: {name} {}", text(&step["words"])), &Value::Null)
+            }
+            (None, _, Some(_)) if all("blocks").next().is_some() => {
+                ("pending", "not landed: its block was abandoned".to_owned(), &Value::Null)
+            }
+            (None, _, Some(_)) => ("pending", "not landed yet: it is on its way to a leader".to_owned(), &Value::Null),
+            (None, Some((name, answer)), None) => (
+                "rejected",
+                format!("rejected by the preflight of {name}, so it was never sent and paid no fee"),
+                &answer.facts["rejection"]["explanation"],
+            ),
+            (None, None, None) => {
+                bail!("no running node knows this transaction; it was not sent here, or has been purged")
+            }
+        };
+        let slot = landed.map(|block| block["slot"].clone()).unwrap_or_default();
+        Ok(Self { status, headline, slot, explanation: explanation.clone() })
+    }
+
+    fn is_simulated(&self) -> bool {
+        self.status == "rejected"
+    }
+
+    pub(super) fn error_line(&self) -> Option<String> {
+        Explanation::deserialize(&self.explanation).ok()?.error_line()
+    }
+
+    pub(super) fn json(&self) -> Value {
+        json!({
+            "status": self.status,
+            "summary": self.headline,
+            "slot": self.slot,
+            "simulated": self.is_simulated(),
+            "explanation": self.explanation,
+        })
+    }
+
+    pub(super) fn lines(&self) -> Vec<String> {
+        let mut lines = vec![self.headline.clone()];
+        let Ok(explanation) = Explanation::deserialize(&self.explanation) else { return lines };
+        lines.extend(explanation.error_line().map(|line| format!("error: {line}")));
+        let Explanation { instructions, logs, compute_units, fee, balances, .. } = &explanation;
+        let label = if self.is_simulated() { "simulated " } else { "" };
+        // Preflight can refuse a transaction without running it, and then has no figures.
+        if !self.is_simulated() || !balances.is_empty() {
+            lines.push(format!("{label}fee: {fee} lamports; {label}compute units: {}", compute_units.unwrap_or(0)));
+        }
+        let sections = [
+            ("instructions".to_owned(), instruction_lines(instructions)),
+            (format!("{label}balances"), balance_lines(balances)),
+            (format!("{label}logs"), logs.iter().map(|line| format!("  {line}")).collect()),
+        ];
+        for (title, rows) in sections.into_iter().filter(|(_, rows)| !rows.is_empty()) {
+            lines.extend([String::new(), title].into_iter().chain(rows));
+        }
+        lines
+    }
+}
+
+fn instruction_lines(instructions: &[Call]) -> Vec<String> {
+    let culprit = instructions.iter().rposition(|call| call.failed);
+    let line = |(index, Call { path, depth, program, program_name, name, .. }): (usize, &Call)| {
+        let name = name.as_ref().map(|name| format!(": {name}")).unwrap_or_default();
+        let mark = if Some(index) == culprit { "   <-- failed here" } else { "" };
+        format!("  {}{path} {}{name}{mark}", "  ".repeat(*depth), program_name.as_ref().unwrap_or(program))
+    };
+    instructions.iter().enumerate().map(line).collect()
+}
+
+/// Token accounts, and other accounts whose balance changed.
+fn balance_lines(balances: &[Balance]) -> Vec<String> {
+    let line = |Balance { address, before, after, token }: &Balance| {
+        let token = token.as_ref().map(|token| format!("; {} -> {} of mint {}", token.before, token.after, token.mint));
+        format!("  {address:<44}  {before} -> {after} lamports{}", token.unwrap_or_default())
+    };
+    let shown = balances.iter().filter(|balance| balance.before != balance.after || balance.token.is_some());
+    let mut lines: Vec<String> = shown.map(line).collect();
+    if lines.len() < balances.len() {
+        lines.push(format!("  {} more unchanged", balances.len() - lines.len()));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn story(facts: &[Value]) -> Vec<String> {
+        let answer = |(node, facts): (usize, &Value)| {
+            (format!("node-{node}"), Answer { node: sundog_watch::Who::ALL, facts: facts.clone() })
+        };
+        Story::of(&facts.iter().enumerate().map(answer).collect::<Vec<_>>()).expect("it is known").lines()
+    }
+
+    #[test]
+    fn the_first_of_the_best_reasons_is_the_cause() {
+        let step = |at, blame, words| json!({"steps": [{"at": at, "blame": blame, "words": words}]});
+        let facts = [step(1, 1, "was not leading"), step(2, 2, "was overloaded"), step(3, 2, "found no blockhash")];
+        assert_eq!(story(&facts), ["dropped: node-1 was overloaded"]);
+    }
+
+    #[test]
+    fn the_figures_of_a_rejected_transaction_are_labeled_as_simulated() {
+        let rejected = |balances: Value| {
+            let explanation = json!({"instructions": [], "logs": [], "fee": 5_000, "balances": balances});
+            story(&[json!({"rejection": {"explanation": explanation}})])
+        };
+        let balances =
+            json!([{"address": "a", "before": "9", "after": "4"}, {"address": "b", "before": "1", "after": "1"}]);
+        let lines = rejected(balances);
+        assert_eq!(lines[1..4], ["simulated fee: 5000 lamports; simulated compute units: 0", "", "simulated balances"]);
+        assert!(lines[4].ends_with("9 -> 4 lamports") && lines[5..] == ["  1 more unchanged"], "{lines:?}");
+        assert_eq!(rejected(json!([])).len(), 1, "a simulation that never ran has no figures");
+    }
+}

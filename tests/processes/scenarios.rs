@@ -131,5 +131,8 @@ fn a_comparison_covers_the_faults_and_the_same_period_under_both_protocols() {
         assert!(Some(last_block + 200) > row["period_ms"].as_u64(), "{row}");
         assert!(row["skipped_slots"] != 0 && row["recovery_ms"].is_u64() && row["undecided_blocks"] == 0, "{row}");
     }
-    assert!(left_behind["rolled_back_blocks"].as_u64() > Some(0), "{left_behind}");
+    assert!(
+        left_behind["rolled_back_blocks"].as_u64() > Some(0) && left_behind["undecided_blocks"] == 0,
+        "{left_behind}"
+    );
 }

@@ -159,8 +159,8 @@ fn a_trickle_of_transactions_lands_when_a_tick_is_no_whole_number_of_microsecond
 fn chaos_breaks_no_invariant_and_a_seed_replays() {
     let play = |seed| votor::play(&votor::scenario(seed, None, 60));
     // In 14,230, a deadlock in the slot after two blocks ends when the offline node returns. In 19,590, a node forgets a
-    // late vote before its slow disk lets it out.
-    for seed in (0..60).chain([14_230, 19_590]) {
+    // late vote before its slow disk lets it out. In 598, the deadlock is two slots after a block that is too weak to certify.
+    for seed in (0..60).chain([598, 14_230, 19_590]) {
         assert_eq!(play(seed).violation, None, "seed {seed}");
     }
     let histories = [7, 8, 7].map(|seed| usual(seed).history());

@@ -96,9 +96,9 @@ impl Gauge {
         self.now
     }
 
-    /// Whether a block made at this time or later is finalized, which decides all earlier ones.
-    pub(crate) const fn has_decided(&self, time: u64) -> bool {
-        self.finalized_made >= time
+    /// Whether the finalized chain has passed this time, and no block made until then is still open.
+    pub(crate) fn has_decided(&self, time: u64) -> bool {
+        self.finalized_made >= time && self.open.values().all(|(_, made)| *made > time)
     }
 
     /// When the first finalized block from this time on was made.
@@ -146,7 +146,7 @@ impl Gauge {
                 self.decide(made, Decided::RolledBack);
             }
         }
-        if let Some(changed) = self.changed.filter(|changed| self.has_decided(*changed)) {
+        if let Some(changed) = self.changed.filter(|changed| self.finalized_made >= *changed) {
             self.recovery_ms.get_or_insert(self.now.saturating_sub(changed));
         }
         self.open.keep_from(&BlockKey(slot + 1, 0));

@@ -1,7 +1,7 @@
 //! The end of a run: recovery, `always` rules that have no verdict yet, and the check for a halt.
 
 use super::{PATIENCE_SLOTS, Run};
-use crate::{Broken, NO_HALT, Rule, Verdict, check::SLOTS_MAX};
+use crate::{Broken, NO_HALT, Rule, Verdict, check::SLOTS_MAX, measures::Gauge};
 use std::time::Duration;
 use sundog_faults::{Act, Timers, Verb};
 use sundog_watch::Batch;
@@ -90,15 +90,19 @@ impl Run<'_> {
     pub(super) fn finish_period(&mut self, min_ms: Option<u64>) -> Result<u64, Broken> {
         let ended = self.gauge.now();
         let Some(min_ms) = min_ms else { return Ok(ended) };
-        let goal = ended.max(min_ms);
+        // Skipped slots are counted with the next finalized block, so the period must include that one.
+        let period = |gauge: &Gauge| gauge.first_finalized_from(ended).unwrap_or(ended).max(min_ms);
         let patience = if self.report.has_allowed_halt() { 0 } else { PATIENCE_SLOTS };
-        let deadline =
-            self.facts.stage.now() + Duration::from_millis(goal - ended) + self.scenario.slot() * patience as u32;
-        while !self.gauge.has_decided(goal) && self.facts.stage.now() < deadline && self.clock.slot < SLOTS_MAX {
+        let deadline = self.facts.stage.now()
+            + Duration::from_millis(min_ms.saturating_sub(ended))
+            + self.scenario.slot() * patience as u32;
+        while !self.gauge.has_decided(period(&self.gauge))
+            && self.facts.stage.now() < deadline
+            && self.clock.slot < SLOTS_MAX
+        {
             self.look()?;
         }
-        // Skipped slots are counted with the next finalized block, so the period must include that one.
-        Ok(self.gauge.first_finalized_from(ended).unwrap_or(ended).max(min_ms))
+        Ok(period(&self.gauge))
     }
 
     /// Whether a supermajority is running, or a fault is still due to end.

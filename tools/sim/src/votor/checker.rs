@@ -156,27 +156,48 @@ impl Checker {
     /// rules cannot do better: for all that each side knows, the missing votes fast-finalized the other side's block.
     #[must_use]
     pub fn is_deadlocked_at(&self, slot: Slot, online: &[usize]) -> bool {
-        let share = |vote: Vote| self.share(self.voters(vote).filter(|voter| online.contains(voter)));
+        let share = |vote: Vote| self.share_among(vote, online);
         let shares: Vec<f64> = self.blocks_in(slot).map(|block| share(Vote::Notarize(block))).collect();
         let strongest = shares.iter().copied().fold(0.0, f64::max);
         let rivals = shares.iter().sum::<f64>() - strongest;
         let skip = share(Vote::Skip(slot));
         let has_all = strongest + rivals + skip >= self.share(online.iter().copied()) - ROUNDING;
-        let is_orphaned =
-            self.blocks_in(slot).any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block));
-        let is_safe_to_notarize = !is_orphaned && (strongest >= 40.0 || strongest + skip >= 60.0 - ROUNDING);
-        let falls_back = is_safe_to_notarize || rivals + skip >= 40.0 - ROUNDING;
+        let is_orphaned = self
+            .blocks_in(slot)
+            .any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block, online));
+        let can_notarize = !is_orphaned && (strongest >= 40.0 || strongest + skip >= 60.0 - ROUNDING);
+        let falls_back = can_notarize || rivals + skip >= 40.0 - ROUNDING;
         has_all && (rivals > ROUNDING || is_orphaned) && !falls_back
     }
 
-    /// Whether a block descends, within its window, from one that lost its slot to a notarized rival. A notarize fallback
-    /// vote needs a certified parent, and those who voted to finalize the rival can never certify that one.
-    fn is_orphaned(&self, block: BlockRef) -> bool {
+    /// Logs the votes from the start of a slot's window to the end of the next.
+    pub(super) fn log_votes_around(&self, slot: Slot) {
+        let first = Slot::new(slot.get() / 4 * 4);
+        for (vote, voters) in self.votes.range(first..first.saturating_add(8)).flat_map(|(_, votes)| votes) {
+            let parent = if let Vote::Notarize(block) = vote { self.parents.get(block) } else { None };
+            tracing::debug!(?vote, ?voters, ?parent);
+        }
+    }
+
+    /// Whether a block descends, within its window, from a duplicate block that these nodes can never certify. A notarize
+    /// fallback vote needs a certified parent.
+    fn is_orphaned(&self, block: BlockRef, online: &[usize]) -> bool {
         let ancestors = std::iter::successors(Some(block), |block| self.parents.get(block).copied()).skip(1);
-        ancestors.take_while(|ancestor| ancestor.slot.get() / 4 == block.slot.get() / 4).any(|ancestor| {
-            !self.can_build_on(ancestor)
-                && self.blocks_in(ancestor.slot).any(|rival| self.backing(&[Vote::Notarize(rival)]) >= 60.0)
-        })
+        let mut in_window = ancestors.take_while(|ancestor| ancestor.slot.get() / 4 == block.slot.get() / 4);
+        in_window.any(|ancestor| !self.can_build_on(ancestor) && self.has_lost(ancestor, online))
+    }
+
+    /// Whether a block has a rival, and can get no more fallback votes: either it has too few votes for that, or the rival
+    /// is notarized, and those who voted to finalize it cast no other vote.
+    fn has_lost(&self, block: BlockRef, online: &[usize]) -> bool {
+        let notarize = self.share_among(Vote::Notarize(block), online);
+        let is_weak = !is_safe_to_notarize(notarize, self.share_among(Vote::Skip(block.slot), online));
+        let mut rivals = self.blocks_in(block.slot).filter(|rival| *rival != block);
+        rivals.any(|rival| is_weak || self.backing(&[Vote::Notarize(rival)]) >= 60.0)
+    }
+
+    fn share_among(&self, vote: Vote, nodes: &[usize]) -> f64 {
+        self.share(self.voters(vote).filter(|voter| nodes.contains(voter)))
     }
 
     fn is_justified(&self, node: usize, vote: Vote) -> bool {
@@ -195,8 +216,7 @@ impl Checker {
             }),
             Vote::Finalize(_) => own.is_some_and(|block| notarized(block) >= 60.0),
             Vote::NotarizeFallback(block) => {
-                let with_skips = notarized(block) + self.backing(&[Vote::Skip(slot)]);
-                let is_safe = notarized(block) >= 40.0 || notarized(block) >= 20.0 && with_skips >= 60.0 - ROUNDING;
+                let is_safe = is_safe_to_notarize(notarized(block), self.backing(&[Vote::Skip(slot)]));
                 let has_parent =
                     begins_window || self.parents.get(&block).is_none_or(|parent| self.can_build_on(*parent));
                 is_safe && has_parent && (own.is_some() || has_cast(Vote::Skip(slot)))
@@ -269,6 +289,11 @@ pub(super) fn blocking_slot(finalized: Slot, certified: &BTreeSet<Claim>) -> Slo
     slot
 }
 
+/// Whether a block with these shares of notarize and skip votes may get fallback votes.
+fn is_safe_to_notarize(notarize: f64, skip: f64) -> bool {
+    notarize >= 40.0 || notarize >= 20.0 && notarize + skip >= 60.0 - ROUNDING
+}
+
 fn contradicts(one: Vote, other: Vote) -> bool {
     match one {
         Vote::Notarize(block) => {
@@ -324,6 +349,26 @@ mod tests {
         };
         assert!(!is_deadlocked(block(4)));
         assert!(is_deadlocked(loser));
+    }
+
+    #[test]
+    fn votes_for_a_child_of_a_duplicate_block_that_is_too_weak_for_fallback_votes_are_a_deadlock() {
+        let is_deadlocked = |stakes: [u64; 3], other: Vote| {
+            let mut checker = Checker::new(&stakes, Slot::ZERO);
+            checker.block(block(5), block(4));
+            let votes = [
+                (0, Vote::Notarize(block(4))),
+                (1, other),
+                (0, Vote::Notarize(block(5))),
+                (1, Vote::Skip(Slot::new(5))),
+            ];
+            votes.into_iter().for_each(|(node, vote)| checker.record(node, vote).unwrap());
+            checker.is_deadlocked_at(Slot::new(5), &[0, 1])
+        };
+        let rival = Vote::Notarize(BlockRef { id: Hash::from([1; 32]), ..block(4) });
+        assert!(is_deadlocked([37, 24, 39], rival));
+        assert!(!is_deadlocked([40, 21, 39], rival), "the parent must get fallback votes");
+        assert!(!is_deadlocked([37, 24, 39], Vote::Skip(Slot::new(4))), "the leader made only one block");
     }
 
     #[test]

@@ -205,24 +205,28 @@ impl World {
         self.outcome.allowed = Some(RECOVERY_SLOTS.into());
         self.outcome.recovered_in = done.then_some(passed);
         let online: u64 = correct.iter().map(|host| self.outcome.stakes[*host]).sum();
-        if !done && self.outcome.standstill.is_none() && self.is_deadlocked(&correct) {
+        let blocking = self.blocking_slot(&correct);
+        if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked_at(blocking, &correct) {
             // The one halt that the protocol permits. It must end when the offline stake returns.
             self.outcome.standstill = Some(Standstill::Deadlock);
             (0..self.hosts.len()).for_each(|host| self.start(host));
             self.recover();
         } else if !done && self.ranks.reaches(online, 60) {
             let why = format!(
-                "the cluster halted: no block after slot {newest} was finalized everywhere in {RECOVERY_SLOTS} slots"
+                "the cluster halted at slot {blocking}: no block after slot {newest} was finalized everywhere in \
+                 {RECOVERY_SLOTS} slots"
             );
+            self.checker.log_votes_around(blocking);
+            tracing::debug!(?correct, stakes = ?self.outcome.stakes, liars = ?self.plan.equivocate, "online at the halt");
             self.judge(|_| Err(Violation::Alpenglow { rule: RECOVERS, why }));
         }
     }
 
-    /// Whether the slot at which these hosts are stuck is one that the protocol cannot decide.
-    fn is_deadlocked(&self, online: &[usize]) -> bool {
+    /// The slot at which these hosts are stuck, if they are.
+    fn blocking_slot(&self, online: &[usize]) -> Slot {
         let finalized = online.iter().map(|host| self.finalized(*host)).max().unwrap_or_default();
         let claims = online.iter().flat_map(|host| &self.hosts[*host].certified).copied().collect();
-        self.checker.is_deadlocked_at(blocking_slot(finalized, &claims), online)
+        blocking_slot(finalized, &claims)
     }
 
     fn finalized(&self, host: usize) -> Slot {

@@ -32,7 +32,8 @@ fn send(localnet: &Localnet, payer: &Keypair, (lamports, hash): (u64, Hash), ski
 #[test]
 fn errors_about_funds_name_the_account_and_the_amount_also_after_the_blockhash_has_expired() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--slot-ms", "40"]);
+    let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--fast"]);
+    localnet.wait_until_ready();
     let url = localnet.cluster()["nodes"][0]["rpc"].as_str().expect("a URL").to_owned();
     let explain = |words: &[&str]| {
         let line: Vec<String> = ["explain", "--url", &url].iter().chain(words).map(|word| (*word).to_owned()).collect();

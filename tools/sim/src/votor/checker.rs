@@ -83,6 +83,8 @@ impl Checker {
                 format!("node {node} cast {} and then {}", words(clash.copied().unwrap_or(vote)), words(vote))
             })?;
             demand(self.is_justified(node, vote), JUSTIFIED, || {
+                self.log_votes_around(slot);
+                tracing::debug!(?vote, parent = ?self.parent_of(vote), "unjustified");
                 format!("node {node} cast {} without a reason", words(vote))
             })?;
         }
@@ -174,9 +176,12 @@ impl Checker {
     pub(super) fn log_votes_around(&self, slot: Slot) {
         let first = Slot::new(slot.get() / 4 * 4);
         for (vote, voters) in self.votes.range(first..first.saturating_add(8)).flat_map(|(_, votes)| votes) {
-            let parent = if let Vote::Notarize(block) = vote { self.parents.get(block) } else { None };
-            tracing::debug!(?vote, ?voters, ?parent);
+            tracing::debug!(?vote, ?voters, parent = ?self.parent_of(*vote));
         }
+    }
+
+    fn parent_of(&self, vote: Vote) -> Option<&BlockRef> {
+        if let Vote::Notarize(block) = vote { self.parents.get(&block) } else { None }
     }
 
     /// Whether a block descends, within its window, from a duplicate block that these nodes can never certify. A notarize

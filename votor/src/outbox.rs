@@ -7,7 +7,7 @@ use std::{
 };
 use sundog_types::{
     Now, Slot,
-    alpenglow::{Message, Signature, Vote},
+    alpenglow::{Claim, Message, Signature, Vote},
 };
 
 /// Repeats go out at 20 a second, which is what Agave's rate limit leaves for them.
@@ -24,6 +24,8 @@ struct Own {
 #[derive(Default)]
 pub(crate) struct Outbox {
     votes: BTreeMap<(Slot, Vote), Own>,
+    /// The end of the last window in which a vote was forgotten before it was sent.
+    broken_until: Slot,
     requested: u64,
     saved: u64,
     is_dirty: bool,
@@ -36,6 +38,7 @@ impl Outbox {
     pub(crate) fn forget_through(&mut self, slot: Slot) {
         let unsent = self.votes.iter().rev().find(|((voted, _), own)| *voted <= slot && !own.is_sent);
         let keep_from = unsent.map_or(slot.next(), |((voted, _), _)| window_of(*voted).end.max(slot.next()));
+        self.broken_until = self.broken_until.max(keep_from);
         self.votes.retain(|(voted, _), _| *voted >= keep_from);
     }
 }
@@ -43,9 +46,17 @@ impl Outbox {
 impl Votor {
     /// Queues a vote that was just added to the history. Signing and saving run side by side.
     pub(crate) fn queue(&mut self, vote: Vote, out: &mut Vec<Effect>) {
+        self.outbox.is_dirty = true;
+        // A late vote without a certificate behind it rests on our vote for the parent, which no peer has seen.
+        if let Vote::Notarize(block) = vote
+            && block.slot < self.outbox.broken_until
+            && !self.has(Claim::Notarize(block))
+            && !self.is_final(block)
+        {
+            return;
+        }
         let own = Own { save: self.outbox.requested + 1, signature: None, is_sent: false };
         self.outbox.votes.insert((vote.slot(), vote), own);
-        self.outbox.is_dirty = true;
         out.push(Effect::Sign(vote));
     }
 

@@ -188,6 +188,18 @@ fn a_vote_leaves_only_when_it_is_both_signed_and_durable() {
 }
 
 #[test]
+fn a_late_vote_is_not_sent_if_the_vote_for_its_parent_never_was() {
+    let mut rig = Rig::new();
+    // The disk takes so long for the first two votes that slot 1 is forgotten.
+    let mut slow = rig.raw(Input::Block { block: block(1, 1), parent: block(0, 0) });
+    slow.extend(rig.raw(Input::Block { block: block(2, 1), parent: block(1, 1) }));
+    rig.certify(Claim::FastFinalize(block(9, 1)));
+    assert_eq!(rig.serve(slow), []);
+    assert_eq!(rig.replay(block(3, 1), block(2, 1)), []);
+    assert_eq!(rig.votor.history().notarized(Slot::new(3)), Some(block(3, 1)));
+}
+
+#[test]
 fn a_restarted_node_keeps_its_votes_and_certificates_and_repeats_them() {
     let mut rig = Rig::new();
     rig.certify(Claim::FastFinalize(block(23, 1)));

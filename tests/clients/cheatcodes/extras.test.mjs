@@ -5,6 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import { SystemProgram, TransactionInstruction } from '@solana/web3.js';
 import { Localnet } from '../../../clients/npm/index.js';
 import { FINALIZED_MS, until } from '../cluster.mjs';
+import { IDL } from './inspection.mjs';
 import { MINT_DATA, SOL, TOKEN, addresses, associated, keypair } from './keys.mjs';
 import { Transcript } from './transcript.mjs';
 
@@ -84,5 +85,26 @@ describe('on three nodes', () => {
     const { data } = await call(first, 'getTransactionsForAddress', to, { transactionDetails: 'full', limit: 1 });
     assert.deepEqual(data, [await call(first, 'getTransaction', sent[3])]);
     assert.equal((await first.request('getTransactionsForAddress', [to, { limit: 0 }])).error.code, -32602);
+  });
+
+  test('history and IDLs follow time travel, and resetNetwork clears them', async () => {
+    const payer = keypair('traveler');
+    const pay = (lamports) => SystemProgram.transfer({ fromPubkey: payer.publicKey, toPubkey: payer.publicKey, lamports });
+    const newest = async () => (await call(first, 'surfnet_getLocalSignatures', 2)).value.map((entry) => entry.signature);
+    await call(first, 'surfnet_setAccount', payer.publicKey, { lamports: SOL });
+    await call(first, 'surfnet_registerIdl', IDL, 1_000_000);
+    const early = await first.send('before the jump', payer, pay(1));
+    assert.equal((await call(first, 'surfnet_getActiveIdl', IDL.address)).value, null);
+
+    await call(first, 'surfnet_timeTravel', { absoluteSlot: 1_000_000 });
+    const late = await first.send('after the jump', payer, pay(2));
+    assert.deepEqual(await newest(), [late, early]);
+    assert.equal((await call(first, 'surfnet_getActiveIdl', IDL.address)).value.address, IDL.address);
+    const { data } = await call(first, 'getTransactionsForAddress', payer.publicKey, { filters: { slot: { gte: 1_000_000 } } });
+    assert.deepEqual(data.map((entry) => entry.signature), [late]);
+
+    await call(first, 'surfnet_resetNetwork');
+    assert.deepEqual(await newest(), []);
+    assert.equal((await call(first, 'surfnet_getActiveIdl', IDL.address, 1_000_000)).value, null);
   });
 });

@@ -45,7 +45,7 @@ pub(crate) fn may_wait(chain: &dyn Chain, method: &str) -> bool {
 }
 
 /// The bank that a transaction is simulated on.
-fn preflight_bank(
+pub(super) fn preflight_bank(
     chain: &dyn Chain,
     transaction: &VersionedTransaction,
     requested: Commitment,
@@ -53,11 +53,13 @@ fn preflight_bank(
 ) -> Result<Arc<dyn BankView>, RpcError> {
     let Some(landing) = landing(chain) else { return bank_at(chain, requested, min_context_slot) };
     landing.prepare_preflight(transaction);
-    // A block can be confirmed before this node builds on it.
+    bank_at(chain, newest(chain), min_context_slot)
+}
+
+/// The commitment whose bank is the newest. A block can be confirmed before this node builds on it.
+pub(super) fn newest(chain: &dyn Chain) -> Commitment {
     let [processed, confirmed] = [Commitment::Processed, Commitment::Confirmed].map(|level| chain.bank(level));
-    let newest =
-        if confirmed.ledger_slot() > processed.ledger_slot() { Commitment::Confirmed } else { Commitment::Processed };
-    bank_at(chain, newest, min_context_slot)
+    if confirmed.ledger_slot() > processed.ledger_slot() { Commitment::Confirmed } else { Commitment::Processed }
 }
 
 /// Signs for the signers that a transaction lacks. A chain without cheatcodes ignores the option, as Agave does.

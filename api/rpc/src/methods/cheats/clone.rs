@@ -1,7 +1,7 @@
 //! `surfnet_cloneProgramAccount`: a copy of an upgradeable program at another address.
 
 use super::{apply, cheater, fork, take_address};
-use crate::{Chain, Commitment, RpcError, params::Params};
+use crate::{Chain, Commitment, RpcError, methods::send::newest, params::Params};
 use serde_json::Value;
 use solana_account::Account;
 use solana_sdk_ids::bpf_loader_upgradeable;
@@ -22,7 +22,7 @@ pub(in crate::methods) fn clone_program_account(chain: &dyn Chain, mut params: P
     let destination = take_address(&mut params, 1)?;
     fork::import_missing(cheater, &[source], Commitment::Confirmed)?;
 
-    let bank = chain.bank(Commitment::Processed);
+    let bank = chain.bank(newest(chain));
     let read = |address: Pubkey| {
         let account = bank.account(&address).map(Account::from);
         account.ok_or_else(|| RpcError::invalid_params(format!("Account {address} not found")))

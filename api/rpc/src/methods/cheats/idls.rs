@@ -1,7 +1,13 @@
 //! Methods that register and return Anchor IDLs.
 
 use super::{address, apply, cheater, take_address};
-use crate::{Chain, Commitment, RpcError, idls::Versions, methods::write_with_context, params::Params, text::Writer};
+use crate::{
+    Chain, RpcError,
+    idls::Versions,
+    methods::{send::newest, write_with_context},
+    params::Params,
+    text::Writer,
+};
 use serde_json::Value;
 use sundog_idl::Idl;
 
@@ -11,7 +17,7 @@ pub(in crate::methods) fn register_idl(chain: &dyn Chain, mut params: Params) ->
     params.arity(1, 2)?;
     let idl = Idl::parse(params.take(0)?).map_err(|why| RpcError::invalid_params(format!("Invalid params: {why}.")))?;
     let program = address(idl.address())?;
-    let bank = chain.bank(Commitment::Processed);
+    let bank = chain.bank(newest(chain));
     let slot = params.take::<Option<u64>>(1)?.unwrap_or(bank.slot().get());
     let mut versions = Versions::of(&*bank, &program);
     versions.insert(slot, idl);
@@ -27,7 +33,7 @@ pub(in crate::methods) fn get_active_idl(
     cheater(chain)?;
     params.arity(1, 2)?;
     let program = take_address(&mut params, 0)?;
-    let bank = chain.bank(Commitment::Processed);
+    let bank = chain.bank(newest(chain));
     let slot = params.take::<Option<u64>>(1)?.unwrap_or(bank.slot().get());
     let idl = Versions::of(&*bank, &program).active(slot).next().map(Idl::to_json);
     write_with_context(chain, slot, text, |text| text.json(&idl))

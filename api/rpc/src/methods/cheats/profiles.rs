@@ -4,7 +4,10 @@ use super::{cheater, fork};
 use crate::{
     BankView, Chain, Commitment, RpcError,
     encoding::{accounts::show_account, wire::decode_transaction},
-    methods::{send::sanitize, write_with_context},
+    methods::{
+        send::{newest, preflight_bank, sanitize},
+        write_with_context,
+    },
     params::Params,
     profiles::{Change, Profile, Profiles, Step},
     text::Writer,
@@ -46,7 +49,7 @@ pub(in crate::methods) fn profile_transaction(
     let as_simulation = json!([encoded, {"encoding": "base64", "commitment": "confirmed"}]);
     fork::prepare(chain, "simulateTransaction", Some(&as_simulation))?;
 
-    let bank = chain.bank(Commitment::Processed);
+    let bank = preflight_bank(chain, &transaction, Commitment::Processed, None)?;
     let (_, loaded) = sanitize(&*bank, &transaction)?;
     let refuse = |error| RpcError::internal("Internal error").with_data(json!(format!("Transaction error: {error}")));
     if !chain.is_signed(&transaction) {
@@ -78,7 +81,7 @@ pub(in crate::methods) fn get_transaction_profile(
         Err(_) if is_uuid(&key) => profiles.simulated(&key.to_ascii_lowercase()),
         Err(_) => return Err(RpcError::invalid_params("Invalid params: expected a Uuid or a valid Solana Signature.")),
     };
-    let bank = chain.bank(Commitment::Processed);
+    let bank = chain.bank(newest(chain));
     let Some(profile) = profile else {
         return write_with_context(chain, bank.slot().get(), text, |text| text.raw("null"));
     };
@@ -98,7 +101,7 @@ pub(in crate::methods) fn get_profile_results_by_tag(
     let config: Config = params.config(1)?;
     let mut found = profiles.tagged(&tag);
     found.extend(tag.parse().ok().and_then(|signature| landed(chain, profiles, &signature)));
-    let bank = chain.bank(Commitment::Processed);
+    let bank = chain.bank(newest(chain));
     write_with_context(chain, bank.slot().get(), text, |text| {
         if found.is_empty() {
             return text.raw("null");

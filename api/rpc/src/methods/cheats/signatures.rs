@@ -1,7 +1,12 @@
 //! `surfnet_getLocalSignatures`: the newest transactions that clients sent.
 
 use super::cheater;
-use crate::{Chain, Commitment, RpcError, methods::write_with_context, params::Params, text::Writer};
+use crate::{
+    Chain, RpcError,
+    methods::{send::newest, write_with_context},
+    params::Params,
+    text::Writer,
+};
 use solana_rpc_client_types::response::RpcLogsResponse;
 use sundog_types::{executed::ExecutedTransaction, vote::is_simple_vote};
 
@@ -12,7 +17,7 @@ const BLOCKS_MAX: usize = 18_000;
 /// Whether Surfpool would have a transaction too. It has no votes, and its cheats are not transactions.
 fn is_from_client(executed: &ExecutedTransaction) -> bool {
     let transaction = &executed.transaction;
-    !is_simple_vote(transaction) && !transaction.message.static_account_keys().contains(&sundog_cheats::PROGRAM)
+    !is_simple_vote(transaction) && !sundog_cheats::is_cheat(transaction)
 }
 
 pub(in crate::methods) fn get_local_signatures(
@@ -23,7 +28,7 @@ pub(in crate::methods) fn get_local_signatures(
     cheater(chain)?;
     params.arity(0, 1)?;
     let limit = params.take::<Option<usize>>(0)?.unwrap_or(DEFAULT_LIMIT);
-    let tip = chain.bank(Commitment::Processed).slot();
+    let tip = chain.bank(newest(chain)).slot();
     let history = chain.history();
     let mut next = Some(tip);
     let blocks = std::iter::from_fn(|| {
@@ -31,9 +36,9 @@ pub(in crate::methods) fn get_local_signatures(
         next = Some(block.meta.parent).filter(|parent| *parent < block.slot);
         Some(block)
     });
-    let newest = blocks.take(BLOCKS_MAX).flat_map(|block| block.transactions.into_iter().rev());
+    let recent = blocks.take(BLOCKS_MAX).flat_map(|block| block.transactions.into_iter().rev());
     write_with_context(chain, tip.get(), text, |text| {
-        text.list(newest.filter(is_from_client).take(limit), |text, executed| {
+        text.list(recent.filter(is_from_client).take(limit), |text, executed| {
             text.json(&RpcLogsResponse {
                 signature: executed.signature().to_string(),
                 err: executed.meta.status.err().map(Into::into),

@@ -164,7 +164,7 @@ impl<'a> Remote<'a> {
 
     /// Calls a method. An error that was not retried is a [`Failure`].
     pub fn call(&self, method: &str, params: &Value) -> anyhow::Result<Value> {
-        let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).to_string();
+        let request = request(method, params);
         let mut retries = 0;
         loop {
             ensure!(!self.progress.is_interrupted(), "cloning was interrupted");
@@ -183,6 +183,21 @@ impl<'a> Remote<'a> {
             }
             retries += 1;
             self.progress.back_off(&format!("{failure}; retry {retries} of {RETRIES_MAX} in {seconds:.1} s"), delay);
+        }
+    }
+
+    /// The same for a first call. A server that hangs up twice counts as unreachable, like a tunnel to a dead host.
+    pub fn first_call(&self, method: &str, params: &Value) -> anyhow::Result<Value> {
+        let request = request(method, params);
+        let hung_up = |failure: &Failure| failure.status.is_none() && failure.recovery == Recovery::Retry(None);
+        let mut result = self.attempt(&request);
+        if result.as_ref().is_err_and(hung_up) {
+            result = self.attempt(&request);
+        }
+        match result {
+            Err(failure) if hung_up(&failure) => Err(Failure { recovery: Recovery::Nothing, ..failure }.into()),
+            Err(Failure { recovery: Recovery::Retry(_), .. }) => self.call(method, params),
+            result => Ok(result?),
         }
     }
 
@@ -247,6 +262,10 @@ impl<'a> Remote<'a> {
     pub fn quote(&self, text: &str) -> String {
         self.endpoint.redact(text).chars().filter(|c| !c.is_control()).take(MESSAGE_CHARS_MAX).collect()
     }
+}
+
+fn request(method: &str, params: &Value) -> String {
+    json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).to_string()
 }
 
 /// Parses a `Retry-After` header: seconds, or an HTTP date.

@@ -162,12 +162,15 @@ fn a_pinned_cache_keeps_its_data_and_slot_and_serves_offline_with_new_addresses_
     source.apply(Rule::Forget(Selection::new(address(1), false))).expect("applied");
     assert_eq!(lamports(&source, 1), Some(11), "a reset fetches again, and leaves the file alone");
 
-    for host in [&rig.host, UNREACHABLE] {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let hangs_up = listener.local_addr().expect("bound").to_string();
+    std::thread::spawn(move || listener.incoming().for_each(drop));
+    for host in [&rig.host, UNREACHABLE, &hangs_up] {
         let (source, start) = rig.start_pinned(host).expect("a fork");
         assert_eq!((start.first_slot(), start.slots_per_epoch()), (Some(SLOT + 5), Some(432_000)));
         assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(10), None]);
         assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
-        assert_eq!(rig.notices.take().concat().contains("running offline"), host == UNREACHABLE);
+        assert_eq!(rig.notices.take().concat().contains("running offline"), host != rig.host);
     }
     assert_eq!(lock(&rig.cluster).scans, 1);
 }

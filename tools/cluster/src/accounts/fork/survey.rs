@@ -57,7 +57,10 @@ impl SourceFacts {
 pub fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
     let deadline = Deadline::from_now();
     let remote = Remote::over(connection, &deadline);
-    let mut failure = None;
+    let (hash, mut failure) = match remote.first_call("getGenesisHash", &json!([])) {
+        Ok(hash) => (hash, None),
+        Err(why) => (Value::Null, Some(why)),
+    };
     let mut call = |method: &str, params: Value| {
         if failure.as_ref().is_some_and(is_unreachable) {
             return Value::Null;
@@ -67,7 +70,6 @@ pub fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
             Value::Null
         })
     };
-    let hash = call("getGenesisHash", json!([]));
     let schedule = call("getEpochSchedule", json!([]));
     // Accounts come from `confirmed`, so they can name any slot up to this one.
     let slot = call("getSlot", json!([{"commitment": "confirmed"}])).as_u64();

@@ -30,7 +30,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("chain/light", Io::No, "chain/types chain/cheats"),
     ("chain/join", Io::No, "chain/types chain/runtime chain/light"),
     ("api/rpc", Io::No, "chain/types chain/cheats chain/idl chain/ledger chain/light"),
-    ("api/geyser", Io::Yes, "chain/types chain/ledger api/rpc"),
+    ("api/geyser", Io::Yes, "chain/types chain/cheats chain/ledger api/rpc"),
     ("api/export", Io::Yes, "chain/types"),
     (
         "validator/node",

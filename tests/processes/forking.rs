@@ -88,7 +88,7 @@ fn read_call(stream: &TcpStream) -> Option<Value> {
 
 /// Starts a source in epoch 925, and returns its URL. `respond` gives the result of each call for accounts, or `None`
 /// to refuse the API key.
-fn mock_source(mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static) -> String {
+pub fn mock_source(mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let url = format!("http://{}/?api-key=SECRETKEY", listener.local_addr().expect("it is bound"));
     std::thread::spawn(move || {
@@ -112,7 +112,7 @@ fn mock_source(mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + '
     url
 }
 
-fn owned_by_program(lamports: u64) -> Value {
+pub fn owned_by_program(lamports: u64) -> Value {
     json!({"lamports": lamports, "owner": address(9), "executable": false, "data": ["", "base64"]})
 }
 

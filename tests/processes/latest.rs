@@ -2,6 +2,7 @@
 
 use super::{
     cheats::{SOL, address, assert_agreement, faucet, url},
+    forking::{mock_source, owned_by_program},
     program::{Localnet, run, until},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -190,13 +191,22 @@ fn after_time_travel_every_method_agrees_with_the_clock_and_the_slots_in_between
 }
 
 #[test]
-fn impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
+fn imports_impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
     let directory = tempfile::tempdir().expect("a directory");
     let (funded, whale) = (address(9), Keypair::new());
-    let mut localnet = start(
-        directory.path(),
-        &["--fast", "--faults", "--confirm-sends", "--limit-ledger-size", "--airdrop", &funded],
-    );
+    // The source has moved on since the fork began.
+    let source = mock_source(|method, first| {
+        let find = |key: &Value| (*key == address(20)).then(|| owned_by_program(SOL));
+        match method {
+            "getMultipleAccounts" => Some(
+                json!({"context": {"slot": 400_500_000}, "value": Vec::from_iter(first.as_array()?.iter().map(find))}),
+            ),
+            _ => Some(json!([])),
+        }
+    });
+    let flags =
+        ["--fast", "--faults", "--confirm-sends", "--limit-ledger-size", "--fork", &source, "--airdrop", &funded];
+    let mut localnet = start(directory.path(), &flags);
     let app = App::of(&localnet, 0);
     let at_genesis = app.balance(&funded);
     let mut changes = Subscriber::new(&localnet, "accountSubscribe", json!([funded]));
@@ -204,12 +214,15 @@ fn impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_join_lea
         app.fund(&whale.pubkey().to_string(), 5 * SOL);
         app.send(&whale, &[transfer(&whale.pubkey(), &key(to), SOL)], true).expect("it is sent");
         until("it lands", || app.balance(&address(to)) == SOL);
+        let given = app.call("getSignatureStatuses", json!([[Signature::default().to_string()]]));
+        assert_eq!(given["value"][0]["status"], json!({"Ok": null}));
     };
 
     localnet.ask(&["partition", "0,1", "2"]);
+    assert!(app.slot() < 400_500_000 && app.balance(&address(20)) == SOL && app.slot() >= 400_500_000);
     impersonate(1);
     app.fund(&funded, 0);
-    app.call("surfnet_timeTravel", json!([{"absoluteSlot": 1_000_000}]));
+    app.call("surfnet_timeTravel", json!([{"absoluteSlot": 401_000_000}]));
     localnet.ask(&["heal"]);
     localnet.ask(&["kill", "2"]);
     app.call("surfnet_resetNetwork", json!([]));
@@ -218,7 +231,8 @@ fn impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_join_lea
         [changes.next(), changes.next()].map(|each| each["value"]["lamports"].as_u64()),
         [Some(0), Some(at_genesis)]
     );
-    assert_eq!(app.call("surfnet_timeTravel", json!([{"absoluteSlot": 1_000_000}]))["absoluteSlot"], 1_000_000);
+    assert_eq!(app.call("surfnet_timeTravel", json!([{"absoluteSlot": 401_000_000}]))["absoluteSlot"], 401_000_000);
+    assert_eq!(app.balance(&address(20)), SOL);
     impersonate(2);
     let stakes = app.call("getProgramAccounts", json!([solana_sdk_ids::stake::ID.to_string(), {"encoding": "base64"}]));
     let mut stake = stakes[0]["account"].clone();

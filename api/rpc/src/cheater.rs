@@ -71,6 +71,9 @@ pub trait Landing: Send + Sync {
     /// Whether `sendTransaction` responds only once the transaction is confirmed.
     fn confirms_sends(&self) -> bool;
 
+    /// Whether `skipSigVerify` is the default for programs on this machine.
+    fn skips_signatures(&self) -> bool;
+
     /// Waits for one more block if the newest is too new to simulate this transaction on.
     fn prepare_preflight(&self, transaction: &VersionedTransaction);
 

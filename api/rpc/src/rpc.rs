@@ -54,8 +54,8 @@ pub struct Work {
     status: u16,
     /// The memory charged for calls that are not answered yet.
     parsed: Option<Charge>,
-    /// Whether its calls may fetch from a fork's source. A foreign web page must not spend the user's quota there.
-    may_import: bool,
+    /// Whether its sender is no foreign web page, which must neither impersonate nor spend the quota at a fork's source.
+    is_local: bool,
 }
 
 impl Work {
@@ -63,7 +63,7 @@ impl Work {
     #[must_use]
     pub fn will_wait(&self, chain: &dyn Chain) -> bool {
         let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else { return false };
-        let imports = || self.may_import && fork::needs_source(chain, method, params.as_ref());
+        let imports = || self.is_local && fork::needs_source(chain, method, params.as_ref());
         chain.cheater().is_some() && (call.is_cheat() || methods::may_wait(chain, method) || imports())
     }
 
@@ -173,7 +173,7 @@ impl Rpc {
             *call = Call::Invalid { id: id.take(), error };
         }
         let text = Writer::new(purse, wanted);
-        Ok(Work { calls: calls.into_iter(), batch, text, status: 200, parsed, may_import: !caller.is_foreign })
+        Ok(Work { calls: calls.into_iter(), batch, text, status: 200, parsed, is_local: !caller.is_foreign })
     }
 
     /// Answers the next call. Returns `false` once there is none, or nobody waits any more.
@@ -200,8 +200,11 @@ impl Rpc {
         let (id, written) = match call {
             Call::Notification => return,
             Call::Invalid { id, error } => (id, Err(error)),
-            Call::Method { id, method, params } => {
-                let prepared = if work.may_import { fork::prepare(chain, &method, params.as_ref()) } else { Ok(()) };
+            Call::Method { id, method, mut params } => {
+                if work.is_local {
+                    methods::apply_default_signing(chain, &method, &mut params);
+                }
+                let prepared = if work.is_local { fork::prepare(chain, &method, params.as_ref()) } else { Ok(()) };
                 let written = prepared.and_then(|()| Params::new(params)).and_then(|params| {
                     text.raw(between)?;
                     text.raw(r#"{"jsonrpc":"2.0","result":"#)?;

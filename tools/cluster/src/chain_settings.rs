@@ -54,6 +54,9 @@ pub struct SettingsArgs {
     /// Respond to `sendTransaction` once the transaction is confirmed, as Surfpool does. It needs --reads latest.
     #[arg(long)]
     confirm_sends: bool,
+    /// Make `skipSigVerify` the default of `sendTransaction`. It needs --cheatcodes.
+    #[arg(long)]
+    skip_signature_verification: bool,
 }
 
 /// Parses a limit. Scripts pass huge numbers to mean "unlimited", so those saturate.
@@ -77,6 +80,7 @@ impl SettingsArgs {
     pub fn with_reads(&self, mut settings: ChainSettings, has_cheatcodes: bool) -> ChainSettings {
         settings.reads_latest = self.reads_latest(has_cheatcodes);
         settings.confirms_sends = self.confirm_sends;
+        settings.skips_signatures = self.skip_signature_verification;
         settings
     }
 
@@ -88,6 +92,10 @@ impl SettingsArgs {
     pub fn check_reads(&self, has_cheatcodes: bool) -> anyhow::Result<()> {
         let reads_latest = self.reads_latest(has_cheatcodes);
         ensure!(has_cheatcodes || !reads_latest, "--reads latest needs a chain with cheatcodes; add --cheatcodes");
+        ensure!(
+            has_cheatcodes || !self.skip_signature_verification,
+            "--skip-signature-verification needs --cheatcodes"
+        );
         ensure!(reads_latest || !self.confirm_sends, "--confirm-sends needs --cheatcodes and --reads latest");
         Ok(())
     }
@@ -119,6 +127,7 @@ impl SettingsArgs {
             ("--instant", self.instant && !kept.instant),
             ("--reads", self.reads.is_some_and(|reads| (reads == Reads::Latest) != kept.reads_latest)),
             ("--confirm-sends", self.confirm_sends && !kept.confirms_sends),
+            ("--skip-signature-verification", self.skip_signature_verification && !kept.skips_signatures),
             ("--compute-unit-limit", differs(self.compute_unit_limit, kept.compute_unit_limit)),
             ("--log-messages-bytes-limit", differs(self.log_messages_bytes_limit, kept.log_messages_bytes_limit)),
         ];

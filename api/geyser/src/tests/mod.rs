@@ -37,6 +37,7 @@ use yellowstone_grpc_proto::{
 struct Node {
     journal: watch::Sender<Journal>,
     ledger: Mutex<BTreeMap<Slot, (FrozenBlock, Commitment)>>,
+    timeline: Mutex<Arc<Timeline>>,
 }
 
 impl Source for Node {
@@ -59,6 +60,10 @@ impl Source for Node {
     fn newest_bank(&self, _: Commitment) -> Arc<dyn BankView> {
         unreachable!("streams read no bank")
     }
+
+    fn timeline(&self) -> Arc<Timeline> {
+        Arc::clone(&self.timeline.lock().expect("no panic"))
+    }
 }
 
 fn block(slot: u64, parent: u64) -> FrozenBlock {
@@ -79,7 +84,11 @@ fn write(byte: u8, data: Vec<u8>, writer: Option<u32>) -> AccountWrite {
 
 impl Node {
     fn new() -> Arc<Self> {
-        Arc::new(Self { journal: watch::Sender::new(Journal::new(Slot::ZERO)), ledger: Mutex::default() })
+        Arc::new(Self {
+            journal: watch::Sender::new(Journal::new(Slot::ZERO)),
+            ledger: Mutex::default(),
+            timeline: Mutex::default(),
+        })
     }
 
     fn freeze(&self, block: FrozenBlock) {
@@ -143,6 +152,36 @@ fn levels_are_filled_in_for_ancestors_and_neither_a_fork_nor_a_lost_version_reac
     assert_eq!(read(&mut confirmed).expect("no gap")[4..], later);
     let each = [1_000, 2_000, 3_000, 3_001].map(|bank| [('b', bank), ('p', bank)]).concat();
     assert_eq!(read(&mut processed).expect("no gap")[..8], each);
+}
+
+#[test]
+fn after_time_travel_streams_use_the_traveled_slots_even_before_the_node_builds_on_the_jump() {
+    let timeline = serde_json::json!({"paused_at": null, "first": 0, "jumps": [{"slot": 2, "offset": 998}]});
+    let timeline: Timeline = serde_json::from_value(timeline).expect("a timeline");
+    let numbers = |reader: &mut Reader| {
+        let mut numbers = Vec::new();
+        while reader.is_behind() {
+            numbers.extend(reader.step().expect("no gap").map(|update| match update.update_oneof {
+                Some(Kind::BlockMeta(meta)) => (meta.slot, meta.parent_slot),
+                Some(Kind::Slot(slot)) => (slot.slot, slot.parent()),
+                other => panic!("{other:?}"),
+            }));
+        }
+        numbers
+    };
+    let node = Node::new();
+    let mut live = node.subscribe(Commitment::Processed, None);
+    let mut jump = block(2, 1);
+    let write = AccountWrite { address: sundog_cheats::TIMELINE, account: timeline.to_account().into(), writer: None };
+    Arc::make_mut(&mut jump.details).writes.push(write);
+    node.freeze(block(1, 0));
+    node.freeze(jump);
+    assert_eq!(numbers(&mut live), [(1, 0), (1, 0), (1_000, 1), (1_000, 1)]);
+
+    *node.timeline.lock().expect("no panic") = Arc::new(timeline);
+    node.freeze(block(3, 2));
+    let resumed = numbers(&mut node.subscribe(Commitment::Processed, Some(500)));
+    assert_eq!(resumed, [(1_000, 1), (1_000, 1), (1_001, 1_000), (1_001, 1_000)]);
 }
 
 #[test]

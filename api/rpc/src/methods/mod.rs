@@ -12,7 +12,7 @@ mod epoch;
 mod inflation;
 mod proofs;
 mod send;
-pub(crate) use send::may_wait;
+pub(crate) use send::{apply_default_signing, may_wait};
 mod supply;
 pub(crate) use supply::circulating_supply;
 mod tokens;

@@ -62,6 +62,18 @@ pub(super) fn newest(chain: &dyn Chain) -> Commitment {
     if confirmed.ledger_slot() > processed.ledger_slot() { Commitment::Confirmed } else { Commitment::Processed }
 }
 
+/// Turns `skipSigVerify` on in a call that does not name it, if that is the chain's default.
+pub(crate) fn apply_default_signing(chain: &dyn Chain, method: &str, params: &mut Option<Value>) {
+    let ("sendTransaction", Some(Value::Array(params))) = (method, params) else { return };
+    if params.is_empty() || !chain.cheater().and_then(Cheater::landing).is_some_and(Landing::skips_signatures) {
+        return;
+    }
+    params.resize(params.len().max(2), Value::Null);
+    if (params[1].is_null() || params[1].is_object()) && params[1]["skipSigVerify"].is_null() {
+        params[1]["skipSigVerify"] = true.into();
+    }
+}
+
 /// Signs for the signers that a transaction lacks. A chain without cheatcodes ignores the option, as Agave does.
 fn impersonate(chain: &dyn Chain, decoded: &mut DecodedTransaction) -> Result<(), RpcError> {
     if let Some(landing) = chain.cheater().and_then(Cheater::landing) {

@@ -63,10 +63,10 @@ impl CheatState {
         self.settings.reads_latest
     }
 
-    /// See [`ChainSettings::confirms_sends`].
+    /// The settings of the chain, or the defaults if it has no cheatcodes.
     #[must_use]
-    pub const fn confirms_sends(&self) -> bool {
-        self.settings.confirms_sends
+    pub const fn settings(&self) -> &ChainSettings {
+        &self.settings
     }
 
     /// Whether this block holds a [`Payload::Finalize`].

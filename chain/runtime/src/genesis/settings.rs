@@ -14,6 +14,7 @@ use sundog_types::Pubkey;
 const INSTANT: u8 = b'I';
 const READS_LATEST: u8 = b'L';
 const CONFIRMS_SENDS: u8 = b'S';
+const SKIPS_SIGNATURES: u8 = b'V';
 
 /// The ways in which a chain departs from Solana's rules. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +40,9 @@ pub struct ChainSettings {
     /// Whether `sendTransaction` responds once the transaction is confirmed. It is stored like `instant`.
     #[serde(skip)]
     pub confirms_sends: bool,
+    /// Whether `skipSigVerify` is the default of `sendTransaction`. It needs cheatcodes, and is stored like `instant`.
+    #[serde(skip)]
+    pub skips_signatures: bool,
 }
 
 impl ChainSettings {
@@ -77,6 +81,7 @@ impl ChainSettings {
             instant: rest.contains(&INSTANT),
             reads_latest: rest.contains(&READS_LATEST),
             confirms_sends: rest.contains(&CONFIRMS_SENDS),
+            skips_signatures: rest.contains(&SKIPS_SIGNATURES),
             ..usual
         };
         (settings.encode() == account.data()).then_some(settings)
@@ -95,6 +100,7 @@ impl ChainSettings {
         bytes.extend(self.instant.then_some(INSTANT));
         bytes.extend(self.reads_latest.then_some(READS_LATEST));
         bytes.extend(self.confirms_sends.then_some(CONFIRMS_SENDS));
+        bytes.extend(self.skips_signatures.then_some(SKIPS_SIGNATURES));
         bytes
     }
 }

@@ -42,6 +42,9 @@ pub struct Start {
     /// In either mode, a transaction ends its block at once, and an idle chain keeps its pace.
     #[arg(long, short, value_parser = ["clock", "transaction", "manual"], value_name = "MODE")]
     block_production_mode: Option<String>,
+    /// Accept transactions without valid signatures.
+    #[arg(long)]
+    skip_signature_verification: bool,
     /// Fork no cluster, even if one is named.
     #[arg(long)]
     offline: bool,
@@ -163,6 +166,7 @@ impl Start {
         let log_bytes = self.log_bytes_limit.map(|bytes| if bytes == 0 { u64::MAX } else { bytes });
         flags.extend(log_bytes.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));
         let switches = [
+            ("--skip-signature-verification", self.skip_signature_verification),
             ("--no-tui", self.no_tui || self.ci),
             ("--quiet", self.has_log_level("none") || self.ci),
             ("--wait", self.daemon),

@@ -97,7 +97,7 @@ impl Chain for ClientView {
     }
 
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
-        let status = self.ledger.signature_status(signature, search_history)?;
+        let status = self.ledger.signature_status(&self.landing.resolve(signature), search_history)?;
         Some(SignatureStatus { slot: self.number(status.slot)?, ..status })
     }
 
@@ -177,7 +177,7 @@ impl History for ClientView {
     }
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {
-        let found = self.ledger.history.transaction(signature)?;
+        let found = self.ledger.history.transaction(&self.landing.resolve(signature))?;
         Some(Located { slot: self.number(found.slot)?, ..found })
     }
 

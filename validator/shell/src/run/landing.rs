@@ -1,6 +1,7 @@
 //! Lands the transactions of clients on a chain with cheatcodes. It runs on the threads of RPC calls.
 
 use crate::run::chain::NodeChain;
+use indexmap::IndexMap;
 use solana_account::ReadableAccount as _;
 use solana_sdk_ids::{address_lookup_table, bpf_loader_upgradeable};
 use solana_transaction::versioned::VersionedTransaction;
@@ -23,6 +24,8 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 const POLLS_FOR_FINALITY: u8 = 3;
 /// Signatures whose polls are counted. When full, all counts start over.
 const POLLED_MAX: usize = 4_096;
+/// Replaced signatures that are remembered. When full, the oldest is forgotten.
+const REPLACED_MAX: usize = 4_096;
 /// The tag of the upgradeable loader's program data accounts.
 const PROGRAM_DATA: [u8; 4] = [3, 0, 0, 0];
 
@@ -48,11 +51,27 @@ pub(super) struct ClientLanding {
     polls: Mutex<Polls>,
     /// Finality has been requested for the blocks up to this one.
     requested: Mutex<Slot>,
+    /// The first signature that a client gave an impersonation, and the one that replaced it. Some clients never read
+    /// the response of `sendTransaction`, and ask for their own.
+    replaced: Mutex<IndexMap<Signature, Signature>>,
 }
 
 impl ClientLanding {
     pub(super) fn new(chain: Arc<NodeChain>) -> Self {
-        Self { chain, polls: Mutex::default(), requested: Mutex::default() }
+        Self { chain, polls: Mutex::default(), requested: Mutex::default(), replaced: Mutex::default() }
+    }
+
+    /// The signature by which the chain knows a client's transaction.
+    pub(super) fn resolve(&self, signature: &Signature) -> Signature {
+        lock(&self.replaced).get(signature).copied().unwrap_or(*signature)
+    }
+
+    fn remember(&self, given: Signature, landed: Signature) {
+        let mut replaced = lock(&self.replaced);
+        if replaced.len() == REPLACED_MAX {
+            replaced.shift_remove_index(0);
+        }
+        replaced.insert(given, landed);
     }
 }
 
@@ -69,7 +88,11 @@ fn needs_next_block(bank: &Bank, transaction: &VersionedTransaction) -> bool {
 
 impl Landing for ClientLanding {
     fn confirms_sends(&self) -> bool {
-        self.chain.view().confirmed.cheats().confirms_sends()
+        self.chain.view().confirmed.cheats().settings().confirms_sends
+    }
+
+    fn skips_signatures(&self) -> bool {
+        self.chain.view().confirmed.cheats().settings().skips_signatures
     }
 
     fn prepare_preflight(&self, transaction: &VersionedTransaction) {
@@ -92,7 +115,7 @@ impl Landing for ClientLanding {
 
     fn request_finality(&self, signature: &Signature) {
         let view = self.chain.view();
-        let Some((slot, _)) = view.confirmed.signature_status(signature) else { return };
+        let Some((slot, _)) = view.confirmed.signature_status(&self.resolve(signature)) else { return };
         let mut requested = lock(&self.requested);
         if Slot::new(slot) > *requested && self.chain.request_finality() {
             *requested = view.confirmed.slot();
@@ -109,6 +132,10 @@ impl Landing for ClientLanding {
     fn impersonate(&self, transaction: &mut VersionedTransaction) -> Result<(), CheatError> {
         let authority = self.chain.faucet.as_ref().expect("a node without the authority's key takes no cheats");
         let verifier = &self.chain.shell.verifier;
+        // A malformed transaction gets its usual error later.
+        let Some(given) = transaction.signatures.first().copied().filter(|_| transaction.sanitize().is_ok()) else {
+            return Ok(());
+        };
         let signers = impersonation::sign(authority, transaction, verifier);
         let bank = Arc::clone(&self.chain.view().processed);
         for signer in &signers {
@@ -116,11 +143,15 @@ impl Landing for ClientLanding {
                 return Err(sundog_cheats::Refusal::Protected(*signer).into());
             }
         }
-        // A malformed transaction gets its usual error later.
-        if signers.is_empty() || transaction.sanitize().is_err() || verifier.is_impersonation(transaction) {
-            return Ok(());
+        if !signers.is_empty() && !verifier.is_impersonation(transaction) {
+            let why = "skipSigVerify cannot be used with the vote program; sign the transaction";
+            return Err(CheatError::Failed(why.to_owned()));
         }
-        Err(CheatError::Failed("skipSigVerify cannot be used with the vote program; sign the transaction".to_owned()))
+        // A valid signature of another transaction must keep naming that one.
+        if given != transaction.signatures[0] && bank.signature_status(&given).is_none() {
+            self.remember(given, transaction.signatures[0]);
+        }
+        Ok(())
     }
 
     fn wall_clock(&self) -> i64 {
@@ -136,6 +167,15 @@ mod tests {
         let mut bytes = [0; 64];
         bytes[..8].copy_from_slice(&(number as u64).to_le_bytes());
         bytes.into()
+    }
+
+    #[test]
+    fn the_oldest_replaced_signature_is_forgotten_when_the_memory_is_full() {
+        let landing = ClientLanding::new(Arc::new(crate::run::chain::tests::idle(sundog_types::Pubkey::default())));
+        for number in 0..=REPLACED_MAX {
+            landing.remember(signature(number), signature(number + 10_000));
+        }
+        assert_eq!([0, 1].map(|number| landing.resolve(&signature(number))), [0, 10_001].map(signature));
     }
 
     #[test]

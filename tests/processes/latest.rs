@@ -100,6 +100,7 @@ impl Subscriber {
 
 fn start(directory: &Path, flags: &[&str]) -> Localnet {
     let mut localnet = Localnet::start(directory, &[&["--cheatcodes", "--instant"], flags].concat());
+    localnet.wait_for_line("--reads latest");
     localnet.wait_until_ready();
     localnet
 }

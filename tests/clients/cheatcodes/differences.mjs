@@ -5,9 +5,9 @@ const U64_MAX = '18446744073709551615n';
 /** A difference is explained if it matches everything that one entry of `where` says of its step, field and values. */
 export const DIFFERENCES = [
   {
-    what: '`getEpochInfo` does not follow time travel',
-    why: 'slots belong to consensus, so only the Clock sysvar moves',
-    where: [{ call: /^"to .*: getEpochInfo"$/, field: /^(slot|epoch)$/, sundog: 0 }],
+    what: 'data for a new address without lamports creates a rent-exempt account',
+    why: 'Surfpool reports success and stores nothing',
+    where: [{ call: '"data without lamports: accounts"', field: '0', reference: null }],
   },
   {
     what: "after time travel, the Clock's slot is absolute",
@@ -22,7 +22,7 @@ export const DIFFERENCES = [
     what: 'travel to a timestamp lands in the epoch of its slot',
     why: 'Surfpool reports epoch 1, with a slot index beyond the end of the epoch',
     where: [
-      { call: /^"to a timestamp(: Clock)?"$/, field: 'epoch', sundog: 2 },
+      { call: /^"to a timestamp(: Clock|: getEpochInfo)?"$/, field: 'epoch', sundog: 2 },
       { call: '"to a timestamp"', field: 'slotIndex', sundog: 70_000 },
     ],
   },

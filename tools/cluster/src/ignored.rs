@@ -253,7 +253,8 @@ mod tests {
         let compared = "validators stakes fast slot-ms ticks-per-slot slots-per-epoch inflation fanout limit-ledger-size \
             limit-blockstore-size agave rules like alpenglow activate-feature deactivate-feature rpc-port bpf-program \
             upgradeable-program account account-dir snapshot airdrop airdrop-lamports mint faucet-sol url clock instant \
-            cheatcodes compute-unit-limit log-messages-bytes-limit reads confirm-sends";
+            cheatcodes compute-unit-limit log-messages-bytes-limit reads confirm-sends \
+            skip-signature-verification";
         let about_this_command = "dir reset seconds wait no-tui quiet";
         let command = LocalnetArgs::augment_args(Command::new("localnet"));
         for name in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long) {

@@ -27,6 +27,7 @@ pub struct Watch {
     /// The slot at which the chain begins.
     first_slot: u64,
     protocol: Protocol,
+    reads_latest: bool,
     /// `None` under Solana's drift rule, which may take hours to catch up.
     clock: Option<ClockWait>,
     asked: Option<Instant>,
@@ -44,9 +45,15 @@ impl Watch {
     pub fn of(layout: &Layout, started: Instant) -> anyhow::Result<Self> {
         let faucet = files::read_keypair(&layout.faucet())?.pubkey().to_string();
         let genesis = files::read_genesis(&layout.genesis())?;
-        let clock = ChainSettings::of(&genesis)?.clock_catches_up.then(|| ClockWait::new(genesis.slot_duration()));
+        let settings = ChainSettings::of(&genesis)?;
+        let clock = settings.clock_catches_up.then(|| ClockWait::new(genesis.slot_duration()));
         let protocol = if genesis.is_alpenglow() { Protocol::Alpenglow } else { Protocol::Tower };
-        Ok(Self { clock, protocol, ..Self::new(started, faucet, genesis.first_slot) })
+        Ok(Self {
+            clock,
+            protocol,
+            reads_latest: settings.reads_latest,
+            ..Self::new(started, faucet, genesis.first_slot)
+        })
     }
 
     /// A watch that has seen nothing yet.
@@ -57,6 +64,7 @@ impl Watch {
             faucet,
             first_slot,
             protocol: Protocol::Tower,
+            reads_latest: false,
             clock,
             asked,
             confirmed: false,
@@ -111,6 +119,9 @@ impl Watch {
                     let details =
                         if terminal.is_read() { format!("  stake {stake:>5}  {identity}") } else { String::new() };
                     terminal.say(format_args!("{name}{details}  rpc {rpc}"));
+                }
+                if self.reads_latest {
+                    terminal.say("--reads latest: RPC serves confirmed state at `finalized`");
                 }
                 terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
                 if self.protocol == Protocol::Tower {

@@ -84,7 +84,7 @@ enum Found {
     /// The remains of a start that confirmed no block, or of a reset that was cut short.
     Untried,
     /// A localnet.
-    Localnet(Plan),
+    Localnet(Box<Plan>),
     /// A localnet whose plan is missing or cannot be read.
     Unreadable,
 }
@@ -94,7 +94,7 @@ impl Found {
         match fs::read(layout.plan()) {
             Ok(text) => match serde_json::from_slice::<Plan>(&text) {
                 Ok(plan) if plan.untried => Self::Untried,
-                Ok(plan) => Self::Localnet(plan),
+                Ok(plan) => Self::Localnet(Box::new(plan)),
                 Err(_) => Self::Unreadable,
             },
             Err(error) if error.kind() == ErrorKind::NotFound && !layout.node(0).exists() => Self::Nothing,
@@ -102,7 +102,7 @@ impl Found {
         }
     }
 
-    const fn plan(&self) -> Option<&Plan> {
+    fn plan(&self) -> Option<&Plan> {
         if let Self::Localnet(plan) = self { Some(plan) } else { None }
     }
 }

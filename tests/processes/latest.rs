@@ -123,6 +123,8 @@ fn writes_are_visible_at_once_and_the_chain_rushes_to_finality_only_for_a_client
     let payer = faucet(&localnet);
     let signature = app.send(&payer, &[transfer(&payer.pubkey(), &key(3), SOL)], false).expect("it is sent");
     assert_eq!(app.balance(&address(3)), SOL);
+    let refused = app.send(&payer, &[transfer(&payer.pubkey(), &key(3), u64::MAX)], false);
+    assert!(refused.is_err_and(|why| why.contains("3 log messages:") && why.contains("insufficient lamports")));
     let status = || app.call("getSignatureStatuses", json!([[signature]]))["value"][0]["confirmationStatus"].take();
     assert_eq!(status(), "confirmed");
     assert!(app.call("getTransaction", json!([signature]))["meta"]["err"].is_null());

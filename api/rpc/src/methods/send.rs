@@ -156,7 +156,12 @@ fn preflight(chain: &dyn Chain, simulation: &Simulation, decoded: &DecodedTransa
     let Some(err) = simulation.error() else {
         return Ok(());
     };
-    let message = format!("Transaction simulation failed: {err}");
+    let mut message = format!("Transaction simulation failed: {err}");
+    let logs = simulation.outcome.as_ref().ok().and_then(|meta| meta.logs.as_deref()).unwrap_or_default();
+    // Tests written for Surfpool look for a program's error in the message, where it puts the logs.
+    if !logs.is_empty() && landing(chain).is_some_and(Landing::confirms_sends) {
+        message = format!("{message}: {} log messages:\n{}", logs.len(), logs.join("\n"));
+    }
     let data = RpcSimulateTransactionResult {
         pre_balances: None,
         post_balances: None,

@@ -156,6 +156,8 @@ fn after_time_travel_every_method_agrees_with_the_clock_and_the_slots_in_between
         let directory = tempfile::tempdir().expect("a directory");
         let localnet = start(directory.path(), &[&["--slots-per-epoch", "432000"], protocol].concat());
         let app = App::of(&localnet, 0);
+        let delinquent = || app.call("getVoteAccounts", json!([]))["delinquent"].take();
+        until("every validator's first vote lands", || delinquent() == json!([]));
         let mut blocks = Subscriber::new(&localnet, "blockSubscribe", json!(["all", {"transactionDetails": "none"}]));
         for epoch in 1..=3 {
             let next = app.call("getEpochInfo", json!([]))["epoch"].as_u64().expect("an epoch") + 1;
@@ -182,7 +184,7 @@ fn after_time_travel_every_method_agrees_with_the_clock_and_the_slots_in_between
             (&json!(target), &json!(parent))
         );
         assert_eq!(app.call("getSlotLeaders", json!([app.slot(), 8])).as_array().map(Vec::len), Some(8));
-        assert_eq!(app.call("getVoteAccounts", json!([]))["delinquent"], json!([]));
+        assert_eq!(delinquent(), json!([]));
 
         let paused = app.call("surfnet_pauseClock", json!([]))["absoluteSlot"].take();
         app.fund(&address(1), 2 * SOL);

@@ -49,7 +49,9 @@ fn a_localnet_is_restarted_from_one_block_on_another_shred_version_and_keeps_wha
         until("all are on the new version", || versions(&localnet, node) == [after; 3]);
         assert_eq!(balance(&localnet, node, &someone, "finalized"), 7_000_000_000, "node {node} keeps the balance");
         let waited = localnet.log(node).iter().any(|line| line.contains("the cluster goes on"));
-        assert!(waited, "node {node} waited for the others");
+        // A node can be stopped just before it replays a block that the other two have confirmed.
+        let was_behind = said.contains(&format!("node {node} lacks that block and will catch up"));
+        assert_ne!(waited, was_behind, "node {node} waits for the others unless it lacks the block: {said}");
     }
 
     // A node with the old version is told why it is refused.

@@ -14,68 +14,45 @@
 //! # What this crate does not know
 //! The node's code.
 
-mod accounts;
-mod advisories;
-mod agave;
-mod agave_node;
-mod chain_settings;
-mod cheats;
-mod clock_wait;
-mod cluster;
-mod control;
-mod damage;
-mod diagnosis;
+mod commands;
 mod directory;
-pub mod explain;
-mod faults;
-mod feature_choice;
-pub mod features;
+mod embedded;
+mod flags;
 pub mod genesis;
-mod hard_fork;
-mod hub;
-mod ignored;
-mod interrupt;
-mod layout;
-pub mod member;
-pub mod monitor;
-mod node_process;
-mod nodes;
-mod notation;
-mod orders;
-mod outside_stake;
-mod own;
-mod pace;
-pub mod page;
-mod parted;
-mod plan;
-mod ports;
-mod saves;
-mod stage;
 mod status;
+mod supervisor;
 pub mod surfpool;
-mod terminal;
-mod test_validator;
 #[cfg(test)]
 mod tests;
-mod up;
-mod wait;
-mod watch;
-mod without_effect;
-mod workspace;
 
-pub use cluster::{Cluster, ClusterNode};
-pub use directory::continues;
-pub use hard_fork::{Ledgers, Survey};
-pub use interrupt::Interrupt;
-pub use layout::Layout;
-pub use own::OwnLocalnet;
-pub use stage::LocalStage;
-pub use test_validator::{is_called_as, is_called_as_test_validator};
+pub use commands::{explain, features, member, monitor, page};
 
-use crate::{accounts::AccountArgs, member::USUAL_DIR};
+pub use directory::{
+    cluster::{Cluster, ClusterNode},
+    continues,
+    layout::Layout,
+};
+pub use embedded::{stage::LocalStage, temporary::OwnLocalnet};
+pub use flags::test_validator::{is_called_as, is_called_as_test_validator};
+pub use supervisor::{
+    hard_fork::{Ledgers, Survey},
+    interrupt::Interrupt,
+};
+
+use crate::{
+    commands::{cheats, member::USUAL_DIR, wait},
+    directory::saves,
+    flags::{chain_settings, feature_choice, ignored, no_op, notation, test_validator},
+    genesis::accounts::{self, AccountArgs},
+    status::diagnosis,
+    supervisor::{
+        agave,
+        control::{self, Request},
+        hard_fork, ports, up,
+    },
+};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use control::Request;
 use std::{collections::VecDeque, net::IpAddr, path::PathBuf};
 use sundog_faults::Order;
 use sundog_storage::log_file::LogFile;
@@ -204,7 +181,7 @@ pub struct LocalnetArgs {
     #[arg(skip = is_called_as_test_validator())]
     as_test_validator: bool,
     #[command(flatten)]
-    without_effect: without_effect::WithoutEffect,
+    without_effect: no_op::WithoutEffect,
     #[command(subcommand)]
     verb: Option<Verb>,
 }

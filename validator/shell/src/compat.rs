@@ -2,12 +2,12 @@
 
 /// Released paths of storage code.
 pub mod disk {
-    pub use crate::run::{history, storage_thread as storage, written};
+    pub use crate::run::{api::history, storage_thread as storage, telemetry::written};
     pub use sundog_storage::{queued, rooted};
 
     /// The file of known peers, and the task that keeps it current.
     pub mod known_peers {
-        pub use crate::run::peer_keeper::Keeper;
+        pub use crate::run::peers::peer_keeper::Keeper;
         pub use sundog_storage::known_peers::*;
     }
 
@@ -26,6 +26,6 @@ pub mod net {
         pub use sundog_net::udp::{Arrival, receive};
 
         /// The sockets that the node sends from.
-        pub type Outgoing = sundog_net::udp::Outgoing<crate::run::shell::Shell>;
+        pub type Outgoing = sundog_net::udp::Outgoing<crate::run::process::shell::Shell>;
     }
 }

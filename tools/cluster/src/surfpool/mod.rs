@@ -8,8 +8,9 @@ mod tests;
 pub use ignored::set_aside_unknown_flags;
 
 use crate::{
-    Cluster, Layout, Ledgers, LocalnetArgs, control,
-    workspace::{self, MANIFEST},
+    Cluster, Layout, Ledgers, LocalnetArgs,
+    genesis::workspace::{self, MANIFEST},
+    supervisor::control,
 };
 use anyhow::{Context as _, anyhow, ensure};
 use clap::{Args, Subcommand};
@@ -99,7 +100,7 @@ pub fn anchor(args: &AnchorArgs) -> anyhow::Result<()> {
     ensure!(root.join(MANIFEST).exists(), "there is no {MANIFEST} here or above; run this in an Anchor workspace");
     let links = root.join(".anchor/sundog-bin");
     sundog_storage::files::make_directory(&links)?;
-    for name in [NAME, crate::test_validator::NAME] {
+    for name in [NAME, crate::flags::test_validator::NAME] {
         // The link of an earlier run may point to another build.
         let _ = std::fs::remove_file(links.join(name));
         std::os::unix::fs::symlink(env::current_exe()?, links.join(name))

@@ -2,9 +2,11 @@
 
 use super::ignored;
 use crate::{
-    accounts::address,
-    feature_choice::gate_address,
-    workspace::{Fixtures, Workspace},
+    flags::feature_choice::gate_address,
+    genesis::{
+        accounts::address,
+        workspace::{Fixtures, Workspace},
+    },
 };
 use clap::Args;
 use solana_address::Address;
@@ -28,7 +30,7 @@ const DEFAULT_KEYPAIR: &str = "~/.config/solana/id.json";
 #[command(after_help = "Surfpool's other flags are accepted, with a notice.")]
 pub struct Start {
     /// JSON-RPC port of node 0.
-    #[arg(long, short, default_value_t = crate::ports::RPC_PORT)]
+    #[arg(long, short, default_value_t = crate::supervisor::ports::RPC_PORT)]
     pub port: u16,
     /// WebSocket port of node 0. Default: --port + 1.
     #[arg(long, short)]

@@ -1,7 +1,7 @@
 //! Command lines of `surfpool start` and Anchor workspaces, on values: no localnet starts, and no cluster is contacted.
 
 use super::*;
-use crate::{feature_choice::gate_address, plan::Plan};
+use crate::{flags::feature_choice::gate_address, genesis::plan::Plan};
 use std::fs;
 use sundog_runtime::Rules;
 

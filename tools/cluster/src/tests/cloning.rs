@@ -1,7 +1,7 @@
 //! Cloning from a mock RPC provider on loopback.
 
 use super::*;
-use crate::accounts::{Brought, Download, Progress, Remote, table};
+use crate::genesis::accounts::{Brought, Download, Progress, Remote, table};
 use std::{
     cell::RefCell,
     collections::BTreeMap,

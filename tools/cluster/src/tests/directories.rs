@@ -2,12 +2,13 @@
 
 use super::*;
 use crate::{
-    Layout,
-    accounts::{Brought, Console, table},
-    directory,
-    genesis::LAMPORTS_PER_SOL,
-    outside_stake,
-    plan::{Plan, make_genesis, tests::plan},
+    Layout, directory,
+    genesis::{
+        LAMPORTS_PER_SOL,
+        accounts::{Brought, Console, table},
+        outside_stake,
+        plan::{Plan, make_genesis, tests::plan},
+    },
 };
 use solana_sdk_ids::{stake, vote};
 use solana_signer::Signer as _;

@@ -5,9 +5,8 @@ use super::{
     *,
 };
 use crate::{
-    Layout,
-    accounts::{Console, Source, SourceFacts},
-    directory,
+    Layout, directory,
+    genesis::accounts::{Console, Source, SourceFacts},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use std::{

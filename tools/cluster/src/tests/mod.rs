@@ -4,7 +4,7 @@ mod cloning;
 mod directories;
 mod forks;
 
-use crate::plan::tests::parsed;
+use crate::genesis::plan::tests::parsed;
 use serde_json::{Value, json};
 use solana_account::Account;
 use solana_account_decoder::{UiAccountEncoding, encode_ui_account};

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     config::Settings,
-    run::joining::{self, JoinError},
+    run::peers::joining::{self, JoinError},
 };
 use std::{
     path::{Path, PathBuf},

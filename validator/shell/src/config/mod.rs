@@ -9,7 +9,7 @@ mod settings;
 pub use file::{documented, documented_defaults};
 pub use settings::Settings;
 
-use crate::{bootstrap::fetch, run::spy::is_local};
+use crate::{bootstrap::fetch, run::peers::spy::is_local};
 use std::{collections::BTreeSet, ops::RangeInclusive, path::PathBuf};
 use sundog_node::LEDGER_SLOTS_MIN;
 use sundog_storage::files::FileError;

@@ -4,7 +4,7 @@ use super::{
     format::{MAGIC, MAGIC_V2, Record, codec, digest},
     reads::{self, Remembering},
 };
-use crate::run::round::{Driven, Round};
+use crate::run::threads::round::{Driven, Round};
 use anyhow::{Context as _, bail, ensure};
 use bincode::Options as _;
 use serde::Serialize;

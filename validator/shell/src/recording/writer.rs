@@ -4,7 +4,7 @@ use super::{
     format::{Kept, MAGIC, Record, Start, codec, digest},
     reads::{self, Remembering},
 };
-use crate::run::round::{Driven, Round};
+use crate::run::threads::round::{Driven, Round};
 use anyhow::Context as _;
 use bincode::Options as _;
 use bytes::Bytes;

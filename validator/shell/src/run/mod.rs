@@ -1,42 +1,15 @@
 //! A running node: its threads, what it shares with them, and how it starts and ends.
 
-mod airdrops;
-pub mod chain;
-mod cheats;
-mod client_view;
-pub mod driver;
-pub mod evidence;
-pub mod explain;
-mod exposition;
-pub mod feed;
-pub mod history;
-mod imports;
-pub mod joining;
-mod landing;
-pub mod lanes;
-pub mod metrics;
-mod network_reset;
-mod new_view;
-pub mod notes;
-pub mod pages;
-pub mod peer_keeper;
-pub mod peer_stake;
-pub mod pushes;
-pub mod readers;
-pub mod recorder;
-pub mod round;
-pub mod shell;
-pub mod shreds;
-pub mod snapshot_taker;
-pub mod spy;
-pub mod storage_thread;
-pub mod streams;
-pub mod supervision;
+pub(crate) mod api;
+pub(crate) mod peers;
+pub(crate) mod process;
+pub(crate) mod telemetry;
 #[cfg(test)]
 mod tests;
-pub mod trace;
-pub mod validator;
-pub mod watch;
-mod wiring;
-pub mod workers;
-pub mod written;
+pub(crate) mod threads;
+
+pub use api::{chain, evidence, feed, history, readers, streams};
+pub use peers::{joining, peer_keeper, peer_stake, spy};
+pub use process::{shell, supervision, validator, watch};
+pub use telemetry::{explain, metrics, notes, pages, pushes, shreds, trace, written};
+pub use threads::{driver, lanes, recorder, round, snapshot_taker, storage_thread, workers};

@@ -1,7 +1,7 @@
 //! The HTTP server in front of an idle node.
 
 use super::listen;
-use crate::run::chain;
+use crate::run::api::chain;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use sundog_net::{faults::Faults, http::serve, served::Served};

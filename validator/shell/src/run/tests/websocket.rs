@@ -1,7 +1,7 @@
 //! The WebSocket server in front of an idle node.
 
 use super::listen;
-use crate::run::{chain, feed::Feed};
+use crate::run::api::{chain, feed::Feed};
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use std::net::SocketAddr;

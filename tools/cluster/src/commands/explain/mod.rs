@@ -1,0 +1,151 @@
+//! `sundog explain`: why a transaction failed, or where it went.
+
+mod servers;
+mod story;
+
+use crate::{Cluster, Layout, commands::member::USUAL_DIR, genesis::workspace};
+use anyhow::Context as _;
+use clap::Args;
+use serde_json::{Value, json};
+use std::{collections::BTreeMap, path::PathBuf};
+use story::Story;
+use sundog_net::page::Remote;
+use sundog_terminal::{invocation::meant, say, say_json};
+use sundog_types::Signature;
+use sundog_watch::{Answer, Failure, Question, explanation::Idls};
+
+/// The most failures that are listed, the newest.
+const LISTED_MAX: usize = 30;
+
+/// Arguments of `sundog explain`.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  sundog explain
+  sundog explain SIGNATURE --idl target/idl/vault.json")]
+pub struct ExplainArgs {
+    /// The transaction. Without one, list the recent failed, dropped and preflight-rejected transactions.
+    #[arg(value_parser = signature)]
+    signature: Option<Signature>,
+    /// The localnet's directory. Default: localnet, or else the one that Anchor started.
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
+    /// Ask the node with this JSON-RPC or metrics URL, or a dashboard, instead of a localnet.
+    #[arg(long, value_name = "URL", conflicts_with = "dir")]
+    url: Option<String>,
+    /// An Anchor IDL that names instructions and errors, besides those in target/idl. Can be repeated.
+    #[arg(long, value_name = "FILE")]
+    idl: Vec<PathBuf>,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The signature in what was pasted, which may be an explorer's link.
+fn signature(text: &str) -> Result<Signature, &'static str> {
+    let found = text.split(|c: char| !c.is_ascii_alphanumeric()).find_map(|word| word.parse().ok());
+    found.ok_or("a signature has about 88 letters and digits; an address has about 44")
+}
+
+impl ExplainArgs {
+    /// The servers to ask, each with its name.
+    fn nodes(&self) -> anyhow::Result<Vec<(String, Remote)>> {
+        if let Some(url) = &self.url {
+            return servers::behind(url);
+        }
+        let runs = |dir: &PathBuf| Layout::new(dir).cluster().exists();
+        let usual = meant(USUAL_DIR.as_ref());
+        let found = [usual.clone(), workspace::localnet_dir(&workspace::root())].into_iter().find(runs);
+        let cluster =
+            Cluster::read(&Layout::new(&self.dir.as_deref().map(meant).or(found).unwrap_or(usual)).cluster())?;
+        Ok(cluster.own_awake().map(|node| (node.name.clone(), Remote::new(&node.metrics))).collect())
+    }
+}
+
+/// Runs `sundog explain`.
+pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
+    let mut idls = workspace::idls(&workspace::root());
+    for file in &args.idl {
+        let is_added = idls.add(workspace::read_json(&meant(file)).context("--idl")?);
+        anyhow::ensure!(is_added, "{} has no `address`; pass an IDL from target/idl", file.display());
+    }
+    let nodes = args.nodes()?;
+    let (facts, lines) = match args.signature {
+        Some(signature) => {
+            let story = Story::of(&ask(&nodes, Question::Transaction(signature), &idls))?;
+            (story.json(), story.lines())
+        }
+        None => list(&nodes, &idls),
+    };
+    if args.json {
+        say_json(&facts);
+    } else {
+        // Logs and IDLs come from programs, and must not send commands to the terminal.
+        lines.iter().for_each(|line| say(line.replace(char::is_control, "\u{fffd}")));
+    }
+    Ok(())
+}
+
+/// Every answer, with the name of the server that gave it.
+fn ask(nodes: &[(String, Remote)], question: Question, idls: &Idls) -> Vec<(String, Answer)> {
+    let mut answers = Vec::new();
+    for (name, remote) in nodes {
+        for mut answer in remote.ask(question) {
+            idls.annotate_answer(&mut answer);
+            answers.push((name.clone(), answer));
+        }
+    }
+    answers
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+fn list(nodes: &[(String, Remote)], idls: &Idls) -> (Value, Vec<String>) {
+    let mut failures = newest_failures(&ask(nodes, Question::Failures, idls));
+    // Nodes have no IDLs, so a program's own error gets its name here.
+    for failure in failures.iter_mut().filter(|failure| text(&failure["why"]).contains("custom program error")) {
+        let Ok(signature) = text(&failure["signature"]).parse() else { continue };
+        let story = Story::of(&ask(nodes, Question::Transaction(signature), idls));
+        if let Some(line) = story.ok().and_then(|story| story.error_line()) {
+            failure["why"] = line.into();
+        }
+    }
+    let line = |failure: &Value| {
+        format!("{:<8}  {}  {}", text(&failure["kind"]), text(&failure["signature"]), text(&failure["why"]))
+    };
+    let none =
+        failures.is_empty().then(|| "no transaction has failed, been dropped or been rejected lately".to_owned());
+    (json!(failures), failures.iter().map(line).chain(none).collect())
+}
+
+/// One report for each transaction, newest first. Failing in a block says the most, and an expiry the least.
+fn newest_failures(answers: &[(String, Answer)]) -> Vec<Value> {
+    let rank =
+        |report: &Value| (report["kind"] == "failed", !Failure::is_expiry(text(&report["why"])), report["at"].as_u64());
+    let mut best = BTreeMap::<&str, &Value>::new();
+    for report in answers.iter().filter_map(|(_, answer)| answer.facts.as_array()).flatten() {
+        let known = best.entry(text(&report["signature"])).or_insert(report);
+        if rank(report) > rank(known) {
+            *known = report;
+        }
+    }
+    let mut failures: Vec<Value> = best.into_values().cloned().collect();
+    failures.sort_by_key(|failure| std::cmp::Reverse(failure["at"].as_u64()));
+    failures.truncate(LISTED_MAX);
+    failures
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_nodes_expiry_does_not_hide_another_nodes_reason() {
+        let answers = [(1, "no funds"), (2, "Blockhash not found")].map(|(at, why)| {
+            let facts = json!([{"at": at, "signature": "s", "kind": "dropped", "why": why}]);
+            (String::new(), Answer { node: sundog_watch::Who::ALL, facts })
+        });
+        assert!(matches!(&newest_failures(&answers)[..], [only] if only["why"] == "no funds"));
+    }
+}

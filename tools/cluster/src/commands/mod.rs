@@ -1,0 +1,9 @@
+//! Commands that talk to a running localnet from another process.
+
+pub(crate) mod cheats;
+pub mod explain;
+pub mod features;
+pub mod member;
+pub mod monitor;
+pub mod page;
+pub(crate) mod wait;

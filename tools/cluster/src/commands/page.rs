@@ -1,0 +1,98 @@
+//! `sundog localnet page` and `sundog localnet record`.
+
+use crate::{
+    Layout,
+    supervisor::{control, interrupt::Interrupt},
+};
+use anyhow::Context as _;
+use clap::Args;
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+use sundog_net::page::Remote;
+use sundog_platform::clock::unix_ms;
+use sundog_storage::files;
+use sundog_terminal::{invocation::meant, live, say, tell};
+use sundog_watch::{Journal, Note, Recording, What, Who};
+
+/// Notes of a recording: hours of three nodes. Of a longer one the end is kept.
+const NOTES_MAX: usize = 1 << 20;
+/// How often a recording asks for notes. Within this time a localnet has also fetched the newest from its nodes.
+pub(crate) const ASK_EVERY: Duration = Duration::from_millis(500);
+
+/// Arguments of `sundog localnet record`.
+#[derive(Args)]
+pub(crate) struct RecordArgs {
+    /// The file to write.
+    #[arg(default_value = "localnet.html")]
+    file: PathBuf,
+    /// Keep recording for this many seconds, or until Ctrl-C or the localnet stops.
+    #[arg(long, default_value_t = 0)]
+    seconds: u32,
+}
+
+/// Prints the link to the page, and opens it for a person.
+pub(crate) fn open(layout: &Layout) -> anyhow::Result<()> {
+    let link = control::page(layout)?.link();
+    say(&link);
+    if live::is_possible() && !live::open(&link) {
+        tell("no browser was found; open the link manually");
+    }
+    Ok(())
+}
+
+/// Writes what the localnet remembers, and what happens in the next seconds.
+pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
+    let (remote, interrupt) = (control::page(layout)?, Interrupt::listen(|| {})?);
+    // Nobody should learn only after an hour that the file cannot be written.
+    let file = meant(&args.file);
+    let existed = file.symlink_metadata().is_ok();
+    std::fs::File::options().append(true).create(true).open(&file).with_context(|| unwritable(&file))?;
+    if !existed {
+        std::fs::remove_file(&file).with_context(|| unwritable(&file))?;
+    }
+    write_replay(&args.file, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?)
+}
+
+/// What a localnet remembers and what happens for this time, with the rule that was broken just now if one was.
+pub(crate) fn gather(
+    mut remote: Remote,
+    time: Duration,
+    interrupt: &Interrupt,
+    broken: Option<String>,
+    named: &[sundog_types::Signature],
+) -> anyhow::Result<Recording> {
+    let (end, at) = (Instant::now() + time.max(ASK_EVERY), unix_ms());
+    let mut batch = remote.notes()?;
+    let mut journal = Journal::new(batch.about.clone(), NOTES_MAX);
+    while batch.about.began == journal.about.began {
+        journal.about = batch.about;
+        batch.notes.into_iter().for_each(|note| journal.push(note));
+        if !batch.more {
+            if Instant::now() >= end || interrupt.is_asked() {
+                break;
+            }
+            std::thread::sleep(ASK_EVERY);
+        }
+        batch = remote
+            .notes()
+            .inspect_err(|error| tell(format_args!("the recording stopped early: {error}")))
+            .unwrap_or_default();
+    }
+    journal.about.title = format!("recording of the {}", journal.about.title);
+    broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
+    Ok(Recording::with_transactions(journal.into_batch(), named, |question| remote.ask(question)))
+}
+
+/// Writes a recording as a page, and says so.
+pub fn write_replay(file: &Path, recording: &Recording) -> anyhow::Result<()> {
+    let page = sundog_watch::page::replay(recording);
+    files::write_whole(&meant(file), page.as_bytes()).with_context(|| unwritable(file))?;
+    tell(format_args!("wrote {} ({} KB); open it in a browser", file.display(), page.len() / 1_000));
+    Ok(())
+}
+
+fn unwritable(file: &Path) -> String {
+    format!("cannot write {}; choose a file in a writable directory", file.display())
+}

@@ -1,0 +1,157 @@
+//! `cluster.json`: what other programs need to know about a localnet.
+
+use crate::{Layout, supervisor::control};
+use anyhow::Context as _;
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use sundog_faults::Network;
+use sundog_net::bound::Bound;
+
+/// A node of a localnet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterNode {
+    /// `node-0` and so on.
+    pub name: String,
+    /// Its identity, base58.
+    pub identity: String,
+    /// Its vote account, base58; absent for a node without stake.
+    pub vote_account: Option<String>,
+    /// Its stake in SOL.
+    pub stake: u64,
+    /// The client that it runs; absent for Sundog.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
+    pub pid: Option<u32>,
+    /// Why it is not running, if it ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended: Option<String>,
+    pub gossip: String,
+    /// Address where it accepts transactions over QUIC.
+    pub tpu: String,
+    /// Address where it accepts shreds over QUIC.
+    pub tvu_quic: String,
+    /// URL of its JSON-RPC.
+    pub rpc: String,
+    /// URL of its JSON-RPC over WebSocket.
+    pub websocket: String,
+    /// URL of its Prometheus metrics.
+    pub metrics: String,
+    /// URL of its Yellowstone gRPC; empty for another client.
+    #[serde(default)]
+    pub grpc: String,
+    /// Its log, relative to the localnet's directory.
+    pub log: String,
+    /// Its ledger, relative to the localnet's directory.
+    pub ledger: String,
+}
+
+/// A localnet.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Cluster {
+    /// The genesis hash, base58.
+    pub genesis_hash: String,
+    /// The faucet's keypair file, relative to the localnet's directory.
+    pub faucet: String,
+    pub nodes: Vec<ClusterNode>,
+    /// URL of the page that shows the cluster.
+    #[serde(default)]
+    pub page: String,
+    /// The faults that were set on purpose.
+    #[serde(default, skip_serializing_if = "Network::is_whole")]
+    pub network: Network,
+    /// The verbs that were given for a time, with when they are undone, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub timers: Vec<(String, u64)>,
+}
+
+impl Cluster {
+    pub fn read(path: &Path) -> anyhow::Result<Self> {
+        let text = std::fs::read(path).with_context(|| {
+            let dir = path.parent().unwrap_or(Path::new(""));
+            if control::answers(&Layout::new(dir)) {
+                return format!("the localnet in {} is starting; try again in a few seconds", dir.display());
+            }
+            format!(
+                "{} does not exist: no localnet is running in this directory; start one, or pass its --dir",
+                path.display()
+            )
+        })?;
+        serde_json::from_slice(&text).with_context(|| format!("{} is incomplete; restart the localnet", path.display()))
+    }
+
+    /// The node with this number, if it runs and is not paused.
+    pub fn awake(&self, node: usize) -> Option<&ClusterNode> {
+        self.nodes.get(node).filter(|listed| listed.pid.is_some() && !self.network.paused.contains(&node))
+    }
+
+    /// Those of these nodes that run Sundog.
+    pub fn own_awake(&self) -> impl Iterator<Item = &ClusterNode> {
+        (0..self.nodes.len()).filter_map(|node| self.awake(node)).filter(|node| node.client.is_none())
+    }
+
+    /// The node through which a starting node finds the others: the first one that runs and can be reached from it.
+    pub fn entrypoint(&self, starting: usize) -> Option<&ClusterNode> {
+        let others = || (0..self.nodes.len()).filter(|node| *node != starting && self.nodes[*node].pid.is_some());
+        let hears = |node: &usize| {
+            !self.network.paused.contains(node) && self.network.group_of(*node) == self.network.group_of(starting)
+        };
+        // If none can be reached at this time, one of them will be later.
+        others().find(hears).or_else(|| others().next()).map(|node| &self.nodes[node])
+    }
+}
+
+impl ClusterNode {
+    /// Stores the addresses that a node has bound.
+    pub fn bound(&mut self, bound: &Bound) {
+        self.gossip = bound.gossip.to_string();
+        self.tpu = bound.tpu_quic.to_string();
+        self.tvu_quic = bound.tvu_quic.to_string();
+        self.rpc = format!("http://{}", bound.rpc);
+        self.websocket = format!("ws://{}", bound.websocket);
+        self.metrics = format!("http://{}/metrics", bound.metrics);
+        self.grpc = bound.grpc.map(|grpc| format!("http://{grpc}")).unwrap_or_default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cluster(running: &[bool]) -> Cluster {
+        let node = |(number, runs): (usize, &bool)| {
+            let text = serde_json::json!({
+                "name": format!("node-{number}"), "identity": "", "stake": 1, "pid": runs.then_some(7),
+                "gossip": "", "tpu": "", "tvu_quic": "", "rpc": "", "websocket": "", "metrics": "", "log": "", "ledger": "",
+            });
+            serde_json::from_value(text).expect("a node as it was always written")
+        };
+        let nodes = running.iter().enumerate().map(node).collect();
+        Cluster { nodes, ..Cluster::default() }
+    }
+
+    #[test]
+    fn a_localnet_that_starts_is_not_taken_for_none() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = Layout::new(directory.path());
+        let why = || Cluster::read(&layout.cluster()).expect_err("it is not written yet").to_string();
+        assert!(why().contains("no localnet is running in this directory"), "{}", why());
+        let _requests = control::listen(&layout, control::token(), None).expect("a port");
+        assert!(why().contains("is starting"), "{}", why());
+    }
+
+    #[test]
+    fn any_node_that_runs_is_an_entrypoint() {
+        let found = |cluster: &Cluster, node| cluster.entrypoint(node).map(|node| node.name.clone());
+        let [first, second, third] = ["node-0", "node-1", "node-2"].map(|name| Some(name.to_owned()));
+        let mut all = cluster(&[true, true, true, false]);
+        assert_eq!([0, 1, 2, 3].map(|node| found(&all, node)), [&second, &first, &first, &first].map(Clone::clone));
+        assert_eq!(found(&cluster(&[false, true, true, false]), 3), second, "node 0 was killed");
+        assert_eq!(found(&cluster(&[false, false, true]), 2), None, "it is the first");
+        all.network.paused = vec![0];
+        assert_eq!(found(&all, 3), second);
+        all.network.partition(&[vec![0, 1], vec![2, 3]], 4).expect("two groups");
+        assert_eq!(found(&all, 3), third, "the others do not hear it");
+        all.network.paused = vec![0, 1, 2];
+        assert_eq!(found(&all, 3), first, "it will go on");
+    }
+}

@@ -1,0 +1,137 @@
+//! Saves the ledgers of all nodes under a name, and rolls the cluster back to them.
+//!
+//! A save copies the files of suspended processes, which is what a kill would leave behind. Ledgers and towers go back
+//! together, so no node can contradict a vote that the restored cluster knows of.
+
+mod compat;
+mod disk;
+mod manifest;
+mod store;
+#[cfg(test)]
+mod tests;
+
+pub use store::Store;
+
+use crate::{
+    genesis::plan::Plan,
+    supervisor::{clock_wait::ClockWait, nodes::Localnet},
+};
+use anyhow::ensure;
+use manifest::Manifest;
+use std::time::{Duration, Instant};
+use sundog_net::client::Client;
+use sundog_platform::kernel::process::{self, Signal};
+
+const NAME_CHARS_MAX: usize = 64;
+/// How long a restored cluster may take to confirm a new block, and how often it is asked.
+const READY_TIMEOUT: Duration = Duration::from_secs(40);
+const ASK_EVERY: Duration = Duration::from_millis(10);
+const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Parses the name of a save, which becomes a directory's.
+pub fn name(text: &str) -> Result<String, String> {
+    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
+    let is_valid = is_plain && (1..=NAME_CHARS_MAX).contains(&text.len());
+    is_valid.then(|| text.to_owned()).ok_or_else(|| format!("use 1 to {NAME_CHARS_MAX} letters, digits, `-` or `_`"))
+}
+
+/// Suspended nodes, which resume when this is dropped. A node exits if a write fails, so none may run while a copy
+/// might fill the disk.
+struct Suspended(Vec<u32>);
+
+impl Drop for Suspended {
+    fn drop(&mut self) {
+        for pid in &self.0 {
+            // A node that has just ended is noticed elsewhere.
+            let _ = process::signal(*pid, Signal::CONT);
+        }
+    }
+}
+
+impl Localnet<'_> {
+    fn clients(&self) -> Vec<Client> {
+        self.cluster.own_awake().map(|node| Client::patient(&node.rpc, ASK_TIMEOUT)).collect()
+    }
+
+    fn suspend(&self) -> anyhow::Result<Suspended> {
+        let suspended = Suspended(self.cluster.own_awake().filter_map(|node| node.pid).collect());
+        for pid in &suspended.0 {
+            process::suspend(*pid)?;
+        }
+        Ok(suspended)
+    }
+
+    pub fn save(&mut self, name: &str) -> anyhow::Result<String> {
+        self.needs_own_nodes("its ledger cannot be saved")?;
+        let store = Store::new(self.layout);
+        store.finish_restore()?;
+        let clients = self.clients();
+        let highest = |level| clients.iter().filter_map(|client| client.slot(level).ok()).max().unwrap_or_default();
+        let confirmed = highest("confirmed");
+        let manifest = Manifest {
+            genesis_hash: self.cluster.genesis_hash.clone(),
+            hard_forks: self.plan.hard_forks.clone(),
+            confirmed,
+            finalized: highest("finalized"),
+            ledgers: None,
+        };
+        let suspended = self.suspend()?;
+        store.commit_save(name, manifest)?;
+        drop(suspended);
+        store.clean_up()?;
+        Ok(format!("saved {name} at slot {confirmed}; `sundog localnet restore {name}` returns to it"))
+    }
+
+    pub fn restore(&mut self, name: &str) -> anyhow::Result<String> {
+        self.needs_own_nodes("its ledger cannot be restored")?;
+        let store = Store::new(self.layout);
+        let manifest = store.manifest(name)?;
+        ensure!(
+            manifest.genesis_hash == self.cluster.genesis_hash,
+            "{name} is a save of another localnet; save it again"
+        );
+        let plan = Plan { hard_forks: manifest.hard_forks.clone(), ..self.plan.clone() };
+        let mut suspended = self.suspend()?;
+        store.commit_restore(name, &manifest, &plan)?;
+        self.plan = plan;
+        // The old chain is abandoned, so its nodes must not confirm anything more.
+        suspended.0.clear();
+        let nodes: Vec<usize> = (0..self.running.len()).collect();
+        for node in &nodes {
+            if self.running[*node].process.is_some() {
+                self.end(*node, true)?;
+            }
+        }
+        let started = self.start(&nodes).and_then(|()| self.spread_addresses());
+        // Deleting takes time, which the nodes now use to replay.
+        let cleaned = store.clean_up();
+        started.and(cleaned)?;
+        self.wait_beyond(&manifest)?;
+        Ok(format!("restored {name}; the cluster continues from slot {}", manifest.confirmed))
+    }
+
+    /// Waits until every node shows all that the saved cluster did, and has confirmed a new block.
+    fn wait_beyond(&self, saved: &Manifest) -> anyhow::Result<()> {
+        // A fault may hold the cluster up on purpose.
+        if !self.cluster.network.is_whole() {
+            return Ok(());
+        }
+        let deadline = Instant::now() + READY_TIMEOUT;
+        let clients = self.clients();
+        let mut clock =
+            self.settings.clock_catches_up.then(|| ClockWait::new(Duration::from_millis(self.plan.slot_ms)));
+        let is_ready = |client: &Client| {
+            client.slot("confirmed").is_ok_and(|slot| slot > saved.confirmed)
+                && client.slot("finalized").is_ok_and(|slot| slot >= saved.finalized)
+                && client.call("getHealth", &serde_json::json!([])).is_ok()
+        };
+        while !(clients.iter().all(is_ready) && clock.as_mut().is_none_or(|clock| clock.is_over(&clients))) {
+            ensure!(
+                Instant::now() < deadline,
+                "the ledgers were restored, but the cluster confirms no block; see `sundog localnet status`"
+            );
+            std::thread::sleep(ASK_EVERY);
+        }
+        Ok(())
+    }
+}

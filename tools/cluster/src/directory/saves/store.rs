@@ -1,0 +1,235 @@
+//! The saves on disk. `save` and `restore` each write drafts, and then commit with a single rename.
+//!
+//! ```text
+//!             drafts                          commit                    after the commit
+//!   save      saved-states/NAME.new/          NAME.new/save.json        NAME -> NAME.old, NAME.new -> NAME
+//!   restore   node-*/ledger.restored/         plan.restored             ledger -> ledger.replaced,
+//!                                                                       ledger.restored -> ledger,
+//!                                                                       plan.restored -> plan.json
+//! ```
+//!
+//! Nothing after a commit needs free space. [`Store::recover`] finishes what was committed and removes all other drafts,
+//! and it can itself be interrupted.
+
+use super::{
+    compat,
+    disk::Disk,
+    manifest::{self, Contents, Manifest},
+};
+use crate::{Layout, genesis::plan::Plan};
+use anyhow::{Context as _, anyhow, bail};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io,
+    path::PathBuf,
+};
+
+const LEDGER: &str = "ledger";
+const RESTORED: &str = "ledger.restored";
+const REPLACED: &str = "ledger.replaced";
+/// The most saves that an error lists.
+const LISTED_MAX: usize = 20;
+
+/// The saves of a localnet. Only the holder of the directory's claim may change them.
+#[derive(Clone, Copy)]
+pub struct Store<'a> {
+    pub layout: &'a Layout,
+    pub disk: Disk<'a>,
+}
+
+impl<'a> Store<'a> {
+    pub const fn new(layout: &'a Layout) -> Self {
+        Self { layout, disk: Disk::REAL }
+    }
+
+    fn directory(self, name: &str) -> anyhow::Result<PathBuf> {
+        Ok(self.layout.saves().join(super::name(name).map_err(anyhow::Error::msg)?))
+    }
+
+    fn nodes(self) -> impl Iterator<Item = usize> {
+        (0..).take_while(move |node| self.layout.node(*node).is_dir())
+    }
+
+    /// The plan of a committed restore.
+    fn restored_plan(self) -> PathBuf {
+        self.layout.plan().with_extension("restored")
+    }
+
+    fn draft_plan(self) -> PathBuf {
+        self.layout.plan().with_extension("restoring")
+    }
+
+    /// The names of all saves and drafts.
+    fn names(self) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        for entry in fs::read_dir(self.layout.saves()).into_iter().flatten().flatten() {
+            let path = entry.path();
+            let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
+            if path.is_dir() {
+                names.extend(super::name(stem));
+            }
+        }
+        names
+    }
+
+    /// Finishes or discards whatever an interrupted `save` or `restore` left behind. No node may be running on a ledger
+    /// that a committed restore replaces.
+    pub fn recover(self) -> anyhow::Result<()> {
+        self.finish_restore()?;
+        self.clean_up()
+    }
+
+    /// Moves committed saves into place, and removes drafts and replaced ledgers.
+    pub fn clean_up(self) -> anyhow::Result<()> {
+        let cleaned = self.finish_saves().and_then(|()| self.remove_restore_drafts());
+        cleaned.with_context(|| {
+            format!("cannot clean up after `save` or `restore` in {}; check its permissions", self.layout.dir.display())
+        })
+    }
+
+    fn finish_saves(self) -> io::Result<()> {
+        for name in self.names() {
+            let save = self.layout.saves().join(name);
+            let (draft, old) = (save.with_extension("new"), save.with_extension("old"));
+            if draft.join(manifest::FILE).exists() {
+                if save.exists() {
+                    self.disk.remove(&old)?;
+                    self.disk.rename(&save, &old)?;
+                }
+                self.disk.rename(&draft, &save)?;
+            }
+            self.disk.remove(&draft)?;
+            self.disk.remove(&old)?;
+        }
+        Ok(())
+    }
+
+    fn remove_restore_drafts(self) -> io::Result<()> {
+        if self.restored_plan().exists() {
+            return Ok(());
+        }
+        for node in self.nodes() {
+            self.disk.remove(&self.layout.of_node(node, RESTORED))?;
+            self.disk.remove(&self.layout.of_node(node, REPLACED))?;
+        }
+        self.disk.remove(&self.draft_plan())
+    }
+
+    /// Copies the ledgers, which must not change meanwhile, and commits them as the save `name`. [`Self::clean_up`] then
+    /// moves it into place. After a failure, the space is free again and an older save of that name is intact.
+    pub fn commit_save(self, name: &str, manifest: Manifest) -> anyhow::Result<()> {
+        let draft = self.directory(name)?.with_extension("new");
+        self.clean_up()?;
+        let write = || {
+            self.disk.create_dir(&draft)?;
+            let mut ledgers = BTreeMap::new();
+            for node in self.nodes() {
+                let (name, ledger) = (Layout::node_name(node), self.layout.of_node(node, LEDGER));
+                if ledger.is_dir() {
+                    let contents = Contents::copy_all(self.disk, &ledger, &draft.join(&name))?;
+                    ledgers.insert(name, contents);
+                }
+            }
+            let path = draft.join(manifest::FILE);
+            self.disk.write_json(&path.with_extension("new"), &Manifest { ledgers: Some(ledgers), ..manifest })?;
+            self.disk.rename(&path.with_extension("new"), &path)
+        };
+        self.discard_on_error(write().map_err(|error| not_copied("the ledgers", &error)))
+    }
+
+    /// Reads the manifest of a save.
+    pub fn manifest(self, name: &str) -> anyhow::Result<Manifest> {
+        let save = self.directory(name)?;
+        self.clean_up()?;
+        if save.is_dir() {
+            return Manifest::read(&save).map_err(|error| damaged(name, &format!("{error:#}")));
+        }
+        let mut names = Vec::from_iter(self.names());
+        if names.is_empty() {
+            bail!("there is no save named {name}, or any other; `sundog localnet save {name}` creates it");
+        }
+        // The most similar names come first.
+        names.sort_by_key(|other| strsim::damerau_levenshtein(name, other));
+        let more = names.len().saturating_sub(LISTED_MAX);
+        names.truncate(LISTED_MAX);
+        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        bail!("there is no save named {name}; choose one of: {}{more}", names.join(", "))
+    }
+
+    /// Copies and verifies a save, and commits the localnet to it and to `plan`. [`Self::finish_restore`] then swaps the
+    /// ledgers. After a failure, the space is free again and the ledgers are untouched.
+    pub fn commit_restore(self, name: &str, manifest: &Manifest, plan: &Plan) -> anyhow::Result<()> {
+        let save = self.directory(name)?;
+        self.recover()?;
+        let write = || {
+            for node in self.nodes() {
+                let name = Layout::node_name(node);
+                let (saved, draft) = (save.join(&name), self.layout.of_node(node, RESTORED));
+                // A node that was added after the save gets an empty ledger, and joins from the others.
+                self.disk.create_dir(&draft)?;
+                let verdict = match manifest.ledgers.as_ref().map(|ledgers| ledgers.get(&name)) {
+                    Some(Some(contents)) => contents.copy_verified(self.disk, &saved, &draft)?,
+                    Some(None) => Ok(()),
+                    None => compat::copy_checked(self.disk, &saved, &draft, node < plan.stakes.len())?,
+                };
+                if verdict.is_err() {
+                    return Ok(verdict);
+                }
+            }
+            self.disk.write_json(&self.draft_plan(), plan)?;
+            self.disk.rename(&self.draft_plan(), &self.restored_plan()).map(Ok)
+        };
+        self.discard_on_error(match write() {
+            Ok(verdict) => verdict.map_err(|damage| damaged(name, &damage)),
+            Err(error) => Err(not_copied("the save", &error)),
+        })
+    }
+
+    /// Swaps in the ledgers and the plan of a committed restore, if there is one. No node may be running.
+    pub fn finish_restore(self) -> anyhow::Result<()> {
+        if !self.restored_plan().exists() {
+            return Ok(());
+        }
+        let swap = || {
+            for node in self.nodes() {
+                let [ledger, draft, replaced] =
+                    [LEDGER, RESTORED, REPLACED].map(|name| self.layout.of_node(node, name));
+                if !draft.exists() {
+                    continue;
+                }
+                if ledger.exists() {
+                    self.disk.rename(&ledger, &replaced)?;
+                }
+                self.disk.rename(&draft, &ledger)?;
+            }
+            self.disk.rename(&self.restored_plan(), &self.layout.plan())
+        };
+        swap().with_context(|| {
+            let place = self.layout.dir.display();
+            format!("cannot finish a restore in {place}; check its permissions, and the next start finishes it")
+        })
+    }
+
+    fn discard_on_error(self, result: anyhow::Result<()>) -> anyhow::Result<()> {
+        if result.is_err() {
+            // The first error is the cause. If this fails too, the next command or start tries again.
+            let _ = self.clean_up();
+        }
+        result
+    }
+}
+
+fn damaged(name: &str, damage: &str) -> anyhow::Error {
+    anyhow!(
+        "the save {name} is damaged, so nothing was changed: {damage}; restore another save, or replace this one with \
+         `sundog localnet save {name}`"
+    )
+}
+
+fn not_copied(what: &str, error: &io::Error) -> anyhow::Error {
+    let remedy = match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => "free some disk space",
+        _ => "check the directory's permissions and its disk",
+    };
+    anyhow!("cannot copy {what}, so nothing was changed: {error}; {remedy}, and try again")
+}

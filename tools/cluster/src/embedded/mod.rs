@@ -1,0 +1,4 @@
+//! Localnets that a benchmark or a scenario runs for itself.
+
+pub(crate) mod stage;
+pub(crate) mod temporary;

@@ -1,0 +1,90 @@
+//! A localnet that runs only for one measurement or scenario.
+
+use crate::{Cluster, Layout, continues};
+use anyhow::{Context as _, bail};
+use solana_signer::Signer as _;
+use std::{
+    process::{Child, Command, Stdio},
+    time::{Duration, Instant},
+};
+use sundog_net::client::Client;
+use sundog_platform::kernel::parent::{self, Watchdog};
+use sundog_storage::files;
+
+/// How long it may take to start: on a busy machine, processes wait for their turn.
+const START_WAIT: Duration = Duration::from_secs(180);
+
+/// A localnet in its own directory.
+pub struct OwnLocalnet {
+    pub layout: Layout,
+    /// 0 for free ports.
+    pub rpc_port: u16,
+    child: Option<Child>,
+    watchdog: Option<Watchdog>,
+    _temporary: Option<tempfile::TempDir>,
+}
+
+impl OwnLocalnet {
+    /// One that does not run yet: in a directory that stays, or else in a temporary one.
+    pub fn new(directory: Option<&std::path::Path>) -> anyhow::Result<Self> {
+        let temporary = directory.is_none().then(|| tempfile::TempDir::with_prefix("sundog-")).transpose()?;
+        let layout =
+            Layout::new(directory.or(temporary.as_ref().map(tempfile::TempDir::path)).expect("one of the two"));
+        if crate::supervisor::control::answers(&layout) {
+            bail!("a localnet is already running in {}; use another directory", layout.dir.display());
+        }
+        Ok(Self { layout, rpc_port: 0, child: None, watchdog: None, _temporary: temporary })
+    }
+
+    /// Starts it with these flags, and waits until every node is ready by the localnet's own criterion.
+    pub fn start(&mut self, flags: &[&str]) -> anyhow::Result<Cluster> {
+        let mut command = self.command();
+        parent::end_with_parent(&mut command);
+        let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
+        let child = self.child.insert(child.context("the localnet cannot be started")?);
+        self.watchdog = Watchdog::guard(child)?;
+        let deadline = Instant::now() + START_WAIT;
+        while Instant::now() < deadline {
+            if let Ok(cluster) = Cluster::read(&self.layout.cluster()) {
+                let payer = files::read_keypair(&self.layout.dir.join(&cluster.faucet))?.pubkey().to_string();
+                if continues(&self.layout) && cluster.nodes.iter().all(|node| Client::new(&node.rpc).is_ready(&payer)) {
+                    return Ok(cluster);
+                }
+            }
+            if let Some(status) = child.try_wait()? {
+                bail!("the localnet exited before it was ready ({status}); see its output above");
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        bail!("the localnet was not ready within {} s; is the machine overloaded?", START_WAIT.as_secs())
+    }
+
+    /// Stops it. Its directory stays.
+    pub fn stop(&mut self) {
+        let Some(mut child) = self.child.take() else { return };
+        // One that does not answer may be ending already, as after Ctrl-C.
+        if crate::supervisor::control::ask(&self.layout, &crate::supervisor::control::Request::Down).is_err() {
+            let _ = child.kill();
+        }
+        let _ = child.wait();
+        self.watchdog = None;
+    }
+
+    /// Gives it an order in the words of `sundog localnet`, and waits until that is done.
+    pub fn order(&self, words: &[&str]) -> anyhow::Result<()> {
+        anyhow::ensure!(self.command().args(words).status()?.success(), "`{}` failed; see above", words.join(" "));
+        Ok(())
+    }
+
+    fn command(&self) -> Command {
+        let mut command = Command::new(std::env::current_exe().unwrap_or_default());
+        command.args(["localnet", "--dir"]).arg(&self.layout.dir).stdout(Stdio::null());
+        command
+    }
+}
+
+impl Drop for OwnLocalnet {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}

@@ -1,0 +1,281 @@
+//! Finds the flags that a command cannot apply, so that none is ignored in silence.
+
+use crate::{
+    Cluster, Layout, LocalnetArgs,
+    genesis::{accounts, plan::Plan},
+    supervisor::control,
+};
+use anyhow::Context as _;
+use clap::{ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
+use sha2::{Digest as _, Sha256};
+use solana_signer::Signer as _;
+use std::collections::BTreeMap;
+use sundog_runtime::genesis::{ChainSettings, GenesisConfig};
+use sundog_storage::files;
+
+/// Flags that last until the localnet stops. `control.json` records them.
+const RUN_FLAGS: &[&str] = &["--bind-address", "--faults", "--record", "--fork", "--fork-cache", "--websocket-port"];
+/// Flags whose effect cannot be read back from a genesis. `plan.json` records them.
+const GENESIS_FLAGS: &[&str] = &["--maybe-clone", "--clone-feature-set", "--config"];
+/// The flags that use `--url`.
+const URL_FLAGS: &[&str] = &[
+    "--clone",
+    "--maybe-clone",
+    "--clone-upgradeable-program",
+    "--clone-with-data",
+    "--deep-clone-address-lookup-table",
+    "--clone-feature-set",
+    "--warp-slot",
+];
+
+/// Flags by name, each with a hash of its values. The values are not kept, because a URL may contain a key.
+pub type Flags = BTreeMap<String, String>;
+
+/// The flags on the command line. It must be the first field of its struct, because clap consumes the values of each
+/// field that it parses.
+#[derive(Clone, Debug, Default)]
+pub struct Given(Flags);
+
+impl Args for Given {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+impl FromArgMatches for Given {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut flags = Flags::new();
+        for arg in LocalnetArgs::augment_args(Command::new("localnet")).get_arguments() {
+            let id = arg.get_id().as_str();
+            let Some(name) = arg.get_long() else { continue };
+            if matches.value_source(id) == Some(ValueSource::CommandLine) {
+                let mut hasher = Sha256::new();
+                for value in matches.get_raw(id).into_iter().flatten() {
+                    let value = value.to_string_lossy();
+                    // A localnet in the background gets its URLs through the environment.
+                    let url = if name == "fork" { accounts::resolved(&value).ok() } else { None };
+                    hasher.update(url.as_deref().unwrap_or(&value));
+                    hasher.update([0]);
+                }
+                flags.insert(format!("--{name}"), sundog_cheats::to_hex(&hasher.finalize()[..4]));
+            }
+        }
+        Ok(Self(flags))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Given {
+    fn has(&self, flag: &str) -> bool {
+        self.0.contains_key(flag)
+    }
+
+    fn only(&self, names: &[&str]) -> Flags {
+        let mut flags = self.0.clone();
+        flags.retain(|flag, _| names.contains(&flag.as_str()));
+        flags
+    }
+
+    /// Those of the named flags that were given with other values than the recorded ones.
+    fn changed(&self, names: &[&str], recorded: &Flags) -> Vec<String> {
+        let mut flags = self.only(names);
+        flags.retain(|flag, values| recorded.get(flag) != Some(values));
+        flags.into_keys().collect()
+    }
+
+    /// What to record in the plan of a new genesis.
+    pub fn genesis_flags(&self) -> Flags {
+        self.only(GENESIS_FLAGS)
+    }
+
+    /// What to record for a localnet that starts. The live view enables faults without the flag.
+    pub fn run_flags(&self, has_faults: bool) -> Flags {
+        let mut flags = self.only(RUN_FLAGS);
+        if has_faults {
+            flags.entry("--faults".to_owned()).or_default();
+        }
+        flags
+    }
+
+    /// A warning about flags that were given to a command such as `status`.
+    pub fn beside_command(&self) -> Option<String> {
+        let flags =
+            Vec::from_iter(self.0.keys().map(String::as_str).filter(|flag| !["--dir", "--no-tui"].contains(flag)));
+        (!flags.is_empty()).then(|| {
+            format!("ignored: {}; flags before a command only apply when the localnet starts", flags.join(", "))
+        })
+    }
+
+    /// A warning if nothing uses `--url`.
+    pub fn unused_url(&self) -> Option<&'static str> {
+        (self.has("--url") && !URL_FLAGS.iter().any(|flag| self.has(flag)))
+            .then_some("--url has no effect without --clone or a similar flag; --fork URL fetches accounts on demand")
+    }
+}
+
+/// The flags that ask for accounts or settings that an existing genesis does not have.
+pub fn by_genesis(
+    args: &LocalnetArgs,
+    layout: &Layout,
+    plan: &Plan,
+    genesis: &GenesisConfig,
+) -> anyhow::Result<Vec<String>> {
+    let faucet = files::read_keypair(&layout.faucet())?.pubkey();
+    let mut flags = args.accounts.unmet(genesis, &faucet)?;
+    flags.extend(args.settings.unmet(ChainSettings::of(genesis)?));
+    flags.extend(args.given.changed(GENESIS_FLAGS, &plan.genesis_flags));
+    if args.settings.cheatcodes && !genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
+        flags.push("--cheatcodes".to_owned());
+    }
+    Ok(flags)
+}
+
+/// The flags that ask for another plan.
+fn by_plan(args: &LocalnetArgs, kept: &Plan) -> anyhow::Result<Vec<String>> {
+    let asked = Plan::of(args, Some(kept))?;
+    let differences: [(&[&str], bool); 9] = [
+        (&["--validators"], asked.stakes.len() != kept.stakes.len()),
+        (&["--stakes"], asked.stakes != kept.stakes),
+        (&["--fast", "--slot-ms", "--ticks-per-slot"], asked.slot_ms != kept.slot_ms),
+        (&["--slots-per-epoch"], asked.slots_per_epoch != kept.slots_per_epoch),
+        (&["--inflation"], asked.inflation != kept.inflation),
+        (&["--fanout"], asked.fanout != kept.fanout),
+        (&["--limit-ledger-size", "--limit-blockstore-size"], asked.limit_ledger_size != kept.limit_ledger_size),
+        (&["--agave"], asked.agave != kept.agave),
+        (&["--rules"], asked.features.rules != kept.features.rules),
+    ];
+    let differing = differences.into_iter().filter(|(_, differs)| *differs).flat_map(|(flags, _)| flags).copied();
+    let differing = differing.chain(asked.features.flags_unmet_by(&kept.features));
+    Ok(differing.filter(|flag| args.given.has(flag)).map(str::to_owned).collect())
+}
+
+/// The flags that ask for something else than the localnet that is running.
+fn by_running(args: &LocalnetArgs, layout: &Layout, plan: &Plan) -> anyhow::Result<Vec<String>> {
+    let mut flags = by_plan(args, plan)?;
+    flags.extend(by_genesis(args, layout, plan, &files::read_genesis(&layout.genesis())?)?);
+    let running = control::run_flags(layout)?;
+    flags.extend(args.given.changed(RUN_FLAGS, &running));
+    flags.retain(|flag| flag != "--faults" || !running.contains_key(flag));
+    let cluster = Cluster::read(&layout.cluster())?;
+    let has_port = cluster.nodes.first().is_some_and(|node| node.rpc.ends_with(&format!(":{}", args.rpc_port)));
+    if args.given.has("--rpc-port") && args.rpc_port != 0 && !has_port {
+        flags.push("--rpc-port".to_owned());
+    }
+    Ok(flags)
+}
+
+/// The warnings for `--wait` beside a localnet that is already running.
+pub fn beside_running(args: &LocalnetArgs, layout: &Layout) -> Vec<String> {
+    let mut warnings = Vec::from_iter(args.without_effect.lines());
+    warnings.extend(args.given.unused_url().map(str::to_owned));
+    let compare = || {
+        let text = std::fs::read(layout.plan()).context("cannot read plan.json")?;
+        let plan: Plan = serde_json::from_slice(&text).context("cannot read plan.json")?;
+        anyhow::Ok((by_running(args, layout, &plan)?, plan))
+    };
+    let remedy = "stop it with `sundog localnet down`, and start it again with --reset";
+    match compare() {
+        Ok((flags, _)) if flags.is_empty() => {}
+        Ok((flags, plan)) => warnings.push(format!(
+            "warning: the localnet was already running ({plan}); ignored: {}; to apply them, {remedy}",
+            flags.join(", ")
+        )),
+        Err(error) => {
+            warnings.push(format!("warning: the localnet was already running; ignored: all flags ({error:#})"))
+        }
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        ClusterNode, directory,
+        genesis::{accounts::Console, plan::tests::parsed},
+    };
+
+    const SOMEONE: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
+
+    fn args(line: &str) -> LocalnetArgs {
+        parsed(&Vec::from_iter(line.split_whitespace())).expect(line)
+    }
+
+    /// The files of a localnet that was started with this line, and serves RPC on port 21300.
+    fn running(line: &str) -> tempfile::TempDir {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (layout, args) = (Layout::new(directory.path()), args(line));
+        let (_, brought) = directory::asked(&args, &layout, &Default::default(), &Console::default()).expect(line);
+        directory::prepare(&args, &layout, brought, &|_| ()).expect(line);
+        control::listen(&layout, control::token(), None).expect("a port");
+        control::record_run_flags(&layout, args.given.run_flags(args.faults)).expect("written");
+        let node = ClusterNode { rpc: "http://127.0.0.1:21300".to_owned(), ..ClusterNode::default() };
+        files::write_json(&layout.cluster(), &Cluster { nodes: vec![node], ..Cluster::default() }).expect("written");
+        directory
+    }
+
+    fn warnings(running: &tempfile::TempDir, line: &str) -> String {
+        beside_running(&args(&format!("--wait --quiet {line}")), &Layout::new(running.path())).join("\n")
+    }
+
+    #[test]
+    fn wait_names_each_flag_that_the_running_localnet_lacks() {
+        let running = running("");
+        let lines = "--alpenglow|--validators 4|--stakes 5,3,2|--fast|--slot-ms 50|--ticks-per-slot 8|--slots-per-epoch 64|\
+            --inflation full|--fanout 2|--limit-ledger-size|--limit-blockstore-size 9|--rules 3.1|--like mainnet|\
+            --activate-feature enable_sha512_syscall|--deactivate-feature raise_account_cu_limit|--instant|--cheatcodes|\
+            --clock solana|--compute-unit-limit 9|--airdrop KEY|--mint KEY|--faucet-sol 7|--warp-slot 9|--config a.yml|\
+            --maybe-clone KEY -ul|--clone-feature-set -ul|--clone KEY -ul|--rpc-port 8899|--bind-address 0.0.0.0|--faults|\
+            --record|--fork localhost|--websocket-port 21400";
+        for line in lines.replace("KEY", SOMEONE).split('|') {
+            let (flag, said) = (line.split(' ').next().expect("a flag"), warnings(&running, line));
+            assert!(said.contains(&format!("ignored: {flag};")), "{line}: {said}");
+        }
+        assert!(warnings(&running, "--faucet-port 9900").contains("--faucet-port has no effect"));
+        assert!(warnings(&running, "--url localhost").contains("--url has no effect"));
+        assert!(warnings(&running, &format!("--bpf-program {SOMEONE} absent.so")).contains("absent.so"));
+    }
+
+    #[test]
+    fn wait_is_silent_about_flags_that_the_running_localnet_has() {
+        let line = format!("--alpenglow --fast --stakes 5,3 --cheatcodes --faults --record 9 --airdrop {SOMEONE}");
+        let running = running(&line);
+        for line in [&line, "", "--validators 2 --slot-ms 100", "--rpc-port 0", "--rpc-port 21300"] {
+            assert_eq!(warnings(&running, line), "", "{line}");
+        }
+        assert!(warnings(&running, "--record 10 --faults --instant").contains("ignored: --instant, --record;"));
+    }
+
+    /// A new flag must be compared with a running localnet too, or `--wait` would ignore it.
+    #[test]
+    fn every_flag_is_accounted_for() {
+        let compared = "validators stakes fast slot-ms ticks-per-slot slots-per-epoch inflation fanout limit-ledger-size \
+            limit-blockstore-size agave rules like alpenglow activate-feature deactivate-feature rpc-port bpf-program \
+            upgradeable-program account account-dir snapshot airdrop airdrop-lamports mint faucet-sol url clock instant \
+            cheatcodes compute-unit-limit log-messages-bytes-limit reads confirm-sends \
+            skip-signature-verification";
+        let about_this_command = "dir reset seconds wait no-tui quiet";
+        let command = LocalnetArgs::augment_args(Command::new("localnet"));
+        for name in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long) {
+            let is_listed = [RUN_FLAGS, GENESIS_FLAGS, URL_FLAGS].concat().contains(&format!("--{name}").as_str());
+            let is_known = compared.split(' ').chain(about_this_command.split(' ')).any(|known| known == name);
+            assert!(is_listed || is_known, "--{name}: add it to RUN_FLAGS, or compare it in `by_plan` or `by_genesis`");
+        }
+    }
+
+    #[test]
+    fn start_flags_before_a_command_are_named() {
+        assert_eq!(args("--dir other status").given.beside_command(), None);
+        assert_eq!(args("logs 0 -n 5 --dir other").given.beside_command(), None);
+        let said = args("--reset --alpenglow restart 0").given.beside_command().expect("a warning");
+        assert!(said.contains("ignored: --alpenglow, --reset;"), "{said}");
+    }
+}

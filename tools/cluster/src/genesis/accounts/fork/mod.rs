@@ -1,0 +1,147 @@
+//! `--fork`: finds out where the source stands, and serves its accounts to the nodes of a running localnet.
+
+mod cache;
+mod source;
+mod survey;
+
+pub use {source::Source, survey::SourceFacts};
+
+use super::{
+    clone::resolved,
+    remote::{Connection, Progress},
+};
+use crate::{Layout, supervisor::control};
+use anyhow::{Context as _, anyhow, ensure};
+use cache::Cache;
+use clap::Args;
+use sha2::{Digest as _, Sha256};
+use std::{
+    net::{Ipv4Addr, TcpListener},
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+use sundog_terminal::invocation::meant;
+
+/// How long one response of the source may take, and after how long a request is no longer retried.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The flags of a fork.
+#[derive(Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Forking another cluster")]
+pub struct ForkArgs {
+    /// Continue this cluster from its current slot, and fetch its accounts when they are first needed: a URL, or a name
+    /// as for --url. Implies --cheatcodes.
+    #[arg(long, value_name = "URL")]
+    pub(crate) fork: Option<String>,
+    /// Pin the fetched accounts in this file, so that later runs get the same data. Default: each run fetches again,
+    /// and keeps a copy in DIR for offline runs.
+    #[arg(long, value_name = "FILE", requires = "fork")]
+    fork_cache: Option<PathBuf>,
+}
+
+impl ForkArgs {
+    /// Reads the cache and contacts the source. It changes no file.
+    pub fn open(&self, layout: &Layout, notify: &dyn Fn(&str)) -> anyhow::Result<Option<Fork>> {
+        let Some(given) = &self.fork else { return Ok(None) };
+        let in_our_words = |why| anyhow!(reworded(&why));
+        let url = resolved(given).map_err(in_our_words)?;
+        let connection = Connection::new(&url, ATTEMPT_TIMEOUT).map_err(in_our_words)?;
+        // Each source has its own cache. Four bytes of a hash reveal nothing of a key in the URL.
+        let default = || layout.dir.join(format!("fork-{}.jsonl", sundog_cheats::to_hex(&Sha256::digest(&url)[..4])));
+        let path = self.fork_cache.as_deref().map_or_else(default, meant);
+        let cache = Cache::read(&path, self.fork_cache.is_some())?;
+        cache.damage().inspect(|damage| notify(damage));
+        Fork::new(connection, cache, notify).map(Some)
+    }
+}
+
+/// A fork that is about to start.
+pub struct Fork {
+    /// `None` if the source is unreachable, and the cache serves the whole run.
+    connection: Option<Connection>,
+    cache: Cache,
+    /// Where a new chain starts.
+    pub start: SourceFacts,
+    /// What the source said, if that may be stored with the cache's data.
+    verified: Option<SourceFacts>,
+}
+
+impl Fork {
+    fn new(connection: Connection, mut cache: Cache, notify: &dyn Fn(&str)) -> anyhow::Result<Self> {
+        let (live, failure) = survey::ask(&connection);
+        let recorded = cache.source();
+        if let Some(why) = failure.as_ref().filter(|why| source::is_unreachable(why) && !cache.is_empty()) {
+            notify(&format!(
+                "{}; running offline from {}, where any other account reads as absent",
+                reworded(why),
+                cache.path().display()
+            ));
+            return Ok(Self { connection: None, cache, start: recorded, verified: None });
+        }
+        if let Some((cached, found)) = recorded.genesis_hash.as_ref().zip(live.genesis_hash.as_ref())
+            && cached != found
+        {
+            ensure!(
+                !cache.is_pinned(),
+                "the cache {} belongs to the cluster with genesis hash {cached}, but the source has {found}; pass \
+                 another --fork-cache, or delete the file",
+                cache.path().display()
+            );
+            cache.discard();
+        }
+        let recorded = cache.source();
+        let takes_recorded = recorded.first_slot().is_some() && (cache.is_pinned() || live.first_slot().is_none());
+        if let Some(why) = failure.filter(|_| live.first_slot().is_none() && !takes_recorded) {
+            notify(&format!("the source's slot is unknown, so a new fork starts at slot 0: {}", reworded(&why)));
+        }
+        live.clock_notice().inspect(|line| notify(line));
+        // A source that does not name its cluster must not add to the cache of a known one.
+        let verified = (live.genesis_hash.is_some() || recorded.genesis_hash.is_none()).then(|| live.clone());
+        let start = if takes_recorded { recorded } else { live };
+        Ok(Self { connection: Some(connection), cache, start, verified })
+    }
+
+    /// Opens the cache for writing. The localnet's directory must be claimed.
+    pub fn into_source(mut self) -> anyhow::Result<Source> {
+        if let Some(live) = self.verified {
+            self.cache.start_writing(live)?;
+        }
+        Ok(Source::new(self.connection, self.cache))
+    }
+
+    /// Serves the fork until the process ends. Returns the URL for the nodes.
+    pub fn serve(self) -> anyhow::Result<String> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for --fork")?;
+        let token = control::token();
+        let address = format!("http://{}/{token}", listener.local_addr()?);
+        sundog_net::fork::serve_upstream(listener, &token, self.into_source()?)?;
+        Ok(address)
+    }
+}
+
+/// A message of the cloning code, in the words of a fork.
+fn reworded(error: &anyhow::Error) -> String {
+    format!("{error:#}").replace("--url", "--fork").replace("cloning was interrupted", "it kept failing or is too slow")
+}
+
+/// Retries silently until a deadline.
+struct Deadline(Instant);
+
+impl Deadline {
+    fn from_now() -> Self {
+        Self(Instant::now() + RETRY_TIMEOUT)
+    }
+}
+
+impl Progress for Deadline {
+    fn step(&self, _: &str) {}
+
+    fn back_off(&self, _: &str, delay: Duration) {
+        std::thread::sleep(delay.min(self.0.saturating_duration_since(Instant::now())));
+    }
+
+    fn is_interrupted(&self) -> bool {
+        Instant::now() >= self.0
+    }
+}

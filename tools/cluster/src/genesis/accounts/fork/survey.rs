@@ -1,0 +1,92 @@
+//! Which cluster a fork's source is, and where it stands.
+
+use super::{Deadline, source::is_unreachable};
+use crate::genesis::{
+    accounts::{
+        download::decode_remote,
+        remote::{Connection, Remote},
+    },
+    epoch_slots,
+};
+use anyhow::anyhow;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use solana_clock::Clock;
+use solana_sdk_ids::sysvar;
+use sundog_platform::clock::unix_ms;
+use sundog_runtime::genesis::MAX_FIRST_SLOT;
+use sundog_types::Hash;
+
+/// A source's clock may be this many seconds ahead of ours before the user is told.
+const CLOCK_LEAD_MAX: i64 = 60;
+
+/// What a source said about itself. Providers refuse some methods, so any part may be unknown.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SourceFacts {
+    pub(super) genesis_hash: Option<String>,
+    pub(super) slot: Option<u64>,
+    slots_per_epoch: Option<u64>,
+    /// Whether its first epochs were shorter, as on testnet. That shifts the number of every later epoch.
+    pub warmup: bool,
+    unix_timestamp: Option<i64>,
+}
+
+impl SourceFacts {
+    /// The source's slot, if a chain can start there.
+    pub fn first_slot(&self) -> Option<u64> {
+        self.slot.filter(|slot| *slot <= MAX_FIRST_SLOT)
+    }
+
+    /// The length of the source's epochs, if a localnet can have it.
+    pub fn slots_per_epoch(&self) -> Option<u64> {
+        epoch_slots(&self.slots_per_epoch?.to_string()).ok()
+    }
+
+    /// A warning if the source's accounts can hold times that this machine has not reached.
+    pub(super) fn clock_notice(&self) -> Option<String> {
+        let time = self.unix_timestamp?;
+        let lead = time.saturating_sub((unix_ms() / 1_000).cast_signed());
+        (lead > CLOCK_LEAD_MAX).then(|| {
+            format!("the source's clock is {lead} s ahead of this machine's; `sundog localnet time-travel` catches up")
+        })
+    }
+}
+
+/// Asks the source about itself. Also returns the first failure.
+pub fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
+    let deadline = Deadline::from_now();
+    let remote = Remote::over(connection, &deadline);
+    let (hash, mut failure) = match remote.first_call("getGenesisHash", &json!([])) {
+        Ok(hash) => (hash, None),
+        Err(why) => (Value::Null, Some(why)),
+    };
+    let mut call = |method: &str, params: Value| {
+        if failure.as_ref().is_some_and(is_unreachable) {
+            return Value::Null;
+        }
+        remote.call(method, &params).unwrap_or_else(|why| {
+            failure.get_or_insert(why);
+            Value::Null
+        })
+    };
+    let schedule = call("getEpochSchedule", json!([]));
+    // Accounts come from `confirmed`, so they can name any slot up to this one.
+    let slot = call("getSlot", json!([{"commitment": "confirmed"}])).as_u64();
+    let config = json!({"encoding": "base64", "commitment": "confirmed"});
+    let clock =
+        call("getAccountInfo", json!([sysvar::clock::ID.to_string(), config])).get_mut("value").map(Value::take);
+    let clock = clock.and_then(|value| decode_remote(value).ok()).filter(|account| account.owner == sysvar::ID);
+    let clock: Option<Clock> = clock.and_then(|account| bincode::deserialize(&account.data).ok());
+    let facts = SourceFacts {
+        genesis_hash: hash.as_str().filter(|text| text.parse::<Hash>().is_ok()).map(str::to_owned),
+        // After time travel, a source's Clock can be ahead of its ledger.
+        slot: slot.max(clock.as_ref().map(|clock| clock.slot)),
+        slots_per_epoch: schedule["slotsPerEpoch"].as_u64(),
+        warmup: schedule["warmup"] == true,
+        unix_timestamp: clock.map(|clock| clock.unix_timestamp),
+    };
+    let no_slot = || facts.first_slot().is_none().then(|| anyhow!("{} returned no valid slot", remote.endpoint));
+    let failure = failure.or_else(no_slot);
+    (facts, failure)
+}

@@ -1,0 +1,158 @@
+//! Warns about chain state that would otherwise surprise the user of a running localnet: delegations that will halt it,
+//! and a Clock sysvar in the past.
+
+use crate::{
+    Cluster,
+    genesis::{LAMPORTS_PER_SOL, accounts, outside_stake},
+};
+use serde_json::{Value, json};
+use solana_sdk_ids::stake;
+use solana_stake_interface::state::Delegation;
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+use sundog_net::client::Client;
+use sundog_platform::clock::unix_ms;
+
+const INTERVAL_MIN: Duration = Duration::from_secs(2);
+const INTERVAL_MAX: Duration = Duration::from_secs(10);
+/// A slow check delays the next one by this multiple of its duration, so thousands of stake accounts cost little.
+const REST_FACTOR: u32 = 20;
+/// Commands wait while a node is polled.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// The clock lag that is worth a notice, in seconds.
+const LAG_SECONDS_MIN: u64 = 10;
+/// A validator is delinquent after this many slots without a vote, as in `getVoteAccounts`.
+const DELINQUENT_SLOTS: u64 = 128;
+
+/// Polls a node, and reports each problem once.
+pub struct Advisories {
+    due: Instant,
+    turn: usize,
+    last_slot: Option<u64>,
+    stake_warned: bool,
+    watches_clock: bool,
+}
+
+impl Advisories {
+    pub fn new(clock_catches_up: bool) -> Self {
+        Self { due: Instant::now(), turn: 0, last_slot: None, stake_warned: false, watches_clock: !clock_catches_up }
+    }
+
+    /// New warnings, if a check is due.
+    pub fn check(&mut self, cluster: &Cluster) -> Vec<String> {
+        let started = Instant::now();
+        if started < self.due {
+            return Vec::new();
+        }
+        // Stay with one node while it responds: alternating with one that lags would repeat warnings.
+        let node = cluster.awake(self.turn % cluster.nodes.len());
+        let warnings = node.and_then(|node| self.poll(&Client::patient(&node.rpc, TIMEOUT), cluster));
+        if warnings.is_none() {
+            self.turn += 1;
+        }
+        self.due = started + (started.elapsed() * REST_FACTOR).clamp(INTERVAL_MIN, INTERVAL_MAX);
+        warnings.unwrap_or_default()
+    }
+
+    fn poll(&mut self, client: &Client, cluster: &Cluster) -> Option<Vec<String>> {
+        let config = |encoding: &str| json!({"commitment": "processed", "encoding": encoding});
+        let votes = json!([{"commitment": "processed", "keepUnstakedDelinquents": true}]);
+        let votes = client.call("getVoteAccounts", &votes).ok()?;
+        let stakes: Vec<Value> =
+            client.call_as("getProgramAccounts", &json!([stake::ID.to_string(), config("base64")])).ok()?;
+        let clock = crate::supervisor::clock_wait::ledger_clock(client, "processed")?;
+        let slot = clock.slot;
+        let lag = (unix_ms() / 1_000).saturating_sub(clock.unix_timestamp.cast_unsigned());
+
+        let stakes = stakes.iter().filter_map(|keyed| accounts::decode(keyed["account"].clone()).ok());
+        let delegations: Vec<_> = stakes.filter_map(|account| outside_stake::delegation(&account)).collect();
+        let stake = self.stake_warning(&delegations, &voters(&votes, slot, cluster));
+        Some(stake.into_iter().chain(self.clock_notice(slot, lag)).collect())
+    }
+
+    /// Looks at the stakes as they will be once all warm-ups and cool-downs have ended.
+    fn stake_warning(&mut self, delegations: &[Delegation], voters: &BTreeMap<String, bool>) -> Option<String> {
+        let total = |is_voting: bool| {
+            let lasting = delegations.iter().filter(|delegation| delegation.deactivation_epoch == u64::MAX);
+            let chosen =
+                lasting.filter(|delegation| voters.get(&delegation.voter_pubkey.to_string()) == Some(&is_voting));
+            chosen.map(|delegation| delegation.stake).fold(0, u64::saturating_add)
+        };
+        let voting = total(true);
+        let silent = total(false);
+        let will_halt = !outside_stake::has_supermajority(voting, silent);
+        let was_warned = std::mem::replace(&mut self.stake_warned, will_halt);
+        (will_halt && !was_warned).then(|| {
+            format!(
+                "warning: {} SOL is delegated to vote accounts that do not vote, and {} SOL to those that do; the \
+                 localnet halts when the voters hold two thirds of the active stake or less; deactivate that stake, \
+                 delegate more to the localnet's validators, or start over with --reset and larger --stakes",
+                silent / LAMPORTS_PER_SOL,
+                voting / LAMPORTS_PER_SOL
+            )
+        })
+    }
+
+    fn clock_notice(&mut self, slot: u64, lag_seconds: u64) -> Option<String> {
+        // The clock of a stalled chain is old for another reason.
+        let advances = self.last_slot.replace(slot).is_some_and(|last| slot > last);
+        if !self.watches_clock || !advances || lag_seconds < LAG_SECONDS_MIN {
+            return None;
+        }
+        self.watches_clock = false;
+        Some(format!(
+            "the Clock sysvar is {lag_seconds} s behind: this chain follows Solana's drift rule and catches up by \
+             about 1.5 s per second; --reset starts over at the current time"
+        ))
+    }
+}
+
+/// Whether each vote account in a `getVoteAccounts` response votes. The localnet's own nodes count even while they are
+/// down, and a cloned account's last vote may be in the future.
+fn voters(response: &Value, slot: u64, cluster: &Cluster) -> BTreeMap<String, bool> {
+    let recent = slot.saturating_sub(DELINQUENT_SLOTS) + 1..=slot;
+    let classify = |account: &Value| {
+        let address = account["votePubkey"].as_str()?;
+        let is_own = cluster.nodes.iter().any(|node| node.vote_account.as_deref() == Some(address));
+        Some((address.to_owned(), is_own || recent.contains(&account["lastVote"].as_u64()?)))
+    };
+    let lists = ["current", "delinquent"].into_iter().filter_map(|list| response[list].as_array());
+    lists.flatten().filter_map(classify).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ClusterNode;
+    use solana_address::Address;
+
+    #[test]
+    fn a_delegation_that_will_halt_the_localnet_is_reported_once() {
+        let [own, joined, cloned, closed] = [1, 2, 3, 4].map(|byte| Address::new_from_array([byte; 32]));
+        let node = ClusterNode { vote_account: Some(own.to_string()), ..ClusterNode::default() };
+        let vote = |address: Address, slot: u64| json!({"votePubkey": address.to_string(), "lastVote": slot});
+        let response = json!({"current": [vote(joined, 499), vote(cloned, 400_000_000)], "delinquent": [vote(own, 1)]});
+        let voters = voters(&response, 500, &Cluster { nodes: vec![node], ..Cluster::default() });
+        let to = |voter, sol: u64| Delegation::new(&voter, sol * LAMPORTS_PER_SOL, 0);
+        let mut advisories = Advisories::new(true);
+        let mut warning = |added| advisories.stake_warning(&[to(own, 2_000), added], &voters);
+        let leaving = Delegation { deactivation_epoch: 1, ..to(cloned, 5_000) };
+        for harmless in [to(cloned, 999), to(joined, 5_000), to(closed, 5_000), leaving] {
+            assert_eq!(warning(harmless), None);
+            assert!(warning(to(cloned, 1_000)).is_some_and(|line| line.starts_with("warning: 1000 SOL")));
+            assert_eq!(warning(to(cloned, 1_000)), None);
+        }
+    }
+
+    #[test]
+    fn a_lagging_clock_is_reported_once_and_only_under_the_drift_rule() {
+        for catches_up in [false, true] {
+            let mut advisories = Advisories::new(catches_up);
+            let polls = [(1, 0), (2, 9), (2, 60), (3, 60), (4, 60)];
+            let notices = polls.map(|(slot, lag)| advisories.clock_notice(slot, lag).is_some());
+            assert_eq!(notices, [false, false, false, !catches_up, false]);
+        }
+    }
+}

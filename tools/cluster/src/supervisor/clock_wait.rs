@@ -1,0 +1,77 @@
+//! Delays "ready" until the Clock sysvar of a resumed localnet shows the present.
+//!
+//! The clock jumps only once fresh votes have landed, two or three slots after a restart. A test that starts at once
+//! would otherwise run its first transactions at the time of the last stop.
+
+use serde_json::json;
+use solana_clock::Clock;
+use solana_sdk_ids::sysvar;
+use std::time::{Duration, Instant};
+use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
+use sundog_net::client::Client;
+use sundog_platform::clock::unix_ms;
+
+/// The lag of a running chain's clock, apart from the age of its confirmed block.
+const NORMAL_LAG: Duration = Duration::from_secs(3);
+/// A clock that is still behind after both of these is skewed on purpose, or its chain has stalled.
+const TIMEOUT: Duration = Duration::from_secs(15);
+const TIMEOUT_SLOTS: u32 = 8;
+
+/// Waits for the clock of a chain that follows the wall clock.
+pub struct ClockWait {
+    slot: Duration,
+    since: Option<Instant>,
+}
+
+impl ClockWait {
+    pub const fn new(slot: Duration) -> Self {
+        Self { slot, since: None }
+    }
+
+    /// Whether every node's confirmed clock is current, or the wait has timed out.
+    pub fn is_over(&mut self, clients: &[Client]) -> bool {
+        let lags = clients.iter().map(|client| lag(client).unwrap_or(Duration::MAX));
+        self.accepts(lags.max().unwrap_or_default(), Instant::now())
+    }
+
+    fn accepts(&mut self, lag: Duration, now: Instant) -> bool {
+        let waited = now - *self.since.get_or_insert(now);
+        lag <= NORMAL_LAG + self.slot * 2 || waited >= TIMEOUT.max(self.slot * TIMEOUT_SLOTS)
+    }
+}
+
+fn lag(client: &Client) -> Option<Duration> {
+    let seconds = ledger_clock(client, "confirmed")?.unix_timestamp.cast_unsigned();
+    Some(Duration::from_secs((unix_ms() / 1_000).saturating_sub(seconds)))
+}
+
+/// A node's Clock sysvar, as it would be without time travel.
+pub fn ledger_clock(client: &Client, commitment: &str) -> Option<Clock> {
+    let addresses = [LEDGER_CLOCK, sysvar::clock::ID].map(|address| address.to_string());
+    let config = json!({"commitment": commitment, "encoding": "base64"});
+    let found = client.call("getMultipleAccounts", &json!([addresses, config])).ok()?;
+    let [offset, clock] = [0, 1].map(|index| crate::genesis::accounts::decode(found["value"][index].clone()).ok());
+    offset
+        .as_ref()
+        .and_then(Offset::read)
+        .map(|offset| offset.ledger)
+        .or_else(|| bincode::deserialize(&clock?.data).ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stale_clock_is_waited_for_until_it_catches_up_or_times_out() {
+        let start = Instant::now();
+        let seconds = Duration::from_secs;
+        for (slot_ms, normal_lag, timeout) in [(400, 3, 15), (10_000, 23, 80)] {
+            let mut wait = ClockWait::new(Duration::from_millis(slot_ms));
+            assert!(!wait.accepts(seconds(normal_lag + 1), start));
+            assert!(wait.accepts(seconds(normal_lag), start));
+            assert!(!wait.accepts(seconds(3_600), start + seconds(timeout - 1)));
+            assert!(wait.accepts(seconds(3_600), start + seconds(timeout)));
+        }
+    }
+}

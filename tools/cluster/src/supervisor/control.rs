@@ -1,0 +1,273 @@
+//! How the other verbs reach the process that runs the cluster: one line of JSON in each direction, on loopback.
+
+use crate::{Layout, flags::ignored::Flags};
+use anyhow::{Context as _, bail};
+use serde::{Deserialize, Serialize};
+use std::{
+    io::{BufRead as _, BufReader, Read as _, Write as _},
+    net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
+    sync::mpsc::{Receiver, SyncSender, sync_channel},
+    time::Duration,
+};
+use sundog_faults::{Act, LinkOrder, Order, Verb};
+use sundog_net::page::{Outcome, Remote};
+
+/// Maximum length of a request line: ours are short, so a longer one comes from another program.
+const LINE_BYTES_MAX: u64 = 4_096;
+/// Maximum length of an answer, which may list every link.
+const ANSWER_BYTES_MAX: u64 = 1 << 20;
+/// Requests that can wait for the localnet; further ones wait until there is room.
+const REQUESTS_MAX: usize = 16;
+/// How long either side waits for a line.
+const WAIT: Duration = Duration::from_secs(60);
+/// How long to wait for a command that copies or replays whole ledgers.
+const LEDGERS_WAIT: Duration = Duration::from_secs(900);
+/// How long to wait for a sign that the process is there.
+const HELLO_WAIT: Duration = Duration::from_secs(2);
+
+/// What the localnet is asked to do.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase", tag = "verb")]
+pub enum Request {
+    /// Check that the process is there. It answers even while the localnet is busy, as when it starts.
+    Hello,
+    /// Any verb, as on the command line. The live views give theirs in the forms below.
+    Order { line: String },
+    /// End what this verb has begun.
+    Undo { line: String },
+    /// Kill a node.
+    Kill { node: usize },
+    /// Stop a node cleanly.
+    Stop { node: usize },
+    /// Start a node again.
+    Restart { node: usize },
+    /// Stop all nodes, and start them again from one block on another shred version.
+    HardFork {
+        /// The block's slot; if none is given, the newest that is safe.
+        slot: Option<u64>,
+    },
+    /// Halt a node's process.
+    Pause { node: usize },
+    /// Let a halted node continue.
+    Resume { node: usize },
+    /// Split the network into groups that cannot reach each other.
+    Partition {
+        /// The groups, as node numbers.
+        groups: Vec<Vec<usize>>,
+    },
+    /// Mend the network.
+    Heal,
+    /// Set what happens to the traffic on a link.
+    Link(LinkOrder),
+    /// Add a node without stake.
+    Add,
+    /// Save the state of all nodes.
+    Save { name: String },
+    /// Roll all nodes back to a saved state.
+    Restore { name: String },
+    /// Stop the whole localnet.
+    Down,
+}
+
+impl Request {
+    /// The verb that it is about, if any.
+    pub fn order(&self) -> anyhow::Result<Option<Order>> {
+        let verb = match self.clone() {
+            Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } => return Ok(None),
+            Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
+            Self::Kill { node } => Verb::Act(node, Act::Kill),
+            Self::Stop { node } => Verb::Act(node, Act::Stop),
+            Self::Restart { node } => Verb::Act(node, Act::RESTART),
+            Self::Pause { node } => Verb::Act(node, Act::Pause),
+            Self::Resume { node } => Verb::Act(node, Act::Resume),
+            Self::HardFork { slot } => Verb::HardFork(slot),
+            Self::Partition { groups } => Verb::Partition(groups),
+            Self::Heal => Verb::Heal,
+            Self::Link(order) => Verb::Link(order),
+            Self::Add => Verb::Add,
+        };
+        Ok(Some(Order { verb, span: None }))
+    }
+}
+
+/// `control.json`.
+#[derive(Serialize, Deserialize)]
+struct ControlFile {
+    port: u16,
+    /// Only those who can read this file may give orders.
+    token: String,
+    pid: u32,
+    /// The URL of the page.
+    page: Option<String>,
+    /// The flags that last until the localnet stops.
+    #[serde(default)]
+    run_flags: Flags,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Envelope {
+    token: String,
+    request: Request,
+}
+
+/// A request, and the connection to answer on.
+pub struct PendingRequest {
+    /// The request.
+    pub request: Request,
+    stream: TcpStream,
+}
+
+impl PendingRequest {
+    /// Sends the answer. It has left when this returns, so the process may end then.
+    pub fn answer(self, answer: &Outcome) {
+        reply(&self.stream, answer);
+    }
+}
+
+/// A new token: 140 random bits, and short enough for a link to fit a line.
+pub fn token() -> String {
+    solana_keypair::Keypair::new().to_base58_string()[1..25].to_owned()
+}
+
+/// Listens for requests with this token until the process ends.
+pub fn listen(layout: &Layout, token: String, page: Option<String>) -> anyhow::Result<Receiver<PendingRequest>> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for the control connection")?;
+    let (port, pid) = (listener.local_addr()?.port(), std::process::id());
+    let file = ControlFile { port, token: token.clone(), pid, page, run_flags: Flags::new() };
+    sundog_storage::files::write_secret(&layout.control(), &file)?;
+    let (pending, requests) = sync_channel(REQUESTS_MAX);
+    std::thread::Builder::new().name("control".into()).spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let (pending, token) = (pending.clone(), token.clone());
+            let _ = std::thread::Builder::new().name("control".into()).spawn(move || serve(stream, &token, &pending));
+        }
+    })?;
+    Ok(requests)
+}
+
+fn serve(stream: TcpStream, token: &str, pending: &SyncSender<PendingRequest>) {
+    let _ = stream.set_read_timeout(Some(WAIT));
+    let _ = stream.set_write_timeout(Some(WAIT));
+    let mut line = String::new();
+    if BufReader::new(&stream).take(LINE_BYTES_MAX).read_line(&mut line).is_err() {
+        return;
+    }
+    match serde_json::from_str::<Envelope>(&line) {
+        Ok(Envelope { request: Request::Hello, .. }) => reply(&stream, &Outcome { ok: true, message: "hello".into() }),
+        Ok(envelope) if envelope.token == token => {
+            let _ = pending.send(PendingRequest { request: envelope.request, stream });
+        }
+        _ => {
+            let message = "wrong token: control.json belongs to another run".into();
+            reply(&stream, &Outcome { ok: false, message });
+        }
+    }
+}
+
+fn reply(mut stream: &TcpStream, answer: &Outcome) {
+    let mut text = serde_json::to_vec(answer).expect("an answer serialises");
+    text.push(b'\n');
+    let _ = stream.write_all(&text);
+}
+
+/// Whether a process answers that runs or starts a localnet in this directory.
+pub fn answers(layout: &Layout) -> bool {
+    // Any answer will do: an older version does not know this request.
+    read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok())
+}
+
+fn absent(layout: &Layout) -> String {
+    format!("no localnet is running in {}; start one with `sundog localnet`, or pass its --dir", layout.dir.display())
+}
+
+fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
+    let absent = || absent(layout);
+    serde_json::from_slice(&std::fs::read(layout.control()).with_context(absent)?).with_context(absent)
+}
+
+/// Records the flags of the localnet that this process runs, for a later `--wait` to compare.
+pub fn record_run_flags(layout: &Layout, run_flags: Flags) -> anyhow::Result<()> {
+    Ok(sundog_storage::files::write_secret(&layout.control(), &ControlFile { run_flags, ..read(layout)? })?)
+}
+
+/// The flags that the running localnet recorded.
+pub fn run_flags(layout: &Layout) -> anyhow::Result<Flags> {
+    Ok(read(layout)?.run_flags)
+}
+
+/// The page of the localnet that runs in this directory.
+pub fn page(layout: &Layout) -> anyhow::Result<Remote> {
+    ask(layout, &Request::Hello)?;
+    let ControlFile { page, token, .. } = read(layout)?;
+    let url = page.context("this localnet was started by a version without a dashboard; restart it")?;
+    Ok(Remote::new(&format!("{url}#token={token}")))
+}
+
+/// Asks the process that runs the cluster.
+pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
+    let is_slow = matches!(request, Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. });
+    // A suspended localnet is reported after the usual time.
+    let wait = if is_slow && answers(layout) { LEDGERS_WAIT } else { WAIT };
+    let answer = match exchange(read(layout)?, request, wait) {
+        Err(Unanswered::Absent(error)) => return Err(error).context(absent(layout)),
+        Err(Unanswered::Silent) => bail!(
+            "the localnet in {} is not responding; it may have just exited, be suspended (Ctrl-Z; `fg` resumes it), \
+             or be busy; run `sundog localnet status` for details",
+            layout.dir.display()
+        ),
+        Ok(answer) => answer,
+    };
+    if !answer.ok {
+        bail!("{}", answer.message);
+    }
+    Ok(answer.message)
+}
+
+/// Why there is no answer.
+enum Unanswered {
+    /// Nobody listens there.
+    Absent(std::io::Error),
+    /// The port is open, but no valid answer came.
+    Silent,
+}
+
+fn exchange(file: ControlFile, request: &Request, wait: Duration) -> Result<Outcome, Unanswered> {
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, file.port));
+    let mut stream = TcpStream::connect_timeout(&address, HELLO_WAIT).map_err(Unanswered::Absent)?;
+    let mut text =
+        serde_json::to_vec(&Envelope { token: file.token, request: request.clone() }).expect("it serialises");
+    text.push(b'\n');
+    let mut line = String::new();
+    let read = stream
+        .set_read_timeout(Some(wait))
+        .and_then(|()| stream.write_all(&text))
+        .and_then(|()| BufReader::new(stream).take(ANSWER_BYTES_MAX).read_line(&mut line));
+    read.ok().and_then(|_| serde_json::from_str(&line).ok()).ok_or(Unanswered::Silent)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_is_answered_and_a_stranger_is_not() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = Layout::new(directory.path());
+        assert!(ask(&layout, &Request::Down).is_err(), "nobody runs here");
+        assert!(!answers(&layout));
+        let requests = listen(&layout, token(), None).expect("listens");
+        assert!(answers(&layout), "also while nobody takes the requests");
+        let owner = std::thread::spawn(move || {
+            let pending = requests.recv().expect("a request");
+            let message = format!("{:?}", pending.request);
+            pending.answer(&Outcome { ok: true, message });
+        });
+        assert_eq!(ask(&layout, &Request::Kill { node: 2 }).expect("answered"), "Kill { node: 2 }");
+        owner.join().expect("no panic");
+        let mut file: ControlFile = serde_json::from_slice(&std::fs::read(layout.control()).unwrap()).unwrap();
+        file.token = "guess".into();
+        sundog_storage::files::write_json(&layout.control(), &file).unwrap();
+        let refused = ask(&layout, &Request::Down).unwrap_err();
+        assert!(refused.to_string().contains("wrong token"), "{refused}");
+    }
+}

@@ -1,0 +1,191 @@
+//! Gathers the notes of all nodes of a localnet, and serves the page that shows them and gives orders.
+
+use super::control;
+use crate::{Cluster, Layout, genesis::workspace};
+use std::{
+    net::TcpListener,
+    sync::{Arc, Mutex},
+    thread,
+    time::{Duration, Instant},
+};
+use sundog_net::page::{self, Control, Outcome, Remote, Site, Source, Stock};
+use sundog_platform::{
+    clock::unix_ms,
+    lock,
+    usage::{Gauge, load_average},
+};
+use sundog_terminal::invocation::Invocation;
+use sundog_watch::{
+    About, Answer, Batch, Journal, Member, Note, OverloadWatch, Question, State, What, Who, explanation::Idls,
+};
+
+/// Notes that are kept: ten minutes of three nodes, in 5 MB.
+const NOTES_MAX: usize = 32_768;
+/// How often nodes are asked while somebody watches.
+const WATCHED_EVERY: Duration = Duration::from_millis(200);
+/// How often they are asked otherwise, and how long after a reader's last question that begins.
+const UNWATCHED_EVERY: Duration = Duration::from_secs(3);
+/// How often the load average is read. The kernel updates it no faster.
+const LOAD_EVERY: Duration = Duration::from_secs(5);
+
+/// How long IDLs are used before they are read again, since a build rewrites them.
+const IDLS_FRESH: Duration = Duration::from_secs(5);
+
+/// The notes of a localnet.
+pub struct Hub {
+    layout: Layout,
+    called: Invocation,
+    token: String,
+    gathered: Mutex<Gathered>,
+    /// The workspace's IDLs, and when they were read.
+    idls: Mutex<Option<(Instant, Idls)>>,
+}
+
+struct Gathered {
+    journal: Journal,
+    cluster: Cluster,
+    /// When a reader last asked.
+    read: Option<Instant>,
+}
+
+impl Hub {
+    /// Serves the page until the process ends.
+    pub fn start(
+        listener: TcpListener,
+        token: String,
+        layout: &Layout,
+        called: &Invocation,
+    ) -> std::io::Result<Arc<Self>> {
+        let about = About { title: "localnet".to_owned(), began: unix_ms(), members: Vec::new(), acts: true };
+        let gathered =
+            Mutex::new(Gathered { journal: Journal::new(about, NOTES_MAX), cluster: Cluster::default(), read: None });
+        let hub =
+            Arc::new(Self { layout: layout.clone(), called: called.clone(), token, gathered, idls: Mutex::default() });
+        page::serve(listener, Arc::<Self>::clone(&hub))?;
+        let watcher = Arc::clone(&hub);
+        thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
+        Ok(hub)
+    }
+
+    fn watch_load(&self) {
+        let mut watch = OverloadWatch::default();
+        while let Some((load, cpus)) = load_average() {
+            if let Some(event) = watch.update(unix_ms(), load, cpus) {
+                self.event(event);
+            }
+            thread::sleep(LOAD_EVERY);
+        }
+    }
+
+    /// Adds an event.
+    pub fn event(&self, words: String) {
+        lock(&self.gathered).journal.event(unix_ms(), words);
+    }
+
+    /// Takes the localnet as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
+    pub fn show(self: &Arc<Self>, cluster: &Cluster) -> anyhow::Result<()> {
+        let Gathered { journal, cluster: known, .. } = &mut *lock(&self.gathered);
+        if known == cluster {
+            return Ok(());
+        }
+        for (place, node) in cluster.nodes.iter().enumerate().skip(known.nodes.len()) {
+            journal.about.members.push(Member::new(&node.identity.parse()?, node.stake).numbered(place));
+            let hub = Arc::clone(self);
+            thread::Builder::new().name("notes".into()).spawn(move || hub.follow(place))?;
+        }
+        for (before, node) in known.nodes.iter().zip(&cluster.nodes) {
+            if before.pid.zip(node.pid).is_some_and(|(old, new)| old != new) {
+                journal.event(unix_ms(), format!("{} was restarted", node.name));
+            }
+        }
+        journal.about.title = format!("localnet at {}", cluster.nodes[0].rpc);
+        let down = (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].pid.is_none()).collect();
+        journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
+        known.clone_from(cluster);
+        Ok(())
+    }
+
+    fn follow(&self, place: usize) {
+        let (mut source, mut gauge, mut asked) = (None, Gauge::default(), Instant::now());
+        let mut last = None;
+        loop {
+            // All threads ask at the same moments, so that no node seems to lag.
+            let every = WATCHED_EVERY.as_millis() as u64;
+            thread::sleep(Duration::from_millis(every - unix_ms() % every));
+            let gathered = lock(&self.gathered);
+            let is_due =
+                gathered.read.is_some_and(|at| at.elapsed() < UNWATCHED_EVERY) || asked.elapsed() >= UNWATCHED_EVERY;
+            let Some(node) = gathered.cluster.awake(place).filter(|_| is_due).cloned() else { continue };
+            let id = gathered.journal.about.members[place].id;
+            let is_heard = gathered.cluster.own_awake().next().is_some();
+            drop(gathered);
+            asked = Instant::now();
+            let source = source.get_or_insert_with(|| match node.client {
+                None => Source::Page(Remote::new(&node.metrics)),
+                Some(_) => Source::Rpc(Box::new(Stock::new(&node.rpc))),
+            });
+            let note = |what| Note { at: unix_ms(), node: id, what };
+            let silence = |state| note(What::State(State { trouble: Some("silent".to_owned()), ..state }));
+            let mut notes =
+                source.notes().map_or_else(|_| last.take().map(silence).into_iter().collect(), |batch| batch.notes);
+            last = notes
+                .iter()
+                .rev()
+                .find_map(|note| if let What::State(state) = &note.what { Some(state.clone()) } else { None })
+                .or(last);
+            if let (Source::Rpc(_), Some(pid)) = (source, node.pid) {
+                // Sundog's nodes hear votes sooner, and with their towers.
+                notes.retain_mut(|note| match note.what {
+                    What::Vote(_) => {
+                        note.node = Who::ALL;
+                        !is_heard
+                    }
+                    What::Event(_) => false,
+                    _ => true,
+                });
+                let usage = gauge.read(pid, &self.layout.dir.join(&node.ledger));
+                notes.extend(usage.map(What::Usage).map(note));
+            }
+            let journal = &mut lock(&self.gathered).journal;
+            notes.into_iter().for_each(|note| journal.merge(note));
+        }
+    }
+}
+
+impl Site for Hub {
+    fn notes(&self, next: u64) -> Batch {
+        let mut gathered = lock(&self.gathered);
+        gathered.read = Some(Instant::now());
+        gathered.journal.since(next)
+    }
+
+    fn ask(&self, question: Question) -> Vec<Answer> {
+        let cluster = lock(&self.gathered).cluster.clone();
+        let mut answers: Vec<Answer> =
+            cluster.own_awake().flat_map(|node| Remote::new(&node.metrics).ask(question)).collect();
+        // A recording asks about every block's last transaction, and IDLs can be large.
+        if matches!(question, Question::Transaction(_)) {
+            let mut idls = lock(&self.idls);
+            idls.take_if(|(read, _)| read.elapsed() > IDLS_FRESH);
+            let (_, idls) = idls.get_or_insert_with(|| (Instant::now(), workspace::idls(&workspace::root())));
+            answers.iter_mut().for_each(|answer| idls.annotate_answer(answer));
+        }
+        answers
+    }
+
+    fn control(&self) -> Option<&dyn Control> {
+        Some(self)
+    }
+}
+
+impl Control for Hub {
+    fn token(&self) -> &str {
+        &self.token
+    }
+
+    fn act(&self, order: &[u8]) -> Outcome {
+        let request = serde_json::from_slice(order).map_err(|error| anyhow::anyhow!("invalid command: {error}"));
+        let done = request.and_then(|request| control::ask(&self.layout, &request));
+        Outcome { ok: done.is_ok(), message: self.called.reworded(&done.unwrap_or_else(|error| format!("{error:#}"))) }
+    }
+}

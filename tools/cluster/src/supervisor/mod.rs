@@ -1,0 +1,19 @@
+//! The process that starts the nodes, watches them and applies faults.
+
+pub(crate) mod advisories;
+pub(crate) mod agave;
+pub(crate) mod agave_node;
+pub(crate) mod clock_wait;
+pub(crate) mod control;
+pub(crate) mod damage;
+pub(crate) mod faults;
+pub(crate) mod hard_fork;
+pub(crate) mod hub;
+pub(crate) mod interrupt;
+pub(crate) mod node_process;
+pub(crate) mod nodes;
+pub(crate) mod orders;
+pub(crate) mod ports;
+pub(crate) mod terminal;
+pub(crate) mod up;
+pub(crate) mod watch;

@@ -1,0 +1,232 @@
+//! Starts a localnet and runs it until it ends.
+
+use super::{
+    advisories::Advisories,
+    control::{self, PendingRequest, Request},
+    hub::Hub,
+    interrupt::Interrupt,
+    nodes::Localnet,
+    ports::Ports,
+    terminal::Terminal,
+    watch::Watch,
+};
+use crate::{
+    Layout, Ledgers, LocalnetArgs,
+    directory::{self, Claim},
+    genesis::accounts::Console,
+};
+use anyhow::bail;
+use std::{
+    sync::{
+        Arc,
+        mpsc::{Receiver, RecvTimeoutError},
+    },
+    time::{Duration, Instant},
+};
+use sundog_net::page::{Outcome, Source};
+use sundog_terminal::{invocation::Invocation, live, tell};
+
+/// How long to wait for a request before checking on the nodes.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// Starts a localnet, and runs it until it is told to end.
+pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
+    let started = Instant::now();
+    let left = layout.clone();
+    let quiet = args.quiet || args.awaited;
+    let is_live = !quiet && !args.no_tui && live::is_possible();
+    let interrupt = Interrupt::listen(move || {
+        directory::forget(&left);
+        is_live.then(live::leave);
+    })?;
+    let mut ports = Ports::new(args.rpc_port, &layout.dir);
+    ports.websocket = args.websocket_port.filter(|port| *port != 0);
+    args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
+    args.given.unused_url().into_iter().for_each(tell);
+    // Wrong arguments are reported before anything is changed.
+    let fork = args.fork.open(layout, &|line| tell(called.reworded(line)))?;
+    let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
+    let (asked, brought) = directory::asked(args, layout, &source, &Console { quiet, interrupt: interrupt.clone() })?;
+    args.features.without_effect(asked.features.rules).for_each(tell);
+    for node in 0..asked.stakes.len() {
+        ports.of(node)?;
+    }
+    let claim = Claim::take(layout, &interrupt)?;
+    let (listener, token) = (ports.page()?, control::token());
+    let page = format!("http://{}", listener.local_addr()?);
+    let hub = Hub::start(listener, token.clone(), layout, called)?;
+    let requests = control::listen(layout, token, Some(page.clone()))?;
+    control::record_run_flags(layout, args.given.run_flags(args.faults || is_live))?;
+    let terminal = match (quiet, is_live) {
+        (true, _) => Terminal::silent(called.clone()),
+        (_, true) => Terminal::live(called.clone(), Arc::clone(&hub)),
+        _ => Terminal::open(called.clone(), std::io::stdout()),
+    }?;
+    let ran = directory::prepare(args, layout, brought, &|line| terminal.warn(line)).and_then(|plan| {
+        let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
+        (localnet.faults, localnet.bind, localnet.cluster.page) = (args.faults || is_live, args.bind_address, page);
+        localnet.record_mib = args.record;
+        localnet.fork_source = fork.map(|fork| fork.serve()).transpose()?;
+        let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
+        let session = Session {
+            requests,
+            ledgers,
+            hub,
+            terminal: &terminal,
+            watch: Watch::of(layout, started)?,
+            unwritten: false,
+            advisories: Advisories::new(localnet.settings.clock_catches_up),
+            limit,
+            interrupt: &interrupt,
+        };
+        let ran = if is_live { session.run_in_view(&mut localnet) } else { session.run(&mut localnet) };
+        localnet.close();
+        ran
+    });
+    terminal.close();
+    // A user who interrupts a start knows why it failed.
+    if interrupt.is_asked() { Ok(()) } else { ran }
+}
+
+/// Everything that a localnet takes orders from and reports to while it runs.
+struct Session<'a> {
+    requests: Receiver<PendingRequest>,
+    ledgers: &'a dyn Ledgers,
+    terminal: &'a Terminal,
+    watch: Watch,
+    hub: Arc<Hub>,
+    /// Whether `cluster.json` is out of date.
+    unwritten: bool,
+    advisories: Advisories,
+    /// When it ends by itself, if a limit was given.
+    limit: Option<Instant>,
+    interrupt: &'a Interrupt,
+}
+
+impl Session<'_> {
+    /// Runs while the live view is shown. Each ends the other.
+    fn run_in_view(self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        let (source, interrupt, over) =
+            (Source::Page(control::page(localnet.layout)?), self.interrupt, Interrupt::default());
+        let show = || match live::show(source, "stop", &|| over.is_asked()) {
+            Ok(()) if over.is_asked() => {}
+            Ok(()) => interrupt.ask(),
+            Err(error) => {
+                tell(format_args!("the live view failed ({error}); the localnet is still running, and Ctrl-C stops it"))
+            }
+        };
+        let ran = std::thread::scope(|scope| {
+            scope.spawn(show);
+            let ran = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.run(localnet)));
+            over.ask();
+            ran.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        });
+        // The events have gone with the view.
+        for node in localnet.failed().into_iter().map(|node| &localnet.cluster.nodes[node]) {
+            tell(format_args!("{} exited unexpectedly: {}", node.name, node.ended.as_deref().unwrap_or_default()));
+        }
+        ran
+    }
+
+    fn run(mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        self.terminal.waits_for("starting the validators");
+        localnet.start(&(0..localnet.running.len()).collect::<Vec<_>>())?;
+        localnet.write_cluster()?;
+        self.terminal.waits_for("waiting for the first confirmed block");
+        loop {
+            if self.interrupt.is_asked() {
+                return Ok(());
+            }
+            if self.terminal.closed() {
+                tell(
+                    "the output was closed, so the localnet is stopping; redirect it to a file to keep the localnet \
+                     running",
+                );
+                return Ok(());
+            }
+            if self.limit.is_some_and(|limit| Instant::now() >= limit) {
+                return self.verdict(localnet);
+            }
+            match self.requests.recv_timeout(LOOK_EVERY.min(self.watch.interval())) {
+                Ok(asked) if asked.request == Request::Down => {
+                    localnet.close();
+                    directory::forget(localnet.layout);
+                    asked.answer(&Outcome { ok: true, message: "the localnet is down".into() });
+                    return Ok(());
+                }
+                Ok(asked) => self.serve(asked, localnet),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => bail!("the control connection closed"),
+            }
+            self.look_after(localnet)?;
+            self.hub.show(&localnet.cluster)?;
+            self.unwritten |= self.watch.ready && localnet.learn_addresses();
+            self.watch.look(&localnet.cluster, &localnet.awaited(), self.terminal);
+            if self.watch.confirmed {
+                localnet.tried();
+                self.advisories.check(&localnet.cluster).iter().for_each(|line| self.terminal.warn(line));
+            }
+        }
+    }
+
+    fn serve(&mut self, asked: PendingRequest, localnet: &mut Localnet<'_>) {
+        let done = asked.request.order().and_then(|order| match (order, &asked.request) {
+            (None, Request::Save { name }) => localnet.save(name),
+            (None, Request::Restore { name }) => localnet.restore(name),
+            (None, _) => Ok("the localnet runs".to_owned()),
+            (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
+            (Some(order), _) => localnet.obey(&order, self.ledgers),
+        });
+        // A failed request may have changed something too.
+        let written = localnet.write_cluster();
+        let done = done.and_then(|message| written.map(|()| message));
+        if let (Request::HardFork { .. } | Request::Restore { .. }, Ok(message)) = (&asked.request, &done) {
+            self.watch.went_back();
+            self.terminal.say(message);
+        }
+        asked.answer(&match done {
+            Ok(message) => Outcome { ok: true, message },
+            Err(error) => Outcome { ok: false, message: format!("{error:#}") },
+        });
+    }
+
+    /// Reports which nodes have ended by themselves. The others go on; if none is left, the localnet ends.
+    fn look_after(&mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        for ended in localnet.end_what_is_due() {
+            self.unwritten = true;
+            match ended {
+                Ok(message) => self.terminal.say(&message),
+                Err(error) => self.terminal.warn(&format!("{error:#}")),
+            }
+        }
+        let news = localnet.look_after();
+        self.unwritten |= !news.is_empty();
+        // If a full disk ended a node, there may be no room for this file either; it is written once there is.
+        self.unwritten = self.unwritten && localnet.write_cluster().is_err();
+        if news.is_empty() {
+            return Ok(());
+        }
+        news.iter().for_each(|line| self.terminal.warn(line));
+        if localnet.failed().len() == localnet.running.len() && localnet.cluster.network.faults.is_empty() {
+            bail!("all nodes exited unexpectedly; fix the causes, then run `sundog localnet` again");
+        }
+        if localnet.running.iter().all(|running| running.process.is_none()) {
+            self.terminal.warn(
+                "no nodes are running; `sundog localnet restart 0` starts one, and `sundog localnet down` stops the \
+                 localnet",
+            );
+        }
+        Ok(())
+    }
+
+    /// The result of a localnet that was to run for a limited time.
+    fn verdict(&self, localnet: &Localnet<'_>) -> anyhow::Result<()> {
+        if !self.watch.ready {
+            bail!("the localnet was not ready in time; increase --seconds, or see `sundog localnet logs 0`");
+        }
+        match localnet.failed()[..] {
+            [] => Ok(()),
+            [node, ..] => bail!("node {node} exited unexpectedly; see `sundog localnet logs {node}`"),
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Watches a running localnet: says when it is ready, and prints a line per slot.
+
+use super::{clock_wait::ClockWait, terminal::Terminal};
+use crate::{Cluster, Layout};
+use serde_json::json;
+use solana_signer::Signer as _;
+use std::time::{Duration, Instant};
+use sundog_net::client::Client;
+use sundog_runtime::genesis::ChainSettings;
+use sundog_storage::files;
+use sundog_watch::Protocol;
+
+/// How often to ask the nodes while the cluster starts and runs.
+const ASK_EVERY: Duration = Duration::from_millis(200);
+/// The same during the first seconds, until the cluster is ready: a test suite is waiting for that.
+const ASK_EAGERLY_EVERY: Duration = Duration::from_millis(10);
+const EAGER_FOR: Duration = Duration::from_secs(2);
+/// How long a node may take to answer; meanwhile the other verbs have to wait.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// Maximum number of slots printed at once, when many have passed.
+const SLOTS_MAX: u64 = 50;
+
+/// Follows a starting and running cluster, and prints a line per slot.
+pub struct Watch {
+    started: Instant,
+    /// The faucet's address.
+    faucet: String,
+    /// The slot at which the chain begins.
+    first_slot: u64,
+    protocol: Protocol,
+    reads_latest: bool,
+    /// `None` under Solana's drift rule, which may take hours to catch up.
+    clock: Option<ClockWait>,
+    asked: Option<Instant>,
+    /// Whether a node has confirmed a block since the start.
+    pub confirmed: bool,
+    /// Whether every node was ready once.
+    pub ready: bool,
+    rooted: bool,
+    printed: Printed,
+    clients: Vec<Client>,
+}
+
+impl Watch {
+    /// A watch of the localnet in a directory.
+    pub fn of(layout: &Layout, started: Instant) -> anyhow::Result<Self> {
+        let faucet = files::read_keypair(&layout.faucet())?.pubkey().to_string();
+        let genesis = files::read_genesis(&layout.genesis())?;
+        let settings = ChainSettings::of(&genesis)?;
+        let clock = settings.clock_catches_up.then(|| ClockWait::new(genesis.slot_duration()));
+        let protocol = if genesis.is_alpenglow() { Protocol::Alpenglow } else { Protocol::Tower };
+        Ok(Self {
+            clock,
+            protocol,
+            reads_latest: settings.reads_latest,
+            ..Self::new(started, faucet, genesis.first_slot)
+        })
+    }
+
+    /// A watch that has seen nothing yet.
+    fn new(started: Instant, faucet: String, first_slot: u64) -> Self {
+        let (clock, asked, clients, printed) = Default::default();
+        Self {
+            started,
+            faucet,
+            first_slot,
+            protocol: Protocol::Tower,
+            reads_latest: false,
+            clock,
+            asked,
+            confirmed: false,
+            ready: false,
+            rooted: false,
+            printed,
+            clients,
+        }
+    }
+
+    /// How long it waits between two looks.
+    pub fn interval(&self) -> Duration {
+        if self.ready || self.started.elapsed() > EAGER_FOR { ASK_EVERY } else { ASK_EAGERLY_EVERY }
+    }
+
+    /// Tells it that the cluster restarts from an older block, so that later slots come again.
+    pub fn went_back(&mut self) {
+        self.printed = Printed::default();
+    }
+
+    /// Asks the nodes that run, and says and returns whether all of them are ready.
+    pub fn sees_ready(&mut self, cluster: &Cluster, terminal: &Terminal) -> bool {
+        let halted = &cluster.network.paused;
+        let awaited =
+            (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].pid.is_some() && !halted.contains(node));
+        self.look(cluster, &awaited.collect::<Vec<_>>(), terminal);
+        self.ready
+    }
+
+    /// Asks the nodes that should answer, and prints what is new.
+    pub fn look(&mut self, cluster: &Cluster, awaited: &[usize], terminal: &Terminal) {
+        if self.asked.is_some_and(|asked| asked.elapsed() < self.interval()) || awaited.is_empty() {
+            return;
+        }
+        self.asked = Some(Instant::now());
+        if self.clients.len() != cluster.nodes.len() {
+            self.clients = cluster.nodes.iter().map(|node| Client::patient(&node.rpc, PATIENCE)).collect();
+        }
+        // Until all were ready once, nodes that have ended count too.
+        let runs = |node: &&usize| !self.ready || cluster.nodes[**node].pid.is_some();
+        let clients: Vec<Client> = awaited.iter().filter(runs).map(|node| self.clients[*node].clone()).collect();
+        let seconds = self.started.elapsed().as_secs_f64();
+        let began = |client: &Client, commitment| client.slot(commitment).is_ok_and(|slot| slot > self.first_slot);
+        if !self.ready {
+            self.confirmed |= clients.iter().any(|client| began(client, "confirmed"));
+            self.ready = self.confirmed
+                && clients.iter().all(|client| client.is_ready(&self.faucet))
+                && self.clock.as_mut().is_none_or(|clock| clock.is_over(&clients));
+            if self.ready {
+                for node in &cluster.nodes {
+                    let (name, stake, identity, rpc) = (&node.name, node.stake, &node.identity, &node.rpc);
+                    let details =
+                        if terminal.is_read() { format!("  stake {stake:>5}  {identity}") } else { String::new() };
+                    terminal.say(format_args!("{name}{details}  rpc {rpc}"));
+                }
+                if self.reads_latest {
+                    terminal.say("--reads latest: RPC serves confirmed state at `finalized`");
+                }
+                terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
+                if self.protocol == Protocol::Tower {
+                    terminal.waits_for("waiting for the first root (32 votes deep)");
+                }
+            }
+            return;
+        }
+        if !self.rooted && clients.iter().all(|client| began(client, "finalized")) {
+            self.rooted = true;
+            terminal.say(format_args!("first root on every node after {seconds:.1} s"));
+            terminal.settled();
+        }
+        if terminal.is_read() {
+            self.print_slots(cluster, &clients, terminal);
+        }
+    }
+
+    fn print_slots(&mut self, cluster: &Cluster, clients: &[Client], terminal: &Terminal) {
+        let first = clients.iter().find_map(|client| Some((client, client.slot("processed").ok()?)));
+        let Some((client, slot)) = first else { return };
+        let Some(from) = self.printed.next(slot) else { return };
+        let Ok(leaders) = client.call("getSlotLeaders", &json!([from, slot - from + 1])) else { return };
+        let finalized = client.slot("finalized").unwrap_or_default();
+        let confirmed = client.slot("confirmed").unwrap_or_default();
+        for (slot, leader) in (from..=slot).zip(leaders.as_array().into_iter().flatten()) {
+            let leader = cluster.nodes.iter().find(|node| Some(node.identity.as_str()) == leader.as_str());
+            let name = leader.map_or("?", |node| node.name.as_str());
+            terminal
+                .say(format_args!("slot {slot:>6}  leader {name}  confirmed {confirmed:>6}  finalized {finalized:>6}"));
+        }
+        self.printed = Printed(Some(slot));
+    }
+}
+
+/// The newest slot for which a line was printed.
+#[derive(Default)]
+struct Printed(Option<u64>);
+
+impl Printed {
+    /// The next slot to print a line for, if there is one up to `slot`.
+    fn next(&self, slot: u64) -> Option<u64> {
+        let next = self.0.map_or(slot, |printed| printed + 1);
+        (next <= slot).then(|| next.max(slot.saturating_sub(SLOTS_MAX)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_slot_gets_one_line_and_few_of_many() {
+        assert_eq!(Printed::default().next(7), Some(7));
+        assert_eq!([6, 7, 8, 9].map(|slot| Printed(Some(7)).next(slot)), [None, None, Some(8), Some(8)]);
+        assert_eq!(Printed(Some(7)).next(1_000), Some(950));
+    }
+
+    #[test]
+    fn after_the_cluster_went_back_the_same_slots_are_told_again() {
+        let mut watch = Watch::new(Instant::now(), String::new(), 0);
+        watch.printed = Printed(Some(900));
+        assert_eq!(watch.printed.next(120), None);
+        watch.went_back();
+        assert_eq!(watch.printed.next(120), Some(120));
+    }
+}

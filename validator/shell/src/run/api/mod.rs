@@ -1,0 +1,15 @@
+//! The node as RPC and gRPC clients see it.
+
+pub(crate) mod airdrops;
+pub mod chain;
+pub(crate) mod cheats;
+pub(crate) mod client_view;
+pub mod evidence;
+pub mod feed;
+pub mod history;
+pub(crate) mod imports;
+pub(crate) mod landing;
+pub(crate) mod network_reset;
+pub(crate) mod new_view;
+pub mod readers;
+pub mod streams;

@@ -1,0 +1,144 @@
+//! Serves readers: JSON-RPC, subscriptions, streams and metrics, on threads of their own that yield to the node's.
+
+use crate::{
+    config::Settings,
+    run::{
+        api::{chain::NodeChain, client_view::ClientView, feed::Feed, streams},
+        process::validator::guard,
+        telemetry::{metrics, pages},
+    },
+};
+use socket2::SockRef;
+use std::{io, net::TcpListener, sync::Arc, time::Duration};
+use sundog_net::{capped::Capped, http, places::Places, served::Served, traffic::Traffic, websocket};
+use sundog_platform::kernel::{handles, priority};
+use sundog_rpc::{Budget, Chain, Rpc};
+use tokio::{
+    runtime::{Builder, Handle, Runtime},
+    sync::mpsc,
+};
+
+/// File handles that are kept for sockets and the ledger.
+const OTHER_HANDLES: usize = 256;
+/// Newcomers that may wait until the server takes them.
+const NEWCOMERS_MAX: i32 = 4_096;
+/// Connections to the metrics and the page.
+const METRICS_CONNECTIONS_MAX: usize = 32;
+/// gRPC connections when file handles are scarce: one for each stream, and some for other calls.
+const GRPC_CONNECTIONS_MIN: usize = 80;
+/// How long an HTTP connection may be silent.
+const HTTP_SILENCE: Duration = Duration::from_secs(60);
+/// How long a WebSocket or a gRPC connection without subscriptions may be silent.
+const WEBSOCKET_SILENCE: Duration = Duration::from_secs(3_600);
+/// How long a shutdown waits for clients to take their last responses.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Threads that read the disk: one for each call that runs, as many for the metrics, streams and downloads, and one for taking
+/// snapshots.
+const BLOCKING_THREADS_MAX: usize = 2 * http::CALLS_MAX + 1;
+
+/// Starts the threads that serve readers.
+pub fn runtime() -> io::Result<Runtime> {
+    Builder::new_multi_thread()
+        .worker_threads(1)
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .thread_name("readers")
+        .on_thread_start(priority::give_way)
+        .enable_all()
+        .build()
+}
+
+/// Everything that readers are served from.
+pub struct Readers {
+    /// The node as the RPC sees it.
+    pub chain: Arc<NodeChain>,
+    /// What other nodes fetch when they join.
+    pub files: Arc<Served>,
+    pub grpc: Option<TcpListener>,
+    pub feed: Feed,
+    pub sources: metrics::Sources,
+}
+
+impl Readers {
+    /// Serves JSON-RPC, subscriptions and metrics, each with a capacity, on the threads of `runtime`.
+    pub fn serve(
+        self,
+        settings: &Settings,
+        listeners: [TcpListener; 3],
+        runtime: &Handle,
+        fail: &mpsc::Sender<anyhow::Error>,
+    ) -> io::Result<()> {
+        self.start(settings, listeners, runtime, fail).map(drop)
+    }
+
+    /// The same, and returns the connections that are to be closed at shutdown.
+    pub(crate) fn start(
+        self,
+        settings: &Settings,
+        [rpc, websocket, metrics]: [TcpListener; 3],
+        runtime: &Handle,
+        fail: &mpsc::Sender<anyhow::Error>,
+    ) -> io::Result<ClientConnections> {
+        let _inside = runtime.enter();
+        // The sockets and the ledger need handles, too: without one, nothing can be written.
+        let connections = handles::raise().saturating_sub(OTHER_HANDLES) / 2;
+        let [websockets, calls] =
+            [settings.websockets_max(), settings.rpc_connections_max()].map(|max| max.min(connections));
+        let Self { chain, files, grpc, feed, sources } = self;
+        let mut places = Vec::new();
+        let metrics_port = metrics.local_addr()?.port();
+        chain.metrics_port.get_or_init(|| metrics_port);
+        if let Some(grpc) = grpc {
+            let spare = 2 * connections - websockets - calls;
+            let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_SILENCE, &sources.traffic)?;
+            places.push(grpc.places());
+            guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
+        }
+        let chain: Arc<dyn Chain> = Arc::new(ClientView::new(chain));
+        let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;
+        let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
+        let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;
+        places.extend([rpc.places(), websocket.places()]);
+        let budget: Arc<Budget> = Arc::clone(&sources.budget);
+        let serving = http::serve(rpc, (Arc::new(Rpc::new()), Arc::clone(&chain)), files, Arc::clone(&budget));
+        let closing = feed.clone().closing();
+        guard(fail, "JSON-RPC", async {
+            // The port closes first. A test runner that starts the next localnet at once would take a response of this
+            // node for a sign that the new one is ready.
+            tokio::select! {
+                ended = serving => ended,
+                () = closing => std::future::pending().await,
+            }
+        });
+        guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
+        guard(fail, "metrics", pages::serve(metrics, sources));
+        Ok(ClientConnections(places))
+    }
+}
+
+/// The JSON-RPC, WebSocket and gRPC connections of a node.
+pub(crate) struct ClientConnections(Vec<Arc<Places>>);
+
+impl ClientConnections {
+    /// Tells every client that the node is shutting down. Requests in flight are still answered.
+    pub(crate) fn close(&self) {
+        for places in &self.0 {
+            places.close();
+        }
+    }
+
+    /// Waits briefly for the connections to close.
+    pub(crate) async fn closed(&self) {
+        let emptied = async {
+            for places in &self.0 {
+                places.emptied().await;
+            }
+        };
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, emptied).await;
+    }
+}
+
+fn capped(listener: TcpListener, connections: usize, silence: Duration, traffic: &Arc<Traffic>) -> io::Result<Capped> {
+    // The standard library lets 128 newcomers wait, and the system drops others for a second.
+    SockRef::from(&listener).listen(NEWCOMERS_MAX)?;
+    Ok(Capped::new(tokio::net::TcpListener::from_std(listener)?, connections, silence, Arc::clone(traffic)))
+}

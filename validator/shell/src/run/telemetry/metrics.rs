@@ -1,0 +1,572 @@
+//! Prometheus metrics: what the machines count, and what the shell measures.
+
+use crate::run::{
+    process::shell::Shell,
+    telemetry::{notes::Notes, written::Recent},
+    threads::lanes::{Lane, Lanes},
+};
+use arc_swap::ArcSwapOption;
+use prometheus_client::{
+    collector::Collector,
+    encoding::{DescriptorEncoder, EncodeGaugeValue, EncodeMetric as _, MetricEncoder, NoLabelSet, text::encode},
+    metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
+    registry::Registry,
+};
+use std::{
+    collections::BTreeSet,
+    fmt,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
+use sundog_ledger::Ledger;
+use sundog_net::{
+    faults::Faults,
+    scrape::{PREFIX, STAGES},
+    traffic::{Traffic, TrafficKind},
+};
+use sundog_node::View;
+use sundog_platform::usage;
+use sundog_rpc::{Budget, budget::BUDGET_BYTES, chain::Health};
+use sundog_storage::latency::Disk;
+use sundog_types::{
+    metrics::{Family, Value},
+    reasons::Reason,
+    stages::{BOUNDS_US, Histogram, Stage},
+};
+
+/// Where the metrics come from.
+#[derive(Clone)]
+pub struct Sources {
+    /// The node's view.
+    pub view: Arc<ArcSwapOption<View>>,
+    /// The sockets.
+    pub traffic: Arc<Traffic>,
+    /// The lanes into the node.
+    pub lanes: Lanes,
+    pub ledger: Ledger,
+    /// The fault point.
+    pub faults: Faults,
+    pub disk: Disk,
+    /// The budget for the memory of answers.
+    pub budget: Arc<Budget>,
+    /// What the last blocks wrote.
+    pub written: Arc<Recent>,
+    pub notes: Arc<Mutex<Notes>>,
+    /// The ledger's directory.
+    pub directory: PathBuf,
+}
+
+impl fmt::Debug for Sources {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Sources")
+    }
+}
+
+/// Names that an earlier release had, and what to use instead. They stay on the page.
+const ALIASES: [(&str, &str); 20] = [
+    ("block_propagation_count", "block_replay_seconds"),
+    ("block_propagation_ms_sum", "block_replay_seconds"),
+    ("bytes", "transport_bytes_total"),
+    ("disk_slowest_ms", "disk_slowest_seconds"),
+    ("gossip_held", "gossip_held_items"),
+    ("gossip_sent", "transport_bytes_total"),
+    ("messages", "transport_messages_total"),
+    ("slot_clock", "slot"),
+    ("slot_confirmed", "slot"),
+    ("slot_finalized", "slot"),
+    ("slot_processed", "slot"),
+    ("slot_rooted", "slot"),
+    ("sync_links_accepted", "sync_open_links"),
+    ("sync_links_dialed", "sync_open_links"),
+    ("sync_milli_slots_per_second", "sync_remaining_slots"),
+    ("sync_seconds_left", "sync_remaining_seconds"),
+    ("sync_slots_to_go", "sync_remaining_slots"),
+    ("sync_stranded_below", "sync_stranded_slot"),
+    ("turbine_held", "turbine_held_items"),
+    ("turbine_under_way", "turbine_jobs"),
+];
+
+/// What machines keep among their counters although it rises and falls. Under its newer name it is a gauge.
+const LEVELS: [&str; 6] = [
+    "gossip_held",
+    "sync_seconds_left",
+    "sync_slots_to_go",
+    "sync_stranded_below",
+    "turbine_held",
+    "turbine_under_way",
+];
+
+fn newer(name: &str) -> Option<&'static str> {
+    ALIASES.iter().find(|(old, _)| *old == name).map(|(_, new)| *new)
+}
+
+/// A page that is being written.
+struct Page<'a, 'e>(&'a mut DescriptorEncoder<'e>);
+
+impl Page<'_, '_> {
+    fn write(
+        &mut self,
+        name: &str,
+        help: &str,
+        kind: MetricType,
+        values: impl FnOnce(MetricEncoder<'_>) -> fmt::Result,
+    ) -> fmt::Result {
+        let help = newer(name).map_or_else(|| format!("{help}."), |new| format!("Deprecated: use {PREFIX}_{new}."));
+        values(self.0.encode_descriptor(name, &help, None, kind)?)
+    }
+
+    fn counters(&mut self, Family { name, help, values }: Family) -> fmt::Result {
+        if let Some(name) = newer(name).filter(|_| LEVELS.contains(&name)) {
+            // Bytes have metrics of their own.
+            let items = values.iter().filter(|value| !value.labels.iter().any(|(_, what)| what.ends_with("bytes")));
+            self.gauges(Family { name, help, values: items.cloned().collect() })?;
+        }
+        self.write(name, help, MetricType::Counter, |mut metric| {
+            values
+                .iter()
+                .try_for_each(|value| ConstCounter::new(value.count).encode(metric.encode_family(&value.labels)?))
+        })
+    }
+
+    fn gauges(&mut self, Family { name, help, values }: Family) -> fmt::Result {
+        self.write(name, help, MetricType::Gauge, |mut metric| {
+            values
+                .iter()
+                .try_for_each(|value| ConstGauge::new(value.count).encode(metric.encode_family(&value.labels)?))
+        })
+    }
+
+    fn gauge(&mut self, name: &str, help: &str, value: impl EncodeGaugeValue) -> fmt::Result {
+        self.write(name, help, MetricType::Gauge, |metric| ConstGauge::new(value).encode(metric))
+    }
+
+    fn times(&mut self, view: &View) -> fmt::Result {
+        let encode = |mut metric: MetricEncoder<'_>, times: &Histogram| {
+            let bounds = BOUNDS_US.iter().map(|us| *us as f64 / 1e6).chain([f64::INFINITY]);
+            let buckets: Vec<(f64, u64)> = bounds.zip(times.counts).collect();
+            metric.encode_histogram::<NoLabelSet>(times.sum.as_secs_f64(), times.counts.iter().sum(), &buckets, None)
+        };
+        let (kind, blocks) = (MetricType::Histogram, &view.block_times);
+        let help = "Time from the first shred of another leader's block until it is replayed";
+        self.write("block_replay_seconds", help, kind, |metric| encode(metric, &blocks.replay))?;
+        let help = "Time from the end of a block until two thirds of the stake have voted for it";
+        self.write("block_confirmation_seconds", help, kind, |metric| encode(metric, &blocks.confirmation))?;
+        self.write(STAGES, "Time that transactions spent at this node, by stage", kind, |mut metric| {
+            Stage::ALL
+                .into_iter()
+                .try_for_each(|stage| encode(metric.encode_family(&[("stage", stage.name())])?, view.stages.of(stage)))
+        })
+    }
+}
+
+/// A metric without labels.
+fn one(name: &'static str, help: &'static str, count: u64) -> Family {
+    Family { name, help, values: vec![Value { labels: Vec::new(), count }] }
+}
+
+/// A metric with a label, and a count for each of its values.
+fn by(
+    name: &'static str,
+    help: &'static str,
+    label: &'static str,
+    counts: impl IntoIterator<Item = (&'static str, u64)>,
+) -> Family {
+    let values = counts.into_iter().map(|(value, count)| Value { labels: vec![(label, value)], count }).collect();
+    Family { name, help, values }
+}
+
+/// A metric that counts something for each reason.
+fn why<R: Reason>(name: &'static str, help: &'static str, label: &'static str, count: impl Fn(R) -> u64) -> Family {
+    by(name, help, label, R::ALL.iter().map(|reason| (reason.name(), count(*reason))))
+}
+
+impl Collector for Sources {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let mut page = Page(&mut encoder);
+        self.encode_traffic(&mut page)?;
+        self.encode_faults(&mut page)?;
+        self.encode_disk(&mut page)?;
+        self.encode_process(&mut page)?;
+        page.gauge("answer_bytes", "Memory held by responses to RPC clients", self.budget.taken() as u64)?;
+        let help = "Responses, response chunks and notifications refused for lack of memory";
+        page.counters(one("answers_refused", help, self.budget.refused()))?;
+        let Some(view) = self.view.load_full() else { return Ok(()) };
+        encode_chain(&view, &mut page)?;
+        page.times(&view)?;
+        let machines = [
+            view.turbine.families(),
+            view.sync.families(),
+            catching_up(&view),
+            gossip_families(&view),
+            view.gulfstream.families(),
+            view.counters.families(),
+        ];
+        machines.into_iter().flatten().try_for_each(|family| page.counters(family))
+    }
+}
+
+impl Sources {
+    /// The sources of a node whose ledger is in this directory.
+    #[must_use]
+    pub fn new(shell: Shell, ledger: Ledger, disk: Disk, directory: PathBuf) -> Self {
+        let Shell { lanes, view, traffic, faults, notes, .. } = shell;
+        let (budget, written) = (Budget::new(BUDGET_BYTES), Arc::default());
+        Self { view, traffic, lanes, ledger, faults, disk, budget, written, notes, directory }
+    }
+
+    /// The page `/metrics`.
+    ///
+    /// # Panics
+    /// Never: writing to memory does not fail.
+    #[must_use]
+    pub fn page(&self) -> String {
+        let mut registry = Registry::with_prefix(PREFIX);
+        registry.register_collector(Box::new(self.clone()));
+        let mut text = String::new();
+        encode(&mut text, &registry).expect("writing to a string does not fail");
+        text
+    }
+
+    fn encode_traffic(&self, page: &mut Page<'_, '_>) -> fmt::Result {
+        let traffic = &self.traffic;
+        let counted = |pick: fn((u64, u64)) -> u64| {
+            let value = |way: &TrafficKind| {
+                let [protocol, transport, direction] = way.labels();
+                let labels = vec![("protocol", protocol), ("transport", transport), ("direction", direction)];
+                Value { labels, count: pick(traffic.counted(*way)) }
+            };
+            TrafficKind::ALL.iter().map(value).collect()
+        };
+        let help = "Messages by protocol, transport and direction";
+        for name in ["transport_messages", "messages"] {
+            page.counters(Family { name, help, values: counted(|(messages, _)| messages) })?;
+        }
+        let help = "Bytes by protocol, transport and direction";
+        for name in ["transport_bytes", "bytes"] {
+            page.counters(Family { name, help, values: counted(|(_, bytes)| bytes) })?;
+        }
+        let help = "Inputs dropped because their input queue was full";
+        let dropped = Lane::ALL.iter().map(|lane| (lane.name(), self.lanes.dropped(*lane)));
+        page.counters(by("lane_dropped", help, "lane", dropped))?;
+        let help = "Connections, streams, datagrams and RPC transactions refused, by kind";
+        page.counters(why("transport_refused", help, "what", |why| traffic.refused(why)))?;
+        let help = "Messages dropped before sending, by reason; the node never waits for slow peers";
+        page.counters(why("transport_unsent", help, "why", |why| traffic.unsent(why)))?;
+        let help = "Outbound connections that ended, by reason";
+        page.counters(why("transport_ended", help, "why", |why| traffic.ended(why)))?;
+        let sync = &traffic.sync;
+        let (help, links) =
+            ("Open bulk sync connections", [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)]);
+        page.gauges(by("sync_open_links", help, "kind", links))?;
+        links.into_iter().try_for_each(|(kind, count)| page.gauge(&format!("sync_links_{kind}"), help, count))?;
+        page.gauge("sync_queued_bytes", "Bulk sync bytes queued for sending", sync.queued() as u64)?;
+        let help = "Bulk sync connections refused, failed or abandoned, by reason";
+        page.counters(why("sync_faults", help, "why", |fault| sync.faults(fault)))
+    }
+
+    /// Writes nothing while fault injection is off.
+    fn encode_faults(&self, page: &mut Page<'_, '_>) -> fmt::Result {
+        let Some(order) = self.faults.order() else { return Ok(()) };
+        page.gauge("fault_order", "Sequence number of the active fault rules", order)?;
+        let help = "Packets and connections affected by fault rules, by action";
+        page.counters(why("faults", help, "what", |done| self.faults.done(done)))
+    }
+
+    /// Writes only what the system tells.
+    fn encode_process(&self, page: &mut Page<'_, '_>) -> fmt::Result {
+        page.gauge("ledger_bytes", "Disk space used by the ledger directory", usage::disk_bytes(&self.directory))?;
+        let pid = std::process::id();
+        let Some((seconds, bytes)) = usage::cpu_seconds(pid).zip(usage::memory_bytes(pid)) else { return Ok(()) };
+        page.gauge("process_resident_memory_bytes", "Resident memory of the process", bytes)?;
+        let help = "CPU time used by the process";
+        page.write("process_cpu_seconds", help, MetricType::Counter, |metric| ConstCounter::new(seconds).encode(metric))
+    }
+
+    fn encode_disk(&self, page: &mut Page<'_, '_>) -> fmt::Result {
+        let slowest = u64::try_from(self.disk.slowest().as_millis()).unwrap_or(u64::MAX);
+        let help = "Longest disk wait in the last minute, including one in progress; 0 if none exceeded a second";
+        page.gauge("disk_slowest_seconds", help, self.disk.slowest().as_secs_f64())?;
+        page.gauge("disk_slowest_ms", help, slowest)?;
+        page.counters(one("disk_slow", "Disk operations that took over a second", self.disk.slow_answers()))
+    }
+}
+
+fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
+    let help = "Latest slot at each level: clock, processed, confirmed, rooted and finalized";
+    let slots = [
+        ("clock", view.clock_slot),
+        ("processed", view.processed.slot()),
+        ("confirmed", view.confirmed.slot()),
+        ("rooted", view.root),
+        ("finalized", view.finalized.slot()),
+    ];
+    page.gauges(by("slot", help, "level", slots.map(|(level, slot)| (level, slot.get()))))?;
+    slots.into_iter().try_for_each(|(level, slot)| page.gauge(&format!("slot_{level}"), help, slot.get()))?;
+    page.gauge(
+        "healthy",
+        "1 if the node is keeping up with the cluster, otherwise 0",
+        u64::from(view.health() == Health::Ok),
+    )?;
+    page.gauge("gossip_table_bytes", "Memory used by the gossip table (CRDS)", view.gossip_now.table_bytes as u64)?;
+    page.gauge("gulfstream_waiting", "Transactions accepted over RPC that are waiting to land", view.backlog.waiting)?;
+    page.gauge("peers", "Other nodes known through gossip", view.peers.len().saturating_sub(1) as u64)
+}
+
+/// How far the node has got, while it catches up.
+fn catching_up(view: &View) -> Vec<Family> {
+    let mut families = Vec::new();
+    if let Some(lowest) = view.stranded {
+        let help = "Lowest slot available from any peer, reported while this node needs an older one";
+        families.push(one("sync_stranded_below", help, lowest.get()));
+    }
+    if let Some(progress) = view.catching_up {
+        families.push(one("sync_slots_to_go", "Slots remaining while the node catches up", progress.slots_left()));
+        let (name, help) = ("sync_milli_slots_per_second", "Catch-up rate, in thousandths of a slot per second");
+        families.push(one(name, help, progress.milli_slots_per_second));
+        let help = "Time until the node catches up at its current rate";
+        families.extend(progress.left.map(|left| one("sync_seconds_left", help, left.as_secs())));
+    }
+    families
+}
+
+/// What gossip counted, and what it holds.
+pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
+    let now = &view.gossip_now;
+    let pushed_to: BTreeSet<_> = now.pushed_to.iter().map(|(_, peer, _)| peer).collect();
+    let held = [
+        ("nodes", now.nodes),
+        ("values", now.values),
+        ("table_bytes", now.table_bytes),
+        ("waiting", now.waiting),
+        ("peers_pushed_to", pushed_to.len()),
+    ];
+    let help =
+        "Current size of the gossip table, of the contact infos awaiting a ping check, and of the push active set";
+    let mut families = view.gossip.families();
+    families.push(by("gossip_held", help, "what", held.map(|(what, count)| (what, count as u64))));
+    families
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use crate::run::telemetry::shreds::{ArrivedBy, ShredKind};
+    use crate::run::telemetry::{pages::serve, shreds::SlotShreds};
+    use crate::run::*;
+    use std::{fs, path::Path, time::Duration};
+    use sundog_ledger::{MemoryStore, SlotMeta, put_duplicate, put_meta, put_timeline, set_root};
+    use sundog_net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};
+    use sundog_sim::{World, WorldConfig};
+    use sundog_turbine::{
+        Sender,
+        gather::timeline::{Arrival, How, Timeline},
+        sync::Progress,
+    };
+    use sundog_types::Slot;
+    use sundog_types::{
+        Pubkey,
+        shred::Kind,
+        store::{Batch, Store as _},
+    };
+
+    /// A ledger with roots 5 and 9: the first without a timeline, the second with a timeline and a proof of two
+    /// versions. Its slot 10 has a timeline that does not decode.
+    fn ledger() -> Ledger {
+        let store = Arc::new(MemoryStore::new());
+        let (peer, address) = (Sender::Peer(Pubkey::new_from_array([2; 32])), ([127, 0, 0, 1], 8_001).into());
+        let came = |at_ms, kind, how| Arrival { at_ms, kind, index: 3, how };
+        let timeline = Timeline {
+            slot: Slot::new(9),
+            parent: Some(Slot::new(5)),
+            leader: Pubkey::new_from_array([1; 32]),
+            first_unix_ms: 1_700_000_000_000,
+            complete_ms: Some(7),
+            arrivals: vec![
+                came(0, Kind::Data, How::Turbine { layer: 2, from: peer }),
+                came(1, Kind::Code, How::Turbine { layer: 0, from: Sender::Address(address) }),
+                came(7, Kind::Data, How::Recovered),
+            ],
+            left_out: 4,
+        };
+        let mut batch = Batch::default();
+        [5, 9].into_iter().for_each(|slot| put_meta(&mut batch, Slot::new(slot), &SlotMeta::default()));
+        set_root(&mut batch, Slot::new(9), &[Slot::new(5)]);
+        put_timeline(&mut batch, Slot::new(9), timeline.encode());
+        put_duplicate(&mut batch, Slot::new(9), bytes::Bytes::from_static(b"two versions"));
+        put_timeline(&mut batch, Slot::new(10), b"broken".to_vec());
+        store.commit(&batch, true).expect("memory does not fail");
+        Ledger::new(store)
+    }
+
+    /// The sources of a node of which only the view is known.
+    pub fn sources(view: Option<Arc<View>>, faults: Faults) -> Sources {
+        let view = Arc::new(ArcSwapOption::new(view));
+        Sources {
+            view,
+            traffic: Arc::default(),
+            lanes: Lanes::new().0,
+            ledger: ledger(),
+            faults,
+            disk: Disk::default(),
+            budget: Budget::new(1),
+            written: Arc::default(),
+            notes: Arc::default(),
+            directory: PathBuf::new(),
+        }
+    }
+
+    /// The page of a node that has every metric.
+    pub fn whole_page() -> String {
+        let view = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a node has a view from its start");
+        let progress =
+            Progress { at: Slot::ZERO, target: Slot::ZERO, milli_slots_per_second: 1, left: Some(Duration::ZERO) };
+        let counters = Arc::new(sundog_node::Counters { abstained: [("switch", 1)].into(), ..Default::default() });
+        let view = View { catching_up: Some(progress), stranded: Some(Slot::ZERO), counters, ..(*view).clone() };
+        sources(Some(Arc::new(view)), Faults::on(&Rules::default()).expect("no rules are fine")).page()
+    }
+
+    #[tokio::test]
+    async fn every_histogram_ends_with_the_bucket_without_which_prometheus_has_no_quantiles() {
+        let page = whole_page();
+        assert_eq!(["le=\"64.0\"", "le=\"+Inf\""].map(|bound| page.matches(bound).count()), [Stage::COUNT + 2; 2]);
+    }
+
+    /// The row of a metric in the manual, from its lines on the page.
+    fn row(lines: &str) -> String {
+        let mut lines = lines.lines();
+        let (name, help) = lines.next().and_then(|line| line.split_once(' ')).expect("a help");
+        let (_, kind) = lines.next().and_then(|line| line.rsplit_once(' ')).expect("a type");
+        let pairs = lines.next().unwrap_or_default().split(['{', ',']);
+        let labels: Vec<&str> = pairs.filter_map(|pair| Some(pair.split_once('=')?.0)).collect();
+        let suffix = if kind == "counter" { "_total" } else { "" };
+        format!("| `{name}{suffix}` | {kind} | {} | {help} |\n", labels.join(", "))
+    }
+
+    #[tokio::test]
+    async fn the_manual_lists_the_metrics_as_they_are_defined() {
+        let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
+        rows.sort_by_key(|row| (row.contains("Deprecated"), row.clone()));
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
+        let manual = fs::read_to_string(path).expect("a text");
+        let head = manual.split_inclusive("|---|---|---|---|\n").next().expect("a table");
+        if std::env::var_os("SUNDOG_WRITE_DOCS").is_some() {
+            return fs::write(path, head.to_owned() + &rows.concat()).expect("it can be written");
+        }
+        assert!(
+            manual[head.len()..] == rows.concat(),
+            "docs/reference/metrics.md is out of date; run this with SUNDOG_WRITE_DOCS=1"
+        );
+    }
+
+    #[tokio::test]
+    async fn every_metric_that_a_release_had_or_the_documentation_names_is_on_the_page() {
+        let page = whole_page();
+        let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let folders = ["docs/guides", "docs/reference"].map(|folder| fs::read_dir(repository.join(folder)));
+        let pages = folders.into_iter().flat_map(|folder| folder.expect("a directory"));
+        let pages = pages.map(|entry| entry.expect("it").path());
+        let pages = pages.filter(|path| {
+            path.extension().is_some_and(|extension| ["md", "json", "yml"].iter().any(|kind| extension == *kind))
+        });
+        for path in pages.chain([repository.join("tests/released/66ceb08/answers.json")]) {
+            let text = fs::read_to_string(&path).expect("a text");
+            // What follows `RUST_LOG=` names crates, which begin as metrics do.
+            let words = text.split_whitespace().filter(|word| !word.contains("RUST_LOG="));
+            for word in words.flat_map(|word| word.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c))) {
+                if word.starts_with("sundog_") && !word.contains(|c: char| c.is_uppercase() || c == ':') {
+                    let family = format!("\n# TYPE {} ", word.trim_end_matches("_total").trim_end_matches("_bucket"));
+                    assert!(page.contains(&family), "{word} of {} is missing from\n{page}", path.display());
+                }
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn the_metrics_that_the_command_line_reads_are_on_the_page_that_a_node_writes() {
+        let off = sources(None, Faults::off()).page();
+        assert_eq!((value(&off, "fault_order"), value(&off, "sync_links_accepted")), (None, Some(0)));
+        assert_eq!(value(&off, "disk_slowest_ms"), Some(0));
+        let rules = Rules { order: 7, peers: Vec::new(), ..Rules::default() };
+        let on = sources(None, Faults::on(&rules).expect("no rules are fine"));
+        assert_eq!(value(&on.page(), "fault_order"), Some(7));
+    }
+
+    async fn served() -> String {
+        let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
+        let address = listener.local_addr().expect("bound");
+        let capped = sundog_net::capped::Capped::new(listener, 4, Duration::from_secs(9), Arc::default());
+        tokio::spawn(serve(capped, sources(None, Faults::off())));
+        format!("http://{address}")
+    }
+
+    async fn get(url: String) -> (u16, String) {
+        let asked = tokio::task::spawn_blocking(move || Client::new(&url).page(&url));
+        asked.await.expect("no panic").expect("an answer")
+    }
+
+    #[tokio::test]
+    async fn a_slots_shreds_are_served_with_their_way_and_sender() {
+        let (status, text) = get(served().await + "/shreds/9").await;
+        assert_eq!(status, 200, "{text}");
+        let shreds: SlotShreds = serde_json::from_str(&text).expect("the JSON of a slot");
+        assert_eq!((shreds.slot, shreds.parent, shreds.complete_ms, shreds.left_out), (9, Some(5), Some(7), 4));
+        assert!(shreds.two_versions);
+        assert_eq!(shreds.counts.into_iter().collect::<Vec<_>>(), [(ArrivedBy::Turbine, 2), (ArrivedBy::Recovered, 1)]);
+        let told: Vec<_> = shreds.arrivals.iter().map(|a| (a.at_ms, a.kind, a.layer, a.from.as_deref())).collect();
+        let peer = Pubkey::new_from_array([2; 32]).to_string();
+        assert_eq!(
+            told,
+            [
+                (0, ShredKind::Data, Some(2), Some(&*peer)),
+                (1, ShredKind::Code, Some(0), Some("127.0.0.1:8001")),
+                (7, ShredKind::Data, None, None),
+            ]
+        );
+    }
+
+    #[tokio::test]
+    async fn a_starting_node_tells_nobody_whom_it_pushes_to() {
+        let (status, text) = get(served().await + "/gossip").await;
+        assert!(status == 503 && text.contains("try again"), "{status} {text}");
+    }
+
+    #[tokio::test]
+    async fn what_is_not_known_is_not_found_and_says_why() {
+        let base = served().await;
+        let wanted = [
+            ("0", 404, "genesis"),
+            ("3", 404, "purged from this node's ledger; try a slot from 5 to 9"),
+            ("5", 404, "did not record how its shreds arrived"),
+            ("7", 404, "skipped"),
+            ("11", 404, "this node's root is 9"),
+            ("10", 500, "cannot decode"),
+            ("-1", 400, "-1 is not a slot"),
+            ("18446744073709551616", 400, "is not a slot"),
+        ];
+        for (slot, status, why) in wanted {
+            let (answered, text) = get(format!("{base}/shreds/{slot}")).await;
+            assert!(answered == status && text.contains(why), "{slot}: {answered} {text}");
+        }
+        assert_eq!(get(base + "/metrics").await.0, 200);
+    }
+
+    #[test]
+    fn progress_is_read_from_the_page_that_a_node_writes_and_a_node_that_keeps_up_has_none() {
+        let mut world = World::new(WorldConfig { stakes: vec![1], ..WorldConfig::default() });
+        assert!(world.run_until(Duration::from_secs(60), |world| world.hosts[0].view.is_some()));
+        let view = world.hosts[0].view.clone().expect("it has published");
+        let read = |view: View| CatchingUp::read(&sources(Some(Arc::new(view)), Faults::off()).page());
+        assert_eq!(read((*view).clone()), None);
+
+        let (at, target) = (Slot::new(300), Slot::new(1_500));
+        let progress = Progress { at, target, milli_slots_per_second: 52_500, left: None };
+        let told = |view: View| read(view).expect("it catches up").to_string();
+        let catching_up = Some(progress);
+        let waits = View { catching_up, ..(*view).clone() };
+        assert_eq!(told(waits.clone()), "1200 slots to go, 52.5 slots/s, waiting for blocks");
+        let catching_up = Some(Progress { left: Some(Duration::from_secs(22)), ..progress });
+        let moves = View { catching_up, ..(*view).clone() };
+        assert_eq!(told(moves), "1200 slots to go, 52.5 slots/s, 22 s left");
+        let stranded = View { stranded: Some(Slot::new(900)), ..waits };
+        assert_eq!(told(stranded), "no peer has blocks before slot 900; see the node's log for how to recover");
+    }
+}

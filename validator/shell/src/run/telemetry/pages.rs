@@ -1,0 +1,129 @@
+//! What a node serves on its metrics port. Nothing here changes the node.
+
+use crate::run::telemetry::{
+    metrics::Sources,
+    pushes::PushPage,
+    shreds::{ShredsError, SlotShreds},
+    trace::{Trace, lasting_failures},
+};
+use axum::{
+    Router,
+    extract::{Path, State},
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse as _, Response},
+    routing::get,
+};
+use std::sync::Arc;
+use sundog_net::{
+    capped::Capped,
+    host,
+    page::{self, Site},
+};
+use sundog_platform::{clock::unix_ms, lock};
+use sundog_storage::rooted::readable;
+use sundog_types::Slot;
+use sundog_watch::{Answer, Batch, Member, Note, Question, What, Who};
+
+/// The most steps of one transaction that are looked at, the first.
+const STEPS_MAX: usize = 1_024;
+
+/// Serves the page at `/`, the metrics at `/metrics`, how a slot's shreds arrived at `/shreds/SLOT`, which accounts it
+/// wrote at `/accounts/SLOT`, and the peers that gossip pushes to at `/gossip`, until the runtime ends.
+///
+/// # Errors
+/// If the listener fails.
+pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
+    let router = Router::new()
+        .route("/metrics", get(metrics))
+        .route("/shreds/{slot}", get(shreds))
+        .route("/accounts/{slot}", get(accounts))
+        .route("/gossip", get(gossip))
+        .with_state(sources.clone())
+        .merge(page::router(Arc::new(sources), listener.address()?));
+    host::serve(listener, |_, _| router.clone()).await
+}
+
+/// OpenMetrics if the client accepts it, otherwise the Prometheus text format.
+async fn metrics(State(sources): State<Sources>, headers: HeaderMap) -> Response {
+    let asked =
+        headers.get(header::ACCEPT).and_then(|kinds| kinds.to_str().ok()).filter(|kinds| kinds.contains("openmetrics"));
+    let (kind, page) = match asked {
+        Some(_) => ("application/openmetrics-text; version=1.0.0; charset=utf-8", sources.page()),
+        None => ("text/plain; version=0.0.4; charset=utf-8", super::exposition::prometheus_text(&sources.page())),
+    };
+    ([(header::CONTENT_TYPE, kind)], page).into_response()
+}
+
+/// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.
+async fn shreds(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
+    let Ok(slot) = slot.parse().map(Slot::new) else {
+        return (StatusCode::BAD_REQUEST, format!("{slot} is not a slot; request /shreds/NUMBER\n")).into_response();
+    };
+    // Reading the disk may take a while.
+    let read = tokio::task::spawn_blocking(move || SlotShreds::read(&sources.ledger, slot)).await;
+    match read {
+        Ok(Ok(shreds)) => page::json(&shreds),
+        Ok(Err(error @ ShredsError::Unknown { .. })) => (StatusCode::NOT_FOUND, format!("{error}\n")).into_response(),
+        Ok(Err(error)) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
+        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}
+
+/// Which accounts the block of a slot wrote, as JSON; 404 with the slots that are known if it is not one of them.
+async fn accounts(State(sources): State<Sources>, Path(slot): Path<String>) -> Response {
+    match slot.parse().ok().and_then(|slot| sources.written.at(slot)) {
+        Some(written) => page::json(&written),
+        None => {
+            let known = sources.written.range().map_or_else(
+                || "no block yet; try again in a moment".to_owned(),
+                |(first, last)| format!("the blocks on its fork from slot {first} to {last}"),
+            );
+            (StatusCode::NOT_FOUND, format!("slot {slot}: this node only keeps the accounts of {known}\n"))
+                .into_response()
+        }
+    }
+}
+
+/// The peers that this node pushes to in gossip, as JSON.
+async fn gossip(State(sources): State<Sources>) -> Response {
+    match sources.view.load_full() {
+        Some(view) => page::json(&PushPage::new(&view)),
+        None => (StatusCode::SERVICE_UNAVAILABLE, "the node is starting; try again\n").into_response(),
+    }
+}
+
+impl Site for Sources {
+    fn notes(&self, next: u64) -> Batch {
+        let mut notes = lock(&self.notes);
+        if let Some(view) = self.view.load_full() {
+            let me = Member::new(&view.gossip_now.me, 0);
+            notes.journal.about.title = format!("as node {} sees it", me.name);
+            notes.journal.about.members = view.members();
+            if let Some(usage) = notes.gauge.read(std::process::id(), &self.directory) {
+                notes.journal.push(Note { at: unix_ms(), node: me.id, what: What::Usage(usage) });
+            }
+        }
+        notes.journal.since(next)
+    }
+
+    fn ask(&self, question: Question) -> Vec<Answer> {
+        let Some(view) = self.view.load_full() else { return Vec::new() };
+        let failures = || lock(&self.notes).failures.clone();
+        let facts = match question {
+            Question::Failures => Some(serde_json::to_value(lasting_failures(&failures(), &self.ledger))),
+            Question::Shreds(slot) => SlotShreds::read(&self.ledger, slot).ok().map(serde_json::to_value),
+            Question::Transaction(signature) => {
+                let marks: Vec<_> = lock(&self.notes)
+                    .marks
+                    .iter()
+                    .filter(|mark| mark.is_of(&signature))
+                    .take(STEPS_MAX)
+                    .cloned()
+                    .collect();
+                let trace = readable(Trace::read(&signature, &marks, &self.ledger, &view));
+                trace.map(|trace| serde_json::to_value(trace.with_rejection(&signature, &failures())))
+            }
+        };
+        facts.into_iter().flatten().map(|facts| Answer { node: Who::of(&view.gossip_now.me), facts }).collect()
+    }
+}

@@ -1,0 +1,208 @@
+//! What a node knows of the way of a transaction.
+
+use crate::run::telemetry::{
+    explain::{explain, explain_with},
+    shreds::{ArrivedBy, ShredKind, SlotShreds},
+};
+use serde::Serialize;
+use solana_transaction_error::TransactionError;
+use sundog_gulfstream::{DropReason, Mark, Source, Step};
+use sundog_ledger::{Ledger, LedgerError};
+use sundog_node::{View, fee_payer_problem};
+use sundog_types::{Signature, Slot, executed::ExecutedTransaction, shred::Shred};
+use sundog_watch::{Failure, FailureKind, Failures, Who, explanation::Explanation};
+
+/// What a node knows of a transaction.
+#[derive(Debug, Serialize)]
+pub struct Trace {
+    steps: Vec<TracedStep>,
+    blocks: Vec<TracedBlock>,
+    rejection: Option<Rejection>,
+}
+
+/// The simulation for which the RPC's preflight last refused it.
+#[derive(Debug, Serialize)]
+struct Rejection {
+    at: u64,
+    explanation: Explanation,
+}
+
+#[derive(Debug, Serialize)]
+struct TracedStep {
+    at: u64,
+    /// They stand between the names of the node and of the peer.
+    words: String,
+    peer: Option<Who>,
+    /// How well this explains that it did not land, from 0 for not at all. Among equals the first step is the cause, and
+    /// later ones come from retries.
+    blame: u8,
+}
+
+/// A block that holds the transaction.
+#[derive(Debug, Serialize)]
+struct TracedBlock {
+    slot: u64,
+    fate: &'static str,
+    /// The data shred in which it begins, and when that left if this node made it.
+    shred: Option<u32>,
+    left_at: Option<u64>,
+    error: Option<String>,
+    logs: Vec<String>,
+    explanation: Explanation,
+}
+
+impl Trace {
+    /// The trace from a transaction's marks and the ledger. A step that is repeated stands once.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    pub fn read(signature: &Signature, marks: &[Mark], ledger: &Ledger, view: &View) -> Result<Self, LedgerError> {
+        let mut firsts: Vec<&Mark> = Vec::new();
+        for mark in marks {
+            if firsts.iter().all(|first| first.step != mark.step) {
+                firsts.push(mark);
+            }
+        }
+        let mut blocks = Vec::new();
+        for (slot, index) in ledger.positions(signature)? {
+            let Some(executed) = ledger.transaction_at(slot, index)? else { continue };
+            let shred = shred_with(ledger, slot, signature)?;
+            blocks.push(TracedBlock {
+                slot: slot.get(),
+                fate: fate(ledger, view, slot)?,
+                shred,
+                left_at: shred.and_then(|shred| left_at(ledger, slot, shred)),
+                explanation: explain_with(&executed, Some(&view.processed)),
+                error: executed.meta.status.err().map(|error| error.to_string()),
+                logs: executed.meta.logs.unwrap_or_default(),
+            });
+        }
+        Ok(Self { steps: firsts.into_iter().map(step).collect(), blocks, rejection: None })
+    }
+
+    /// The same trace with what these failures say about the transaction: its preflight rejection, and why it was dropped
+    /// if that step has been evicted since.
+    #[must_use]
+    pub fn with_rejection(mut self, signature: &Signature, failures: &Failures) -> Self {
+        for failure in failures.iter().filter(|failure| failure.signature == *signature) {
+            if let Some(simulated) = &failure.simulated {
+                let mut explanation = explain(simulated);
+                if let Some(error) = explanation.error.as_mut().filter(|_| !is_instruction_error(simulated)) {
+                    error.message = Some(failure.why.clone());
+                }
+                self.rejection = Some(Rejection { at: failure.at, explanation });
+            } else if failure.kind == FailureKind::Dropped {
+                let why = failure.why.trim_end_matches('.');
+                if self.steps.iter().all(|step| !step.words.ends_with(why)) {
+                    let blame = if Failure::is_expiry(why) { 1 } else { 2 };
+                    self.steps.insert(
+                        0,
+                        TracedStep { at: failure.at, words: format!("dropped it: {why}"), peer: None, blame },
+                    );
+                }
+            }
+        }
+        self
+    }
+}
+
+fn is_instruction_error(executed: &ExecutedTransaction) -> bool {
+    matches!(executed.meta.status, Err(TransactionError::InstructionError(..)))
+}
+
+/// The failure of a transaction that preflight refused. Details that depend on the chain's state are worked out now,
+/// since the sender will probably fund the account and try again.
+pub(crate) fn rejection(at: u64, simulated: ExecutedTransaction, view: &View) -> Failure {
+    // The client chose which of these banks to simulate on.
+    let banks = [&view.finalized, &view.confirmed, &view.processed];
+    let why = match &simulated.meta.status {
+        Err(error) if !is_instruction_error(&simulated) => banks
+            .into_iter()
+            .find_map(|bank| fee_payer_problem(bank, &simulated.transaction, error))
+            .or_else(|| explain_with(&simulated, Some(&view.processed)).error?.message),
+        _ => None,
+    };
+    let payer = simulated.transaction.message.static_account_keys().first();
+    let is_newly_funded = simulated.meta.status == Err(TransactionError::AccountNotFound)
+        && payer.is_some_and(|payer| view.processed.balance(payer) > 0);
+    let mut failure = Failure::rejected(at, simulated);
+    failure.why = why.unwrap_or(failure.why);
+    if is_newly_funded {
+        failure.why += "; a newer block funds it, so wait or use a lower `preflightCommitment`";
+    }
+    failure
+}
+
+/// The failures to list: a transaction that was dropped or rejected once, and landed anyway, is none. Errors have their
+/// names, and instructions their numbers in the tree.
+#[must_use]
+pub fn lasting_failures(failures: &Failures, ledger: &Ledger) -> Vec<Failure> {
+    let mut lasting = Vec::new();
+    for failure in failures.iter() {
+        let positions = ledger.positions(&failure.signature).unwrap_or_default();
+        let line = if failure.kind == FailureKind::Failed {
+            let position = positions.into_iter().find(|(slot, _)| Some(slot.get()) == failure.slot);
+            let executed = position.and_then(|(slot, index)| ledger.transaction_at(slot, index).ok()?);
+            executed.and_then(|executed| explain(&executed).error_line())
+        } else if positions.is_empty() {
+            let simulated = failure.simulated.as_deref().filter(|simulated| is_instruction_error(simulated));
+            simulated.and_then(|simulated| explain(simulated).error_line())
+        } else {
+            continue;
+        };
+        lasting.push(Failure { why: line.unwrap_or_else(|| failure.why.clone()), ..failure.clone() });
+    }
+    lasting
+}
+
+fn step(mark: &Mark) -> TracedStep {
+    let (words, peer, blame) = match &mark.step {
+        Step::Submitted => ("received it over RPC".into(), None, 0),
+        Step::Received(Source::Forwarded(peer)) => ("received it from".into(), Some(peer), 0),
+        Step::Received(_) => ("received it from a client".into(), None, 0),
+        Step::Forwarded(leader) => ("forwarded it to the leader".into(), Some(leader), 0),
+        Step::Held => ("queued it for its own block".into(), None, 0),
+        Step::Executed(slot) => (format!("executed it in slot {slot}"), None, 0),
+        Step::Rejected(why) => {
+            let blame = if Failure::is_expiry(why) { 2 } else { 3 };
+            (format!("could not include it in its block: {}", why.trim_end_matches('.')), None, blame)
+        }
+        Step::Dropped(DropReason::Duplicate) => ("ignored a copy of it".into(), None, 0),
+        Step::Dropped(why) => {
+            let is_incidental = matches!(why, DropReason::Expired | DropReason::Stale | DropReason::NotLeadingSoon);
+            (format!("dropped it: {}", why.words()), None, if is_incidental { 1 } else { 2 })
+        }
+    };
+    TracedStep { at: mark.unix_ms, words, peer: peer.map(Who::of), blame }
+}
+
+fn fate(ledger: &Ledger, view: &View, slot: Slot) -> Result<&'static str, LedgerError> {
+    let confirmed = view.confirmed.slot();
+    Ok(if slot <= view.finalized.slot() {
+        if view.unwritten_roots.contains(&slot) || ledger.is_rooted(slot)? { "finalized" } else { "abandoned" }
+    } else if slot <= confirmed && view.fork.contains(&confirmed) {
+        if view.fork.contains(&slot) { "confirmed" } else { "abandoned" }
+    } else {
+        "open"
+    })
+}
+
+/// The data shred in which a signature begins.
+fn shred_with(ledger: &Ledger, slot: Slot, signature: &Signature) -> Result<Option<u32>, LedgerError> {
+    let (mut block, mut ends) = (Vec::new(), Vec::new());
+    for shred in ledger.data_shreds(slot)?.into_iter().map_while(|payload| Shred::raw(payload).parse().ok()) {
+        block.extend_from_slice(shred.data());
+        ends.push(block.len());
+    }
+    let place = block.windows(size_of::<Signature>()).position(|bytes| bytes == signature.as_ref());
+    Ok(place.map(|place| ends.partition_point(|end| *end <= place) as u32))
+}
+
+fn left_at(ledger: &Ledger, slot: Slot, index: u32) -> Option<u64> {
+    let shreds = SlotShreds::read(ledger, slot).ok()?;
+    let own = shreds
+        .arrivals
+        .iter()
+        .find(|one| (one.how, one.kind, one.index) == (ArrivedBy::Own, ShredKind::Data, index))?;
+    Some(shreds.first_unix_ms + u64::from(own.at_ms))
+}

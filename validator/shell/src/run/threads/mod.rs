@@ -1,0 +1,9 @@
+//! The node's thread, and the threads that carry out its effects.
+
+pub mod driver;
+pub mod lanes;
+pub mod recorder;
+pub mod round;
+pub mod snapshot_taker;
+pub mod storage_thread;
+pub mod workers;

@@ -1,0 +1,195 @@
+//! Takes a snapshot every few slots, of the same block as the other nodes do.
+//!
+//! Copying the accounts takes a while, and nothing waits for it. So it copies those of a block above the root: what it
+//! reads does not change. The archive gets its name once that block is final, and the parts are offered once the votes
+//! for it can be shown.
+
+use crate::run::process::shell::Shell;
+use std::{
+    fs,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+use sundog_join::Draft;
+use sundog_light::{Checkpoint, prove::Blocks, wire};
+use sundog_node::{Input, View};
+use sundog_runtime::{Bank, snapshot::SnapshotError};
+use sundog_storage::{
+    files,
+    snapshots::{Name, archive, root::Root},
+};
+use sundog_types::{Hash, Slot};
+
+/// Slots from one look to the next. A block stays above the root for 32.
+const LOOK_EVERY_SLOTS: u32 = 4;
+/// Archives that are kept: the newest, and those that somebody has just heard of or still fetches.
+const KEPT: usize = 3;
+/// The time between snapshots for each of their parts, so that taking them costs about a fiftieth of a core.
+const REST_FOR_PART: Duration = Duration::from_millis(1_500);
+/// Blocks after which a root's votes are looked for, and after which it is given up without them.
+const CERTIFIED_WITHIN: std::ops::Range<usize> = 151..300;
+
+/// A snapshot whose block is not final yet.
+struct Waiting {
+    name: Name,
+    bank_hash: Hash,
+    draft: Option<Draft>,
+}
+
+/// Takes snapshots.
+pub struct Taker {
+    directory: PathBuf,
+    interval: u64,
+    shell: Shell,
+    blocks: Arc<dyn Blocks + Send + Sync>,
+    /// The slot of the last snapshot, or the root at the start.
+    last: Option<u64>,
+    /// How many parts it had.
+    parts: usize,
+    waiting: Option<Waiting>,
+}
+
+impl Taker {
+    /// Takes a snapshot every `interval` slots into a directory.
+    pub fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
+        Self { directory, interval, shell, blocks, last: None, parts: 0, waiting: None }
+    }
+
+    /// Runs until the runtime ends. With an interval of 0 it does nothing.
+    pub async fn run(mut self) {
+        while self.interval > 0 {
+            let slot = self.shell.view.load_full().map_or(Duration::from_millis(20), |view| slot_time(&view));
+            tokio::time::sleep(slot * LOOK_EVERY_SLOTS).await;
+            let looked = tokio::task::spawn_blocking(move || {
+                self.shell.view.load_full().inspect(|view| self.look(view));
+                self
+            });
+            let Ok(taker) = looked.await else { return };
+            self = taker;
+        }
+    }
+
+    fn look(&mut self, view: &View) {
+        if self.last.is_none() {
+            self.begin(view.finalized.slot());
+        }
+        let looked = match self.waiting.take() {
+            Some(waiting) if has_in_chain(&view.finalized, &waiting) => self.settle(&waiting),
+            Some(waiting)
+                if has_in_chain(&view.processed, &waiting) || view.processed.slot().get() < waiting.name.slot =>
+            {
+                self.waiting = Some(waiting);
+                Ok(())
+            }
+            Some(lost) => {
+                self.last = Some(view.finalized.slot().get().min(lost.name.slot));
+                Ok(())
+            }
+            None => self.due(view).map_or(Ok(()), |bank| self.take(&bank)),
+        };
+        if let Err(error) = looked.and_then(|()| self.certify(&view.finalized)) {
+            let directory = self.directory.display();
+            tracing::warn!(%error, %directory, "snapshot failed; check the disk, or disable snapshots with --snapshot-interval-slots 0");
+        }
+    }
+
+    /// Removes what lies above the root, which a restart may have taken back.
+    fn begin(&mut self, root: Slot) {
+        for void in Name::all_in(&self.directory).iter().filter(|name| name.slot > root.get()) {
+            let _ = fs::remove_file(self.directory.join(void.to_string()));
+        }
+        Root::all_in(&self.directory).iter().filter(|void| void.slot > root).for_each(Root::remove);
+        self.last = Some(root.get());
+        self.keep_blocks();
+    }
+
+    /// The first block after a multiple of the stride in which no rewards are being paid. A node that has missed two of
+    /// these takes any block.
+    fn due(&self, view: &View) -> Option<Arc<Bank>> {
+        let rest = (REST_FOR_PART * self.parts.saturating_sub(1) as u32).div_duration_f64(slot_time(view)) as u64;
+        let stride = self.interval.saturating_mul(rest.div_ceil(self.interval).next_power_of_two());
+        let (last, tip) = (self.last.filter(|_| view.catching_up.is_none())?, view.processed.slot().get());
+        let boundary = Some(tip - tip % stride).filter(|boundary| *boundary > last)?;
+        let chain = std::iter::successors(Some(Arc::clone(&view.processed)), |bank| bank.parent());
+        let since: Vec<Arc<Bank>> =
+            chain.take_while(|bank| bank.slot().get() >= boundary && !bank.is_rooted()).collect();
+        let is_in_time = since.last()?.parent_slot().get() < boundary;
+        // A newcomer could not replay the blocks after a bank that is still paying for the previous epoch.
+        let mut usable = since.into_iter().filter(|bank| !bank.rewards_pending() && !bank.rewards_previous_epoch());
+        let due = if is_in_time { usable.next_back() } else { usable.next().filter(|_| boundary - last > stride) };
+        // Our own block gets its id a moment after it is frozen.
+        due.filter(|bank| bank.block_id().is_some())
+    }
+
+    fn take(&mut self, bank: &Bank) -> anyhow::Result<()> {
+        self.last = Some(bank.slot().get());
+        match archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory) {
+            Ok((name, parts)) => {
+                self.parts = parts.len();
+                let draft = bank.can_be_rebuilt().then(|| Draft::new(bank, parts, &*self.blocks)).flatten();
+                self.waiting = Some(Waiting { name, bank_hash: bank.hash(), draft });
+            }
+            Err(error @ SnapshotError::Changed) => tracing::debug!(slot = %bank.slot(), %error, "no snapshot"),
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+
+    /// Names an archive whose block is final.
+    fn settle(&self, Waiting { name, draft, .. }: &Waiting) -> anyhow::Result<()> {
+        if let Some(draft) = draft {
+            files::write_whole(&Root::new(&self.directory, draft.slot).draft(), &wire::encode(draft))?;
+        }
+        archive::publish(name, &self.directory)?;
+        let all = Name::all_in(&self.directory);
+        for old in &all[..all.len().saturating_sub(KEPT)] {
+            let _ = fs::remove_file(self.directory.join(old.to_string()));
+        }
+        tracing::info!(slot = name.slot, hash = %name.hash, "snapshot");
+        let _ = self.shell.lanes.answer(Input::Snapshot { slot: Slot::new(name.slot), hash: name.hash });
+        self.keep_blocks();
+        Ok(())
+    }
+
+    /// Offers the roots whose votes have landed, and removes those that never will be.
+    fn certify(&self, finalized: &Bank) -> anyhow::Result<()> {
+        let waiting = self.waiting.as_ref().map(|waiting| waiting.name.slot);
+        let is_open = |root: &Root| !root.offer().exists() && Some(root.slot.get()) != waiting;
+        for root in Root::all_in(&self.directory).into_iter().filter(is_open) {
+            let above = self.blocks.slots_from(root.slot.next(), CERTIFIED_WITHIN.end).len();
+            if above < CERTIFIED_WITHIN.start && root.draft().exists() {
+                continue;
+            }
+            let draft = fs::read(root.draft()).ok().and_then(|bytes| wire::decode::<Draft>(&bytes).ok());
+            match draft.map(|draft| draft.certified(&*self.blocks, finalized)) {
+                Some(Some(offer)) => {
+                    let checkpoint = Checkpoint::join(offer.anchored_checkpoints());
+                    root.publish(&wire::encode(&offer), &checkpoint).inspect_err(|_| root.remove())?;
+                    tracing::info!(slot = %root.slot, parts = offer.root.parts.len(), %checkpoint, "state offered");
+                    Root::prune(&self.directory, SystemTime::now());
+                }
+                Some(None) if CERTIFIED_WITHIN.contains(&above) => {}
+                _ => root.remove(),
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells the node which blocks newcomers need.
+    fn keep_blocks(&self) {
+        let archives = Name::all_in(&self.directory).into_iter().map(|name| Slot::new(name.slot));
+        if let Some(oldest) = Root::all_in(&self.directory).iter().map(|root| root.slot).chain(archives).min() {
+            let _ = self.shell.lanes.answer(Input::Serves { oldest });
+        }
+    }
+}
+
+fn slot_time(view: &View) -> Duration {
+    Duration::from_nanos(view.finalized.nanoseconds_per_slot())
+}
+
+/// Whether a snapshot is of the bank's own block, or of one of its last 512 ancestors.
+fn has_in_chain(bank: &Bank, snapshot: &Waiting) -> bool {
+    bank.hash() == snapshot.bank_hash || bank.slot_hashes().contains(&(snapshot.name.slot, snapshot.bank_hash))
+}

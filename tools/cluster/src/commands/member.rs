@@ -104,7 +104,7 @@ fn is_awake(cluster: &Cluster, dir: &Path, at: usize) -> anyhow::Result<()> {
 
 #[cfg(test)]
 pub mod tests {
-    use crate::*;
+    use super::*;
 
     /// A localnet of four nodes: the third is paused, and the last is not running.
     pub fn cluster() -> Cluster {

@@ -200,7 +200,7 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
 
 #[cfg(test)]
 pub mod tests {
-    use crate::*;
+    use super::*;
 
     /// Parses a command line without its `sundog localnet`.
     pub fn parsed(line: &[&str]) -> Result<LocalnetArgs, String> {

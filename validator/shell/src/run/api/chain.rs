@@ -476,8 +476,8 @@ pub fn events(event: Event) -> Vec<ChainEvent> {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use super::*;
     use crate::run::threads::lanes::Lanes;
-    use crate::run::*;
     use sundog_ledger::MemoryStore;
     use sundog_net::faults::Faults;
     use sundog_platform::clock::Clock;

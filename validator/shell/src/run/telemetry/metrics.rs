@@ -349,9 +349,9 @@ pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use super::*;
     use crate::run::telemetry::shreds::{ArrivedBy, ShredKind};
     use crate::run::telemetry::{pages::serve, shreds::SlotShreds};
-    use crate::run::*;
     use std::{fs, path::Path, time::Duration};
     use sundog_ledger::{MemoryStore, SlotMeta, put_duplicate, put_meta, put_timeline, set_root};
     use sundog_net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};

@@ -69,12 +69,14 @@ pub fn arrows(manifests: &[Manifest]) -> Vec<String> {
             let may_simulate = tree::does_io(folder) && !manifest.dependencies.contains(name);
             let allowed =
                 |used| tree::may_use(folder, used) || may_simulate && matches!(used, "validator/node" | "tools/sim");
-            if !tree::folder_of(name).is_some_and(allowed) {
+            if !may_simulate && tree::folder_of(name).is_some_and(|used| tree::points_up(folder, used)) {
+                wrong.push(format!("{folder}/Cargo.toml: depends on {name}, a tool; move what it needs out of tools/"));
+            } else if !tree::folder_of(name).is_some_and(allowed) {
                 wrong.push(format!("{folder}/Cargo.toml: depends on {name}; move what both need into chain/types"));
             }
         }
         // Verbs have one grammar, on the command line and in files.
-        let reads_verbs = |name: &str| name == "clap" && matches!(folder, "tools/faults" | "tools/scenario");
+        let reads_verbs = |name: &str| name == "clap" && matches!(folder, "validator/faults" | "tools/scenario");
         let shell =
             |name: &&String| SHELL_PACKAGES.contains(&name.as_str()) && !tree::does_io(folder) && !reads_verbs(name);
         for name in manifest.dependencies.iter().filter(shell) {

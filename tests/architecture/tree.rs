@@ -35,35 +35,44 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/node",
         Io::No,
-        "protocols chain/types chain/cheats chain/ledger chain/runtime tools/faults tools/watch",
+        "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/telemetry",
     ),
-    ("validator/os", Io::Yes, "chain/types tools/watch"),
+    ("validator/os", Io::Yes, "chain/types validator/telemetry"),
     ("validator/storage", Io::Yes, "chain/ gossip validator/os"),
     (
         "validator/net",
         Io::Yes,
-        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage tools/faults tools/watch",
+        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage validator/faults validator/telemetry tools/watch",
     ),
     (
         "validator/shell",
         Io::Yes,
-        "protocols chain/ api/rpc api/geyser validator/node validator/net validator/storage validator/os tools/faults tools/watch",
+        "protocols chain/ api/rpc api/geyser validator/node validator/net validator/storage validator/os validator/faults validator/telemetry",
     ),
     ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
-    ("tools/watch", Io::No, "chain/types"),
-    ("tools/faults", Io::No, "tools/watch"),
-    ("tools/scenario", Io::No, "chain/types chain/cheats tools/watch tools/faults"),
-    ("tools/sim", Io::No, "protocols chain/ validator/node tools/watch tools/faults tools/scenario"),
-    ("tools/terminal", Io::Yes, "validator/os validator/net tools/watch"),
+    ("validator/telemetry", Io::No, "chain/types"),
+    ("validator/faults", Io::No, "validator/telemetry"),
+    ("tools/watch", Io::No, "validator/telemetry"),
+    ("tools/scenario", Io::No, "chain/types chain/cheats validator/telemetry validator/faults"),
+    (
+        "tools/sim",
+        Io::No,
+        "protocols chain/ validator/node validator/telemetry validator/faults tools/watch tools/scenario",
+    ),
+    ("tools/terminal", Io::Yes, "validator/os validator/net validator/telemetry tools/watch"),
     (
         "tools/cluster",
         Io::Yes,
-        "poh chain/ api/rpc validator/net validator/storage validator/os tools/watch tools/faults tools/scenario tools/terminal",
+        "poh chain/ api/rpc validator/net validator/storage validator/os validator/telemetry validator/faults tools/watch tools/scenario tools/terminal",
     ),
     ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/cluster"),
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/"),
 ];
+
+/// The only dependency on `tools/` from below. The released `sundog_net::page::router` serves the dashboard's HTML, and
+/// has no parameter through which the binary could pass it.
+const TOOLS_EXCEPTION: (&str, &str) = ("validator/net", "tools/watch");
 
 /// What `protocols` stands for in [`CRATES`].
 const PROTOCOLS: [&str; 6] = ["poh", "tower", "votor", "gossip", "turbine", "gulfstream"];
@@ -97,6 +106,12 @@ pub fn may_use(user: &str, used: &str) -> bool {
         _ => entry == used || entry.ends_with('/') && used.starts_with(entry),
     };
     allowed.split_whitespace().any(covers) && (used != "validator/compat" || user == "tests")
+}
+
+/// Whether a dependency points from the validator or a library up into `tools/`. No row of [`CRATES`] can allow that.
+pub fn points_up(user: &str, used: &str) -> bool {
+    let is_above = user.starts_with("tools/") || matches!(user, "validator" | "tests");
+    used.starts_with("tools/") && !is_above && (user, used) != TOOLS_EXCEPTION
 }
 
 /// The role of a source file in its crate.

@@ -215,7 +215,7 @@ mod tests {
     struct Stalled;
 
     impl Stage for Stalled {
-        fn wait(&mut self, _: Duration) -> Result<sundog_watch::Batch, Broken> {
+        fn wait(&mut self, _: Duration) -> Result<sundog_telemetry::Batch, Broken> {
             Ok(Default::default())
         }
         fn now(&self) -> Duration {

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use sundog_telemetry::{BlockKey, Note, What, Who};
 use sundog_types::bounded::{BoundedMap, Evict};
-use sundog_watch::{BlockKey, Note, What, Who};
 
 /// The most blocks above the finalized one that are followed. When full, the lowest is left out of the figures.
 const OPEN_MAX: usize = 16_384;
@@ -176,7 +176,7 @@ impl Gauge {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::State;
+    use sundog_telemetry::State;
 
     fn block(slot: u64, parent: u64) -> What {
         What::Block { key: BlockKey(slot, 1), parent: BlockKey(parent, 1), transactions: 0, last: None }

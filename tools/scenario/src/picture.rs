@@ -2,8 +2,8 @@
 
 use crate::{Broken, Level, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS};
 use std::collections::BTreeMap;
+use sundog_telemetry::{Batch, BlockKey, State, Vote, What, Who};
 use sundog_types::bounded::{BoundedMap, Evict};
-use sundog_watch::{Batch, BlockKey, State, Vote, What, Who};
 
 /// The most blocks, leaders and events that are kept. The oldest go, and nothing is concluded from them any more.
 const KEPT_MAX: usize = 16_384;

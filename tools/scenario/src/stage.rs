@@ -5,8 +5,8 @@ use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_faults::{Refusal, Verb};
+use sundog_telemetry::Batch;
 use sundog_types::{Hash, Pubkey, Signature};
-use sundog_watch::Batch;
 
 /// A commitment level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum, serde::Deserialize)]

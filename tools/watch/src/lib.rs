@@ -1,42 +1,15 @@
-//! Cluster events, the diagnosis and the dashboard.
+//! The dashboard: one HTML page, live or with a recorded history.
 //!
 //! # Design
-//!
-//! ```text
-//!   a node's effects ----.                      ,--> the page, live (page/)
-//!   a stock node's RPC ---+--> Note --> Journal --+--> Recording --> the page, in one file
-//!   a simulated world ---'                      `--> Glance --> the terminal, and the Diagnosis
-//! ```
-//!
-//! What is too much to note, the way of each shred and transaction, is asked for when somebody looks: [`Question`].
+//! [`page`] joins the files in `page/` into one document. It shows the events of [`sundog_telemetry`], which were
+//! released under this crate's name and are re-exported here.
 //!
 //! # Invariants
-//! - Notes say what nodes did. No reader works out a rule of the protocol again.
-//! - Text in a note stays text: the page never reads it as markup.
+//! - Text in an event stays text: the page never reads it as markup.
 //!
 //! # What this crate does not know
 //! Nodes, sockets and clocks.
 
-mod diagnosis;
-pub mod explanation;
-mod failures;
-mod glance;
-mod hold;
-mod journal;
-mod meter;
-mod network;
-mod note;
-mod overload;
 pub mod page;
-mod question;
 
-pub use diagnosis::{Condition, Diagnosis, Finding, Protocol};
-pub use failures::{Failure, FailureKind, Failures};
-pub use glance::{Glance, Row};
-pub use hold::{Cause, Hold};
-pub use journal::{About, Batch, Journal};
-pub use meter::{Meter, Pace, Totals};
-pub use network::{Link, Network};
-pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
-pub use overload::OverloadWatch;
-pub use question::{Answer, Question, Recording};
+pub use sundog_telemetry::*;

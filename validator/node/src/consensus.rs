@@ -21,12 +21,12 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_ledger::{Ledger, Restarts};
 use sundog_runtime::Bank;
+use sundog_telemetry::Hold;
 use sundog_types::{
     Epoch, Hash, Now, Pubkey, Slot,
     alpenglow::{BlockRef, Outline},
     sign::Sign,
 };
-use sundog_watch::Hold;
 
 /// What consensus starts from.
 pub(super) struct Origin<'a> {

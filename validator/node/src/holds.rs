@@ -1,7 +1,7 @@
 //! Every reason why this node does not vote or lead, for the log and the cluster's diagnosis (docs/guides/tower.md).
 
 use super::Node;
-use sundog_watch::{Cause, Hold};
+use sundog_telemetry::{Cause, Hold};
 
 impl Node {
     /// Logs each hold once, when it begins.

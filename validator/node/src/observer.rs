@@ -5,6 +5,7 @@ use solana_transaction_error::TransactionError;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
+use sundog_telemetry::{Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
 use sundog_types::{
     Hash, Pubkey, Slot, alpenglow,
     bounded::{BoundedMap, Evict},
@@ -12,7 +13,6 @@ use sundog_types::{
     health::Health,
     vote::is_simple_vote,
 };
-use sundog_watch::{Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
 
 /// Blocks whose bank hashes are kept, the newest. An older parent is named by its slot alone.
 const HASHES_MAX: usize = 256;

@@ -79,7 +79,7 @@ pub(super) struct Record {
     /// Proofs of that from gossip that are being checked.
     pub(super) proofs_checked: usize,
     /// Why others voted for another bank hash in this slot, if any did. The votes themselves are soon evicted.
-    pub(super) dispute: Option<sundog_watch::Cause>,
+    pub(super) dispute: Option<sundog_telemetry::Cause>,
     /// Who served the block in bulk sync, until it is executed.
     pub(super) synced_from: Option<Pubkey>,
     /// The parent of a block that an earlier run executed, until it is executed again.

@@ -256,7 +256,7 @@ pub(super) struct Publisher {
     samples: Samples,
     pub(super) block_times: BlockTimes,
     /// The causes of the holds that are in the log and still last.
-    pub(super) logged_holds: Vec<sundog_watch::Cause>,
+    pub(super) logged_holds: Vec<sundog_telemetry::Cause>,
 }
 
 impl Publisher {

@@ -2,7 +2,7 @@
 
 use crate::kernel::{Backend as _, System};
 use std::{path::Path, time::Instant};
-use sundog_watch::Usage;
+use sundog_telemetry::Usage;
 
 /// Measures a process again and again.
 #[derive(Default)]

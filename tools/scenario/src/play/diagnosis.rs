@@ -2,7 +2,7 @@
 
 use super::Run;
 use crate::{Broken, Life};
-use sundog_watch::{Batch, Condition, Network, Note, What, Who};
+use sundog_telemetry::{Batch, Condition, Network, Note, What, Who};
 
 impl Run<'_> {
     /// Takes the stage's notes. The faults come from the run itself, because not every stage notes them.

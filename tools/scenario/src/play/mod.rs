@@ -16,7 +16,7 @@ use crate::{
 };
 use std::time::Duration;
 use sundog_faults::{Act, Fault, Network, Order, Refusal, Timers, Verb};
-use sundog_watch::Glance;
+use sundog_telemetry::Glance;
 
 /// How many slots a rule is waited for that names no time. Forks part nodes for at most 512.
 const PATIENCE_SLOTS: u64 = 1_000;

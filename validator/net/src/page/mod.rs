@@ -22,7 +22,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_watch::{Answer, Batch, Diagnosis, Glance, Question};
+use sundog_telemetry::{Answer, Batch, Diagnosis, Glance, Question};
 
 /// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
 const TOKEN_HEADER: &str = "x-sundog-token";

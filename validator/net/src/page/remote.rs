@@ -4,7 +4,7 @@ use super::{Outcome, Stock, TOKEN_HEADER};
 use crate::client::{CallError, Client};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use sundog_watch::{Answer, Batch, Diagnosis, Question};
+use sundog_telemetry::{Answer, Batch, Diagnosis, Question};
 
 /// How long notes and answers may take.
 const PATIENCE: Duration = Duration::from_secs(5);

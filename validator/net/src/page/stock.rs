@@ -4,8 +4,8 @@ use crate::client::{CallError, Client, host_of};
 use serde_json::{Value, json};
 use std::{cmp::Reverse, collections::BTreeMap, time::Instant};
 use sundog_platform::clock::unix_ms;
+use sundog_telemetry::{About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, State, Totals, Vote, What, Who};
 use sundog_types::Pubkey;
-use sundog_watch::{About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, State, Totals, Vote, What, Who};
 
 /// After each round the node is left alone for so many times as long as the round took. So a node that is far away or
 /// has thousands of validators to list is asked seldom.

@@ -2,8 +2,8 @@
 
 use crate::Node;
 use std::time::Duration;
+use sundog_telemetry::{Cause, Hold};
 use sundog_types::alpenglow::Member;
-use sundog_watch::{Cause, Hold};
 
 /// A stalled validator repeats its votes every few seconds, so one that is silent for this long is out of reach.
 const SILENCE: Duration = Duration::from_secs(5);

@@ -16,13 +16,13 @@ use crate::{Done, Effect, Event, Frozen, Node, consensus::Protocol, wiring::Queu
 use bytes::Bytes;
 use std::sync::Arc;
 use sundog_runtime::Bank;
+use sundog_telemetry::Hold;
 use sundog_types::{
     Epoch, Hash, Machine as _, Now, Pubkey, Slot,
     alpenglow::{BlockRef, Claim, Keypair, Outline, Scheme},
     machine::earliest,
 };
 use sundog_votor::{EpochRanks, Input, Votor, window_of};
-use sundog_watch::Hold;
 
 /// What Votor asks of the node.
 pub(crate) type Request = sundog_votor::Effect;

@@ -3,9 +3,9 @@
 use super::vote_view::reason;
 use crate::Node;
 use std::time::Duration;
+use sundog_telemetry::{Cause, Hold};
 use sundog_tower::{Abstain, Decision, Verdict};
 use sundog_types::{Pubkey, Slot};
-use sundog_watch::{Cause, Hold};
 
 /// A node leads no slot before it sees peers with two thirds of the stake, or this much time has passed.
 const LEAD_AFTER: Duration = Duration::from_secs(10);

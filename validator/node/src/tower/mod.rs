@@ -21,9 +21,9 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_poh::RecorderInput;
 use sundog_runtime::Bank;
+use sundog_telemetry::Hold;
 use sundog_tower::{Abstain, Block, Consensus, Input, Versions};
 use sundog_types::{Epoch, Hash, Machine as _, Now, Pubkey, Slot, machine::earliest};
-use sundog_watch::Hold;
 use timeline::Timeline;
 
 /// What the tower asks of the node.

@@ -24,7 +24,7 @@ pub struct VoteView {
     /// The bank of the heaviest block, which tells which own votes have landed.
     heaviest: Option<Arc<Bank>>,
     confirmed: Slot,
-    pub(crate) holds: Vec<sundog_watch::Hold>,
+    pub(crate) holds: Vec<sundog_telemetry::Hold>,
     /// Takes the place of the tower and the fork choice on an Alpenglow chain.
     pub(crate) alpenglow: Option<crate::alpenglow::Report>,
 }

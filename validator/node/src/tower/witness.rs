@@ -1,9 +1,9 @@
 //! Notes what a voter does, and says in words when it leaves a fork or holds its vote back.
 
 use super::holds::abstention;
+use sundog_telemetry::{Meter, Note, State, Totals, Vote, What, Who};
 use sundog_tower::{Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
-use sundog_watch::{Meter, Note, State, Totals, Vote, What, Who};
 
 /// Notes what a voter does. A whole node has one, and so has consensus when it is simulated alone.
 #[derive(Default)]

@@ -7,8 +7,8 @@ use std::{
 use sundog_gulfstream::Mark;
 use sundog_node::{Effect, Observer};
 use sundog_platform::{clock::unix_ms, usage::Gauge};
+use sundog_telemetry::{About, Failures, Journal, Note};
 use sundog_types::Pubkey;
-use sundog_watch::{About, Failures, Journal, Note};
 
 /// Notes that a node keeps: three minutes of three nodes, in half a megabyte. A localnet keeps them for longer.
 const NOTES_MAX: usize = 4_096;

@@ -21,8 +21,8 @@ use sundog_net::{
 };
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_storage::rooted::readable;
+use sundog_telemetry::{Answer, Batch, Member, Note, Question, What, Who};
 use sundog_types::Slot;
-use sundog_watch::{Answer, Batch, Member, Note, Question, What, Who};
 
 /// The most steps of one transaction that are looked at, the first.
 const STEPS_MAX: usize = 1_024;

@@ -9,8 +9,8 @@ use solana_transaction_error::TransactionError;
 use sundog_gulfstream::{DropReason, Mark, Source, Step};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::{View, fee_payer_problem};
+use sundog_telemetry::{Failure, FailureKind, Failures, Who, explanation::Explanation};
 use sundog_types::{Signature, Slot, executed::ExecutedTransaction, shred::Shred};
-use sundog_watch::{Failure, FailureKind, Failures, Who, explanation::Explanation};
 
 /// What a node knows of a transaction.
 #[derive(Debug, Serialize)]

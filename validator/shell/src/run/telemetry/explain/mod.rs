@@ -14,11 +14,11 @@ use spl_token_2022_interface::error::TokenError;
 use std::fmt::{Debug, Display};
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
 use sundog_runtime::Bank;
+use sundog_telemetry::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
 use sundog_types::{
     Pubkey,
     executed::{ExecutedTransaction, StatusMeta, TokenBalance},
 };
-use sundog_watch::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
 
 /// The bytes of an instruction's data that are kept, for an IDL to name it by its discriminator.
 const HEAD_BYTES: usize = 8;

@@ -1,4 +1,4 @@
-//! Fault commands, shared by the command line and scenario files.
+//! The faults that a node can be given, and the commands that name them.
 //!
 //! # Design
 //!

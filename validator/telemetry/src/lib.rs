@@ -1,0 +1,40 @@
+//! A node's events and holds, and the diagnosis of a cluster.
+//!
+//! # Design
+//!
+//! ```text
+//!   a node's effects ----.                      ,--> the dashboard, live
+//!   a stock node's RPC ---+--> Note --> Journal --+--> Recording --> the dashboard, in one file
+//!   a simulated world ---'                      `--> Glance --> the terminal, and the Diagnosis
+//! ```
+//!
+//! What is too much to note, the way of each shred and transaction, is asked for when somebody looks: [`Question`].
+//!
+//! # Invariants
+//! - Notes say what nodes did. No reader works out a rule of the protocol again.
+//!
+//! # What this crate does not know
+//! Nodes, sockets and clocks.
+
+mod diagnosis;
+pub mod explanation;
+mod failures;
+mod glance;
+mod hold;
+mod journal;
+mod meter;
+mod network;
+mod note;
+mod overload;
+mod question;
+
+pub use diagnosis::{Condition, Diagnosis, Finding, Protocol};
+pub use failures::{Failure, FailureKind, Failures};
+pub use glance::{Glance, Row};
+pub use hold::{Cause, Hold};
+pub use journal::{About, Batch, Journal};
+pub use meter::{Meter, Pace, Totals};
+pub use network::{Link, Network};
+pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
+pub use overload::OverloadWatch;
+pub use question::{Answer, Question, Recording};

@@ -1,0 +1,138 @@
+//! The flags that start a localnet.
+
+use super::{chain_settings, feature_choice, ignored, no_op, notation, test_validator::is_called_as_test_validator};
+use crate::{
+    commands::localnet::Verb,
+    genesis::accounts::{self, AccountArgs},
+    supervisor::{agave, ports},
+};
+use clap::Args;
+use std::{net::IpAddr, path::PathBuf};
+
+/// Arguments of `sundog localnet`.
+#[derive(Args)]
+#[command(version, subcommand_precedence_over_arg = true)]
+#[command(
+    after_help = "An existing localnet in DIR resumes with its original settings and accounts. If a node exits, the
+others keep running. This command is a drop-in replacement for `solana-test-validator` in scripts: it accepts the same
+flags and reports the ones that have no effect.
+
+Examples:
+  sundog localnet
+  sundog localnet --validators 4 --fast --reset
+  sundog localnet kill 2        (from another terminal)
+  sundog localnet page          (from another terminal)
+  (trap 'sundog localnet down' EXIT; sundog localnet --wait && npm test)
+  sundog localnet --faults      (then: sundog localnet partition 0,1 2; sundog localnet heal)
+  sundog localnet lag 2 20 --for 30s        (from another terminal)
+  sundog localnet --rpc-port 0 --dir OTHER        (a second cluster alongside the first)
+  sundog localnet --reset --bpf-program ADDRESS target/deploy/mine.so --account - state.json
+  sundog localnet --validators 4 --agave ~/agave/bin=2        (two validators of each client)"
+)]
+pub struct LocalnetArgs {
+    #[command(flatten)]
+    pub(crate) given: ignored::Given,
+    /// The localnet's directory. Default: localnet, or test-ledger when invoked as solana-test-validator.
+    #[arg(long, short = 'l', visible_alias = "ledger", value_name = "DIR", global = true)]
+    pub(crate) dir: Option<PathBuf>,
+    /// Number of validators, up to 32. Default: 3.
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=32))]
+    pub(crate) validators: Option<u16>,
+    /// Validator stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, then 100 for each additional validator,
+    /// scaled up if the genesis has other stake.
+    #[arg(long, value_name = "SOL", num_args = 1..)]
+    pub(crate) stakes: Option<Vec<String>>,
+    /// Delete the existing cluster in DIR and start over.
+    #[arg(long, short)]
+    pub(crate) reset: bool,
+    /// JSON-RPC port of node 0; node i uses this port + 10 i. With 0, all ports are picked from the free ones below the
+    /// ephemeral range. A node keeps its ports while the localnet runs, and the same DIR reuses them if they are still
+    /// free.
+    #[arg(long, default_value_t = ports::RPC_PORT)]
+    pub(crate) rpc_port: u16,
+    /// WebSocket port of node 0. Default: its JSON-RPC port + 1, where clients look for it.
+    #[arg(long, value_name = "PORT", conflicts_with = "agave")]
+    pub(crate) websocket_port: Option<u16>,
+    /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
+    #[arg(long, value_name = "IP", value_parser = notation::host)]
+    pub(crate) bind_address: Option<IpAddr>,
+    /// Slot duration, in milliseconds. Default: 400, or 200 with --like mainnet.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(20..=10_000), conflicts_with = "fast")]
+    pub(crate) slot_ms: Option<u64>,
+    /// Use 100 ms slots, so that blocks are finalized within seconds.
+    #[arg(long)]
+    pub(crate) fast: bool,
+    /// Slot duration in ticks of 6.25 ms: 8 ticks are 50 ms. The minimum is 20 ms.
+    #[arg(long, value_name = "TICKS", value_parser = clap::value_parser!(u64).range(2..=1_600), conflicts_with_all = ["fast", "slot_ms"])]
+    pub(crate) ticks_per_slot: Option<u64>,
+    /// Slots per epoch, at least 32. As in Agave, a cluster halts when its leader schedule runs out: after a full epoch
+    /// without a new root, or 128 slots if epochs are shorter. Default: 8,192.
+    #[arg(long, value_parser = crate::genesis::epoch_slots)]
+    pub(crate) slots_per_epoch: Option<u64>,
+    /// Inflation, paid to stakers and validators at the end of each epoch. Default: none.
+    #[arg(long, value_enum)]
+    pub(crate) inflation: Option<crate::genesis::InflationKind>,
+    /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) fanout: Option<u16>,
+    /// Number of data shreds that each node keeps; an empty block has 64. The oldest blocks are purged first, and the
+    /// last 512 slots are always kept. With no value: 10,000. Default: keep the last 20,000 slots.
+    #[arg(long, value_name = "SHREDS", num_args = 0..=1, default_missing_value = "10000", value_parser = notation::shreds)]
+    pub(crate) limit_ledger_size: Option<u64>,
+    /// The same limit in data and coding shreds together, as Agave 4 counts them.
+    #[arg(long, value_name = "SHREDS", value_parser = notation::shreds, conflicts_with = "limit_ledger_size")]
+    pub(crate) limit_blockstore_size: Option<u64>,
+    /// Run the last N validators with Agave. PATH is the `agave-validator` binary or its directory. N defaults to 1.
+    #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
+    pub(crate) agave: Option<agave::Agave>,
+    /// Enable fault injection on every node, for `partition`, `link`, `lag` and similar commands. The live view enables
+    /// it automatically.
+    #[arg(long)]
+    pub(crate) faults: bool,
+    /// Record each node's inputs for `sundog replay`, up to this many MiB for each of its last four runs. With no
+    /// value: 256.
+    #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
+    pub(crate) record: Option<u32>,
+    /// Exit after this many seconds, with success if every node became ready and none exited unexpectedly. Default: run
+    /// until stopped.
+    #[arg(long)]
+    pub(crate) seconds: Option<u64>,
+    /// Start in the background and return when all nodes are ready, or fail after this many seconds. If a localnet is
+    /// already running in DIR, wait for that one, and warn about flags that it lacks. Stop it with
+    /// `sundog localnet down`.
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60", conflicts_with = "seconds")]
+    pub(crate) wait: Option<u64>,
+    /// Another process is waiting for this localnet and reads only its warnings and errors.
+    #[arg(long, hide = true)]
+    pub(crate) awaited: bool,
+    /// Print plain lines instead of the live view. This is the default in a pipe, in CI and with TERM=dumb.
+    #[arg(long)]
+    pub(crate) no_tui: bool,
+    /// Print only warnings and errors.
+    #[arg(long, short)]
+    pub(crate) quiet: bool,
+    /// The Solana CLI config file. Its wallet starts with 500,000,000 SOL unless --mint is set. Default:
+    /// ~/.config/solana/cli/config.yml, falling back to the wallet ~/.config/solana/id.json.
+    #[arg(long = "config", short = 'C', value_name = "FILE")]
+    pub(crate) solana_settings: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) accounts: AccountArgs,
+    #[command(flatten)]
+    pub(crate) features: feature_choice::FeatureArgs,
+    #[command(flatten)]
+    pub(crate) settings: chain_settings::SettingsArgs,
+    #[command(flatten)]
+    pub(crate) fork: accounts::ForkArgs,
+    #[arg(skip = is_called_as_test_validator())]
+    pub(crate) as_test_validator: bool,
+    #[command(flatten)]
+    pub(crate) without_effect: no_op::WithoutEffect,
+    #[command(subcommand)]
+    pub(crate) verb: Option<Verb>,
+}
+
+impl LocalnetArgs {
+    pub(crate) const fn wants_cheatcodes(&self) -> bool {
+        self.settings.cheatcodes || self.fork.fork.is_some()
+    }
+}

@@ -24,6 +24,7 @@
 pub mod alpenglow;
 pub mod block;
 pub mod bounded;
+mod consensus_kind;
 pub mod consensus_report;
 pub mod entry;
 pub mod executed;
@@ -47,6 +48,7 @@ pub mod store;
 pub mod transaction;
 pub mod vote;
 
+pub use consensus_kind::{ConsensusKind, StakeThreshold};
 pub use hard_forks::HardForks;
 pub use machine::{Effects, Machine, Now};
 pub use position::{Delta, Epoch, FecSetIndex, ShredIndex, Slot, TickHeight};

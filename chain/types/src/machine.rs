@@ -61,6 +61,13 @@ pub trait Machine {
 
     /// When [`Self::handle_timeout`] next has work. `None`: only input can wake it.
     fn poll_timeout(&self) -> Option<Now>;
+
+    /// Checks that the machine's state is consistent. The simulator calls it after every input and timeout, so it must
+    /// be cheap and must change nothing. A real validator never calls it.
+    ///
+    /// # Panics
+    /// If an invariant is violated, with a message that names it. No input, however malicious, may cause that.
+    fn check_invariants(&self) {}
 }
 
 /// The earlier of two optional deadlines.

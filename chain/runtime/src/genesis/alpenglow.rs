@@ -7,7 +7,7 @@ use solana_account::{Account, ReadableAccount};
 use solana_sdk_ids::{feature, system_program, vote};
 use std::{sync::LazyLock, time::Duration};
 use sundog_types::{
-    Pubkey,
+    ConsensusKind, Pubkey,
     alpenglow::{GATE, GENESIS_CERTIFICATE_SEED, address_of},
 };
 
@@ -55,6 +55,12 @@ pub(crate) fn began_at_genesis(certificate: Option<&impl ReadableAccount>) -> bo
 }
 
 impl GenesisConfig {
+    /// The chain's consensus protocol.
+    #[must_use]
+    pub fn consensus(&self) -> ConsensusKind {
+        if self.is_alpenglow() { ConsensusKind::Alpenglow } else { ConsensusKind::Tower }
+    }
+
     /// Whether the chain runs Alpenglow instead of Tower BFT.
     #[must_use]
     pub fn is_alpenglow(&self) -> bool {

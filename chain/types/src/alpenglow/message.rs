@@ -1,6 +1,6 @@
 //! Votes and certificates, and the datagrams that carry them.
 
-use super::{BlockRef, DecodeError, Signature, Signers};
+use super::{BlockRef, CERTIFICATE_PERCENT, DecodeError, FAST_FINALIZE_PERCENT, Signature, Signers};
 use crate::{Hash, Slot, read::Reader};
 
 const VERSION: u8 = 1;
@@ -135,7 +135,7 @@ impl Claim {
     /// The share of the stake that it needs, in percent.
     #[must_use]
     pub const fn percent(&self) -> u8 {
-        if matches!(self, Self::FastFinalize(_)) { 80 } else { 60 }
+        if matches!(self, Self::FastFinalize(_)) { FAST_FINALIZE_PERCENT } else { CERTIFICATE_PERCENT }
     }
 }
 

@@ -24,6 +24,12 @@ pub const GATE: Pubkey = Pubkey::from_str_const("A1pengvuM6JEcyNuTnMqepBKhwHE3N6
 pub const GENESIS_CERTIFICATE_SEED: &[u8] = b"carlgration";
 /// A footer proves who voted this many slots earlier, and pays them.
 pub const REWARD_DELAY_SLOTS: u64 = 8;
+/// Alpenglow is safe while less than this percentage of the stake is Byzantine.
+pub const BYZANTINE_PERCENT: u8 = 20;
+/// The percentage of the stake that signs a certificate, except one for fast finalization.
+pub const CERTIFICATE_PERCENT: u8 = 60;
+/// The percentage of the stake whose notarize votes finalize a block in one round.
+pub const FAST_FINALIZE_PERCENT: u8 = 80;
 
 /// One version of a slot's block.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]

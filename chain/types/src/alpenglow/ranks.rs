@@ -1,7 +1,7 @@
 //! The validators of an epoch in the order that certificates use, and the checks on certificates.
 
 use super::{Certificate, Key, Scheme, Signature, Signers, Vote};
-use crate::Pubkey;
+use crate::{Pubkey, StakeThreshold};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// A validator's place among an epoch's stakes, from 0 for the largest.
@@ -91,7 +91,7 @@ impl Ranks {
     /// Whether some stake is at least `percent` of the total.
     #[must_use]
     pub fn reaches(&self, stake: u64, percent: u8) -> bool {
-        stake > 0 && u128::from(stake) * 100 >= u128::from(self.total) * u128::from(percent)
+        StakeThreshold::AtLeastPercent(percent).is_met(stake, self.total)
     }
 
     /// Checks a certificate for a slot of this epoch.

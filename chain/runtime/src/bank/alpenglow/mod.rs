@@ -14,7 +14,7 @@ use crate::{
 };
 use std::sync::{Arc, Mutex, PoisonError};
 use sundog_types::{
-    Epoch, Pubkey, Slot,
+    ConsensusKind, Epoch, Pubkey, Slot,
     alpenglow::{Key, Member, Ranks},
     stakes::VoteStake,
 };
@@ -29,6 +29,12 @@ type Cached = (Arc<EpochTerms>, Arc<Ranks>);
 pub(super) struct RankCache(Arc<Mutex<Vec<Cached>>>);
 
 impl Bank {
+    /// The chain's consensus protocol.
+    #[must_use]
+    pub fn consensus(&self) -> ConsensusKind {
+        if self.is_alpenglow() { ConsensusKind::Alpenglow } else { ConsensusKind::Tower }
+    }
+
     /// Whether the chain runs Alpenglow instead of Tower BFT.
     #[must_use]
     pub fn is_alpenglow(&self) -> bool {

@@ -51,7 +51,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ),
     ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
     ("validator/telemetry", Io::No, "chain/types"),
-    ("validator/faults", Io::No, "validator/telemetry"),
+    ("validator/faults", Io::No, "chain/types validator/telemetry"),
     ("tools/watch", Io::No, "validator/telemetry"),
     ("tools/scenario", Io::No, "chain/types chain/cheats validator/telemetry validator/faults"),
     (

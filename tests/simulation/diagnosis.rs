@@ -3,8 +3,9 @@
 use std::time::Duration;
 use sundog_faults::{Network, Order, Verb};
 use sundog_scenario::{Scenario, Stage as _};
+use sundog_types::ConsensusKind;
 use sundog_validator::sim::SimStage;
-use sundog_watch::{Cause, Condition, Diagnosis, Glance, Protocol};
+use sundog_watch::{Cause, Condition, Diagnosis, Glance};
 
 /// Every fault command. N is the node, and P are its peers.
 const FAULTS: &str = "partition N|link N all --block|link N all --one-way --block|link N all --loss 60|kill N|stop N|\
@@ -168,7 +169,7 @@ fn under_alpenglow_stake_that_runs_is_never_called_offline() {
 
 #[test]
 fn a_new_cluster_is_starting_until_it_is_healthy_and_names_its_protocol() {
-    for (file, protocol) in [("", Protocol::Tower), (ALPENGLOW, Protocol::Alpenglow)] {
+    for (file, protocol) in [("", ConsensusKind::Tower), (ALPENGLOW, ConsensusKind::Alpenglow)] {
         let mut operator = Operator::at_genesis(file);
         let mut headlines = Vec::new();
         for _ in 0..200 {

@@ -7,8 +7,12 @@ use crate::{
 };
 use sundog_types::{
     Slot,
-    alpenglow::{BlockRef, Claim, Ranks, Vote},
+    alpenglow::{BYZANTINE_PERCENT, BlockRef, CERTIFICATE_PERCENT, Claim, FAST_FINALIZE_PERCENT, Ranks, Vote},
 };
+
+/// Votes from this percentage of the stake rule out the fast finalization of any other block, even if all Byzantine
+/// validators also vote for that one.
+const FALLBACK_PERCENT: u8 = 100 - FAST_FINALIZE_PERCENT + BYZANTINE_PERCENT;
 
 impl Votor {
     /// Casts every vote that has become due in a slot, and in the slots after it that waited for those.
@@ -109,14 +113,16 @@ impl Votor {
     }
 }
 
-/// Whether so much stake has voted for a block, or to skip, that no other block can get 80 %.
+/// The paper's SafeToNotar: so much stake has voted for a block, or to skip, that no other block can be fast-finalized.
 fn is_safe_to_notarize(notarize: u64, skip: u64, ranks: &Ranks) -> bool {
-    ranks.reaches(notarize, 40) || ranks.reaches(notarize, 20) && ranks.reaches(notarize + skip, 60)
+    let has_correct_voter = ranks.reaches(notarize, BYZANTINE_PERCENT);
+    ranks.reaches(notarize, FALLBACK_PERCENT)
+        || has_correct_voter && ranks.reaches(notarize + skip, CERTIFICATE_PERCENT)
 }
 
-/// Whether so much stake has voted against the strongest block that no block can get 80 %.
+/// The paper's SafeToSkip: so much stake has voted against the strongest block that none can be fast-finalized.
 fn is_safe_to_skip(pool: &Pool, slot: Slot, ranks: &Ranks) -> bool {
     let stakes = || pool.notarized().map(|(_, stake)| stake);
     let against = pool.stake(Vote::Skip(slot)) + stakes().sum::<u64>() - stakes().max().unwrap_or(0);
-    ranks.reaches(against, 40)
+    ranks.reaches(against, FALLBACK_PERCENT)
 }

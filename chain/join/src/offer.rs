@@ -30,8 +30,10 @@ const DEPTH: usize = PROCESSING_AGE_MAX as usize;
 pub fn stakes_of(bank: &Bank, epoch: Epoch) -> Option<Stakes> {
     Stakes::of(bank.genesis_hash(), bank.epoch_schedule(), epoch, |epoch| {
         let mut stakes = Arc::unwrap_or_clone(bank.epoch_stakes(epoch)?);
-        for (account, vote) in stakes.by_vote_account.iter_mut().filter(|_| bank.is_alpenglow()) {
-            vote.authorized_voter = sundog_light::key_digest(bank.bls_key(epoch, account)?);
+        if bank.consensus().has_certificates() {
+            for (account, vote) in &mut stakes.by_vote_account {
+                vote.authorized_voter = sundog_light::key_digest(bank.bls_key(epoch, account)?);
+            }
         }
         Some(stakes)
     })

@@ -34,7 +34,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
-    Effects, Machine, Now, Pubkey,
+    ConsensusKind, Effects, Machine, Now, Pubkey,
     bounded::{Recent, before},
     machine::earliest,
     peer::Peer,
@@ -147,7 +147,7 @@ impl Gossip {
         now: Now,
     ) -> Result<Self, ConfigError> {
         let mut gossip = Self::new(config, signer, seed, now)?;
-        gossip.publisher.is_alpenglow = true;
+        gossip.publisher.consensus = ConsensusKind::Alpenglow;
         // Votes go directly to each validator, so one that is missing here gets none of ours.
         gossip.entrypoints.missed_every = Duration::from_secs(1);
         Ok(gossip)

@@ -60,7 +60,7 @@ impl Blocks for Chain {
     }
 
     fn footers(&self) -> Option<&dyn Footers> {
-        self.view().processed.is_alpenglow().then_some(self)
+        self.view().processed.consensus().has_certificates().then_some(self)
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::{Rule, Rules, Scenario};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use sundog_types::ConsensusKind;
 
 /// A consensus protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,9 +28,18 @@ impl Protocol {
     }
 }
 
+impl From<Protocol> for ConsensusKind {
+    fn from(protocol: Protocol) -> Self {
+        match protocol {
+            Protocol::Tower => Self::Tower,
+            Protocol::Alpenglow => Self::Alpenglow,
+        }
+    }
+}
+
 impl fmt::Display for Protocol {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(if *self == Self::Tower { "Tower BFT" } else { "Alpenglow" })
+        ConsensusKind::from(*self).fmt(f)
     }
 }
 
@@ -48,6 +58,12 @@ impl Rules {
 }
 
 impl Scenario {
+    /// The protocol that it runs under.
+    #[must_use]
+    pub fn consensus_kind(&self) -> ConsensusKind {
+        self.rules.protocol().map_or(ConsensusKind::Tower, ConsensusKind::from)
+    }
+
     /// Whether it runs under Alpenglow instead of Tower BFT.
     #[must_use]
     pub fn is_alpenglow(&self) -> bool {

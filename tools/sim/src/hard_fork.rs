@@ -23,7 +23,7 @@ pub(super) fn prepare(world: &mut World, running: &[usize], requested: Option<u6
         node.confirmed = host.view.as_ref().filter(|_| node.was_running).map(|view| view.confirmed.slot().get());
         nodes.push(node);
     }
-    let fork = HardFork::plan(&nodes, world.votor.is_some(), requested)?;
+    let fork = HardFork::plan(&nodes, world.genesis.consensus(), requested)?;
     let slot = Slot::new(fork.slot);
     for (number, host) in world.hosts.iter_mut().enumerate() {
         let is_holder = fork.holders.contains(&number);

@@ -16,7 +16,7 @@ use sundog_node::{Effect, Event, Input, Lie, Node, RestartOrder, Saboteur, Tower
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_runtime::genesis::{GenesisConfig, GenesisRules, GenesisValidator, LocalnetGenesis};
 use sundog_types::{
-    Effects, Hash, Machine, Now, Pubkey, Slot,
+    ConsensusKind, Effects, Hash, Machine, Now, Pubkey, Slot,
     machine::earliest,
     vote::{self, VoteOnWire},
 };
@@ -102,7 +102,7 @@ pub struct Host {
 }
 
 /// The genesis of a world. Its keys and times are derived from the seed.
-pub(super) fn genesis(config: &WorldConfig, hosts: &[Host], is_alpenglow: bool) -> GenesisConfig {
+pub(super) fn genesis(config: &WorldConfig, hosts: &[Host], consensus: ConsensusKind) -> GenesisConfig {
     let staked = hosts.iter().zip(&config.stakes).filter(|(_, stake)| **stake > 0);
     let validators = staked
         .map(|(host, stake)| GenesisValidator {
@@ -124,7 +124,10 @@ pub(super) fn genesis(config: &WorldConfig, hosts: &[Host], is_alpenglow: bool) 
     genesis.first_slot = config.first_slot;
     genesis.hashes_per_tick = Some(HASHES_PER_TICK);
     let rules = GenesisRules::default().with_voters(hosts.iter().map(|host| &*host.vote));
-    let rules = if is_alpenglow { rules.with_alpenglow() } else { rules };
+    let rules = match consensus {
+        ConsensusKind::Tower => rules,
+        ConsensusKind::Alpenglow => rules.with_alpenglow(),
+    };
     genesis.build_under(&rules).expect("a world's genesis is consistent")
 }
 

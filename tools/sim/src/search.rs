@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::{collections::VecDeque, panic};
 use sundog_faults::Span;
 use sundog_scenario::{At, Broken, NO_NODE_FAILS, Scenario};
+use sundog_types::ConsensusKind;
 
 /// Scenarios that wait to be varied. When it is full, the oldest goes: what it reached is the least rare.
 const PROMISING_MAX: usize = 256;
@@ -55,15 +56,16 @@ impl Trial {
     #[must_use]
     pub fn halted_over_a_third(&self) -> bool {
         let total: u64 = self.scenario.cluster.stakes.iter().sum();
-        self.halt.is_some() && !self.scenario.is_alpenglow() && self.scenario.byzantine_stake() * 3 > total
+        let consensus = self.scenario.consensus_kind();
+        let is_over_limit = consensus.byzantine_limit().is_met(self.scenario.byzantine_stake(), total);
+        self.halt.is_some() && consensus.has_lockouts() && is_over_limit
     }
 
     fn play(scenario: Scenario) -> Self {
         if scenario.consensus.is_some() {
-            let (outcome, coverage) = if scenario.is_alpenglow() {
-                (super::votor::play(&scenario), Coverage::default())
-            } else {
-                votes::play(&scenario)
+            let (outcome, coverage) = match scenario.consensus_kind() {
+                ConsensusKind::Tower => votes::play(&scenario),
+                ConsensusKind::Alpenglow => (super::votor::play(&scenario), Coverage::default()),
             };
             let broken = outcome.violation.as_ref().map(|violation| (violation.into(), outcome.slots));
             Self { scenario, halt: outcome.standstill, outcome: Outcome::Alone(outcome), broken, coverage }

@@ -31,7 +31,7 @@ use sundog_node::{
 use sundog_poh::Recorder;
 use sundog_runtime::genesis::ChainSettings;
 use sundog_runtime::genesis::GenesisConfig;
-use sundog_types::{Effects, Hash, Now, Slot, alpenglow::Scheme};
+use sundog_types::{ConsensusKind, Effects, Hash, Now, Slot, alpenglow::Scheme};
 
 /// A cluster in virtual time.
 pub struct World {
@@ -81,6 +81,10 @@ impl Setup {
     pub const fn alpenglow(scheme: Scheme) -> Self {
         Self { cheatcodes: false, instant: false, alpenglow: Some(scheme) }
     }
+
+    const fn consensus(&self) -> ConsensusKind {
+        if self.alpenglow.is_some() { ConsensusKind::Alpenglow } else { ConsensusKind::Tower }
+    }
 }
 
 impl World {
@@ -102,7 +106,7 @@ impl World {
         let start = Now { mono_us: 0, unix_ms: UNIX_START_MS };
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let hosts = super::host::hosts(&config, &mut rng);
-        let mut genesis = super::host::genesis(&config, &hosts, setup.alpenglow.is_some());
+        let mut genesis = super::host::genesis(&config, &hosts, setup.consensus());
         let cheat_authority = setup.cheatcodes.then(|| solana_signer::Signer::pubkey(&Self::faucet(config.seed)));
         genesis.accounts.extend(cheat_authority.iter().flat_map(sundog_cheats::genesis_accounts));
         let mut settings = ChainSettings::default();

@@ -1,6 +1,7 @@
 //! Tells which faults can halt a cluster beyond what `heal` repairs.
 
 use crate::{Act, Fault, File, Flaw, Network, NodeFault, Verb, Withheld};
+use sundog_types::ConsensusKind;
 
 impl Network {
     /// Under Alpenglow, a warning if `verb` gives Byzantine validators a fifth of the stake or more.
@@ -13,10 +14,12 @@ impl Network {
         }
         let lies = |node: &usize| after.faults.iter().any(|one| one.node == *node && is_byzantine(one));
         let byzantine: u128 = (0..stakes.len()).filter(lies).map(|node| u128::from(stakes[node])).sum();
-        let percent = byzantine * 100 / stakes.iter().map(|stake| u128::from(*stake)).sum::<u128>().max(1);
-        (percent >= 20).then(|| {
+        let total: u128 = stakes.iter().map(|stake| u128::from(*stake)).sum();
+        let percent = byzantine * 100 / total.max(1);
+        let limit = ConsensusKind::Alpenglow.byzantine_limit();
+        limit.is_met(byzantine, total).then(|| {
             format!(
-                "`{verb}` makes {percent} % of the stake Byzantine, and Alpenglow's guarantees hold only below 20 %"
+                "`{verb}` makes {percent} % of the stake Byzantine, and Alpenglow's guarantees hold only below {limit}"
             )
         })
     }
@@ -37,7 +40,7 @@ impl Network {
             }
         }
         let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
-        groups.values().all(|stake| stake * 3 <= total * 2)
+        !groups.values().any(|stake| ConsensusKind::Tower.quorum().is_met(*stake, total))
     }
 
     /// A warning if `verb`, on top of these faults, can halt a cluster with these stakes for good. `stakes` pairs each

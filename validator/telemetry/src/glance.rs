@@ -1,9 +1,8 @@
 //! The cluster as it is now, from its notes.
 
-use crate::{
-    About, Batch, Network, Note, Pace, Protocol, State, Usage, Vote, What, Who, diagnosis::Progress, overload,
-};
+use crate::{About, Batch, Network, Note, Pace, State, Usage, Vote, What, Who, diagnosis::Progress, overload};
 use std::collections::{BTreeMap, VecDeque};
+use sundog_types::ConsensusKind;
 
 /// Events that are kept: more than a tall terminal shows.
 const EVENTS_MAX: usize = 200;
@@ -35,7 +34,7 @@ pub struct Glance {
     /// Whether the cluster was ever healthy after all its members had reported.
     pub(crate) has_started: bool,
     /// Set by the first note that only one protocol makes.
-    pub(crate) protocol: Option<Protocol>,
+    pub(crate) protocol: Option<ConsensusKind>,
     /// How the machine is overloaded, while it is.
     pub(crate) overload: Option<String>,
 }
@@ -61,8 +60,8 @@ impl Glance {
     fn note(&mut self, Note { at, node, what }: Note) {
         let of = if let What::Vote(vote) = &what { vote.voter } else { node };
         match &what {
-            What::Round(_) => self.protocol = Some(Protocol::Alpenglow),
-            What::Vote(vote) if !vote.tower.is_empty() => self.protocol = Some(Protocol::Tower),
+            What::Round(_) => self.protocol = Some(ConsensusKind::Alpenglow),
+            What::Vote(vote) if !vote.tower.is_empty() => self.protocol = Some(ConsensusKind::Tower),
             What::Event(words) if node == Who::ALL => overload::follow(&mut self.overload, words),
             _ => {}
         }

@@ -28,7 +28,7 @@ mod note;
 mod overload;
 mod question;
 
-pub use diagnosis::{Condition, Diagnosis, Finding, Protocol};
+pub use diagnosis::{Condition, Diagnosis, Finding};
 pub use failures::{Failure, FailureKind, Failures};
 pub use glance::{Glance, Row};
 pub use hold::{Cause, Hold};

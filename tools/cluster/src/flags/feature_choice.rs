@@ -11,6 +11,7 @@ use sundog_runtime::{
     genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE},
     rules::{KnownGate, Support, slot_time_gates},
 };
+use sundog_types::ConsensusKind;
 
 /// The slot time of a new chain, in milliseconds, by default and with `--like mainnet`.
 const SLOT_MS: u64 = 400;
@@ -148,6 +149,11 @@ impl FeatureArgs {
 }
 
 impl FeatureChoice {
+    /// The chain's consensus protocol.
+    pub(crate) fn consensus(&self) -> ConsensusKind {
+        if self.is_alpenglow() { ConsensusKind::Alpenglow } else { ConsensusKind::Tower }
+    }
+
     /// Whether the chain runs Alpenglow instead of Tower BFT.
     #[must_use]
     pub fn is_alpenglow(&self) -> bool {

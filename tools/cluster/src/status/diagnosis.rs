@@ -24,7 +24,7 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
     let nodes = cluster.nodes.iter().enumerate();
     let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
     let plan: Option<Plan> = std::fs::read(layout.plan()).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    if plan.as_ref().is_some_and(|plan| plan.features.is_alpenglow()) {
+    if plan.as_ref().is_some_and(|plan| !plan.features.consensus().has_lockouts()) {
         let stakes: Vec<u64> = stakes.iter().map(|(stake, _)| *stake).collect();
         return cluster.network.byzantine_risk(verb, &stakes).map(|risk| format!("warning: {risk}."));
     }

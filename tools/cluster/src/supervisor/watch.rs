@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use sundog_net::client::Client;
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;
-use sundog_watch::Protocol;
+use sundog_types::ConsensusKind;
 
 /// How often to ask the nodes while the cluster starts and runs.
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -27,7 +27,7 @@ pub struct Watch {
     faucet: String,
     /// The slot at which the chain begins.
     first_slot: u64,
-    protocol: Protocol,
+    protocol: ConsensusKind,
     reads_latest: bool,
     /// `None` under Solana's drift rule, which may take hours to catch up.
     clock: Option<ClockWait>,
@@ -48,10 +48,9 @@ impl Watch {
         let genesis = files::read_genesis(&layout.genesis())?;
         let settings = ChainSettings::of(&genesis)?;
         let clock = settings.clock_catches_up.then(|| ClockWait::new(genesis.slot_duration()));
-        let protocol = if genesis.is_alpenglow() { Protocol::Alpenglow } else { Protocol::Tower };
         Ok(Self {
             clock,
-            protocol,
+            protocol: genesis.consensus(),
             reads_latest: settings.reads_latest,
             ..Self::new(started, faucet, genesis.first_slot)
         })
@@ -64,7 +63,7 @@ impl Watch {
             started,
             faucet,
             first_slot,
-            protocol: Protocol::Tower,
+            protocol: ConsensusKind::Tower,
             reads_latest: false,
             clock,
             asked,
@@ -125,7 +124,7 @@ impl Watch {
                     terminal.say("--reads latest: RPC serves confirmed state at `finalized`");
                 }
                 terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
-                if self.protocol == Protocol::Tower {
+                if self.protocol.has_lockouts() {
                     terminal.waits_for("waiting for the first root (32 votes deep)");
                 }
             }

@@ -110,8 +110,7 @@ impl Run<'_> {
         let stakes = &self.scenario.cluster.stakes;
         let running: u64 = self.facts.running().into_iter().filter_map(|node| stakes.get(node)).sum();
         let total: u64 = stakes.iter().sum();
-        let suffices = if self.scenario.is_alpenglow() { running * 5 >= total * 3 } else { running * 3 > total * 2 };
-        suffices || !self.timers.waiting().is_empty()
+        self.scenario.consensus_kind().quorum().is_met(running, total) || !self.timers.waiting().is_empty()
     }
 
     /// Waits until any node confirms a block that does not exist yet.

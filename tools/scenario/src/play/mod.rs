@@ -204,8 +204,9 @@ impl Run<'_> {
         if is_done {
             return Ok(());
         }
-        let stakes = Some(&self.scenario.cluster.stakes).filter(|_| self.scenario.is_alpenglow());
-        if let Some(risk) = stakes.and_then(|stakes| self.faults.byzantine_risk(verb, stakes)) {
+        if !self.scenario.consensus_kind().has_lockouts()
+            && let Some(risk) = self.faults.byzantine_risk(verb, &self.scenario.cluster.stakes)
+        {
             self.log(format!("warning: {risk}"));
         }
         let before = self.faults.clone();

@@ -9,6 +9,7 @@ mod tests;
 
 use crate::{Refusal, refuse};
 use std::collections::{BTreeMap, BTreeSet};
+use sundog_types::ConsensusKind;
 
 /// Restarted nodes wait until this percentage of the stake is in gossip.
 pub const SUPERMAJORITY_PERCENT: u64 = 80;
@@ -74,8 +75,8 @@ impl HardFork {
     ///
     /// # Errors
     /// If the cluster cannot restart from that block. The message names the nodes to start, or the possible slots.
-    pub fn plan(nodes: &[StoppedNode], is_alpenglow: bool, requested: Option<u64>) -> Result<Self, Refusal> {
-        let cluster = Cluster::new(nodes, is_alpenglow)?;
+    pub fn plan(nodes: &[StoppedNode], consensus: ConsensusKind, requested: Option<u64>) -> Result<Self, Refusal> {
+        let cluster = Cluster::new(nodes, consensus)?;
         let confirmed = cluster.confirmed();
         let block = match requested {
             Some(slot) => cluster.requested(slot)?,
@@ -121,7 +122,7 @@ impl Block {
 /// The ledgers of all nodes, taken together.
 struct Cluster<'a> {
     nodes: &'a [StoppedNode],
-    is_alpenglow: bool,
+    consensus: ConsensusKind,
     stakes: Vec<u64>,
     /// The highest root. No node can go back behind its root.
     root: Block,
@@ -130,7 +131,7 @@ struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    fn new(nodes: &'a [StoppedNode], is_alpenglow: bool) -> Result<Self, Refusal> {
+    fn new(nodes: &'a [StoppedNode], consensus: ConsensusKind) -> Result<Self, Refusal> {
         let Some(root) = nodes.iter().filter_map(|node| node.block(node.root?)).max() else {
             refuse!("no node has a ledger to restart from; start over with --reset");
         };
@@ -149,7 +150,7 @@ impl<'a> Cluster<'a> {
                 }
             }
         }
-        Ok(Self { nodes, is_alpenglow, stakes, root, blocks })
+        Ok(Self { nodes, consensus, stakes, root, blocks })
     }
 
     fn stake(&self, nodes: impl IntoIterator<Item = usize>) -> u128 {
@@ -166,8 +167,7 @@ impl<'a> Cluster<'a> {
 
     /// Whether these nodes have enough stake to confirm a block.
     fn can_confirm(&self, nodes: impl IntoIterator<Item = usize>) -> bool {
-        let (stake, total) = (self.stake(nodes), self.total_stake());
-        if self.is_alpenglow { stake > 0 && stake * 5 >= total * 3 } else { stake * 3 > total * 2 }
+        self.consensus.quorum().is_met(self.stake(nodes), self.total_stake())
     }
 
     /// Whether the holders of a block can continue from it alone. The votes of a node that has to fetch the block count

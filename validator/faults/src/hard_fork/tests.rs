@@ -20,12 +20,12 @@ fn stopped(node: StoppedNode) -> StoppedNode {
 }
 
 fn plan(nodes: &[StoppedNode], requested: Option<u64>) -> HardFork {
-    HardFork::plan(nodes, false, requested).expect("a restart")
+    HardFork::plan(nodes, ConsensusKind::Tower, requested).expect("a restart")
 }
 
 #[track_caller]
 fn assert_refused(nodes: &[StoppedNode], requested: Option<u64>, words: &[&str]) {
-    let why = HardFork::plan(nodes, false, requested).expect_err("a refusal").0;
+    let why = HardFork::plan(nodes, ConsensusKind::Tower, requested).expect_err("a refusal").0;
     assert!(words.iter().all(|words| why.contains(words)), "{why}");
 }
 
@@ -48,7 +48,8 @@ fn a_confirmed_block_is_kept_although_a_stopped_node_with_30_percent_lacks_it() 
 fn under_alpenglow_three_fifths_finalize_a_block_so_it_is_kept() {
     let stakes = |node| StoppedNode { stakes: [(0, 600), (1, 400)].into(), ..node };
     let nodes = [node(&CHAIN, 14), node(&CHAIN[..1], 11)].map(stakes);
-    let chosen = [false, true].map(|is_alpenglow| HardFork::plan(&nodes, is_alpenglow, None).expect("a restart").slot);
+    let protocols = [ConsensusKind::Tower, ConsensusKind::Alpenglow];
+    let chosen = protocols.map(|consensus| HardFork::plan(&nodes, consensus, None).expect("a restart").slot);
     assert_eq!(chosen, [11, 14]);
 }
 

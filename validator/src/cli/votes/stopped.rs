@@ -12,7 +12,7 @@ use sundog_storage::{
 };
 use sundog_tower::{ForkChoice, SavedTower, Tower};
 use sundog_types::{
-    Hash, Pubkey, Slot,
+    ConsensusKind, Hash, Pubkey, Slot,
     schedule::{LeaderSchedule, Leaders},
     stakes::EpochStakes,
     store::Store,
@@ -122,7 +122,8 @@ fn read(bank: &Arc<Bank>, ledger: &Ledger, own: Option<(Pubkey, Tower)>) -> anyh
     // root is finalized.
     let choice = tree.weighed(&stakes, own_votes.and_then(|votes| votes.root()));
     let total = stakes.total();
-    let confirmed = choice.iter().filter(|(_, block)| u128::from(block.stake_subtree) * 3 > u128::from(total) * 2);
+    let quorum = ConsensusKind::Tower.quorum();
+    let confirmed = choice.iter().filter(|(_, block)| quorum.is_met(block.stake_subtree, total));
     let confirmed = confirmed.map(|((slot, _), _)| slot).max();
     let (blocks, left_out) = fork_blocks(&choice, &leaders(bank));
     Ok(ForksFacts {

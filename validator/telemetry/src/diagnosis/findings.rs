@@ -1,8 +1,9 @@
 //! Collects what is wrong with a cluster.
 
-use super::{Finding, Progress, Protocol};
+use super::{Finding, Progress};
 use crate::{Cause, Glance, Hold};
 use std::collections::BTreeMap;
+use sundog_types::ConsensusKind;
 
 /// The most findings of a diagnosis: two for each node of the largest localnet. Symptoms are dropped first.
 pub(super) const FINDINGS_MAX: usize = 64;
@@ -16,8 +17,9 @@ impl Glance {
         0..self.about.members.len()
     }
 
-    fn is_alpenglow(&self) -> bool {
-        self.protocol == Some(Protocol::Alpenglow)
+    /// Tower BFT is assumed until a vote shows the protocol.
+    fn consensus(&self) -> ConsensusKind {
+        self.protocol.unwrap_or_default()
     }
 
     fn stake(&self, nodes: impl IntoIterator<Item = usize>) -> u128 {
@@ -48,8 +50,7 @@ impl Glance {
     /// Whether a halt is certain, so that there is no need to wait for it to show.
     pub(super) fn cannot_confirm(&self) -> bool {
         let total = self.stake(self.nodes());
-        let connected = self.connected_stake();
-        total > 0 && if self.is_alpenglow() { connected * 5 < total * 3 } else { connected * 3 <= total * 2 }
+        total > 0 && !self.consensus().quorum().is_met(self.connected_stake(), total)
     }
 
     pub(super) fn findings(&self, progress: &Progress, is_halted: bool) -> Vec<Finding> {
@@ -75,7 +76,7 @@ impl Glance {
         if self.progress.is_empty() {
             found.push(general(Cause::Starting, "no node has reported yet".to_owned()));
         } else if is_halted && found.is_empty() {
-            let needed = if self.is_alpenglow() { "60 %" } else { "two thirds" };
+            let needed = self.consensus().quorum();
             found.push(general(Cause::NoProgress, format!("no block gets votes from {needed} of the stake")));
         } else if !is_halted && !progress.finalizes() {
             found.push(general(Cause::NoProgress, format!("nothing was finalized after slot {}", progress.finalized)));
@@ -116,7 +117,7 @@ impl Glance {
     /// stake is offline only if it stays silent long after all faults have ended.
     fn is_silence_a_symptom(&self) -> bool {
         let all_respond = self.nodes().all(|node| self.responds(node) && self.row(node).state.is_some());
-        self.is_alpenglow() && all_respond && (self.has_faults() || !self.is_idle())
+        self.consensus().sends_votes_directly() && all_respond && (self.has_faults() || !self.is_idle())
     }
 
     fn problems(&self, node: usize, is_halted: bool) -> Vec<Hold> {

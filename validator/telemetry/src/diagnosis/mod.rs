@@ -11,6 +11,7 @@ pub(crate) use progress::Progress;
 use crate::{Cause, Glance};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use sundog_types::ConsensusKind;
 
 /// How well a cluster works.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,24 +23,6 @@ pub enum Condition {
     Degraded,
     /// Blocks are not being confirmed.
     Halted,
-}
-
-/// A cluster's consensus protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum Protocol {
-    Tower,
-    Alpenglow,
-}
-
-impl fmt::Display for Protocol {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Tower => "Tower BFT",
-            Self::Alpenglow => "Alpenglow",
-        })
-    }
 }
 
 /// A problem of the cluster or of one node.
@@ -68,7 +51,7 @@ pub struct Diagnosis {
     pub starting: bool,
     /// `None` until a vote has shown it.
     #[serde(default)]
-    pub protocol: Option<Protocol>,
+    pub protocol: Option<ConsensusKind>,
 }
 
 impl Diagnosis {

@@ -151,7 +151,7 @@ impl Localnet<'_> {
             node.confirmed = running.get(&number).copied().flatten();
             nodes.push(node);
         }
-        let fork = HardFork::plan(&nodes, self.plan.features.is_alpenglow(), requested)?;
+        let fork = HardFork::plan(&nodes, self.plan.features.consensus(), requested)?;
         let slot = Slot::new(fork.slot);
         let mut forks = HardForks::new(&Vec::from_iter(self.plan.hard_forks.iter().copied().map(Slot::new)));
         forks.add(slot);

@@ -72,7 +72,7 @@ impl Blocks for NodeChain {
     }
 
     fn footers(&self) -> Option<&dyn Footers> {
-        self.view().finalized.is_alpenglow().then_some(self)
+        self.view().finalized.consensus().has_certificates().then_some(self)
     }
 }
 

@@ -315,7 +315,8 @@ impl Parts {
         )?;
         let credentials = Credentials::new(&self.identity)?;
         // Alpenglow has no vote transactions, so their port carries its messages.
-        let votes = self.genesis.is_alpenglow().then(|| sockets.tpu_vote.try_clone()).transpose()?;
+        let direct_votes = self.genesis.consensus().sends_votes_directly();
+        let votes = direct_votes.then(|| sockets.tpu_vote.try_clone()).transpose()?;
         let quic = open_quic(&shell, &credentials, [Some(sockets.tvu_quic), Some(sockets.tpu_quic), votes])?;
         let dialer = |place: usize| quic.get(place).map(|port| accept(port.clone(), &shell));
         let udp = [sockets.gossip, sockets.repair, sockets.serve_repair, sockets.tpu_vote, sockets.tvu, sockets.tpu];
@@ -324,7 +325,7 @@ impl Parts {
             workers: Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?,
             recorder: recorder::start(self.recorder, shell.clock, shell.lanes.clone(), watch("Proof of History"))?,
             storage,
-            udp: listen(&shell, udp, self.genesis.is_alpenglow())?,
+            udp: listen(&shell, udp, direct_votes)?,
             turbine: dialer(0).expect("Turbine has a port"),
             tpu: dialer(1).expect("the TPU has a port"),
             sync: SyncNet::start(sockets.sync, &credentials, shell.owner(), sync_limits(settings))?,

@@ -1,4 +1,21 @@
-//! Released paths of modules that have moved. New code uses the paths that they point to.
+//! Released paths of modules that have moved, and released functions that have a successor.
+
+use crate::{
+    recording::Writer,
+    run::{
+        driver::{Driver, World},
+        lanes::Ends,
+    },
+};
+use sundog_node::{Effect, Node};
+
+pub(crate) const NO_VOTE_PORT: &str = "`driver::run` has no port for Alpenglow's votes; use `validator::run`";
+
+/// Runs a Tower BFT node until nobody can send it input any more, or its feed is closed. An Alpenglow node's first vote
+/// sends a reason to [`World::stop`] instead.
+pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: Vec<Effect>) {
+    Driver { world, votes: None }.run(node, recording, ends, effects);
+}
 
 /// Released paths of storage code.
 pub mod disk {

@@ -1,7 +1,9 @@
 //! Start-up, supervision and shutdown of a validator process.
 
 pub mod shell;
+mod startup;
 pub mod supervision;
+pub(crate) mod transports;
 pub mod validator;
 pub mod watch;
 pub(crate) mod wiring;

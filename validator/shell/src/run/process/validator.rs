@@ -2,25 +2,27 @@
 
 pub use crate::run::process::supervision::Supervision;
 use crate::{
-    bootstrap::fetch,
-    config::{Settings, limits::packet_limits},
+    config::Settings,
     recording::Writer,
     run::{
         api::{
             chain::NodeChain,
+            evidence,
             feed::Feed,
             readers::{self, ClientConnections, Readers},
             streams,
         },
-        peers::{
-            joining::{self, Chain},
-            peer_keeper::Keeper,
-            peer_stake,
+        peers::{joining, peer_keeper::Keeper},
+        process::{
+            shell::Shell,
+            startup::{Startup, sync_bounds, tower_of},
+            supervision::Ended,
+            transports::Transports,
+            watch::Watch,
         },
-        process::{shell::Shell, supervision::Ended, watch::Watch},
         telemetry::metrics,
         threads::{
-            driver::{self, World},
+            driver::{Driver, World},
             lanes::{Ends, Lane, Lanes},
             recorder,
             snapshot_taker::Taker,
@@ -30,35 +32,22 @@ use crate::{
     },
 };
 use anyhow::{Context as _, bail};
-use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{net::UdpSocket, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
+use std::{sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_ledger::Ledger;
 use sundog_net::{
-    faults::{Faults, Flow, QuicSocket, Rules},
+    faults::{Faults, Rules},
     ip_echo,
-    quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
+    quic::{Dialer, Port},
     served::Served,
     sockets::Sockets,
-    sync::{SyncLimits, SyncNet},
-    tls::Credentials,
-    udp::{Arrival, Outgoing, receive},
+    sync::SyncLimits,
 };
-use sundog_node::{
-    Boot, Effect, GossipSettings, Input, Node, RestartOrder, Retention, Socket, SyncBounds, TowerPolicy, Voter, stored,
-};
+use sundog_node::{Effect, Input, Node, SyncBounds, stored};
 use sundog_platform::{clock::Clock, signals::Signals};
 use sundog_poh::Recorder;
-use sundog_runtime::GenesisConfig;
-use sundog_storage::{
-    files,
-    known_peers::KnownPeers,
-    latency::Disk,
-    snapshots,
-    store::{FjallStore, OpenError},
-    tower_file::TowerFile,
-};
-use sundog_types::{Pubkey, Slot, sign::Verifier, store::Store};
+use sundog_storage::{files, known_peers::KnownPeers, snapshots, store::FjallStore, tower_file::TowerFile};
+use sundog_types::sign::Verifier;
 use tokio::{runtime::Handle, sync::mpsc};
 
 /// How long it may take to tell peers that the process ends, for each of the two QUIC ports.
@@ -85,118 +74,39 @@ pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()>
     why
 }
 
-/// The vote account, and every key that may vote for it.
-fn voter_of(settings: &Settings, identity: &Arc<Keypair>) -> anyhow::Result<Option<Voter>> {
-    let Some(path) = settings.vote_account.as_deref() else { return Ok(None) };
-    let named = path.file_name().and_then(|name| name.to_str()?.parse::<Pubkey>().ok());
-    let mut keys = Vec::new();
-    for file in settings.authorized_voters() {
-        keys.push(Arc::new(files::read_keypair(&file)?));
-    }
-    let account = match named.filter(|_| !path.exists()) {
-        Some(address) => address,
-        None => {
-            let own = files::read_keypair(path)?;
-            let address = own.pubkey();
-            keys.push(Arc::new(own));
-            address
-        }
-    };
-    keys.push(Arc::clone(identity));
-    Ok(Some(Voter { account, keys }))
-}
-
 async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) -> anyhow::Result<()> {
     let faults = faults_of(settings, supervision)?;
     let supervisor = supervision.listen(&faults)?;
-    let ledger_path = settings.ledger.as_deref().context("no ledger")?;
-    files::make_directory(ledger_path)?;
-    let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
-    let genesis = Arc::new(tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path))?);
-    let faucet = settings.faucet.as_deref().map(files::read_keypair).transpose()?;
-    let voter = voter_of(settings, &identity)?;
-    let (store, disk) = store_of(settings, ledger_path)?;
-    let restart = restart_order(settings)?;
-    let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), genesis.hash())?;
-    let rules = sundog_runtime::Rules::of(&genesis);
-    let chain = Chain { genesis: genesis.hash(), shred_version, rules, restarting: restart.wait_at.is_some() };
-    joining::check_expected(settings, chain.genesis, chain.shred_version)?;
+    let startup = Startup::open(settings)?;
+    let ledger_path = startup.ledger_path;
+    let identity = startup.identity.pubkey();
+
     let sockets = Sockets::bind(settings, settings.bind_address())?;
     let bound = sockets.bound()?;
-    let public = joining::introduce(settings, &sockets, chain.shred_version).await?;
-    let (tower_file, tower) = tower_of(ledger_path, &identity.pubkey(), voter.is_some())?;
+    let public = joining::introduce(settings, &sockets, startup.chain.shred_version).await?;
+
+    let (tower_file, tower) = tower_of(ledger_path, &identity, startup.voter.is_some())?;
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
-    let mut boot = Boot {
-        genesis: Arc::clone(&genesis),
-        identity: Arc::clone(&identity),
-        voter,
-        store: Arc::<FjallStore>::clone(&store),
-        tower,
-        tower_policy: TowerPolicy { require: settings.require_tower(), vote_without: settings.vote_without_tower() },
-        restart,
-        addresses: bound.advertised(public),
-        entrypoints: settings.entrypoints(),
-        allow_private: settings.allow_private_addresses(),
-        fanout: settings.turbine_fanout,
-        gossip: GossipSettings {
-            known: known_peers.peers().to_vec(),
-            outset_us: Some(known_peers.outset_us()),
-            pull_items_min: settings.gossip_pull_items_min,
-            packet_limits: packet_limits(settings),
-        },
-        sync: sync_bounds(settings),
-        retention: retention(settings),
-        health_distance_slots: settings.health_distance_slots(),
-        seed: seed(),
-    };
-    let role = if boot.voter.is_some() { "voting" } else { "following" };
-    let (recorder, now) = (Recorder::new(boot.recorder()), clock.now());
+    let mut boot = startup.boot(bound.advertised(public), tower, &known_peers);
+    let recorder = Recorder::new(boot.recorder());
+    let now = clock.now();
     let recording = Writer::begin(ledger_path, settings.record_mib(), &mut boot, now)?;
     let (node, effects) = boot.start(now)?;
-    tracing::info!(identity = %identity.pubkey(), genesis = %genesis.hash(), root = %node.slots().root(), role, ?bound, "validator started");
+    let role = if startup.voter.is_some() { "voting" } else { "following" };
+    tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
+
     let (lanes, ends) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
-    let node = Begun { node, effects, ends, recording };
-    let parts = Parts { node, genesis, store, disk, identity, faucet, chain, known_peers, recorder, tower_file };
-    let (mut running, failed) = parts.start(shell, settings, sockets, readers)?;
+    let parts = Parts { node: Begun { node, effects, ends, recording }, known_peers, recorder, tower_file };
+    let (mut running, failed) = parts.start(startup, shell, sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| files::write_json(&at.join("addresses.json"), &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
     }
     let ended = wait_for_end(supervisor, &mut running.stop, failed).await;
     running.end().await;
     ended
-}
-
-/// The tower's file and its content. Warns a voter for whom there is only another identity's file.
-fn tower_of(ledger: &Path, identity: &Pubkey, votes: bool) -> anyhow::Result<(TowerFile, Option<Vec<u8>>)> {
-    let file = TowerFile::new(ledger, identity);
-    let tower = file.load()?;
-    let neighbours = file.neighbours();
-    if tower.is_none() && votes && !neighbours.is_empty() {
-        tracing::warn!(
-            %identity, others = %neighbours.join(" "),
-            "the ledger directory has a tower file for a different identity, and none for this one; if this node voted \
-             as that identity, start it with that --identity"
-        );
-    }
-    Ok((file, tower))
-}
-
-/// The node's store, and its disk. The settings decide whether promises wait for the disk.
-fn store_of(settings: &Settings, ledger: &Path) -> Result<(Arc<FjallStore>, Disk), OpenError> {
-    let (store, meanwhile) = if settings.wait_for_disk() {
-        (FjallStore::open(ledger)?, "our votes and blocks are waiting for it")
-    } else {
-        (
-            FjallStore::open_left_to_system(ledger)?,
-            "nothing is blocked, but a power failure now would lose unwritten data",
-        )
-    };
-    let disk = Disk::default();
-    tokio::spawn(disk.clone().report(meanwhile));
-    Ok((Arc::new(store), disk))
 }
 
 /// The node's fault point: off unless the settings say otherwise.
@@ -207,11 +117,6 @@ fn faults_of(settings: &Settings, supervision: &Supervision) -> anyhow::Result<F
         (None, true) => Ok(Faults::on(&Rules::default())?),
         (Some(rules), true) => Ok(Faults::on(&Rules::read(rules)?)?),
     }
-}
-
-fn seed() -> [u8; 32] {
-    // A fresh Ed25519 secret is 32 bytes from the system's generator.
-    Keypair::new().to_bytes()[..32].try_into().expect("32 of 64 bytes")
 }
 
 type Failed = mpsc::Receiver<anyhow::Error>;
@@ -238,7 +143,7 @@ struct Begun {
 impl Begun {
     fn run(self, world: World, votes: Option<Arc<Dialer>>, watch: Watch) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("node".into()).spawn(move || {
-            driver::run_with(self.node, self.recording, &self.ends, (&world, votes.as_ref()), self.effects);
+            Driver { world: &world, votes: votes.as_ref() }.run(self.node, self.recording, &self.ends, self.effects);
             drop(watch);
         })
     }
@@ -247,12 +152,6 @@ impl Begun {
 /// What the threads of the process are made from.
 struct Parts {
     node: Begun,
-    genesis: Arc<GenesisConfig>,
-    store: Arc<FjallStore>,
-    disk: Disk,
-    identity: Arc<Keypair>,
-    faucet: Option<Keypair>,
-    chain: Chain,
     known_peers: KnownPeers,
     recorder: Recorder,
     tower_file: TowerFile,
@@ -280,8 +179,7 @@ impl Running {
         }
         self.feed.close();
         self.clients.close();
-        // Any input wakes the node's thread.
-        let _ = self.lanes.answer(Input::Durable { id: 0 });
+        self.lanes.close();
         let _ = self.node.join();
         self.quic.iter().for_each(Port::close);
         let _ = self.storage.join();
@@ -294,88 +192,77 @@ impl Running {
 }
 
 impl Parts {
-    /// Starts every thread and server. `readers`: the threads that serve readers.
+    /// Starts every thread and server. `readers`: the threads that serve RPC clients.
     fn start(
         self,
+        startup: Startup<'_>,
         shell: Shell,
-        settings: &Settings,
         sockets: Sockets,
         readers: &Handle,
     ) -> anyhow::Result<(Running, Failed)> {
-        let feed = Feed::new(self.identity.pubkey());
+        let Startup { settings, chain, .. } = startup;
+        let store = Arc::clone(&startup.store);
+        let lanes = shell.lanes.clone();
+        let feed = Feed::new(startup.identity.pubkey());
         let (stop, stopped) = mpsc::channel(1);
         let (fail, failed) = mpsc::channel(4);
         let watch = |what| Watch::new(what, feed.clone(), fail.clone());
-        let (storage, storage_thread) = storage_thread::start(
-            Arc::clone(&self.store),
-            self.tower_file,
-            shell.clone(),
-            self.disk.clone(),
-            watch("storage"),
-        )?;
-        let credentials = Credentials::new(&self.identity)?;
-        // Alpenglow has no vote transactions, so their port carries its messages.
-        let direct_votes = self.genesis.consensus().sends_votes_directly();
-        let votes = direct_votes.then(|| sockets.tpu_vote.try_clone()).transpose()?;
-        let quic = open_quic(&shell, &credentials, [Some(sockets.tvu_quic), Some(sockets.tpu_quic), votes])?;
-        let dialer = |place: usize| quic.get(place).map(|port| accept(port.clone(), &shell));
-        let udp = [sockets.gossip, sockets.repair, sockets.serve_repair, sockets.tpu_vote, sockets.tvu, sockets.tpu];
+
+        let disk = startup.disk.clone();
+        let (writes, storage) =
+            storage_thread::start(Arc::clone(&store), self.tower_file, shell.clone(), disk, watch("storage"))?;
+        let direct_votes = startup.genesis.consensus().sends_votes_directly();
+        let Transports { udp, turbine, tpu, votes, sync, quic } =
+            Transports::open(&shell, &startup.identity, &sockets, direct_votes, sync_limits(settings))?;
+        let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?;
+        let recorder = recorder::start(self.recorder, shell.clock, lanes.clone(), watch("Proof of History"))?;
         let world = World {
             shell: shell.clone(),
-            workers: Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?,
-            recorder: recorder::start(self.recorder, shell.clock, shell.lanes.clone(), watch("Proof of History"))?,
-            storage,
-            udp: listen(&shell, udp, direct_votes)?,
-            turbine: dialer(0).expect("Turbine has a port"),
-            tpu: dialer(1).expect("the TPU has a port"),
-            sync: SyncNet::start(sockets.sync, &credentials, shell.owner(), sync_limits(settings))?,
+            workers,
+            recorder,
+            storage: writes,
+            udp,
+            turbine,
+            tpu,
+            sync,
             feed: feed.clone(),
             stop,
         };
-        let ledger = Ledger::new(Arc::<FjallStore>::clone(&self.store) as Arc<dyn Store>);
-        feed_stored(&ledger, &shell.lanes)?;
-        end_on_failure(&self.store, fail.clone());
-        let snapshots = settings.ledger.as_deref().map(snapshots::directory).unwrap_or_default();
-        let chain = NodeChain::new(shell.clone(), self.chain, self.identity.pubkey(), ledger.clone(), self.faucet);
-        let chain = chain.with_snapshots(snapshots.clone()).with_genesis(&self.genesis);
-        let chain = Arc::new(chain.with_fork(settings.fork_source.clone()));
-        readers.spawn(streams::follow(Arc::clone(&chain), feed.subscribe()));
-        let node_thread = self.node.run(world, dialer(2), watch("node"))?;
-        let entrypoints = settings.entrypoints.as_deref().unwrap_or_default();
-        joining::compare_chains(entrypoints, self.chain, &fail, &shell.faults);
-        let known_peers = Keeper::start(self.known_peers, self.identity.pubkey(), Arc::clone(&shell.view));
+        let ledger = Ledger::new(Arc::<FjallStore>::clone(&store));
+        feed_stored(&ledger, &lanes)?;
+        end_on_failure(&store, fail.clone());
+
+        // The streams subscribe before the node runs, so that they miss no event.
+        let served = api(startup, &shell, ledger, &feed, readers);
+        let node = self.node.run(world, votes, watch("node"))?;
+
+        joining::compare_chains(settings.entrypoints.as_deref().unwrap_or_default(), chain, &fail, &shell.faults);
+        let known_peers = Keeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
-        guard(&fail, "IP echo", ip_echo::serve(echo, self.chain.shred_version, Arc::clone(&shell.traffic)));
-        let files = Arc::new(Served::new(self.genesis.encode(), snapshots.clone(), shell.faults.clone()));
-        if let Some(ledger) = &settings.ledger {
-            readers.spawn(crate::run::api::evidence::publish_checkpoints(
-                Arc::clone(&chain),
-                ledger.join(snapshots::CHECKPOINT_FILE),
-            ));
-        }
-        readers.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone(), chain.clone()).run());
-        let sources = metrics::Sources::new(shell, ledger, self.disk, settings.ledger.clone().unwrap_or_default());
-        readers.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
-        let lanes = sources.lanes.clone();
-        let served = Readers { chain, files, grpc: sockets.grpc, feed: feed.clone(), sources };
+        guard(&fail, "IP echo", ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)));
+        let served = Readers { grpc: sockets.grpc, ..served };
         let clients = served.start(settings, [sockets.rpc, sockets.websocket, sockets.metrics], readers, &fail)?;
-        let (stop, store, node, storage) = (stopped, self.store, node_thread, storage_thread);
-        Ok((Running { stop, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
+        Ok((Running { stop: stopped, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
     }
 }
 
-/// Starts the tasks that receive datagrams, and returns what the node sends with.
-fn listen(shell: &Shell, sockets: [UdpSocket; 6], quic_has_votes: bool) -> std::io::Result<Outgoing<Shell>> {
-    let arrivals = [Socket::Gossip, Socket::Repair, Socket::ServeRepair, Socket::TpuVote].map(Arrival::Node);
-    for (socket, arrival) in sockets.iter().zip(arrivals.into_iter().chain([Arrival::Tvu, Arrival::Tpu])) {
-        if quic_has_votes && matches!(arrival, Arrival::Node(Socket::TpuVote)) {
-            continue;
-        }
-        let socket = Arc::new(tokio::net::UdpSocket::from_std(socket.try_clone()?)?);
-        tokio::spawn(receive(socket, arrival, shell.clone()));
-    }
-    let [gossip, repair, serve_repair, votes, ..] = sockets.map(Arc::new);
-    Ok(Outgoing { gossip, repair, serve_repair, votes, shell: shell.clone() })
+/// Starts the tasks that follow the node for RPC clients, and returns what those clients are served from.
+fn api(startup: Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed, runtime: &Handle) -> Readers {
+    let Startup { settings, ledger_path, genesis, .. } = startup;
+    let snapshots = snapshots::directory(ledger_path);
+    let chain = NodeChain::new(shell.clone(), startup.chain, feed.identity, ledger.clone(), startup.faucet)
+        .with_snapshots(snapshots.clone())
+        .with_genesis(&genesis)
+        .with_fork(settings.fork_source.clone());
+    let chain = Arc::new(chain);
+    let files = Arc::new(Served::new(genesis.encode(), snapshots.clone(), shell.faults.clone()));
+    let sources = metrics::Sources::new(shell.clone(), ledger, startup.disk, ledger_path.to_owned());
+
+    runtime.spawn(streams::follow(Arc::clone(&chain), feed.subscribe()));
+    runtime.spawn(evidence::publish_checkpoints(Arc::clone(&chain), ledger_path.join(snapshots::CHECKPOINT_FILE)));
+    runtime.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone(), chain.clone()).run());
+    runtime.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
+    Readers { chain, files, grpc: None, feed: feed.clone(), sources }
 }
 
 /// Runs a server, and ends the process if the server ends.
@@ -406,39 +293,11 @@ fn feed_stored(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn retention(settings: &Settings) -> Retention {
-    let bytes = Some(u64::from(settings.ledger_mib()) << 20);
-    Retention { slots: settings.ledger_slots(), shreds: settings.limit_ledger_size, bytes }
-}
-
-/// What other nodes may do on the links of bulk sync.
-fn sync_bounds(settings: &Settings) -> SyncBounds {
-    SyncBounds {
-        frame_bytes_max: settings.sync_frame_bytes_max(),
-        messages_per_second: settings.sync_messages_per_second(),
-        connections_per_address: settings.sync_connections_per_address(),
-    }
-}
-
 /// The part of these bounds that the links enforce.
 fn sync_limits(settings: &Settings) -> SyncLimits {
     let bounds = sync_bounds(settings);
     let SyncBounds { frame_bytes_max, connections_per_address: per_address_max, .. } = bounds;
     SyncLimits { frame_bytes_max, per_address_max, ..SyncLimits::default() }
-}
-
-/// What the operator's settings say about coordinated restarts.
-fn restart_order(settings: &Settings) -> anyhow::Result<RestartOrder> {
-    if settings.expected_bank_hash.is_some() && settings.wait_for_supermajority.is_none() {
-        bail!("expected-bank-hash requires wait-for-supermajority, which selects the block; set both, or neither");
-    }
-    let hash = settings.expected_bank_hash.as_deref().map(str::parse).transpose();
-    Ok(RestartOrder {
-        hard_forks: settings.hard_forks.iter().flatten().map(|slot| Slot::new(*slot)).collect(),
-        wait_at: settings.wait_for_supermajority.map(Slot::new),
-        bank_hash: hash
-            .context("expected-bank-hash is not a hash; use the base58 value that the other operators report")?,
-    })
 }
 
 /// Returns memory to the system that was needed under load and is free again.
@@ -448,27 +307,4 @@ async fn give_memory_back() {
         every.tick().await;
         let _ = tokio::task::spawn_blocking(sundog_platform::kernel::memory::trim).await;
     }
-}
-
-/// Accepts connections on a port, and returns what opens them.
-fn accept(port: Port, shell: &Shell) -> Arc<Dialer> {
-    let dialer = Dialer::new(port.clone());
-    let stake_of = peer_stake::of_view(Arc::clone(&shell.view));
-    let acceptor = Acceptor::new(port, Arc::new(shell.lanes.clone()), stake_of, Arc::clone(&dialer));
-    tokio::spawn(acceptor.run());
-    dialer
-}
-
-/// Opens the QUIC ports for Turbine, transactions and, if it has a socket, Alpenglow's votes.
-fn open_quic(shell: &Shell, credentials: &Credentials, sockets: [Option<UdpSocket>; 3]) -> anyhow::Result<Vec<Port>> {
-    let kinds = [
-        (Protocol::Turbine, Flow::Turbine, QuicLimits::DEFAULT),
-        (Protocol::Tpu, Flow::Transactions, QuicLimits::TPU),
-        (Protocol::Votes, Flow::Votes, QuicLimits::VOTES),
-    ];
-    let open = |(socket, (protocol, flow, limits))| {
-        let socket = QuicSocket::new(socket, &shell.faults, flow);
-        Ok(Port::open(protocol, credentials, socket, Arc::clone(&shell.traffic), limits)?)
-    };
-    sockets.into_iter().flatten().zip(kinds).map(open).collect()
 }

@@ -1,6 +1,8 @@
 //! The node's thread: takes inputs from the lanes and carries out effects, and decides nothing itself.
 
+pub use crate::compat::run;
 use crate::{
+    compat::NO_VOTE_PORT,
     recording::Writer,
     run::{
         api::feed::Feed,
@@ -48,93 +50,90 @@ pub struct World {
     pub stop: tokio::sync::mpsc::Sender<String>,
 }
 
-/// Runs a node until nobody can send it input any more, or its feed is closed.
-pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: Vec<Effect>) {
-    run_with(node, recording, ends, (world, None), effects);
+/// Runs a node in a [`World`], with the connections that the released struct has no field for.
+pub(crate) struct Driver<'a> {
+    pub world: &'a World,
+    /// Sends votes over QUIC, under a protocol that has no vote transactions.
+    pub votes: Option<&'a Arc<Dialer>>,
 }
 
-/// Like [`run`], with the connections that carry Alpenglow's votes.
-pub(crate) fn run_with(
-    node: Node,
-    mut recording: Writer,
-    ends: &Ends,
-    outside: (&World, Option<&Arc<Dialer>>),
-    mut effects: Vec<Effect>,
-) {
-    let (world, votes) = outside;
-    // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most urgent
-    // job.
-    let mut checks: [Vec<Job>; 2] = Default::default();
-    let mut scribe = Scribe::new(&node.identity(), Arc::clone(&world.shell.notes));
-    let (mut driven, mut round) = (Driven::new(node), Round { now: world.shell.clock.now(), ..Round::default() });
-    loop {
-        for effect in effects.drain(..) {
-            scribe.see(round.now.unix_ms, &effect);
-            match effect {
-                Effect::Run(job) if job.is_check() => checks[usize::from(job.can_wait())].push(recording.number(job)),
-                Effect::Run(job) => world.carry_out(Effect::Run(recording.number(job))),
-                Effect::SendVote { to, address, bytes } if let Some(votes) = votes => {
-                    votes.send(address, Some(to), bytes)
+impl Driver<'_> {
+    /// Runs a node until nobody can send it input any more, or its feed is closed.
+    pub fn run(&self, node: Node, mut recording: Writer, ends: &Ends, mut effects: Vec<Effect>) {
+        let World { shell, workers, feed, .. } = self.world;
+        // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most
+        // urgent job.
+        let mut checks: [Vec<Job>; 2] = Default::default();
+        let mut scribe = Scribe::new(&node.identity(), Arc::clone(&shell.notes));
+        let mut driven = Driven::new(node);
+        let mut round = Round { now: shell.clock.now(), ..Round::default() };
+        loop {
+            for effect in effects.drain(..) {
+                scribe.see(round.now.unix_ms, &effect);
+                match effect {
+                    Effect::Run(job) if job.is_check() => {
+                        checks[usize::from(job.can_wait())].push(recording.number(job));
+                    }
+                    Effect::Run(job) => self.carry_out(Effect::Run(recording.number(job))),
+                    effect => self.carry_out(effect),
                 }
-                effect => world.carry_out(effect),
             }
-        }
-        for checks in &mut checks {
-            while !checks.is_empty() {
-                let some = checks.drain(..checks.len().min(CHECKS_AT_ONCE)).collect();
-                world.workers.run(some);
+            for checks in &mut checks {
+                while !checks.is_empty() {
+                    workers.run(checks.drain(..checks.len().min(CHECKS_AT_ONCE)).collect());
+                }
             }
+            let (now, Driven { node, saboteur }) = (shell.clock.now(), &driven);
+            ends.set_client_interval(node.client_interval());
+            let wait = saboteur.poll_timeout(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
+            if !ends.take(wait, &mut round.inputs) || feed.closed() {
+                node.shut_down(&mut effects);
+                effects.drain(..).for_each(|effect| self.carry_out(effect));
+                return;
+            }
+            round.now = shell.clock.now();
+            round.conduct = shell.faults.conduct().filter(|new| **new != *saboteur.conduct()).as_deref().cloned();
+            recording.step(&mut driven, &mut round, &mut effects);
         }
-        let (now, Driven { node, saboteur }) = (world.shell.clock.now(), &driven);
-        ends.set_client_interval(node.client_interval());
-        let wait = saboteur.poll_timeout(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
-        if !ends.take(wait, &mut round.inputs) || world.feed.closed() {
-            node.shut_down(&mut effects);
-            effects.drain(..).for_each(|effect| world.carry_out(effect));
-            return;
-        }
-        round.now = world.shell.clock.now();
-        round.conduct = world.shell.faults.conduct().filter(|new| **new != *saboteur.conduct()).as_deref().cloned();
-        recording.step(&mut driven, &mut round, &mut effects);
     }
-}
 
-impl World {
     fn carry_out(&self, effect: Effect) {
+        let World { shell, workers, recorder, storage, udp, turbine, tpu, feed, stop, .. } = self.world;
         match effect {
-            Effect::SendUdp { socket, to, bytes } => self.udp.send(socket, to, &bytes),
-            Effect::SendShred { to, addresses, shred } => self.udp.send_shred(&self.turbine, to, addresses, shred),
-            Effect::SendTransactions { to, address, transactions } => {
-                self.tpu.send_all(address, Some(to), transactions)
-            }
-            Effect::SendVote { .. } => unreachable!("an Alpenglow chain is run with a port for its votes"),
+            Effect::SendUdp { socket, to, bytes } => udp.send(socket, to, &bytes),
+            Effect::SendShred { to, addresses, shred } => udp.send_shred(turbine, to, addresses, shred),
+            Effect::SendTransactions { to, address, transactions } => tpu.send_all(address, Some(to), transactions),
+            Effect::SendVote { to, address, bytes } => match self.votes {
+                Some(votes) => votes.send(address, Some(to), bytes),
+                None => self.carry_out(Effect::Stop { why: NO_VOTE_PORT.to_owned() }),
+            },
             Effect::Sync(order) => self.carry_out_sync(order),
-            Effect::Run(job) => self.workers.run(vec![job]),
+            Effect::Run(job) => workers.run(vec![job]),
             Effect::Poh(input) => {
-                let _ = self.recorder.send(input);
+                let _ = recorder.send(input);
             }
             Effect::Write { batch, durable } => {
-                let _ = self.storage.send(Order::Ledger { batch, durable });
+                let _ = storage.send(Order::Ledger { batch, durable });
             }
             Effect::WriteTransactions(block) => {
-                let _ = self.storage.send(Order::Transactions { block, ticket: self.shell.queued.ticket() });
+                let _ = storage.send(Order::Transactions { block, ticket: shell.queued.ticket() });
             }
             Effect::SaveTower { id, bytes } => {
-                let _ = self.storage.send(Order::Tower { id, bytes });
+                let _ = storage.send(Order::Tower { id, bytes });
             }
             Effect::Publish(view) => {
-                self.turbine.keep_warm(&view.peers, &self.feed.identity);
-                self.tpu.keep_warm(&view.peers, &self.feed.identity);
+                turbine.keep_warm(&view.peers, &feed.identity);
+                tpu.keep_warm(&view.peers, &feed.identity);
                 // In this order: subscribers read the view when they hear that it moved.
-                self.shell.view.store(Some(view));
-                if self.shell.faults.conduct().is_some_and(|conduct| conduct.has(&Fault::HangUp)) {
-                    self.feed.hang_up();
+                shell.view.store(Some(view));
+                if shell.faults.conduct().is_some_and(|conduct| conduct.has(&Fault::HangUp)) {
+                    feed.hang_up();
                 }
-                self.feed.moved();
+                feed.moved();
             }
-            Effect::Event(event) => self.feed.event(event),
+            Effect::Event(event) => feed.event(event),
             Effect::Stop { why } => {
-                let _ = self.stop.try_send(why);
+                let _ = stop.try_send(why);
             }
         }
     }
@@ -142,10 +141,43 @@ impl World {
     /// Carries out what bulk sync asks of its links. The node itself handles all other effects of bulk sync.
     fn carry_out_sync(&self, order: sync::Effect) {
         match order {
-            sync::Effect::Dial { peer, address } => self.sync.dial(peer, address),
-            sync::Effect::Send { link, frame } => self.sync.send(link, frame),
-            sync::Effect::Close { link } => self.sync.close(link),
+            sync::Effect::Dial { peer, address } => self.world.sync.dial(peer, address),
+            sync::Effect::Send { link, frame } => self.world.sync.send(link, frame),
+            sync::Effect::Close { link } => self.world.sync.close(link),
             _ => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::run::{lanes::Lanes, process::transports::Transports, watch::Watch};
+    use sundog_net::{
+        faults::Faults,
+        sockets::{Ports, Sockets},
+        sync::SyncLimits,
+    };
+    use sundog_platform::clock::Clock;
+    use sundog_types::Pubkey;
+
+    #[tokio::test]
+    async fn a_vote_without_a_port_stops_the_node_with_a_reason() {
+        let shell = Shell::new(Clock::start(), Lanes::new().0, Faults::off());
+        let sockets = Sockets::bind(Ports::default(), [127, 0, 0, 1].into()).unwrap();
+        let identity = solana_keypair::Keypair::new();
+        let Transports { udp, turbine, tpu, votes, sync, .. } =
+            Transports::open(&shell, &identity, &sockets, false, SyncLimits::default()).unwrap();
+        let feed = Feed::new(Pubkey::default());
+        let (fail, _failed) = tokio::sync::mpsc::channel(1);
+        let workers = Workers::start(1, &shell, || Watch::new("work", feed.clone(), fail.clone())).unwrap();
+        let (stop, mut stopped) = tokio::sync::mpsc::channel(1);
+        let (recorder, storage) = (flume::bounded(1).0, flume::bounded(1).0);
+        let world = World { shell, workers, recorder, storage, udp, turbine, tpu, sync, feed, stop };
+
+        let address = sockets.tpu_vote.local_addr().unwrap();
+        let vote = Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() };
+        Driver { world: &world, votes: votes.as_ref() }.carry_out(vote);
+        assert_eq!(stopped.try_recv().as_deref(), Ok(NO_VOTE_PORT));
     }
 }

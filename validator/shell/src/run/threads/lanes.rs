@@ -88,8 +88,8 @@ struct Queues {
     gathers: bool,
     /// Threads that wait for room in the consensus lane.
     waiting_for_room: usize,
-    /// Whether no sender is left.
-    senders_gone: bool,
+    /// Whether no sender is left, or the process is shutting down.
+    is_closed: bool,
     /// Whether the node has ended and takes no more inputs.
     node_gone: bool,
 }
@@ -104,6 +104,11 @@ struct Shared {
 }
 
 impl Shared {
+    fn close(&self) {
+        lock(&self.queues).is_closed = true;
+        self.arrived.notify_one();
+    }
+
     /// Adds an input to a lane that has room, and wakes the node if it sleeps.
     fn push(&self, mut queues: MutexGuard<'_, Queues>, lane: Lane, input: Input) {
         queues.lanes[lane as usize].push_back(input);
@@ -120,8 +125,7 @@ struct Open(Arc<Shared>);
 
 impl Drop for Open {
     fn drop(&mut self) {
-        lock(&self.0.queues).senders_gone = true;
-        self.0.arrived.notify_one();
+        self.0.close();
     }
 }
 
@@ -183,6 +187,11 @@ impl Lanes {
         }
         shared.push(queues, Lane::Consensus, input);
         true
+    }
+
+    /// Wakes the node for good: it no longer waits for input.
+    pub(crate) fn close(&self) {
+        self.shared().close();
     }
 
     /// Inputs dropped because the lane was full.
@@ -253,7 +262,7 @@ impl Ends {
         if !taken.is_empty() {
             return true;
         }
-        if queues.senders_gone {
+        if queues.is_closed {
             return false;
         }
         queues.node_sleeps = true;
@@ -262,7 +271,7 @@ impl Ends {
         queues = waited.0;
         (queues.node_sleeps, queues.gathers) = (false, false);
         self.take_ready(&mut queues, taken);
-        !(taken.is_empty() && queues.senders_gone)
+        !(taken.is_empty() && queues.is_closed)
     }
 
     fn take_ready(&self, queues: &mut Queues, taken: &mut Vec<Input>) {
@@ -304,6 +313,18 @@ mod tests {
         for lane in [Lane::Votes, Lane::Shreds, Lane::Gossip] {
             assert!(lanes.offer(lane, transactions()), "other lanes have their own room");
         }
+    }
+
+    #[test]
+    fn closing_ends_the_wait_without_an_input() {
+        let (lanes, ends) = Lanes::new();
+        let node = std::thread::spawn(move || {
+            let mut taken = Vec::new();
+            while ends.take(Duration::from_secs(3_600), &mut taken) {}
+            taken.len()
+        });
+        lanes.close();
+        assert_eq!(node.join().unwrap(), 0);
     }
 
     #[test]

@@ -1,0 +1,170 @@
+//! What a validator reads from its settings and its disk before it binds a port.
+
+use crate::{
+    bootstrap::fetch,
+    config::{Settings, limits::packet_limits},
+    run::peers::joining::{self, Chain},
+};
+use anyhow::{Context as _, bail};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{path::Path, sync::Arc};
+use sundog_ledger::Ledger;
+use sundog_node::{Boot, GossipSettings, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter};
+use sundog_runtime::GenesisConfig;
+use sundog_storage::{
+    files,
+    known_peers::KnownPeers,
+    latency::Disk,
+    store::{FjallStore, OpenError},
+    tower_file::TowerFile,
+};
+use sundog_types::{Pubkey, Slot, peer::Addresses};
+
+/// A validator's keys, chain and store.
+pub struct Startup<'a> {
+    pub settings: &'a Settings,
+    pub ledger_path: &'a Path,
+    pub identity: Arc<Keypair>,
+    pub voter: Option<Voter>,
+    pub faucet: Option<Keypair>,
+    pub genesis: Arc<GenesisConfig>,
+    pub chain: Chain,
+    pub store: Arc<FjallStore>,
+    pub disk: Disk,
+    restart: RestartOrder,
+}
+
+impl<'a> Startup<'a> {
+    /// Reads the keys, fetches the genesis if necessary, opens the store, and checks that the chain is the expected one.
+    pub fn open(settings: &'a Settings) -> anyhow::Result<Self> {
+        let ledger_path = settings.ledger.as_deref().context("no ledger")?;
+        files::make_directory(ledger_path)?;
+        let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
+        let genesis = Arc::new(tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path))?);
+        let faucet = settings.faucet.as_deref().map(files::read_keypair).transpose()?;
+        let voter = voter_of(settings, &identity)?;
+        let (store, disk) = store_of(settings, ledger_path)?;
+        let restart = restart_order(settings)?;
+        let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), genesis.hash())?;
+        let rules = sundog_runtime::Rules::of(&genesis);
+        let chain = Chain { genesis: genesis.hash(), shred_version, rules, restarting: restart.wait_at.is_some() };
+        joining::check_expected(settings, chain.genesis, chain.shred_version)?;
+        Ok(Self { settings, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
+    }
+
+    /// Everything that the node starts from.
+    pub fn boot(&self, addresses: Addresses, tower: Option<Vec<u8>>, known_peers: &KnownPeers) -> Boot {
+        let settings = self.settings;
+        Boot {
+            genesis: Arc::clone(&self.genesis),
+            identity: Arc::clone(&self.identity),
+            voter: self.voter.clone(),
+            store: Arc::<FjallStore>::clone(&self.store),
+            tower,
+            tower_policy: TowerPolicy {
+                require: settings.require_tower(),
+                vote_without: settings.vote_without_tower(),
+            },
+            restart: self.restart.clone(),
+            addresses,
+            entrypoints: settings.entrypoints(),
+            allow_private: settings.allow_private_addresses(),
+            fanout: settings.turbine_fanout,
+            gossip: GossipSettings {
+                known: known_peers.peers().to_vec(),
+                outset_us: Some(known_peers.outset_us()),
+                pull_items_min: settings.gossip_pull_items_min,
+                packet_limits: packet_limits(settings),
+            },
+            sync: sync_bounds(settings),
+            retention: retention(settings),
+            health_distance_slots: settings.health_distance_slots(),
+            seed: seed(),
+        }
+    }
+}
+
+/// The vote account, and every key that may vote for it.
+fn voter_of(settings: &Settings, identity: &Arc<Keypair>) -> anyhow::Result<Option<Voter>> {
+    let Some(path) = settings.vote_account.as_deref() else { return Ok(None) };
+    let named = path.file_name().and_then(|name| name.to_str()?.parse::<Pubkey>().ok());
+    let mut keys = Vec::new();
+    for file in settings.authorized_voters() {
+        keys.push(Arc::new(files::read_keypair(&file)?));
+    }
+    let account = match named.filter(|_| !path.exists()) {
+        Some(address) => address,
+        None => {
+            let own = files::read_keypair(path)?;
+            let address = own.pubkey();
+            keys.push(Arc::new(own));
+            address
+        }
+    };
+    keys.push(Arc::clone(identity));
+    Ok(Some(Voter { account, keys }))
+}
+
+/// The tower's file and its content. Warns a voter for whom there is only another identity's file.
+pub fn tower_of(ledger: &Path, identity: &Pubkey, votes: bool) -> anyhow::Result<(TowerFile, Option<Vec<u8>>)> {
+    let file = TowerFile::new(ledger, identity);
+    let tower = file.load()?;
+    let neighbours = file.neighbours();
+    if tower.is_none() && votes && !neighbours.is_empty() {
+        tracing::warn!(
+            %identity, others = %neighbours.join(" "),
+            "the ledger directory has a tower file for a different identity, and none for this one; if this node voted \
+             as that identity, start it with that --identity"
+        );
+    }
+    Ok((file, tower))
+}
+
+/// The node's store, and its disk. The settings decide whether promises wait for the disk.
+fn store_of(settings: &Settings, ledger: &Path) -> Result<(Arc<FjallStore>, Disk), OpenError> {
+    let (store, meanwhile) = if settings.wait_for_disk() {
+        (FjallStore::open(ledger)?, "our votes and blocks are waiting for it")
+    } else {
+        (
+            FjallStore::open_left_to_system(ledger)?,
+            "nothing is blocked, but a power failure now would lose unwritten data",
+        )
+    };
+    let disk = Disk::default();
+    tokio::spawn(disk.clone().report(meanwhile));
+    Ok((Arc::new(store), disk))
+}
+
+fn seed() -> [u8; 32] {
+    // A fresh Ed25519 secret is 32 bytes from the system's generator.
+    Keypair::new().to_bytes()[..32].try_into().expect("32 of 64 bytes")
+}
+
+fn retention(settings: &Settings) -> Retention {
+    let bytes = Some(u64::from(settings.ledger_mib()) << 20);
+    Retention { slots: settings.ledger_slots(), shreds: settings.limit_ledger_size, bytes }
+}
+
+/// What other nodes may do on the links of bulk sync.
+pub fn sync_bounds(settings: &Settings) -> SyncBounds {
+    SyncBounds {
+        frame_bytes_max: settings.sync_frame_bytes_max(),
+        messages_per_second: settings.sync_messages_per_second(),
+        connections_per_address: settings.sync_connections_per_address(),
+    }
+}
+
+/// What the operator's settings say about coordinated restarts.
+fn restart_order(settings: &Settings) -> anyhow::Result<RestartOrder> {
+    if settings.expected_bank_hash.is_some() && settings.wait_for_supermajority.is_none() {
+        bail!("expected-bank-hash requires wait-for-supermajority, which selects the block; set both, or neither");
+    }
+    let hash = settings.expected_bank_hash.as_deref().map(str::parse).transpose();
+    Ok(RestartOrder {
+        hard_forks: settings.hard_forks.iter().flatten().map(|slot| Slot::new(*slot)).collect(),
+        wait_at: settings.wait_for_supermajority.map(Slot::new),
+        bank_hash: hash
+            .context("expected-bank-hash is not a hash; use the base58 value that the other operators report")?,
+    })
+}

@@ -11,6 +11,7 @@
 //! Sockets, the ledger, and the node.
 
 pub mod clock;
+mod compat;
 pub mod kernel;
 pub mod signals;
 pub mod usage;

@@ -40,6 +40,7 @@ pub fn machine_bytes() -> Option<u64> {
 }
 
 /// This machine's load average of the last minute, and its number of CPUs.
+#[doc(hidden)]
 pub fn load_average() -> Option<(f64, usize)> {
     System::load_average()
 }

@@ -21,7 +21,7 @@ pub struct TowerFile {
 impl TowerFile {
     /// The file of an identity in a directory.
     pub fn new(directory: &Path, identity: &Pubkey) -> Self {
-        Self { path: directory.join(format!("tower-1_9-{identity}.bin")), durability: Durability::PowerCut }
+        Self { path: directory.join(format!("tower-1_9-{identity}.bin")), durability: Durability::of_process() }
     }
 
     /// The same file, saved with another level of durability.

@@ -1,6 +1,5 @@
 //! System calls. Portable ones go through `rustix`; the rest have one backend for each operating system.
 
-pub mod disk;
 pub mod handles;
 #[cfg(target_os = "linux")]
 mod linux;
@@ -11,7 +10,13 @@ pub mod parent;
 pub mod priority;
 pub mod process;
 pub mod stdio;
+#[doc(hidden)]
 pub mod thread;
+
+/// The released durability switch.
+pub mod disk {
+    pub use crate::compat::*;
+}
 
 #[cfg(target_os = "linux")]
 pub(crate) use linux::Linux as System;

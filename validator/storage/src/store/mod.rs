@@ -176,7 +176,7 @@ impl FjallStore {
     /// # Errors
     /// If another process has it open, if it is damaged, or if it cannot be read or written.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        Self::open_as(path, Durability::PowerCut)
+        Self::open_as(path, Durability::of_process())
     }
 
     /// The same with [`Durability::ProcessCrash`]. Commits survive a power cut only after [`Self::sync`].

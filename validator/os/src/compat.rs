@@ -1,4 +1,4 @@
-//! Released functions for a process-wide durability switch. Durability is now a setting of each store and tower file.
+//! The released switch for a whole process. Durability is now a setting of each store and tower file.
 
 use std::{
     fs::File,
@@ -8,7 +8,7 @@ use std::{
 
 static LEFT: AtomicBool = AtomicBool::new(false);
 
-/// Sets the flag that [`is_left_to_system`] returns. Nothing else reads it.
+/// Stores and tower files that are opened after this call do not wait for the disk.
 #[deprecated(note = "use `sundog_storage::durability::Durability`")]
 pub fn leave_to_system() {
     LEFT.store(true, Ordering::Release);
@@ -18,7 +18,14 @@ pub fn leave_to_system() {
 #[deprecated(note = "use `sundog_storage::durability::Durability`")]
 #[must_use]
 pub fn is_left_to_system() -> bool {
-    LEFT.load(Ordering::Acquire)
+    !waits_for_disk()
+}
+
+/// Whether writes wait for the disk by default.
+#[doc(hidden)]
+#[must_use]
+pub fn waits_for_disk() -> bool {
+    !LEFT.load(Ordering::Acquire)
 }
 
 /// Waits until a file's content is on disk.

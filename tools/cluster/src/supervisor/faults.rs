@@ -99,7 +99,7 @@ impl Localnet<'_> {
             (true, false) => {
                 signal(pid, Signal::STOP)?;
                 self.cluster.network.paused.push(node);
-                Ok(format!("node {node} is paused; `sundog localnet resume {node}` resumes it"))
+                Ok(format!("node {node} is paused"))
             }
             (false, true) => {
                 // When it wakes, it finds the rules that it has missed.

@@ -17,8 +17,7 @@ impl Localnet<'_> {
         // Nothing is done that could not be ended.
         self.timers.clone().set(verb, time)?;
         let done = match verb {
-            Verb::Partition(_) | Verb::Fault(_) => self.set_fault(verb)? + "; `sundog localnet heal` clears it",
-            Verb::Link(_) | Verb::Heal => self.set_fault(verb)?,
+            Verb::Partition(_) | Verb::Fault(_) | Verb::Link(_) | Verb::Heal => self.set_fault(verb)?,
             Verb::Act(node, act) => self.act(*node, *act)?,
             Verb::Add => self.add()?,
             Verb::HardFork(slot) => {
@@ -28,9 +27,15 @@ impl Localnet<'_> {
         };
         self.timers.set(verb, time.map(|time| unix_ms() + time))?;
         self.list_timers();
-        Ok(span
-            .map(|span| format!("{}; it will be undone in {span}", done.split("; `").next().unwrap_or_default()))
-            .unwrap_or(done))
+        Ok(match (span, verb) {
+            (Some(span), _) => format!("{done}; it will be undone in {span}"),
+            (_, Verb::Partition(_) | Verb::Fault(_)) => format!("{done}; `sundog localnet heal` clears it"),
+            (_, Verb::Act(node, Act::Pause)) => format!("{done}; `sundog localnet resume {node}` resumes it"),
+            (_, Verb::Act(node, Act::Kill | Act::Stop)) => {
+                format!("{done}; `sundog localnet restart {node}` brings it back")
+            }
+            _ => done,
+        })
     }
 
     fn can_do(&self, verb: &Verb) -> anyhow::Result<()> {
@@ -57,7 +62,7 @@ impl Localnet<'_> {
             Act::Kill | Act::PowerCut { .. } | Act::Stop => {
                 self.end(node, act != Act::Stop)?;
                 let ended = if act == Act::Stop { "stopped" } else { "killed" };
-                Ok(format!("node {node} was {ended}; `sundog localnet restart {node}` brings it back"))
+                Ok(format!("node {node} was {ended}"))
             }
             Act::Restart { vote_without_tower } => {
                 self.running[node].votes_without_tower = vote_without_tower;

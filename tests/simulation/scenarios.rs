@@ -27,17 +27,18 @@ fn the_troubles_of_apps_the_faults_and_the_outages_pass() {
 #[test]
 fn rules_that_quote_the_released_wording_of_an_event_still_hold() {
     let reworded = [
-        ("faults/one-way-cut", "switched away from the fork", "left the fork"),
-        ("faults/losing-duplicate", "the cluster chose a different version", "another version won"),
-        ("faults/endless-equivocation", "detected a duplicate block", "saw two versions"),
-        ("outages/2025-04-09-bank-hash-mismatch", "bank hash mismatch", "differently"),
+        ("faults/one-way-cut", "fork_switch", "switched away from the fork", "left the fork"),
+        ("faults/losing-duplicate", "block_dumped", "the cluster chose a different version", "another version won"),
+        ("faults/endless-equivocation", "duplicate_detected", "detected a duplicate block", "saw two versions"),
+        ("outages/2025-04-09-bank-hash-mismatch", "bank_hash_mismatch", "bank hash mismatch", "differently"),
     ];
-    for (name, current, released) in reworded {
+    for (name, code, current, released) in reworded {
         let path = format!("{}/../tools/scenario/library/{name}.toml", env!("CARGO_MANIFEST_DIR"));
         let file = std::fs::read_to_string(path).expect("text");
-        let old = file.replace(&format!("says '{current}'"), &format!("says '{released}'"));
-        assert_ne!(old, file, "{name} quotes the event");
-        let scenario: Scenario = old.parse().expect("a scenario");
+        let mut scenario: Scenario =
+            file.replace(&format!("reports {code}"), &format!("says '{released}'")).parse().expect("a scenario");
+        assert!(scenario.to_string().contains(released), "{name} waits for the event");
+        scenario.rules.end.push(format!("a node says '{current}' within 1 slot").parse().expect("a rule"));
         assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "{name}");
     }
 }

@@ -24,6 +24,10 @@ enum Defect {
     RootedSiblings,
     TornScan,
     UnconfirmedScan,
+    /// Blocks are confirmed but never finalized, as on an overloaded machine.
+    NoRoots,
+    /// The stage claims to be a localnet.
+    RealTime,
 }
 
 /// The simulator, seen through a defect.
@@ -39,10 +43,14 @@ impl Stage for Defective {
                     vote.root = vote.block.0;
                     vote.tower.clear();
                 }
+                (What::State(state), Defect::NoRoots) => state.finalized = 0,
                 _ => {}
             }
         }
         Ok(batch)
+    }
+    fn runs_in_real_time(&self) -> bool {
+        self.1 == Defect::RealTime
     }
     fn life(&self, node: usize) -> Life {
         if self.1 == Defect::Crash { Life::Failed("a panic".to_owned()) } else { self.0.life(node) }
@@ -130,6 +138,20 @@ fn rules_about_progress_fail_in_a_stalled_cluster() {
 }
 
 #[test]
+fn a_cluster_that_confirms_but_does_not_finalize_does_not_pass() {
+    let file = "slots = 136\ncluster.nodes = 1";
+    let broken = play(file, Defect::NoRoots).broken.expect("nothing is finalized");
+    assert!(broken.rule == NO_HALT && broken.why.contains("nothing was finalized after slot 0"), "{broken}");
+}
+
+#[test]
+fn a_short_run_on_a_localnet_waits_for_its_first_root() {
+    let file = "slots = 4\ncluster.nodes = 1";
+    let [simulated, real] = [Defect::None, Defect::RealTime].map(|defect| play(file, defect));
+    assert!(simulated.slot < 32 && real.slot >= 32 && real.broken.is_none(), "{simulated:?} {real:?}");
+}
+
+#[test]
 fn rules_about_trouble_fail_in_a_healthy_cluster() {
     let setup = "cluster.stakes = [1000, 1]\nstep = [{ do = 'sign unsent --nonce' }, { do = 'send rent' }]";
     for rule in [
@@ -141,6 +163,8 @@ fn rules_about_trouble_fail_in_a_healthy_cluster() {
         "a node is 3 slots behind within 4 slots",
         "node-1 does not vote for 4 slots",
         "a node says 'dead' within 4 slots",
+        "a node reports dead_slot within 4 slots",
+        "a node reports lost_tower within 4 slots",
         "a node counts dead_blocks within 4 slots",
         "no node counts votes for 4 slots",
         "there are 2 forks within 4 slots",

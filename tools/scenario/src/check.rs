@@ -68,10 +68,11 @@ impl Scenario {
             within("load.rate", load.rate, 1..=1_000)?;
             at("load.nodes", load.nodes.iter().try_for_each(|node| so_far.exists(*node)))?;
         }
-        for (key, rules) in [("always", &self.rules.always), ("end", &self.rules.end)] {
-            for (number, rule) in rules.iter().enumerate() {
-                at(&format!("rules.{key}.{number}"), so_far.rule(rule, key))?;
-            }
+        for (number, rule) in self.rules.always_rules().enumerate() {
+            at(&format!("rules.always.{number}"), so_far.rule(rule, "always"))?;
+        }
+        for (number, rule) in self.rules.end.iter().enumerate() {
+            at(&format!("rules.end.{number}"), so_far.rule(rule, "end"))?;
         }
         self.consensus.iter().try_for_each(|alone| self.check_alone(alone))
     }
@@ -100,7 +101,7 @@ impl Scenario {
         let is_judged = |rule: &Rule| matches!(rule.fact, Fact::Invariant | Fact::Recovers);
         let is_bare = self.load.is_none()
             && self.slots.is_some()
-            && self.rules.always.iter().chain(&self.rules.end).all(is_judged);
+            && self.rules.always_rules().chain(&self.rules.end).all(is_judged);
         demand(
             "consensus",
             is_bare,

@@ -156,7 +156,7 @@ impl Client {
         named.refusal = stage.send(node, &named.transaction, how).err();
         let signature = named.transaction.signatures[0];
         Ok(named.refusal.as_ref().map_or_else(
-            || format!("{name} is {signature}"),
+            || format!("{name} is accepted; its signature is {signature}"),
             |why| format!("{name} is refused: {why}; its signature is {signature}"),
         ))
     }
@@ -177,7 +177,7 @@ impl Client {
         let signature = transaction.signatures[0];
         let named = Named { payee: Pubkey::default(), transaction, last_valid, refusal: None };
         self.named.insert(cheating::NAME.to_owned(), named);
-        Ok(format!("{} is {signature}", cheating::NAME))
+        Ok(format!("{} is accepted; its signature is {signature}", cheating::NAME))
     }
 
     /// Whether a transfer has met a fate on a node, and what was found.

@@ -3,9 +3,10 @@
 use crate::{
     Broken, Level, Life, Rule, Stage, Transfers,
     client::Client,
+    compat::wording,
     picture::{Picture, Seen},
     rule::{Fact, Fate},
-    scan, wording,
+    scan,
 };
 use sundog_faults::notation::word;
 
@@ -157,6 +158,8 @@ impl Facts<'_> {
         let (seen, clock) = (&self.picture.nodes[node], self.clock());
         let leads = |ahead| self.picture.leaders.get(&(clock + ahead)) == Some(&node);
         let role = format!("{} slot {clock}", if leads(0) { "leads" } else { "does not lead" });
+        let recent = self.picture.words.range(since.event..);
+        let mut events = recent.filter(|(_, (who, _))| *who == node).map(|(_, (_, event))| event);
         match fact {
             // With time left to do something to it.
             Fact::Leads => (leads(0) && leads(2), role),
@@ -185,18 +188,14 @@ impl Facts<'_> {
                 duplicate_finding("built on", parents.find(|parent| self.picture.is_duplicate(*parent)))
             }
             Fact::DuplicateFinalized => duplicate_finding("finalized", self.picture.finalized_duplicate(node)),
+            Fact::Reports(code) => {
+                let is_reported =
+                    events.any(|event| event.code == Some(*code)) || seen.state.codes().any(|held| held == *code);
+                (is_reported, format!("{} {code}", if is_reported { "reports" } else { "does not report" }))
+            }
             Fact::Says(words) => {
-                let events = self
-                    .picture
-                    .words
-                    .range(since.event..)
-                    .filter(|(_, (who, _))| *who == node)
-                    .map(|(_, (_, said))| said);
-                let said = events
-                    .chain(&seen.state.trouble)
-                    .chain(&seen.state.why)
-                    .map(|said| (wording::matches(said, words), said));
-                let found = said.max_by_key(|(is_true, _)| *is_true);
+                let said = events.map(|event| &event.text).chain(&seen.state.trouble).chain(&seen.state.why);
+                let found = said.map(|said| (wording::matches(said, words), said)).max_by_key(|(is_true, _)| *is_true);
                 found.map_or((false, "says nothing".to_owned()), |(is_true, said)| (is_true, format!("says: {said}")))
             }
             _ => match self.stage.life(node) {

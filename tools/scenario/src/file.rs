@@ -1,6 +1,9 @@
 //! What a scenario file holds. docs/guides/scenarios.md describes each key.
 
-use crate::{Consensus, Deed, Rule, halt::RulesTable, instant::ScenarioFile};
+use crate::{
+    Consensus, Deed, Rule,
+    compat::{RulesTable, ScenarioFile},
+};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
 use sundog_faults::{Order, Refusal, Span, Verb, in_words};
@@ -146,6 +149,7 @@ impl Scenario {
     }
 
     /// The stake of all nodes that equivocate or make invalid blocks at some point, in the unit of `cluster.stakes`.
+    #[doc(hidden)]
     #[must_use]
     pub fn byzantine_stake(&self) -> u64 {
         let mut nodes = BTreeSet::new();

@@ -1,59 +1,9 @@
 //! Whether a scenario may end with a halted cluster.
 
-use crate::Protocol;
-use crate::{Broken, RECOVERS, Report, Rule, Rules, Scenario, Verdict, rule::Fact};
-use serde::{Deserialize, Serialize};
+use crate::{Broken, RECOVERS, Report, Rule, Scenario, Verdict, rule::Fact};
 
-/// The cluster still confirms blocks when the run ends.
+/// The cluster still confirms and finalizes blocks when the run ends.
 pub const NO_HALT: &str = "no halt";
-/// Stands for `allow-halt = true` in [`Rules::always`]. A new field would break callers that build [`Rules`] literally.
-const ALLOWED: &str = "a halt is allowed";
-
-/// The `[rules]` table as a file spells it.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [rules]")]
-pub(crate) struct RulesTable {
-    always: Vec<Rule>,
-    end: Vec<Rule>,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    allow_halt: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    protocol: Option<Protocol>,
-}
-
-impl From<RulesTable> for Rules {
-    fn from(table: RulesTable) -> Self {
-        let mut rules = Self { always: table.always, end: table.end };
-        rules.set_allow_halt(table.allow_halt);
-        rules.set_protocol(table.protocol);
-        rules
-    }
-}
-
-impl From<Rules> for RulesTable {
-    fn from(mut rules: Rules) -> Self {
-        let allow_halt = rules.allows_halt();
-        rules.set_allow_halt(false);
-        let protocol = rules.protocol();
-        rules.set_protocol(None);
-        Self { always: rules.always, end: rules.end, allow_halt, protocol }
-    }
-}
-
-impl Rules {
-    /// Whether the file has `allow-halt = true`.
-    #[must_use]
-    pub fn allows_halt(&self) -> bool {
-        self.always.contains(&Rule::invariant(ALLOWED))
-    }
-
-    /// Sets `allow-halt`.
-    pub fn set_allow_halt(&mut self, allow: bool) {
-        let marker = Rule::invariant(ALLOWED);
-        self.always.retain(|rule| *rule != marker);
-        self.always.extend(allow.then_some(marker));
-    }
-}
 
 impl Scenario {
     /// Whether the file allows a halt, or asserts after its last action that voting or confirmation has stopped.
@@ -63,7 +13,7 @@ impl Scenario {
         let is_stall = |rule: &Rule| {
             rule.is_denied && matches!(rule.fact, Fact::Stirs(_) | Fact::Advances(_) | Fact::NewBlock(_) | Fact::Votes)
         };
-        self.rules.allows_halt() || expected.chain(&self.rules.end).any(is_stall)
+        self.settings().allow_halt || expected.chain(&self.rules.end).any(is_stall)
     }
 }
 

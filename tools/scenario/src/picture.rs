@@ -2,7 +2,7 @@
 
 use crate::{Broken, Level, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS};
 use std::collections::BTreeMap;
-use sundog_telemetry::{Batch, BlockKey, State, Vote, What, Who};
+use sundog_telemetry::{Batch, BlockKey, State, Vote, What, Who, event::Event};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most blocks, leaders and events that are kept. The oldest go, and nothing is concluded from them any more.
@@ -32,8 +32,8 @@ impl Seen {
 pub struct Picture {
     pub nodes: Vec<Seen>,
     pub leaders: BoundedMap<u64, usize>,
-    /// Who said what, in lower case, by the number of the event.
-    pub words: BoundedMap<u64, (usize, String)>,
+    /// Each event with its node, by the number of the event.
+    pub words: BoundedMap<u64, (usize, Event)>,
     pub events: u64,
     parents: BoundedMap<BlockKey, BlockKey>,
     /// The newest root, and whose it is.
@@ -93,7 +93,7 @@ impl Picture {
 
     /// Notes what a node has said.
     pub fn hear(&mut self, node: usize, words: &str) {
-        self.words.insert(self.events, (node, words.to_lowercase()));
+        self.words.insert(self.events, (node, words.into()));
         self.events += 1;
     }
 

@@ -1,6 +1,6 @@
 //! The consensus protocol that a scenario is about.
 
-use crate::{Rule, Rules, Scenario};
+use crate::Scenario;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use sundog_types::ConsensusKind;
@@ -18,14 +18,6 @@ pub enum Protocol {
 impl Protocol {
     /// Both, the default first.
     pub const ALL: [Self; 2] = [Self::Tower, Self::Alpenglow];
-
-    /// The choice is kept among the rules, because a new field would break programs that build [`Rules`].
-    fn marker(self) -> Rule {
-        Rule::invariant(match self {
-            Self::Tower => "the protocol is Tower BFT",
-            Self::Alpenglow => "the protocol is Alpenglow",
-        })
-    }
 }
 
 impl From<Protocol> for ConsensusKind {
@@ -40,20 +32,6 @@ impl From<Protocol> for ConsensusKind {
 impl fmt::Display for Protocol {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         ConsensusKind::from(*self).fmt(f)
-    }
-}
-
-impl Rules {
-    /// The only protocol under which the rules hold, if the file names one.
-    #[must_use]
-    pub fn protocol(&self) -> Option<Protocol> {
-        Protocol::ALL.into_iter().find(|protocol| self.always.contains(&protocol.marker()))
-    }
-
-    /// Sets [`Self::protocol`].
-    pub fn set_protocol(&mut self, protocol: Option<Protocol>) {
-        self.always.retain(|rule| Protocol::ALL.iter().all(|protocol| *rule != protocol.marker()));
-        self.always.extend(protocol.map(Protocol::marker));
     }
 }
 

@@ -1,8 +1,9 @@
 //! Rules, read from short sentences: a fact, where it holds, and when.
 
-use crate::Level;
+use crate::{Level, Settings};
 use std::{fmt, str::FromStr};
 use sundog_faults::{Refusal, Span, in_words, notation, refuse};
+use sundog_telemetry::event::Code;
 
 /// All roots are on one chain. This and the next two are checked in every scenario.
 pub const NO_TWO_ROOTS: &str = "no two roots";
@@ -15,8 +16,8 @@ pub const RECOVERS: &str = "the cluster recovers";
 
 /// One of each kind, for those who wrote something else.
 const EXAMPLES: &str = "finalized within 20 slots; a new block is confirmed on node-2; nothing is finalized for 40 slots; \
-    node-2 is leader, leads next, is down, is 10 slots behind, votes, makes a block, says 'words', counts METRIC; \
-    node-2 last voted for a duplicate, builds on a duplicate; a duplicate is finalized; there are 2 forks; \
+    node-2 is leader, leads next, is down, is 10 slots behind, votes, makes a block, reports fork_switch, says 'words'; \
+    node-2 counts METRIC, last voted for a duplicate, builds on a duplicate; a duplicate is finalized; there are 2 forks; \
     NAME is processed, confirmed, finalized, refused, expired, paid once; all accepted transfers land or are refused; \
     account scans are consistent; rpc p99 < 200 ms; no two roots; the cluster recovers";
 
@@ -42,6 +43,8 @@ pub(crate) enum When {
 pub(crate) enum Fact {
     /// One of the three that are checked anyway.
     Invariant,
+    /// Not a fact: see [`crate::compat`].
+    Settings(Settings),
     Recovers,
     /// All nodes are beyond the slot that the furthest had at this level.
     Advances(Level),
@@ -62,6 +65,8 @@ pub(crate) enum Fact {
     BuildsOnDuplicate,
     DuplicateFinalized,
     ScansConsistent,
+    /// An event since the last action, or a current hold, has this code.
+    Reports(Code),
     Says(String),
     /// At least so many of a metric, perhaps with this value of a label.
     Counts(u64, String, Option<String>),
@@ -138,6 +143,7 @@ impl Fact {
             ["makes" | "make", "a", "block"] => Self::MakesBlock,
             ["last", "voted", "for", "a", "duplicate"] => Self::VotedForDuplicate,
             ["builds" | "build", "on", "a", "duplicate"] => Self::BuildsOnDuplicate,
+            ["reports" | "report", name] => Self::Reports(Code::from_name(name)?),
             ["says" | "say"] if !quoted.is_empty() => Self::Says(quoted.to_owned()),
             ["counts" | "count", rest @ ..] => {
                 let least = rest.first()?.parse().ok();
@@ -158,8 +164,8 @@ fn level(word: &str) -> Option<Level> {
 
 impl Rule {
     /// A rule that needs no check of its own.
-    pub(crate) fn invariant(text: &str) -> Self {
-        Self { text: text.to_owned(), fact: Fact::Invariant, node: None, is_denied: false, when: When::Unsaid }
+    pub(crate) fn unchecked(text: &str, fact: Fact) -> Self {
+        Self { text: text.to_owned(), fact, node: None, is_denied: false, when: When::Unsaid }
     }
 }
 
@@ -191,7 +197,7 @@ impl FromStr for Rule {
             _ => When::Unsaid,
         };
         if [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS].contains(&&*words.join(" ")) {
-            return Ok(Self { when, ..Self::invariant(&words.join(" ")) });
+            return Ok(Self { when, ..Self::unchecked(&words.join(" "), Fact::Invariant) });
         }
         let is_denied = words.iter().filter(|word| ["not", "no", "nothing"].contains(word)).count() % 2 == 1;
         words.retain(|word| !["does", "not"].contains(word));
@@ -200,6 +206,13 @@ impl FromStr for Rule {
             (Some(Ok(node)), [_, rest @ ..]) => (Some(node), Fact::of_node(rest, quoted)),
             _ => (on, Fact::of_cluster(&words)),
         };
+        if let (None, [.., "reports" | "report", name]) = (&fact, &words[..])
+            && Code::from_name(name).is_none()
+        {
+            refuse!(
+                "`{name}` is not an event code; use one from the scenario guide, such as fork_switch or lost_tower"
+            );
+        }
         let Some(fact) = fact else { refuse!("`{text}` is not a rule; write one like these: {EXAMPLES}") };
         Ok(Self { text, fact, node, is_denied, when })
     }
@@ -233,6 +246,8 @@ mod tests {
             read("a node says ‘not for 5’ within 20 slots"),
             (Fact::Says("not for 5".into()), None, false, within)
         );
+        assert_eq!(read("no node reports dead_slot"), (Fact::Reports(Code::DeadSlot), None, true, When::Unsaid));
+        assert!("node-1 reports dead".parse::<Rule>().is_err_and(|why| why.0.contains("`dead` is not an event code")));
         assert_eq!(read("rpc p99<200ms"), (Fact::RpcBelow(200), None, false, When::Unsaid));
         assert_eq!(
             read("rent is not paid twice"),

@@ -47,6 +47,12 @@ pub trait Stage {
     /// The time since the start.
     fn now(&self) -> Duration;
 
+    /// Whether its time is the machine's. A busy machine can confirm blocks without ever finalizing one, so a run on such
+    /// a stage ends only after its first root.
+    fn runs_in_real_time(&self) -> bool {
+        false
+    }
+
     /// Carries out a verb. A node that refuses to start is no error: it has [failed](Life::Failed).
     ///
     /// # Errors

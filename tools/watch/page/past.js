@@ -91,7 +91,7 @@ class Past {
     this.isAlpenglow ||= kind === 'round';
     if (this.isAlpenglow) this.protocol = 'Alpenglow';
     else if (kind === 'vote' && facts.tower.length) this.protocol = 'Tower BFT';
-    if (kind === 'event') this.#event(at, node, facts);
+    if (kind === 'event') this.#event(at, node, facts.replace(/ \[[a-z_]+\]$/, ''));
     else if (kind === 'broken') this.events.add((this.broken = { at, words: `Invariant violated: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));
     else if (kind === 'block') this.#block({ at, ...facts });

@@ -17,6 +17,7 @@
 //! How a fault is brought about.
 
 mod fault;
+#[doc(hidden)]
 pub mod hard_fork;
 mod link;
 mod network;

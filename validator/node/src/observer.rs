@@ -5,7 +5,9 @@ use solana_transaction_error::TransactionError;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
-use sundog_telemetry::{Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who};
+use sundog_telemetry::{
+    Cause, Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who, event::Code,
+};
 use sundog_types::{
     Hash, Pubkey, Slot, alpenglow,
     bounded::{BoundedMap, Evict},
@@ -139,7 +141,7 @@ impl Observer {
                 let block = (block.slot, self.hashes.get(&block.slot).copied().unwrap_or_default()).into();
                 self.witness.note(What::Vote(Vote { voter: Who::of(voter), block, root, tower: Vec::new() }));
             }
-            _ => words(event).into_iter().for_each(|words| self.witness.note(What::Event(words))),
+            _ => describe(event).into_iter().for_each(|what| self.witness.note(what)),
         }
     }
 
@@ -185,27 +187,39 @@ fn trouble(view: &View) -> Option<&'static str> {
     })
 }
 
-/// What a person is told of an event that is not routine.
-fn words(event: &Event) -> Option<String> {
+/// The code and the text of an event that is not routine.
+fn describe(event: &Event) -> Option<What> {
     Some(match event {
-        Event::Lost { slot, .. } => format!("dumped its block for slot {slot}: the cluster chose a different version"),
-        Event::Dead { slot, why } => format!("marked slot {slot} dead: {why}"),
-        Event::Duplicate { slot, why } => format!("detected a duplicate block in slot {slot}: {why}"),
+        Event::Lost { slot, .. } => {
+            Code::BlockDumped.event(format!("dumped its block for slot {slot}: the cluster chose a different version"))
+        }
+        Event::Dead { slot, why } => Code::DeadSlot.event(format!("marked slot {slot} dead: {why}")),
+        Event::Duplicate { slot, why } => {
+            Code::DuplicateDetected.event(format!("detected a duplicate block in slot {slot}: {why}"))
+        }
         // Once for a window.
         Event::Ballot { vote: alpenglow::Vote::Skip(slot), mine: true, .. } if slot.next().get().is_multiple_of(4) => {
-            format!("voted to skip the rest of the leader window up to slot {slot}")
+            Code::SkipVote.event(format!("voted to skip the rest of the leader window up to slot {slot}"))
         }
-        Event::CaughtUp { slot } => format!("caught up at slot {slot}"),
-        Event::Stranded { lowest, .. } => format!("cannot catch up: no peer has blocks before slot {lowest}"),
+        Event::CaughtUp { slot } => Code::CaughtUp.event(format!("caught up at slot {slot}")),
+        Event::Stranded { lowest, .. } => {
+            Code::Hold(Cause::Stranded).event(format!("cannot catch up: no peer has blocks before slot {lowest}"))
+        }
         // Once for a turn of four.
-        Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => {
-            format!("skipped its leader slot {slot}: its block {last} has not propagated")
+        Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => Code::LeaderSlotSkipped
+            .event(format!("skipped its leader slot {slot}: its block {last} has not propagated")),
+        Event::Diverged(found) => Code::Hold(Cause::BankHashMismatch)
+            .event(format!("stopped voting: bank hash mismatch at slot {}", found.slot)),
+        Event::Abandoned { slot, root, .. } => {
+            Code::ConfirmedSlotAbandoned.event(format!("rooted {root}, which abandons the confirmed slot {slot}"))
         }
-        Event::Diverged(found) => format!("stopped voting: bank hash mismatch at slot {}", found.slot),
-        Event::Abandoned { slot, root, .. } => format!("rooted {root}, which abandons the confirmed slot {slot}"),
-        Event::GoesOn(who) => format!("resumed from slot {}: {} % of the stake is online", who.slot, who.percent()),
-        Event::Leaderless(leaderless) => format!("reports: {leaderless}"),
-        Event::Gossip(trouble) => format!("reports: {trouble}"),
+        Event::GoesOn(who) => Code::ClusterRestarted.event(format!(
+            "resumed from slot {}: {} % of the stake is online",
+            who.slot,
+            who.percent()
+        )),
+        Event::Leaderless(leaderless) => Code::Hold(Cause::NoLeaderSchedule).event(format!("reports: {leaderless}")),
+        Event::Gossip(trouble) => Code::GossipWarning.event(format!("reports: {trouble}")),
         _ => return None,
     })
 }

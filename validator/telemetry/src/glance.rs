@@ -1,6 +1,8 @@
 //! The cluster as it is now, from its notes.
 
-use crate::{About, Batch, Network, Note, Pace, State, Usage, Vote, What, Who, diagnosis::Progress, overload};
+use crate::{
+    About, Batch, Network, Note, Pace, State, Usage, Vote, What, Who, diagnosis::Progress, event::Event, overload,
+};
 use std::collections::{BTreeMap, VecDeque};
 use sundog_types::ConsensusKind;
 
@@ -72,8 +74,11 @@ impl Glance {
                 self.progress.values_mut().for_each(|progress| progress.idle_slots = 0);
                 self.track_health();
             }
-            (What::Event(words), Some(_)) => self.events.push_back((at, format!("{} {words}", self.name(node)))),
-            (What::Event(words) | What::Broken(words), _) => self.events.push_back((at, words)),
+            (What::Event(words), Some(_)) => {
+                self.events.push_back((at, format!("{} {}", self.name(node), Event::from(words.as_str()).text)));
+            }
+            (What::Event(words), None) => self.events.push_back((at, Event::from(words.as_str()).text)),
+            (What::Broken(words), _) => self.events.push_back((at, words)),
             (What::State(state), Some(row)) => {
                 let is_new_slot = self.progress.values().all(|progress| progress.clock != state.clock);
                 self.progress.entry(node).or_insert_with(|| Progress::starting_at(at, &state)).update(at, &state);

@@ -16,7 +16,10 @@
 //! # What this crate does not know
 //! Nodes, sockets and clocks.
 
+mod compat;
 mod diagnosis;
+#[doc(hidden)]
+pub mod event;
 pub mod explanation;
 mod failures;
 mod glance;
@@ -36,5 +39,6 @@ pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Pace, Totals};
 pub use network::{Link, Network};
 pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
+#[doc(hidden)]
 pub use overload::OverloadWatch;
 pub use question::{Answer, Question, Recording};

@@ -88,7 +88,7 @@ pub enum What {
     Gossip { knows: Vec<Who>, pushes: Vec<Who> },
     /// The faults changed.
     Network(Box<Network>),
-    /// An event in words. They follow the node's name.
+    /// An event in words. They follow the node's name, and may end with a stable code in brackets.
     Event(String),
     /// A rule was broken.
     Broken(String),

@@ -118,6 +118,10 @@ impl Stage for LocalStage {
         self.started.elapsed()
     }
 
+    fn runs_in_real_time(&self) -> bool {
+        true
+    }
+
     fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
         self.ask(verb, &Request::Order { line: verb.to_string() })
     }

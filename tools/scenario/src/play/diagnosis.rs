@@ -1,14 +1,16 @@
-//! Adds the cluster's diagnosis to a run's report.
+//! Adds the nodes' events and the cluster's diagnosis to a run's report.
 
 use super::Run;
 use crate::{Broken, Life};
-use sundog_telemetry::{Batch, Condition, Network, Note, What, Who};
+use sundog_telemetry::{Batch, Cause, Condition, Network, Note, What, Who, event::Code};
 
 impl Run<'_> {
     /// Takes the stage's notes. The faults come from the run itself, because not every stage notes them.
     pub(super) fn take(&mut self, mut batch: Batch) -> Result<(), Broken> {
         batch.notes.iter().for_each(|note| self.gauge.take(note));
+        let first_event = self.facts.picture.events;
         self.facts.picture.take(batch.clone())?;
+        self.narrate(first_event);
         // The simulator lists the nodes that a later `add` starts.
         let reported = self.facts.picture.nodes.iter().rposition(|node| node.state.clock > 0);
         let nodes = reported.map_or(0, |last| last + 1).max(self.scenario.cluster.stakes.len());
@@ -23,6 +25,21 @@ impl Run<'_> {
         }
         self.glance.take(batch);
         Ok(())
+    }
+
+    /// Logs how the nodes react. Events repeat in every slot, so each kind is logged once per node and action.
+    fn narrate(&mut self, first_event: u64) {
+        let mut lines = Vec::new();
+        for (_, (node, event)) in self.facts.picture.words.range(first_event..) {
+            let Some(code) = event.code else { continue };
+            let is_routine = matches!(code, Code::Hold(Cause::Starting) | Code::SlotsSkipped | Code::VotingResumed);
+            if !is_routine && self.narrated.insert((*node, code)) {
+                lines.push(format!("node-{node} {}", event.text));
+            }
+        }
+        for line in lines {
+            self.log(line);
+        }
     }
 
     /// Ends the log with the diagnosis. A rule that broke during a halt gets it too, since the halt is the likely cause.

@@ -4,7 +4,7 @@ use super::{PATIENCE_SLOTS, Run};
 use crate::{Broken, NO_HALT, Rule, Verdict, check::SLOTS_MAX, measures::Gauge};
 use std::time::Duration;
 use sundog_faults::{Act, Timers, Verb};
-use sundog_telemetry::Batch;
+use sundog_telemetry::{Batch, Cause};
 
 /// A halt that is expected or certain is reported after so many slots without a confirmed block.
 const STALL_SLOTS: u64 = 64;
@@ -71,7 +71,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Checks that the cluster still confirms blocks, with the faults that the steps have left in place.
+    /// Checks that the cluster still confirms and finalizes blocks, with the faults that the steps have left in place.
     pub(super) fn check_progress(&mut self) -> Result<(), Broken> {
         let is_expected = self.scenario.expects_halt();
         let mut confirms = self.confirms_within(STALL_SLOTS)?;
@@ -80,10 +80,33 @@ impl Run<'_> {
             confirms = self.confirms_within(PATIENCE_SLOTS)?;
         }
         if !confirms {
-            return self.halted(is_expected).map_err(|broken| Broken::new(NO_HALT, broken.why));
+            return self.halted(is_expected, "").map_err(|broken| Broken::new(NO_HALT, broken.why));
+        }
+        if !self.finalizes_within(if is_expected { STALL_SLOTS } else { PATIENCE_SLOTS })? {
+            let detail = format!(", but nothing was finalized after slot {}", self.finalized());
+            return self.halted(is_expected, &detail).map_err(|broken| Broken::new(NO_HALT, broken.why));
         }
         self.report.note(NO_HALT, Verdict::Held);
         Ok(())
+    }
+
+    /// Waits for a new root if finalization has stalled, or if the stage has yet to show that it can finalize.
+    fn finalizes_within(&mut self, slots: u64) -> Result<bool, Broken> {
+        let before = self.finalized();
+        let is_unproven = before == 0 && self.facts.stage.runs_in_real_time();
+        if !is_unproven && !self.glance.diagnosis().has(Cause::NoProgress) {
+            return Ok(true);
+        }
+        self.log(format!("waiting up to {slots} slots for a block to be finalized"));
+        let end = self.clock.slot + slots;
+        while self.finalized() <= before && self.clock.slot < end {
+            self.look()?;
+        }
+        Ok(self.finalized() > before)
+    }
+
+    fn finalized(&self) -> u64 {
+        self.facts.picture.nodes[self.facts.best()].state.finalized
     }
 
     /// Returns the period to measure. Given a minimum, it first runs on until all blocks of that period are decided.
@@ -132,9 +155,9 @@ impl Run<'_> {
     }
 
     /// Reports a halt, which fails the run unless it is allowed.
-    pub(super) fn halted(&mut self, is_allowed: bool) -> Result<(), Broken> {
+    pub(super) fn halted(&mut self, is_allowed: bool, detail: &str) -> Result<(), Broken> {
         let reason = self.facts.stage.halt_reason().map(|reason| format!(" ({reason})")).unwrap_or_default();
-        let why = format!("the last confirmed slot is {}{reason}", self.confirmed());
+        let why = format!("the last confirmed slot is {}{detail}{reason}", self.confirmed());
         if !is_allowed {
             return Err(Broken::halted(&why));
         }

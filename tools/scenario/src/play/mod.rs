@@ -14,9 +14,9 @@ use crate::{
     picture::Picture,
     rule::{Fact, When},
 };
-use std::time::Duration;
-use sundog_faults::{Act, Fault, Network, Order, Refusal, Timers, Verb};
-use sundog_telemetry::Glance;
+use std::{collections::BTreeSet, time::Duration};
+use sundog_faults::{Act, Fault, Network, Refusal, Timers, Verb};
+use sundog_telemetry::{Glance, event::Code};
 
 /// How many slots a rule is waited for that names no time. Forks part nodes for at most 512.
 const PATIENCE_SLOTS: u64 = 1_000;
@@ -55,6 +55,8 @@ struct Run<'a> {
     loaded: Option<Duration>,
     /// The first event that `says` looks at.
     event: u64,
+    /// The kinds of event that each node has had in the log since the last action.
+    narrated: BTreeSet<(usize, Code)>,
     /// By node: whether its failure has been noted.
     failed: Vec<bool>,
     glance: Glance,
@@ -90,15 +92,27 @@ fn play_for(
     period_min_ms: Option<u64>,
 ) -> (Report, Measures) {
     let facts = Facts { picture: Picture::new(scenario.nodes()), client: Client::new(stage.faucet()), stage };
-    let (report, clock, faults, timers, always, loaded, event) = Default::default();
-    let failed = vec![false; scenario.nodes()];
-    let glance = Glance::default();
-    let gauge = Gauge::default();
-    let mut run =
-        Run { scenario, facts, tell, report, clock, faults, timers, always, loaded, event, failed, glance, gauge };
+    let mut run = Run {
+        scenario,
+        facts,
+        tell,
+        report: Report::default(),
+        clock: Clock::default(),
+        faults: Network::default(),
+        timers: Timers::default(),
+        always: Vec::new(),
+        loaded: None,
+        event: 0,
+        narrated: BTreeSet::new(),
+        failed: vec![false; scenario.nodes()],
+        glance: Glance::default(),
+        gauge: Gauge::default(),
+    };
     let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
-    let rules =
-        of_steps.chain(&scenario.rules.end).chain(&scenario.rules.always).filter(|rule| rule.fact != Fact::Invariant);
+    let rules = of_steps
+        .chain(&scenario.rules.end)
+        .chain(scenario.rules.always_rules())
+        .filter(|rule| rule.fact != Fact::Invariant);
     run.facts.client.pays_both = rules.clone().any(|rule| rule.fact == Fact::ScansConsistent);
     let invariants = [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS];
     let rules = rules.map(Rule::to_string).chain(invariants.map(str::to_owned));
@@ -132,7 +146,7 @@ impl Run<'_> {
         self.wait_for(&"confirmed".parse().expect("it is a rule")).map_err(named)?;
         // Transfers are always under way, and a percentile is one of the whole run.
         let (sums, always): (Vec<_>, Vec<_>) =
-            rules.always.iter().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
+            rules.always_rules().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
         let always = always.into_iter().filter(|rule| rule.fact != Fact::Invariant);
         self.always = always.map(|rule| Always::new(rule, self.since(), self.scenario.slot())).collect();
         self.loaded = Some(self.facts.stage.now());
@@ -149,12 +163,10 @@ impl Run<'_> {
         self.pass_to(step.at.map_or(0, |at| at.0.into()))?;
         self.pass_to(self.clock.slot + step.after.map_or(0, |after| after.slots(self.scenario.slot())))?;
         step.when.iter().try_for_each(|rule| self.expect(rule))?;
-        if let Some(deed) = &step.deed {
+        if let Some((deed, narration)) = step.deed.as_ref().zip(step.narration()) {
             self.event = self.facts.picture.events;
-            self.log(
-                step.verb()
-                    .map_or_else(|| deed.to_string(), |verb| Order { verb: verb.clone(), span: step.span }.to_string()),
-            );
+            self.narrated.clear();
+            self.log(narration);
             self.carry_out(deed, step.span.map(|span| span.slots(self.scenario.slot())))?;
         }
         step.expect.iter().try_for_each(|rule| self.expect(rule))
@@ -231,7 +243,7 @@ impl Run<'_> {
             Fact::RpcBelow(_) if self.facts.stage.rpc_p99().is_none() => return Ok(()),
             Fact::Recovers => {
                 if !self.recover(rule)? {
-                    return self.halted(self.scenario.rules.allows_halt());
+                    return self.halted(self.scenario.settings().allow_halt, "");
                 }
             }
             _ => self.wait_for(rule)?,

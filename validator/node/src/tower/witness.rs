@@ -1,8 +1,8 @@
 //! Notes what a voter does, and says in words when it leaves a fork or holds its vote back.
 
 use super::holds::abstention;
-use sundog_telemetry::{Meter, Note, State, Totals, Vote, What, Who};
-use sundog_tower::{Decision, ForkChoice, Verdict};
+use sundog_telemetry::{Meter, Note, State, Totals, Vote, What, Who, event::Code};
+use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
 
 /// Notes what a voter does. A whole node has one, and so has consensus when it is simulated alone.
@@ -35,10 +35,10 @@ impl Witness {
     /// The node made a block.
     pub fn made(&mut self, slot: Slot, parent: Slot) {
         if slot > parent.next() {
-            self.note(What::Event(format!(
-                "built slot {slot} on {parent}, skipping {}",
-                slot.get() - parent.get() - 1
-            )));
+            self.note(
+                Code::SlotsSkipped
+                    .event(format!("built slot {slot} on {parent}, skipping {}", slot.get() - parent.get() - 1)),
+            );
         }
     }
 
@@ -63,11 +63,13 @@ impl Witness {
             && let Some(((first, _), status)) = down_from(block).take_while(|(key, _)| !old_fork.contains(key)).last()
         {
             let percent = u128::from(status.stake_subtree) * 100 / u128::from(total_stake.max(1));
-            self.note(What::Event(format!(
-                "switched away from the fork of slot {left}: {percent} % voted for {first} or above"
-            )));
+            self.note(
+                Code::ForkSwitch.event(format!(
+                    "switched away from the fork of slot {left}: {percent} % voted for {first} or above"
+                )),
+            );
         } else if abstained {
-            self.note(What::Event(format!("resumed voting at slot {}", block.0)));
+            self.note(Code::VotingResumed.event(format!("resumed voting at slot {}", block.0)));
         }
     }
 
@@ -78,7 +80,8 @@ impl Witness {
         {
             state.why.get_or_insert_with(|| hold.to_string());
             if self.abstains.replace(why.name()) != Some(why.name()) {
-                self.note(What::Event(hold.text));
+                let is_switch = matches!(why, Abstain::Switch { .. });
+                self.note(if is_switch { Code::SwitchThreshold } else { Code::Hold(hold.cause) }.event(hold.text));
             }
         }
         if let Some(pace) = self.meter.note(self.at, &state, totals) {

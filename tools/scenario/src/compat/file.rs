@@ -1,26 +1,7 @@
-//! `instant = true` under `[cluster]`.
-//!
-//! A new field would break programs that build a [`Cluster`], so the setting is kept as a marker among the rules.
+//! The tables of a scenario file, which have keys that the released structs have no fields for.
 
-use crate::{Cluster, Consensus, Load, Rule, Rules, Scenario, Sim, Step};
+use crate::{Cluster, Consensus, Load, Protocol, Rule, Rules, Scenario, Settings, Sim, Step};
 use serde::{Deserialize, Serialize};
-
-const MARKER: &str = "slots are instant";
-
-impl Scenario {
-    /// Whether leaders end their blocks early while transactions await finality, as with `localnet --instant`.
-    #[must_use]
-    pub fn is_instant(&self) -> bool {
-        self.rules.always.contains(&Rule::invariant(MARKER))
-    }
-
-    /// Sets [`Self::is_instant`].
-    pub fn set_instant(&mut self, is_instant: bool) {
-        let marker = Rule::invariant(MARKER);
-        self.rules.always.retain(|rule| *rule != marker);
-        self.rules.always.extend(is_instant.then_some(marker));
-    }
-}
 
 /// A scenario as a file spells it.
 #[derive(Default, Serialize, Deserialize)]
@@ -74,11 +55,37 @@ impl From<ScenarioFile> for Scenario {
 }
 
 impl From<Scenario> for ScenarioFile {
-    fn from(mut scenario: Scenario) -> Self {
+    fn from(scenario: Scenario) -> Self {
         let instant = scenario.is_instant();
-        scenario.set_instant(false);
         let Scenario { title, about, slots, cluster, sim, consensus, load, steps, rules } = scenario;
         Self { title, about, slots, cluster: ClusterTable::new(cluster, instant), sim, consensus, load, steps, rules }
+    }
+}
+
+/// The `[rules]` table as a file spells it.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [rules]")]
+pub(crate) struct RulesTable {
+    always: Vec<Rule>,
+    end: Vec<Rule>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    allow_halt: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    protocol: Option<Protocol>,
+}
+
+impl From<RulesTable> for Rules {
+    fn from(RulesTable { always, end, allow_halt, protocol }: RulesTable) -> Self {
+        let mut rules = Self { always, end };
+        rules.set_settings(Settings { allow_halt, protocol, ..Settings::default() });
+        rules
+    }
+}
+
+impl From<Rules> for RulesTable {
+    fn from(rules: Rules) -> Self {
+        let Settings { allow_halt, protocol, .. } = rules.settings();
+        Self { always: rules.always_rules().cloned().collect(), end: rules.end, allow_halt, protocol }
     }
 }
 

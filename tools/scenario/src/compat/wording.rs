@@ -1,7 +1,7 @@
 //! Matches the words of a `says` rule against what a node reported.
 //!
-//! Scenario files quote events, and files written for a released version must keep passing. So a rule also matches
-//! the wording that an event had in that version.
+//! Files written before events had codes quote their text, and must keep passing. So a rule also matches the wording
+//! that an event had in a release.
 
 /// Phrases of events, vote decisions and diagnoses: as they read now, and as they were released. They are replaced in
 /// this order.
@@ -60,9 +60,10 @@ const RELEASED: &[(&str, &str)] = &[
     ("conflicts with the ledger", "contradicts the ledger"),
 ];
 
-/// Whether `said` contains `words`, in its current or its released wording.
+/// Whether `said` contains `words`, in its current or its released wording, ignoring case.
 pub fn matches(said: &str, words: &str) -> bool {
-    said.contains(words) || released(said).contains(words)
+    let words = words.to_lowercase();
+    said.to_lowercase().contains(&words) || released(said).to_lowercase().contains(&words)
 }
 
 fn released(said: &str) -> String {
@@ -106,7 +107,11 @@ mod tests {
         for (index, (current, _)) in events.iter().enumerate() {
             for (other, (words, released_words)) in events.iter().enumerate() {
                 assert_eq!(matches(current, words), index == other, "{current} / {words}");
-                assert_eq!(matches(current, released_words), index == other, "{current} / {released_words}");
+                assert_eq!(
+                    matches(current, &released_words.to_lowercase()),
+                    index == other,
+                    "{current} / {released_words}"
+                );
             }
         }
     }

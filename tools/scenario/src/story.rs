@@ -1,0 +1,46 @@
+//! A scenario in plain words: its background, its actions and its lesson.
+
+use crate::{Deed, Scenario, Step};
+use sundog_faults::{Order, Verb, notation::listed};
+
+/// Begins the last paragraph of `about`, if that is a lesson.
+const LESSON: &str = "Lesson for apps:";
+
+impl Scenario {
+    /// The two parts of `about`: the background, and the paragraph that begins with "Lesson for apps:". Either may be
+    /// empty.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn background_and_lesson(&self) -> (&str, &str) {
+        let (background, lesson) = self.about.split_at(self.about.find(LESSON).unwrap_or(self.about.len()));
+        (background.trim(), lesson.trim())
+    }
+}
+
+impl Step {
+    /// Its command, followed by what the command does unless that is obvious.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn narration(&self) -> Option<String> {
+        let deed = self.deed.as_ref()?;
+        let command = match self.verb() {
+            Some(verb) => Order { verb: verb.clone(), span: self.span }.to_string(),
+            None => deed.to_string(),
+        };
+        let meaning = match deed {
+            Deed::Order(Order { verb: Verb::Fault(fault), .. }) => fault.sentence(),
+            Deed::Order(Order { verb: Verb::Partition(groups), .. }) => match &groups[..] {
+                [group] if group.len() == 1 => format!("node-{} is cut off from the others", group[0]),
+                [group] => format!("nodes {} are cut off from the others", listed(group)),
+                _ => "these groups cannot reach each other".to_owned(),
+            },
+            Deed::Order(Order { verb: Verb::Heal, .. }) => "the injected faults end".to_owned(),
+            Deed::Order(Order { verb: Verb::Add, .. }) => "an unstaked node joins".to_owned(),
+            Deed::Sign(how) if how.nonce => format!("the app signs {} with a durable nonce", how.name),
+            Deed::Sign(how) => format!("the app signs {} with a blockhash from node-{}", how.name, how.node),
+            Deed::Send { name, node, .. } => format!("the app sends {name} to node-{node}"),
+            _ => return Some(command),
+        };
+        Some(format!("{command}: {meaning}"))
+    }
+}

@@ -1,0 +1,56 @@
+//! Events with stable codes. Programs match the code, so the text may be reworded.
+
+use crate::Cause;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The kind of an event or a hold. Scenario files use these names, so they never change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Code {
+    /// The node voted on a different fork from its last vote.
+    ForkSwitch,
+    /// It cannot switch forks, because too little stake is locked out on other forks.
+    SwitchThreshold,
+    VotingResumed,
+    SkipVote,
+    /// Its block's parent is not in the previous slot.
+    SlotsSkipped,
+    LeaderSlotSkipped,
+    DuplicateDetected,
+    BlockDumped,
+    DeadSlot,
+    ConfirmedSlotAbandoned,
+    CaughtUp,
+    ClusterRestarted,
+    GossipWarning,
+    /// Something keeps the node from voting or leading.
+    #[serde(untagged)]
+    Hold(Cause),
+}
+
+impl Code {
+    /// The code with this name, such as `fork_switch` or `lost_tower`.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        serde_json::from_value(name.into()).ok()
+    }
+}
+
+impl fmt::Display for Code {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = serde_json::to_value(self).or(Err(fmt::Error))?;
+        f.write_str(name.as_str().unwrap_or_default())
+    }
+}
+
+/// The typed successor of the string in [`crate::What::Event`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Event {
+    /// `None` if the event comes from a tool or an older node.
+    pub code: Option<Code>,
+    /// Follows the node's name.
+    pub text: String,
+}

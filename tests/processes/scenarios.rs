@@ -55,7 +55,9 @@ fn each_has_its_story_and_a_mutant_that_fits_the_code_and_a_third_run_on_process
     let listed: Vec<Value> = serde_json::from_str(&scenario("list --json", &[]).stdout).expect("JSON");
     guarded.sort_unstable();
     assert_eq!(guarded, listed.iter().map(|one| one["name"].as_str()).collect::<Vec<_>>());
-    assert!(listed.iter().all(|one| one["about"].as_str().is_some_and(|about| about.contains("\n\n"))));
+    assert!(
+        listed.iter().all(|one| one["about"].as_str().is_some_and(|about| about.contains("\n\nLesson for apps: ")))
+    );
     assert!(ON_PROCESSES.join(" ").split(' ').count() * 3 >= listed.len());
 }
 
@@ -86,6 +88,36 @@ fn a_broken_rule_gives_exit_code_1_one_line_reports_and_a_page_in_both_worlds() 
         );
         assert!(read("junit.xml").contains("failures=\"1\"") && read("my case.html").contains("<script"));
     }
+}
+
+#[test]
+fn one_run_tells_its_story_and_a_group_names_its_titles() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("story.toml");
+    let text = r#"title = "A bad \u001b leader"
+about = "Its blocks are invalid.\n\nLesson for apps: Skipped slots are normal."
+cluster.stakes = [1000, 400]
+step = [{ do = "spoil 1", expect = "node-0 reports dead_slot" }]"#;
+    std::fs::write(&file, text).expect("it is written");
+    let story = scenario("run", &[&file]).stdout;
+    let parts = [
+        "A bad leader\n\nIts blocks are invalid.\n\nslot ",
+        "spoil 1 transaction: node-1 signs invalid blocks",
+        "node-0 marked slot ",
+        "holds: node-0 reports dead_slot",
+        "\nLesson for apps: Skipped slots are normal.\n\nok ",
+    ];
+    let offsets = parts.map(|part| story.find(part));
+    assert!(offsets[0] == Some(0) && offsets.is_sorted(), "{story}");
+
+    let group = scenario("run sent-twice", &[&file]).stdout;
+    assert!(group.contains("\n        The same transaction is sent twice\n") && !group.contains("Lesson"), "{group}");
+
+    let list = scenario("list", &[]).stdout;
+    let mut groups: Vec<&str> =
+        list.lines().filter(|line| !line.starts_with(' ')).filter_map(|name| name.split('/').next()).collect();
+    groups.dedup();
+    assert_eq!(groups, ["apps", "outages", "faults", "agave"]);
 }
 
 #[test]

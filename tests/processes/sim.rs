@@ -1,6 +1,7 @@
 //! The output of the search for broken rules: exit codes and lines that a script or a person can continue from.
 
-use super::program::{Ended, run};
+use super::program::{Ended, program, run, until};
+use std::process::{Command, Stdio};
 
 fn chaos(arguments: &str) -> Ended {
     let line = ["sim", "--scenario", "chaos"].into_iter().chain(arguments.split(' ')).map(str::to_owned);
@@ -13,6 +14,39 @@ fn flags_that_chaos_does_not_use_are_named() {
     for flag in ["--seed", "--loss", "--slots-per-epoch"] {
         assert!(said.contains(&format!("{flag} has no effect")), "{said}");
     }
+}
+
+#[test]
+fn a_search_names_branches_only_when_asked() {
+    let plain = chaos("--slots 50 --seeds 0..1").stdout;
+    assert!(plain.starts_with("1 seed  ") && !plain.contains("tree_full"), "{plain}");
+    assert!(chaos("--slots 50 --seeds 0..1 --coverage").stdout.contains("tree_full"));
+}
+
+#[test]
+fn a_library_scenario_is_sent_to_the_command_that_runs_it() {
+    let refused = run(&["sim", "--scenario", "half-and-half"].map(str::to_owned));
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(refused.stderr.contains("`sundog scenario run half-and-half`"), "{}", refused.stderr);
+}
+
+#[test]
+fn a_signal_stops_a_search_with_its_totals_and_where_to_continue() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("progress.json");
+    let mut search = Command::new(program());
+    search.args("sim --scenario chaos --nodes 3 --slots 50 --seeds 0..2000 --progress".split(' ')).arg(&file);
+    let search = search.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let next = || serde_json::from_slice::<serde_json::Value>(&std::fs::read(&file).ok()?).ok()?["next"].as_u64();
+    until("a round is saved", || next() > Some(0));
+    assert!(Command::new("kill").arg(search.id().to_string()).status().expect("kill runs").success());
+
+    let ended = search.wait_with_output().expect("it ends");
+    let [stdout, stderr] = [&ended.stdout, &ended.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    let next = next().expect("the file is whole");
+    assert_eq!(ended.status.code(), Some(130), "{stderr}");
+    assert!(stdout.starts_with(&format!("{next} seeds  ")), "{stdout}");
+    assert!(stderr.contains(&format!("stopped before seed {next}; to continue")), "{stderr}");
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod gossip;
 mod keygen;
 mod ledger;
 mod light;
+mod plural;
 mod replay;
 mod scenario;
 mod sim;

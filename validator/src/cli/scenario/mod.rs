@@ -3,7 +3,9 @@
 mod compare;
 mod library;
 mod run;
+mod story;
 
+use super::plural::counted;
 use clap::Subcommand;
 use library::{Found, find};
 use serde_json::json;
@@ -18,6 +20,9 @@ Examples:
   sundog scenario run faults/power-cuts --compare
   sundog scenario show fee-spike > mine.toml
   sundog scenario run mine.toml --seed 7 --report reports";
+
+/// The order of the list: what app developers look for comes first.
+const GROUPS: [&str; 4] = ["apps/", "outages/", "faults/", "agave/"];
 
 /// The subcommands of `sundog scenario`.
 #[derive(Subcommand)]
@@ -55,7 +60,9 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
             say_json(&find(scenarios)?.into_iter().map(row).collect::<Vec<_>>());
         }
         Command::List { scenarios, .. } => {
-            for Found { name, scenario, .. } in find(scenarios)? {
+            let mut found = find(scenarios)?;
+            found.sort_by_key(|one| GROUPS.iter().position(|group| one.name.starts_with(group)));
+            for Found { name, scenario, .. } in found {
                 let only = scenario.only_under().map(|protocol| format!(" ({protocol} only)")).unwrap_or_default();
                 say(format_args!("{name}\n    {}{only}", printable(&scenario.title)));
             }
@@ -68,7 +75,8 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
                 let on = scenario.simulated().map_or("in the simulator and on a localnet".to_owned(), |what| {
                     format!("only in the simulator, because of {what}")
                 });
-                say(format_args!("{name}: {} nodes, {} steps; it runs {on}", scenario.nodes(), scenario.steps.len()));
+                let nodes = counted(scenario.nodes(), "node");
+                say(format_args!("{name}: {nodes}, {}; it runs {on}", counted(scenario.steps.len(), "step")));
             }
         }
     }

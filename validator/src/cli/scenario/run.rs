@@ -3,7 +3,7 @@
 use super::{
     compare,
     library::{Found, find},
-    printable,
+    story,
 };
 use crate::{
     cli::sim::page,
@@ -17,7 +17,9 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_cluster::{Interrupt, LocalStage, OwnLocalnet, page::write_replay};
-use sundog_scenario::{Broken, Measures, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Protocol, RECOVERS, Report, Verdict, junit};
+use sundog_scenario::{
+    Broken, Measures, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
+};
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 
@@ -76,6 +78,8 @@ struct Player<'a> {
     interrupt: Interrupt,
     /// Whether steps are printed as they are taken.
     tells: bool,
+    /// Whether each verdict has the title of its scenario.
+    names_titles: bool,
 }
 
 pub fn run(args: &RunArgs) -> anyhow::Result<()> {
@@ -84,7 +88,11 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
     let dir = args.report.as_deref().map(meant);
     dir.as_deref().map(files::make_directory).transpose()?;
     let interrupt = if args.on == On::Localnet { Interrupt::listen(|| {})? } else { Interrupt::default() };
-    let player = Player { args, interrupt, tells: found.len() == 1 && !args.json };
+    let is_one_scenario = found.iter().all(|one| one.name == found[0].name);
+    let player = Player { args, interrupt, tells: found.len() == 1 && !args.json, names_titles: !is_one_scenario };
+    if is_one_scenario && !args.json {
+        story::introduce(&found[0].scenario);
+    }
     let mut taken = BTreeSet::new();
     let placed = found.iter().enumerate().map(|(number, one)| {
         let name = Path::new(&one.name).file_stem().unwrap_or_default().to_string_lossy().replace('.', "-");
@@ -111,33 +119,24 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
         None if args.json => say_json(&reports),
         None => {}
     }
-    match reports.iter().filter(|report| report.broken.is_some()).collect::<Vec<_>>()[..] {
+    let failed: Vec<&Report> = reports.iter().filter(|report| report.broken.is_some()).collect();
+    if !args.json && !is_one_scenario {
+        say("\n`sundog scenario run NAME` prints one scenario's timeline and its lesson.");
+    } else if !args.json && !player.tells && failed.is_empty() {
+        story::lesson(&found[0].scenario);
+    }
+    match failed[..] {
         [] => Ok(()),
-        [only] => bail!(line(only)),
-        ref failed => {
-            bail!("{} of {} scenarios break a rule; the first is {}", failed.len(), reports.len(), line(failed[0]))
+        [only] => bail!(story::summary(only)),
+        [first, ..] => {
+            bail!(
+                "{} of {} scenarios break a rule; the first is {}",
+                failed.len(),
+                reports.len(),
+                story::summary(first)
+            )
         }
     }
-}
-
-/// What came of a run, in one line.
-fn line(report: &Report) -> String {
-    let Report { name, slot, .. } = report;
-    let on = report.seed.map_or_else(|| "on a localnet".to_owned(), |seed| format!("with seed {seed}"));
-    printable(&match (
-        &report.broken,
-        report.count(Verdict::Held),
-        report.rules.iter().find(|check| check.verdict == Verdict::Unchecked),
-    ) {
-        (Some(broken), ..) => format!("{name} {on}: slot {slot} breaks {broken}"),
-        (None, held, _) if report.has_allowed_halt() => {
-            format!("{name} {on}: {held} rules held in {slot} slots; the cluster halted, which the file allows")
-        }
-        (None, held, None) => format!("{name} {on}: {held} rules held in {slot} slots"),
-        (None, held, Some(other)) => {
-            format!("{name} {on}: {held} rules held in {slot} slots; `{}` has no verdict", other.rule)
-        }
-    })
 }
 
 impl RunArgs {
@@ -215,7 +214,7 @@ impl Player<'_> {
         let Found { name, scenario, .. } = found;
         let tell = |slot: u64, line: &str| {
             if self.tells {
-                say(format_args!("slot {slot:>4}  {}", printable(line)));
+                story::moment(slot, line);
             }
         };
         let (html, why) = (place.map(|place| place.with_extension("html")), |report: &Report| {
@@ -269,18 +268,23 @@ impl Player<'_> {
             report.name += &format!(" under {protocol}");
         }
         if !self.args.json {
-            self.say_verdict(&report);
+            self.conclude(scenario, &report);
         }
         Ok((report, measures))
     }
 
-    fn say_verdict(&self, report: &Report) {
-        match report.broken {
-            None if report.has_allowed_halt() => say(format_args!("halted  {}", line(report))),
-            None => say(format_args!("ok      {}", line(report))),
-            Some(_) if !self.tells => say(format_args!("FAILED  {}", line(report))),
-            Some(_) => {}
+    /// Prints how a run ended. A single run's failure is left to the error message.
+    fn conclude(&self, scenario: &Scenario, report: &Report) {
+        if self.tells {
+            if scenario.consensus.is_some() {
+                story::steps(scenario, report);
+            }
+            if report.broken.is_some() {
+                return;
+            }
+            story::lesson(scenario);
         }
+        say(story::verdict(report, if self.names_titles { &scenario.title } else { "" }));
     }
 }
 

@@ -1,6 +1,7 @@
 //! `sundog sim --scenario chaos`.
 
 use super::{SimArgs, page, search};
+use crate::cli::plural::counted;
 use crate::sim::{
     chaos::{self, ChaosConfig, ChaosOutcome},
     search::{Outcome, Trial},
@@ -10,21 +11,28 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use std::{fmt::Display, ops::Range, path::PathBuf};
 use sundog_scenario::Without;
-use sundog_terminal::{say, say_json, tell};
+use sundog_terminal::{invocation::quoted, say, say_json, tell};
 
-/// What goes wrong in the simulation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Scenario {
-    /// Partitions, crashes, delays and Byzantine validators, generated from the seed, on consensus-only nodes.
-    Chaos,
+/// The only search: faults generated from the seed.
+#[derive(Clone, Copy)]
+struct Chaos;
+
+fn search_name(name: &str) -> anyhow::Result<Chaos> {
+    ensure!(
+        name == "chaos",
+        "the only search is `chaos`; to run a built-in scenario or a file, use `sundog scenario run {}`",
+        quoted(name)
+    );
+    Ok(Chaos)
 }
 
 /// Arguments of the scenario.
 #[derive(Args)]
 pub struct ChaosArgs {
-    /// Search for rule violations instead. If one is found, print its seed and exit with code 1.
-    #[arg(long, value_enum)]
-    scenario: Option<Scenario>,
+    /// Search for rule violations under partitions, crashes, delays and Byzantine validators generated from the seed. If
+    /// one is found, print its seed and exit with code 1.
+    #[arg(long, value_name = "chaos", value_parser = search_name)]
+    scenario: Option<Chaos>,
     /// Range of seeds to run on all CPUs, as FROM..TO with TO excluded. Default: only --seed.
     #[arg(long, requires = "scenario", value_parser = range)]
     seeds: Option<Range<u64>>,
@@ -53,6 +61,9 @@ pub struct ChaosArgs {
     /// between runs.
     #[arg(long, requires = "seeds", value_name = "FILE")]
     pub(super) progress: Option<PathBuf>,
+    /// List the consensus branches that the search did not reach, by their names in the code.
+    #[arg(long, requires = "seeds", conflicts_with = "alpenglow", hide_short_help = true)]
+    pub(super) coverage: bool,
 }
 
 impl ChaosArgs {
@@ -88,7 +99,7 @@ fn range(text: &str) -> anyhow::Result<Range<u64>> {
 /// If a rule is broken; the program then ends with exit code 1 and names the seed.
 pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     // Whole nodes log a lot themselves.
-    sundog_shell::log_to_stderr(if args.chaos.whole { "off,sundog_validator::cli=info" } else { "info" });
+    sundog_shell::log_to_stderr(if args.chaos.whole { "off" } else { "info" });
     let nodes = args.nodes.map(usize::from);
     let most = if args.chaos.whole { 16 } else { 200 };
     ensure!(nodes.is_none_or(|nodes| (3..=most).contains(&nodes)), "chaos runs 3 to {most} nodes");
@@ -158,7 +169,10 @@ fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Sta
     if let Some(why) = halt {
         say(format_args!("halted, as the protocol permits: {why}"));
     } else if let Some((slots, allowed)) = recovered_in.zip(allowed) {
-        say(format_args!("every node had a new root {slots} slots after the faults ended, {allowed} allowed"));
+        say(format_args!(
+            "every node had a new root {} after the faults ended, {allowed} allowed",
+            counted(slots, "slot")
+        ));
     }
 }
 
@@ -167,7 +181,8 @@ fn tell_whole(outcome: &ChaosOutcome, halt: Option<Standstill>) {
         say(format_args!("node {node}  stake {stake:>5}  root {root:>5}"));
     }
     let ChaosOutcome { slots, blocks, votes, crashes, cuts, .. } = outcome;
-    say(format_args!("{slots} slots  {blocks} blocks  {votes} votes  {crashes} crashes  {cuts} cuts"));
+    let totals = [counted(slots, "slot"), counted(blocks, "block"), counted(votes, "vote")].join("  ");
+    say(format_args!("{totals}  {}  {}", counted(crashes, "crash"), counted(cuts, "cut")));
     say(format_args!("Byzantine leader fault: {}", outcome.lie.unwrap_or("none")));
     tell_ending(outcome.recovered_in, outcome.allowed, halt);
     say(format_args!("history {}", outcome.history));
@@ -179,10 +194,9 @@ fn tell_alone(outcome: &VotesOutcome) {
         say(format_args!("node {node}  stake {stake:>7}  root {root:>5}"));
     }
     let VotesOutcome { slots, blocks, votes, switches, crashes, duplicates, .. } = outcome;
-    say(format_args!(
-        "{slots} slots  {blocks} blocks  {votes} votes  {switches} switches  {crashes} crashes  {duplicates} \
-         duplicate proofs"
-    ));
+    let totals = [counted(slots, "slot"), counted(blocks, "block"), counted(votes, "vote")].join("  ");
+    let faults = [counted(switches, "switch"), counted(crashes, "crash"), counted(duplicates, "duplicate proof")];
+    say(format_args!("{totals}  {}", faults.join("  ")));
     tell_ending(outcome.recovered_in, outcome.allowed, outcome.standstill);
     say(format_args!("history {:016x}", outcome.history));
 }

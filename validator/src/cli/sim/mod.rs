@@ -2,6 +2,7 @@
 
 mod chaos;
 mod gossip;
+mod monitor;
 pub(super) mod page;
 mod progress;
 mod report;

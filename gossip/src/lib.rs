@@ -29,6 +29,30 @@
 //! still hold the values of the earlier instance. So a machine listens for those first and continues after them, and
 //! republishes with a later wallclock whatever would lose against them.
 //!
+//! # Example
+//! A new node sends a pull request to its entrypoint. The caller owns the socket and the clock.
+//! ```
+//! use solana_keypair::Keypair;
+//! use std::sync::Arc;
+//! use sundog_gossip::{Contact, Effect, Gossip, GossipConfig, wire::Protocol};
+//! use sundog_types::{Machine, Now, sign::Identity};
+//!
+//! let entrypoint = "127.0.0.1:8001".parse()?;
+//! let mut contact = Contact::default();
+//! contact.addresses.gossip = Some("127.0.0.1:8002".parse()?);
+//! let config = GossipConfig { entrypoints: vec![entrypoint], allow_private: true, ..GossipConfig::new(1, contact) };
+//! let identity = Arc::new(Identity::new(Keypair::new_from_array([1; 32])));
+//! let now = Now { mono_us: 0, unix_ms: 1_800_000_000_000 };
+//! let mut gossip = Gossip::new(config, identity, [0; 32], now)?;
+//!
+//! let mut effects = Vec::new();
+//! gossip.handle_timeout(now, &mut effects);
+//! let Some(Effect::Send { to, bytes }) = effects.first() else { panic!("nothing was sent") };
+//! assert_eq!(*to, entrypoint);
+//! assert!(matches!(Protocol::decode(bytes), Ok(Protocol::PullRequest(..))));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
 //! # Invariants
 //! - Only [`check()`] makes a [`Checked`]: whatever the
 //!   machine sees has valid bounds and signatures.

@@ -93,6 +93,15 @@ impl Chain {
         self.remaining
     }
 
+    /// Checks the hash counts of a chain that should have this many hashes per tick.
+    pub(crate) fn check_invariants(&self, hashes_per_tick: Option<u64>) {
+        assert_eq!(self.hashes_per_tick, hashes_per_tick, "poh: the chain must have the recorder's hashes per tick");
+        assert!(self.remaining > 0, "poh: one hash must be left for the tick");
+        let per_tick = hashes_per_tick.unwrap_or(u64::MAX);
+        let counted = self.num_hashes.checked_add(self.remaining);
+        assert!(counted.is_some_and(|hashes| hashes <= per_tick), "poh: an entry must not span a tick");
+    }
+
     /// Makes up to `count` plain hashes, but leaves the last one before a tick. Returns whether the tick must come
     /// next.
     pub fn advance(&mut self, count: u64) -> bool {

@@ -17,6 +17,23 @@
 //! the machine that paces a chain by the clock while this node leads or waits to lead. The verifier
 //! checks the chains of others: tick counts first, since they bound the work, then the hashes.
 //!
+//! # Example
+//! A leader makes one tick, and a follower verifies it.
+//! ```
+//! use sundog_poh::{Chain, next_hash};
+//! use sundog_types::{Hash, entry::Entry};
+//!
+//! let start = Hash::default();
+//! let mut chain = Chain::new(start, Some(100));
+//! // The last of the 100 hashes is always left for the tick.
+//! chain.advance(1_000);
+//! let tick = chain.tick().unwrap();
+//! assert_eq!(tick.num_hashes, 100);
+//!
+//! let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
+//! assert_eq!(next_hash(start, &entry), entry.hash);
+//! ```
+//!
 //! # Invariants
 //! - Hashes between two ticks sum up to `hashes_per_tick`: the last one is always left for the tick.
 //! - One call of the recorder does a bounded number of hashes and ticks.

@@ -251,6 +251,13 @@ impl Machine for Recorder {
         let wake = (done + HASHES_PER_WAKE).min(hashes_per_tick);
         Some(tick_due.min(run.due(&self.config, next, wake)))
     }
+
+    fn check_invariants(&self) {
+        let Some(run) = &self.run else { return };
+        run.chain.check_invariants(self.config.hashes_per_tick);
+        // A recorder may be started at or beyond its last tick, and then makes none.
+        assert!(run.height <= run.until.max(run.origin), "poh: no tick may follow the last one requested");
+    }
 }
 
 #[cfg(test)]
@@ -308,6 +315,7 @@ mod tests {
             while let Some(due) = recorder.poll_timeout() {
                 let mut out = Vec::new();
                 recorder.handle_timeout(due, &mut out);
+                recorder.check_invariants();
                 ticks.extend(told(&out).into_iter().map(|height| (height, due.since(T0))));
             }
             let expected: Vec<_> = (9..=20).zip(1u32..).map(|(height, i)| (height, TICK * i)).collect();
@@ -357,6 +365,7 @@ mod tests {
         while recorder.poll_timeout().is_some() {
             now = now.after(TICK / 7);
             recorder.handle(now, record(1, 2, 5), &mut out);
+            recorder.check_invariants();
         }
         let (mut hash, mut entries) = (Hash::default(), Vec::new());
         for effect in &out {
@@ -417,5 +426,14 @@ mod tests {
         recorder.handle(T0.after(TICK * 3), record(1, 2, 3), &mut out);
         check_refused(&mut recorder, T0.after(TICK * 3), record(1, 2, 3), Refusal::SlotOver);
         assert_eq!(recorder.tick_height(), Some(TickHeight::new(11)));
+    }
+
+    #[test]
+    #[should_panic(expected = "no tick may follow the last one requested")]
+    fn a_tick_beyond_the_end_violates_an_invariant() {
+        let mut recorder = recorder(None, 10);
+        recorder.handle_timeout(T0.after(TICK * 5), &mut Vec::new());
+        recorder.run.as_mut().unwrap().tick(&mut Vec::new());
+        recorder.check_invariants();
     }
 }

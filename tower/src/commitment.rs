@@ -214,6 +214,15 @@ impl Commitment {
         self.electorates.len() < before
     }
 
+    pub(crate) fn check_invariants(&self, root: Slot) {
+        assert_eq!(self.root, root, "tower: vote tallies must follow the root");
+        assert_eq!(self.tallies.is_empty(), self.by_voter.is_empty(), "tower: tallies must match the votes by voter");
+        if let Some(((slot, _), oldest)) = self.tallies.first_key_value() {
+            assert!(*slot >= root, "tower: no vote below the root may be counted");
+            assert!(!oldest.voters.is_empty(), "tower: a tally must have a voter");
+        }
+    }
+
     /// How many votes are remembered.
     pub(crate) fn len(&self) -> usize {
         self.by_voter.values().map(BTreeSet::len).sum()

@@ -16,6 +16,23 @@
 //! node may go there ([`tower`], [`switch`], [`threshold`]). A vote for a block and 31 on top of it make it the root.
 //! [`consensus`] puts the parts together as one machine.
 //!
+//! # Example
+//! A vote for slot 1 locks a validator out of other forks through slot 3.
+//! ```
+//! use sundog_tower::{Abstain, Tower, tower::Ballot};
+//! use sundog_types::{Hash, Pubkey, Slot};
+//!
+//! let mut tower = Tower::new(Slot::ZERO);
+//! let vote = Ballot { slot: Slot::new(1), hash: Hash::default(), block_id: Hash::default(), switch: false };
+//! tower.cast(Pubkey::default(), vote, 0);
+//!
+//! // The other fork builds on slot 0, and skips slot 1.
+//! let is_ancestor = |slot| slot == Slot::ZERO;
+//! let locked_out = Abstain::LockedOut { by: Slot::new(1), until: Slot::new(3) };
+//! assert_eq!(tower.allows(Slot::new(3), is_ancestor), Err(locked_out));
+//! assert_eq!(tower.allows(Slot::new(4), is_ancestor), Ok(()));
+//! ```
+//!
 //! # Invariants
 //! - A vote is never cast on a fork that an unexpired lockout forbids.
 //! - A vote is sent only after the tower that holds it is durable, and the root that it makes takes effect only then.
@@ -29,6 +46,7 @@
 #![doc = include_str!("../ESSAY.md")]
 
 pub mod commitment;
+mod compat;
 pub mod consensus;
 pub mod decision;
 pub mod fork_choice;

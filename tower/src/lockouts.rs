@@ -99,6 +99,11 @@ impl Lockouts {
         }
     }
 
+    pub(crate) fn check_invariants(&self) {
+        assert!(self.votes.len() <= MAX_LOCKOUTS, "tower: a tower has at most {MAX_LOCKOUTS} lockouts");
+        assert!(self.votes.is_sorted_by(|a, b| a.slot < b.slot), "tower: lockouts must ascend by slot");
+    }
+
     /// Removes all votes at or below the root.
     pub(crate) fn drop_rooted(&mut self) {
         self.votes.retain(|vote| Some(vote.slot) > self.root);

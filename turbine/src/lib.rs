@@ -45,6 +45,23 @@
 //!
 //! **Timelines** show how the shreds of a slot arrived: [`Timeline`].
 //!
+//! # Example
+//! A leader shreds a batch into one FEC set. A validator that gets only the coding shreds recovers the data.
+//! ```
+//! use solana_keypair::Keypair;
+//! use sundog_turbine::{Codec, Shredder};
+//! use sundog_types::{Hash, Slot, sign::Identity};
+//!
+//! let leader = Identity::new(Keypair::new_from_array([1; 32]));
+//! let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 1, Hash::default())?;
+//! let sets = shredder.shred(b"serialized entries", 0, false, &leader)?;
+//! assert_eq!((sets[0].data.len(), sets[0].code.len()), (32, 32));
+//!
+//! let recovered = Codec::new().recover(&sets[0].code)?;
+//! assert_eq!(recovered[0].data(), b"serialized entries");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
 //! # Invariants
 //! - Batches of a slot leave in order, from index 0, without gaps, and `Complete` comes after the last.
 //! - Nothing unsigned is kept, stored or passed on, or evicts anything. A shred is passed on at most once.

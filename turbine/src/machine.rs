@@ -248,6 +248,11 @@ impl Turbine {
         self.by_id.set_root(root);
     }
 
+    /// Whether there is nothing to repair, so that no timer is needed.
+    fn is_idle(&self) -> bool {
+        !self.repair.has_work(&self.gather) && self.ancestry.is_idle() && self.by_id.is_idle()
+    }
+
     /// Finishes an input: emits the shreds to store, and updates counters and the timer. The shreds come first: a block
     /// must not be voted for before it is in the ledger.
     fn settle(&mut self, now: Now, from: usize, out: &mut Vec<Effect>) {
@@ -266,7 +271,7 @@ impl Turbine {
                 _ => {}
             }
         }
-        if !self.repair.has_work(&self.gather) && self.ancestry.is_idle() && self.by_id.is_idle() {
+        if self.is_idle() {
             self.next_tick = None;
         } else if self.next_tick.is_none() {
             self.next_tick = Some(now.after(TICK));
@@ -350,5 +355,64 @@ impl Machine for Turbine {
 
     fn poll_timeout(&self) -> Option<Now> {
         self.next_tick
+    }
+
+    fn check_invariants(&self) {
+        self.checks.waiting.check_invariants();
+        self.relays.waiting.check_invariants();
+        self.gather.check_invariants();
+        self.decoding.check_invariants();
+        assert!(self.keep.is_empty(), "turbine: accepted shreds must be stored by the input that brought them");
+        assert!(self.tip >= self.gather.root, "turbine: the tip must not trail the root");
+        assert!(self.next_tick.is_some() || self.is_idle(), "turbine: the timer must run while repair has work");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Shredder;
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+    use sundog_types::{ShredIndex, sign::Identity};
+
+    struct EmptyLedger;
+
+    impl ShredSource for EmptyLedger {
+        fn data_shred(&self, _: Slot, _: ShredIndex) -> Option<Bytes> {
+            None
+        }
+
+        fn highest_data_shred(&self, _: Slot) -> Option<Bytes> {
+            None
+        }
+
+        fn parent(&self, _: Slot) -> Option<Slot> {
+            None
+        }
+    }
+
+    /// Corrupts a machine that has the first shred of slot 5.
+    #[track_caller]
+    fn assert_caught(invariant: &str, corrupt: fn(&mut Turbine)) {
+        let signer = Arc::new(Identity::new(solana_keypair::Keypair::new_from_array([7; 32])));
+        let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 1, Hash::default()).unwrap();
+        let shreds = shredder.shred(&[1; 5_000], 0, false, &*signer).unwrap()[0].data[..1].to_vec();
+        let mut turbine = Turbine::new(TurbineConfig::new(1), signer, Arc::new(EmptyLedger), [0; 32]);
+        turbine.handle(Now::default(), Input::Synced { from: Pubkey::default(), shreds }, &mut Vec::new());
+        turbine.check_invariants();
+        corrupt(&mut turbine);
+        let panic = catch_unwind(AssertUnwindSafe(|| turbine.check_invariants())).expect_err(invariant);
+        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        assert!(message.unwrap().contains(invariant), "{message:?}");
+    }
+
+    #[test]
+    fn corrupt_state_violates_an_invariant() {
+        assert_caught("the tip must not trail the root", |turbine| turbine.gather.root = Slot::new(1));
+        assert_caught("must have a block", |turbine| turbine.gather.blocks.clear());
+        assert_caught("a missing parent must be above the root", |turbine| turbine.gather.root = Slot::new(4));
+        assert_caught("repaired exactly while incomplete", |turbine| {
+            turbine.gather.blocks.get_mut(&Slot::new(5)).unwrap().end(Status::Complete(None));
+        });
     }
 }

@@ -56,6 +56,12 @@ impl Shares {
         if own == 0 { free > 0 } else { own.saturating_mul(2) < free.saturating_sub(self.capacity / 8) }
     }
 
+    pub(crate) fn check_invariants(&self) {
+        assert!(self.used <= self.capacity, "turbine: senders' shares must stay within their capacity");
+        assert!(self.used_by.len() <= self.used, "turbine: a share that holds nothing must be removed");
+        assert_eq!(self.used_by.is_empty(), self.used == 0, "turbine: each waiting item must count against a share");
+    }
+
     pub(crate) fn take(&mut self, share: Share) {
         self.used += 1;
         *self.used_by.entry(share).or_default() += 1;

@@ -89,6 +89,16 @@ impl<S> Waiting<S> {
         self.checks.used()
     }
 
+    pub(crate) fn check_invariants(&self) {
+        self.shreds.check_invariants();
+        self.checks.check_invariants();
+        let checks = self.under_way.len();
+        assert_eq!(self.ids.len(), checks, "turbine: each signature check must be indexed by its key");
+        assert_eq!(self.checks.used(), checks, "turbine: each signature check must count against a share");
+        assert!(self.len() >= checks, "turbine: each signature check must have a shred that waits for it");
+        assert!(self.len() == 0 || checks > 0, "turbine: a shred may wait only for a check that is under way");
+    }
+
     pub(crate) fn held_bytes(&self) -> usize {
         bytes_max(self.len(), self.under_way())
     }

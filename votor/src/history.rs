@@ -67,6 +67,20 @@ impl History {
         self.votes = self.votes.split_off(&slot.next());
     }
 
+    /// Checks the votes of the newest slot. The rules are written out again, so that a bug in the voting code cannot
+    /// hide itself.
+    pub(crate) fn check_invariants(&self) {
+        let Some((slot, votes)) = self.votes.last_key_value() else { return };
+        let is_initial = |vote: &Vote| matches!(vote, Vote::Notarize(_) | Vote::Skip(_));
+        let (first, later) = votes.split_first().expect("votor: a slot in the history must have a vote");
+        assert!(is_initial(first), "votor: the first vote in slot {slot} must notarize or skip: {votes:?}");
+        assert!(!later.iter().any(is_initial), "votor: slot {slot} must have only one initial vote: {votes:?}");
+        if later.contains(&Vote::Finalize(*slot)) {
+            let is_exclusive = matches!(votes[..], [Vote::Notarize(_), Vote::Finalize(_)]);
+            assert!(is_exclusive, "votor: a finalize vote excludes skips and fallbacks in slot {slot}: {votes:?}");
+        }
+    }
+
     pub(crate) fn take_certificates(&mut self) -> Vec<Certificate> {
         let certificate = |bytes: Vec<u8>| match Message::decode(&bytes, 0) {
             Ok(Message::Certificate(certificate)) => Some(certificate),

@@ -7,7 +7,7 @@ use std::{
 };
 use sundog_types::{
     Effects, Machine, Now, Pubkey, Slot,
-    alpenglow::{Aggregate, BlockRef, Claim, Finality, Footer, Rank, Scheme, Vote},
+    alpenglow::{Aggregate, BlockRef, Claim, Finality, Footer, REWARD_DELAY_SLOTS, Rank, Scheme, Vote},
     bounded::{BoundedMap, Evict},
     consensus_report::Round,
     machine::earliest,
@@ -206,5 +206,21 @@ impl Machine for Votor {
 
     fn poll_timeout(&self) -> Option<Now> {
         earliest(self.timers.next(), self.outbox.repeat_at)
+    }
+
+    fn check_invariants(&self) {
+        self.history.check_invariants();
+        self.outbox.check_invariants(&self.history);
+        assert!(self.proven <= self.finalized.slot, "votor: a slot with a finalization proof must be finalized");
+        assert!(self.finalized.slot < self.current, "votor: the current slot must be above the finalized one");
+        assert!(self.expired.first().is_none_or(|slot| *slot > self.proven), "votor: a final slot cannot time out");
+        let forgotten = self.proven.saturating_sub(REWARD_DELAY_SLOTS);
+        assert!(self.history.floor >= forgotten, "votor: no vote may be cast in a forgotten slot");
+        if let Some((oldest, _)) = self.pools.first_key_value() {
+            assert!(*oldest > forgotten, "votor: the pool of a forgotten slot must be dropped");
+        }
+        if let Some((slot, newest)) = self.pools.last_key_value() {
+            newest.check_invariants(*slot, self.epoch(*slot).map_or(u64::MAX, |epoch| epoch.ranks.total()));
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! A node's own votes on their way out, and what it repeats when the cluster stalls.
 
-use crate::{Effect, TIMEOUT_MARGIN, Votor, window_of};
+use crate::{Effect, History, TIMEOUT_MARGIN, Votor, window_of};
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -41,6 +41,19 @@ impl Outbox {
         self.broken_until = self.broken_until.max(keep_from);
         self.votes.retain(|(voted, _), _| *voted >= keep_from);
     }
+
+    /// Checks the state of saving, and the newest vote.
+    pub(crate) fn check_invariants(&self, history: &History) {
+        let is_saving = self.requested == self.saved + 1;
+        assert!(is_saving || self.requested == self.saved, "votor: at most one save may be under way");
+        assert!(is_saving || !self.is_dirty, "votor: an unsaved vote must have a save under way");
+        let Some(((slot, vote), own)) = self.votes.last_key_value() else { return };
+        if own.is_sent {
+            assert!(own.save <= self.saved, "votor: a vote must be durable before it is sent: {vote:?}");
+        } else {
+            assert!(history.in_slot(*slot).any(|cast| cast == *vote), "votor: the history must have {vote:?}");
+        }
+    }
 }
 
 impl Votor {
@@ -65,7 +78,10 @@ impl Votor {
         for vote in self.history.votes().filter(|vote| vote.slot() > self.proven) {
             // A vote that can no longer be signed would hold up all later ones.
             if self.own_rank(vote.slot()).is_some() {
-                self.outbox.votes.insert((vote.slot(), vote), Own { save: 0, signature: None, is_sent: false });
+                // After a pause, the vote may be from this run and still wait for its save.
+                let unsaved = self.outbox.votes.get(&(vote.slot(), vote)).filter(|own| own.save > self.outbox.saved);
+                let save = unsaved.map_or(0, |own| own.save);
+                self.outbox.votes.insert((vote.slot(), vote), Own { save, signature: None, is_sent: false });
                 out.push(Effect::Sign(vote));
             }
         }

@@ -137,6 +137,18 @@ impl Pool {
         (Signers::new(ranks(Some(plain)), ranks(fallback)), scheme.aggregate(signatures))
     }
 
+    /// Checks the pool of a slot whose validators have `total` stake.
+    pub(crate) fn check_invariants(&self, slot: Slot, total: u64) {
+        assert!(self.certificates.len() <= CERTIFICATES_MAX, "votor: slot {slot} has too many certificates");
+        let mut initial: u64 = 0;
+        for (vote, tally) in &self.votes {
+            if matches!(vote, Vote::Notarize(_) | Vote::Skip(_)) {
+                initial = initial.saturating_add(tally.stake);
+            }
+        }
+        assert!(initial <= total, "votor: a validator's initial vote in slot {slot} must count once");
+    }
+
     /// How far the slot's votes have come. A certificate counts for votes that did not arrive themselves.
     pub(crate) fn round(&self, slot: Slot, ranks: &Ranks) -> Round {
         let most = |is_wanted: fn(&Claim) -> bool| {

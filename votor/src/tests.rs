@@ -1,6 +1,10 @@
 use crate::{certificates::*, machine::*, pool::*, *};
 use proptest::prelude::*;
-use std::{sync::Arc, time::Duration};
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+    time::Duration,
+};
 use sundog_types::{Hash, Machine as _, Now, Pubkey, Slot, alpenglow::*, consensus_report::Outcome};
 
 const SIGNATURE: Signature = Signature([0; 192]);
@@ -49,6 +53,7 @@ impl Rig {
     fn raw(&mut self, input: Input) -> Vec<Effect> {
         let mut out = Vec::new();
         self.votor.handle(self.now, input, &mut out);
+        self.votor.check_invariants();
         out
     }
 
@@ -95,6 +100,7 @@ impl Rig {
             let mut out = Vec::new();
             self.now = due;
             self.votor.handle_timeout(due, &mut out);
+            self.votor.check_invariants();
             cast.extend(self.serve(out));
         }
         self.now = until;
@@ -294,4 +300,38 @@ proptest! {
         rig.file[place] ^= flip;
         prop_assert_eq!(History::decode(&rig.file, &ME), Err(HistoryError::Damaged));
     }
+}
+
+#[test]
+fn a_vote_still_waits_for_its_save_after_a_pause() {
+    let mut rig = Rig::new();
+    let vote = Vote::Notarize(block(1, 1));
+    rig.raw(Input::Block { block: block(1, 1), parent: block(0, 0) });
+    rig.raw(Input::Pause);
+    rig.raw(Input::Start);
+    assert_eq!(rig.raw(Input::Signed { vote, signature: SIGNATURE }), []);
+    assert!(rig.raw(Input::Saved { id: 1 }).contains(&Effect::Voted(vote)));
+}
+
+#[test]
+fn corrupt_state_violates_an_invariant() {
+    let assert_caught = |invariant: &str, corrupt: fn(&mut Votor)| {
+        let mut rig = Rig::new();
+        rig.replay(block(1, 1), block(0, 0));
+        corrupt(&mut rig.votor);
+        let panic = catch_unwind(AssertUnwindSafe(|| rig.votor.check_invariants())).expect_err(invariant);
+        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        assert!(message.unwrap().contains(invariant), "{message:?}");
+    };
+    assert_caught("only one initial vote", |votor| votor.history.add(Vote::Skip(Slot::new(1))));
+    assert_caught("must notarize or skip", |votor| votor.history.add(Vote::Finalize(Slot::new(2))));
+    assert_caught("a finalize vote excludes", |votor| {
+        votor.history.add(Vote::Finalize(Slot::new(1)));
+        votor.history.add(Vote::SkipFallback(Slot::new(1)));
+    });
+    assert_caught("must count once", |votor| {
+        votor.pools.get_mut(&Slot::new(1)).unwrap().count(9, 100, Vote::Skip(Slot::new(1)), SIGNATURE);
+    });
+    assert_caught("must have a save under way", |votor| votor.queue(Vote::Finalize(Slot::new(1)), &mut Vec::new()));
+    assert_caught("above the finalized one", |votor| votor.finalized = block(1, 1));
 }

@@ -375,4 +375,10 @@ impl Machine for Gossip {
     fn poll_timeout(&self) -> Option<Now> {
         earliest(Some(self.due.round), self.due.push)
     }
+
+    fn check_invariants(&self) {
+        self.table.check_invariants();
+        self.push.check_invariants(&self.table);
+        assert!(self.waiting.len() <= WAITING_MAX, "gossip: too many contact infos wait for a pong");
+    }
 }

@@ -91,6 +91,10 @@ impl Push {
         self.cursor == table.next_order()
     }
 
+    pub(crate) fn check_invariants(&self, table: &Table) {
+        assert!(self.cursor <= table.next_order(), "gossip: the push cursor must not pass the newest value");
+    }
+
     /// The values that are new in the table since the last call, with their receivers; at most [`VALUES_PER_ROUND`].
     pub fn collect(&mut self, view: &View<'_>) -> Vec<Parcel> {
         let (mut values, mut chosen) = (Vec::new(), Vec::new());

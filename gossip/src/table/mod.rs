@@ -390,6 +390,23 @@ impl Table {
         self.len() == 0
     }
 
+    /// Checks that the indexes agree and that the limits hold. Each change updates every index, so comparing their sizes
+    /// finds a missed update at once.
+    pub(crate) fn check_invariants(&self) {
+        let origins = self.origins.len();
+        assert_eq!(self.len(), self.prefixes.len(), "gossip: each CRDS value must be indexed by its hash");
+        assert_eq!(origins, self.ascending.len(), "gossip: each origin must be in the sorted index");
+        let evictable = self.by_stake.len();
+        assert!((evictable..=evictable + 1).contains(&origins), "gossip: each origin but us must be evictable");
+        assert!(origins <= self.len(), "gossip: an origin without values must be removed");
+        assert_eq!(self.is_empty(), self.bytes == 0, "gossip: the byte count must follow the values");
+        // Our own values are exempt from the limits.
+        assert!(evictable <= self.limits.origins, "gossip: the table has too many origins");
+        let others_values = self.len().saturating_sub(VALUES_PER_ORIGIN);
+        assert!(others_values <= self.limits.values, "gossip: the table has too many values");
+        assert!(self.purged.len() <= PURGED_MAX, "gossip: the table has too many purged hashes");
+    }
+
     /// Bytes of memory taken by the values and the maps; at most [`Limits::held_bytes_max`]. A value that is also held
     /// elsewhere, say in an outgoing datagram, is counted in full.
     #[must_use]

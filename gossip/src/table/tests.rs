@@ -316,3 +316,23 @@ fn retired_kinds_are_not_kept_and_each_refusal_has_its_reason() {
     assert!(reasons.iter().all(Result::is_err));
     assert_eq!((Offered::New.taken(), Offered::Newer.taken()), (Ok(()), Ok(())));
 }
+
+#[test]
+fn a_missed_index_update_violates_an_invariant() {
+    let corruptions: [fn(&mut Table); 4] = [
+        |table| drop(table.prefixes.pop_first()),
+        |table| table.ascending.clear(),
+        |table| table.by_stake.clear(),
+        |table| table.bytes = 0,
+    ];
+    for (number, corrupt) in corruptions.into_iter().enumerate() {
+        let mut table = Table::new(node(0), Limits::default());
+        for origin in 0..3 {
+            assert!(table.offer(START, value(origin, (Kind::ContactInfo, 0), START.unix_ms)).is_taken());
+            table.check_invariants();
+        }
+        corrupt(&mut table);
+        let checked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| table.check_invariants()));
+        assert!(checked.is_err(), "corruption {number}");
+    }
+}

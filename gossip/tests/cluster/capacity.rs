@@ -94,6 +94,7 @@ fn the_waiting_room_forgets_the_oldest() {
         let packet = check(&message.encode()).expect("good");
         let from = "10.0.0.1:8000".parse().expect("an address");
         gossip.handle(START, Input::Packet { from, packet }, &mut out);
+        gossip.check_invariants();
     }
     assert_eq!(gossip.waiting_len(), WAITING_MAX);
     assert_eq!(gossip.metrics().pings_out as usize, WAITING_MAX + 50);

@@ -117,6 +117,7 @@ impl Target {
     fn tell(&mut self, input: Input) {
         let mut out = Vec::new();
         self.gossip.handle(self.now, input, &mut out);
+        self.gossip.check_invariants();
         self.take(out);
     }
 

@@ -164,6 +164,7 @@ impl World {
         let mut out = Vec::new();
         let now = self.clock(number);
         self.nodes[number].gossip.handle(now, input, &mut out);
+        self.nodes[number].gossip.check_invariants();
         self.take(number, out);
     }
 
@@ -240,6 +241,7 @@ impl World {
             let mut out = Vec::new();
             let now = self.clock(number);
             self.nodes[number].gossip.handle_timeout(now, &mut out);
+            self.nodes[number].gossip.check_invariants();
             self.take(number, out);
         }
         true

@@ -4,7 +4,7 @@
 //! A host is a whole node, or consensus, Turbine or gossip alone. A world holds its hosts, and says what an event does to
 //! them and what becomes of what their machines ask for ([`Play`]); everything else about a run is here.
 
-use crate::{Network, cuts::Cuts};
+use crate::{Network, cuts::Cuts, invariants::Delivery};
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 use sha2::{Digest as _, Sha256};
@@ -30,20 +30,29 @@ pub trait Play {
     /// Carries out what a host's machine asks for.
     fn carry_out(&mut self, host: usize, effects: Effects<<Self::Machine as Machine>::Effect>);
 
-    /// Passes an input to a host's machine.
+    /// Names an input in the report of a violated invariant.
+    fn input_name(_input: &<Self::Machine as Machine>::Input) -> &'static str {
+        "an input"
+    }
+
+    /// Passes an input to a host's machine, and checks the machine's invariants.
     fn input(&mut self, host: usize, input: <Self::Machine as Machine>::Input) {
         let (now, mut effects) = (self.engine().now(), Vec::new());
+        let delivery = self.engine().delivery(host, Self::input_name(&input));
         let Some(machine) = self.machine(host) else { return };
         machine.handle(now, input, &mut effects);
+        delivery.check(machine);
         self.settle(host, effects);
     }
 
     /// Lets a host's machine do what is due.
     fn wake(&mut self, host: usize) {
         let (now, mut effects) = (self.engine().now(), Vec::new());
+        let delivery = self.engine().delivery(host, "a timeout");
         let Some(machine) = self.machine(host) else { return };
         if machine.poll_timeout().is_some_and(|due| now.reached(due)) {
             machine.handle_timeout(now, &mut effects);
+            delivery.check(machine);
         }
         self.settle(host, effects);
     }
@@ -89,6 +98,7 @@ pub trait Play {
 
 /// Virtual time, and what is still to happen.
 pub struct Engine<E> {
+    seed: u64,
     start: Now,
     now: Now,
     /// What happens to which host, by when, in microseconds after the start, and in the order in which it was added. A
@@ -120,6 +130,7 @@ impl<E> Engine<E> {
     /// An engine at the start of time. What the network does to datagrams follows from the seed.
     pub(crate) fn new(start: Now, seed: u64, network: Network, grain: Duration) -> Self {
         Self {
+            seed,
             start,
             now: start,
             buckets: BTreeMap::new(),
@@ -139,6 +150,11 @@ impl<E> Engine<E> {
     #[must_use]
     pub const fn now(&self) -> Now {
         self.now
+    }
+
+    /// Identifies an input that a node gets now.
+    pub(crate) fn delivery(&self, node: usize, input: &'static str) -> Delivery {
+        Delivery { seed: self.seed, node, input, event: self.delivered, virtual_us: self.passed_us() }
     }
 
     /// Adds an event that happens to a host after this time.

@@ -281,4 +281,13 @@ impl Machine for Host {
         let tick = self.recorder.as_ref().and_then(Recorder::poll_timeout);
         earliest(node, tick.map(|due| self.clock.poh_due(due))).map(|due| self.clock.when(due))
     }
+
+    fn check_invariants(&self) {
+        if let Some(node) = &self.node {
+            node.check_invariants();
+        }
+        if let Some(recorder) = &self.recorder {
+            recorder.check_invariants();
+        }
+    }
 }

@@ -9,6 +9,7 @@
 //!
 //! # Invariants
 //! - A seed gives one history, on every machine.
+//! - After every input and timeout, the machine that handled it checks its own invariants.
 //! - The judge sees only what nodes send and report, and shares no code with them.
 //!
 //! # What this crate does not know
@@ -32,6 +33,7 @@ pub mod gossip;
 mod halt;
 mod hard_fork;
 mod host;
+mod invariants;
 mod judge;
 mod links;
 mod load;

@@ -3,6 +3,7 @@
 use crate::{
     Coverage,
     chaos::{self, ChaosOutcome},
+    invariants::panic_message,
     votes::{self, VotesOutcome, checker::Standstill},
 };
 use rand::{Rng as _, SeedableRng as _};
@@ -44,8 +45,7 @@ impl Trial {
     pub fn of(mut scenario: Scenario) -> Self {
         scenario.rules.set_allow_halt(true);
         panic::catch_unwind(|| Self::play(scenario.clone())).unwrap_or_else(|panic| {
-            let said = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-            let violation = format!("a panic: {}", said.unwrap_or_default());
+            let violation = format!("a panic: {}", panic_message(&*panic));
             let broken = (Broken::new(NO_NODE_FAILS, &violation), scenario.slots.unwrap_or_default().into());
             let outcome = Outcome::Panicked { seed: scenario.sim.seed, violation };
             Self { scenario, outcome, broken: Some(broken), halt: None, coverage: Coverage::default() }

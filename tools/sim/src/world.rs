@@ -228,6 +228,12 @@ impl World {
     /// # Panics
     /// If a rule is broken, unless the world was configured to stop instead.
     pub fn run_until(&mut self, limit: Duration, mut done: impl FnMut(&Self) -> bool) -> bool {
+        self.run_until_dyn(limit, &mut done)
+    }
+
+    /// Not generic, so that the event loop is compiled once, with this crate's optimization level instead of the caller's.
+    #[inline(never)]
+    fn run_until_dyn(&mut self, limit: Duration, done: &mut dyn FnMut(&Self) -> bool) -> bool {
         let deadline = self.engine.now().after(limit);
         while !done(self) {
             if !self.step(deadline) || self.is_broken() {
@@ -304,6 +310,10 @@ impl Play for World {
     type Machine = Host;
     type Event = Event;
 
+    fn input_name(input: &Input) -> &'static str {
+        crate::invariants::node_input(input)
+    }
+
     fn engine(&mut self) -> &mut Engine<Event> {
         &mut self.engine
     }
@@ -364,6 +374,9 @@ impl Play for World {
                 Effect::Poh(input) => {
                     for answer in self.hosts[host].record(self.engine.now(), input) {
                         self.deliver(host, Duration::ZERO, answer);
+                    }
+                    if let Some(recorder) = &self.hosts[host].recorder {
+                        self.engine.delivery(host, "a recorder input").check(recorder);
                     }
                 }
                 Effect::Write { .. } | Effect::WriteTransactions(_) | Effect::SaveTower { .. } => {

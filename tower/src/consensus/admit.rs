@@ -72,7 +72,7 @@ impl Consensus {
     /// here.
     fn spread(&mut self, now: Now, block: &Block, below: Option<Slot>) {
         let mut voters: Vec<Pubkey> = self.commitment.voters(block.slot, block.hash).map(|(voter, _)| *voter).collect();
-        if !self.replays_v2_recording {
+        if !self.quirks.records_votes_before_replay {
             voters.iter().for_each(|voter| self.record_gossip_vote(*voter, (block.slot, block.hash)));
         }
         if block.mine {
@@ -236,7 +236,7 @@ impl Consensus {
     /// Acts on a vote that was seen outside of blocks and is counted.
     pub(super) fn heard(&mut self, now: Now, voter: Pubkey, key: BlockKey, out: &mut Effects<Effect>) {
         self.metrics.votes_heard += 1;
-        if self.key_of(key.0) == Some(key) || self.replays_v2_recording {
+        if self.key_of(key.0) == Some(key) || self.quirks.records_votes_before_replay {
             self.record_gossip_vote(voter, key);
         }
         let spread = self.has_block(key.0, &voter);

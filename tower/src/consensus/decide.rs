@@ -138,7 +138,8 @@ impl Consensus {
     /// Whether the last vote can no longer land, even if it is resent, while its fork may not be left. The tip of that
     /// fork is then voted for instead, which binds no longer than what was promised (protocol/votes.md#held-back).
     fn revives(&self, tip: BlockKey, reset: Reset) -> bool {
-        let on_own_fork = reset == Reset::OwnFork || reset == Reset::Deepest && !self.replays_v2_recording;
+        let on_own_fork =
+            reset == Reset::OwnFork || reset == Reset::Deepest && !self.quirks.keeps_expired_vote_on_duplicate_fork;
         let Some(last) = self.last_vote().filter(|last| on_own_fork && *last < tip.0) else { return false };
         let landed = self.landed_in(tip.0);
         let expired = self.height(tip.0).saturating_sub(self.height(last)) > MAX_LANDING_BLOCKS;

@@ -54,7 +54,7 @@ impl Consensus {
     /// bank hashes, or if it is our own vote from before a restart.
     fn has_retracted(&self, voter: &Pubkey, slot: Slot) -> bool {
         let agrees_since = self.newest_votes.get(voter).is_some_and(|(agreed, _)| *agreed > slot);
-        (agrees_since || Some(*voter) == self.vote_account) && !self.replays_v2_recording
+        (agrees_since || Some(*voter) == self.vote_account) && !self.quirks.ignores_retractions
     }
 
     /// Whether more than a third of the stake still has another bank hash.

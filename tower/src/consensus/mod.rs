@@ -7,8 +7,11 @@ mod duplicate_blocks;
 mod kept;
 mod refresh;
 mod settle;
+#[cfg(test)]
+mod tests;
 
 use crate::commitment::Commitment;
+use crate::compat::Quirks;
 use crate::decision::Decision;
 use crate::fork_choice::{BlockKey, ForkChoice};
 use crate::forks::{Forks, MAX_BLOCKS};
@@ -137,7 +140,7 @@ pub struct Consensus {
     finalized: Slot,
     /// The block and the kind of reason that were reported last.
     abstained: Option<(Slot, &'static str)>,
-    replays_v2_recording: bool,
+    quirks: Quirks,
     metrics: Metrics,
 }
 
@@ -196,7 +199,7 @@ impl Consensus {
             settled: root,
             finalized: root,
             abstained: None,
-            replays_v2_recording: false,
+            quirks: Quirks::default(),
             metrics: Metrics::default(),
         }
     }
@@ -204,13 +207,13 @@ impl Consensus {
     /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
     /// A live node must never call this.
     pub fn replay_v2_recording(&mut self) {
-        self.replays_v2_recording = true;
+        self.quirks = Quirks::V2_RECORDING;
     }
 
     /// Whether [`Self::replay_v2_recording`] was called.
     #[must_use]
     pub fn replays_v2_recording(&self) -> bool {
-        self.replays_v2_recording
+        self.quirks == Quirks::V2_RECORDING
     }
 
     /// What was counted since the machine was made.
@@ -312,6 +315,36 @@ impl Consensus {
     pub fn resend(&mut self, now: Now) -> Option<Slot> {
         self.newest_own(self.reset.0).filter(|own| self.propagation.resend(now, *own))
     }
+
+    /// Checks that the block tree, the fork choice and the commitment levels agree.
+    fn check_blocks(&self) {
+        let root = self.forks.root();
+        assert_eq!(self.key_of(root), Some(self.choice.root()), "tower: fork choice must have the tree's root");
+        assert_eq!(self.forks.len(), self.choice.len(), "tower: fork choice must have the tree's blocks");
+        assert!(self.forks.len() <= self.config.max_blocks, "tower: the tree must stay within its capacity");
+        assert_eq!(self.key_of(self.reset.0), Some(self.reset), "tower: the block to build on must be in the tree");
+        assert!(self.finalized <= root.min(self.settled), "tower: only a rooted block may be finalized");
+        assert!(root <= self.confirmed, "tower: the root must be confirmed");
+        for marked in [&self.dead, &self.duplicates, &self.reported_versions, &self.suspects] {
+            assert!(marked.first().is_none_or(|slot| *slot > root), "tower: marked slots must be above the root");
+        }
+    }
+
+    /// Checks this node's tower against the root and against the vote that is being saved.
+    fn check_own_votes(&self) {
+        let lockouts = self.tower.lockouts();
+        assert!(lockouts.root() >= Some(self.forks.root()), "tower: the tower's root must not trail the tree's");
+        assert!(self.durable_root <= lockouts.root(), "tower: the durable root must not be ahead of the tower's");
+        if let (Some(slot), Some(vote)) = (self.last_vote(), self.tower.last_vote()) {
+            assert_eq!(vote.last_slot(), Some(slot.get()), "tower: the last vote must be the top lockout");
+        }
+        match &self.pending {
+            // A supermajority may root past the vote while it is being saved.
+            Some((slot, _)) if *slot <= self.forks.root() => {}
+            Some((slot, _)) => assert_eq!(self.last_vote(), Some(*slot), "tower: the pending vote must be the last"),
+            None => assert!(self.unclaimed.is_none(), "tower: only a save may delay adopting the account's tower"),
+        }
+    }
 }
 
 impl Machine for Consensus {
@@ -356,5 +389,13 @@ impl Machine for Consensus {
 
     fn poll_timeout(&self) -> Option<Now> {
         self.refresh_at
+    }
+
+    fn check_invariants(&self) {
+        self.choice.check_invariants();
+        self.commitment.check_invariants(self.forks.root());
+        self.tower.lockouts().check_invariants();
+        self.check_blocks();
+        self.check_own_votes();
     }
 }

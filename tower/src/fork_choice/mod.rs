@@ -16,6 +16,9 @@ use indexmap::{IndexMap, map::Entry};
 use sundog_types::{Hash, Pubkey, Slot};
 use tree::{Id, Tree};
 
+/// Invariant checks add up the stake of at most this many voters, so that large simulations stay fast.
+const CHECKED_VOTERS_MAX: usize = 32;
+
 /// A block: its slot and its bank hash. Among equal weights the smaller one wins.
 pub type BlockKey = (Slot, Hash);
 
@@ -218,5 +221,13 @@ impl ForkChoice {
             entry.insert_entry(Voter { block, at: Some(at), stake });
         }
         self.tree.settle();
+    }
+
+    pub(crate) fn check_invariants(&self) {
+        self.tree.check_invariants(self.root);
+        if self.voters.len() <= CHECKED_VOTERS_MAX {
+            let voted = self.voters.values().map(|voter| voter.stake).fold(0, u64::wrapping_add);
+            assert_eq!(self.tree.at(self.root).stake_subtree, voted, "tower: each voter's stake must count once");
+        }
     }
 }

@@ -19,6 +19,9 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use sundog_types::Slot;
 
+/// Invariant checks look at this many blocks below the newest one, where nearly all votes move.
+const CHECKED_BLOCKS: usize = 3;
+
 /// A place in the slab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Id(u32);
@@ -325,6 +328,34 @@ impl Tree {
         let above = self.at_mut(parent);
         above.pending = above.pending.wrapping_add(change);
         (!std::mem::replace(&mut above.queued, true)).then_some(parent)
+    }
+
+    /// Checks the root, the newest block and its nearest ancestors.
+    pub(super) fn check_invariants(&self, root: Id) {
+        assert!(self.queue.is_empty(), "tower: every change of stake must be carried to the root");
+        assert_eq!(self.places.len() + self.free.len(), self.nodes.len(), "tower: a slab entry is used or free");
+        self.check_block(root);
+        let (_, newest) = self.places.last_key_value().expect("there is always a root");
+        for id in self.line(*newest).take(1 + CHECKED_BLOCKS) {
+            self.check_block(id);
+        }
+    }
+
+    fn check_block(&self, id: Id) {
+        let block = self.at(id);
+        let mut stake = block.stake_at;
+        let mut height = 1;
+        for child_id in self.children(id) {
+            let child = self.at(child_id);
+            stake = stake.wrapping_add(child.stake_subtree);
+            height = height.max(child.height + 1);
+            if child.invalid.is_none() && block.heaviest != Some(child_id) {
+                let is_lighter = block.heaviest.is_some_and(|heaviest| child.weight() < self.at(heaviest).weight());
+                assert!(is_lighter, "tower: slot {} must follow its heaviest child", block.key.0);
+            }
+        }
+        assert_eq!(block.stake_subtree, stake, "tower: the weight of slot {} must be its subtree's", block.key.0);
+        assert_eq!(block.height, height, "tower: the height of slot {} must be its longest chain's", block.key.0);
     }
 
     /// Updates the parent's heaviest and deepest child after a child's stake changed.

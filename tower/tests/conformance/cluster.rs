@@ -221,6 +221,7 @@ impl Cluster {
     pub fn input(&mut self, node: usize, input: Input) {
         let mut out = Vec::new();
         self.nodes[node].machine.handle(at(self.slot), input, &mut out);
+        self.nodes[node].machine.check_invariants();
         self.effects(node, out);
     }
 

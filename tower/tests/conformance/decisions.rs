@@ -15,6 +15,7 @@ fn other(block: Block) -> Block {
 fn tell(machine: &mut Consensus, input: Input) -> Vec<Effect> {
     let mut out = Vec::new();
     machine.handle(at(1), input, &mut out);
+    machine.check_invariants();
     out
 }
 

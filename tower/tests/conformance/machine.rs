@@ -193,6 +193,7 @@ pub fn seen(voter: usize, slot: u64) -> Input {
 pub fn frozen(machine: &mut Consensus, block: Block) -> Vec<Effect> {
     let mut out = Vec::new();
     machine.handle(at(block.slot.get()), Input::Frozen(block), &mut out);
+    machine.check_invariants();
     out
 }
 

@@ -66,6 +66,12 @@ impl Decoding {
         self.waiting.keep_from(&SetId::first_of(root.next()));
     }
 
+    pub(crate) fn check_invariants(&self) {
+        assert!(self.jobs.len() <= DECODING_MAX, "turbine: too many FEC sets are being recovered");
+        let is_busy = self.jobs.len() == DECODING_MAX;
+        assert!(is_busy || self.waiting.is_empty(), "turbine: a recoverable FEC set may wait only for a busy pool");
+    }
+
     pub(crate) fn held_bytes(&self) -> usize {
         JOB_BYTES * self.jobs.len() + 32 * self.waiting.len()
     }

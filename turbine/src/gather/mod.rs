@@ -324,6 +324,22 @@ impl Gather {
         self.blocks.get(&set.slot).filter(|block| block.status == Status::Gathering)?.set(set.index)
     }
 
+    /// Checks the limits, and the newest slot against the indexes.
+    pub(crate) fn check_invariants(&self) {
+        assert!(self.ripe.is_empty(), "turbine: shreds of a chosen version must be stored at once");
+        assert!(self.held.len() <= self.config.sets_max, "turbine: too many FEC sets are buffered");
+        assert!(self.held.len() == 0 || !self.open.is_empty(), "turbine: only incomplete slots may buffer FEC sets");
+        assert!(self.open.len() <= self.blocks.len(), "turbine: each incomplete slot must have a block");
+        if let Some((orphan, _)) = self.orphans.first_key_value() {
+            assert!(*orphan > self.root, "turbine: a missing parent must be above the root");
+        }
+        if let Some((slot, block)) = self.blocks.last_key_value() {
+            let is_incomplete = block.status == Status::Gathering;
+            let is_repaired = self.open.last() == Some(slot);
+            assert_eq!(is_incomplete, is_repaired, "turbine: slot {slot} must be repaired exactly while incomplete");
+        }
+    }
+
     pub(crate) fn held_bytes(&self) -> usize {
         let indexed = self.held.len() + self.marks.len() + self.orphans.len() + 4 * self.reported.len();
         let blocks: usize = self.blocks.values().map(Block::held_bytes).sum();

@@ -446,6 +446,15 @@ impl Machine for Sync {
     fn poll_timeout(&self) -> Option<Now> {
         self.wake
     }
+
+    fn check_invariants(&self) {
+        assert!(self.wants.len() <= super::WANTED_MAX, "sync: too many single blocks are wanted");
+        for (id, request) in &self.requests.open {
+            assert!(self.links.open.contains_key(&request.link), "sync: request {id} must be on an open link");
+            assert!(!self.checks.contains_key(id), "sync: request {id} must end before its response is verified");
+        }
+        assert!(self.wake.is_some() || self.requests.open.is_empty(), "sync: an open request must be able to time out");
+    }
 }
 
 #[cfg(test)]

@@ -276,6 +276,7 @@ impl World {
     pub fn input(&mut self, number: usize, input: Input) {
         let mut out = Vec::new();
         self.nodes[number].turbine.handle(self.now, input, &mut out);
+        self.nodes[number].turbine.check_invariants();
         self.perform(number, out);
     }
 
@@ -374,6 +375,7 @@ impl World {
             } else if let Some((_, number)) = timer {
                 let mut out = Vec::new();
                 self.nodes[number].turbine.handle_timeout(self.now, &mut out);
+                self.nodes[number].turbine.check_invariants();
                 self.perform(number, out);
             }
         }

@@ -41,6 +41,7 @@ impl Alone {
 
     fn input(&mut self, input: Input) {
         self.sync.handle(self.now, input, &mut self.out);
+        self.sync.check_invariants();
     }
 
     fn pass(&mut self, time: Duration) {

@@ -195,6 +195,7 @@ impl World {
     pub fn input(&mut self, place: usize, input: Input) {
         let mut out = Vec::new();
         self.nodes[place].sync.handle(self.now, input, &mut out);
+        self.nodes[place].sync.check_invariants();
         self.act(place, out);
     }
 

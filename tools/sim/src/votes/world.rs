@@ -371,6 +371,10 @@ impl Play for VotesWorld {
     type Machine = Consensus;
     type Event = Event;
 
+    fn input_name(input: &Input) -> &'static str {
+        crate::invariants::tower_input(input)
+    }
+
     fn engine(&mut self) -> &mut Engine<Event> {
         &mut self.engine
     }

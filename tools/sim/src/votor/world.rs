@@ -211,7 +211,7 @@ impl World {
             self.outcome.standstill = Some(Standstill::Deadlock);
             (0..self.hosts.len()).for_each(|host| self.start(host));
             self.recover();
-        } else if !done && self.ranks.reaches(online, 60) {
+        } else if !done && self.ranks.reaches(online, alpenglow::CERTIFICATE_PERCENT) {
             let why = format!(
                 "the cluster halted at slot {blocking}: no block after slot {newest} was finalized everywhere in \
                  {RECOVERY_SLOTS} slots"
@@ -356,6 +356,10 @@ impl World {
 impl Play for World {
     type Machine = Votor;
     type Event = Event;
+
+    fn input_name(input: &Input) -> &'static str {
+        crate::invariants::votor_input(input)
+    }
 
     fn engine(&mut self) -> &mut Engine<Event> {
         &mut self.engine

@@ -171,6 +171,7 @@ impl GossipWorld {
         let news = |gossip: &Gossip| (gossip.metrics().pushed_in, gossip.metrics().pulled_in);
         let (before, mut effects) = (news(gossip), Vec::new());
         gossip.handle(now, Input::Packet { from, packet }, &mut effects);
+        self.engine.delivery(to, "Input::Packet").check(gossip);
         let after = news(gossip);
         self.tally.news_pushed += after.0 - before.0;
         self.tally.news_pulled += after.1 - before.1;
@@ -193,6 +194,10 @@ impl GossipWorld {
 impl Play for GossipWorld {
     type Machine = Gossip;
     type Event = Event;
+
+    fn input_name(input: &Input) -> &'static str {
+        crate::invariants::gossip_input(input)
+    }
 
     fn engine(&mut self) -> &mut Engine<Event> {
         &mut self.engine

@@ -18,6 +18,10 @@ impl Play for SpreadWorld {
     type Machine = Turbine;
     type Event = Event;
 
+    fn input_name(input: &Input) -> &'static str {
+        crate::invariants::turbine_input(input)
+    }
+
     fn engine(&mut self) -> &mut Engine<Event> {
         &mut self.engine
     }
@@ -48,7 +52,10 @@ impl Play for SpreadWorld {
                 answers.extend(self.perform(node, effect));
             }
             let Some(answer) = answers.pop_front() else { return };
-            self.hosts[node].turbine.handle(self.engine.now(), answer, &mut effects);
+            let delivery = self.engine.delivery(node, Self::input_name(&answer));
+            let turbine = &mut self.hosts[node].turbine;
+            turbine.handle(self.engine.now(), answer, &mut effects);
+            delivery.check(turbine);
         }
     }
 }

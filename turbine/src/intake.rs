@@ -29,24 +29,25 @@ use crate::{
 };
 use bytes::Bytes;
 use sundog_types::{
-    Now, Slot,
+    Now, Pubkey, Slot,
     shred::{
-        DropReason as ShredDrop, FilterContext, Gate, Gates, Shred, Signed, View, filter, hash_roots, highest_slot,
+        DropReason as ShredDrop, FilterContext, Gate, Gates, Parsed, Shred, Signed, View, filter, hash_roots,
+        highest_slot,
     },
     sign::SignRole,
 };
 
 impl Turbine {
-    /// Takes a datagram that should be a shred.
-    pub(crate) fn arrive(&mut self, now: Now, bytes: Bytes, how: How, out: &mut Vec<Effect>) {
-        let offered = self.admit(bytes, how);
-        if let Some(shred) = self.trusted(offered, out) {
-            self.welcome(now, shred, how, out);
+    /// Filters a datagram, verifies its leader's and its retransmitter's signatures, and inserts the shred.
+    pub(crate) fn receive_shred(&mut self, now: Now, bytes: Bytes, how: How, out: &mut Vec<Effect>) {
+        let offered = self.filter_shred(bytes, how).and_then(|(shred, leader)| self.checks.offer(shred, leader));
+        if let Some(shred) = self.await_signature(offered, out) {
+            self.verify_retransmitter(now, shred, how, out);
         }
     }
 
     /// The shred, if its signature is already verified. Otherwise it waits for that, or is refused.
-    fn trusted(&mut self, offered: Judged<Offered>, out: &mut Vec<Effect>) -> Option<Shred<Signed>> {
+    fn await_signature(&mut self, offered: Judged<Offered>, out: &mut Vec<Effect>) -> Option<Shred<Signed>> {
         match offered {
             Ok(Offered::Trusted(shred)) => return Some(shred),
             Ok(Offered::Waits) => {}
@@ -61,8 +62,8 @@ impl Turbine {
         None
     }
 
-    /// Checks a datagram, cheapest checks first.
-    fn admit(&mut self, bytes: Bytes, how: How) -> Judged<Offered> {
+    /// Makes the checks that need no cryptography, cheapest first. Returns the shred and the leader who must have signed it.
+    fn filter_shred(&mut self, bytes: Bytes, how: How) -> Judged<(Candidate<Parsed>, Pubkey)> {
         let view = View::read(&bytes)?;
         let (set, slot) = (SetId::of(view), view.slot());
         let mut context = self.filter_context(slot);
@@ -91,7 +92,7 @@ impl Turbine {
         self.gather.has_place(set)?;
         let shred = Shred::raw(bytes).parse()?;
         let share = self.spread.share(slot, how);
-        self.checks.offer(Candidate { set, id: shred.id(), shred, how, share }, leader)
+        Ok((Candidate { set, id: shred.id(), shred, how, share }, leader))
     }
 
     fn filter_context(&self, slot: Slot) -> FilterContext {
@@ -109,8 +110,10 @@ impl Turbine {
         let settled = if leaders { self.checks.settle(id, valid) } else { self.relays.settle(id, valid) };
         for settled in settled {
             match settled {
-                Ok((shred, how)) if leaders && shred.slot() > self.gather.root => self.welcome(now, shred, how, out),
-                Ok((shred, how)) => self.accept_above_root(now, shred, how, out),
+                Ok((shred, how)) if leaders && shred.slot() > self.gather.root => {
+                    self.verify_retransmitter(now, shred, how, out)
+                }
+                Ok((shred, how)) => self.insert_above_root(now, shred, how, out),
                 Err(why) => self.metrics.refuse(why),
             }
         }
@@ -118,32 +121,32 @@ impl Turbine {
 
     /// Takes a shred that its leader signed. If it carries a retransmitter's signature, and this node's tree parent is
     /// known, that signature is checked against the parent first.
-    fn welcome(&mut self, now: Now, shred: Shred<Signed>, how: How, out: &mut Vec<Effect>) {
+    fn verify_retransmitter(&mut self, now: Now, shred: Shred<Signed>, how: How, out: &mut Vec<Effect>) {
         let slot = shred.slot();
         let rule = || self.spread.gates(slot).is_some_and(|gates| gates.has(Gate::RetransmitterSignature));
         let applies =
             matches!(how, How::Turbine { .. }) && shred.resigned() && rule() && self.spread.is_staked(slot, &self.me);
         let Some(parent) = applies.then(|| self.spread.parent_of(now, shred.id())).flatten() else {
-            return self.accept(now, shred, how, out);
+            return self.insert_shred(now, shred, how, out);
         };
         let (set, id, share) = (SetId::of(shred.view()), shred.id(), self.spread.share(slot, how));
         let offered = self.relays.offer(Candidate { set, id, shred, how, share }, parent);
-        if let Some(shred) = self.trusted(offered, out) {
-            self.accept(now, shred, how, out);
+        if let Some(shred) = self.await_signature(offered, out) {
+            self.insert_shred(now, shred, how, out);
         }
     }
 
     /// Gathers a shred and passes it on, unless the root has passed its slot.
-    pub(crate) fn accept_above_root(&mut self, now: Now, shred: Shred<Signed>, how: How, out: &mut Vec<Effect>) {
+    pub(crate) fn insert_above_root(&mut self, now: Now, shred: Shred<Signed>, how: How, out: &mut Vec<Effect>) {
         if shred.slot() > self.gather.root {
-            self.accept(now, shred, how, out);
+            self.insert_shred(now, shred, how, out);
         } else {
             self.metrics.refuse(ShredDrop::SlotRooted);
         }
     }
 
     /// Gathers a shred and passes it on.
-    pub(crate) fn accept(&mut self, now: Now, shred: Shred<Signed>, how: How, out: &mut Vec<Effect>) {
+    pub(crate) fn insert_shred(&mut self, now: Now, shred: Shred<Signed>, how: How, out: &mut Vec<Effect>) {
         let shred = if matches!(how, How::Own | How::Stored) { shred } else { self.resign(shred) };
         let (slot, set) = (shred.slot(), SetId::of(shred.view()));
         let taken = self.gather.insert(now, &shred, how, out);
@@ -156,7 +159,7 @@ impl Turbine {
                 return;
             }
         }
-        let depth = self.pass_on(now, &shred, how, out);
+        let depth = self.retransmit(now, &shred, how, out);
         let Ok(keep) = taken else { return };
         let leader = self.spread.leader(slot).unwrap_or_default();
         self.arrivals.note(now, leader, &shred, how.in_layer(depth));
@@ -212,7 +215,7 @@ impl Turbine {
         } else if let Some(shreds) = outcome.ok().filter(|shreds| self.are_sound(shreds)) {
             self.metrics.sets_recovered += 1;
             for shred in shreds {
-                self.accept(now, shred, How::Recovered, out);
+                self.insert_shred(now, shred, How::Recovered, out);
             }
         } else {
             self.metrics.sets_corrupt += 1;
@@ -246,7 +249,7 @@ impl Turbine {
 
     /// Passes a shred on, unless that was done before, or it came in a way that does not call for it (repair, ledger,
     /// bulk sync). Returns this node's depth in the shred's tree.
-    fn pass_on(&mut self, now: Now, shred: &Shred<Signed>, how: How, out: &mut Vec<Effect>) -> u8 {
+    fn retransmit(&mut self, now: Now, shred: &Shred<Signed>, how: How, out: &mut Vec<Effect>) -> u8 {
         let kind = match how {
             How::Repair { .. } | How::Stored | How::Synced { .. } => return 0,
             How::Own => {
@@ -286,7 +289,7 @@ impl Turbine {
         let signed = |bytes| Shred::raw(bytes).parse().ok()?.trust_own_ledger().ok();
         for shred in shreds.into_iter().filter_map(signed) {
             if self.spread.leader(shred.slot()) == Some(self.me) {
-                self.pass_on(now, &shred, How::Own, out);
+                self.retransmit(now, &shred, How::Own, out);
             }
         }
     }
@@ -297,7 +300,7 @@ impl Turbine {
         hash_roots(parsed.iter().flatten());
         for parsed in parsed {
             match parsed.and_then(Shred::trust_own_ledger) {
-                Ok(shred) => self.accept_above_root(now, shred, How::Stored, out),
+                Ok(shred) => self.insert_above_root(now, shred, How::Stored, out),
                 Err(why) => self.metrics.refuse(why),
             }
         }

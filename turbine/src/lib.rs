@@ -88,6 +88,7 @@ pub mod repair;
 mod set_id;
 mod shares;
 pub mod shredder;
+mod small_map;
 pub mod spread;
 pub mod sync;
 mod waiting;

@@ -207,7 +207,7 @@ impl Turbine {
             out.extend(self.ancestry.answered(from, bytes)?);
         } else {
             let from = self.repair.answered(now, from, nonce, &shred)?;
-            self.arrive(now, shred, How::Repair { from }, out);
+            self.receive_shred(now, shred, How::Repair { from }, out);
         }
         Ok(())
     }
@@ -286,9 +286,9 @@ impl Machine for Turbine {
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         let (before, mut judged) = (out.len(), Ok(()));
         match input {
-            Input::Shred { bytes, from } => self.arrive(now, bytes, How::Turbine { layer: 0, from }, out),
+            Input::Shred { bytes, from } => self.receive_shred(now, bytes, How::Turbine { layer: 0, from }, out),
             Input::Synced { from, shreds } => {
-                shreds.into_iter().for_each(|shred| self.accept_above_root(now, shred, How::Synced { from }, out));
+                shreds.into_iter().for_each(|shred| self.insert_above_root(now, shred, How::Synced { from }, out));
             }
             Input::RepairFrom(slot) => self.repair.from = slot,
             Input::Recovered { id, outcome } => self.recovered(now, id, outcome, out),
@@ -296,7 +296,7 @@ impl Machine for Turbine {
             Input::RepairRequest { from, bytes } => judged = self.request(now, from, &bytes, out),
             Input::Verified { id, valid } => self.verified(now, id, &valid, out),
             Input::Own { set } => {
-                set.data.into_iter().chain(set.code).for_each(|shred| self.accept(now, shred, How::Own, out));
+                set.data.into_iter().chain(set.code).for_each(|shred| self.insert_shred(now, shred, How::Own, out));
             }
             Input::OwnAgain { shreds } => self.own_again(now, shreds, out),
             Input::Stored { shreds } => self.stored(now, shreds, out),

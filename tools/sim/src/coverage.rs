@@ -1,5 +1,6 @@
 //! Which branches of the tower and of fork choice a run has reached. It is read from outside, from their decisions.
 
+use crate::maps::map_of;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_tower::{Abstain, Consensus, Decision, Reset, Verdict, switch::Switch};
@@ -91,7 +92,7 @@ impl Coverage {
             .iter()
             .flat_map(|[_, last]| PARTS.iter().zip(last))
             .map(|(part, name)| (format!("{part}.{name}"), true));
-        all.chain(reached).chain(RARE.map(str::to_owned).into_iter().zip(self.rare)).collect()
+        map_of(all.chain(reached).chain(RARE.map(str::to_owned).into_iter().zip(self.rare)))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Faults of a world's network, clocks and processes, by name.
 
 use super::{World, engine::Play as _};
+use crate::maps::map_of;
 use std::time::Duration;
 
 impl World {
@@ -9,7 +10,7 @@ impl World {
     pub fn part(&mut self, groups: &[&[usize]]) {
         let numbered = groups.iter().zip(1..);
         let hosts = numbered.flat_map(|(hosts, group)| hosts.iter().map(move |host| (*host, group)));
-        self.engine.cuts.groups = hosts.collect();
+        self.engine.cuts.groups = map_of(hosts);
         self.close_cut_links();
     }
 

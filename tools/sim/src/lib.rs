@@ -37,6 +37,7 @@ mod invariants;
 mod judge;
 mod links;
 mod load;
+mod maps;
 mod marks;
 mod network;
 mod outcome;

@@ -1,7 +1,6 @@
 //! FEC sets that are being decoded on the pool, and those that wait for that.
 
-use crate::{config::SETS_MAX, recover::RecoverJob, set_id::SetId};
-use std::collections::BTreeMap;
+use crate::{config::SETS_MAX, recover::RecoverJob, set_id::SetId, small_map::SmallMap};
 use sundog_types::{
     Hash, Slot,
     bounded::{BoundedMap, Evict},
@@ -20,14 +19,14 @@ pub(crate) const DECODING_BYTES_MAX: usize = DECODING_MAX * JOB_BYTES + SETS_MAX
 pub(crate) struct Decoding {
     next_id: u64,
     /// Each with the Merkle root of the version that is decoded.
-    jobs: BTreeMap<u64, (SetId, Hash)>,
+    jobs: SmallMap<u64, (SetId, Hash)>,
     waiting: BoundedMap<SetId, ()>,
 }
 
 impl Decoding {
     pub(crate) fn new() -> Self {
         let waiting = BoundedMap::new(SETS_MAX, Evict::Highest);
-        Self { next_id: 0, jobs: BTreeMap::new(), waiting }
+        Self { next_id: 0, jobs: SmallMap::default(), waiting }
     }
 
     /// Notes that a set can be decoded. Full: the set farthest from the root is dropped, and noted again with its next

@@ -17,10 +17,11 @@ use crate::{
     ports::{Effect, RepairKind},
     repair::peers::{RepairPeer, same_host},
     repair::wire::{AncestorHashes, Ask, Request},
+    small_map::SmallMap,
 };
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{Hash, Now, Pubkey, Slot, sign::Sign};
 
 /// Peers asked about one slot, as in the reference.
@@ -73,9 +74,9 @@ impl Support {
 struct Query {
     until: Now,
     /// The peers that have not answered yet, by nonce.
-    open: BTreeMap<u32, Recipient>,
+    open: SmallMap<u32, Recipient>,
     sample: Support,
-    answers: BTreeMap<(Slot, Hash), Support>,
+    answers: SmallMap<(Slot, Hash), Support>,
 }
 
 impl Query {
@@ -89,13 +90,13 @@ impl Query {
 pub(crate) struct Ancestry {
     signer: Arc<dyn Sign>,
     rng: ChaCha8Rng,
-    queries: BTreeMap<Slot, Query>,
+    queries: SmallMap<Slot, Query>,
     pub(crate) metrics: Metrics,
 }
 
 impl Ancestry {
     pub(crate) fn new(signer: Arc<dyn Sign>, seed: [u8; 32]) -> Self {
-        Self { signer, rng: ChaCha8Rng::from_seed(seed), queries: BTreeMap::new(), metrics: Metrics::default() }
+        Self { signer, rng: ChaCha8Rng::from_seed(seed), queries: SmallMap::default(), metrics: Metrics::default() }
     }
 
     /// Whether no answer is awaited.
@@ -170,8 +171,8 @@ impl Ancestry {
     /// Asks those servers once more that should have their pong by now.
     pub(crate) fn ask_again(&mut self, now: Now, out: &mut Vec<Effect>) {
         let mut due = Vec::new();
-        for (slot, query) in &mut self.queries {
-            for (nonce, recipient) in &mut query.open {
+        for (slot, query) in self.queries.iter_mut() {
+            for (nonce, recipient) in query.open.iter_mut() {
                 if matches!(recipient.retry, Retry::At(at) if now.reached(at)) {
                     recipient.retry = Retry::Done;
                     due.push((*slot, *nonce, *recipient));
@@ -203,7 +204,7 @@ impl Ancestry {
             // Each peer has one answer, and a bad one counts as such.
             query.open.remove(&nonce);
             for block in judged.iter().flat_map(|answer| &answer.hashes) {
-                query.answers.entry(*block).or_default().add(recipient.weight);
+                query.answers.get_or_insert_with(*block, Support::default).add(recipient.weight);
             }
         }
         let agreed = self.judge(slot);
@@ -231,15 +232,17 @@ impl Ancestry {
 
     /// Ends the queries that have timed out. Returns the peers that did not answer.
     pub(crate) fn expire(&mut self, now: Now) -> Vec<Pubkey> {
-        let late = self.queries.extract_if(.., |_, query| now.reached(query.until));
-        let late: Vec<Query> = late.map(|(_, query)| query).collect();
-        late.iter().for_each(|query| self.count(query, false));
-        late.iter().flat_map(|query| query.open.values()).map(|recipient| recipient.peer).collect()
+        let mut silent = Vec::new();
+        for (_, query) in self.queries.remove_if(|_, query| now.reached(query.until)) {
+            self.count(&query, false);
+            silent.extend(query.open.values().map(|recipient| recipient.peer));
+        }
+        silent
     }
 
     /// Drops queries about slots at or below the root.
     pub(crate) fn set_root(&mut self, root: Slot) {
-        self.queries.retain(|slot, _| *slot > root);
+        self.queries.remove_if(|slot, _| *slot <= root);
     }
 }
 
@@ -248,6 +251,7 @@ mod tests {
     use super::*;
     use crate::repair::wire::Packet;
     use solana_keypair::Keypair;
+    use std::collections::BTreeMap;
     use sundog_types::sign::Identity;
 
     const NOW: Now = Now { mono_us: 1_000_000, unix_ms: 1_000_000 };

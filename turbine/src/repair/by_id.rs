@@ -11,6 +11,7 @@ use crate::{
     ports::{Effect, RepairKind},
     repair::peers::{RepairPeers, same_host},
     repair::wire::{Ask, Proven, Request},
+    small_map::SmallMap,
 };
 use bytes::Bytes;
 use rand::{Rng as _, SeedableRng as _};
@@ -57,13 +58,13 @@ struct Fetch {
     shreds: BTreeMap<u32, Bytes>,
     /// Requests to make, each with the peer that failed to answer it last.
     waiting: VecDeque<(Ask, Option<Pubkey>)>,
-    open: BTreeMap<u32, Open>,
+    open: SmallMap<u32, Open>,
 }
 
 pub(crate) struct ById {
     signer: Arc<dyn Sign>,
     rng: ChaCha8Rng,
-    fetches: BTreeMap<BlockRef, Fetch>,
+    fetches: SmallMap<BlockRef, Fetch>,
 }
 
 impl Fetch {
@@ -109,7 +110,7 @@ impl Fetch {
 
 impl ById {
     pub(crate) fn new(signer: Arc<dyn Sign>, seed: [u8; 32]) -> Self {
-        Self { signer, rng: ChaCha8Rng::from_seed(seed), fetches: BTreeMap::new() }
+        Self { signer, rng: ChaCha8Rng::from_seed(seed), fetches: SmallMap::default() }
     }
 
     pub(crate) fn is_idle(&self) -> bool {
@@ -117,7 +118,7 @@ impl ById {
     }
 
     pub(crate) fn set_root(&mut self, root: Slot) {
-        self.fetches.retain(|block, _| block.slot > root);
+        self.fetches.remove_if(|block, _| block.slot <= root);
     }
 
     pub(crate) fn want(&mut self, now: Now, block: BlockRef, leader: Pubkey) {
@@ -135,7 +136,7 @@ impl ById {
             sets: BTreeMap::new(),
             shreds: BTreeMap::new(),
             waiting: VecDeque::from([(Ask::Parent { block }, None)]),
-            open: BTreeMap::new(),
+            open: SmallMap::default(),
         };
         self.fetches.insert(block, fetch);
     }
@@ -158,7 +159,7 @@ impl ById {
         let (answer, nonce) = response;
         let fetch = self.fetches.values_mut().find(|fetch| fetch.open.contains_key(&nonce));
         let fetch = fetch.ok_or(DropReason::UnknownNonce)?;
-        let Open { ask, server, address, sent, .. } = fetch.open[&nonce];
+        let Open { ask, server, address, sent, .. } = *fetch.open.get(&nonce).expect("the fetch was found by it");
         if !same_host(address, from) {
             return Err(DropReason::OtherAddress);
         }
@@ -175,10 +176,10 @@ impl ById {
 
     /// Hands out finished blocks, and makes the requests that are due.
     pub(crate) fn advance(&mut self, now: Now, peers: &mut RepairPeers, out: &mut Vec<Effect>) {
-        let finished = self.fetches.extract_if(.., |_, fetch| fetch.waiting.is_empty() && fetch.open.is_empty());
-        out.extend(finished.map(|(block, fetch)| fetch.into_effect(block)));
-        for (block, fetch) in &mut self.fetches {
-            for (_, late) in fetch.open.extract_if(.., |_, open| now.reached(open.deadline)) {
+        let finished = self.fetches.remove_if(|_, fetch| fetch.waiting.is_empty() && fetch.open.is_empty());
+        out.extend(finished.into_iter().map(|(block, fetch)| fetch.into_effect(block)));
+        for (block, fetch) in self.fetches.iter_mut() {
+            for (_, late) in fetch.open.remove_if(|_, open| now.reached(open.deadline)) {
                 peers.unanswered(&late.server);
                 fetch.waiting.push_front((late.ask, Some(late.server)));
             }
@@ -286,6 +287,6 @@ mod tests {
             let block = BlockRef { slot: Slot::new(slot), id: Hash::default() };
             client.want(Now { mono_us: slot, unix_ms: 0 }, block, Pubkey::default());
         }
-        assert_eq!((client.fetches.len(), client.fetches.keys().next().unwrap().slot), (BLOCKS_MAX, Slot::new(2)));
+        assert_eq!((client.fetches.len(), client.fetches.iter().next().unwrap().0.slot), (BLOCKS_MAX, Slot::new(2)));
     }
 }

@@ -1,6 +1,7 @@
 //! Chooses the peers to dial, from the registry and from what other peers named, except those that are being avoided.
 
 use super::{config::PEERS_MAX, wire::PeerEntry};
+use crate::small_map::SmallMap;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use std::{
@@ -42,9 +43,9 @@ pub(crate) struct Book {
     ban: Duration,
     registry: Arc<Vec<Peer>>,
     listed: BTreeSet<Pubkey>,
-    learned: BTreeMap<Pubkey, SocketAddr>,
+    learned: SmallMap<Pubkey, SocketAddr>,
     marks: BTreeMap<Pubkey, Mark>,
-    dialing: BTreeMap<Pubkey, (SocketAddr, Now)>,
+    dialing: SmallMap<Pubkey, (SocketAddr, Now)>,
     rng: ChaCha8Rng,
 }
 
@@ -56,9 +57,9 @@ impl Book {
             ban,
             registry: Arc::default(),
             listed: BTreeSet::new(),
-            learned: BTreeMap::new(),
+            learned: SmallMap::default(),
             marks: BTreeMap::new(),
-            dialing: BTreeMap::new(),
+            dialing: SmallMap::default(),
             rng: ChaCha8Rng::from_seed(seed),
         }
     }
@@ -72,7 +73,7 @@ impl Book {
     pub(crate) fn learn(&mut self, peers: Vec<PeerEntry>) {
         for peer in peers {
             if self.learned.len() < PEERS_MAX && peer.address.port() != 0 {
-                self.learned.entry(peer.identity).or_insert(peer.address);
+                self.learned.get_or_insert_with(peer.identity, || peer.address);
             }
         }
     }

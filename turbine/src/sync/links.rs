@@ -1,7 +1,8 @@
 //! The open links: who may open one, how much may arrive on it, and when it counts as dead.
 
 use super::{config::SyncConfig, ports::LinkId, refusal::Refusal, wire::Held};
-use std::{collections::BTreeMap, net::SocketAddr};
+use crate::small_map::SmallMap;
+use std::net::SocketAddr;
 use sundog_types::{
     Now, Pubkey,
     rate::{Bucket, Rate},
@@ -49,12 +50,12 @@ pub(crate) enum Due {
 #[derive(Debug)]
 pub(crate) struct Links {
     config: SyncConfig,
-    pub(crate) open: BTreeMap<LinkId, Link>,
+    pub(crate) open: SmallMap<LinkId, Link>,
 }
 
 impl Links {
     pub(crate) fn new(config: SyncConfig) -> Self {
-        Self { config, open: BTreeMap::new() }
+        Self { config, open: SmallMap::default() }
     }
 
     /// Whether there is room for a link. Only those that other nodes open are limited here; this node's own are limited

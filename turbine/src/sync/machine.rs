@@ -14,9 +14,9 @@ use super::{
     server::Server,
     wire::{Held, Hello, Message, PROTOCOL, PeerEntry},
 };
-use crate::{config::Versions, ports::EpochInfo};
+use crate::{config::Versions, ports::EpochInfo, small_map::SmallMap};
 use bytes::Bytes;
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 use sundog_types::{
     Effects, Machine, Now, Pubkey, Slot,
     bounded::{BoundedMap, Evict},
@@ -42,9 +42,9 @@ pub struct Sync {
     pub(super) fetch: Fetch,
     pub(super) dispute: Option<Mismatch>,
     /// Requests whose answers the pool is checking, by id.
-    pub(super) checks: BTreeMap<u64, Request>,
+    pub(super) checks: SmallMap<u64, Request>,
     /// Single blocks to fetch, at most [`super::WANTED_MAX`].
-    pub(super) wants: BTreeMap<BlockKey, Want>,
+    pub(super) wants: SmallMap<BlockKey, Want>,
     /// The known epochs by first slot. Full: the oldest is forgotten.
     pub(super) epochs: BoundedMap<Slot, EpochInfo>,
     pub(super) chain: ChainState,
@@ -70,8 +70,8 @@ impl Sync {
             phase: Phase::Idle,
             fetch: Fetch::default(),
             dispute: None,
-            checks: BTreeMap::new(),
-            wants: BTreeMap::new(),
+            checks: SmallMap::default(),
+            wants: SmallMap::default(),
             epochs: BoundedMap::new(SCHEDULES_MAX, Evict::Lowest),
             chain: ChainState::default(),
             search: Search::default(),
@@ -449,7 +449,7 @@ impl Machine for Sync {
 
     fn check_invariants(&self) {
         assert!(self.wants.len() <= super::WANTED_MAX, "sync: too many single blocks are wanted");
-        for (id, request) in &self.requests.open {
+        for (id, request) in self.requests.open.iter() {
             assert!(self.links.open.contains_key(&request.link), "sync: request {id} must be on an open link");
             assert!(!self.checks.contains_key(id), "sync: request {id} must end before its response is verified");
         }

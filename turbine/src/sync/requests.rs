@@ -8,10 +8,8 @@ use super::{
     refusal::Refusal,
     wire::Held,
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use crate::small_map::SmallMap;
+use std::{collections::BTreeSet, time::Duration};
 use sundog_types::{
     Hash, Now, Pubkey, Slot,
     shred::{MAX_SHREDS_PER_SLOT, variant::DATA_SHRED_SIZE},
@@ -78,13 +76,13 @@ pub(crate) struct Requests {
     bytes_max: usize,
     /// Bytes of blocks that arrived earlier and are still held.
     pub(crate) elsewhere: usize,
-    pub(crate) open: BTreeMap<u64, Request>,
+    pub(crate) open: SmallMap<u64, Request>,
 }
 
 impl Requests {
     pub(crate) fn new(config: &SyncConfig) -> Self {
         let SyncConfig { answer_timeout, answer_bytes, bytes_max, .. } = *config;
-        Self { patience: answer_timeout, answer_bytes, bytes_max, elsewhere: 0, open: BTreeMap::new() }
+        Self { patience: answer_timeout, answer_bytes, bytes_max, elsewhere: 0, open: SmallMap::default() }
     }
 
     pub(crate) fn start(&mut self, now: Now, id: u64, source: Source, purpose: Purpose) {
@@ -145,7 +143,7 @@ impl Requests {
 
     /// Removes all requests of a link that is gone.
     pub(crate) fn gone(&mut self, link: LinkId) -> Vec<(u64, Request)> {
-        self.open.extract_if(.., |_, open| open.link == link).collect()
+        self.open.remove_if(|_, open| open.link == link)
     }
 
     /// Links on which an answer is overdue.

@@ -7,8 +7,9 @@ use super::{
     refusal::Refusal,
     wire::Message,
 };
+use crate::small_map::SmallMap;
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeSet, VecDeque},
     time::Duration,
 };
 use sundog_types::{Now, Slot};
@@ -36,7 +37,7 @@ struct Incoming {
 pub(crate) struct Server {
     bytes_per_second: u64,
     waiting: VecDeque<Incoming>,
-    loading: BTreeMap<u64, Incoming>,
+    loading: SmallMap<u64, Incoming>,
     next_id: u64,
     /// When the budget will have covered everything that was sent.
     spent: Option<Now>,
@@ -47,7 +48,7 @@ impl Server {
         Self {
             bytes_per_second: config.served_bytes_per_second,
             waiting: VecDeque::new(),
-            loading: BTreeMap::new(),
+            loading: SmallMap::default(),
             next_id: 0,
             spent: None,
         }

@@ -18,7 +18,7 @@ impl Sync {
     pub(super) fn want(&mut self, block: BlockKey) {
         let known = self.epochs.values().any(|epoch| epoch.leader(block.slot).is_some());
         if known && (self.wants.len() < WANTED_MAX || self.wants.contains_key(&block)) {
-            self.wants.entry(block).or_default();
+            self.wants.get_or_insert_with(block, Default::default);
         } else {
             self.metrics.wanted_given_up += 1;
         }

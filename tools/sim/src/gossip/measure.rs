@@ -5,7 +5,7 @@ use super::{
     tally::{CLASSES, KINDS, Probe, Tally, Traffic},
     world::GossipWorld,
 };
-use crate::{Network, engine::Play as _, page::percentile};
+use crate::{Network, engine::Play as _, maps::map_of, page::percentile};
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -148,14 +148,14 @@ impl Plan {
             let copies = world.tally.pushed[kind] as f64 / published / (self.nodes - 1) as f64;
             (published > 0.0).then_some((*name, copies))
         };
-        KINDS.iter().enumerate().filter_map(copies).collect()
+        map_of(KINDS.iter().enumerate().filter_map(copies))
     }
 
     /// Bytes per second and node, by class of datagram.
     fn bytes(&self, world: &GossipWorld, of: fn(&Traffic) -> &[u64; CLASSES.len()]) -> BTreeMap<&'static str, f64> {
         let per = (self.nodes as u64 * self.window_s) as f64;
         let total = |class| world.hosts.iter().map(|host| of(&host.traffic)[class]).sum::<u64>() as f64;
-        CLASSES.iter().enumerate().map(|(class, name)| (*name, total(class) / per)).collect()
+        map_of(CLASSES.iter().enumerate().map(|(class, name)| (*name, total(class) / per)))
     }
 }
 

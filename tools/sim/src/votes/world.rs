@@ -16,6 +16,7 @@ use crate::{
     engine::{Engine, Play},
     film::Film,
     halt::HaltWatch,
+    maps::map_of,
     recovery::Recovery,
     tree::BlockId,
 };
@@ -126,7 +127,7 @@ impl VotesWorld {
             let node = key.pubkey();
             (voter.account, VoteStake { node, authorized_voter: node, stake: voter.stake })
         };
-        let stakes = EpochStakes { by_vote_account: voters.iter().zip(&keys).map(stake).collect() };
+        let stakes = EpochStakes { by_vote_account: map_of(voters.iter().zip(&keys).map(stake)) };
         let liar = plan.seats.iter().find(|seat| seat.lie.is_some());
         let chain = Chain::of(voters.iter().map(|voter| (voter.account, voter.stake)));
         Self {

@@ -11,6 +11,7 @@ use crate::{
     Port,
     cast::{SHRED_VERSION, START, keypairs, peer},
     engine::{Engine, Play},
+    maps::map_of,
     stakes,
     stamps::{StampVerifier, StampingSigner},
 };
@@ -90,7 +91,7 @@ impl GossipWorld {
         }
         let staked = hosts.iter().filter(|host| host.stake > 0);
         Self {
-            stakes: Arc::new(staked.map(|host| (host.key(), host.stake)).collect()),
+            stakes: Arc::new(map_of(staked.map(|host| (host.key(), host.stake)))),
             roster: config.tracked.map(|count| roster(&hosts, count)),
             hosts,
             tally: Tally::default(),
@@ -111,7 +112,7 @@ impl GossipWorld {
 
     /// Partitions the network: nodes in different parts cannot reach each other. At first all are in one.
     pub fn part(&mut self, part_of: impl Fn(usize) -> usize) {
-        self.engine.cuts.groups = (0..self.hosts.len()).map(|node| (node, part_of(node))).collect();
+        self.engine.cuts.groups = map_of((0..self.hosts.len()).map(|node| (node, part_of(node))));
     }
 
     /// Starts a node with a new machine, replacing any it has.

@@ -12,6 +12,7 @@ use crate::{
     Port,
     cast::{SHRED_VERSION, START, keypairs, peer},
     engine::{Engine, Play},
+    maps::map_of,
     stakes,
     stamps::StampingSigner,
     work::Work,
@@ -118,7 +119,7 @@ impl SpreadWorld {
             work: Work::default(),
             rng,
             schedule: Arc::clone(&epoch.leaders),
-            numbers: nodes.iter().enumerate().map(|(number, (key, _))| (key.identity(), number)).collect(),
+            numbers: map_of(nodes.iter().enumerate().map(|(number, (key, _))| (key.identity(), number))),
             tails: BTreeMap::new(),
         };
         for (number, (identity, _)) in nodes.into_iter().enumerate() {
@@ -272,7 +273,7 @@ fn epoch(nodes: &[(Arc<StampingSigner>, u64)]) -> EpochInfo {
         // The vote account's key does not matter here, so the node's own is used.
         (node, VoteStake { node, authorized_voter: node, stake: *stake })
     });
-    let stakes = Arc::new(EpochStakes { by_vote_account: votes.collect() });
+    let stakes = Arc::new(EpochStakes { by_vote_account: map_of(votes) });
     EpochInfo {
         epoch: Epoch::ZERO,
         first_slot: Slot::ZERO,

@@ -19,6 +19,7 @@ mod voters;
 pub use standstill::Standstill;
 pub use violation::Violation;
 
+use crate::maps::map_of;
 use crate::tree::{BlockId, BlockKey, Tree};
 use stack::Stack;
 use std::collections::{BTreeMap, BTreeSet};
@@ -97,7 +98,7 @@ impl Checker {
         Self {
             broken: None,
             abandoned: 0,
-            stakes: BTreeMap::from([(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())]),
+            stakes: map_of([(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())]),
             liars: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),

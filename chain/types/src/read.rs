@@ -168,6 +168,16 @@ fixed! {
     signature: Signature = <Signature as From<[u8; 64]>>::from;
 }
 
+/// Appends a varint, as [`Reader::varint`] reads it. For a number below 2^16 this is also its compact-u16.
+#[inline]
+pub fn write_varint(mut value: u64, out: &mut Vec<u8>) {
+    while value >= 0x80 {
+        out.push(value as u8 | 0x80);
+        value >>= 7;
+    }
+    out.push(value as u8);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

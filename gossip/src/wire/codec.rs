@@ -144,11 +144,4 @@ impl<T: Wire> Wire for Box<T> {
     }
 }
 
-/// Appends a varint; for a number below 2^16 this is also its compact-u16.
-pub fn write_varint(mut value: u64, out: &mut Vec<u8>) {
-    while value >= 0x80 {
-        out.push((value & 0x7f) as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
+pub use sundog_types::read::write_varint;

@@ -8,7 +8,7 @@ use crate::ports::Sender;
 use std::net::{IpAddr, SocketAddr};
 use sundog_types::{
     Pubkey, Slot,
-    read::{ReadError, Reader},
+    read::{ReadError, Reader, write_varint},
     shred::Kind,
 };
 
@@ -94,15 +94,15 @@ impl Timeline {
         senders.sort_unstable();
         senders.dedup();
         let mut out = vec![VERSION];
-        put(&mut out, self.slot.get());
-        put(&mut out, self.parent.map_or(0, |parent| parent.get().saturating_add(1)));
+        write_varint(self.slot.get(), &mut out);
+        write_varint(self.parent.map_or(0, |parent| parent.get().saturating_add(1)), &mut out);
         out.extend_from_slice(self.leader.as_ref());
-        put(&mut out, self.first_unix_ms);
-        put(&mut out, self.complete_ms.map_or(0, |ms| u64::from(ms) + 1));
-        put(&mut out, left_out.into());
-        put(&mut out, senders.len() as u64);
+        write_varint(self.first_unix_ms, &mut out);
+        write_varint(self.complete_ms.map_or(0, |ms| u64::from(ms) + 1), &mut out);
+        write_varint(left_out.into(), &mut out);
+        write_varint(senders.len() as u64, &mut out);
         senders.iter().for_each(|sender| put_sender(&mut out, sender));
-        put(&mut out, arrivals.len() as u64);
+        write_varint(arrivals.len() as u64, &mut out);
         let place = |sender| senders.binary_search(&sender).expect("every sender is in the table");
         arrivals.iter().for_each(|arrival| put_arrival(&mut out, arrival, place));
         out
@@ -167,24 +167,16 @@ impl How {
     }
 }
 
-fn put(out: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
-}
-
 /// Writes an arrival whose sender has this place in the table.
 pub(crate) fn put_arrival(out: &mut Vec<u8>, arrival: &Arrival, place: impl FnOnce(Sender) -> usize) {
-    put(out, arrival.at_ms.into());
-    put(out, u64::from(arrival.index) << 1 | u64::from(arrival.kind == Kind::Code));
+    write_varint(arrival.at_ms.into(), out);
+    write_varint(u64::from(arrival.index) << 1 | u64::from(arrival.kind == Kind::Code), out);
     out.push(arrival.how.tag());
     if let How::Turbine { layer, .. } = arrival.how {
         out.push(layer);
     }
     if let Some(sender) = arrival.how.sender() {
-        put(out, place(sender) as u64);
+        write_varint(place(sender) as u64, out);
     }
 }
 

@@ -61,14 +61,10 @@ impl Aggregate {
     /// The bitmap's length has two bytes in a finality proof, and is a compact-u16 in a reward proof.
     fn write(&self, is_compact: bool, bytes: &mut Vec<u8>) {
         let bitmap = self.signers.encode();
-        let mut length = u16::try_from(bitmap.len()).expect("a byte holds at least five ranks");
+        let length = u16::try_from(bitmap.len()).expect("a byte holds at least five ranks");
         bytes.extend(self.signature);
         if is_compact {
-            while length >= 0x80 {
-                bytes.push(length as u8 | 0x80);
-                length >>= 7;
-            }
-            bytes.push(length as u8);
+            crate::read::write_varint(length.into(), bytes);
         } else {
             bytes.extend(length.to_le_bytes());
         }

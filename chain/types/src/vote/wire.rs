@@ -3,7 +3,7 @@
 use super::{MAX_VOTE_DATA_BYTES, VoteError, VoteInstruction, VoteKind};
 use crate::{
     Hash,
-    read::{ReadError, Reader},
+    read::{ReadError, Reader, write_varint},
 };
 
 /// Means "no root" in the compact forms.
@@ -111,22 +111,14 @@ fn put_option(out: &mut Vec<u8>, value: Option<[u8; 8]>) {
 fn put_compact(out: &mut Vec<u8>, vote: &VoteInstruction) -> Result<(), VoteError> {
     let count = u16::try_from(vote.slots.len()).map_err(|_| VoteError::OutOfRange)?;
     out.extend(vote.root.unwrap_or(NO_ROOT).to_le_bytes());
-    put_varint(out, u64::from(count));
+    write_varint(u64::from(count), out);
     let mut before = vote.root.unwrap_or(0);
     for &(slot, confirmations) in &vote.slots {
-        put_varint(out, slot.checked_sub(before).ok_or(VoteError::OutOfRange)?);
+        write_varint(slot.checked_sub(before).ok_or(VoteError::OutOfRange)?, out);
         out.push(u8::try_from(confirmations).map_err(|_| VoteError::OutOfRange)?);
         before = slot;
     }
     Ok(())
-}
-
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(u8::try_from(value & 0x7f).expect("seven bits") | 0x80);
-        value >>= 7;
-    }
-    out.push(u8::try_from(value).expect("seven bits"));
 }
 
 #[cfg(test)]

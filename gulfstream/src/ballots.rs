@@ -62,6 +62,10 @@ impl Ballots {
         self.ranked.remove(&rank).map(|(_, vote)| vote)
     }
 
+    pub(crate) fn check_invariants(&self) {
+        assert_eq!(self.by_voter.len(), self.len(), "each voter has one buffered vote");
+    }
+
     /// How many are held.
     pub(crate) fn len(&self) -> usize {
         self.ranked.len()

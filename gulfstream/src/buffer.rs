@@ -127,6 +127,11 @@ impl Buffer {
         }
     }
 
+    pub(crate) fn check_invariants(&self) {
+        let indexes = [self.by_signature.len(), self.by_age.len()];
+        assert_eq!(indexes, [self.len(); 2], "each buffered transaction is indexed by signature and by age");
+    }
+
     /// How many are held.
     pub(crate) fn len(&self) -> usize {
         self.ranked.len()

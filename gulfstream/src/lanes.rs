@@ -108,6 +108,14 @@ impl Lanes {
         Some(Effect::Check { id: self.last_id, packets })
     }
 
+    pub(crate) fn check_invariants(&self) {
+        let lanes =
+            [(&self.votes, VOTE_LANE_MAX), (&self.submitted, SUBMITTED_LANE_MAX), (&self.transactions, LANE_MAX)];
+        assert!(lanes.iter().all(|(lane, max)| lane.len() <= *max), "each input queue is within its capacity");
+        assert!(self.out.len() <= CHECKS_MAX, "the batches in flight are within their limit");
+        assert!(self.votes.is_empty() || self.out.len() == CHECKS_MAX, "a vote waits only while the pool is full");
+    }
+
     /// The origins of the packets in a batch that came back; empty if no such batch was being checked.
     pub(crate) fn returned(&mut self, id: u64) -> Vec<Arrival> {
         self.out.remove(&id).unwrap_or_default()

@@ -15,6 +15,33 @@
 //! place where a packet becomes a [`VerifiedTransaction`]; it is pure, and the caller runs it on its pool.
 //! [`Gulfstream`] is the machine around it.
 //!
+//! # Example
+//!
+//! A leader verifies a client's transaction, and takes it for its block.
+//!
+//! ```
+//! use solana_signer::Signer as _;
+//! use solana_transaction::Transaction;
+//! use sundog_gulfstream::{Effect, Gulfstream, GulfstreamConfig, Input, Source, check};
+//! use sundog_types::{Hash, Machine, Now, Pubkey, Slot, transaction::encode_transaction};
+//!
+//! let payer = solana_keypair::Keypair::new_from_array([7; 32]);
+//! let transaction = Transaction::new_signed_with_payer(&[], Some(&payer.pubkey()), &[&payer], Hash::default());
+//! let packets = vec![encode_transaction(&transaction.into()).into()];
+//!
+//! let mut leader = Gulfstream::new(GulfstreamConfig::default(), Pubkey::from([1; 32]), [0; 32]);
+//! let now = Now { mono_us: 0, unix_ms: 0 };
+//! let mut effects = Vec::new();
+//! leader.handle(now, Input::Leading { slot: Some(Slot::new(4)) }, &mut effects);
+//! leader.handle(now, Input::Packets { source: Source::Client(None), packets }, &mut effects);
+//!
+//! // The caller verifies signatures, usually on a thread pool.
+//! let Some(Effect::Check { id, packets }) = effects.pop() else { panic!("the packet needs a check") };
+//! let results = packets.iter().map(|packet| check(packet)).collect();
+//! leader.handle(now, Input::Checked { id, results }, &mut effects);
+//! assert_eq!(leader.take(64, usize::MAX)[0].payer(), payer.pubkey());
+//! ```
+//!
 //! # Invariants
 //! - What RPC accepted is kept until it is in a confirmed block or can no longer land, or is lost for a counted reason.
 //!   [`Backlog`] says how much more can be accepted.

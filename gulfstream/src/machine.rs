@@ -420,6 +420,13 @@ impl Machine for Gulfstream {
     fn poll_timeout(&self) -> Option<Now> {
         earliest(earliest(self.submissions.next_due(), self.buffer.next_expiry()), self.lanes.due)
     }
+
+    fn check_invariants(&self) {
+        self.lanes.check_invariants();
+        self.buffer.check_invariants();
+        self.ballots.check_invariants();
+        self.submissions.check_invariants(&self.metrics);
+    }
 }
 
 #[cfg(test)]
@@ -493,12 +500,14 @@ mod tests {
         fn give(&mut self, now: Now, input: Input) {
             let mut out = Vec::new();
             self.gulfstream.handle(now, input, &mut out);
+            self.gulfstream.check_invariants();
             self.play(now, out);
         }
 
         fn wait(&mut self, now: Now) {
             let mut out = Vec::new();
             self.gulfstream.handle_timeout(now, &mut out);
+            self.gulfstream.check_invariants();
             self.play(now, out);
         }
 
@@ -548,6 +557,17 @@ mod tests {
         fn lost(&self, why: DropReason) -> u64 {
             self.gulfstream.metrics().lost[why]
         }
+    }
+
+    #[test]
+    #[should_panic(expected = "each submission is pending, has landed, or is counted as lost")]
+    fn a_submission_that_vanishes_uncounted_breaks_an_invariant() {
+        let mut cluster = Cluster::new(&[2, 3]);
+        let packet = samples::transfer(Sample::default());
+        let signature = signature_of(&packet).expect("it is signed");
+        cluster.give(T0, Input::Submit { packet, last_valid_block_height: None, retries_max: None });
+        assert!(cluster.gulfstream.submissions.forget(&signature));
+        cluster.gulfstream.check_invariants();
     }
 
     #[test]

@@ -1,27 +1,22 @@
 //! What a transaction pays the leader, and what it costs the block.
 
-use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction};
+use borsh::BorshDeserialize as _;
+use solana_compute_budget_interface::ComputeBudgetInstruction;
+use solana_message::VersionedMessage;
 use solana_sdk_ids::{
     bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable, compute_budget, ed25519_program, loader_v4,
     secp256k1_program, system_program, vote,
 };
 use solana_transaction::versioned::VersionedTransaction;
-use sundog_types::{Pubkey, transaction::Requested};
-
-/// Maximum compute units of one transaction (protocol/banks.md#fees).
-const UNITS_MAX: u64 = 1_400_000;
+use sundog_types::{
+    Pubkey,
+    cost::{Cost, LAMPORTS_PER_SIGNATURE, UNITS_MAX, burnt_part},
+    transaction::Requested,
+};
 
 /// Units reserved for an instruction if the transaction sets no limit, depending on the kind of program.
 const UNITS_DEFAULT: u64 = 200_000;
 const UNITS_DEFAULT_BUILTIN: u64 = 3_000;
-
-/// Lamports per signature, half of which go to the leader (protocol/banks.md#fees).
-const SIGNATURE_LAMPORTS: u64 = 5_000;
-
-/// Block cost of a signature and of a write lock, and how many bytes of instruction data cost one unit.
-const SIGNATURE_UNITS: u64 = 720;
-const WRITE_LOCK_UNITS: u64 = 300;
-const DATA_BYTES_PER_UNIT: u64 = 4;
 
 /// What a transaction pays and costs, as far as its bytes show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,44 +49,37 @@ pub fn price(transaction: &VersionedTransaction) -> Price {
         }
         _ => budget(message),
     };
-    let signatures = transaction.signatures.len() as u64;
-    let data_bytes: u64 = message.instructions().iter().map(|instruction| instruction.data.len() as u64).sum();
-    let overhead =
-        SIGNATURE_UNITS * signatures + WRITE_LOCK_UNITS * write_locks(transaction) + data_bytes / DATA_BYTES_PER_UNIT;
+    let signatures = transaction.signatures.len();
+    let base_fee = LAMPORTS_PER_SIGNATURE * signatures as u64;
     Price {
-        reward_lamports: (SIGNATURE_LAMPORTS / 2 * signatures).saturating_add(priority_fee),
-        cost_units: units + overhead,
+        reward_lamports: (base_fee - burnt_part(base_fee)).saturating_add(priority_fee),
+        cost_units: Cost::of(signatures, message.instructions(), write_locks(message), units, 0).units(),
     }
 }
 
 /// The compute unit limit and the priority fee that compute budget instructions set.
 fn budget(message: &VersionedMessage) -> (u64, u64) {
     let keys = message.static_account_keys();
-    let program = |i: &CompiledInstruction| keys.get(usize::from(i.program_id_index)).copied();
     let (mut limit, mut unit_price, mut default) = (None, 0, 0);
     for instruction in message.instructions() {
-        let Some(program) = program(instruction) else { continue };
-        default += if is_builtin(&program) { UNITS_DEFAULT_BUILTIN } else { UNITS_DEFAULT };
-        if program == compute_budget::ID {
-            match instruction.data.as_slice() {
-                [2, units @ ..] => {
-                    limit = units.try_into().ok().map(u32::from_le_bytes).map(u64::from).or(limit);
-                }
-                [3, price @ ..] => {
-                    unit_price = price.try_into().map_or(unit_price, u64::from_le_bytes);
-                }
+        let Some(program) = keys.get(usize::from(instruction.program_id_index)) else { continue };
+        default += if is_builtin(program) { UNITS_DEFAULT_BUILTIN } else { UNITS_DEFAULT };
+        if compute_budget::check_id(program) {
+            // Like the bank, this ignores bytes after the instruction.
+            match ComputeBudgetInstruction::deserialize(&mut instruction.data.as_slice()) {
+                Ok(ComputeBudgetInstruction::SetComputeUnitLimit(units)) => limit = Some(units.into()),
+                Ok(ComputeBudgetInstruction::SetComputeUnitPrice(price)) => unit_price = price,
                 _ => {}
             }
         }
     }
-    let units = limit.unwrap_or(default).min(UNITS_MAX);
+    let units = limit.unwrap_or(default).min(UNITS_MAX.into());
     let priority_fee = (u128::from(unit_price) * u128::from(units)).div_ceil(1_000_000);
     (units, u64::try_from(priority_fee).unwrap_or(u64::MAX))
 }
 
 /// Number of accounts that the header or a lookup marks as writable.
-fn write_locks(transaction: &VersionedTransaction) -> u64 {
-    let message = &transaction.message;
+fn write_locks(message: &VersionedMessage) -> u64 {
     let header = message.header();
     let read_only =
         usize::from(header.num_readonly_signed_accounts) + usize::from(header.num_readonly_unsigned_accounts);
@@ -143,6 +131,19 @@ mod tests {
         let sample = Sample { unit_limit: Some(u32::MAX), unit_price: u64::MAX, ..Sample::default() };
         let expected = (u128::from(u64::MAX) * 1_400_000).div_ceil(1_000_000).min(u128::from(u64::MAX));
         check(sample, u64::try_from(expected).expect("capped"), 1_400_000 + 720 + 600 + 6);
+    }
+
+    #[test]
+    fn a_budget_instruction_counts_with_extra_bytes_as_in_the_bank_but_not_when_it_is_cut() {
+        let sample = Sample { unit_limit: Some(1_000), unit_price: 1_000_000, ..Sample::default() };
+        let reward_after = |change: fn(&mut Vec<u8>)| {
+            let mut transaction = crate::check(&samples::transfer(sample)).expect("good").transaction().clone();
+            let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
+            message.instructions.iter_mut().for_each(|instruction| change(&mut instruction.data));
+            price(&transaction).reward_lamports
+        };
+        assert_eq!(reward_after(|data| data.push(0)), 2_500 + 1_000);
+        assert_eq!(reward_after(|data| data.truncate(4)), 2_500);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Transactions that RPC accepted: each is kept until it is in a confirmed block or can no longer land.
 
 use crate::backlog::{Backlog, LATE_PERCENT, Landings};
-use crate::{DropReason, VerifiedTransaction};
+use crate::{DropReason, Metrics, VerifiedTransaction};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use sundog_types::{Now, Signature};
@@ -154,6 +154,15 @@ impl Submissions {
         let due = self.due.first().map(|(due, _)| *due)?;
         let (left, since) = self.budget;
         Some(if left > 0 { due } else { due.max(since.after(self.slot)) })
+    }
+
+    pub(crate) fn check_invariants(&self, metrics: &Metrics) {
+        let accounted = self.waiting.len() as u64 + metrics.landed + metrics.lost.total();
+        assert_eq!(metrics.submitted, accounted, "each submission is pending, has landed, or is counted as lost");
+        if let Some((due, signature)) = self.due.first() {
+            let is_ready = |waiting: &Waiting| waiting.due == Some(*due) && waiting.transaction.is_some();
+            assert!(self.waiting.get(signature).is_some_and(is_ready), "the next retry is of a verified submission");
+        }
     }
 
     /// How many wait out of `submitted`, and how fast they land.

@@ -33,24 +33,42 @@ fn crates_depend_on_types_and_on_no_sibling() {
 
 #[test]
 fn protocol_code_knows_no_world() {
-    holds(&rules::purity(&tree::files()));
+    holds(&rules::purity(tree::files()));
 }
 
 #[test]
 fn only_a_consensus_protocols_module_names_its_crate() {
-    holds(&rules::seam(&tree::files()));
+    holds(&rules::seam(tree::files()));
     finds(&rules::seam(&planted("validator/node/src/roots.rs", "use sundog_tower::Tower;")), &["roots.rs:1"]);
     finds(&rules::seam(&planted("validator/node/src/tower/a.rs", "use sundog_tower::Tower;")), &[]);
 }
 
 #[test]
 fn every_channel_has_a_capacity() {
-    holds(&rules::channels(&tree::files()));
+    holds(&rules::channels(tree::files()));
 }
 
 #[test]
 fn files_and_functions_stay_small() {
-    holds(&rules::budgets(&tree::files()));
+    holds(&rules::budgets(tree::files()));
+}
+
+#[test]
+fn a_types_methods_stay_in_a_few_files() {
+    holds(&rules::scattered_types(tree::files()));
+}
+
+#[test]
+fn a_scattered_type_is_found_and_told_apart_from_others_of_its_name() {
+    let spread = |folder: &str, count: usize, text: &str| -> Vec<File> {
+        let parts = (0..count).map(|part| File::new(&format!("poh/src/{folder}/part{part}.rs"), text));
+        parts.chain([File::new(&format!("poh/src/{folder}/mod.rs"), "struct S<T>(T);")]).collect()
+    };
+    let methods = "impl<T> super::S<T> { fn f() {} }";
+    finds(&rules::scattered_types(&spread("a", 6, methods)), &["poh/src/a/mod.rs: the methods of `S` span 6 files"]);
+    let namesakes: Vec<File> = spread("a", 5, methods).into_iter().chain(spread("b", 5, methods)).collect();
+    finds(&rules::scattered_types(&namesakes), &[]);
+    finds(&rules::scattered_types(&spread("a", 6, "impl Clone for S<u8> {} #[cfg(test)] impl S<u8> {}")), &[]);
 }
 
 #[test]
@@ -61,19 +79,19 @@ fn every_crate_says_what_it_is_in_one_sentence() {
 
 #[test]
 fn what_is_public_says_what_it_is() {
-    holds(&rules::undocumented(&tree::files()));
+    holds(&rules::undocumented(tree::files()));
     let text = "/// Said.\n#[must_use]\npub fn a() {}\npub struct B {\n    pub c: u8,\n}\n";
     finds(&rules::undocumented(&planted("chain/types/src/a.rs", text)), &["chain/types/src/a.rs:4"]);
 }
 
 #[test]
 fn nothing_is_left_open_switched_off_or_silenced() {
-    holds(&rules::loose_ends(&tree::files()));
+    holds(&rules::loose_ends(tree::files()));
 }
 
 #[test]
 fn names_say_what_they_name() {
-    holds(&rules::names(&tree::files()));
+    holds(&rules::names(tree::files()));
 }
 
 #[test]
@@ -83,7 +101,7 @@ fn every_dependency_has_its_reason() {
 
 #[test]
 fn comments_name_places_in_the_protocol_that_are_there() {
-    holds(&rules::places(&tree::files(), |page| tree::read(&format!("docs/protocol/{page}.md"))));
+    holds(&rules::places(tree::files(), |page| tree::read(&format!("docs/protocol/{page}.md"))));
 }
 
 #[test]
@@ -129,14 +147,17 @@ fn impure_names_are_found_where_they_are_code() {
 #[test]
 fn an_unbounded_channel_is_found_in_the_shell_too() {
     finds(
-        &rules::channels(&planted("validator/shell/src/a.rs", "let (a, b) = mpsc::unbounded_channel();")),
+        &rules::channels(&planted("validator/shell/src/a.rs", "fn f() { let (a, b) = mpsc::unbounded_channel(); }")),
         &["unbounded_channel"],
     );
     finds(
-        &rules::channels(&planted("validator/shell/src/a.rs", "let (a, b) = mpsc::channel();")),
+        &rules::channels(&planted("validator/shell/src/a.rs", "fn f() { let (a, b) = mpsc::channel(); }")),
         &["mpsc::channel()"],
     );
-    finds(&rules::channels(&planted("validator/shell/src/a.rs", "let (a, b) = mpsc::channel(CAPACITY);")), &[]);
+    finds(
+        &rules::channels(&planted("validator/shell/src/a.rs", "fn f() { let (a, b) = mpsc::channel(CAPACITY); }")),
+        &[],
+    );
 }
 
 #[test]
@@ -181,7 +202,7 @@ fn empty_names_are_found() {
 
 #[test]
 fn every_dependency_is_used() {
-    holds(&rules::unnamed_dependencies(&tree::manifests(), &tree::files()));
+    holds(&rules::unnamed_dependencies(&tree::manifests(), tree::files()));
 }
 
 #[test]
@@ -200,7 +221,7 @@ fn an_unexplained_or_stale_dependency_is_found() {
 
 #[test]
 fn documentation_names_files_that_are_there() {
-    holds(&rules::named_files(&tree::pages(), &tree::files()));
+    holds(&rules::named_files(&tree::pages(), tree::files()));
 }
 
 #[test]
@@ -223,7 +244,7 @@ fn a_file_that_moved_is_found_where_it_is_named() {
 
 #[test]
 fn a_place_that_is_not_there_is_found() {
-    let at = |place: &str| format!("/// It is so (protocol/{place}), always.\n");
+    let at = |place: &str| format!("// It is so (protocol/{place}), always.\n");
     let text = ["poh.md#ticks", "poh.md#hash-chain", "none.md#ticks"].map(at).concat();
     let page = |name: &str| if name == "poh" { "# A\n## Hash chain\n".to_owned() } else { String::new() };
     finds(&rules::places(&planted("poh/src/a.rs", &text), page), &["poh.md has no heading `ticks`", "none.md has"]);

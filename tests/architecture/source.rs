@@ -1,6 +1,12 @@
-//! Just enough of Rust's syntax to measure a source file: finds comments, strings, tests and functions.
+//! Measures a source file: finds its code, tests, functions and methods.
 
-use std::ops::Range;
+use proc_macro2::{Delimiter, Span, TokenStream, TokenTree};
+use std::{collections::BTreeSet, ops::Range};
+use syn::{
+    Attribute, Expr, FnArg, ImplItemFn, Item, ItemFn, ItemImpl, Macro, Pat, Signature, TraitItemFn, Type,
+    spanned::Spanned as _,
+    visit::{self, Visit},
+};
 
 /// A function, as far as the size limits need it.
 #[derive(Debug, PartialEq, Eq)]
@@ -17,76 +23,219 @@ pub struct Function {
     pub dictated: bool,
 }
 
-/// The code alone: comments and the contents of strings and characters are replaced by spaces, line breaks stay.
-pub fn code(source: &str) -> String {
-    let bytes = source.as_bytes();
-    let mut masked = bytes.to_vec();
-    let mut at = 0;
-    while at < bytes.len() {
-        let (end, inside) = match bytes[at] {
-            b'/' if bytes.get(at + 1) == Some(&b'/') => line_comment(bytes, at),
-            b'/' if bytes.get(at + 1) == Some(&b'*') => block_comment(bytes, at),
-            b'"' => quoted(bytes, at),
-            b'\'' => character(bytes, at),
-            b'r' if !continues_a_word(bytes, at) => raw_string(bytes, at),
-            _ => (at + 1, at..at),
-        };
-        for byte in &mut masked[inside] {
-            if *byte != b'\n' {
-                *byte = b' ';
+/// What a file declares outside its tests.
+#[derive(Default)]
+pub struct Outline {
+    /// Every function, declared or defined.
+    pub functions: Vec<Function>,
+    /// The structs and enums that it defines.
+    pub types: BTreeSet<String>,
+    /// The types for which it has an `impl` block without a trait.
+    pub extended_types: BTreeSet<String>,
+    /// The modules in other files that are compiled only for tests.
+    pub test_modules: Vec<String>,
+    /// The lines that are compiled only for tests, or are rows of a constant table.
+    pub uncounted_lines: usize,
+    /// The bytes of the items under `#[cfg(test)]`.
+    tests: Vec<Range<usize>>,
+    is_in_trait_impl: bool,
+}
+
+impl Outline {
+    /// Parses a file.
+    pub fn of(source: &str) -> syn::Result<Self> {
+        let mut outline = Self::default();
+        outline.visit_file(&syn::parse_str(source)?);
+        Ok(outline)
+    }
+
+    /// The output of [`code`] with spaces in place of the items that are compiled only for tests.
+    pub fn without_tests(&self, code: &str) -> String {
+        let mut kept = code.to_owned();
+        for range in &self.tests {
+            kept.replace_range(range.clone(), &blank(&code[range.clone()]));
+        }
+        kept
+    }
+
+    fn add_test(&mut self, span: Span) {
+        self.uncounted_lines += span.end().line - span.start().line;
+        self.tests.push(span.byte_range());
+    }
+
+    fn add_table(&mut self, value: &Expr) {
+        match value {
+            Expr::Reference(reference) => self.add_table(&reference.expr),
+            Expr::Array(array) => {
+                let span = array.bracket_token.span.join();
+                self.uncounted_lines += span.end().line - span.start().line;
+            }
+            _ => {}
+        }
+    }
+
+    fn add_function(&mut self, signature: &Signature, end: Span, dictated: bool) {
+        let line = signature.fn_token.span.start().line;
+        let mut parameters = 0;
+        for input in &signature.inputs {
+            parameters += if let FnArg::Typed(typed) = input { bindings(&typed.pat) } else { 1 };
+        }
+        let name = signature.ident.to_string();
+        self.functions.push(Function { name, line, lines: end.end().line - line + 1, parameters, dictated });
+    }
+
+    /// Measures the functions in a macro, whose tokens need not be valid Rust.
+    fn add_functions_in(&mut self, tokens: TokenStream) {
+        let tokens: Vec<TokenTree> = tokens.into_iter().collect();
+        for (index, token) in tokens.iter().enumerate() {
+            match token {
+                TokenTree::Group(group) => self.add_functions_in(group.stream()),
+                TokenTree::Ident(word) if word == "fn" => self.functions.extend(macro_function(&tokens[index..])),
+                _ => {}
             }
         }
-        at = end;
     }
-    String::from_utf8(masked).expect("only whole characters are masked")
 }
 
-/// The code without items that are compiled only for tests; their lines stay, but empty. Takes the output of [`code`].
-pub fn without_tests(code: &str) -> String {
-    let mut kept = code.as_bytes().to_vec();
-    for range in test_items(code) {
-        for byte in &mut kept[range] {
-            if *byte != b'\n' {
-                *byte = b' ';
+impl Visit<'_> for Outline {
+    fn visit_item(&mut self, item: &Item) {
+        if is_test(attributes(item)) {
+            if let Item::Mod(module) = item
+                && module.content.is_none()
+            {
+                self.test_modules.push(module.ident.to_string());
+            }
+            return self.add_test(item.span());
+        }
+        match item {
+            Item::Struct(item) => self.types.extend([item.ident.to_string()]),
+            Item::Enum(item) => self.types.extend([item.ident.to_string()]),
+            Item::Const(item) => self.add_table(&item.expr),
+            Item::Static(item) => self.add_table(&item.expr),
+            _ => {}
+        }
+        visit::visit_item(self, item);
+    }
+
+    fn visit_item_impl(&mut self, item: &ItemImpl) {
+        if let (None, Type::Path(own)) = (&item.trait_, &*item.self_ty) {
+            self.extended_types.extend(own.path.segments.last().map(|last| last.ident.to_string()));
+        }
+        let outer = std::mem::replace(&mut self.is_in_trait_impl, item.trait_.is_some());
+        visit::visit_item_impl(self, item);
+        self.is_in_trait_impl = outer;
+    }
+
+    fn visit_impl_item_const(&mut self, item: &syn::ImplItemConst) {
+        self.add_table(&item.expr);
+    }
+
+    fn visit_item_fn(&mut self, function: &ItemFn) {
+        self.add_function(&function.sig, function.block.brace_token.span.close(), false);
+        visit::visit_item_fn(self, function);
+    }
+
+    fn visit_impl_item_fn(&mut self, function: &ImplItemFn) {
+        if is_test(&function.attrs) {
+            return self.add_test(function.span());
+        }
+        self.add_function(&function.sig, function.block.brace_token.span.close(), self.is_in_trait_impl);
+        visit::visit_impl_item_fn(self, function);
+    }
+
+    fn visit_trait_item_fn(&mut self, function: &TraitItemFn) {
+        self.add_function(&function.sig, function.span(), false);
+        visit::visit_trait_item_fn(self, function);
+    }
+
+    fn visit_macro(&mut self, call: &Macro) {
+        self.add_functions_in(call.tokens.clone());
+    }
+}
+
+fn attributes(item: &Item) -> &[Attribute] {
+    match item {
+        Item::Const(item) => &item.attrs,
+        Item::Enum(item) => &item.attrs,
+        Item::Fn(item) => &item.attrs,
+        Item::Impl(item) => &item.attrs,
+        Item::Macro(item) => &item.attrs,
+        Item::Mod(item) => &item.attrs,
+        Item::Static(item) => &item.attrs,
+        Item::Struct(item) => &item.attrs,
+        Item::Trait(item) => &item.attrs,
+        Item::Type(item) => &item.attrs,
+        Item::Use(item) => &item.attrs,
+        _ => &[],
+    }
+}
+
+fn is_test(attributes: &[Attribute]) -> bool {
+    let mut lists = attributes.iter().filter_map(|attribute| attribute.meta.require_list().ok());
+    lists.any(|list| list.path.is_ident("cfg") && list.tokens.to_string() == "test")
+}
+
+/// A tuple that is taken apart counts by its members: it hides as many parameters.
+fn bindings(pattern: &Pat) -> usize {
+    if let Pat::Tuple(tuple) = pattern { tuple.elems.iter().map(bindings).sum() } else { 1 }
+}
+
+/// The function that these tokens begin with. Its parameters are counted by their colons.
+fn macro_function(tokens: &[TokenTree]) -> Option<Function> {
+    let group = |delimiter| {
+        tokens.iter().find_map(|token| match token {
+            TokenTree::Group(group) if group.delimiter() == delimiter => Some(group),
+            _ => None,
+        })
+    };
+    // `fn(u8)` is a type.
+    let name = tokens.get(1).filter(|name| !matches!(name, TokenTree::Group(_)))?.to_string();
+    let line = tokens[0].span().start().line;
+    let lines = group(Delimiter::Brace)?.span().end().line - line + 1;
+    let list = group(Delimiter::Parenthesis)?.stream().to_string().replace("::", "");
+    let parameters = list.matches(':').count() + find_words(&list, "self").count();
+    Some(Function { name, line, lines, parameters, dictated: false })
+}
+
+/// The code alone: comments and literals are replaced by spaces, and line breaks stay.
+pub fn code(source: &str) -> syn::Result<String> {
+    let mut code = blank(source);
+    copy_tokens(source.parse()?, source, &mut code);
+    Ok(code)
+}
+
+fn copy_tokens(tokens: TokenStream, source: &str, code: &mut String) {
+    for token in tokens {
+        let range = token.span().byte_range();
+        // A doc comment becomes an attribute, each of whose tokens spans the whole comment.
+        let text = &source[range.clone()];
+        if text.starts_with("//") || text.starts_with("/*") {
+            continue;
+        }
+        match token {
+            TokenTree::Literal(_) => {}
+            TokenTree::Ident(_) | TokenTree::Punct(_) => code.replace_range(range, text),
+            TokenTree::Group(group) => {
+                for bracket in [range.start..range.start + 1, range.end - 1..range.end] {
+                    code.replace_range(bracket.clone(), &source[bracket]);
+                }
+                copy_tokens(group.stream(), source, code);
             }
         }
     }
-    String::from_utf8(kept).expect("only whole items are emptied")
 }
 
-/// The number of lines that are neither compiled only for tests nor rows of a constant table.
-pub fn lines_counted(code: &str) -> usize {
-    let lines = |text: &str| text.bytes().filter(|byte| *byte == b'\n').count();
-    let tests: usize = test_items(code).into_iter().map(|range| lines(&code[range])).sum();
-    let production = without_tests(code);
-    let tables: usize = tables(&production).into_iter().map(|range| lines(&code[range])).sum();
-    lines(code) - tests - tables
-}
-
-/// The names of modules in their own files that are compiled only for tests.
-pub fn test_modules(code: &str) -> Vec<String> {
-    let names = test_items(code).into_iter().filter_map(|range| {
-        let item = &code[range];
-        let name = item.strip_suffix(';')?.rsplit_once("mod ")?.1;
-        Some(name.trim().to_owned())
-    });
-    names.collect()
-}
-
-/// Every function, declared or defined. Takes the output of [`code`].
-pub fn functions(code: &str) -> Vec<Function> {
-    let impls = trait_impls(code);
-    let dictated = |at: usize| impls.iter().any(|range| range.contains(&at));
-    find_words(code, "fn").filter_map(|at| Some(Function { dictated: dictated(at), ..function(code, at)? })).collect()
+/// Spaces for every byte but line breaks.
+fn blank(text: &str) -> String {
+    text.split('\n').map(|line| " ".repeat(line.len())).collect::<Vec<_>>().join("\n")
 }
 
 /// The positions where `needle` occurs in `code` as whole words.
 pub fn find_words<'a>(code: &'a str, needle: &'a str) -> impl Iterator<Item = usize> + 'a {
-    let bytes = code.as_bytes();
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
     code.match_indices(needle).map(|(at, _)| at).filter(move |at| {
-        let after = at + needle.len();
-        let opens = !is_word(needle.as_bytes()[0]) || !continues_a_word(bytes, *at);
-        let closes = !is_word(bytes[after - 1]) || !bytes.get(after).copied().is_some_and(is_word);
+        let opens = !needle.starts_with(is_word) || !code[..*at].ends_with(is_word);
+        let closes = !needle.ends_with(is_word) || !code[at + needle.len()..].starts_with(is_word);
         opens && closes
     })
 }
@@ -96,247 +245,63 @@ pub fn line_of(code: &str, at: usize) -> usize {
     code[..at].bytes().filter(|byte| *byte == b'\n').count() + 1
 }
 
-fn is_word(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
-}
-
-fn continues_a_word(bytes: &[u8], at: usize) -> bool {
-    at > 0 && is_word(bytes[at - 1]) && !is_string_prefix(bytes, at)
-}
-
-/// Whether the byte before `at` is the `b` or `c` of `br"` or `cr"`.
-fn is_string_prefix(bytes: &[u8], at: usize) -> bool {
-    let alone = at < 2 || !is_word(bytes[at - 2]);
-    bytes[at] == b'r' && alone && matches!(bytes[at - 1], b'b' | b'c') && matches!(bytes.get(at + 1), Some(b'"' | b'#'))
-}
-
-fn line_comment(bytes: &[u8], at: usize) -> (usize, Range<usize>) {
-    let end = bytes[at..].iter().position(|byte| *byte == b'\n').map_or(bytes.len(), |length| at + length);
-    (end, at..end)
-}
-
-fn block_comment(bytes: &[u8], at: usize) -> (usize, Range<usize>) {
-    let (mut depth, mut end) = (1, at + 2);
-    while depth > 0 && end < bytes.len() {
-        match &bytes[end..] {
-            [b'/', b'*', ..] => (depth, end) = (depth + 1, end + 2),
-            [b'*', b'/', ..] => (depth, end) = (depth - 1, end + 2),
-            _ => end += 1,
-        }
-    }
-    (end, at..end)
-}
-
-fn quoted(bytes: &[u8], at: usize) -> (usize, Range<usize>) {
-    let mut end = at + 1;
-    while end < bytes.len() && bytes[end] != b'"' {
-        end += if bytes[end] == b'\\' { 2 } else { 1 };
-    }
-    let end = end.min(bytes.len());
-    ((end + 1).min(bytes.len()), at + 1..end)
-}
-
-/// A character literal, or else the tick of a lifetime.
-fn character(bytes: &[u8], at: usize) -> (usize, Range<usize>) {
-    let rest = &bytes[at + 1..];
-    let length = match rest {
-        [b'\\', ..] => rest.iter().skip(2).position(|byte| *byte == b'\'').map(|length| length + 2),
-        [b'\'', ..] | [] => None,
-        [first, ..] => {
-            let width = match first {
-                0..0x80 => 1,
-                0x80..0xE0 => 2,
-                0xE0..0xF0 => 3,
-                _ => 4,
-            };
-            (rest.get(width) == Some(&b'\'')).then_some(width)
-        }
-    };
-    length.map_or((at + 1, at..at), |length| (at + length + 2, at + 1..at + 1 + length))
-}
-
-fn raw_string(bytes: &[u8], at: usize) -> (usize, Range<usize>) {
-    let hashes = bytes[at + 1..].iter().take_while(|byte| **byte == b'#').count();
-    let start = at + 1 + hashes;
-    if bytes.get(start) != Some(&b'"') {
-        return (at + 1, at..at);
-    }
-    let mut closing = vec![b'"'];
-    closing.resize(1 + hashes, b'#');
-    let length = bytes[start + 1..].windows(closing.len()).position(|window| window == closing);
-    let end = length.map_or(bytes.len(), |length| start + 1 + length);
-    ((end + closing.len()).min(bytes.len()), start + 1..end)
-}
-
-/// The items under `#[cfg(test)]`, including the attribute.
-fn test_items(code: &str) -> Vec<Range<usize>> {
-    let mut items: Vec<Range<usize>> = Vec::new();
-    for (start, attribute) in code.match_indices("#[cfg(test)]") {
-        if items.last().is_some_and(|last| last.contains(&start)) {
-            continue;
-        }
-        let from = start + attribute.len();
-        let end = match code[from..].find(['{', ';']).map(|length| from + length) {
-            Some(at) if code.as_bytes()[at] == b'{' => closing(code, at).map_or(code.len(), |end| end + 1),
-            Some(at) => at + 1,
-            None => code.len(),
-        };
-        items.push(start..end);
-    }
-    items
-}
-
-/// The position of the bracket that closes the one at `at`.
-fn closing(code: &str, at: usize) -> Option<usize> {
-    let mut depth = 0_usize;
-    for (index, byte) in code.bytes().enumerate().skip(at) {
-        match byte {
-            b'(' | b'[' | b'{' => depth += 1,
-            b')' | b']' | b'}' => depth = depth.checked_sub(1)?,
-            _ => {}
-        }
-        if depth == 0 {
-            return Some(index);
-        }
-    }
-    None
-}
-
-fn function(code: &str, at: usize) -> Option<Function> {
-    let rest = code[at + 2..].trim_start();
-    let name: String = rest.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-    let open = parameters_open(code, at).filter(|_| !name.is_empty())?;
-    let close = closing(code, open)?;
-    let body = close + code[close..].find(['{', ';'])?;
-    let end = if code.as_bytes()[body] == b';' { body } else { closing(code, body)? };
-    let line = line_of(code, at);
-    let lines = line_of(code, end) - line + 1;
-    Some(Function { name, line, lines, parameters: count_parameters(&code[open + 1..close]), dictated: false })
-}
-
-/// The bodies of `impl Trait for Type`.
-fn trait_impls(code: &str) -> Vec<Range<usize>> {
-    let body = |at: usize| {
-        let before = code[..at].rsplit('\n').next().unwrap_or_default().trim();
-        let open = at + code[at..].find('{')?;
-        let mut fors = find_words(&code[at..open], "for").filter(|found| !code[at + found + 3..].starts_with('<'));
-        let is_trait = matches!(before, "" | "unsafe") && fors.next().is_some();
-        Some(open..closing(code, open)?).filter(|_| is_trait)
-    };
-    find_words(code, "impl").filter_map(body).collect()
-}
-
-/// The array literals of constants and statics.
-fn tables(code: &str) -> Vec<Range<usize>> {
-    let table = |at: usize| {
-        let equals = at + code[at..].find(['=', '{'])?;
-        let value = code[equals..].strip_prefix('=')?.trim_start().trim_start_matches('&');
-        let open = code.len() - value.len();
-        Some(open..closing(code, open)?).filter(|_| value.starts_with('['))
-    };
-    let lifetime = |at: &usize| code[..*at].ends_with('\'');
-    let statics = find_words(code, "static").filter(|at| !lifetime(at));
-    find_words(code, "const").chain(statics).filter_map(table).collect()
-}
-
-/// The `(` after the name and its type parameters.
-fn parameters_open(code: &str, at: usize) -> Option<usize> {
-    let mut angle = 0_i32;
-    let mut previous = b' ';
-    for (index, byte) in code.bytes().enumerate().skip(at) {
-        match byte {
-            b'<' => angle += 1,
-            b'>' if previous != b'-' => angle -= 1,
-            b'(' if angle == 0 => return Some(index),
-            b'{' | b';' => return None,
-            _ => {}
-        }
-        previous = byte;
-    }
-    None
-}
-
-/// The parameters in a list. A tuple that is taken apart counts by its members: it hides as many parameters.
-fn count_parameters(list: &str) -> usize {
-    let count = |parameter: &str| match closing(parameter, 0).filter(|_| parameter.starts_with('(')) {
-        Some(end) => count_parameters(&parameter[1..end]),
-        None => 1,
-    };
-    let (mut depth, mut previous, mut start, mut total) = (0_i32, b' ', 0, 0);
-    for (index, byte) in list.bytes().chain([b',']).enumerate() {
-        match byte {
-            b'(' | b'[' | b'{' | b'<' => depth += 1,
-            b')' | b']' | b'}' => depth -= 1,
-            b'>' if previous != b'-' => depth -= 1,
-            b',' if depth == 0 => {
-                let parameter = list[start..index].trim();
-                total += if parameter.is_empty() { 0 } else { count(parameter) };
-                start = index + 1;
-            }
-            _ => {}
-        }
-        previous = byte;
-    }
-    total
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn outline(source: &str) -> Outline {
+        Outline::of(source).unwrap()
+    }
+
     #[test]
-    fn comments_and_strings_are_not_code() {
-        let source = "let a = \"HashMap\"; // HashMap\n/* HashMap /* nested */ HashMap */ let b = r#\"Hash\"Map\"#; let c = 'x';\n";
-        let code = code(source);
-        assert_eq!(code.len(), source.len());
-        assert!(!code.contains("Hash"), "{code}");
-        assert!(code.contains("let b = r#\"") && code.contains("let c = ' ';"), "{code}");
+    fn comments_and_literals_are_not_code() {
+        let source = "/// HashMap é\nlet a = \"HashMap\"; // HashMap\n/* HashMap /* nested */ */ f(r#\"Hash\"Map\"#, 'é', 1 / 2);\n";
+        let code = code(source).unwrap();
+        assert_eq!((code.len(), code.lines().count()), (source.len(), 3));
+        assert_eq!(code.split_whitespace().collect::<Vec<_>>(), ["let", "a", "=", ";", "f(", ",", ",", "/", ");"]);
     }
 
     #[test]
     fn a_lifetime_is_not_a_character() {
         let source = "fn f<'a>(x: &'a str) -> &'a str { HashMap }";
-        assert_eq!(code(source), source);
-        assert_eq!(code("'\\'' HashMap '\"' 'é' b'\"' HashMap"), "'  ' HashMap ' ' '  ' b' ' HashMap");
-    }
-
-    #[test]
-    fn escapes_and_byte_strings_end_where_they_end() {
-        assert_eq!(code(r#""a\"b" x br"\" y"#), r#""    " x br" " y"#);
+        assert_eq!(code(source).unwrap(), source);
     }
 
     #[test]
     fn tests_are_no_production_code() {
-        let source = "fn a() {}\n#[cfg(test)]\nmod tests {\n    fn b() {}\n}\nfn c() {}\n";
-        let kept = without_tests(source);
-        assert!(kept.contains("fn a") && kept.contains("fn c") && !kept.contains("fn b"), "{kept}");
-        assert_eq!(lines_counted(source), 3);
-        assert_eq!(test_modules("#[cfg(test)]\nmod world;\nmod other;\n"), ["world"]);
+        let source =
+            "fn a() {}\n#[cfg(test)]\nmod tests {\n    fn b() {}\n}\nimpl S {\n#[cfg(test)]\nfn c() {}\nfn d() {}\n}\n";
+        let kept = outline(source).without_tests(source);
+        assert_eq!(["fn a", "fn b", "fn c", "fn d"].map(|name| kept.contains(name)), [true, false, false, true]);
+        assert_eq!(outline(source).uncounted_lines, 4);
+        assert_eq!(outline("#[cfg(test)]\nmod world;\nmod other;\n").test_modules, ["world"]);
     }
 
     #[test]
     fn functions_are_measured_from_fn_to_brace() {
         let source = "fn a<T: Fn(u8, u8) -> u8>(&self, b: (u8, u8), c: Map<K, V>,) -> u8\nwhere T: X {\n  { }\n}\n";
         let expected = Function { name: "a".into(), line: 1, lines: 4, parameters: 3, dictated: false };
-        assert_eq!(functions(source), [expected]);
+        assert_eq!(outline(source).functions, [expected]);
+    }
+
+    #[test]
+    fn functions_in_macros_are_measured_too() {
+        let source = "macro_rules! m { ($t:ty) => {\nimpl $t { fn a(&self, b: $crate::B, c: fn(u8)) {\n}\n} } }";
+        let expected = Function { name: "a".into(), line: 2, lines: 2, parameters: 3, dictated: false };
+        assert_eq!(outline(source).functions, [expected]);
     }
 
     #[test]
     fn a_tuple_counts_by_its_members() {
-        let count = |source: &str| functions(source)[0].parameters;
+        let count = |source: &str| outline(source).functions[0].parameters;
         assert_eq!(count("fn a(&self, (b, (c, d)): (u8, (u8, u8)), e: (u8, u8)) {}"), 5);
         assert_eq!(count("fn a(\n    (b, _): (Map<K, V>, u8),\n) {}"), 2);
     }
 
     #[test]
-    fn function_types_are_no_functions() {
-        assert_eq!(functions("struct S { f: fn(u8) -> u8 } type F = fn();"), []);
-    }
-
-    #[test]
     fn a_trait_dictates_to_its_implementations_alone() {
         let source = "trait T {\n fn a(&self);\n}\nimpl T for S {\n fn a(&self) {}\n}\nimpl<F: for<'x> G<'x>> S<F> {\n fn b() {}\n}\n";
-        let dictated: Vec<bool> = functions(source).iter().map(|function| function.dictated).collect();
+        let dictated: Vec<bool> = outline(source).functions.iter().map(|function| function.dictated).collect();
         assert_eq!(dictated, [false, true, false]);
     }
 
@@ -344,9 +309,7 @@ mod tests {
     fn rows_of_a_table_are_not_counted() {
         let source =
             "pub const A: [(u8, u8); 3] = [\n(1, 1),\n(2, 2),\n];\nconst fn f() {\n}\nstatic B: &[u8] = &[\n1,\n];\n";
-        assert_eq!(lines_counted(source), 4);
-        let lifetimes = "fn f(a: &'static str, b: &'static str) {}\nconst A: [u8; 2] = [\n1,\n2,\n];\n";
-        assert_eq!(lines_counted(lifetimes), 2);
+        assert_eq!(outline(source).uncounted_lines, 5);
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! The repository as the rules see it: crates with their manifests, and source files.
 
-use super::source;
+use super::source::{self, Outline};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// Whether a crate may use sockets, threads, clocks and files.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -133,6 +134,8 @@ pub struct File {
     pub text: String,
     /// The text without comments and strings.
     pub code: String,
+    /// What it declares. Empty for a file in a folder of tests.
+    pub outline: Outline,
     /// Its role.
     pub kind: Kind,
 }
@@ -140,13 +143,17 @@ pub struct File {
 impl File {
     /// Makes a file from its path and text.
     pub fn new(path: &str, text: &str) -> Self {
-        let code = source::code(text);
-        Self { path: path.to_owned(), text: text.to_owned(), code, kind: kind(path) }
+        let kind = kind(path);
+        let outline = if kind == Kind::Test { Ok(Outline::default()) } else { Outline::of(text) };
+        match (source::code(text), outline) {
+            (Ok(code), Ok(outline)) => Self { path: path.to_owned(), text: text.to_owned(), code, outline, kind },
+            (Err(error), _) | (_, Err(error)) => panic!("{path}:{}: {error}", error.span().start().line),
+        }
     }
 
     /// The file's code without tests; `None` if the whole file is a test.
     pub fn production(&self) -> Option<String> {
-        (self.kind != Kind::Test).then(|| source::without_tests(&self.code))
+        (self.kind != Kind::Test).then(|| self.outline.without_tests(&self.code))
     }
 }
 
@@ -201,7 +208,12 @@ pub fn manifests() -> Vec<Manifest> {
 }
 
 /// Every Rust source file.
-pub fn files() -> Vec<File> {
+pub fn files() -> &'static [File] {
+    static FILES: LazyLock<Vec<File>> = LazyLock::new(read_files);
+    &FILES
+}
+
+fn read_files() -> Vec<File> {
     let mut paths = Vec::new();
     CRATES.iter().for_each(|(folder, ..)| walk(&root().join(folder), "rs", &mut paths));
     paths.sort();
@@ -221,6 +233,9 @@ fn root() -> PathBuf {
 }
 
 fn kind(path: &str) -> Kind {
+    if path.contains("/tests/") {
+        return Kind::Test;
+    }
     match owner(path).filter(|folder| *folder != "tests" && path.starts_with(&format!("{folder}/src/"))) {
         Some(folder) if does_io(folder) => Kind::Shell,
         Some(_) => Kind::Pure,
@@ -235,12 +250,12 @@ fn mark_test_modules(files: &mut [File]) {
         let stem = file.path.trim_end_matches(".rs");
         let (folder, name) = stem.rsplit_once('/').unwrap_or(("", stem));
         let beside = if matches!(name, "mod" | "lib" | "main") { folder } else { stem };
-        for module in source::test_modules(&file.code) {
+        for module in &file.outline.test_modules {
             tests.insert(format!("{beside}/{module}.rs"));
             tests.insert(format!("{beside}/{module}/mod.rs"));
         }
     }
-    for file in files.iter_mut().filter(|file| tests.contains(&file.path) || file.path.contains("/tests/")) {
+    for file in files.iter_mut().filter(|file| tests.contains(&file.path)) {
         file.kind = Kind::Test;
     }
 }

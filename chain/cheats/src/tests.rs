@@ -253,6 +253,39 @@ fn a_token_account_gets_the_extensions_of_its_mint_and_wrapped_sol_its_lamports(
 }
 
 #[test]
+fn token_accounts_keep_the_bytes_that_ledgers_hold_whatever_the_order_of_the_mints_extensions() {
+    let layouts: [(u8, &[u8]); 4] = [
+        (1, &[2, 0, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0]),
+        (9, &[13, 0, 0, 0, 7, 0, 0, 0]),
+        (14, &[15, 0, 1, 0, 0]),
+        (26, &[27, 0, 0, 0]),
+    ];
+    for subset in 0..16 {
+        let chosen: Vec<_> = (0..4).filter(|bit| subset >> bit & 1 == 1).map(|bit| layouts[bit]).collect();
+        let unknown_extension = [200, 0, 1, 0, 9];
+        let mut mint = [&[0; 165][..], &[1], &unknown_extension].concat();
+        mint.extend(chosen.iter().rev().flat_map(|(kind, _)| [*kind, 0, 0, 0]));
+        let mut state = Accounts::new();
+        state.apply(set(B, Some(1), Some(&mint), Some(token::TOKEN_2022))).unwrap();
+        let change = TokenChange {
+            amount: Some(5),
+            delegate: Some(Some(B)),
+            delegated_amount: Some(3),
+            close_authority: Some(Some(A)),
+            state: None,
+        };
+        state.apply(Cheat::SetTokenAccount { owner: A, mint: B, program: token::TOKEN_2022, change }).unwrap();
+
+        let some = [1, 0, 0, 0];
+        let mut expected = [B.as_ref(), A.as_ref(), &5_u64.to_le_bytes(), &some, B.as_ref(), &[1], &[0; 12]].concat();
+        expected.extend([&3_u64.to_le_bytes()[..], &some, A.as_ref()].concat());
+        expected.extend((subset > 0).then_some(2));
+        expected.extend(chosen.iter().flat_map(|(_, bytes)| *bytes));
+        assert_eq!(state.0[&token::associated_address(&A, &B, &token::TOKEN_2022)].data, expected, "{chosen:?}");
+    }
+}
+
+#[test]
 fn the_encoding_that_ledgers_hold_does_not_change() {
     let token = TokenChange { amount: Some(1), delegate: Some(None), ..TokenChange::default() };
     let cheats = vec![

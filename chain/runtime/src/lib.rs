@@ -18,7 +18,7 @@
 //!
 //! What would be slow, and how it is made fast:
 //!
-//! - Plain transfers do not need the SVM. `svm::plain` executes them, with the same outcome.
+//! - Plain transfers do not need the SVM. `svm::fast_transfer` executes them, with the same outcome.
 //! - An account that a bank did not change may be in any of the unrooted banks below. `layers` finds it with an index
 //!   over all of them. The status cache finds signatures in a similar way, with `runs`.
 //! - Freezing a bank hashes what the block changed, sixteen accounts at a time: `kernel`.
@@ -64,5 +64,7 @@ pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
 pub use rules::{FEATURE_SET, Rules};
 pub use status_cache::Status;
-pub use svm::{Cost, LAMPORTS_PER_SIGNATURE, Quote};
+#[doc(inline)]
+pub use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
+pub use svm::Quote;
 pub use transaction::{verify_signatures, verify_signatures_under};

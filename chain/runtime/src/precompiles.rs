@@ -6,6 +6,7 @@ use ed25519_dalek::Verifier as _;
 use p256::ecdsa::signature::Verifier as _;
 use sha3::{Digest as _, Keccak256};
 use solana_precompile_error::PrecompileError as Fault;
+use solana_secp256k1_recover::secp256k1_recover;
 
 /// Length of the header of Ed25519 and secp256r1: the number of signatures and a byte of padding.
 const START: usize = 2;
@@ -15,6 +16,8 @@ const OFFSETS: usize = 14;
 const OWN: u16 = u16::MAX;
 /// Length of the offsets of one secp256k1 signature.
 const SECP256K1_OFFSETS: usize = 11;
+/// The order of secp256k1, as its high and low half.
+const ORDER: (u128, u128) = (u128::MAX - 1, 0xbaae_dce6_af48_a03b_bfd2_5e8c_d036_4141);
 /// The most secp256r1 signatures in one instruction.
 const SECP256R1_SIGNATURES_MAX: usize = 8;
 
@@ -108,17 +111,30 @@ pub(crate) fn secp256k1(data: &[u8], instructions: &[&[u8]]) -> Result<(), Fault
             .ok_or(Fault::InvalidInstructionDataSize)?
             .get(field(0)..field(0) + 65)
             .ok_or(Fault::InvalidSignature)?;
-        let signature =
-            libsecp256k1::Signature::parse_standard_slice(&signed[..64]).map_err(|_| Fault::InvalidSignature)?;
-        let recovery = libsecp256k1::RecoveryId::parse(signed[64]).map_err(|_| Fault::InvalidRecoveryId)?;
+        let (signature, is_negated) = with_low_s(&signed[..64]).ok_or(Fault::InvalidSignature)?;
+        if signed[64] > 3 {
+            return Err(Fault::InvalidRecoveryId);
+        }
         let (address, message) = (slice(field(3), 20, 5)?, slice(field(6), field(8), 10)?);
-        let hash = libsecp256k1::Message::parse(&Keccak256::digest(message).into());
-        let key = libsecp256k1::recover(&hash, &signature, &recovery).map_err(|_| Fault::InvalidSignature)?;
-        if Keccak256::digest(&key.serialize()[1..])[12..] != *address {
+        let key = secp256k1_recover(&Keccak256::digest(message), signed[64] ^ u8::from(is_negated), &signature);
+        if Keccak256::digest(key.map_err(|_| Fault::InvalidSignature)?.0)[12..] != *address {
             return Err(Fault::InvalidSignature);
         }
     }
     Ok(())
+}
+
+/// A secp256k1 signature with the lower of `s` and `-s`, and whether that is `-s`. The precompile accepts both forms, but
+/// the library only the low one. `None` if a scalar is not below the order.
+fn with_low_s(signature: &[u8]) -> Option<(Vec<u8>, bool)> {
+    let half = |index: usize| u128::from_be_bytes(signature.as_chunks().0[index]);
+    let s = (half(2), half(3));
+    if (half(0), half(1)) >= ORDER || s >= ORDER {
+        return None;
+    }
+    let (low, borrow) = ORDER.1.overflowing_sub(s.1);
+    let lower = s.min((ORDER.0 - s.0 - u128::from(borrow), low));
+    Some(([&signature[..32], &lower.0.to_be_bytes(), &lower.1.to_be_bytes()].concat(), lower != s))
 }
 
 #[cfg(test)]
@@ -146,6 +162,50 @@ mod tests {
         assert_eq!(ed25519(&data, &[], true), Ok(()));
         *data.last_mut().expect("not empty") ^= 1;
         assert_eq!(ed25519(&data, &[], true), Err(Fault::InvalidSignature));
+    }
+
+    /// What Agave's precompile does with a signature: the address that it recovers, or its error. `is_in_range` says
+    /// whether the offsets of the address are valid, which it checks between parsing and recovering.
+    fn agave_secp256k1(signed: &[u8], message: &[u8], is_in_range: bool) -> Result<Vec<u8>, Fault> {
+        let signature =
+            libsecp256k1::Signature::parse_standard_slice(&signed[..64]).map_err(|_| Fault::InvalidSignature)?;
+        let recovery = libsecp256k1::RecoveryId::parse(signed[64]).map_err(|_| Fault::InvalidRecoveryId)?;
+        if !is_in_range {
+            return Err(Fault::InvalidDataOffsets);
+        }
+        let hash = libsecp256k1::Message::parse(&Keccak256::digest(message).into());
+        let key = libsecp256k1::recover(&hash, &signature, &recovery).map_err(|_| Fault::InvalidSignature)?;
+        Ok(Keccak256::digest(&key.serialize()[1..])[12..].to_vec())
+    }
+
+    #[test]
+    fn secp256k1_agrees_with_agaves_library_on_every_form_of_a_signature() {
+        let message = b"three suns";
+        let hash: [u8; 32] = Keccak256::digest(message).into();
+        let generator_x = libsecp256k1::curve::AFFINE_G.x.b32();
+        let half_order = (u128::MAX >> 1, ORDER.1 >> 1);
+        let edges = [(0, 0), (0, 1), (0, 2), (0, u128::MAX), half_order, (half_order.0, half_order.1 + 1)];
+        let edges = edges.into_iter().chain([(ORDER.0, ORDER.1 - 1), ORDER, (u128::MAX, u128::MAX)]);
+        let mut scalars: Vec<Vec<u8>> = edges.map(|(high, low)| [high, low].map(u128::to_be_bytes).concat()).collect();
+        // With the generator's x as r and the hash as s, the key is the point at infinity.
+        scalars.extend([[0x11; 32], [0x77; 32], [0xee; 32], generator_x, hash].map(Vec::from));
+        let mut accepted = [0; 5];
+        for (r, s) in scalars.iter().flat_map(|r| scalars.iter().map(move |s| (r, s))) {
+            for (recovery, is_in_range) in (0..5).flat_map(|recovery| [(recovery, true), (recovery, false)]) {
+                let signed = [r, s, &[recovery][..]].concat();
+                let expected = agave_secp256k1(&signed, message, is_in_range);
+                let offsets = [1, 0, 0, 0, 0, 0, if is_in_range { 1 } else { 3 }, 0, 0, 10, 0, 2];
+                let check = |address: &[u8]| secp256k1(&offsets, &[&signed, address, message]);
+                match expected {
+                    Ok(address) => {
+                        assert_eq!([check(&address), check(&[0; 20])], [Ok(()), Err(Fault::InvalidSignature)]);
+                        accepted[usize::from(recovery)] += 1;
+                    }
+                    Err(fault) => assert_eq!(check(&[0; 20]), Err(fault), "{signed:?}"),
+                }
+            }
+        }
+        assert_eq!(accepted.map(|count| count > 0), [true, true, true, true, false]);
     }
 
     #[test]

@@ -26,6 +26,8 @@ pub mod block;
 pub mod bounded;
 mod consensus_kind;
 pub mod consensus_report;
+#[doc(hidden)]
+pub mod cost;
 pub mod entry;
 pub mod executed;
 pub mod hard_forks;

@@ -113,7 +113,7 @@ fn csv(rows: &[Row]) -> String {
                 Cell::Flag(flag) => write!(text, "{flag}"),
                 Cell::Json(json) => write!(text, "\"{}\"", without_nul(json).replace('"', "\"\"")),
                 Cell::Text(words) => write!(text, "\"{}\"", words.replace('"', "\"\"")),
-                Cell::Binary(bytes) => write!(text, "\\x{}", hex(bytes)),
+                Cell::Binary(bytes) => write!(text, "\\x{}", hex::encode(bytes)),
             };
             text.push(if place < row.len() { ',' } else { '\n' });
         }
@@ -125,12 +125,6 @@ fn csv(rows: &[Row]) -> String {
 /// then every query that looks inside the value fails.
 fn without_nul(json: &str) -> String {
     json.split(r"\\").map(|part| part.replace(r"\u0000", r"\\x00")).collect::<Vec<_>>().join(r"\\")
-}
-
-fn hex(bytes: &[u8]) -> String {
-    let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
-    let pairs: Vec<[u8; 2]> = bytes.iter().map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect();
-    String::from_utf8(pairs.into_flattened()).expect("digits")
 }
 
 #[cfg(test)]

@@ -1,14 +1,18 @@
-//! Loads and executes transactions without changing the bank.
+//! Loads and executes transactions without changing the bank, and commits the result.
 //!
 //! First, each transaction is prepared with all checks that do not depend on other transactions in the batch. Then the
 //! transactions are executed in groups that do not affect each other (see `groups`).
 
-use super::{Bank, groups::LIGHT_CHUNK_MIN};
+use super::{
+    Bank,
+    cost_tracker::CostTracker,
+    groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready},
+};
 use crate::{
     blockhash_queue::PROCESSING_AGE_MAX,
     layers::Seeded,
     rules::gates,
-    svm::{self, Checked, Cost, Outcome, Plain, Source},
+    svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, cost},
     transaction,
 };
 use indexmap::IndexSet;
@@ -20,14 +24,17 @@ use solana_message::{
     v0::{LoadedAddresses, MessageAddressTableLookup},
 };
 use solana_nonce::{state::DurableNonce, versions::Versions as NonceVersions};
-use solana_sdk_ids::{address_lookup_table, system_program};
+use solana_sdk_ids::{address_lookup_table, system_program, sysvar};
 use solana_transaction::{
     sanitized::SanitizedTransaction,
     versioned::{VersionedTransaction, sanitized::SanitizedVersionedTransaction},
 };
 use solana_transaction_error::{AddressLoaderError, TransactionError};
-use std::{borrow::Cow, sync::Arc};
-use sundog_types::{Hash, Pubkey};
+use std::borrow::Cow;
+use sundog_types::{
+    Hash, Pubkey, Signature,
+    executed::{ExecutedTransaction, StatusMeta},
+};
 
 /// The most accounts that a transaction may use.
 const ACCOUNT_LOCKS_MAX: usize = 128;
@@ -99,21 +106,14 @@ impl Executed {
     }
 }
 
-/// Options for executing transactions.
-#[derive(Clone, Copy)]
-pub(super) struct ExecuteOptions {
-    /// Whether outcomes list all accounts of a transaction, not only those to be stored.
-    pub(super) after: bool,
-    /// Whether plain transfers bypass the SVM. The outcome is the same.
-    pub(super) plain: bool,
-}
-
-/// A transaction that passed its checks.
-pub(super) enum Ready {
-    /// It looks like a plain transfer. The flag says that its blockhash waives the fee.
-    Plain(Plain, bool),
-    /// It needs the SVM.
-    Svm(Box<(SanitizedTransaction, Checked)>),
+/// What a transaction would do if it landed now.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Simulation {
+    /// Its outcome, or `Err` if it could not be part of a block.
+    pub outcome: Result<StatusMeta, TransactionError>,
+    pub loaded_bytes: u32,
+    /// The transaction's accounts afterwards, if it succeeded.
+    pub accounts: Vec<(Pubkey, AccountSharedData)>,
 }
 
 /// A transaction's message hash, zeros if it failed before it was hashed, and what the checks said.
@@ -126,7 +126,7 @@ impl Bank {
     /// Commit the result before executing anything that should see it.
     #[must_use]
     pub fn execute<'a>(&self, transactions: impl Into<Cow<'a, [VersionedTransaction]>>) -> Executed {
-        self.execute_with(transactions.into().into_owned(), ExecuteOptions { after: false, plain: true })
+        self.execute_with(transactions.into().into_owned(), ExecuteOptions { after: false, fast: true })
     }
 
     pub(super) fn execute_with(&self, transactions: Vec<VersionedTransaction>, options: ExecuteOptions) -> Executed {
@@ -136,7 +136,8 @@ impl Bank {
         } else {
             transactions.par_iter().with_min_len(LIGHT_CHUNK_MIN).map(prepare).collect()
         };
-        let mut seen = IndexSet::with_capacity_and_hasher(prepared.len(), Seeded::new(&self.position.parent_hash));
+        let mut seen =
+            IndexSet::with_capacity_and_hasher(prepared.len(), Seeded::new(&self.state.position.parent_hash));
         let mut ready = Vec::with_capacity(prepared.len());
         let mut known = Vec::with_capacity(prepared.len());
         for (index, (message_hash, checked)) in prepared.into_iter().enumerate() {
@@ -147,21 +148,21 @@ impl Bank {
             let error = checked.map(|checked| ready.push((index, checked))).err();
             known.push((message_hash, Err(error.unwrap_or(TransactionError::CommitCancelled))));
         }
-        for (index, result) in self.run(&transactions, ready, options) {
+        for (index, result) in groups::run(self, &transactions, ready, options) {
             known[index].1 = result;
         }
         let item = |(transaction, (message_hash, result))| Item { transaction, message_hash, result };
         let items = transactions.into_iter().zip(known).map(item).collect();
-        Executed { slot: self.position.slot, generation: self.generation, items }
+        Executed { slot: self.state.position.slot, generation: self.generation, items }
     }
 
     fn make_ready(&self, transaction: &VersionedTransaction, options: ExecuteOptions) -> Prepared {
-        let may_bypass = options.plain && self.parameters.settings.allows_fast_transfers();
-        let plain = may_bypass.then(|| Plain::read(transaction, &self.features)).flatten();
-        if let Some(plain) = plain {
+        let may_bypass = options.fast && self.state.parameters.settings.allows_fast_transfers();
+        let fast = may_bypass.then(|| FastTransfer::read(transaction, &self.state.features)).flatten();
+        if let Some(fast) = fast {
             let message_hash = transaction.message.hash();
             if let Some(price) = self.recent_price(transaction.message.recent_blockhash(), &message_hash) {
-                return (message_hash, Ok(Ready::Plain(plain, self.features.is_free(price))));
+                return (message_hash, Ok(Ready::Fast(fast, self.state.features.is_free(price))));
             }
         }
         match self.prepare(transaction.clone()) {
@@ -195,7 +196,7 @@ impl Bank {
         self.own_statuses.contains(message)
             || self.statuses.contains(message, age.map(|age| age + 1))
             || self.statuses.landed_earlier(blockhash, message)
-            || age.is_none() && self.landed_long_ago(message)
+            || age.is_none() && self.instant.as_ref().is_some_and(|history| history.has_landed(message))
     }
 
     /// Sanitises a transaction and resolves its address lookup tables.
@@ -203,7 +204,7 @@ impl Bank {
     /// # Errors
     /// If it is malformed, uses too many accounts, or a lookup fails.
     pub(super) fn prepare(&self, transaction: VersionedTransaction) -> Result<SanitizedTransaction, TransactionError> {
-        let active = |gate| self.features.has(gate);
+        let active = |gate| self.state.features.has(gate);
         let message = &transaction.message;
         let is_wide = |called: &CompiledInstruction| called.accounts.len() > INSTRUCTION_ACCOUNTS_MAX;
         if (message.instructions().len() > INSTRUCTIONS_MAX && active(&gates::static_instruction_limit::ID))
@@ -215,10 +216,10 @@ impl Bank {
             return Err(TransactionError::UnsupportedVersion);
         }
         let hash = message.hash();
-        let is_vote = Cost::is_simple_vote(&transaction);
+        let is_vote = cost::is_costed_as_vote(&transaction);
         let sanitized = SanitizedVersionedTransaction::try_from(transaction);
         let sanitized = sanitized.map_err(|_| TransactionError::SanitizeFailure)?;
-        let reserved = &self.features.reserved.active;
+        let reserved = &self.state.features.reserved.active;
         let sanitized = SanitizedTransaction::try_new(sanitized, hash, is_vote, self, reserved)?;
         let has_more_locks = active(&gates::increase_tx_account_lock_limit::ID);
         let locks_max = if has_more_locks { ACCOUNT_LOCKS_MAX } else { ACCOUNT_LOCKS_BEFORE };
@@ -229,22 +230,31 @@ impl Bank {
     /// Checks its budget and age, and that it has not landed yet.
     fn check(&self, tx: &SanitizedTransaction) -> Result<Checked, TransactionError> {
         let price = || self.price(tx).ok_or(TransactionError::BlockhashNotFound);
-        let checked = svm::check(tx, &self.features, self.parameters.settings.compute_unit_limit, price)?;
+        let checked = svm::check(tx, &self.state.features, self.state.parameters.settings.compute_unit_limit, price)?;
         let blockhash = tx.message().recent_blockhash();
         let age = self.queue.age(blockhash).filter(|age| *age <= PROCESSING_AGE_MAX);
         let is_new = !self.has_landed(blockhash, tx.message_hash(), age);
-        if is_new { self.check_cheat(tx).map(|()| checked) } else { Err(TransactionError::AlreadyProcessed) }
+        if !is_new {
+            return Err(TransactionError::AlreadyProcessed);
+        }
+        if self.cheats.rejects(tx, self.cheats.view(&self.state, self.protected()), self.is_frozen()) {
+            return Err(TransactionError::InvalidProgramForExecution);
+        }
+        Ok(checked)
     }
 
     /// The lamports per signature that apply to a transaction, if its blockhash or nonce is usable, and the nonce's
     /// account in that case.
-    pub(super) fn price(&self, tx: &SanitizedTransaction) -> Option<(Option<Pubkey>, u64)> {
+    fn price(&self, tx: &SanitizedTransaction) -> Option<(Option<Pubkey>, u64)> {
         let blockhash = tx.message().recent_blockhash();
         if self.is_recent(blockhash) {
             return Some((None, self.queue.lamports_per_signature(blockhash)?));
         }
-        if self.accepts_old_blockhash(tx) {
-            return Some((None, self.lamports_per_signature()));
+        if let Some(history) = &self.instant
+            && self.state.features.engine.durable_nonce(tx).is_none()
+            && (history.is_replaying || self.is_blockhash_valid(blockhash))
+        {
+            return Some((None, self.state.position.lamports_per_signature));
         }
         self.nonce(tx).map(|(account, price)| (Some(account), price))
     }
@@ -253,7 +263,7 @@ impl Bank {
     /// (protocol/transactions.md#age). Whether its authority has signed is checked when the transaction is executed:
     /// one before it in the same batch may change the authority.
     fn nonce(&self, tx: &SanitizedTransaction) -> Option<(Pubkey, u64)> {
-        let address = self.features.engine.durable_nonce(tx)?;
+        let address = self.state.features.engine.durable_nonce(tx)?;
         let blockhash = tx.message().recent_blockhash();
         if *blockhash == *DurableNonce::from_blockhash(&self.queue.last()).as_hash() {
             return None;
@@ -262,18 +272,121 @@ impl Bank {
         let versions: NonceVersions = bincode::deserialize(account.data()).ok()?;
         Some((address, versions.verify_recent_blockhash(blockhash)?.get_lamports_per_signature()))
     }
-}
 
-impl Source for Bank {
-    fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
-        self.lookup(key).filter(|(account, _)| account.lamports() > 0)
+    /// Commits executed transactions to this bank, leaving out those that were rejected.
+    ///
+    /// # Panics
+    /// If the bank has changed since they were executed.
+    pub fn commit(&mut self, executed: Executed) -> Vec<ExecutedTransaction> {
+        assert_eq!(
+            (executed.slot, executed.generation, self.is_frozen()),
+            (self.state.position.slot, self.generation, false),
+            "committed (slot, batch, frozen) on another state than it was executed on",
+        );
+        self.generation += 1;
+        executed.items.into_iter().filter_map(|item| self.commit_one(item)).collect()
     }
 
-    /// The stakes in effect now are those that the next epoch will count with.
-    fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
-        let next = self.epoch_stakes.get(&(self.position.epoch + 1));
-        let stakes = next.map_or_else(|| self.current_epoch_stakes(), Arc::clone);
-        vote_account.map_or_else(|| stakes.total(), |key| stakes.of_vote_account(key))
+    fn commit_one(&mut self, item: Item) -> Option<ExecutedTransaction> {
+        let Item { transaction, message_hash, result } = item;
+        let outcome = result.ok()?;
+        let meta = outcome.meta;
+        self.state.position.transaction_count += 1;
+        self.state.position.signature_count += transaction.signatures.len() as u64;
+        self.fees.base += meta.fee - outcome.priority_fee;
+        self.fees.priority += outcome.priority_fee;
+        let age = self.queue.age(transaction.message.recent_blockhash());
+        self.state.committing = Some(self.own_statuses.count());
+        self.own_statuses.insert(message_hash, age, transaction.signatures[0], meta.status.clone());
+        if outcome.fast {
+            self.cost_tracker.commit(&outcome.cost, &self.state.limits, outcome.writes.iter().map(|(key, _)| key));
+            for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
+                self.state.put(key, account, before.into());
+            }
+        } else {
+            self.cost_tracker.commit(&outcome.cost, &self.state.limits, outcome.locked.iter());
+            let protected = self.protected();
+            self.cheats.spread_detachment(&mut self.state, protected, &outcome.writes);
+            outcome.writes.into_iter().for_each(|(key, account)| self.state.store(key, account));
+        }
+        self.state.committing = None;
+        if meta.status.is_ok() {
+            self.cheats.commit(&transaction);
+        }
+        self.svm.learn(outcome.programs);
+        Some(ExecutedTransaction { transaction, meta })
+    }
+
+    /// For each transaction, whether the block surely has room for it, and for those before it that fit.
+    #[must_use]
+    pub fn fits(&self, transactions: &[VersionedTransaction]) -> Vec<bool> {
+        let fill = |mut tracker: CostTracker| {
+            let mut fits = Vec::with_capacity(transactions.len());
+            fits.extend(transactions.iter().map(|transaction| self.reserve(&mut tracker, transaction).is_ok()));
+            (fits, tracker.units)
+        };
+        // While all transactions together stay below the limit of one account, no account can exceed it.
+        match fill(self.cost_tracker.totals()) {
+            (fits, units) if units <= self.state.limits.account => fits,
+            _ => fill(self.cost_tracker.clone()).0,
+        }
+    }
+
+    fn reserve(&self, tracker: &mut CostTracker, transaction: &VersionedTransaction) -> Result<(), TransactionError> {
+        let limits = &self.state.limits;
+        let keys = transaction.message.static_account_keys();
+        if cost::is_costed_as_vote(transaction)
+            && let Some(vote) = cost::of_votes(&self.state.features)
+        {
+            // The accounts that it writes are among these. Nobody writes the others.
+            return tracker.add(&vote, limits, keys.iter());
+        }
+        if let Some(fast) = FastTransfer::read(transaction, &self.state.features) {
+            return tracker.add(&fast.cost_max(transaction), limits, keys[..fast.written].iter());
+        }
+        // One that cannot be prepared is refused when it is executed, and costs nothing.
+        let Ok(tx) = self.prepare(transaction.clone()) else { return Ok(()) };
+        tracker.add(&cost::before(&tx, &self.state.features), limits, svm::written(&tx))
+    }
+
+    /// Executes a transaction and discards the result. Signatures are not checked. If `blockhash` is given, it replaces
+    /// the transaction's own.
+    #[must_use]
+    pub fn simulate(&self, mut transaction: VersionedTransaction, blockhash: Option<Hash>) -> Simulation {
+        if let Some(blockhash) = blockhash {
+            transaction.message.set_recent_blockhash(blockhash);
+        }
+        let mut executed = self.execute_with(vec![transaction], ExecuteOptions { after: true, fast: true });
+        match executed.items.remove(0).result {
+            Ok(outcome) => {
+                Simulation { outcome: Ok(outcome.meta), loaded_bytes: outcome.loaded_bytes, accounts: outcome.after }
+            }
+            Err(error) => Simulation { outcome: Err(error), loaded_bytes: 0, accounts: Vec::new() },
+        }
+    }
+
+    /// The fee of a message, in lamports. `None` if it is malformed, or if its blockhash is neither recent nor a usable
+    /// nonce.
+    #[must_use]
+    pub fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
+        let tx = self.around(message).ok()?;
+        let quote = svm::quote(&tx, &self.state.features).ok()?;
+        let (_, price) = self.price(&tx)?;
+        Some(if self.state.features.is_free(price) { 0 } else { quote.base_fee.saturating_add(quote.priority_fee) })
+    }
+
+    /// What a message requests and pays, assuming that its blockhash is not free of charge.
+    ///
+    /// # Errors
+    /// If the message or its compute budget instructions are malformed.
+    pub fn quote(&self, message: &VersionedMessage) -> Result<Quote, TransactionError> {
+        svm::quote(&self.around(message)?, &self.state.features)
+    }
+
+    /// Prepares an unsigned transaction around a message.
+    fn around(&self, message: &VersionedMessage) -> Result<SanitizedTransaction, TransactionError> {
+        let signers = usize::from(message.header().num_required_signatures);
+        self.prepare(VersionedTransaction { signatures: vec![Signature::default(); signers], message: message.clone() })
     }
 }
 
@@ -285,8 +398,10 @@ impl AddressLoader for &Bank {
             if !address_lookup_table::check_id(table.owner()) {
                 return Err(AddressLoaderError::InvalidAccountOwner);
             }
-            let known = |slot| self.shown_slot_hashes().iter().any(|(known, _)| *known == slot);
-            let addresses = transaction::pick(table.data(), lookup, self.shown_slot(), &known)?;
+            let known = |slot| {
+                self.state.sysvar::<Vec<(u64, Hash)>>(&sysvar::slot_hashes::ID).iter().any(|(known, _)| *known == slot)
+            };
+            let addresses = transaction::pick(table.data(), lookup, self.cheats.clock.shown_slot(&self.state), &known)?;
             loaded.writable.extend(addresses.writable);
             loaded.readonly.extend(addresses.readonly);
         }

@@ -1,84 +1,86 @@
 //! Pays a block's fees to its leader (protocol/banks.md#fees).
 
-use super::Bank;
+use super::state::BankState;
 use crate::rules::gates;
 use solana_account::{AccountSharedData, ReadableAccount, WritableAccount};
 use solana_sdk_ids::{incinerator, system_program};
 use sundog_types::{
-    Pubkey,
+    Epoch, Pubkey, cost,
     executed::{Reward, RewardKind},
     schedule::LeaderSchedule,
 };
 
-/// The share of the base fees that is burnt, in percent.
-const BURN_PERCENT: u64 = 50;
+/// Fees taken in this block, in lamports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Fees {
+    /// Base fees, for signatures.
+    pub base: u64,
+    pub priority: u64,
+    /// The part that the leader received. Set when the bank is frozen.
+    pub deposited: u64,
+    /// The part that was burnt. Set when the bank is frozen.
+    pub burnt: u64,
+}
 
-impl Bank {
-    pub(super) fn distribute_fees(&mut self) {
-        let (base, priority) = (self.fees.base, self.fees.priority);
-        if base + priority == 0 {
-            return;
+impl Fees {
+    /// Pays the leader, and burns the rest.
+    pub(super) fn freeze(&mut self, state: &mut BankState) {
+        let total = self.base + self.priority;
+        let deposit = total - cost::burnt_part(self.base);
+        if total > 0 && pay_leader(state, deposit) {
+            self.deposited = deposit;
         }
-        let mut burnt = base * BURN_PERCENT / 100;
-        let deposit = priority + (base - burnt);
-        if self.pay_leader(deposit) {
-            self.fees.deposited = deposit;
-        } else {
-            burnt += deposit;
-        }
-        self.fees.burnt = burnt;
-        self.position.capitalization -= burnt;
+        self.burnt = total - self.deposited;
+        state.position.capitalization -= self.burnt;
     }
+}
 
-    /// Pays the leader's fee collector. Returns whether its account can take the payment.
-    fn pay_leader(&mut self, lamports: u64) -> bool {
-        let has_collectors = self.features.has(&gates::custom_commission_collector::ID);
-        let vote_account = has_collectors.then(|| self.leader_vote_account()).flatten();
-        let terms = vote_account.and_then(|key| self.terms(self.position.epoch, &key));
-        let collector = terms.map_or(self.position.collector, |terms| terms.fee_collector);
-        let mut account = self.account(&collector).unwrap_or_default();
-        let Some(sum) = account.lamports().checked_add(lamports) else { return false };
-        if Some(collector) != vote_account && !self.may_collect(&collector, &account, sum) {
-            return false;
-        }
-        account.set_lamports(sum);
-        self.store(collector, account);
-        let lamports = i64::try_from(lamports).unwrap_or(i64::MAX);
-        let fee = Reward { pubkey: collector, lamports, post_balance: sum, kind: RewardKind::Fee, commission: None };
-        self.paid.push(fee);
-        true
+/// Pays the leader's fee collector. Returns whether its account can take the payment.
+fn pay_leader(state: &mut BankState, lamports: u64) -> bool {
+    let has_collectors = state.features.has(&gates::custom_commission_collector::ID);
+    let vote_account = has_collectors.then(|| leader_vote_account(state)).flatten();
+    let terms = vote_account.and_then(|key| state.terms(state.position.epoch, &key));
+    let collector = terms.map_or(state.position.collector, |terms| terms.fee_collector);
+    let mut account = state.account(&collector).unwrap_or_default();
+    let Some(sum) = account.lamports().checked_add(lamports) else { return false };
+    if Some(collector) != vote_account && !may_collect(state, &collector, &account, sum) {
+        return false;
     }
+    account.set_lamports(sum);
+    state.store(collector, account);
+    let lamports = i64::try_from(lamports).unwrap_or(i64::MAX);
+    let fee = Reward { pubkey: collector, lamports, post_balance: sum, kind: RewardKind::Fee, commission: None };
+    state.paid.push(fee);
+    true
+}
 
-    /// The vote account whose stake won this slot.
-    pub(super) fn leader_vote_account(&self) -> Option<Pubkey> {
-        let stakes = self.epoch_stakes.get(&self.position.epoch)?;
-        let mut own = stakes.by_vote_account.iter().filter(|(_, vote)| vote.node == self.position.collector);
-        let (first, _) = own.next()?;
-        if own.next().is_none() {
-            return Some(*first);
-        }
-        self.scheduled_vote_account()
+/// The vote account whose stake won this slot.
+pub(super) fn leader_vote_account(state: &BankState) -> Option<Pubkey> {
+    let stakes = state.epoch_stakes.get(&state.position.epoch)?;
+    let mut own = stakes.by_vote_account.iter().filter(|(_, vote)| vote.node == state.position.collector);
+    let (first, _) = own.next()?;
+    if own.next().is_none() {
+        return Some(*first);
     }
+    scheduled_vote_account(state)
+}
 
-    /// The same, drawn from the leader schedule.
-    pub(super) fn scheduled_vote_account(&self) -> Option<Pubkey> {
-        let stakes = self.epoch_stakes.get(&self.position.epoch)?;
-        let schedule = &self.parameters.epoch_schedule;
-        let (epoch, index) = schedule.get_epoch_and_slot_index(self.position.slot);
-        LeaderSchedule::of_vote_accounts(self.epoch(), schedule.get_slots_in_epoch(epoch), stakes).get(index)
-    }
+/// The same, drawn from the leader schedule.
+pub(super) fn scheduled_vote_account(state: &BankState) -> Option<Pubkey> {
+    let stakes = state.epoch_stakes.get(&state.position.epoch)?;
+    let schedule = &state.parameters.epoch_schedule;
+    let (epoch, index) = schedule.get_epoch_and_slot_index(state.position.slot);
+    LeaderSchedule::of_vote_accounts(Epoch::new(epoch), schedule.get_slots_in_epoch(epoch), stakes).get(index)
+}
 
-    /// Whether an account other than the validator's vote account may receive fees or commission that raise its balance
-    /// to `sum`.
-    pub(super) fn may_collect(&self, key: &Pubkey, account: &AccountSharedData, sum: u64) -> bool {
-        let has_collectors = self.features.has(&gates::custom_commission_collector::ID);
-        if !system_program::check_id(account.owner()) || (has_collectors && self.features.is_reserved(key)) {
-            return false;
-        }
-        // An account below the rent-exempt minimum may not be created. Before the relaxed check, it may not grow either.
-        let may_stay_below = account.lamports() > 0 && self.features.has(&gates::relax_post_exec_min_balance_check::ID);
-        sum >= self.rent_minimum(account.data().len())
-            || may_stay_below
-            || (has_collectors && incinerator::check_id(key))
+/// Whether an account other than the validator's vote account may receive fees or commission that raise its balance
+/// to `sum`.
+pub(super) fn may_collect(state: &BankState, key: &Pubkey, account: &AccountSharedData, sum: u64) -> bool {
+    let has_collectors = state.features.has(&gates::custom_commission_collector::ID);
+    if !system_program::check_id(account.owner()) || (has_collectors && state.features.is_reserved(key)) {
+        return false;
     }
+    // An account below the rent-exempt minimum may not be created. Before the relaxed check, it may not grow either.
+    let may_stay_below = account.lamports() > 0 && state.features.has(&gates::relax_post_exec_min_balance_check::ID);
+    sum >= state.rent_minimum(account.data().len()) || may_stay_below || (has_collectors && incinerator::check_id(key))
 }

@@ -6,14 +6,10 @@
 //!
 //! Within a group, plain transfers are executed directly. The transactions between two of them go to the SVM together.
 
-use super::{
-    Bank,
-    execute::{ExecuteOptions, Ready},
-    travel::ClockView,
-};
+use super::{Bank, clock_offset::ClockView, gates::upcoming_gates};
 use crate::{
     layers::{Accounts, Seeded},
-    svm::{Checked, Environment, Outcome, Source, Svm, Transfers},
+    svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm},
 };
 use indexmap::IndexMap;
 use rayon::prelude::*;
@@ -28,6 +24,23 @@ const CHUNK_MIN: usize = 8;
 /// The same for work that takes about a microsecond each: plain transfers, and the checks before execution.
 pub(super) const LIGHT_CHUNK_MIN: usize = 256;
 
+/// Options for executing transactions.
+#[derive(Clone, Copy)]
+pub(super) struct ExecuteOptions {
+    /// Whether outcomes list all accounts of a transaction, not only those to be stored.
+    pub(super) after: bool,
+    /// Whether plain transfers bypass the SVM. The outcome is the same.
+    pub(super) fast: bool,
+}
+
+/// A transaction that passed its checks.
+pub(super) enum Ready {
+    /// It looks like a plain transfer. The flag says that its blockhash waives the fee.
+    Fast(FastTransfer, bool),
+    /// It needs the SVM.
+    Svm(Box<(SanitizedTransaction, Checked)>),
+}
+
 /// Prepared transactions, each with its index in the batch.
 type Ordered = Vec<(usize, Ready)>;
 /// Outcomes, each with the transaction's index in the batch.
@@ -37,7 +50,7 @@ type Results = Vec<(usize, Result<Outcome, TransactionError>)>;
 struct Batch<'a> {
     bank: &'a Bank,
     transactions: &'a [VersionedTransaction],
-    transfers: Option<Transfers>,
+    transfers: Option<FastPath>,
     /// Created when the SVM is first needed.
     environment: OnceLock<Environment<'a>>,
 }
@@ -55,37 +68,35 @@ struct Group<'a> {
     deployed: bool,
 }
 
-impl Bank {
-    /// Executes those of `transactions` that are ready.
-    pub(super) fn run(
-        &self,
-        transactions: &[VersionedTransaction],
-        ready: Ordered,
-        options: ExecuteOptions,
-    ) -> Results {
-        let read = |key: &Pubkey| Source::account(self, key).map(|(account, _)| account);
-        let plain = ready.iter().filter(|(_, ready)| matches!(ready, Ready::Plain(..))).count();
-        let minimum = self.parameters.rent.minimum_balance(0);
-        let transfers = (plain > 0).then(|| Transfers::new(&read, minimum, options.after)).flatten();
-        let batch = Batch { bank: self, transactions, transfers, environment: OnceLock::new() };
-        let threads = rayon::current_num_threads();
-        if threads == 1 || (ready.len() - plain < 2 * CHUNK_MIN && plain < 2 * LIGHT_CHUNK_MIN) {
-            return batch.run(ready);
-        }
-        let chunks = chunks(transactions, ready, threads, Seeded::new(&self.position.parent_hash));
-        chunks.into_par_iter().flat_map_iter(|chunk| batch.run(chunk)).collect()
+/// Executes those of `transactions` that are ready.
+pub(super) fn run(
+    bank: &Bank,
+    transactions: &[VersionedTransaction],
+    ready: Ordered,
+    options: ExecuteOptions,
+) -> Results {
+    let read = |key: &Pubkey| bank.state.account(key);
+    let fast = ready.iter().filter(|(_, ready)| matches!(ready, Ready::Fast(..))).count();
+    let minimum = bank.state.parameters.rent.minimum_balance(0);
+    let transfers = (fast > 0).then(|| FastPath::new(&read, minimum, options.after)).flatten();
+    let batch = Batch { bank, transactions, transfers, environment: OnceLock::new() };
+    let threads = rayon::current_num_threads();
+    if threads == 1 || (ready.len() - fast < 2 * CHUNK_MIN && fast < 2 * LIGHT_CHUNK_MIN) {
+        return batch.run(ready);
     }
+    let chunks = chunks(transactions, ready, threads, Seeded::new(&bank.state.position.parent_hash));
+    chunks.into_par_iter().flat_map_iter(|chunk| batch.run(chunk)).collect()
+}
 
-    fn environment(&self) -> Environment<'_> {
-        let blockhash = self.queue.last();
-        Environment {
-            features: &self.features,
-            deployment: self.upcoming_gates(),
-            blockhash: (blockhash, self.queue.lamports_per_signature(&blockhash).unwrap_or(0)),
-            epoch_total_stake: self.epoch_stake(None),
-            rent: &self.parameters.rent,
-            settings: self.parameters.settings,
-        }
+fn environment(bank: &Bank) -> Environment<'_> {
+    let blockhash = bank.queue.last();
+    Environment {
+        features: &bank.state.features,
+        deployment: upcoming_gates(&bank.state),
+        blockhash: (blockhash, bank.queue.lamports_per_signature(&blockhash).unwrap_or(0)),
+        epoch_total_stake: bank.state.epoch_stake(None),
+        rent: &bank.state.parameters.rent,
+        settings: bank.state.parameters.settings,
     }
 }
 
@@ -121,20 +132,20 @@ impl<'a> Batch<'a> {
 
 impl<'a> Group<'a> {
     fn new(batch: &'a Batch<'a>, length: usize) -> Self {
-        let written = Accounts::with_hasher(Seeded::new(&batch.bank.position.parent_hash));
+        let written = Accounts::with_hasher(Seeded::new(&batch.bank.state.position.parent_hash));
         Self { batch, written, waiting: Vec::new(), results: Vec::with_capacity(length), flushes: 0, deployed: false }
     }
 
     fn take(&mut self, index: usize, ready: Ready) {
-        let (plain, is_free) = match ready {
+        let (fast, is_free) = match ready {
             Ready::Svm(ready) => return self.waiting.push((index, *ready)),
-            Ready::Plain(plain, is_free) => (plain, is_free),
+            Ready::Fast(fast, is_free) => (fast, is_free),
         };
         self.flush();
         let transaction = &self.batch.transactions[index];
         let read = |key: &Pubkey| self.account(key).map(|(account, _)| account);
         let transfers = self.batch.transfers.as_ref();
-        match transfers.and_then(|transfers| transfers.execute(transaction, plain, is_free, &read)) {
+        match transfers.and_then(|transfers| transfers.execute(transaction, fast, is_free, &read)) {
             Some(outcome) => self.done(index, Ok(outcome)),
             None => self.postpone(index),
         }
@@ -157,14 +168,15 @@ impl<'a> Group<'a> {
         let (indexes, (transactions, checks)): (Vec<usize>, (Vec<SanitizedTransaction>, Vec<Checked>)) =
             self.waiting.drain(..).unzip();
         let bank = self.batch.bank;
-        let is_paused = bank.cheats.is_paused();
-        if bank.cheats.slots_ahead == 0 && !is_paused {
+        let is_paused = bank.cheats.clock.is_paused();
+        if bank.cheats.clock.slots_ahead == 0 && !is_paused {
             return self.execute(&bank.svm, &indexes, &transactions, &checks);
         }
         let mut start = 0;
         for run in transactions.chunk_by(|a, b| ClockView::of(a, is_paused) == ClockView::of(b, is_paused)) {
             // A program that an earlier run changed must not come from the shared cache, nor get into it.
-            let own = bank.svm_for(ClockView::of(&run[0], is_paused), self.deployed);
+            let own =
+                bank.cheats.clock.svm_for(&bank.state, &bank.svm, ClockView::of(&run[0], is_paused), self.deployed);
             let range = start..start + run.len();
             start = range.end;
             self.execute(own.as_ref().unwrap_or(&bank.svm), &indexes[range.clone()], run, &checks[range]);
@@ -172,7 +184,7 @@ impl<'a> Group<'a> {
     }
 
     fn execute(&mut self, svm: &Svm, indexes: &[usize], transactions: &[SanitizedTransaction], checks: &[Checked]) {
-        let environment = self.batch.environment.get_or_init(|| self.batch.bank.environment());
+        let environment = self.batch.environment.get_or_init(|| environment(self.batch.bank));
         let results = svm.execute(&*self, environment, transactions, checks);
         for (index, result) in indexes.iter().zip(results) {
             self.done(*index, result);
@@ -191,13 +203,13 @@ impl<'a> Group<'a> {
 impl Source for Group<'_> {
     fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
         match self.written.get(key) {
-            Some(account) => (account.lamports() > 0).then(|| (account.clone(), self.batch.bank.position.slot)),
-            None => Source::account(self.batch.bank, key),
+            Some(account) => (account.lamports() > 0).then(|| (account.clone(), self.batch.bank.state.position.slot)),
+            None => Source::account(&self.batch.bank.state, key),
         }
     }
 
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
-        self.batch.bank.epoch_stake(vote_account)
+        self.batch.bank.state.epoch_stake(vote_account)
     }
 }
 
@@ -248,9 +260,9 @@ fn groups(transactions: &[VersionedTransaction], ready: &Ordered, seed: Seeded) 
         };
         match ready {
             // The programs of a plain transfer are reserved, so no transaction writes them.
-            Ready::Plain(plain, _) => {
+            Ready::Fast(fast, _) => {
                 let keys = transactions[*index].message.static_account_keys();
-                keys[..plain.written].iter().for_each(|key| uses(key, true));
+                keys[..fast.written].iter().for_each(|key| uses(key, true));
             }
             Ready::Svm(ready) => {
                 let message = ready.0.message();

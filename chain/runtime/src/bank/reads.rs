@@ -1,55 +1,67 @@
 //! Read access to a bank.
 
-use super::{Bank, Fees};
+use super::{
+    Bank, admission,
+    cheats::{CheatState, Protected},
+    epoch_rewards::reward_points,
+    gates::shred_gates,
+    instant::INSTANT_AGE_MAX,
+};
 use crate::{
-    accounts::RootedAccounts,
     blockhash_queue::PROCESSING_AGE_MAX,
     genesis::Inflation,
+    inflation::InflationRate,
     lattice::Lattice,
-    rules::{Rules, SlotTime, activation, gates},
+    rules::{Rules, SlotTime, gates},
     stakes::VoteAccount,
     status_cache::Status,
 };
 use solana_account::{AccountSharedData, ReadableAccount};
+use solana_clock::Clock;
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;
+use solana_sdk_ids::sysvar;
+use solana_slot_history::{Check, SlotHistory};
 use solana_transaction_error::TransactionError;
 use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
 };
-use sundog_types::{Epoch, Hash, Pubkey, Signature, Slot, TickHeight, executed::Reward, stakes::EpochStakes};
+use sundog_cheats::State;
+use sundog_types::{
+    ConsensusKind, Epoch, Hash, Pubkey, Signature, Slot, TickHeight, alpenglow::Ranks, executed::Reward, shred::Gates,
+    stakes::EpochStakes,
+};
 
-/// What a bank tells without looking anything up.
 impl Bank {
     /// Its slot.
     #[must_use]
     pub fn slot(&self) -> Slot {
-        Slot::new(self.position.slot)
+        Slot::new(self.state.position.slot)
     }
 
     /// The slot of the parent. For slot 0, the slot itself.
     #[must_use]
     pub fn parent_slot(&self) -> Slot {
-        Slot::new(self.position.parent_slot)
+        Slot::new(self.state.position.parent_slot)
     }
 
     /// Its epoch.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
-        Epoch::new(self.position.epoch)
+        Epoch::new(self.state.position.epoch)
     }
 
     /// The number of blocks below it.
     #[must_use]
     pub fn block_height(&self) -> u64 {
-        self.position.block_height
+        self.state.position.block_height
     }
 
     /// The identity of the node that leads its slot.
     #[must_use]
     pub fn leader(&self) -> Pubkey {
-        self.position.collector
+        self.state.position.collector
     }
 
     /// Whether the bank is complete and has a hash.
@@ -70,13 +82,13 @@ impl Bank {
     /// The bank hash of the parent. Zeros for slot 0.
     #[must_use]
     pub fn parent_hash(&self) -> Hash {
-        self.position.parent_hash
+        self.state.position.parent_hash
     }
 
     /// The hash of the parent's last tick. For slot 0, the genesis hash.
     #[must_use]
     pub fn parent_blockhash(&self) -> Hash {
-        self.position.parent_blockhash
+        self.state.position.parent_blockhash
     }
 
     /// The hash of the newest block's last tick.
@@ -88,19 +100,19 @@ impl Bank {
     /// The number of ticks since genesis.
     #[must_use]
     pub fn tick_height(&self) -> TickHeight {
-        TickHeight::new(self.position.tick_height)
+        TickHeight::new(self.state.position.tick_height)
     }
 
     /// The tick height at which this block is complete.
     #[must_use]
     pub fn max_tick_height(&self) -> TickHeight {
-        TickHeight::new(self.position.max_tick_height)
+        TickHeight::new(self.state.position.max_tick_height)
     }
 
     /// Whether the block has all its ticks.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        self.position.tick_height >= self.position.max_tick_height
+        self.state.position.tick_height >= self.state.position.max_tick_height
     }
 
     /// Whether this bank's accounts are in the rooted accounts.
@@ -109,70 +121,46 @@ impl Bank {
         self.rooted.load(Ordering::Acquire)
     }
 
-    /// The rooted accounts, which all forks share.
-    #[must_use]
-    pub fn rooted_accounts(&self) -> &Arc<RootedAccounts> {
-        &self.rooted_accounts
-    }
-
     /// The total supply, in lamports.
     #[must_use]
     pub fn capitalization(&self) -> u64 {
-        self.position.capitalization
+        self.state.position.capitalization
     }
 
     /// The number of transactions on this fork since genesis.
     #[must_use]
     pub fn transaction_count(&self) -> u64 {
-        self.position.transaction_count
+        self.state.position.transaction_count
     }
 
     /// The number of signatures in this block.
     #[must_use]
     pub fn signature_count(&self) -> u64 {
-        self.position.signature_count
-    }
-
-    /// Fees of this block.
-    #[must_use]
-    pub fn fees(&self) -> Fees {
-        self.fees
-    }
-
-    /// The lamports per signature registered with this block's blockhash.
-    #[must_use]
-    pub fn lamports_per_signature(&self) -> u64 {
-        self.position.lamports_per_signature
-    }
-
-    /// Compute units that the transactions of this block have cost.
-    #[must_use]
-    pub fn cost(&self) -> u64 {
-        self.room.units
+        self.state.position.signature_count
     }
 
     /// Why the block is invalid, if its transactions together exceed a limit.
     #[must_use]
     pub fn overfull(&self) -> Option<&TransactionError> {
-        self.overfull.as_ref()
+        self.cost_tracker.exceeded.as_ref()
     }
 
     /// The rewards paid in this block, its leader's fees included.
     #[must_use]
     pub fn rewards(&self) -> &[Reward] {
-        &self.paid
+        &self.state.paid
     }
 
     /// Whether rewards are still to be distributed. Until they are, the stake program refuses changes.
     #[must_use]
     pub fn rewards_pending(&self) -> bool {
-        self.rewards.is_some()
+        self.rewards.pending.is_some()
     }
 
     /// The parameters of inflation in force.
     #[must_use]
     pub fn inflation(&self) -> &Inflation {
-        &self.parameters.inflation
+        &self.state.parameters.inflation
     }
 
     /// The lattice hash over all accounts as of the last freeze.
@@ -187,31 +175,31 @@ impl Bank {
     /// Never, since they are fixed an epoch ahead.
     #[must_use]
     pub fn current_epoch_stakes(&self) -> Arc<EpochStakes> {
-        Arc::clone(&self.epoch_stakes[&self.position.epoch])
+        Arc::clone(&self.state.epoch_stakes[&self.state.position.epoch])
     }
 
     /// Every vote account, by address.
     #[must_use]
     pub fn vote_accounts(&self) -> Vec<VoteAccount> {
-        self.stakes.vote_accounts()
+        self.state.stakes.vote_accounts()
     }
 
     /// The rent parameters.
     #[must_use]
     pub fn rent(&self) -> &Rent {
-        &self.parameters.rent
+        &self.state.parameters.rent
     }
 
     /// Which slots make up which epoch.
     #[must_use]
     pub fn epoch_schedule(&self) -> &EpochSchedule {
-        &self.parameters.epoch_schedule
+        &self.state.parameters.epoch_schedule
     }
 
     /// Ticks in a slot.
     #[must_use]
     pub fn ticks_per_slot(&self) -> u64 {
-        self.parameters.ticks_per_slot
+        self.state.parameters.ticks_per_slot
     }
 
     /// Hashes between two ticks, or `None` if time passes by sleeping.
@@ -229,25 +217,31 @@ impl Bank {
     /// How fast the chain runs at a slot. The result is final up to the epoch after this bank's.
     #[must_use]
     pub fn slot_time(&self, slot: Slot) -> SlotTime {
-        self.slot_times.at(slot.get())
+        self.state.slot_times.at(slot.get())
     }
 
     /// The most data shreds that its block may have.
     #[must_use]
     pub fn data_shreds_max(&self) -> u64 {
-        self.limits.data_shreds
+        self.state.limits.data_shreds
+    }
+
+    /// The chain's consensus protocol.
+    #[must_use]
+    pub fn consensus(&self) -> ConsensusKind {
+        self.consensus.kind()
     }
 
     /// The rules of its chain.
     #[must_use]
     pub fn rules(&self) -> Rules {
-        self.features.rules
+        self.state.features.rules
     }
 
     /// Whether a block's first FEC set must chain to its parent's block id (SIMD-0340).
     #[must_use]
     pub fn validates_chained_block_id(&self) -> bool {
-        self.features.has(&gates::validate_chained_block_id::ID)
+        self.state.features.has(&gates::validate_chained_block_id::ID)
     }
 
     /// The id that votes name its block by, once the node has set it. Under Tower BFT that is the Merkle root of the
@@ -265,32 +259,30 @@ impl Bank {
     /// The genesis hash, which identifies the chain.
     #[must_use]
     pub fn genesis_hash(&self) -> Hash {
-        self.parameters.genesis_hash
+        self.state.parameters.genesis_hash
     }
-}
 
-impl Bank {
     /// An account, if it exists.
     #[must_use]
     pub fn account(&self, key: &Pubkey) -> Option<AccountSharedData> {
-        self.lookup(key).map(|(account, _)| account).filter(|account| account.lamports() > 0)
+        self.state.account(key)
     }
 
     /// The lamports of an account, or 0 if it does not exist.
     #[must_use]
     pub fn balance(&self, key: &Pubkey) -> u64 {
-        self.account(key).map_or(0, |account| account.lamports())
+        self.state.balance(key)
     }
 
     /// The accounts that this block wrote, in the order of their first writes. Those without lamports were deleted.
     pub fn changed_accounts(&self) -> impl Iterator<Item = (&Pubkey, &AccountSharedData)> {
-        self.changed.accounts.iter()
+        self.state.changed.accounts.iter()
     }
 
     /// Calls `visit` for every account, by address, until it returns `false`.
     pub fn visit(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
         crate::accounts::expect_store(
-            self.rooted_accounts.scan(self.since_root(), &mut |key, (account, _)| visit(&key, &account)),
+            self.state.rooted_accounts.scan(self.since_root(), &mut |key, (account, _)| visit(&key, &account)),
         );
     }
 
@@ -299,7 +291,7 @@ impl Bank {
         let mut if_owned = |key: &Pubkey, account: &AccountSharedData| account.owner() != owner || visit(key, account);
         // In this order, so that nothing is missed if the root moves in between.
         let changed = self.since_root().into_iter().filter(|(_, (account, _))| account.owner() == owner);
-        let rooted = self.rooted_accounts.owners().accounts_of(owner);
+        let rooted = self.state.rooted_accounts.owners().accounts_of(owner);
         let Some(mut keys) = rooted else { return self.visit(&mut if_owned) };
         keys.extend(changed.map(|(key, _)| key));
         let _all = keys.iter().all(|key| self.account(key).is_none_or(|account| if_owned(key, &account)));
@@ -338,7 +330,7 @@ impl Bank {
     #[must_use]
     pub fn last_valid_block_height(&self, hash: &Hash) -> Option<u64> {
         let age = self.queue.age(hash).or_else(|| self.remembered_age(hash))?;
-        (self.position.block_height + self.blockhash_age_max()).checked_sub(age)
+        (self.state.position.block_height + self.blockhash_age_max()).checked_sub(age)
     }
 
     /// The slot and outcome of a transaction in one of this fork's recent blocks.
@@ -350,28 +342,142 @@ impl Bank {
     /// The minimum balance of an account with `length` bytes of data.
     #[must_use]
     pub fn rent_minimum(&self, length: usize) -> u64 {
-        self.parameters.rent.minimum_balance(length)
+        self.state.rent_minimum(length)
     }
 
     /// The least stake that may be delegated, in lamports.
     #[must_use]
     pub fn stake_minimum_delegation(&self) -> u64 {
-        let gate = match self.features.rules {
+        let gate = match self.state.features.rules {
             Rules::V3_1 => gates::stake_raise_minimum_delegation_to_1_sol::ID,
             Rules::V4_4 => gates::upgrade_bpf_stake_program_to_v5::ID,
         };
-        if self.features.has(&gate) { 1_000_000_000 } else { 1 }
+        if self.state.features.has(&gate) { 1_000_000_000 } else { 1 }
     }
 
     /// The key that may vote for a vote account in this bank's epoch.
     #[must_use]
     pub fn authorized_voter(&self, vote_account: &Pubkey) -> Option<Pubkey> {
-        self.stakes.votes.get(vote_account)?.authorized_voters.get_authorized_voter(self.position.epoch)
+        self.state.stakes.votes.get(vote_account)?.authorized_voters.get_authorized_voter(self.state.position.epoch)
     }
 
-    /// The slot in which a feature gate became active, or `None` if it is not active.
+    /// The bank of the block below, until this one is the root.
+    ///
+    /// # Panics
+    /// Never, since no thread panics while it holds the lock.
     #[must_use]
-    pub fn feature_activation(&self, gate: &Pubkey) -> Option<u64> {
-        self.account(gate).as_ref().and_then(activation)
+    pub fn parent(&self) -> Option<Arc<Self>> {
+        self.parent.read().expect("no panic while the parent is locked").clone()
+    }
+
+    /// The clock as of this bank.
+    ///
+    /// # Panics
+    /// Never, since every bank writes its clock when it is created.
+    #[must_use]
+    pub fn clock(&self) -> Clock {
+        self.state.clock()
+    }
+
+    /// The recent ancestors and their bank hashes, newest first.
+    #[must_use]
+    pub fn slot_hashes(&self) -> Vec<(u64, Hash)> {
+        bincode::deserialize(&self.cheats.clock.ledger_slot_hashes(&self.state)).unwrap_or_default()
+    }
+
+    /// The slots of this fork that SlotHistory remembers, newest first. A frozen bank is among them.
+    pub fn slot_history(&self) -> impl Iterator<Item = Slot> + use<> {
+        let history: SlotHistory = self.state.sysvar(&sysvar::slot_history::ID);
+        let slots = (history.oldest()..history.next_slot).rev();
+        slots.filter(move |slot| history.check(*slot) == Check::Found).map(Slot::new)
+    }
+
+    /// The stakes used for an epoch, if they are fixed and still kept.
+    #[must_use]
+    pub fn epoch_stakes(&self, epoch: Epoch) -> Option<Arc<EpochStakes>> {
+        self.state.epoch_stakes.get(&epoch.get()).cloned()
+    }
+
+    /// Whether state sync can rebuild this bank from its accounts. It cannot while an earlier commission or fee
+    /// collector of a vote account still applies, because no account holds those.
+    #[must_use]
+    pub fn can_be_rebuilt(&self) -> bool {
+        admission::has_present_terms(&self.state)
+    }
+
+    /// The rates of inflation in this epoch.
+    #[must_use]
+    pub fn inflation_rate(&self) -> InflationRate {
+        reward_points::inflation_rate(&self.state)
+    }
+
+    /// The inflation commission that a vote account has now, in basis points.
+    #[must_use]
+    pub fn commission_in_bps(&self, vote_account: &Pubkey) -> Option<u16> {
+        self.state.stakes.votes.get(vote_account).map(|vote| vote.inflation_rewards_commission_bps)
+    }
+
+    /// The feature gates that apply to an epoch's shreds. The result is final up to the epoch after this bank's; a
+    /// descendant may activate more for later ones.
+    #[must_use]
+    pub fn shred_gates(&self, epoch: Epoch) -> Gates {
+        shred_gates(&self.state, epoch)
+    }
+
+    /// Whether leaders end their blocks early while transactions await finality.
+    #[must_use]
+    pub fn is_instant(&self) -> bool {
+        self.instant.is_some()
+    }
+
+    /// For how many blocks a blockhash is valid.
+    #[must_use]
+    pub fn blockhash_age_max(&self) -> u64 {
+        if self.is_instant() { INSTANT_AGE_MAX } else { PROCESSING_AGE_MAX }
+    }
+
+    /// How many blocks old a blockhash is, if a chain with instant slots remembers it.
+    fn remembered_age(&self, blockhash: &Hash) -> Option<u64> {
+        Some(self.queue.last_index - self.instant.as_ref()?.index(blockhash)?)
+    }
+
+    /// The key that may cheat on this chain, if its genesis names one.
+    #[must_use]
+    pub const fn cheat_authority(&self) -> Option<Pubkey> {
+        self.cheats.authority
+    }
+
+    /// What cheats have done to this fork, apart from its accounts.
+    #[must_use]
+    pub const fn cheats(&self) -> &CheatState {
+        &self.cheats
+    }
+
+    /// This bank as the state that [`sundog_cheats::plan`] reads.
+    #[must_use]
+    pub fn cheat_state(&self) -> impl State {
+        self.cheats.view(&self.state, self.protected())
+    }
+
+    pub(super) fn protected(&self) -> Protected {
+        Protected { accounts: self.consensus.reserved_accounts(), has_pending_rewards: self.rewards_pending() }
+    }
+
+    /// The validators that may vote in an epoch, if its stakes are fixed and still kept.
+    #[must_use]
+    pub fn ranks(&self, epoch: Epoch) -> Option<Arc<Ranks>> {
+        self.ranks.get(&self.state, epoch)
+    }
+
+    /// The validators that may vote on a slot.
+    #[must_use]
+    pub fn ranks_at(&self, slot: Slot) -> Option<Arc<Ranks>> {
+        self.ranks(self.state.epoch_of(slot))
+    }
+
+    /// The BLS key that a vote account had when an epoch's stakes were fixed.
+    #[must_use]
+    pub fn bls_key(&self, epoch: Epoch, vote_account: &Pubkey) -> Option<&[u8]> {
+        self.state.terms(epoch.get(), vote_account).map(|terms| &terms.bls_key[..])
     }
 }

@@ -1,6 +1,12 @@
 //! Roots a bank, and restores it from the store.
 
-use super::{Bank, Parameters, Position, new, rewards::PendingRewards};
+use super::{
+    Bank,
+    cheats::CheatState,
+    epoch_rewards::PendingRewards,
+    parameters::{Parameters, Position},
+    state::BankState,
+};
 use crate::{
     accounts::{self, RootedAccounts},
     blockhash_queue::BlockhashQueue,
@@ -10,7 +16,6 @@ use crate::{
     rules::{Features, activation},
     stakes::{EpochTerms, Stakes},
     status_cache::{BlockStatuses, StatusCache},
-    svm::Svm,
 };
 use serde::{Deserialize, Serialize};
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -141,23 +146,24 @@ impl Bank {
     /// If the bank is not frozen.
     #[must_use]
     pub fn root_batch(&self) -> Batch {
-        let (unwritten, known) = self.rooted_accounts.unwritten();
+        let (unwritten, known) = self.state.rooted_accounts.unwritten();
         let new = self.statuses.blocks.iter().filter(|block| !known.contains(&block.slot));
         let stakes = |(epoch, stakes): (&u64, &Arc<EpochStakes>)| (*epoch, EpochStakes::clone(stakes));
         let saved = Saved {
             format: FORMAT,
-            position: self.position.clone(),
-            parameters: (*self.parameters).clone(),
+            position: self.state.position.clone(),
+            parameters: (*self.state.parameters).clone(),
             hash: self.hash(),
             queue: self.queue.clone(),
             lattice: self.lattice.to_bytes(),
-            epoch_stakes: self.epoch_stakes.iter().map(stakes).collect(),
+            epoch_stakes: self.state.epoch_stakes.iter().map(stakes).collect(),
             credits: None,
             status_slots: self.status_slots().collect(),
         };
-        let epoch_terms = self.epoch_terms.iter().map(|(epoch, terms)| (*epoch, EpochTerms::clone(terms))).collect();
+        let epoch_terms =
+            self.state.epoch_terms.iter().map(|(epoch, terms)| (*epoch, EpochTerms::clone(terms))).collect();
         let latest = Latest { epoch_terms, block_id: self.block_id() };
-        let mut batch = saved.batch(self.rewards.as_deref().cloned(), &latest, new.map(|block| &**block));
+        let mut batch = saved.batch(self.rewards.pending.as_deref().cloned(), &latest, new.map(|block| &**block));
         let mut changes = (*unwritten).clone();
         changes.extend(self.since_root());
         for (key, stored) in &changes {
@@ -174,8 +180,8 @@ impl Bank {
     pub(super) fn since_root(&self) -> BTreeMap<Pubkey, accounts::Stored> {
         let mut changes = BTreeMap::new();
         let mut take = |bank: &Self| {
-            for (key, account) in bank.changed.accounts.iter().filter(|_| !bank.is_rooted()) {
-                changes.entry(*key).or_insert_with(|| (account.clone(), bank.position.slot));
+            for (key, account) in bank.state.changed.accounts.iter().filter(|_| !bank.is_rooted()) {
+                changes.entry(*key).or_insert_with(|| (account.clone(), bank.state.position.slot));
             }
             bank.parent().filter(|_| !bank.is_rooted())
         };
@@ -190,7 +196,7 @@ impl Bank {
     /// rooted accounts. Banks on other forks are useless after that.
     pub fn squash(&self) {
         if !self.rooted.load(Ordering::Acquire) {
-            self.rooted_accounts.rooted(Seeded::new(&self.hash()), self.since_root());
+            self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), self.since_root());
             self.rooted.store(true, Ordering::Release);
         }
         let parent = self.parent.write().expect("no panic while the parent is locked").take();
@@ -201,7 +207,7 @@ impl Bank {
     /// Call when the store has the [`Self::root_batch`] of this bank and the bank is the root. Its changes then need
     /// not be kept for writing.
     pub fn written(&self) {
-        self.rooted_accounts.written(self.status_slots().collect());
+        self.state.rooted_accounts.written(self.status_slots().collect());
     }
 
     fn status_slots(&self) -> impl Iterator<Item = u64> {
@@ -232,29 +238,30 @@ impl Bank {
         let settings = settings.ok_or(RestoreError::Malformed("its chain settings"))?;
         let parameters = Parameters { inflation: added.inflation, settings, ..saved.parameters };
         let features = Arc::new(Features::read(&|id| activation(&read(id)?)));
-        let history = read(&sysvar::stake_history::ID);
-        let history = history.and_then(|history| bincode::deserialize(history.data()).ok()).unwrap_or_default();
-        let mut stakes = Stakes::new(saved.position.epoch, history, new::warmup(&features, &parameters));
-        let cheats = super::CheatState::read(&read);
+        let mut state = BankState::new(saved.position, Arc::new(parameters), features, accounts);
+        let history = state.sysvar(&sysvar::stake_history::ID);
+        state.stakes = Stakes::new(state.position.epoch, history, state.parameters.warmup(&state.features));
+        let cheats = CheatState::load(&mut state);
         for (key, account) in &staking {
-            if cheats.authority.is_none() || !sundog_cheats::detached::is_detached(&read, key) {
-                stakes.follow(key, account);
+            if !state.is_detached(key) {
+                state.stakes.follow(key, account);
             }
         }
-        let svm = Svm::new(saved.position.slot + cheats.slots_ahead, saved.position.epoch, &features);
-        let mut bank = Self::new(saved.position, Arc::new(parameters), features, accounts, svm);
+        let svm = cheats.clock.new_svm(&state);
+        let mut bank = Self::new(state, svm);
         bank.rooted = true.into();
         bank.cheats = cheats;
         bank.queue = saved.queue;
         bank.statuses = StatusCache::restore(statuses, earlier);
-        bank.stakes = stakes;
-        bank.epoch_stakes = saved.epoch_stakes.into_iter().map(|(epoch, stakes)| (epoch, Arc::new(stakes))).collect();
-        bank.epoch_terms = latest.epoch_terms.into_iter().map(|(epoch, terms)| (epoch, Arc::new(terms))).collect();
+        bank.state.epoch_stakes =
+            saved.epoch_stakes.into_iter().map(|(epoch, stakes)| (epoch, Arc::new(stakes))).collect();
+        bank.state.epoch_terms =
+            latest.epoch_terms.into_iter().map(|(epoch, terms)| (epoch, Arc::new(terms))).collect();
         bank.block_id = latest.block_id.map(Into::into).unwrap_or_default();
-        bank.rewards = added.rewards.map(Arc::new);
+        bank.rewards.pending = added.rewards.map(Arc::new);
         bank.lattice = lattice;
         bank.hash = Some(saved.hash);
-        bank.read_sysvars(&bank.svm);
+        bank.read_sysvars();
         bank.written();
         Ok(Arc::new(bank))
     }

@@ -58,6 +58,8 @@ pub(crate) struct SlotLimits {
     pub(crate) data_shreds: u64,
     /// Stake accounts that a block pays, unless paying all would take more than a tenth of the epoch.
     pub(crate) stake_rewards: u64,
+    /// What a vote account pays to be admitted to an epoch. It is free without the gate of Alpenglow.
+    pub(crate) ticket_lamports: u64,
 }
 
 impl SlotTime {
@@ -82,6 +84,11 @@ impl SlotTime {
             allocated_bytes: scaled(ALLOCATED_BYTES),
             data_shreds: scaled(DATA_SHREDS),
             stake_rewards: scaled(STAKE_REWARDS),
+            ticket_lamports: if active.contains_key(&sundog_types::alpenglow::GATE) {
+                self.ticket_lamports()
+            } else {
+                0
+            },
         }
     }
 }
@@ -174,7 +181,7 @@ mod tests {
             [gates::raise_block_limits_to_100m::ID, gates::raise_account_cu_limit::ID].map(|id| (id, 0)).into();
         let row = |ms| {
             let time = chain(400, &[(ms, 0)]).at(100);
-            let SlotLimits { block, account, allocated_bytes, data_shreds, stake_rewards } = time.limits(&active);
+            let SlotLimits { block, account, allocated_bytes, data_shreds, stake_rewards, .. } = time.limits(&active);
             [time.hashes_per_tick.expect("it hashes"), block, account, allocated_bytes, data_shreds, stake_rewards]
         };
         assert_eq!(row(350), [54_687, 87_500_000, 35_000_000, 87_500_000, 28_672, 3_584]);

@@ -7,10 +7,7 @@ use solana_fee_structure::FeeDetails;
 use solana_message::SanitizedMessage;
 use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
-use sundog_types::{Pubkey, transaction::Requested};
-
-/// The fee per signature, in lamports.
-pub const LAMPORTS_PER_SIGNATURE: u64 = 5_000;
+use sundog_types::{Pubkey, cost::LAMPORTS_PER_SIGNATURE, transaction::Requested};
 
 /// What the checks before execution found out about a transaction.
 pub(crate) struct Checked {

@@ -3,23 +3,23 @@
 //! SVM 4 cannot replay every block of a chain with the 3.1 rules, so both are linked. `engine` is the interface, and
 //! [`engine()`] is the only place that chooses between them.
 
-mod cost;
+pub(crate) mod cost;
 mod engine;
+mod fast_transfer;
 mod fees;
 mod forks;
 mod loading;
 mod outcome;
-mod plain;
 mod v3;
 mod v4;
 
-pub use cost::Cost;
 pub(crate) use engine::{Engine, Source};
+pub(crate) use fast_transfer::{FastPath, FastTransfer};
+pub use fees::Quote;
 pub(crate) use fees::{Checked, check, quote};
-pub use fees::{LAMPORTS_PER_SIGNATURE, Quote};
 pub use loading::{LoadError, check_program, check_program_for};
 pub(crate) use outcome::{Outcome, written};
-pub(crate) use plain::{Plain, Transfers};
+pub(crate) use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
 
 use crate::{
     genesis::ChainSettings,

@@ -1,7 +1,7 @@
 //! The outcome of a transaction, extracted from the SVM's result.
 
 use super::{
-    Cost, Environment,
+    Cost, Environment, cost,
     engine::{Execution, Processed, Program},
 };
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -20,7 +20,7 @@ pub(crate) struct Outcome {
     pub(crate) executed: bool,
     /// It neither loaded nor wrote any account of a program other than the system program. Then `before` holds the
     /// previous state of each account in `writes`.
-    pub(crate) plain: bool,
+    pub(crate) fast: bool,
     pub(crate) before: Vec<Option<AccountSharedData>>,
     /// The part of its fee that it pays for priority.
     pub(crate) priority_fee: u64,
@@ -41,9 +41,9 @@ pub(super) fn outcome(processed: Processed, tx: &SanitizedTransaction, environme
     let mut charged_units = units;
     if environment.settings.compute_unit_limit.is_some() {
         // The leader reserved only the requested units. Charging more could overfill its block and make it invalid.
-        charged_units = charged_units.min(Cost::before(tx, features).programs);
+        charged_units = charged_units.min(cost::before(tx, features).programs);
     }
-    let cost = Cost::after(tx, features, charged_units, loaded_bytes);
+    let cost = cost::after(tx, features, charged_units, loaded_bytes);
     let meta = StatusMeta {
         status,
         fee: fees.total_fee(),

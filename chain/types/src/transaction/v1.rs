@@ -2,6 +2,7 @@
 //! (protocol/transactions.md#version-1).
 
 use super::DecodeError;
+use crate::cost::{LOADED_BYTES_MAX, UNITS_MAX};
 use crate::read::{ReadError, Reader};
 use solana_message::{
     MessageHeader, VersionedMessage,
@@ -13,8 +14,6 @@ use solana_transaction::versioned::VersionedTransaction;
 /// The most bytes of a version 1 transaction.
 pub const V1_BYTES_MAX: usize = MAX_TRANSACTION_SIZE;
 pub(super) const SIGNATURE_BYTES: usize = 64;
-const UNITS_MAX: u32 = 1_400_000;
-const LOADED_BYTES_MAX: u32 = 64 << 20;
 const DEFAULT_HEAP_BYTES: u32 = 32 << 10;
 
 /// The limits and priority fee of a version 1 message, with defaults and caps applied.

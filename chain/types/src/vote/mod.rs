@@ -161,8 +161,8 @@ pub fn parse_vote(transaction: &VersionedTransaction) -> Option<ParsedVote> {
 }
 
 /// Whether the transaction is a vote: a legacy message with at most two signatures and a single instruction, which is a
-/// voting instruction of the vote program. All code that tells votes from other transactions uses this function. Other
-/// instructions for a vote account (withdraw, authorise, set the commission) are treated like any transaction.
+/// voting instruction of the vote program. Other instructions for a vote account (withdraw, authorize, set the
+/// commission) are treated like any transaction, except by a bank's cost model.
 #[must_use]
 pub fn is_simple_vote(transaction: &VersionedTransaction) -> bool {
     let VersionedMessage::Legacy(message) = &transaction.message else {

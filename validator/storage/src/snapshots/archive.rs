@@ -13,7 +13,7 @@ use std::{
 use sundog_runtime::{
     Bank,
     genesis::MAX_GENESIS_BYTES,
-    snapshot::{Import, PART_BYTES, Parts, SnapshotError, Subtotal, VERSION, VERSION_FILE, files},
+    snapshot::{self, Import, PART_BYTES, Parts, SnapshotError, Subtotal, VERSION, VERSION_FILE, files},
 };
 
 /// The name of the genesis in its archive.
@@ -29,12 +29,12 @@ const UNNAMED: &str = "archive.part";
 pub fn pack(bank: &Bank, root: &Root, directory: &Path) -> Result<(Name, Vec<Subtotal>), SnapshotError> {
     root.make()?;
     let mut subtotals = Vec::new();
-    let accounts = bank.write_parts(PART_BYTES, &mut |subtotal, part| {
+    let accounts = snapshot::write_parts(bank, PART_BYTES, &mut |subtotal, part| {
         fs::write(root.part(subtotals.len()), root::compress(part)?)?;
         subtotals.push(subtotal);
         Ok(())
     })?;
-    let Parts { bank: fields, statuses, hash } = bank.snapshot_parts(&accounts);
+    let Parts { bank: fields, statuses, hash } = snapshot::parts(bank, &accounts);
     let slot = bank.slot().get();
     let [bank_file, status_file, accounts_file] = files(slot);
     let mut tar = tar::Builder::new(Vec::new());

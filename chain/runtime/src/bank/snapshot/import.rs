@@ -7,7 +7,9 @@ use super::{
 use crate::{
     accounts::{self, RootedAccounts},
     bank::{
-        Bank, Parameters, Position,
+        Bank,
+        epoch_rewards::is_paying_rewards,
+        parameters::{Parameters, Position},
         saved::{EARLIER_KEY, FORMAT, Latest, Saved},
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
@@ -18,6 +20,8 @@ use crate::{
 };
 use bytes::Bytes;
 use solana_account::{Account, ReadableAccount};
+use solana_sdk_ids::sysvar;
+use solana_slot_history::{Check, SlotHistory};
 use solana_vote_interface::state::VoteStateV4;
 use std::{collections::BTreeMap, io::Read, sync::Arc};
 use sundog_types::{
@@ -141,7 +145,7 @@ impl Import {
         self.store.commit(&rooted(bank, block_id, &statuses, self.genesis_hash)?, false)?;
         let mut bank = Bank::restore(Arc::new(RootedAccounts::new(self.store)))?;
         let own = Arc::get_mut(&mut bank).expect("nobody else has it yet");
-        if let Some(gate) = own.unsupported() {
+        if let Some(gate) = own.consensus.unsupported(&own.state) {
             return Err(SnapshotError::Unsupported(gate));
         }
         // The hash is computed anew from what is there.
@@ -150,10 +154,11 @@ impl Import {
         if found != stated {
             return Err(SnapshotError::Hash { stated, found });
         }
-        if !own.knows_its_blocks() {
+        let history: SlotHistory = own.state.sysvar(&sysvar::slot_history::ID);
+        if own.statuses.blocks.iter().any(|block| history.check(block.slot) != Check::Found) {
             return Err(SnapshotError::Malformed("its status file lists blocks that do not match its chain"));
         }
-        if own.is_paying_rewards() {
+        if is_paying_rewards(&own.state) {
             return Err(SnapshotError::Paying);
         }
         Ok(Imported { bank, hard_forks })

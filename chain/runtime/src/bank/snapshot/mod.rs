@@ -2,8 +2,8 @@
 //! (protocol/snapshots.md).
 //!
 //! ```text
-//!  Bank --write_accounts--> account file -+                +--> Import --> store --> Bank
-//!       --snapshot_parts--> bank file ----+--> archive ----+
+//!  Bank --write_parts-----> account file -+                +--> Import --> store --> Bank
+//!       --parts-----------> bank file ----+--> archive ----+
 //!                           status file --+
 //!       --write_parts-----> the account file in parts, with subtotals --> Rebuild --> store --> Bank
 //! ```
@@ -17,9 +17,10 @@ mod status_file;
 mod write;
 
 pub use import::{Import, Imported};
-pub use part::{PART_BYTES, PART_BYTES_MAX, Subtotal, read_part};
+pub(super) use part::TakePart;
+pub use part::{PART_BYTES, PART_BYTES_MAX, Subtotal, read_part, write_parts};
 pub use rebuild::{Proven, Rebuild, oldest_usable_block};
-pub use write::{AccountsPart, Parts};
+pub use write::{AccountsPart, Parts, parts};
 
 use super::RestoreError;
 use sundog_types::{Hash, read::ReadError, store::StoreError};

@@ -67,32 +67,31 @@ impl Adding {
 }
 
 /// Takes a part with its subtotal.
-type TakePart<'a> = dyn FnMut(Subtotal, &[u8]) -> io::Result<()> + 'a;
+pub(in crate::bank) type TakePart<'a> = dyn FnMut(Subtotal, &[u8]) -> io::Result<()> + 'a;
 
-impl Bank {
-    /// Writes every account by address, in parts of about `length` bytes. That takes a while; the root may move
-    /// meanwhile, but not beyond this bank.
-    ///
-    /// # Errors
-    /// If `out` fails, or the root has passed this bank.
-    pub fn write_parts(&self, length: usize, out: &mut TakePart<'_>) -> Result<AccountsPart, SnapshotError> {
-        let (mut whole, mut total) = (AccountsPart::default(), LatticeSum::default());
-        let mut close = |adding: Adding, part: Vec<u8>| {
-            let Some(subtotal) = adding.finish() else { return Ok(()) };
-            total += &subtotal.sum;
-            out(subtotal, &part)
-        };
-        let (mut adding, mut part, mut written) = (Adding::default(), Vec::new(), Ok(()));
-        self.visit(&mut |key, account| {
-            adding.add(*key, account.clone());
-            whole.data_bytes += account.data().len() as u64;
-            written = account_file::write(&mut part, key, account).and_then(|bytes| {
-                whole.bytes += bytes;
-                if part.len() < length { Ok(()) } else { close(take(&mut adding), take(&mut part)) }
-            });
-            written.is_ok()
+/// Writes every account by address, in parts of about `length` bytes. That takes a while; the root may move
+/// meanwhile, but not beyond this bank.
+///
+/// # Errors
+/// If `out` fails, or the root has passed this bank.
+#[doc(hidden)]
+pub fn write_parts(bank: &Bank, length: usize, out: &mut TakePart<'_>) -> Result<AccountsPart, SnapshotError> {
+    let (mut whole, mut total) = (AccountsPart::default(), LatticeSum::default());
+    let mut close = |adding: Adding, part: Vec<u8>| {
+        let Some(subtotal) = adding.finish() else { return Ok(()) };
+        total += &subtotal.sum;
+        out(subtotal, &part)
+    };
+    let (mut adding, mut part, mut written) = (Adding::default(), Vec::new(), Ok(()));
+    bank.visit(&mut |key, account| {
+        adding.add(*key, account.clone());
+        whole.data_bytes += account.data().len() as u64;
+        written = account_file::write(&mut part, key, account).and_then(|bytes| {
+            whole.bytes += bytes;
+            if part.len() < length { Ok(()) } else { close(take(&mut adding), take(&mut part)) }
         });
-        written.and_then(|()| close(adding, part))?;
-        if total == self.lattice.to_sum() { Ok(whole) } else { Err(SnapshotError::Changed) }
-    }
+        written.is_ok()
+    });
+    written.and_then(|()| close(adding, part))?;
+    if total == bank.lattice.to_sum() { Ok(whole) } else { Err(SnapshotError::Changed) }
 }

@@ -5,8 +5,9 @@ use super::{SnapshotError, import::blocks, read_part};
 use crate::{
     accounts::{self, RootedAccounts},
     bank::{
-        Bank, Parameters, Position,
-        rewards::EpochRewards,
+        Bank, admission,
+        epoch_rewards::{EpochRewards, is_paying_rewards},
+        parameters::{Parameters, Position},
         saved::{FORMAT, Latest, Saved},
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
@@ -80,7 +81,13 @@ impl<'a> Rebuild<'a> {
             let is_untouched = |first: &AccountSharedData| {
                 account.owner == sysvar::ID || first.lamports() == account.lamports && first.data() == account.data
             };
-            let first = self.genesis.changed.get(&key).or_else(|| self.genesis.below.get(&key)).map(|(first, _)| first);
+            let first = self
+                .genesis
+                .state
+                .changed
+                .get(&key)
+                .or_else(|| self.genesis.state.below.get(&key))
+                .map(|(first, _)| first);
             account.rent_epoch = first.filter(is_untouched).map_or(u64::MAX, |first| first.rent_epoch());
             self.capitalization = self.capitalization.saturating_add(account.lamports);
             accounts::put(&mut batch, &key, &(account.into(), self.proven.slot.get()));
@@ -108,7 +115,7 @@ impl<'a> Rebuild<'a> {
         let ancestors = self.ancestors()?;
         // A hard fork at the first block changes that block's hash.
         let is_rehashed = forks.iter().any(|(fork, _)| fork <= self.genesis.slot());
-        let first = ancestors.iter().find(|(slot, _)| *slot == self.genesis.position.slot);
+        let first = ancestors.iter().find(|(slot, _)| *slot == self.genesis.state.position.slot);
         if !is_rehashed && first.is_some_and(|(_, hash)| *hash != self.genesis.hash()) {
             return Err(SnapshotError::Claim("the genesis"));
         }
@@ -122,7 +129,7 @@ impl<'a> Rebuild<'a> {
         let (rent, inflation) = (self.sysvar(&sysvar::rent::ID)?, self.inflation());
         let saved = Saved {
             format: FORMAT,
-            parameters: Parameters { rent, inflation, ..Parameters::clone(&self.genesis.parameters) },
+            parameters: Parameters { rent, inflation, ..Parameters::clone(&self.genesis.state.parameters) },
             hash: header.hash(),
             queue: queue(&blockhashes, position.block_height + 1)?,
             lattice: header.lattice.to_bytes(),
@@ -137,16 +144,16 @@ impl<'a> Rebuild<'a> {
         let mut bank = Bank::restore(self.accounts)?;
         let own = Arc::get_mut(&mut bank).expect("nobody else has it yet");
         own.set_hard_forks(forks);
-        own.fix_epoch_stakes();
-        own.assume_present_terms();
-        own.restore_voters();
-        if let Some(gate) = own.unsupported() {
+        admission::fix_epoch_stakes(&mut own.state);
+        admission::assume_present_terms(&mut own.state);
+        own.consensus.restore_voters(&mut own.state);
+        if let Some(gate) = own.consensus.unsupported(&own.state) {
             return Err(SnapshotError::Unsupported(gate));
         }
         if own.hash() != saved.hash {
             return Err(SnapshotError::HardFork(restarted));
         }
-        if own.is_paying_rewards() {
+        if is_paying_rewards(&own.state) {
             return Err(SnapshotError::Paying);
         }
         store.commit(&bank.root_batch(), false)?;
@@ -172,7 +179,7 @@ impl<'a> Rebuild<'a> {
     /// The blockhashes that can still be used, newest first, with their prices.
     fn blockhashes(&self, ancestors: &[(u64, Hash)]) -> Result<Vec<(Hash, u64)>, SnapshotError> {
         let mut hashes: Vec<(Hash, u64)> = self.sysvar(&sysvar::recent_blockhashes::ID)?;
-        match oldest_usable_block(ancestors).filter(|(slot, _)| *slot > self.genesis.position.slot) {
+        match oldest_usable_block(ancestors).filter(|(slot, _)| *slot > self.genesis.state.position.slot) {
             Some((_, bank_hash)) => {
                 let oldest = self.proven.oldest.filter(|oldest| oldest.hash() == bank_hash);
                 let oldest = oldest.ok_or(SnapshotError::Claim("the oldest blockhash"))?;
@@ -197,7 +204,7 @@ impl<'a> Rebuild<'a> {
         let ([(parent_slot, _), ..], [(_, price), (parent_blockhash, _), ..]) = (ancestors, blockhashes) else {
             return Err(SnapshotError::Malformed("it is the genesis"));
         };
-        let (slot, parameters) = (self.proven.slot.get(), &self.genesis.parameters);
+        let (slot, parameters) = (self.proven.slot.get(), &self.genesis.state.parameters);
         let (epoch, index) = parameters.epoch_schedule.get_epoch_and_slot_index(slot);
         let earlier = (slot - index..slot).filter(|slot| history.check(*slot) == Check::Found).count() as u64;
         let first_height = match epoch {
@@ -230,7 +237,7 @@ impl<'a> Rebuild<'a> {
     fn inflation(&self) -> Inflation {
         let features = Features::read(&|gate| activation(&self.accounts.get(gate)?.0));
         let mut later = BTreeMap::<Option<u64>, Vec<Pubkey>>::new();
-        for gate in features.active.keys().filter(|gate| !self.genesis.features.has(gate)) {
+        for gate in features.active.keys().filter(|gate| !self.genesis.state.features.has(gate)) {
             later.entry(features.activated(gate)).or_default().push(*gate);
         }
         let changed = later.range(Some(0)..).rev().find_map(|(_, together)| features.inflation_of(together));

@@ -85,7 +85,7 @@ fn a_snapshot_under_the_4_4_rules_carries_the_block_id_and_the_terms_of_each_epo
     bank.set_block_id(Hash::new_from_array([6; 32]));
     let read = import(&[&archive(&bank)], &bank).expect("it is whole").bank;
     assert_eq!((read.rules(), read.block_id()), (crate::Rules::V4_4, bank.block_id()));
-    assert_eq!((read.epoch_terms.len(), &read.epoch_terms), (2, &bank.epoch_terms));
+    assert_eq!((read.state.epoch_terms.len(), &read.state.epoch_terms), (2, &bank.state.epoch_terms));
 }
 
 #[test]

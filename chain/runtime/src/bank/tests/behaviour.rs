@@ -77,7 +77,7 @@ fn the_stake_program_is_there_and_delegates() {
     let transaction = unsigned(&[create, initialise, delegate], &FAUCET, bank.last_blockhash());
     let done = run(&mut bank, transaction).expect("it gets into the block");
     assert_eq!(done.status, Ok(()), "{:?}", done.logs);
-    let delegation = bank.stakes.delegations.get(&account).expect("it is followed").delegation;
+    let delegation = bank.state.stakes.delegations.get(&account).expect("it is followed").delegation;
     assert_eq!((delegation.voter_pubkey, delegation.stake), (address(3), 5 * SOL));
 }
 
@@ -236,7 +236,7 @@ fn addresses_come_from_a_lookup_table() {
         executable: false,
         rent_epoch: 0,
     };
-    bank.store(table, account.into());
+    bank.state.store(table, account.into());
     let message = |index: u8| {
         let lookup = solana_message::v0::MessageAddressTableLookup {
             account_key: table,
@@ -315,7 +315,7 @@ fn change_vote_state(bank: &mut Bank, vote_account: &Pubkey, change: impl FnOnce
     let mut data = bincode::serialize(&versions).unwrap();
     data.resize(3_762, 0);
     account.set_data_from_slice(&data);
-    bank.store(*vote_account, account);
+    bank.state.store(*vote_account, account);
 }
 
 #[test]
@@ -327,7 +327,7 @@ fn a_new_epoch_moves_observed_credits_forward() {
     let first = finish(next(&finish(bank)));
     assert_eq!(first.epoch().get(), 1);
     assert!(first.rewards_pending());
-    let credits = |bank: &Bank| bank.stakes.delegations[&address(4)].credits_observed;
+    let credits = |bank: &Bank| bank.state.stakes.delegations[&address(4)].credits_observed;
     let rewards = |bank: &Bank| bank.account(&sysvar::epoch_rewards::ID).unwrap();
     assert_eq!((credits(&first), rewards(&first).data()[80]), (0, 1));
     let second = next(&first);
@@ -415,7 +415,7 @@ fn the_accounts_of_a_program_are_the_same_by_their_list_and_by_reading_all() {
     for number in 0..20_u8 {
         let mut child = next(&bank);
         let account = solana_account::AccountSharedData::new(u64::from(number % 5), 0, &address(60 + number % 2));
-        child.store(address(100 + number % 3), account);
+        child.state.store(address(100 + number % 3), account);
         bank = finish(child);
         check(&bank);
         if number % 4 == 3 {

@@ -22,11 +22,11 @@ fn open() -> Bank {
 }
 
 fn edit(bank: &mut Bank, key: Pubkey, change: impl FnOnce(&mut VoteStateV4)) {
-    let mut state = VoteStateV4::clone(&bank.stakes.votes[&key]);
+    let mut state = VoteStateV4::clone(&bank.state.stakes.votes[&key]);
     change(&mut state);
     let mut account = bank.account(&key).unwrap();
     bincode::serialize_into(account.data_as_mut_slice(), &VoteStateVersions::new_v4(state)).unwrap();
-    bank.store(key, account);
+    bank.state.store(key, account);
 }
 
 /// Gives the first validator credits, and returns the first block of the next epoch.
@@ -57,7 +57,7 @@ fn a_vote_account_needs_a_bls_key_and_its_rent_to_get_epoch_stake() {
     assert!(!admitted(&|bank| {
         let mut account = bank.account(&OTHER_VOTE).unwrap();
         account.set_lamports(account.lamports() - 1);
-        bank.store(OTHER_VOTE, account);
+        bank.state.store(OTHER_VOTE, account);
     }));
 }
 
@@ -121,8 +121,8 @@ fn a_delegation_is_cut_to_what_its_account_holds_above_the_rent() {
         let mut bank = open();
         let mut account = bank.account(&idle).unwrap();
         account.set_lamports(bank.rent_minimum(200) + lamports);
-        bank.store(idle, account);
-        let delegation = after(next_epoch(bank)).stakes.delegations[&idle].delegation;
+        bank.state.store(idle, account);
+        let delegation = after(next_epoch(bank)).state.stakes.delegations[&idle].delegation;
         (delegation.stake, delegation.deactivation_epoch)
     };
     assert_eq!([cut_to(5), cut_to(0)], [(5, u64::MAX), (0, 0)]);

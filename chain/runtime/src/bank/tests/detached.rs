@@ -35,7 +35,7 @@ fn stake_that_a_cheat_wrote_and_its_splits_never_count_also_after_a_restart() {
         }
         assert_eq!(bank.current_epoch_stakes(), staked);
         assert_eq!(bank.vote_accounts().len(), 1);
-        assert_eq!(bank.stakes.delegations.len(), 1);
+        assert_eq!(bank.state.stakes.delegations.len(), 1);
         bank.hash()
     });
     assert_eq!(hashes[0], hashes[1]);

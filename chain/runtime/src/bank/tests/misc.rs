@@ -1,7 +1,7 @@
 //! Fees, rent and durable nonces, against the reference's vectors.
 
 use super::*;
-use crate::svm::Plain;
+use crate::svm::FastTransfer;
 use solana_nonce::{
     state::{Data, DurableNonce, State},
     versions::Versions,
@@ -95,7 +95,7 @@ fn a_transfer_costs_no_more_than_was_reserved_for_it_even_if_the_receiver_is_lar
     let create = system::create_account(&FAUCET, &to, lamports, space as u64, &system_program::ID);
     run(&mut bank, unsigned(&[create], &FAUCET, parent.last_blockhash())).expect("it is created");
     let transfer = unsigned(&[system::transfer(&FAUCET, &to, 5)], &FAUCET, parent.last_blockhash());
-    let reserved = Plain::read(&transfer, &bank.features).expect("it looks plain").cost_max(&transfer);
+    let reserved = FastTransfer::read(&transfer, &bank.state.features).expect("it looks plain").cost_max(&transfer);
     let cost = bank.execute(&[transfer]).costs()[0].expect("it can be part of the block");
     assert!(cost.loaded_accounts >= 2_560 && cost.units() <= reserved.units(), "{cost:?} {reserved:?}");
 }

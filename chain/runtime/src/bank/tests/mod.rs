@@ -4,27 +4,30 @@ mod behaviour;
 mod cheats;
 mod collectors;
 mod detached;
-mod first;
+mod fast_transfer;
 mod misc;
-mod plain;
 mod rules;
 mod settings;
 mod timeline;
 mod vote_program;
+mod warp;
 
 use super::*;
-use crate::genesis::{GenesisRules, GenesisValidator, LocalnetGenesis};
-use crate::rules::Rules;
+use crate::genesis::{GenesisConfig, GenesisRules, GenesisValidator, LocalnetGenesis};
+use crate::{RootedAccounts, rules::Rules};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use solana_account::ReadableAccount;
 use solana_instruction::{AccountMeta, Instruction};
 use solana_message::{Message, VersionedMessage};
+use solana_rent::Rent;
 use solana_sdk_ids::{sysvar, vote};
 use solana_transaction::versioned::VersionedTransaction;
+use solana_transaction_error::TransactionError;
 use solana_vote_interface::state::VoteStateV4;
+use std::collections::BTreeMap;
 use sundog_types::{
-    Signature, Slot,
+    HardForks, Pubkey, Signature, Slot,
     executed::StatusMeta,
     store::{Batch, Space, Store, StoreError, Write},
 };
@@ -157,10 +160,7 @@ pub(super) fn unsigned(instructions: &[Instruction], payer: &Pubkey, blockhash: 
 }
 
 /// Executes and commits one transaction; `Err` if it was rejected.
-pub(super) fn run(
-    bank: &mut Bank,
-    transaction: VersionedTransaction,
-) -> Result<StatusMeta, solana_transaction_error::TransactionError> {
+pub(super) fn run(bank: &mut Bank, transaction: VersionedTransaction) -> Result<StatusMeta, TransactionError> {
     let executed = bank.execute(&[transaction]);
     match executed.first_rejected() {
         Some((_, error)) => Err(error),

@@ -56,7 +56,7 @@ fn the_rules_come_from_the_genesis_and_survive_a_restart() {
         store.commit(&bank.root_batch(), false).unwrap();
         let restored = Bank::restore(Arc::new(RootedAccounts::new(store))).unwrap();
         assert_eq!((restored.rules(), restored.block_id()), (rules, bank.block_id()));
-        assert_eq!(restored.epoch_terms, bank.epoch_terms);
+        assert_eq!(restored.state.epoch_terms, bank.state.epoch_terms);
         assert_eq!(finish(next(&restored)).hash(), finish(next(&bank)).hash());
     }
     assert_eq!(genesis.build_under(&GenesisRules::default()), Err(BuildError::NoBlsKey(address(3))));
@@ -185,8 +185,13 @@ fn rent_and_slot_time_gates_take_effect_at_epoch_boundaries() {
     let mut seen = Vec::new();
     for slot in [63, 64, 128] {
         bank = finish(Bank::child(&bank, Slot::new(slot), NODE));
-        assert_eq!(bank.sysvar::<solana_rent::Rent>(&sysvar::rent::ID), *bank.rent());
-        seen.push((bank.rent_minimum(0) / 128, bank.nanoseconds_per_slot(), bank.hashes_per_tick(), bank.limits.block));
+        assert_eq!(bank.state.sysvar::<solana_rent::Rent>(&sysvar::rent::ID), *bank.rent());
+        seen.push((
+            bank.rent_minimum(0) / 128,
+            bank.nanoseconds_per_slot(),
+            bank.hashes_per_tick(),
+            bank.state.limits.block,
+        ));
     }
     let full = |rent| (rent, 400_000_000, Some(2), 100_000_000);
     assert_eq!(seen, [full(6_960), full(2_575), (2_575, 200_000_000, Some(31_250), 50_000_000)]);

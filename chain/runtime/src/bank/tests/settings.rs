@@ -117,7 +117,7 @@ fn a_transfer_to_the_settings_address_changes_no_setting() {
         let gift = system::transfer(&FAUCET, &ChainSettings::ADDRESS, 1_000_000);
         let meta = run(&mut bank, unsigned(&[gift], &FAUCET, parent.last_blockhash())).expect("it lands");
         assert_eq!(meta.status, Ok(()));
-        assert_eq!(restarted(&finish(bank)).parameters.settings, settings);
+        assert_eq!(restarted(&finish(bank)).state.parameters.settings, settings);
     }
 }
 

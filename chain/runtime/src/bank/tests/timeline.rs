@@ -38,7 +38,7 @@ fn assert_votes(bank: &mut Bank) {
 fn programs_see_the_traveled_slots_in_slot_hashes_and_votes_the_ledgers_also_after_a_restart() {
     let mut bank = travel(travel(open(), 1_000), 5_000);
     assert_eq!(bank.clock().slot, 5_001);
-    assert_eq!(slots(bank.shown_slot_hashes()), [5_000, 1_000, 0]);
+    assert_eq!(slots(bank.state.sysvar(&sysvar::slot_hashes::ID)), [5_000, 1_000, 0]);
     assert_eq!(slots(bank.slot_hashes()), [2, 1, 0]);
     assert_votes(&mut bank);
     let bank = finish(bank);
@@ -104,15 +104,18 @@ fn the_time_can_be_set_back_and_an_import_then_raises_only_the_slot() {
     let bank = after(open(), Cheat::SetClock { slot: 0, timestamp: now - YEAR });
     assert_eq!((bank.clock().slot, bank.clock().epoch_start_timestamp), (2, now - YEAR));
     let bank = after(bank, catch_up);
-    assert_eq!((bank.clock().slot, bank.clock().unix_timestamp), (901, bank.ledger_clock().unix_timestamp - YEAR));
+    assert_eq!(
+        (bank.clock().slot, bank.clock().unix_timestamp),
+        (901, bank.cheats.clock.ledger_clock(&bank.state).unix_timestamp - YEAR)
+    );
 }
 
 #[test]
 fn a_reset_returns_to_the_ledgers_clock_and_removes_only_unprotected_accounts() {
     let bank = after(a_year_later(after(open(), fund(TARGET, SOL))), Cheat::PauseClock);
     let mut bank = after(bank, Cheat::ResetNetwork { remove: vec![TARGET, NODE, address(3), sysvar::rent::ID] });
-    assert_eq!((bank.clock(), bank.clock().slot), (bank.ledger_clock(), 5));
-    assert_eq!(slots(bank.shown_slot_hashes()), [4, 3, 2, 1, 0]);
+    assert_eq!((bank.clock(), bank.clock().slot), (bank.cheats.clock.ledger_clock(&bank.state), 5));
+    assert_eq!(slots(bank.state.sysvar(&sysvar::slot_hashes::ID)), [4, 3, 2, 1, 0]);
     let exists = [TARGET, NODE, address(3), sysvar::rent::ID].map(|key| bank.account(&key).is_some());
     assert_eq!(exists, [false, true, true, true]);
     assert_votes(&mut bank);

@@ -34,7 +34,7 @@ fn expected(result: &str) -> String {
 /// Writes blocks, oldest first, into the SlotHashes sysvar.
 fn know(bank: &mut Bank, blocks: &[(u64, Hash)]) {
     let newest: Vec<_> = blocks.iter().rev().take(512).copied().collect();
-    bank.write_sysvar(sysvar::slot_hashes::ID, &newest, 20_488);
+    bank.state.write_sysvar(sysvar::slot_hashes::ID, &newest, 20_488);
 }
 
 #[test]
@@ -61,8 +61,8 @@ fn every_attempt_ends_as_the_reference_says() {
         let known = attempt["ancestors"].as_u64().unwrap() as usize;
         let mut bank = Bank::child(&genesis, Slot::new(slot), node);
         know(&mut bank, &blocks[..known]);
-        bank.store(vote_account, account.clone());
-        bank.svm.read_sysvars(&bank);
+        bank.state.store(vote_account, account.clone());
+        bank.svm.read_sysvars(&bank.state);
         let at = format!("attempt {number}, {}", attempt["what"]);
         assert_eq!(state(&bank, &vote_account), attempt["before"], "before, {at}");
         let signer = if attempt["signer"] == "stranger" { address(77) } else { voter };

@@ -15,7 +15,7 @@ fn begun(first_slot: u64) -> Arc<Bank> {
 }
 
 #[test]
-fn the_first_block_stands_where_it_is_asked_to_and_knows_its_leaders() {
+fn the_first_block_is_at_the_warp_slot_and_knows_its_leaders() {
     let zero = begun(0);
     for first in [1, EPOCH, EPOCH + 5, 9 * EPOCH - 1, 3_000_000 * EPOCH + 7] {
         let (bank, epoch) = (begun(first), first / EPOCH);
@@ -29,9 +29,12 @@ fn the_first_block_stands_where_it_is_asked_to_and_knows_its_leaders() {
             let stakes = bank.epoch_stakes(Epoch::new(epoch)).expect("they are fixed");
             assert_eq!(Some(stakes.by_node()), zero.epoch_stakes(Epoch::new(0)).map(|stakes| stakes.by_node()));
         }
-        let history: SlotHistory = bank.sysvar(&sysvar::slot_history::ID);
+        let history: SlotHistory = bank.state.sysvar(&sysvar::slot_history::ID);
         assert_eq!((history.check(first), history.newest()), (Check::Found, first));
-        assert!(bank.knows_its_blocks(), "a snapshot of it can be read");
+        assert!(
+            bank.statuses.blocks.iter().all(|block| history.check(block.slot) == Check::Found),
+            "a snapshot of it can be read"
+        );
     }
 }
 
@@ -46,7 +49,7 @@ fn no_time_has_passed_before_the_first_block_and_the_clock_does_not_jump_after_i
         let start = crate::clock::EpochStart {
             slot: first / EPOCH * EPOCH,
             timestamp: clock.epoch_start_timestamp,
-            times: &bank.slot_times,
+            times: &bank.state.slot_times,
         };
         let vote = crate::clock::Sample { slot: first + 1, timestamp: 1_700_000_001, stake: 1 };
         assert_eq!(crate::clock::estimate(first + 1, [vote].into_iter(), start), Some(1_700_000_001));
@@ -54,7 +57,7 @@ fn no_time_has_passed_before_the_first_block_and_the_clock_does_not_jump_after_i
 }
 
 #[test]
-fn epochs_go_on_transactions_land_and_the_store_gives_all_of_it_back() {
+fn a_warped_chain_crosses_epochs_lands_transactions_and_is_restored() {
     let genesis = LocalnetGenesis { first_slot: 70 * EPOCH - 3, ..localnet(EPOCH) };
     let store: Arc<dyn Store> = Arc::new(Memory::default());
     let accounts = || Arc::new(RootedAccounts::new(Arc::clone(&store)));
@@ -74,7 +77,7 @@ fn epochs_go_on_transactions_land_and_the_store_gives_all_of_it_back() {
             tip = finish(child);
         }
         assert_eq!((tip.epoch().get(), tip.balance(&address(100))), (70, 6_000_015));
-        let history: svm_stake::stake_history::StakeHistory = tip.sysvar(&sysvar::stake_history::ID);
+        let history: svm_stake::stake_history::StakeHistory = tip.state.sysvar(&sysvar::stake_history::ID);
         let epochs: Vec<u64> = history.iter().map(|(epoch, _)| *epoch).collect();
         assert_eq!(epochs, [69, 0], "as in the reference, nothing is said of the epochs between");
         assert!(tip.epoch_stakes(Epoch::new(71)).is_some());

@@ -1,7 +1,7 @@
 //! Compares plain transfers without the SVM to the SVM.
 
 use super::*;
-use crate::bank::execute::{ExecuteOptions, Executed, Item};
+use crate::bank::{execute::Item, groups::ExecuteOptions};
 use solana_account::Account;
 use solana_message::{MessageHeader, compiled_instruction::CompiledInstruction, v0};
 use solana_sdk_ids::{bpf_loader, compute_budget, incinerator, system_program};
@@ -27,8 +27,8 @@ impl Dice {
     }
 }
 
-const PLAIN: ExecuteOptions = ExecuteOptions { after: true, plain: true };
-const SVM: ExecuteOptions = ExecuteOptions { after: true, plain: false };
+const FAST: ExecuteOptions = ExecuteOptions { after: true, fast: true };
+const SVM: ExecuteOptions = ExecuteOptions { after: true, fast: false };
 
 /// The minimum balance of an account without data.
 const MINIMUM: u64 = 890_880;
@@ -189,10 +189,10 @@ fn told(item: &Item) -> impl PartialEq + std::fmt::Debug + '_ {
     (&item.transaction, item.message_hash, outcome)
 }
 
-fn same(plain: &Executed, svm: &Executed) {
-    assert_eq!(plain.items.len(), svm.items.len());
-    for (plain, svm) in plain.items.iter().zip(&svm.items) {
-        assert_eq!(told(plain), told(svm));
+fn same(fast: &Executed, svm: &Executed) {
+    assert_eq!(fast.items.len(), svm.items.len());
+    for (fast, svm) in fast.items.iter().zip(&svm.items) {
+        assert_eq!(told(fast), told(svm));
     }
 }
 
@@ -204,7 +204,7 @@ struct Tally([usize; 4]);
 impl Tally {
     fn count(&mut self, executed: &Executed) {
         let outcomes = || executed.items.iter().filter_map(|item| item.result.as_ref().ok());
-        self.0[0] += outcomes().filter(|outcome| outcome.plain).count();
+        self.0[0] += outcomes().filter(|outcome| outcome.fast).count();
         self.0[1] += outcomes().filter(|outcome| outcome.meta.status.is_ok()).count();
         self.0[2] += outcomes().count();
         self.0[3] += executed.items.len();
@@ -234,7 +234,7 @@ fn blocks_under(rules: Rules, seed: u64, slots: usize, threads: usize) -> Tally 
             // Some transactions are repeated, from this batch or an earlier one.
             before.extend(batch.iter().filter(|_| dice.one_in(40)).cloned());
             batch.extend(before.iter().filter(|_| dice.one_in(20)).cloned());
-            let fast = pool.install(|| with.execute_with(batch.clone(), PLAIN));
+            let fast = pool.install(|| with.execute_with(batch.clone(), FAST));
             let slow = without.execute_with(batch, SVM);
             same(&fast, &slow);
             tally.count(&fast);
@@ -285,11 +285,12 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
     let all = &crate::genesis::FEATURE_GATES[..];
     for off in all.chunks(1).chain([all]) {
         let mut bank = next(&parent);
-        let activated = |id: &Pubkey| parent.features.activated(id).filter(|_| off.iter().all(|gate| gate.id != *id));
-        bank.features = Arc::new(crate::rules::Features::read(&activated));
-        bank.svm = Svm::new(bank.position.slot, bank.position.epoch, &bank.features);
-        bank.svm.read_sysvars(&bank);
-        let fast = bank.execute_with(batch.clone(), PLAIN);
+        let activated =
+            |id: &Pubkey| parent.state.features.activated(id).filter(|_| off.iter().all(|gate| gate.id != *id));
+        bank.state.features = Arc::new(crate::rules::Features::read(&activated));
+        bank.svm = Svm::new(bank.state.position.slot, bank.state.position.epoch, &bank.state.features);
+        bank.svm.read_sysvars(&bank.state);
+        let fast = bank.execute_with(batch.clone(), FAST);
         let slow = bank.execute_with(batch.clone(), SVM);
         for (fast, slow) in fast.items.iter().zip(&slow.items) {
             assert_eq!(told(fast), told(slow), "without {off:?}");
@@ -313,7 +314,7 @@ fn a_transfer_loads_142_bytes_under_simd_0186_and_14_without() {
 }
 
 #[test]
-fn a_transfer_is_taken_for_plain_and_one_that_fails_is_not() {
+fn a_transfer_takes_the_fast_path_unless_it_fails() {
     let mut genesis = localnet(64);
     genesis.more_accounts = users();
     let bank = next(&start(&genesis));
@@ -322,7 +323,7 @@ fn a_transfer_is_taken_for_plain_and_one_that_fails_is_not() {
         let executed = bank.execute(&[unsigned(&[pay], &user(20), bank.last_blockhash())]);
         let outcome = executed.items[0].result.as_ref().unwrap();
         (
-            outcome.plain,
+            outcome.fast,
             outcome.meta.status.clone().map_err(|error| matches!(error, TransactionError::InstructionError(..))),
         )
     };
@@ -349,14 +350,14 @@ fn transfers_between_votes_and_stakes_keep_their_order() {
         pay(&new, &user(20), 7),
         pay(&user(22), &user(20), 7),
     ];
-    let (fast, slow) = (bank.execute_with(batch.clone(), PLAIN), bank.execute_with(batch, SVM));
+    let (fast, slow) = (bank.execute_with(batch.clone(), FAST), bank.execute_with(batch, SVM));
     same(&fast, &slow);
-    let plain: Vec<_> =
-        fast.items.iter().map(|item| item.result.as_ref().map(|o| (o.plain, o.meta.status.is_ok()))).collect();
-    assert_eq!(plain[0], Ok((true, true)));
-    assert_eq!(plain[1], Ok((false, true)));
-    assert_eq!(plain[2], Ok((false, true)));
-    assert_eq!(plain[4], Ok((true, true)));
+    let fast: Vec<_> =
+        fast.items.iter().map(|item| item.result.as_ref().map(|o| (o.fast, o.meta.status.is_ok()))).collect();
+    assert_eq!(fast[0], Ok((true, true)));
+    assert_eq!(fast[1], Ok((false, true)));
+    assert_eq!(fast[2], Ok((false, true)));
+    assert_eq!(fast[4], Ok((true, true)));
 }
 
 const LOADER: Pubkey = solana_sdk_ids::bpf_loader_upgradeable::ID;
@@ -416,15 +417,15 @@ fn a_program_that_was_deployed_in_a_batch_without_an_entry_leaves_nothing_behind
         if given_up {
             let pay = solana_system_interface::instruction::transfer(&user(20), &user(23), 1);
             let batch = vec![unsigned(&deploy(address(90))), unsigned(&[pay]), unsigned(&[call(b"a")])];
-            let executed = bank.execute_with(batch, PLAIN);
+            let executed = bank.execute_with(batch, FAST);
             deployed(&executed);
         }
-        let executed = bank.execute_with(vec![unsigned(&deploy(address(91)))], PLAIN);
+        let executed = bank.execute_with(vec![unsigned(&deploy(address(91)))], FAST);
         deployed(&executed);
         bank.commit(executed);
         let child = next(&finish(bank));
         let batch = vec![super::unsigned(&[call(b"a")], &user(20), child.last_blockhash())];
-        child.execute_with(batch, PLAIN)
+        child.execute_with(batch, FAST)
     };
     let (plain, given_up) = (after(false), after(true));
     same(&given_up, &plain);
@@ -452,7 +453,7 @@ fn a_program_that_is_deployed_between_transfers_runs_from_the_next_block_on() {
         batch.extend([unsigned(&[pay(user(22), 2)], user(22)), unsigned(&[pay(user(20), 3)], user(20))]);
         batch.extend([unsigned(&[call(b"after")], user(20)), unsigned(&[pay(user(22), 4)], user(22))]);
         let mut banks = parents.each_ref().map(next);
-        let (fast, slow) = (banks[0].execute_with(batch.clone(), PLAIN), banks[1].execute_with(batch, SVM));
+        let (fast, slow) = (banks[0].execute_with(batch.clone(), FAST), banks[1].execute_with(batch, SVM));
         same(&fast, &slow);
         ran.extend(fast.items.iter().map(|item| item.result.as_ref().is_ok_and(|outcome| outcome.meta.status.is_ok())));
         assert_eq!(banks[0].commit(fast), banks[1].commit(slow));

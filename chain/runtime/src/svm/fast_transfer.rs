@@ -1,4 +1,4 @@
-//! Plain transfers without the SVM.
+//! The fast path for plain transfers, which skips the SVM.
 //!
 //! Most transactions on a payments chain move lamports between accounts without data. For these the SVM sets up
 //! everything that programs in general need: a transaction context, an invocation, a virtual machine that is never
@@ -27,7 +27,7 @@ use solana_account::{AccountSharedData, ReadableAccount, WritableAccount};
 use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, native_loader, system_program};
 use solana_transaction::versioned::VersionedTransaction;
-use sundog_types::{Pubkey, executed::StatusMeta};
+use sundog_types::{Pubkey, cost::LOADED_BYTES_MAX, executed::StatusMeta};
 
 /// The most accounts of an accepted transaction: few enough to find duplicates by comparing all pairs.
 const ACCOUNTS_MAX: usize = 16;
@@ -37,8 +37,6 @@ const INSTRUCTIONS_MAX: usize = 16;
 const UNITS: u64 = 150;
 /// Bytes that each account adds to the loaded accounts in addition to its data, under SIMD-0186.
 const ACCOUNT_BYTES: u32 = 64;
-/// The most bytes of accounts that any transaction may load.
-const LOADED_BYTES_MAX: u32 = 64 << 20;
 /// Rent epoch of accounts that are exempt from rent.
 const EXEMPT: u64 = u64::MAX;
 /// The first bytes of a transfer's data. The lamports follow.
@@ -46,7 +44,7 @@ const TRANSFER_TAG: [u8; 4] = [2, 0, 0, 0];
 
 /// A transaction that looks like a plain transfer, and the settings from its compute budget instructions.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Plain {
+pub(crate) struct FastTransfer {
     /// How many of its accounts are writable. They come before the programs.
     pub(crate) written: usize,
     priority_fee: u64,
@@ -65,7 +63,7 @@ fn transfer(instruction: &CompiledInstruction) -> Option<(usize, usize, u64)> {
     Some((usize::from(from), usize::from(to), u64::from_le_bytes(lamports.try_into().ok()?)))
 }
 
-impl Plain {
+impl FastTransfer {
     /// Returns `None` if the transaction itself shows that it is not plain.
     pub(crate) fn read(transaction: &VersionedTransaction, features: &Features) -> Option<Self> {
         let message = &transaction.message;
@@ -101,14 +99,19 @@ impl Plain {
         }
         let account_bytes = if features.counts_account_overhead { ACCOUNT_BYTES } else { 0 };
         let stores_unchanged = features.rules == Rules::V3_1;
-        let plain = Self { written, priority_fee: 0, bytes_max: u32::MAX, account_bytes, stores_unchanged };
-        if budgeted { plain.budgeted(message, features) } else { Some(plain) }
+        let fast = Self { written, priority_fee: 0, bytes_max: u32::MAX, account_bytes, stores_unchanged };
+        if budgeted { fast.budgeted(message, features) } else { Some(fast) }
     }
 
     /// The most that such a transaction can cost of a block. Its accounts may turn out to be large.
     pub(crate) fn cost_max(&self, transaction: &VersionedTransaction) -> Cost {
-        let units = UNITS * transaction.message.instructions().len() as u64;
-        Cost::of_transfers(transaction, self.written, units, self.bytes_max.min(LOADED_BYTES_MAX))
+        self.cost(transaction, self.bytes_max.min(LOADED_BYTES_MAX))
+    }
+
+    fn cost(&self, transaction: &VersionedTransaction, loaded_bytes: u32) -> Cost {
+        let instructions = transaction.message.instructions();
+        let units = UNITS * instructions.len() as u64;
+        Cost::of(transaction.signatures.len(), instructions, self.written as u64, units, loaded_bytes)
     }
 
     /// Applies the compute budget instructions.
@@ -132,7 +135,7 @@ fn distinct(keys: &[Pubkey], written: usize) -> bool {
 type Loaded = (Vec<(Pubkey, AccountSharedData)>, Vec<Option<AccountSharedData>>, u32);
 
 /// What all plain transfers of a bank share.
-pub(crate) struct Transfers {
+pub(crate) struct FastPath {
     system: AccountSharedData,
     budget: AccountSharedData,
     /// The rent-exempt minimum of an account without data.
@@ -141,7 +144,7 @@ pub(crate) struct Transfers {
     after: bool,
 }
 
-impl Transfers {
+impl FastPath {
     /// Returns `None` if the programs do not exist.
     pub(crate) fn new(read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>, minimum: u64, after: bool) -> Option<Self> {
         let program = |id: &Pubkey| read(id).filter(|account| native_loader::check_id(account.owner()));
@@ -157,42 +160,41 @@ impl Transfers {
     pub(crate) fn execute(
         &self,
         transaction: &VersionedTransaction,
-        plain: Plain,
+        fast: FastTransfer,
         is_free: bool,
         read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>,
     ) -> Option<Outcome> {
         let keys = transaction.message.static_account_keys();
-        let (written, programs) = keys.split_at(plain.written);
-        let (mut accounts, replaced, loaded_bytes) = self.load(written, plain, read)?;
-        let sizes = programs.iter().map(|key| plain.account_bytes + self.program(key).data().len() as u32);
+        let (written, programs) = keys.split_at(fast.written);
+        let (mut accounts, replaced, loaded_bytes) = self.load(written, fast, read)?;
+        let sizes = programs.iter().map(|key| fast.account_bytes + self.program(key).data().len() as u32);
         let loaded_bytes = loaded_bytes + sizes.sum::<u32>();
         let (base_fee, priority_fee) = if is_free {
             (0, 0)
         } else {
-            (LAMPORTS_PER_SIGNATURE * transaction.signatures.len() as u64, plain.priority_fee)
+            (LAMPORTS_PER_SIGNATURE * transaction.signatures.len() as u64, fast.priority_fee)
         };
         let pre_balances = self.lamports(&accounts, programs);
         let payer = &mut accounts[0].1;
         let rest = payer.lamports().checked_sub(base_fee.checked_add(priority_fee)?)?;
         payer.set_lamports(rest);
-        let fits = loaded_bytes <= plain.bytes_max && rest >= self.minimum;
+        let fits = loaded_bytes <= fast.bytes_max && rest >= self.minimum;
         let instructions = transaction.message.instructions();
         fits.then(|| move_lamports(&mut accounts, instructions)).flatten()?;
         let is_usual = |((_, account), before): (&(Pubkey, AccountSharedData), &u64)| {
-            account.lamports() >= self.minimum && (plain.stores_unchanged || account.lamports() != *before)
+            account.lamports() >= self.minimum && (fast.stores_unchanged || account.lamports() != *before)
         };
         if !accounts.iter().zip(&pre_balances).all(is_usual) {
             return None;
         }
-        let units = UNITS * instructions.len() as u64;
-        let cost = Cost::of_transfers(transaction, plain.written, units, loaded_bytes);
+        let cost = fast.cost(transaction, loaded_bytes);
         let meta = StatusMeta {
             fee: base_fee + priority_fee,
             pre_balances,
             post_balances: self.lamports(&accounts, programs),
             inner_instructions: Some(Vec::new()),
             logs: Some(logs(&transaction.message)),
-            compute_units: Some(units),
+            compute_units: Some(cost.programs),
             cost_units: Some(cost.units()),
             ..StatusMeta::default()
         };
@@ -204,7 +206,7 @@ impl Transfers {
         Some(Outcome {
             meta,
             executed: true,
-            plain: true,
+            fast: true,
             before: replaced,
             priority_fee,
             loaded_bytes,
@@ -219,7 +221,7 @@ impl Transfers {
     fn load(
         &self,
         keys: &[Pubkey],
-        plain: Plain,
+        fast: FastTransfer,
         read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>,
     ) -> Option<Loaded> {
         let (mut accounts, mut replaced) = (Vec::with_capacity(keys.len()), Vec::with_capacity(keys.len()));
@@ -234,7 +236,7 @@ impl Transfers {
                         && !account.executable()
                         && account.lamports() >= self.minimum;
                     usual.then_some(())?;
-                    bytes += plain.account_bytes;
+                    bytes += fast.account_bytes;
                     account
                 }
                 None if index == 0 => return None,

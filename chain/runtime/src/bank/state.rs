@@ -1,0 +1,233 @@
+//! The accounts and stakes of a fork, which every part of a bank reads and writes.
+
+use super::parameters::{Parameters, Position};
+use crate::{
+    accounts::{RootedAccounts, Stored},
+    layers::{Layer, Layers, Seeded},
+    rules::{Features, SlotLimits, SlotTimes},
+    stakes::{EpochTerms, Stakes, Terms},
+    svm::Source,
+};
+use serde::{Serialize, de::DeserializeOwned};
+use solana_account::{Account, AccountSharedData, ReadableAccount};
+use solana_clock::Clock;
+use solana_sdk_ids::sysvar;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
+use sundog_cheats::detached;
+use sundog_types::{Epoch, Hash, Pubkey, Slot, executed::Reward, stakes::EpochStakes};
+
+/// Where the new state of an account comes from.
+pub(super) struct Origin {
+    /// The account before the block, `None` if it did not exist. It is looked up at the freeze, unless it is known earlier.
+    pub(super) before: OnceLock<Option<AccountSharedData>>,
+    /// The position of the transaction that wrote it last.
+    pub(super) writer: Option<u32>,
+}
+
+/// A fork's accounts as of one block, with what follows from them: the supply, the stakes and the feature gates.
+pub(super) struct BankState {
+    pub(super) position: Position,
+    pub(super) parameters: Arc<Parameters>,
+    pub(super) features: Arc<Features>,
+    pub(super) slot_times: SlotTimes,
+    pub(super) limits: SlotLimits,
+    pub(super) rooted_accounts: Arc<RootedAccounts>,
+    /// The changes of this block. Not shared before the bank is frozen.
+    pub(super) changed: Arc<Layer>,
+    /// One for each changed account.
+    pub(super) origins: Vec<Origin>,
+    /// The position of the transaction that is being committed.
+    pub(super) committing: Option<u32>,
+    /// The changes of the blocks below, down to the root.
+    pub(super) below: Arc<Layers>,
+    /// The same with this block on top, for child banks. Set when the bank is frozen.
+    above: Arc<Layers>,
+    pub(super) stakes: Stakes,
+    /// The stake accounts that this block has detached, which its cost limit bounds. `None` without cheatcodes.
+    pub(super) detached: Option<BTreeSet<Pubkey>>,
+    pub(super) epoch_stakes: BTreeMap<u64, Arc<EpochStakes>>,
+    /// For the same epochs, what each vote account charged when its stake was fixed. Empty under the 3.1 rules.
+    pub(super) epoch_terms: BTreeMap<u64, Arc<EpochTerms>>,
+    /// The rewards that this block pays.
+    pub(super) paid: Vec<Reward>,
+}
+
+impl BankState {
+    pub(super) fn new(
+        position: Position,
+        parameters: Arc<Parameters>,
+        features: Arc<Features>,
+        rooted_accounts: Arc<RootedAccounts>,
+    ) -> Self {
+        let slot_times = parameters.slot_times(&features);
+        Self {
+            limits: slot_times.at(position.slot).limits(&features.active),
+            slot_times,
+            position,
+            parameters,
+            features,
+            rooted_accounts,
+            changed: Arc::default(),
+            origins: Vec::new(),
+            committing: None,
+            below: Arc::default(),
+            above: Arc::default(),
+            stakes: Stakes::default(),
+            detached: None,
+            epoch_stakes: BTreeMap::new(),
+            epoch_terms: BTreeMap::new(),
+            paid: Vec::new(),
+        }
+    }
+
+    /// The state that a block on top of this frozen one starts from.
+    pub(super) fn child(&self, slot: u64, leader: Pubkey, parent_hash: Hash, parent_blockhash: Hash) -> Self {
+        assert!(self.detached.as_ref().is_none_or(BTreeSet::is_empty), "a frozen bank has stored its markers");
+        let position = Position {
+            slot,
+            epoch: self.parameters.epoch_schedule.get_epoch(slot),
+            parent_slot: self.position.slot,
+            parent_hash,
+            parent_blockhash,
+            block_height: self.position.block_height + 1,
+            collector: leader,
+            max_tick_height: (slot + 1).saturating_mul(self.parameters.ticks_per_slot),
+            lamports_per_signature: self.parameters.next_lamports_per_signature(&self.position),
+            signature_count: 0,
+            ..self.position
+        };
+        Self {
+            changed: Arc::new(Layer::new(slot, position.block_height, Seeded::new(&parent_hash))),
+            below: Arc::clone(&self.above),
+            stakes: self.stakes.clone(),
+            detached: self.detached.clone(),
+            epoch_stakes: self.epoch_stakes.clone(),
+            epoch_terms: self.epoch_terms.clone(),
+            ..Self::new(position, self.parameters.clone(), self.features.clone(), self.rooted_accounts.clone())
+        }
+    }
+
+    /// Shares this block's changes with its children.
+    pub(super) fn freeze(&mut self) {
+        Arc::get_mut(&mut self.changed).expect("it is not shared yet").accounts.shrink_to_fit();
+        let mut above = (*self.below).clone();
+        above.push(&self.changed);
+        self.above = Arc::new(above);
+    }
+
+    /// An account as of this bank, with the slot that last wrote it. Includes accounts without lamports.
+    pub(super) fn lookup(&self, key: &Pubkey) -> Option<Stored> {
+        self.changed.get(key).or_else(|| self.lookup_before(key))
+    }
+
+    /// The same as of the parent.
+    pub(super) fn lookup_before(&self, key: &Pubkey) -> Option<Stored> {
+        self.below.get(key).or_else(|| self.rooted_accounts.get(key))
+    }
+
+    pub(super) fn account(&self, key: &Pubkey) -> Option<AccountSharedData> {
+        self.lookup(key).map(|(account, _)| account).filter(|account| account.lamports() > 0)
+    }
+
+    pub(super) fn balance(&self, key: &Pubkey) -> u64 {
+        self.account(key).map_or(0, |account| account.lamports())
+    }
+
+    pub(super) fn rent_minimum(&self, length: usize) -> u64 {
+        self.parameters.rent.minimum_balance(length)
+    }
+
+    /// Stores an account in this block.
+    pub(super) fn store(&mut self, key: Pubkey, account: AccountSharedData) {
+        if detached::is_staking_program(account.owner()) && self.is_detached(&key) {
+            self.stakes.follow(&key, &AccountSharedData::default());
+        } else {
+            self.stakes.follow(&key, &account);
+        }
+        self.put(key, account, OnceLock::new());
+    }
+
+    /// Like [`Self::store`], for an account that is not, and was not, a stake or vote account. `before` is its state
+    /// before this block, and is used only if this is the block's first write to it.
+    pub(super) fn put(&mut self, key: Pubkey, account: AccountSharedData, before: OnceLock<Option<AccountSharedData>>) {
+        let own = Arc::get_mut(&mut self.changed).expect("a layer is shared only once its bank is frozen");
+        match own.accounts.insert_full(key, account) {
+            (_, None) => self.origins.push(Origin { before, writer: self.committing }),
+            (index, Some(_)) => self.origins[index].writer = self.committing,
+        }
+    }
+
+    /// Stores an account whose change of balance is minted or burnt.
+    pub(super) fn store_minted(&mut self, key: Pubkey, account: impl Into<AccountSharedData>) {
+        let account = account.into();
+        self.position.capitalization = self.position.capitalization - self.balance(&key) + account.lamports();
+        self.store(key, account);
+    }
+
+    /// Deletes an account, if it exists, and burns its lamports.
+    pub(super) fn destroy(&mut self, key: Pubkey) {
+        if self.balance(&key) > 0 {
+            self.store_minted(key, AccountSharedData::default());
+        }
+    }
+
+    /// Whether a cheat has made consensus ignore the vote or stake account at this address.
+    pub(super) fn is_detached(&self, address: &Pubkey) -> bool {
+        let Some(in_this_block) = &self.detached else { return false };
+        in_this_block.contains(address) || detached::is_detached(&|key| self.account(key), address)
+    }
+
+    /// The value of a sysvar, or its default if there is none.
+    pub(super) fn sysvar<T: DeserializeOwned + Default>(&self, key: &Pubkey) -> T {
+        self.account(key).and_then(|account| bincode::deserialize(account.data()).ok()).unwrap_or_default()
+    }
+
+    /// Writes a sysvar account with at least so many bytes.
+    pub(super) fn write_sysvar(&mut self, key: Pubkey, value: &impl Serialize, length: usize) {
+        self.store_minted(key, self.sysvar_account(&key, encode(value, length)));
+    }
+
+    /// A sysvar account with new data. Its balance never falls, and is enough for rent exemption.
+    pub(super) fn sysvar_account(&self, key: &Pubkey, data: Vec<u8>) -> Account {
+        let before = self.account(key).unwrap_or_default();
+        let lamports = self.rent_minimum(data.len()).max(before.lamports()).max(1);
+        Account { lamports, data, owner: sysvar::ID, executable: false, rent_epoch: before.rent_epoch() }
+    }
+
+    pub(super) fn clock(&self) -> Clock {
+        let account = self.account(&sysvar::clock::ID).expect("every bank has a clock");
+        bincode::deserialize(account.data()).expect("every bank has a clock")
+    }
+
+    pub(super) fn epoch_of(&self, slot: Slot) -> Epoch {
+        Epoch::new(self.parameters.epoch_schedule.get_epoch(slot.get()))
+    }
+
+    /// The terms that a vote account had when an epoch's stakes were fixed.
+    pub(super) fn terms(&self, epoch: u64, vote_account: &Pubkey) -> Option<&Terms> {
+        self.epoch_terms.get(&epoch)?.get(vote_account)
+    }
+}
+
+impl Source for BankState {
+    fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
+        self.lookup(key).filter(|(account, _)| account.lamports() > 0)
+    }
+
+    /// The stakes in effect now are those that the next epoch will count with.
+    fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
+        let next = self.epoch_stakes.get(&(self.position.epoch + 1));
+        let stakes = next.unwrap_or_else(|| &self.epoch_stakes[&self.position.epoch]);
+        vote_account.map_or_else(|| stakes.total(), |key| stakes.of_vote_account(key))
+    }
+}
+
+/// Account data that holds a value, padded to at least `length` bytes.
+pub(super) fn encode(value: &impl Serialize, length: usize) -> Vec<u8> {
+    let mut data = bincode::serialize(value).expect("plain values always encode");
+    data.resize(length.max(data.len()), 0);
+    data
+}

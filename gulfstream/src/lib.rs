@@ -21,12 +21,13 @@
 //!
 //! ```
 //! use solana_signer::Signer as _;
-//! use solana_transaction::Transaction;
+//! use solana_transaction::{Instruction, Transaction};
 //! use sundog_gulfstream::{Effect, Gulfstream, GulfstreamConfig, Input, Source, check};
 //! use sundog_types::{Hash, Machine, Now, Pubkey, Slot, transaction::encode_transaction};
 //!
 //! let payer = solana_keypair::Keypair::new_from_array([7; 32]);
-//! let transaction = Transaction::new_signed_with_payer(&[], Some(&payer.pubkey()), &[&payer], Hash::default());
+//! let call = Instruction::new_with_bytes(Pubkey::from([2; 32]), b"hello", Vec::new());
+//! let transaction = Transaction::new_signed_with_payer(&[call], Some(&payer.pubkey()), &[&payer], Hash::default());
 //! let packets = vec![encode_transaction(&transaction.into()).into()];
 //!
 //! let mut leader = Gulfstream::new(GulfstreamConfig::default(), Pubkey::from([1; 32]), [0; 32]);

@@ -251,9 +251,9 @@ fn anchor_starts_a_link_named_surfpool_which_loads_the_workspace_and_ends_with_a
     let cluster = cluster().expect("it has not ended");
     let client = Client::new(cluster["nodes"][0]["rpc"].as_str().expect("a URL"));
     until("no runbook is unfinished", || {
-        client
-            .call("surfnet_getSurfnetInfo", &Value::Null)
-            .is_ok_and(|info| info["value"]["runbookExecutions"] == json!([]))
+        client.call("surfnet_getSurfnetInfo", &Value::Null).is_ok_and(|info| {
+            info["value"]["runbookExecutions"] == json!([]) && info["value"]["startup"]["phase"] == "ready"
+        })
     });
     let get = |address: String| {
         client.call("getAccountInfo", &json!([address, {"commitment": "confirmed"}])).expect("a response")

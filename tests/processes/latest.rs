@@ -151,6 +151,28 @@ fn writes_are_visible_at_once_and_the_chain_rushes_to_finality_only_for_a_client
 }
 
 #[test]
+fn with_paced_confirmations_a_write_is_visible_at_once_and_the_clock_advances_between_confirmed_transactions() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet =
+        start(directory.path(), &["--confirm-sends", "--pace-confirmations", "--disable-instruction-profiling"]);
+    let app = App::of(&localnet, 0);
+    let payer = faucet(&localnet);
+    let mut times = Vec::new();
+    for number in 1..=8 {
+        let signature = app.send(&payer, &[transfer(&payer.pubkey(), &key(number), SOL)], false).expect("it is sent");
+        assert_eq!(app.balance(&address(number)), SOL);
+        let params = json!([signature, {"commitment": "confirmed"}]);
+        assert_eq!(Subscriber::new(&localnet, "signatureSubscribe", params).next()["value"], json!({"err": null}));
+        times.push(app.call("getTransaction", json!([signature]))["blockTime"].as_i64().expect("a time"));
+
+        let profile = app.call("surfnet_getTransactionProfile", json!([signature]))["value"].take();
+        assert_eq!(profile["transactionProfile"]["computeUnitsConsumed"], 150);
+        assert!(profile["instructionProfiles"].is_null(), "{profile}");
+    }
+    assert!(times[7] > times[0], "{times:?}");
+}
+
+#[test]
 fn after_time_travel_every_method_agrees_with_the_clock_and_the_slots_in_between_were_skipped() {
     for protocol in [&[][..], &["--alpenglow"]] {
         let directory = tempfile::tempdir().expect("a directory");

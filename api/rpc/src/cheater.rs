@@ -74,6 +74,9 @@ pub trait Landing: Send + Sync {
     /// Whether `skipSigVerify` is the default for programs on this machine.
     fn skips_signatures(&self) -> bool;
 
+    /// Whether a profile has a part for each instruction, which costs a simulation each.
+    fn profiles_instructions(&self) -> bool;
+
     /// Waits for one more block if the newest is too new to simulate this transaction on.
     fn prepare_preflight(&self, transaction: &VersionedTransaction);
 

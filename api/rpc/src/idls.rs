@@ -1,4 +1,7 @@
 //! Registered IDLs. A program's IDLs are in one account that a cheat writes, so every node has the same ones.
+//!
+//! An IDL may be from Anchor 0.29 or later, and up to 2 MiB. A program keeps eight, by the slot from which each applies,
+//! and an account is decoded by the newest one that fits its data.
 
 use crate::{BankView, RpcError};
 use convert_case::{Case, Casing as _};

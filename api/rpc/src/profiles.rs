@@ -2,6 +2,9 @@
 //!
 //! A profile comes from simulations, so it is not chain state, and only the node that made it has it. As in Surfpool, an
 //! instruction's profile is the difference between the transaction up to that instruction and the one before it.
+//!
+//! For a signature, any node reports the units, logs and error from its ledger. The node that took the transaction adds
+//! the rest from a simulation at that time, if the outcome matches the ledger's.
 
 use crate::{BankView, chain::Simulation};
 use solana_account::{AccountSharedData, ReadableAccount as _};
@@ -87,6 +90,16 @@ fn is_untouched(before: &AccountSharedData, after: &AccountSharedData) -> bool {
     (before.lamports(), before.owner(), before.data()) == (after.lamports(), after.owner(), after.data())
 }
 
+/// A sanitized transaction to profile, and the bank that runs it.
+#[derive(Clone, Copy)]
+pub(crate) struct Subject<'a> {
+    pub(crate) bank: &'a dyn BankView,
+    pub(crate) transaction: &'a VersionedTransaction,
+    pub(crate) loaded: &'a LoadedAddresses,
+    /// Whether each instruction is profiled too.
+    pub(crate) has_instructions: bool,
+}
+
 /// The profile of one transaction.
 #[derive(Clone, Debug)]
 pub(crate) struct Profile {
@@ -103,13 +116,9 @@ pub(crate) struct Profile {
 }
 
 impl Profile {
-    /// Profiles a sanitized transaction, given its simulation on the same bank.
-    pub(crate) fn new(
-        key: String,
-        bank: &dyn BankView,
-        (transaction, loaded): (&VersionedTransaction, &LoadedAddresses),
-        simulation: &Simulation,
-    ) -> Self {
+    /// Profiles a transaction, given its simulation on the same bank.
+    pub(crate) fn new(key: String, subject: Subject<'_>, simulation: &Simulation) -> Self {
+        let Subject { bank, transaction, loaded, has_instructions } = subject;
         let message = &transaction.message;
         let keys: Vec<Pubkey> = [message.static_account_keys(), &loaded.writable, &loaded.readonly].concat();
         let before: Accounts = keys.iter().map(|key| (*key, bank.account(key))).collect();
@@ -119,12 +128,17 @@ impl Profile {
                 readonly.extend(before[key].clone().map(|account| (*key, account)));
             }
         }
+        let whole = Step::of_simulation(simulation, &before);
+        let mut instructions = Vec::new();
+        if has_instructions {
+            instructions = profile_instructions(bank, (transaction, &keys), simulation, before);
+        }
         Self {
             key,
             slot: bank.slot().get(),
-            transaction: Step::of_simulation(simulation, &before),
+            transaction: whole,
             balances: simulation.outcome.as_ref().map(|meta| meta.pre_balances.clone()).unwrap_or_default(),
-            instructions: profile_instructions(bank, (transaction, &keys), simulation, before),
+            instructions,
             readonly,
         }
     }
@@ -263,15 +277,10 @@ impl Profiles {
     }
 
     /// Profiles a sanitized transaction that a client has sent. `preflight` is its simulation, if it had one.
-    pub(crate) fn keep_sent(
-        &self,
-        bank: &dyn BankView,
-        (transaction, loaded): (&VersionedTransaction, &LoadedAddresses),
-        preflight: Option<Simulation>,
-    ) {
-        let simulation = preflight.unwrap_or_else(|| bank.simulate(transaction));
+    pub(crate) fn keep_sent(&self, subject: Subject<'_>, preflight: Option<Simulation>) {
+        let simulation = preflight.unwrap_or_else(|| subject.bank.simulate(subject.transaction));
         if simulation.outcome.is_ok() {
-            let profile = Profile::new(transaction.signatures[0].to_string(), bank, (transaction, loaded), &simulation);
+            let profile = Profile::new(subject.transaction.signatures[0].to_string(), subject, &simulation);
             lock(&self.sent).push(String::new(), Arc::new(profile));
         }
     }

@@ -4,7 +4,10 @@ use crate::{
     budget::{Charge, Purse},
     chain::Chain,
     error::RpcError,
-    methods::{self, METHODS, Method, cheats::fork},
+    methods::{
+        self, METHODS, Method,
+        cheats::{fork, switches::Switches},
+    },
     params::Params,
     profiles::Profiles,
     request::{self, BODY_BYTES_MAX, Body, CHEAT_BODY_BYTES_MAX, Call},
@@ -95,6 +98,7 @@ pub struct Rpc {
     unknown: AtomicU64,
     calls: Vec<AtomicU64>,
     profiles: Profiles,
+    switches: Switches,
 }
 
 impl Default for Rpc {
@@ -113,6 +117,7 @@ impl Rpc {
             unknown: AtomicU64::new(0),
             calls: METHODS.iter().map(|_| AtomicU64::new(0)).collect(),
             profiles: Profiles::default(),
+            switches: Switches::default(),
         }
     }
 
@@ -233,6 +238,7 @@ impl Rpc {
             return Err(RpcError::method_not_found());
         };
         count(&self.calls[index]);
+        self.switches.check(method)?;
         // Proofs, towers and forks are about consensus, which knows no time travel.
         let ledger_view = if method.starts_with("sundog_") { chain.ledger_view() } else { None };
         let chain = ledger_view.as_deref().unwrap_or(chain);
@@ -240,6 +246,7 @@ impl Rpc {
             Method::Short(run) => text.json(&run(chain, params)?),
             Method::Long(run) => run(chain, params, text),
             Method::Profiling(run) => run(chain, &self.profiles, params, text),
+            Method::Switching(run) => text.json(&run(chain, &self.switches, params)?),
         }
     }
 

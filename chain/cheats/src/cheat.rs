@@ -42,6 +42,9 @@ pub enum Cheat {
     CatchUp { slot: u64, timestamp: i64 },
     /// Removes these accounts and tombstones, and undoes all changes to the clock. Protected accounts stay.
     ResetNetwork { remove: Vec<Pubkey> },
+    /// Keeps the Clock sysvar's timestamp until the ledger's own clock has passed `until`, for a few seconds at most.
+    /// It needs a chain with a [`Timeline`](crate::Timeline).
+    HoldTime { until: i64 },
 }
 
 /// New values for an account. Fields that are `None` keep theirs.

@@ -15,6 +15,8 @@ pub const LEDGER_CLOCK: Pubkey = Pubkey::from_str_const("SundogC1ock111111111111
 const TIMESTAMP_MAX: i64 = 253_402_300_799;
 /// The highest slot that a cheat can set. JavaScript rounds larger numbers.
 const SLOT_MAX: u64 = 1 << 53;
+/// The longest hold, in seconds. The ledger's clock trails the sender's by about one, unless a fault skews them.
+const HOLD_SECONDS_MAX: i64 = 3;
 
 /// How slots convert to time and to epochs.
 #[derive(Clone, Debug)]
@@ -83,12 +85,17 @@ impl Offset {
         Clock { slot, epoch_start_timestamp, epoch, leader_schedule_epoch, unix_timestamp }
     }
 
-    /// Like [`Self::show`], on a chain whose timeline may have paused the slot as well.
+    /// Like [`Self::show`], on a chain whose timeline may have paused the slot as well. There the time also waits
+    /// for an offset that [`Cheat::HoldTime`](crate::Cheat::HoldTime) has lowered.
     #[must_use]
     pub fn show_on(&self, timeline: Option<&Timeline>, before: &Clock, pace: &Pace) -> Clock {
-        match timeline.and_then(Timeline::paused_at) {
+        let Some(timeline) = timeline else { return self.show(before, pace) };
+        match timeline.paused_at() {
             Some(slot) => Self { ledger: Clock { slot, ..self.ledger }, slots: 0, ..*self }.show(before, pace),
-            None => self.show(before, pace),
+            None => {
+                let seconds = self.seconds.max(before.unix_timestamp.saturating_sub(self.ledger.unix_timestamp));
+                Self { seconds, ..self.clone() }.show(before, pace)
+            }
         }
     }
 }
@@ -118,6 +125,10 @@ impl Travel {
     }
 
     fn add_seconds(&mut self, seconds: i64) {
+        if self.offset.paused_at.is_none() && seconds > 0 {
+            // During a hold, the offset is lower than the time that is shown.
+            self.offset.seconds = self.shown.unix_timestamp.saturating_sub(self.offset.ledger.unix_timestamp);
+        }
         self.offset.seconds = self.offset.seconds.saturating_add(seconds);
         self.offset.paused_at = self.offset.paused_at.map(|timestamp| timestamp.saturating_add(seconds));
     }
@@ -125,6 +136,7 @@ impl Travel {
     fn set_time(&mut self, timestamp: i64) {
         self.offset.seconds = timestamp.saturating_sub(self.offset.ledger.unix_timestamp);
         self.offset.paused_at = self.offset.paused_at.map(|_| timestamp);
+        self.shown.unix_timestamp = timestamp;
         self.shown.epoch_start_timestamp = self.shown.epoch_start_timestamp.min(timestamp);
     }
 }
@@ -191,6 +203,17 @@ impl Draft<'_> {
         let mut travel = self.read_clock();
         travel.reach_slot(slot)?;
         travel.set_time(timestamp);
+        self.write_clock(&travel)
+    }
+
+    pub(crate) fn hold_time(&mut self, until: i64) -> Result<(), Refusal> {
+        let mut travel = self.read_clock();
+        if travel.timeline.is_none() || travel.offset.paused_at.is_some() {
+            return Ok(());
+        }
+        let now = travel.offset.ledger.unix_timestamp;
+        let until = until.clamp(now, now.saturating_add(HOLD_SECONDS_MAX));
+        travel.offset.seconds = travel.shown.unix_timestamp.saturating_sub(until);
         self.write_clock(&travel)
     }
 

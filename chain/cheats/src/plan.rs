@@ -205,6 +205,7 @@ impl Draft<'_> {
             Cheat::Import { address, account } => self.set_account(*address, account),
             Cheat::PutAccount { address, change } => self.put_account(*address, change),
             Cheat::SetClock { slot, timestamp } => self.set_clock(*slot, *timestamp),
+            Cheat::HoldTime { until } => self.hold_time(*until),
             Cheat::CatchUp { slot, timestamp } => self.catch_up(*slot, *timestamp),
             Cheat::ResetNetwork { remove } => self.reset_network(remove),
         }

@@ -186,6 +186,29 @@ fn slot_epoch_and_time_travel_together_and_never_back() {
 }
 
 #[test]
+fn a_held_time_stands_at_the_destination_and_then_goes_on_from_there() {
+    let mut state = Accounts::new();
+    state.0.insert(crate::TIMELINE, crate::Timeline::default().to_account());
+    let shown_after = |state: &Accounts| {
+        let held = Offset::read(&state.0[&LEDGER_CLOCK]).unwrap();
+        [0, 1, 2, 3, 4].map(|seconds| {
+            let offset = Offset { ledger: Clock { unix_timestamp: NOW + seconds, ..held.ledger }, ..held };
+            offset.show_on(Some(&crate::Timeline::default()), &state.clock(), &state.pace()).unix_timestamp - NOW
+        })
+    };
+    state.apply(Cheat::TimeTravel(Destination::Timestamp(NOW + 60))).unwrap();
+    state.apply(Cheat::HoldTime { until: NOW + 2 }).unwrap();
+    assert_eq!(shown_after(&state), [60, 60, 60, 61, 62]);
+    state.apply(Cheat::TimeTravel(Destination::Timestamp(NOW + 61))).unwrap();
+    assert_eq!(shown_after(&state), [61, 62, 63, 64, 65], "travel during a hold is exact");
+    state.apply(Cheat::HoldTime { until: i64::MAX }).unwrap();
+    assert_eq!(shown_after(&state), [61, 61, 61, 61, 62]);
+    state.apply(Cheat::SetClock { slot: 0, timestamp: NOW - 9 }).unwrap();
+    state.apply(Cheat::HoldTime { until: i64::MIN }).unwrap();
+    assert_eq!(shown_after(&state), [-9, -8, -7, -6, -5]);
+}
+
+#[test]
 fn a_paused_clock_keeps_its_timestamp_and_resumes_from_it() {
     let mut state = Accounts::new();
     let pass = |state: &mut Accounts, seconds: i64| {

@@ -53,6 +53,11 @@ export const DIFFERENCES = [
     where: [{ call: '"a filter without a scope"', field: /^(error|has|first)$/ }],
   },
   {
+    what: '`getSurfnetInfo` has a `startup` phase',
+    why: 'Surfpool 1.6 added it, and its clients wait for `ready`',
+    where: [{ call: /^"info/, field: /^(result\.)?(value\.)?startup$/, reference: 'absent' }],
+  },
+  {
     what: 'some errors are worded differently, or have no `data`',
     why: "that text comes from Surfpool's parsers; every error code is the same",
     where: [

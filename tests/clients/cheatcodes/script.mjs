@@ -216,6 +216,32 @@ async function clock(t) {
 }
 
 /**
+ * It ends in a lockout, so it runs last.
+ * @param {Transcript} t
+ */
+async function switches(t) {
+  const one = ['surfnet_getStreamedAccounts'];
+  const steps = {
+    disable: ['disableCheatcode', one],
+    'call it': ['getStreamedAccounts'],
+    'disable again': ['disableCheatcode', one],
+    enable: ['enableCheatcode', one],
+    'call it again': ['getStreamedAccounts'],
+    'enable again': ['enableCheatcode', one],
+    'disable another method': ['disableCheatcode', ['getSlot']],
+    'disable by another word': ['disableCheatcode', 'none'],
+    'enable by another word': ['enableCheatcode', 'none'],
+    'disable a switch': ['disableCheatcode', ['surfnet_enableCheatcode']],
+    'disable all': ['disableCheatcode', 'all'],
+    'call another': ['pauseClock'],
+    'enable all': ['enableCheatcode', 'all'],
+    'lock out': ['disableCheatcode', 'all', { lockout: true }],
+    'enable after the lockout': ['enableCheatcode', 'all'],
+  };
+  for (const [step, [name, ...params]] of Object.entries(steps)) await t.cheat(step, name, params);
+}
+
+/**
  * Runs the script against a new cluster, and returns each topic's steps.
  * @param {string} url
  */
@@ -229,5 +255,5 @@ export async function run(url) {
   // Each of Sundog's cheats waits for finality, so topics that share no account run side by side.
   const independent = [accounts, badAccounts, tokens, tokenKinds, spending, programs, chunks, resets, snapshots];
   const played = await Promise.all([...independent, idls, profiles, clones].map(play));
-  return Object.fromEntries([...played, await play(localSignatures), await play(clock)]);
+  return Object.fromEntries([...played, await play(localSignatures), await play(clock), await play(switches)]);
 }

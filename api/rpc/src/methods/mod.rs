@@ -30,7 +30,8 @@ use serde_json::{Value, json};
 use solana_account::ReadableAccount as _;
 use solana_clock::Clock;
 
-use Method::{Long, Profiling, Short};
+use Method::{Long, Profiling, Short, Switching};
+use cheats::switches::Switches;
 
 /// How a method is run.
 pub(crate) enum Method {
@@ -40,6 +41,8 @@ pub(crate) enum Method {
     Long(fn(&dyn Chain, Params, &mut Writer) -> Result<(), RpcError>),
     /// A long one that makes or reads transaction profiles.
     Profiling(fn(&dyn Chain, &Profiles, Params, &mut Writer) -> Result<(), RpcError>),
+    /// A short one that disables or enables cheatcodes.
+    Switching(fn(&dyn Chain, &Switches, Params) -> Result<Value, RpcError>),
 }
 
 /// Every method, sorted by name.
@@ -109,6 +112,8 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("sundog_getTower", Short(votes::get_tower)),
     ("sundog_getWriteSet", Long(proofs::get_write_set)),
     ("surfnet_cloneProgramAccount", Short(cheats::clone::clone_program_account)),
+    ("surfnet_disableCheatcode", Switching(cheats::switches::disable_cheatcode)),
+    ("surfnet_enableCheatcode", Switching(cheats::switches::enable_cheatcode)),
     ("surfnet_exportSnapshot", Long(cheats::export_snapshot)),
     ("surfnet_getActiveIdl", Long(cheats::idls::get_active_idl)),
     ("surfnet_getLocalSignatures", Long(cheats::signatures::get_local_signatures)),

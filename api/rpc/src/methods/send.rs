@@ -15,7 +15,7 @@ use crate::{
     },
     error::{self, RpcError},
     params::{Params, bank_at, parse_addresses, parse_hash},
-    profiles::Profiles,
+    profiles::{Profiles, Subject},
     text::Writer,
 };
 use serde_json::{Value, json};
@@ -35,7 +35,7 @@ use std::{fmt::Display, sync::Arc};
 use sundog_types::{Signature, executed::StatusMeta};
 
 /// What lands transactions, on a chain whose clients read the latest state.
-fn landing(chain: &dyn Chain) -> Option<&dyn Landing> {
+pub(super) fn landing(chain: &dyn Chain) -> Option<&dyn Landing> {
     if chain.reads_latest() { chain.cheater()?.landing() } else { None }
 }
 
@@ -127,8 +127,10 @@ pub(super) fn send_transaction(
         retries_max: config.max_retries,
     };
     chain.submit(submission).map_err(|refusal| RpcError::busy(refusal.to_string()))?;
-    if chain.cheater().is_some() {
-        profiles.keep_sent(&*bank, (&decoded.transaction, &loaded), simulated);
+    if let Some(cheater) = chain.cheater() {
+        let has_instructions = cheater.landing().is_none_or(Landing::profiles_instructions);
+        let subject = Subject { bank: &*bank, transaction: &decoded.transaction, loaded: &loaded, has_instructions };
+        profiles.keep_sent(subject, simulated);
     }
     if let Some(landing) = confirms {
         landing.await_confirmation(&signature);

@@ -15,6 +15,8 @@ const INSTANT: u8 = b'I';
 const READS_LATEST: u8 = b'L';
 const CONFIRMS_SENDS: u8 = b'S';
 const SKIPS_SIGNATURES: u8 = b'V';
+const PACES_CONFIRMATIONS: u8 = b'P';
+const SKIPS_INSTRUCTION_PROFILES: u8 = b'N';
 
 /// The ways in which a chain departs from Solana's rules. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +45,12 @@ pub struct ChainSettings {
     /// Whether `skipSigVerify` is the default of `sendTransaction`. It needs cheatcodes, and is stored like `instant`.
     #[serde(skip)]
     pub skips_signatures: bool,
+    /// Whether RPC reports a transaction as confirmed only once a slot time is over. It is stored like `instant`.
+    #[serde(skip)]
+    pub paces_confirmations: bool,
+    /// Whether transaction profiles leave out their instructions. It is stored like `instant`.
+    #[serde(skip)]
+    pub skips_instruction_profiles: bool,
 }
 
 impl ChainSettings {
@@ -82,6 +90,8 @@ impl ChainSettings {
             reads_latest: rest.contains(&READS_LATEST),
             confirms_sends: rest.contains(&CONFIRMS_SENDS),
             skips_signatures: rest.contains(&SKIPS_SIGNATURES),
+            paces_confirmations: rest.contains(&PACES_CONFIRMATIONS),
+            skips_instruction_profiles: rest.contains(&SKIPS_INSTRUCTION_PROFILES),
             ..usual
         };
         (settings.encode() == account.data()).then_some(settings)
@@ -101,6 +111,8 @@ impl ChainSettings {
         bytes.extend(self.reads_latest.then_some(READS_LATEST));
         bytes.extend(self.confirms_sends.then_some(CONFIRMS_SENDS));
         bytes.extend(self.skips_signatures.then_some(SKIPS_SIGNATURES));
+        bytes.extend(self.paces_confirmations.then_some(PACES_CONFIRMATIONS));
+        bytes.extend(self.skips_instruction_profiles.then_some(SKIPS_INSTRUCTION_PROFILES));
         bytes
     }
 }

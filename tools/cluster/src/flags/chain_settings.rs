@@ -54,9 +54,16 @@ pub struct SettingsArgs {
     /// Respond to `sendTransaction` once the transaction is confirmed, as Surfpool does. It needs --reads latest.
     #[arg(long)]
     confirm_sends: bool,
+    /// Report a transaction as confirmed only at the end of a slot time, as Surfpool's clock mode does, so that the Clock
+    /// advances between transactions. It needs --instant and --reads latest.
+    #[arg(long)]
+    pace_confirmations: bool,
     /// Make `skipSigVerify` the default of `sendTransaction`. It needs --cheatcodes.
     #[arg(long)]
     skip_signature_verification: bool,
+    /// Profile whole transactions only, which saves a simulation for each instruction. It needs --cheatcodes.
+    #[arg(long)]
+    disable_instruction_profiling: bool,
 }
 
 /// Parses a limit. Scripts pass huge numbers to mean "unlimited", so those saturate.
@@ -81,6 +88,8 @@ impl SettingsArgs {
         settings.reads_latest = self.reads_latest(has_cheatcodes);
         settings.confirms_sends = self.confirm_sends;
         settings.skips_signatures = self.skip_signature_verification;
+        settings.paces_confirmations = self.pace_confirmations;
+        settings.skips_instruction_profiles = self.disable_instruction_profiling;
         settings
     }
 
@@ -97,6 +106,14 @@ impl SettingsArgs {
             "--skip-signature-verification needs --cheatcodes"
         );
         ensure!(reads_latest || !self.confirm_sends, "--confirm-sends needs --cheatcodes and --reads latest");
+        ensure!(
+            (reads_latest && self.instant) || !self.pace_confirmations,
+            "--pace-confirmations needs --cheatcodes, --instant and --reads latest"
+        );
+        ensure!(
+            has_cheatcodes || !self.disable_instruction_profiling,
+            "--disable-instruction-profiling needs --cheatcodes"
+        );
         Ok(())
     }
 
@@ -128,6 +145,8 @@ impl SettingsArgs {
             ("--reads", self.reads.is_some_and(|reads| (reads == Reads::Latest) != kept.reads_latest)),
             ("--confirm-sends", self.confirm_sends && !kept.confirms_sends),
             ("--skip-signature-verification", self.skip_signature_verification && !kept.skips_signatures),
+            ("--pace-confirmations", self.pace_confirmations && !kept.paces_confirmations),
+            ("--disable-instruction-profiling", self.disable_instruction_profiling && !kept.skips_instruction_profiles),
             ("--compute-unit-limit", differs(self.compute_unit_limit, kept.compute_unit_limit)),
             ("--log-messages-bytes-limit", differs(self.log_messages_bytes_limit, kept.log_messages_bytes_limit)),
         ];

@@ -261,7 +261,7 @@ mod tests {
             limit-blockstore-size agave rules like alpenglow activate-feature deactivate-feature rpc-port bpf-program \
             upgradeable-program account account-dir snapshot airdrop airdrop-lamports mint faucet-sol url clock instant \
             cheatcodes compute-unit-limit log-messages-bytes-limit reads confirm-sends \
-            skip-signature-verification";
+            skip-signature-verification pace-confirmations disable-instruction-profiling";
         let about_this_command = "dir reset seconds wait no-tui quiet";
         let command = LocalnetArgs::augment_args(Command::new("localnet"));
         for name in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long) {

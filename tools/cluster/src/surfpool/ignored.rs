@@ -23,8 +23,6 @@ pub struct Ignored {
     _legacy: bool,
     #[arg(long = "yes", short = 'y', hide = true)]
     _yes: bool,
-    #[arg(long, hide = true)]
-    disable_instruction_profiling: bool,
     #[arg(long, short = 'c', hide = true)]
     max_profiles: Option<String>,
     #[arg(long, short, hide = true)]
@@ -38,12 +36,12 @@ pub struct Ignored {
 
 impl Ignored {
     /// Each given flag that has no effect, with advice if there is any.
-    pub fn without_effect(&self) -> Vec<String> {
+    pub fn without_effect(&self, disables_profiling: bool) -> Vec<String> {
         let known = [
             ("--runbook (the workspace's programs are loaded at genesis)", !self.runbook.is_empty()),
             ("--manifest-file-path", self.manifest_file_path.is_some()),
             // Anchor passes both to turn profiles off.
-            ("--max-profiles", self.max_profiles.is_some() && !self.disable_instruction_profiling),
+            ("--max-profiles", self.max_profiles.is_some() && !disables_profiling),
         ];
         let mut flags =
             Vec::from_iter(known.iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag.to_string()));

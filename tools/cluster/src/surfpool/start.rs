@@ -41,12 +41,15 @@ pub struct Start {
     /// Slot duration, in milliseconds. Default: 400.
     #[arg(long, short = 't', value_name = "MS")]
     slot_time: Option<u64>,
-    /// In either mode, a transaction ends its block at once, and an idle chain keeps its pace.
+    /// When a transaction is confirmed: at the end of the slot with `clock` (the default), or at once with `transaction`.
     #[arg(long, short, value_parser = ["clock", "transaction", "manual"], value_name = "MODE")]
     block_production_mode: Option<String>,
     /// Accept transactions without valid signatures.
     #[arg(long)]
     skip_signature_verification: bool,
+    /// Profile whole transactions only.
+    #[arg(long)]
+    disable_instruction_profiling: bool,
     /// Fork no cluster, even if one is named.
     #[arg(long)]
     offline: bool,
@@ -168,6 +171,8 @@ impl Start {
         let log_bytes = self.log_bytes_limit.map(|bytes| if bytes == 0 { u64::MAX } else { bytes });
         flags.extend(log_bytes.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));
         let switches = [
+            ("--pace-confirmations", self.block_production_mode.as_deref() != Some("transaction")),
+            ("--disable-instruction-profiling", self.disable_instruction_profiling),
             ("--skip-signature-verification", self.skip_signature_verification),
             ("--no-tui", self.no_tui || self.ci),
             ("--quiet", self.has_log_level("none") || self.ci),
@@ -255,7 +260,7 @@ impl Start {
 
     /// The given options that have no counterpart.
     fn without_effect(&self) -> Vec<String> {
-        let mut options = self.ignored.without_effect();
+        let mut options = self.ignored.without_effect(self.disable_instruction_profiling);
         if self.block_production_mode.as_deref() == Some("manual") {
             options.push("--block-production-mode manual (blocks follow the clock)".to_owned());
         }

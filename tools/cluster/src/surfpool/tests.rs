@@ -23,7 +23,7 @@ fn translated(root: &Path, line: &str) -> Result<(String, String), String> {
     Plan::of(&localnet_args(&line.flags).expect("the localnet takes them"), None).expect("they are consistent");
     let short = |text: String| text.replace(&format!("{}/", root.display()), "").replace("--upgradeable-program", "P");
     let flags = line.flags.join(" ").replace("--reset --cheatcodes --instant --confirm-sends --faults --dir=net ", "");
-    let flags = flags.replace(" --slots-per-epoch=432000", "");
+    let flags = flags.replace(" --slots-per-epoch=432000", "").replace(" --pace-confirmations", "");
     Ok((short(flags.replace("--rpc-port=8899", "").trim().to_owned()), short(line.notices.join("\n"))))
 }
 
@@ -46,7 +46,7 @@ fn flags_with_a_counterpart_act() {
         --disable-instruction-profiling --max-profiles 1 --feature deprecate_rent_exemption_threshold \
         --legacy-anchor-compatibility";
     for (line, expected) in [
-        (anchor, format!("--no-tui --quiet --activate-feature={rent}")),
+        (anchor, format!("--disable-instruction-profiling --no-tui --quiet --activate-feature={rent}")),
         ("--offline --rpc-url http://127.0.0.1:1 --ci -y", "--no-tui --quiet".to_owned()),
         (
             "-u http://127.0.0.1:1 -p 9000 -w 9100",
@@ -61,6 +61,67 @@ fn flags_with_a_counterpart_act() {
     }
     let (all, _) = translated(root.path(), "--offline --features-all").expect("accepted");
     assert!(all.contains(&sha.to_string()) && !all.contains(&gate("alpenglow").to_string()));
+}
+
+/// Command lines from public scripts, CI files and READMEs, with other addresses, URLs and paths.
+const PUBLIC_LINES: &str = "
+    --ci --offline
+    --ci --offline --daemon
+    --ci --daemon
+    --ci --offline --airdrop-amount 0
+    --ci --port 8901 --offline
+    --ci --host 0.0.0.0 --port 8899 --no-deploy
+    --ci --legacy-anchor-compatibility --port 8999 --ws-port 9000
+    --ci --no-tui --block-production-mode transaction --runbook surfnet-setup
+    --ci --no-tui --offline
+    --no-tui --no-studio
+    --no-tui --yes --offline
+    --no-tui --no-deploy -y
+    --no-tui --no-deploy --network devnet
+    --no-tui --no-deploy --rpc-url URL --port 8899
+    --no-tui --rpc-url URL/?api-key=1
+    --no-tui --no-studio -y --legacy-anchor-compatibility --rpc-url URL --host 127.0.0.1 --port 8899 --ws-port 8900
+    --no-tui --no-studio --no-deploy --host 127.0.0.1 --port 9001 --ws-port 9002 --studio-port 9003 --log-path logs
+    --offline --skip-blockhash-check
+    --offline --snapshot pinned.json
+    --offline --no-deploy --no-tui --no-studio --disable-instruction-profiling --port 9001 --ws-port 9002 --slot-time 50
+    --offline --no-deploy --ci --port 9001 --ws-port 9002 --airdrop WALLET --airdrop WALLET
+    --offline --no-deploy --no-tui --no-studio --port 8899 --airdrop-keypair-path WALLET --airdrop-amount 100000000000
+    --watch
+    -u URL --watch
+    -k wallet.json -u URL -o 127.0.0.1 -p 8899 --no-tui --no-studio";
+
+/// Every flag in Surfpool's source, by its long name and by its short one.
+const ALL_FLAGS: [&str; 2] = [
+    "--manifest-file-path txtx.yml --port 9001 --ws-port 9002 --host 127.0.0.1 --slot-time 1 --block-production-mode \
+    manual --rpc-url URL --no-tui --no-deploy --runbook a --yes --airdrop WALLET --airdrop-amount 1000000000 \
+    --airdrop-keypair-path a.json --watch --geyser-plugin-config a.json --subgraph-db :memory: --no-studio \
+    --studio-port 9003 --offline --disable-instruction-profiling --log-level debug --log-path logs --max-profiles 9 \
+    --log-bytes-limit 0 --daemon --ci --legacy-anchor-compatibility --feature a --disable-feature b --features-all \
+    --runbook-input a.json --db a.sqlite --surfnet-id a --snapshot a.json --skip-signature-verification \
+    --skip-blockhash-check --artifacts-path out",
+    "-m txtx.yml -p 9001 -w 9002 -o 127.0.0.1 -t 100 -b clock -n testnet -r a -y -a WALLET -q 1000000000 -k a.json \
+    -g a.json -d :memory: -s 9003 -l warn -c 9 -f a -i a.json",
+];
+
+#[test]
+fn public_command_lines_and_every_flag_of_surfpool_are_accepted() {
+    let root = workspace_with(&[]);
+    for line in PUBLIC_LINES.lines().chain(ALL_FLAGS) {
+        let line = line.replace("URL", "http://127.0.0.1:1").replace("WALLET", WALLET);
+        assert_eq!(translated(root.path(), &line).err(), None, "{line}");
+    }
+}
+
+#[test]
+fn confirmations_are_paced_in_every_mode_but_transaction() {
+    let root = workspace_with(&[]);
+    let paces = |mode| {
+        let start = parsed(&format!("--offline {mode}")).expect("valid flags");
+        let line = start.translate(root.path(), Path::new("net")).expect("no workspace");
+        line.flags.contains(&"--pace-confirmations".to_owned())
+    };
+    assert_eq!(["", "-b clock", "-b manual", "-b transaction"].map(paces), [true, true, true, false]);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! `getTransactionsForAddress`: an address's history with filters and a cursor. Kit and Surfpool 1.7 have it, and Agave
 //! does not, so only chains with cheatcodes serve it.
+//!
+//! A call that would read more than 100,000 transactions fails.
 
 use super::{cheater, take_address};
 use crate::{

@@ -1,4 +1,6 @@
 //! `surfnet_exportSnapshot`: the chain's accounts, in the form that `--snapshot` loads.
+//!
+//! The `export-snapshot` command reads a state of any size in pages.
 
 use super::{address, cheater, optional_address};
 use crate::{

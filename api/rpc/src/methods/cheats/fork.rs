@@ -1,4 +1,8 @@
 //! Finds the accounts that a call needs, so that a forking node can import them first.
+//!
+//! Transactions over RPC, airdrops, cheats and reads import, and a transaction brings its lookup tables. Subscriptions,
+//! QUIC, and web pages from another machine see only earlier imports. A scan stays local if the provider refuses the
+//! method, and for stake and vote accounts without a `memcmp` filter.
 
 use crate::{
     Chain, Commitment, RpcError,

@@ -1,4 +1,8 @@
 //! Cheatcodes, with the names and shapes of Surfpool's methods (guides/cheatcodes.md).
+//!
+//! The faucet signs and pays for each cheat. A write of up to 10 MiB takes effect atomically, and a new account without
+//! `lamports` gets the rent-exempt minimum. If the cluster confirms nothing for 10 seconds and 25 slots, the call fails,
+//! although its cheat may still land after a recovery. `resetNetwork` hides the blocks before it.
 
 pub(super) mod address_history;
 pub(super) mod clone;
@@ -8,6 +12,7 @@ pub(super) mod idls;
 pub(super) mod profiles;
 pub(super) mod signatures;
 pub(super) mod source;
+pub(crate) mod switches;
 mod time;
 
 pub(super) use export::export_snapshot;
@@ -116,7 +121,7 @@ pub(super) fn set_account(chain: &dyn Chain, mut params: Params) -> Result<Value
         rent_epoch: update.rent_epoch.as_ref().map(rent_epoch).transpose()?,
     };
     if let (sysvar::clock::ID, Some(data)) = (address, &change.data) {
-        return apply(chain, &[], vec![time::set_clock(chain, data)?]);
+        return apply(chain, &[], time::with_hold(chain, time::set_clock(chain, data)?));
     }
     let has_all = change.lamports.is_some() && change.data.is_some() && change.owner.is_some();
     let is_whole = has_all || change.lamports == Some(0);
@@ -225,11 +230,14 @@ pub(super) fn reset_network(chain: &dyn Chain, mut params: Params) -> Result<Val
 }
 
 /// `surfnet_getSurfnetInfo`. Anchor waits until no runbook is unfinished, so the start of the cluster counts as one.
+/// Clients of Surfpool 1.6 and later wait for the `startup` phase instead.
 pub(super) fn get_surfnet_info(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     cheater(chain)?;
     params.arity(0, 0)?;
     let bank = chain.bank(Commitment::Confirmed);
-    let startup = json!({"runbookId": "startup", "startedAt": 0, "completedAt": null, "errors": null});
-    let unfinished = (bank.block_height() < STARTED_HEIGHT).then_some(startup);
-    with_context(chain, bank.slot().get(), json!({ "runbookExecutions": unfinished.as_slice() }))
+    let is_ready = bank.block_height() >= STARTED_HEIGHT;
+    let runbook = json!({"runbookId": "startup", "startedAt": 0, "completedAt": null, "errors": null});
+    let (phase, runbooks) = if is_ready { ("ready", Vec::new()) } else { ("planning", vec![runbook]) };
+    let startup = json!({"phase": phase, "planSealed": is_ready, "tasks": [], "error": null});
+    with_context(chain, bank.slot().get(), json!({"runbookExecutions": runbooks, "startup": startup}))
 }

@@ -3,13 +3,14 @@
 use super::{cheater, fork};
 use crate::{
     BankView, Chain, Commitment, RpcError,
+    cheater::Landing,
     encoding::{accounts::show_account, wire::decode_transaction},
     methods::{
         send::{newest, preflight_bank, sanitize},
         write_with_context,
     },
     params::Params,
-    profiles::{Change, Profile, Profiles, Step},
+    profiles::{Change, Profile, Profiles, Step, Subject},
     text::Writer,
 };
 use serde::Deserialize;
@@ -40,7 +41,7 @@ pub(in crate::methods) fn profile_transaction(
     mut params: Params,
     text: &mut Writer,
 ) -> Result<(), RpcError> {
-    cheater(chain)?;
+    let has_instructions = cheater(chain)?.landing().is_none_or(Landing::profiles_instructions);
     params.arity(1, 3)?;
     let encoded: String = params.take(0)?;
     let tag: Option<String> = params.take(1)?;
@@ -60,7 +61,8 @@ pub(in crate::methods) fn profile_transaction(
         return Err(refuse(TransactionError::AlreadyProcessed));
     }
     let key = profiles.new_key(&chain.node().identity, &transaction);
-    let profile = Arc::new(Profile::new(key, &*bank, (&transaction, &loaded), &simulation));
+    let subject = Subject { bank: &*bank, transaction: &transaction, loaded: &loaded, has_instructions };
+    let profile = Arc::new(Profile::new(key, subject, &simulation));
     profiles.keep_simulated(tag, Arc::clone(&profile));
     write_with_context(chain, profile.slot, text, |text| Printer::new(&*bank, &config, text).profile(&profile))
 }

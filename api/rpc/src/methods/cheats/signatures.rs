@@ -1,4 +1,6 @@
 //! `surfnet_getLocalSignatures`: the newest transactions that clients sent.
+//!
+//! It searches the last 18,000 blocks, and leaves out votes and cheats.
 
 use super::cheater;
 use crate::{

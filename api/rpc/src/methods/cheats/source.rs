@@ -1,4 +1,7 @@
 //! The methods that choose which accounts a fork takes from its source, and how often.
+//!
+//! An offline account stays so until `resetAccount`. A streamed one is refreshed by calls to the same node, at most
+//! every 400 ms.
 
 use super::{address, cheater, take_address};
 use crate::{

@@ -1,7 +1,15 @@
 //! The cheatcodes that move, set and pause the clock.
+//!
+//! A jump of any length takes one block, so the block height rises by one. Stake that is delegated after a jump joins
+//! consensus only when the ledger reaches that epoch.
 
 use super::cheater;
-use crate::{Chain, Commitment, RpcError, cheater::Landing, methods::clock, params::Params};
+use crate::{
+    Chain, Commitment, RpcError,
+    cheater::Landing,
+    methods::{clock, send::landing},
+    params::Params,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_clock::Clock;
@@ -44,19 +52,29 @@ pub(in crate::methods) fn time_travel(chain: &dyn Chain, mut params: Params) -> 
         let why = format!("Cannot travel to past {what}: target={target}, current={current}");
         return Err(RpcError::internal("Internal error").with_data(json!(why)));
     }
-    change_clock(chain, Cheat::TimeTravel(destination))
+    change_clock(chain, with_hold(chain, Cheat::TimeTravel(destination)))
+}
+
+/// Makes the time stand still for at least a second after a cheat has set it, on a chain for Surfpool's tests. They
+/// travel to the second before a deadline, and expect their next transactions to see exactly that second.
+pub(super) fn with_hold(chain: &dyn Chain, cheat: Cheat) -> Vec<Cheat> {
+    let mut cheats = vec![cheat];
+    if let Some(landing) = landing(chain) {
+        cheats.push(Cheat::HoldTime { until: landing.wall_clock() + 1 });
+    }
+    cheats
 }
 
 /// `surfnet_pauseClock`
 pub(in crate::methods) fn pause_clock(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    change_clock(chain, Cheat::PauseClock)
+    change_clock(chain, vec![Cheat::PauseClock])
 }
 
 /// `surfnet_resumeClock`
 pub(in crate::methods) fn resume_clock(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    change_clock(chain, Cheat::ResumeClock)
+    change_clock(chain, vec![Cheat::ResumeClock])
 }
 
 /// The cheat for a write to the Clock sysvar. A later epoch moves the slot to that epoch's first.
@@ -70,8 +88,8 @@ pub(super) fn set_clock(chain: &dyn Chain, data: &[u8]) -> Result<Cheat, RpcErro
 }
 
 /// Responds like `getEpochInfo`, with the slot that the Clock sysvar had when the cheat took effect.
-fn change_clock(chain: &dyn Chain, cheat: Cheat) -> Result<Value, RpcError> {
-    let slot = cheater(chain)?.apply(vec![cheat])?;
+fn change_clock(chain: &dyn Chain, cheats: Vec<Cheat>) -> Result<Value, RpcError> {
+    let slot = cheater(chain)?.apply(cheats)?;
     let bank = chain.bank(Commitment::Finalized);
     let leaders = chain.leaders();
     let (epoch, index) = leaders.epoch_schedule().get_epoch_and_slot_index(slot.get());

@@ -18,7 +18,7 @@ use sundog_rpc::{
     fork_source::ForkSource,
 };
 use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
-use sundog_types::{Pubkey, Slot, transaction::encode_transaction};
+use sundog_types::{Pubkey, Signature, Slot, transaction::encode_transaction};
 
 /// How often a cheat that has not landed is checked for whether it still can.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -103,6 +103,11 @@ pub(crate) fn bank_at(view: &View, commitment: Commitment) -> &Arc<Bank> {
 }
 
 impl NodeChain {
+    pub(crate) fn slot_time(&self) -> Duration {
+        let view = self.view();
+        view.processed.slot_time(view.processed.slot()).duration
+    }
+
     /// Calls `poll` until it has a result, or the cluster halts.
     fn wait<T>(&self, mut poll: impl FnMut(&View) -> Option<Result<T, CheatError>>) -> Result<T, CheatError> {
         let mut progress = [(Slot::ZERO, Instant::now()); 2];
@@ -112,7 +117,7 @@ impl NodeChain {
             if let Some(result) = poll(&view) {
                 return result;
             }
-            let period = HALT_TIME.max(view.processed.slot_time(view.processed.slot()).duration * HALT_SLOTS);
+            let period = HALT_TIME.max(self.slot_time() * HALT_SLOTS);
             let levels =
                 [("confirmed", &view.confirmed, period), ("finalized", &view.finalized, period * ROOTLESS_PERIODS)];
             for ((slot, since), (level, bank, limit)) in progress.iter_mut().zip(levels) {
@@ -148,6 +153,12 @@ impl NodeChain {
 
     fn send(&self, payload: &Payload) -> Result<Sent, CheatError> {
         self.wait(|view| self.try_send(view, payload).map(Ok))
+    }
+
+    /// Sends a cheat that changes nothing, which ends the open block of an instant chain. It does not wait.
+    pub(crate) fn send_empty_cheat(&self) -> Option<Signature> {
+        let sent = self.try_send(&self.view(), &Payload::Apply(Vec::new()))?;
+        Some(sent.transaction.signatures[0])
     }
 
     /// Asks the leaders to finalize all that has landed, and says whether the request left. Other chains do not need

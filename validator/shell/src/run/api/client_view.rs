@@ -7,6 +7,7 @@ use crate::run::api::{
     chain::{BankFacts, NodeChain},
     cheats::bank_at,
     landing::ClientLanding,
+    pacing::Pacer,
 };
 use solana_transaction::versioned::VersionedTransaction;
 use std::{ops::RangeInclusive, sync::Arc};
@@ -29,11 +30,17 @@ use sundog_types::{Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders}
 pub(crate) struct ClientView {
     ledger: Arc<NodeChain>,
     landing: ClientLanding,
+    pacer: Arc<Pacer>,
 }
 
 impl ClientView {
-    pub(crate) fn new(ledger: Arc<NodeChain>) -> Self {
-        Self { landing: ClientLanding::new(Arc::clone(&ledger)), ledger }
+    pub(crate) fn new(ledger: Arc<NodeChain>, pacer: Arc<Pacer>) -> Self {
+        Self { landing: ClientLanding::new(Arc::clone(&ledger)), ledger, pacer }
+    }
+
+    /// Whether confirmations are reported at slot ends. Ending a slot takes a cheat, and so the authority's key.
+    fn paces(&self) -> bool {
+        self.ledger.cheater().is_some() && self.ledger.view().confirmed.cheats().settings().paces_confirmations
     }
 
     /// The number of a block, unless clients can no longer reach it.
@@ -97,7 +104,12 @@ impl Chain for ClientView {
     }
 
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
-        let status = self.ledger.signature_status(&self.landing.resolve(signature), search_history)?;
+        let signature = self.landing.resolve(signature);
+        let mut status = self.ledger.signature_status(&signature, search_history)?;
+        if self.pacer.is_holding(&signature) {
+            status.commitment = Commitment::Processed;
+            status.confirmations = 0;
+        }
         Some(SignatureStatus { slot: self.number(status.slot)?, ..status })
     }
 
@@ -131,11 +143,19 @@ impl Chain for ClientView {
     }
 
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
+        // Clients send a transaction again until it is confirmed, and that must not take its status back.
+        if self.paces() && self.ledger.signature_status(&submission.signature, false).is_none() {
+            self.pacer.hold(submission.signature);
+        }
         self.ledger.submit(submission)
     }
 
     fn airdrop(&self, to: &Pubkey, lamports: u64, blockhash: Option<Hash>) -> Result<Signature, AirdropRefusal> {
-        self.ledger.airdrop(to, lamports, blockhash)
+        let signature = self.ledger.airdrop(to, lamports, blockhash)?;
+        if self.paces() {
+            self.pacer.hold(signature);
+        }
+        Ok(signature)
     }
 }
 

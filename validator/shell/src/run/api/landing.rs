@@ -1,4 +1,8 @@
 //! Lands the transactions of clients on a chain with cheatcodes. It runs on the threads of RPC calls.
+//!
+//! A client counts as waiting for finality if it subscribes to a signature at `finalized`, or polls a confirmed one three
+//! times. With `--confirm-sends`, `sendTransaction` waits 10 seconds at most, and adds the logs to a preflight error's
+//! message. After an impersonation, other nodes know only the signature that `sendTransaction` returned.
 
 use crate::run::api::chain::NodeChain;
 use indexmap::IndexMap;
@@ -95,6 +99,10 @@ impl Landing for ClientLanding {
         self.chain.view().confirmed.cheats().settings().skips_signatures
     }
 
+    fn profiles_instructions(&self) -> bool {
+        !self.chain.view().confirmed.cheats().settings().skips_instruction_profiles
+    }
+
     fn prepare_preflight(&self, transaction: &VersionedTransaction) {
         let needs_block = needs_next_block(&self.chain.view().processed, transaction);
         if needs_block && let Err(why) = self.chain.land(Vec::new(), Commitment::Confirmed) {
@@ -160,10 +168,10 @@ impl Landing for ClientLanding {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn signature(number: usize) -> Signature {
+    pub(crate) fn signature(number: usize) -> Signature {
         let mut bytes = [0; 64];
         bytes[..8].copy_from_slice(&(number as u64).to_le_bytes());
         bytes.into()

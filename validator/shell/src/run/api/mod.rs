@@ -11,5 +11,6 @@ pub(crate) mod imports;
 pub(crate) mod landing;
 pub(crate) mod network_reset;
 pub(crate) mod new_view;
+pub(crate) mod pacing;
 pub mod readers;
 pub mod streams;

@@ -3,7 +3,7 @@
 use crate::{
     config::Settings,
     run::{
-        api::{chain::NodeChain, client_view::ClientView, feed::Feed, streams},
+        api::{chain::NodeChain, client_view::ClientView, feed::Feed, pacing::Pacer, streams},
         process::validator::guard,
         telemetry::{metrics, pages},
     },
@@ -93,7 +93,9 @@ impl Readers {
             places.push(grpc.places());
             guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
         }
-        let chain: Arc<dyn Chain> = Arc::new(ClientView::new(chain));
+        let pacer = Arc::new(Pacer::default());
+        tokio::spawn(Arc::clone(&pacer).run(Arc::clone(&chain), feed.clone()));
+        let chain: Arc<dyn Chain> = Arc::new(ClientView::new(chain, pacer));
         let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;
         let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;

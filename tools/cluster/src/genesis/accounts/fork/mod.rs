@@ -1,4 +1,9 @@
 //! `--fork`: finds out where the source stands, and serves its accounts to the nodes of a running localnet.
+//!
+//! `--warp-slot` and `--slots-per-epoch` override the source's slot and epoch schedule. Each run fetches an address once,
+//! and each import raises the Clock to the source's slot and the present time. The default cache is `fork-*.jsonl` in the
+//! localnet's directory. A pinned cache refuses a source with another genesis hash. A source that fails or is slow fails
+//! that call within 40 seconds, and never delays consensus.
 
 mod cache;
 mod source;

@@ -7,6 +7,7 @@ mod brought;
 #[cfg(feature = "full")]
 mod catching_up;
 mod cheats;
+mod conditions;
 mod epochs;
 mod explain;
 mod foreign_genesis;

@@ -32,6 +32,8 @@ pub use directory::{
     continues,
     layout::Layout,
 };
+#[doc(hidden)]
+pub use embedded::conditions::{AnchorSetup, start_gateway};
 pub use embedded::{stage::LocalStage, temporary::OwnLocalnet};
 pub use flags::{
     localnet::LocalnetArgs,

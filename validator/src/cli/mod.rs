@@ -33,6 +33,10 @@ struct Cli {
 enum Command {
     /// Start a cluster of validators on this machine, or control the running one.
     Localnet(Box<LocalnetArgs>),
+    /// Run an app's tests under production conditions.
+    Test(Box<sundog_runner::TestArgs>),
+    /// Merge the reports of `test --shard` or `sim --shard`.
+    Merge(sundog_runner::MergeArgs),
     /// Watch a running cluster in the terminal: a localnet, or any cluster over JSON-RPC.
     Monitor(monitor::MonitorArgs),
     /// Explain why a transaction failed, or list the recent failures.
@@ -102,8 +106,14 @@ pub fn main() -> ExitCode {
     let cli = Cli::parse_from(arguments());
     // macOS allows 256 open files, which a ledger and a few connections exceed.
     sundog_platform::kernel::handles::raise();
+    let mut code = ExitCode::SUCCESS;
     let done = limit_cpu().and_then(|()| match cli.command {
         Command::Localnet(args) => sundog_cluster::run(&args, &ledger::restart::NodeLedgers),
+        Command::Test(args) => {
+            code = sundog_runner::run(&args);
+            Ok(())
+        }
+        Command::Merge(args) => sundog_runner::merge(&args),
         Command::Monitor(args) => monitor::run(&args),
         Command::Explain(args) => explain::run(&args),
         Command::Anchor(args) => surfpool::anchor(&args),
@@ -124,7 +134,7 @@ pub fn main() -> ExitCode {
         Command::Bench(args) => sundog_bench::run(args),
     });
     match done {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(()) => code,
         Err(error) => {
             tell(format_args!("error: {}", Invocation::of_this_process().reworded(&format!("{error:#}"))));
             ExitCode::FAILURE

@@ -14,7 +14,8 @@ use sundog_runtime::genesis::{ChainSettings, GenesisConfig};
 use sundog_storage::files;
 
 /// Flags that last until the localnet stops. `control.json` records them.
-const RUN_FLAGS: &[&str] = &["--bind-address", "--faults", "--record", "--fork", "--fork-cache", "--websocket-port"];
+const RUN_FLAGS: &[&str] =
+    &["--bind-address", "--faults", "--conditions", "--record", "--fork", "--fork-cache", "--websocket-port"];
 /// Flags whose effect cannot be read back from a genesis. `plan.json` records them.
 const GENESIS_FLAGS: &[&str] = &["--maybe-clone", "--clone-feature-set", "--config"];
 /// The flags that use `--url`.

@@ -89,6 +89,10 @@ pub struct LocalnetArgs {
     /// it automatically.
     #[arg(long)]
     pub(crate) faults: bool,
+    /// Serve RPC as a flaky hosted provider does. PROFILE is calm, production, congested, outage, or a TOML file. A
+    /// gateway takes --rpc-port, and the nodes get free ports. Implies --faults.
+    #[arg(long, value_name = "PROFILE")]
+    pub(crate) conditions: Option<String>,
     /// Record each node's inputs for `sundog replay`, up to this many MiB for each of its last four runs. With no
     /// value: 256.
     #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]

@@ -13,6 +13,7 @@ use super::{
 use crate::{
     Layout, Ledgers, LocalnetArgs,
     directory::{self, Claim},
+    embedded::conditions::Conditions,
     genesis::accounts::Console,
 };
 use anyhow::bail;
@@ -39,8 +40,10 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         directory::forget(&left);
         is_live.then(live::leave);
     })?;
-    let mut ports = Ports::new(args.rpc_port, &layout.dir);
-    ports.websocket = args.websocket_port.filter(|port| *port != 0);
+    let conditions = Conditions::of(args)?;
+    let has_faults = args.faults || is_live || conditions.is_some();
+    let mut ports = Ports::new(if conditions.is_some() { 0 } else { args.rpc_port }, &layout.dir);
+    ports.websocket = args.websocket_port.filter(|port| *port != 0 && conditions.is_none());
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
     args.given.unused_url().into_iter().for_each(tell);
     // Wrong arguments are reported before anything is changed.
@@ -56,7 +59,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let page = format!("http://{}", listener.local_addr()?);
     let hub = Hub::start(listener, token.clone(), layout, called)?;
     let requests = control::listen(layout, token, Some(page.clone()))?;
-    control::record_run_flags(layout, args.given.run_flags(args.faults || is_live))?;
+    control::record_run_flags(layout, args.given.run_flags(has_faults))?;
     let terminal = match (quiet, is_live) {
         (true, _) => Terminal::silent(called.clone()),
         (_, true) => Terminal::live(called.clone(), Arc::clone(&hub)),
@@ -64,12 +67,13 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     }?;
     let ran = directory::prepare(args, layout, brought, &|line| terminal.warn(line)).and_then(|plan| {
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
-        (localnet.faults, localnet.bind, localnet.cluster.page) = (args.faults || is_live, args.bind_address, page);
+        (localnet.faults, localnet.bind, localnet.cluster.page) = (has_faults, args.bind_address, page);
         localnet.record_mib = args.record;
         localnet.fork_source = fork.map(|fork| fork.serve()).transpose()?;
         let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
         let session = Session {
             requests,
+            conditions,
             ledgers,
             hub,
             terminal: &terminal,
@@ -91,6 +95,8 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
 /// Everything that a localnet takes orders from and reports to while it runs.
 struct Session<'a> {
     requests: Receiver<PendingRequest>,
+    /// Dropped after `requests`, so that its last orders fail instead of waiting.
+    conditions: Option<Conditions>,
     ledgers: &'a dyn Ledgers,
     terminal: &'a Terminal,
     watch: Watch,
@@ -129,6 +135,7 @@ impl Session<'_> {
     }
 
     fn run(mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
+        self.conditions.iter().for_each(|conditions| self.terminal.warn(&conditions.notice));
         self.terminal.waits_for("starting the validators");
         localnet.start(&(0..localnet.running.len()).collect::<Vec<_>>())?;
         localnet.write_cluster()?;
@@ -162,6 +169,9 @@ impl Session<'_> {
             self.hub.show(&localnet.cluster)?;
             self.unwritten |= self.watch.ready && localnet.learn_addresses();
             self.watch.look(&localnet.cluster, &localnet.awaited(), self.terminal);
+            if let Some(conditions) = self.conditions.as_mut().filter(|_| self.watch.ready) {
+                conditions.poll(localnet.layout, self.terminal)?;
+            }
             if self.watch.confirmed {
                 localnet.tried();
                 self.advisories.check(&localnet.cluster).iter().for_each(|line| self.terminal.warn(line));

@@ -35,7 +35,13 @@ pub struct ChaosArgs {
     scenario: Option<Chaos>,
     /// Range of seeds to run on all CPUs, as FROM..TO with TO excluded. Default: only --seed.
     #[arg(long, requires = "scenario", value_parser = range)]
-    seeds: Option<Range<u64>>,
+    pub(super) seeds: Option<Range<u64>>,
+    /// Run one part of --seeds, such as 2/8.
+    #[arg(long, requires = "seeds", value_name = "I/N")]
+    pub(super) shard: Option<sundog_runner::Shard>,
+    /// Write the result to this directory, for `sundog merge`.
+    #[arg(long, requires = "seeds", value_name = "DIR")]
+    pub(super) report: Option<PathBuf>,
     /// Run full validators, with banks, shreds and disks, which is much slower. --nodes defaults to 4 or 5, depending
     /// on the seed.
     #[arg(long, requires = "scenario", conflicts_with = "without")]
@@ -69,6 +75,12 @@ pub struct ChaosArgs {
 impl ChaosArgs {
     pub(super) const fn is_asked_for(&self) -> bool {
         self.scenario.is_some()
+    }
+
+    /// The seeds of this shard.
+    pub(super) fn own_seeds(&self) -> Option<Range<u64>> {
+        let seeds = self.seeds.clone()?;
+        Some(self.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)))
     }
 
     /// The flags that decide what a seed plays, each followed by a space.
@@ -117,7 +129,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         tell("--seed has no effect with --seeds");
     }
     let draw = |seed| scenario_of(args, seed);
-    let scenario = match args.chaos.seeds.clone() {
+    let scenario = match args.chaos.own_seeds() {
         // Of whole nodes, a range of one seed is told as that seed.
         Some(seeds) if !args.chaos.whole || seeds.end - seeds.start > 1 || args.chaos.progress.is_some() => {
             return search::run(args, &seeds, draw);

@@ -7,6 +7,7 @@ pub(super) mod page;
 mod progress;
 mod report;
 mod search;
+mod shards;
 mod turbine;
 
 use crate::sim::Setup;
@@ -94,7 +95,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         None => {}
     }
     if args.chaos.is_asked_for() {
-        return chaos::run(args);
+        return shards::run(args);
     }
     sundog_shell::log_to_stderr("warn");
     let (nodes, slots) = (args.nodes.unwrap_or(3).into(), args.slots.unwrap_or(40));

@@ -1,0 +1,137 @@
+//! The parts of a JSON-RPC request that the gateway cares about.
+
+use crate::fault::SEND;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use sundog_types::{Pubkey, transaction};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The longest encoded transaction that is decoded. Base58 takes quadratic time.
+const ENCODED_BYTES_MAX: usize = 2 * transaction::V1_BYTES_MAX;
+
+/// A commitment level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Commitment {
+    Processed,
+    Confirmed,
+    Finalized,
+}
+
+impl Commitment {
+    pub(crate) fn parse(value: &Value) -> Option<Self> {
+        match value.as_str()? {
+            "processed" | "recent" => Some(Self::Processed),
+            "confirmed" | "single" | "singleGossip" => Some(Self::Confirmed),
+            "finalized" | "max" | "root" => Some(Self::Finalized),
+            _ => None,
+        }
+    }
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Processed => "processed",
+            Self::Confirmed => "confirmed",
+            Self::Finalized => "finalized",
+        }
+    }
+}
+
+/// A transaction that the app sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transaction {
+    pub signature: String,
+    /// A hash of its payer and instructions, without the compute budget. Signing again does not change it.
+    pub intent: u64,
+    /// The accounts that it writes, signers first. Those in lookup tables are left out.
+    pub writes: Vec<String>,
+}
+
+impl Transaction {
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let decoded = transaction::decode_whole_transaction(bytes).ok()?.transaction;
+        decoded.sanitize().ok()?;
+        let (message, keys) = (&decoded.message, decoded.message.static_account_keys());
+        let mut intent = format!("{} {:?}", keys.first()?, message.address_table_lookups());
+        for instruction in message.instructions() {
+            let program = keys.get(usize::from(instruction.program_id_index))?;
+            if *program == solana_sdk_ids::compute_budget::ID {
+                continue;
+            }
+            intent += &format!(" {program} {:?}", instruction.data);
+            for index in instruction.accounts.iter().map(|index| usize::from(*index)) {
+                // A looked-up account is identified by its position after the static keys.
+                intent += &keys.get(index).map_or_else(|| format!("#{}", index - keys.len()), Pubkey::to_string);
+            }
+        }
+        let mut writes = Vec::new();
+        for (index, key) in keys.iter().enumerate() {
+            if message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>) {
+                writes.push(key.to_string());
+            }
+        }
+        Some(Self { signature: decoded.signatures.first()?.to_string(), intent: xxh3_64(intent.as_bytes()), writes })
+    }
+}
+
+/// One JSON-RPC call.
+#[derive(Clone, Debug)]
+pub(crate) struct Call {
+    pub id: Value,
+    pub method: String,
+    pub params: Vec<Value>,
+}
+
+impl Call {
+    /// The calls of a request, which may be a batch. Empty if it is malformed.
+    pub fn parse_all(body: &[u8]) -> Vec<Self> {
+        match serde_json::from_slice(body) {
+            Ok(Value::Array(calls)) => calls.into_iter().filter_map(Self::of).collect(),
+            Ok(call) => Self::of(call).into_iter().collect(),
+            Err(_) => Vec::new(),
+        }
+    }
+
+    fn of(call: Value) -> Option<Self> {
+        let Value::Object(mut call) = call else { return None };
+        let method = call.get("method")?.as_str()?.to_owned();
+        let params = if let Some(Value::Array(params)) = call.remove("params") { params } else { Vec::new() };
+        Some(Self { id: call.remove("id").unwrap_or_default(), method, params })
+    }
+
+    pub fn param(&self, index: usize) -> &Value {
+        self.params.get(index).unwrap_or(&Value::Null)
+    }
+
+    /// An option from the configuration object, which is the last parameter.
+    pub fn option(&self, name: &str) -> &Value {
+        self.params.last().map_or(&Value::Null, |config| &config[name])
+    }
+
+    /// The addresses or signatures in the first parameter.
+    pub fn subjects(&self) -> Vec<&str> {
+        let first = self.param(0);
+        match first.as_array().or(first["mentions"].as_array()) {
+            Some(list) => list.iter().filter_map(Value::as_str).collect(),
+            None => first.as_str().into_iter().collect(),
+        }
+    }
+
+    /// The commitment of the state that it reads.
+    pub fn commitment(&self) -> Commitment {
+        let default = if self.method == "getSignatureStatuses" { Commitment::Processed } else { Commitment::Finalized };
+        let name = if self.method == SEND { "preflightCommitment" } else { "commitment" };
+        Commitment::parse(self.option(name)).unwrap_or(default)
+    }
+
+    /// The transaction that it sends, if it is well formed.
+    pub fn transaction(&self) -> Option<Transaction> {
+        let text = self.param(0).as_str().filter(|text| self.method == SEND && text.len() <= ENCODED_BYTES_MAX)?;
+        let bytes = match self.option("encoding").as_str() {
+            Some("base64") => BASE64_STANDARD.decode(text).ok()?,
+            None | Some("base58" | "binary") => bs58::decode(text).into_vec().ok()?,
+            Some(_) => return None,
+        };
+        Transaction::decode(&bytes)
+    }
+}

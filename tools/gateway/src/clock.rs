@@ -1,0 +1,91 @@
+//! The chain as the gateway's clock. Faults last for blocks, never for seconds.
+
+use crate::Stamp;
+use serde_json::json;
+use std::{
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+use sundog_net::client::Client;
+use tokio::sync::watch;
+
+/// How often the chain is polled.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+/// The newest confirmed block.
+#[derive(Clone, Copy, Default)]
+struct Tip {
+    slot: u64,
+    height: u64,
+    /// Set when the app has ended, so that nothing is held back any longer.
+    is_released: bool,
+}
+
+pub(crate) struct Clock {
+    started: Instant,
+    tip: watch::Sender<Tip>,
+}
+
+impl Clock {
+    /// Follows a node until the clock is dropped.
+    pub fn follow(node: Client) -> std::io::Result<Arc<Self>> {
+        let clock = Arc::new(Self { started: Instant::now(), tip: watch::Sender::new(Tip::default()) });
+        clock.poll(&node);
+        let weak = Arc::downgrade(&clock);
+        std::thread::Builder::new().name("gateway-clock".into()).spawn(move || {
+            while let Some(clock) = Weak::upgrade(&weak) {
+                clock.poll(&node);
+                drop(clock);
+                std::thread::sleep(2 * POLL_INTERVAL);
+            }
+        })?;
+        Ok(clock)
+    }
+
+    fn poll(&self, node: &Client) {
+        let Ok(info) = node.call("getEpochInfo", &json!([{"commitment": "confirmed"}])) else { return };
+        if let (Some(slot), Some(height)) = (info["absoluteSlot"].as_u64(), info["blockHeight"].as_u64()) {
+            self.tip.send_modify(|tip| (tip.slot, tip.height) = (slot, height));
+        }
+    }
+
+    pub fn stamp(&self) -> Stamp {
+        Stamp { micros: self.started.elapsed().as_micros() as u64, slot: self.tip.borrow().slot }
+    }
+
+    pub fn height(&self) -> u64 {
+        self.tip.borrow().height
+    }
+
+    /// The block height after this many more blocks.
+    pub fn deadline(&self, blocks: u32) -> u64 {
+        self.height() + u64::from(blocks)
+    }
+
+    /// Ends every wait, now and from now on.
+    pub fn release(&self) {
+        self.tip.send_modify(|tip| tip.is_released = true);
+    }
+
+    pub fn has_reached(&self, height: u64) -> bool {
+        let tip = self.tip.borrow();
+        tip.is_released || tip.height >= height
+    }
+
+    pub async fn reach(&self, height: u64) {
+        // The sender outlives this call.
+        let _ = self.tip.subscribe().wait_for(|tip| tip.is_released || tip.height >= height).await;
+    }
+
+    /// Blocks the thread until a condition holds, for at most this many blocks. Returns whether it held.
+    pub fn wait_until(&self, blocks: u32, mut holds: impl FnMut() -> bool) -> bool {
+        let deadline = self.deadline(blocks);
+        while !holds() {
+            if self.has_reached(deadline) {
+                return false;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        true
+    }
+}

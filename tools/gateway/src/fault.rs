@@ -1,0 +1,243 @@
+//! A fault, the request that triggers it, and the notation of both.
+
+use serde::Deserialize;
+use std::{fmt, ops::RangeInclusive, str::FromStr};
+
+pub(crate) const SEND: &str = "sendTransaction";
+pub(crate) const FEES: &str = "getRecentPrioritizationFees";
+
+/// What can go wrong with a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// HTTP 429. The request has no effect.
+    RateLimit,
+    /// The request takes effect, and the connection closes without a response.
+    LostResponse,
+    /// A lagging node serves the request.
+    Stale,
+    /// A transaction is accepted and reaches no leader.
+    Drop,
+    /// HTTP 502. The request has no effect.
+    BadGateway,
+    /// A transaction is accepted and reaches a leader late.
+    Delay,
+    /// Competing transactions fill the blocks for the accounts that a transaction writes.
+    Congestion,
+    /// Every WebSocket closes, and new ones have to wait.
+    Disconnect,
+    /// A transaction is processed in a block that the cluster abandons.
+    Fork,
+    /// The response arrives late.
+    Slow,
+    /// The next leader misses its window.
+    Skip,
+}
+
+impl Kind {
+    pub const ALL: [Self; 11] = [
+        Self::RateLimit,
+        Self::LostResponse,
+        Self::Stale,
+        Self::Drop,
+        Self::BadGateway,
+        Self::Delay,
+        Self::Congestion,
+        Self::Disconnect,
+        Self::Fork,
+        Self::Slow,
+        Self::Skip,
+    ];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::RateLimit => "rate-limit",
+            Self::LostResponse => "lost-response",
+            Self::Stale => "stale",
+            Self::Drop => "drop",
+            Self::BadGateway => "bad-gateway",
+            Self::Delay => "delay",
+            Self::Congestion => "congestion",
+            Self::Disconnect => "disconnect",
+            Self::Fork => "fork",
+            Self::Slow => "slow",
+            Self::Skip => "skip",
+        }
+    }
+
+    /// The lengths that it may have, in blocks or slots. `None` if it has no length.
+    pub(crate) const fn lengths(self) -> Option<RangeInclusive<u32>> {
+        match self {
+            Self::RateLimit | Self::BadGateway | Self::LostResponse | Self::Drop => None,
+            // A longer fork would lock its leader out for a long time.
+            Self::Fork | Self::Skip => Some(1..=64),
+            Self::Stale | Self::Delay | Self::Slow | Self::Disconnect => Some(1..=200),
+            Self::Congestion => Some(1..=1_000),
+        }
+    }
+
+    /// Checks the length that a user gave it.
+    pub(crate) fn check_length(self, length: u32) -> Result<(), String> {
+        let name = self.name();
+        match self.lengths() {
+            None => Err(format!("`{name}` has no length; remove the number")),
+            Some(range) if !range.contains(&length) => {
+                Err(format!("`{name}` takes a length from {} to {}, not {length}", range.start(), range.end()))
+            }
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Whether it never applies to a plain read.
+    pub(crate) const fn needs_transaction(self) -> bool {
+        !matches!(self, Self::RateLimit | Self::BadGateway | Self::Slow | Self::Stale)
+    }
+
+    pub(crate) fn applies_to(self, trigger: &Trigger) -> bool {
+        let is_subscription = trigger.method.ends_with("Subscribe");
+        match self {
+            Self::RateLimit | Self::BadGateway | Self::Slow => !is_subscription,
+            // An app that asks for fees must be able to learn of congestion.
+            Self::Stale => !is_subscription && trigger.method != FEES,
+            Self::LostResponse | Self::Drop => trigger.method == SEND,
+            Self::Delay | Self::Congestion | Self::Fork | Self::Skip => trigger.is_first_send(),
+            Self::Disconnect => is_subscription || trigger.is_first_send(),
+        }
+    }
+}
+
+/// A request's position in a run. Counts start over with each new transaction, so a poll that takes more rounds on a
+/// slower machine does not shift the requests of later transactions.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Trigger {
+    /// How many different transactions the app has sent, including this one.
+    pub transaction: u32,
+    pub method: String,
+    /// Which call of the method since then, from 1.
+    pub nth: u32,
+}
+
+impl Trigger {
+    /// The request that first sends a transaction.
+    pub(crate) fn first_send(transaction: u32) -> Self {
+        Self { transaction, method: SEND.to_owned(), nth: 1 }
+    }
+
+    pub fn is_first_send(&self) -> bool {
+        self.method == SEND && self.nth == 1
+    }
+
+    /// The request in words.
+    pub fn describe(&self) -> String {
+        let Self { transaction, method, nth } = self;
+        if self.is_first_send() {
+            format!("{method} #{transaction}")
+        } else if method == SEND {
+            format!("resend #{} after transaction {transaction}", nth - 1)
+        } else if *transaction == 0 {
+            format!("{method} #{nth}")
+        } else {
+            format!("{method} #{nth} after transaction {transaction}")
+        }
+    }
+}
+
+impl fmt::Display for Trigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.method, self.transaction)?;
+        if self.is_first_send() { Ok(()) } else { write!(f, ".{}", self.nth) }
+    }
+}
+
+/// A fault at one request, written as `drop@sendTransaction:3` or `stale-24@getBalance:2.1`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fault {
+    pub kind: Kind,
+    /// In blocks, or in slots for `stale` and `skip`. 0 for kinds without a length.
+    pub length: u32,
+    pub trigger: Trigger,
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.kind.name())?;
+        if self.length > 0 {
+            write!(f, "-{}", self.length)?;
+        }
+        write!(f, "@{}", self.trigger)
+    }
+}
+
+impl FromStr for Fault {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let malformed = || "write a fault as drop@sendTransaction:3 or stale-24@getBalance:2.1".to_owned();
+        let (what, request) = text.trim().split_once('@').ok_or_else(malformed)?;
+        let (method, position) = request.split_once(':').ok_or_else(malformed)?;
+        let (transaction, nth) = position.split_once('.').unwrap_or((position, "1"));
+        let (Ok(transaction), Ok(nth @ 1..)) = (transaction.parse(), nth.parse()) else { return Err(malformed()) };
+        let trigger = Trigger { transaction, method: method.to_owned(), nth };
+        if !is_method_name(method) || method == SEND && transaction == 0 {
+            return Err(malformed());
+        }
+
+        let numbered = what.rsplit_once('-').and_then(|(name, length)| Some((name, length.parse::<u32>().ok()?)));
+        let name = numbered.map_or(what, |(name, _)| name);
+        let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == name) else {
+            return Err(format!("there is no fault `{name}`; choose from {}", Kind::ALL.map(Kind::name).join(", ")));
+        };
+        match numbered {
+            Some((_, length)) => kind.check_length(length)?,
+            None if kind.lengths().is_some() => return Err(format!("`{name}` needs a length, as in {name}-20")),
+            None => {}
+        }
+        if !kind.applies_to(&trigger) {
+            return Err(format!("`{name}` does not apply to {}; choose another request", trigger.describe()));
+        }
+        Ok(Self { kind, length: numbered.map_or(0, |(_, length)| length), trigger })
+    }
+}
+
+/// Whether a name from a request can be written in a fault, and so in a shell command.
+pub(crate) fn is_method_name(name: &str) -> bool {
+    (1..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_reads_back_as_it_was_printed() {
+        let texts = [
+            "drop@sendTransaction:3",
+            "lost-response@sendTransaction:3.2",
+            "stale-24@getBalance:2.1",
+            "rate-limit@getSlot:0.7",
+            "disconnect-20@logsSubscribe:0.1",
+        ];
+        for text in texts {
+            assert_eq!(text.parse::<Fault>().expect("valid").to_string(), text);
+        }
+    }
+
+    #[test]
+    fn a_wrong_fault_is_refused_with_a_remedy() {
+        let cases = [
+            ("", "write a fault as"),
+            ("drop@sendTransaction:0", "write a fault as"),
+            ("slow-3@get Slot:1.1", "write a fault as"),
+            ("slow-3@getSlot:1.0", "write a fault as"),
+            ("lose@sendTransaction:1", "choose from rate-limit"),
+            ("stale@getSlot:1", "needs a length"),
+            ("stale-201@getSlot:1", "from 1 to 200"),
+            ("drop-3@sendTransaction:1", "has no length"),
+            ("fork-9@getSlot:1", "does not apply to getSlot #1 after transaction 1"),
+        ];
+        for (text, expected) in cases {
+            let error = text.parse::<Fault>().expect_err(text);
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Turns raw traffic into events and facts.
+
+use super::{Event, Exchange, Fact, Outcome, Stamp, Traffic};
+use crate::{Commitment, Fault, call::Call};
+use serde_json::Value;
+use sundog_types::bounded::{BoundedMap, Evict};
+
+/// Subscriptions that are followed. When it is full, those of the oldest WebSocket are forgotten.
+const SUBSCRIPTIONS_MAX: usize = 16_384;
+/// The longest text that an event keeps, in characters.
+const TEXT_CHARS_MAX: usize = 100;
+
+pub(super) struct Reader {
+    /// Subscribe calls without a response, by WebSocket and request id.
+    requested: BoundedMap<(u64, String), Call>,
+    /// By WebSocket and subscription id.
+    subscriptions: BoundedMap<(u64, u64), Call>,
+}
+
+impl Default for Reader {
+    fn default() -> Self {
+        Self {
+            requested: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
+            subscriptions: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
+        }
+    }
+}
+
+impl Reader {
+    pub fn read(&mut self, traffic: Traffic) -> Vec<Event> {
+        match traffic {
+            Traffic::Http(exchange) => http_events(*exchange),
+            Traffic::FromApp { socket, at, text, fault } => Vec::from_iter(self.request(socket, at, &text, fault)),
+            Traffic::FromNode { socket, at, text } => Vec::from_iter(self.message(socket, at, &text)),
+            Traffic::Dropped { socket, at } => vec![self.dropped(socket, at)],
+            Traffic::End(_) => Vec::new(),
+        }
+    }
+
+    fn request(&mut self, socket: u64, at: Stamp, text: &[u8], fault: Option<Fault>) -> Option<Event> {
+        let mut call = Call::parse_all(text).into_iter().next()?;
+        if call.method.ends_with("Unsubscribe") {
+            self.subscriptions.remove(&(socket, call.param(0).as_u64()?));
+        }
+        if !call.method.ends_with("Subscribe") {
+            return None;
+        }
+        let mut event = Event { fault, ..event_of(&call, at, at) };
+        match (call.method.as_str(), event.subject.clone()) {
+            ("signatureSubscribe", Some(signature)) => event.facts.push(Fact::Asked { signature }),
+            ("accountSubscribe" | "logsSubscribe", Some(address)) => event.facts.push(Fact::Subscribed { address }),
+            _ => return Some(event),
+        }
+        // Only these parts are needed later, and the rest can be long.
+        call.params = vec![event.subject.clone().into(), serde_json::json!({"commitment": call.commitment().name()})];
+        self.requested.insert((socket, shorten(&std::mem::take(&mut call.id).to_string())), call);
+        Some(event)
+    }
+
+    fn message(&mut self, socket: u64, at: Stamp, text: &[u8]) -> Option<Event> {
+        let message: Value = serde_json::from_slice(text).ok()?;
+        if let Some(call) = self.requested.remove(&(socket, shorten(&message["id"].to_string()))) {
+            self.subscriptions.insert((socket, message["result"].as_u64()?), call);
+            return None;
+        }
+        let call = self.subscriptions.get(&(socket, message["params"]["subscription"].as_u64()?))?;
+        let result = &message["params"]["result"];
+        let (slot, commitment) = (result["context"]["slot"].as_u64()?, call.commitment());
+        let mut event = event_of(call, at, at);
+        let subject = event.subject.clone()?;
+        (event.method, event.response) = (shorten(message["method"].as_str()?), summarize_result(result));
+        if call.method != "signatureSubscribe" {
+            event.facts.push(Fact::Notified { address: subject, slot });
+        } else if result["value"].is_object() {
+            event.facts.push(Fact::Told { signature: subject, slot, commitment });
+        }
+        if let Some(signature) = result["value"]["signature"].as_str() {
+            event.facts.push(Fact::Told { signature: signature.to_owned(), slot, commitment });
+        }
+        Some(event)
+    }
+
+    fn dropped(&mut self, socket: u64, at: Stamp) -> Event {
+        let mut facts = Vec::new();
+        for (_, call) in self.subscriptions.range((socket, 0)..=(socket, u64::MAX)) {
+            if call.method != "signatureSubscribe" {
+                facts.extend(call.param(0).as_str().map(|address| Fact::Unsubscribed { address: address.to_owned() }));
+            }
+        }
+        self.subscriptions.retain(|(owner, _), _| *owner != socket);
+        let (method, response) = ("WebSocket".to_owned(), "the connection closed".to_owned());
+        Event { began: at, ended: at, method, response, facts, ..Event::default() }
+    }
+}
+
+fn event_of(call: &Call, began: Stamp, ended: Stamp) -> Event {
+    let subject =
+        call.subjects().first().filter(|subject| subject.len() <= TEXT_CHARS_MAX).map(|subject| (*subject).to_owned());
+    Event { began, ended, method: shorten(&call.method), subject, ..Event::default() }
+}
+
+fn http_events(mut exchange: Exchange) -> Vec<Event> {
+    let calls = Call::parse_all(&exchange.request);
+    let mut events = Vec::new();
+    for (call, reply) in calls.iter().zip(exchange.replies(&calls)) {
+        let mut event = event_of(call, exchange.began, exchange.ended);
+        (event.node, event.fault) = (exchange.node, exchange.fault.take());
+        event.response = summarize(&exchange.outcome, &reply);
+        event.detail = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json())).or(exchange.detail.take());
+        if let Some(transaction) = call.transaction() {
+            event.subject = Some(transaction.signature.clone());
+            event.facts.push(Fact::Sent { transaction, is_acknowledged: reply["result"].is_string() });
+        } else {
+            event.facts = facts_of(call, &reply);
+        }
+        events.push(event);
+    }
+    events
+}
+
+/// What a read told the app.
+fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
+    let (result, commitment) = (&reply["result"], call.commitment());
+    let subjects = call.subjects().into_iter().filter(|subject| subject.len() <= TEXT_CHARS_MAX).map(str::to_owned);
+    let told = |signature: String, status: &Value| match status["slot"].as_u64() {
+        Some(slot) => {
+            let commitment = Commitment::parse(&status["confirmationStatus"]).unwrap_or(commitment);
+            Fact::Told { signature, slot, commitment }
+        }
+        None => Fact::Asked { signature },
+    };
+    let mut facts = Vec::new();
+    match call.method.as_str() {
+        "getSignatureStatuses" => {
+            for (index, signature) in subjects.enumerate() {
+                facts.push(told(signature, &result["value"][index]));
+            }
+        }
+        "getTransaction" if reply.get("result").is_some_and(Value::is_null) => {
+            facts.extend(subjects.map(|signature| Fact::NotFound { signature, commitment }));
+        }
+        "getTransaction" => facts.extend(subjects.map(|signature| told(signature, result))),
+        "getSignaturesForAddress" => {
+            for entry in result.as_array().into_iter().flatten() {
+                facts.extend(entry["signature"].as_str().map(|signature| told(signature.to_owned(), entry)));
+            }
+        }
+        "getAccountInfo" | "getBalance" | "getMultipleAccounts" | "getTokenAccountBalance" | "getTokenSupply" => {
+            if let Some(slot) = result["context"]["slot"].as_u64() {
+                facts.extend(subjects.map(|address| Fact::Read { address, slot, commitment }));
+            }
+        }
+        _ => {}
+    }
+    facts
+}
+
+fn summarize(outcome: &Outcome, reply: &Value) -> String {
+    match outcome {
+        Outcome::Lost => "nothing: the connection closed".to_owned(),
+        Outcome::Status(429) => "HTTP 429, Retry-After: 1".to_owned(),
+        Outcome::Status(status) => format!("HTTP {status}"),
+        Outcome::TooLong => "a long response".to_owned(),
+        Outcome::Body(_) => match reply["error"]["message"].as_str() {
+            Some(message) => shorten(&format!("error {}: {message}", reply["error"]["code"])),
+            None => summarize_result(&reply["result"]),
+        },
+    }
+}
+
+fn summarize_result(result: &Value) -> String {
+    match result["context"]["slot"].as_u64() {
+        Some(slot) => format!("{} at slot {slot}", shorten(&result["value"].to_string())),
+        None => shorten(&result.to_string()),
+    }
+}
+
+/// The start of a text, on one line.
+fn shorten(text: &str) -> String {
+    let mut short: String = text.chars().take(TEXT_CHARS_MAX).map(|c| if c.is_control() { ' ' } else { c }).collect();
+    if text.chars().nth(TEXT_CHARS_MAX).is_some() {
+        short.push('…');
+    }
+    short
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn frame(reader: &mut Reader, from_app: bool, message: &Value) -> Vec<Fact> {
+        let (socket, at, text) = (1, Stamp::default(), message.to_string().into());
+        let traffic = if from_app {
+            Traffic::FromApp { socket, at, text, fault: None }
+        } else {
+            Traffic::FromNode { socket, at, text }
+        };
+        reader.read(traffic).into_iter().flat_map(|event| event.facts).collect()
+    }
+
+    #[test]
+    fn a_subscription_is_followed_until_its_socket_is_dropped() {
+        let (mut reader, address) = (Reader::default(), "A".to_owned());
+        let subscribe =
+            json!({"id": 4, "method": "logsSubscribe", "params": [{"mentions": ["A"]}, {"commitment": "confirmed"}]});
+        assert_eq!(frame(&mut reader, true, &subscribe), [Fact::Subscribed { address: address.clone() }]);
+        assert_eq!(frame(&mut reader, false, &json!({"id": 4, "result": 9})), []);
+        let result = json!({"context": {"slot": 7}, "value": {"signature": "S"}});
+        let notification = json!({"method": "logsNotification", "params": {"subscription": 9, "result": result}});
+        let told = Fact::Told { signature: "S".into(), slot: 7, commitment: Commitment::Confirmed };
+        assert_eq!(
+            frame(&mut reader, false, &notification),
+            [Fact::Notified { address: address.clone(), slot: 7 }, told]
+        );
+        assert_eq!(reader.dropped(1, Stamp::default()).facts, [Fact::Unsubscribed { address }]);
+        assert_eq!(frame(&mut reader, false, &notification), []);
+    }
+
+    #[test]
+    fn the_replies_of_a_batch_are_matched_by_id() {
+        let request = json!([
+            {"id": 1, "method": "getBalance", "params": ["A"]},
+            {"id": 2, "method": "getSignatureStatuses", "params": [["S", "T"]]},
+        ]);
+        let statuses = json!({"context": {"slot": 9}, "value": [null, {"slot": 8, "confirmationStatus": "processed"}]});
+        let reply = json!([{"id": 2, "result": statuses}, {"id": 1, "result": {"context": {"slot": 5}, "value": 3}}]);
+        let mut exchange = Exchange::new(Stamp::default(), request.to_string().into());
+        exchange.outcome = Outcome::Body(reply.to_string().into());
+        let events = http_events(exchange);
+        assert_eq!(events[0].response, "3 at slot 5");
+        assert_eq!(events[0].facts, [Fact::Read { address: "A".into(), slot: 5, commitment: Commitment::Finalized }]);
+        let told = Fact::Told { signature: "T".into(), slot: 8, commitment: Commitment::Processed };
+        assert_eq!(events[1].facts, [Fact::Asked { signature: "S".into() }, told]);
+    }
+
+    #[test]
+    fn unanswered_subscriptions_are_bounded() {
+        let mut reader = Reader::default();
+        for id in 0..=SUBSCRIPTIONS_MAX {
+            frame(&mut reader, true, &json!({"id": id, "method": "accountSubscribe", "params": ["A"]}));
+        }
+        assert_eq!(reader.requested.len(), SUBSCRIPTIONS_MAX);
+    }
+}

@@ -1,0 +1,191 @@
+//! A local fee market: competing transactions that fill each block's compute limit for an app's accounts.
+//!
+//! One bid fills a block. It claims thousands of precompile signatures, for which it pays and is charged compute units,
+//! and then fails at once. So the account is congested, and the machine is not.
+
+use super::submit;
+use crate::{Commitment, lock, pool::Pool, server::Shared};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use solana_instruction::{AccountMeta, Instruction};
+use solana_keypair::Keypair;
+use solana_message::Message;
+use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program};
+use solana_signer::Signer as _;
+use std::sync::{Arc, Mutex};
+use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
+
+/// What a bid pays per compute unit, in micro-lamports. Leaders rank by the whole fee, so at a lower price the base fee
+/// would decide, and paying the reported price would not be enough.
+const PRICE: u64 = 2_000_000;
+/// Bids that wait for a block, so that every leader holds one that has not landed.
+const BACKLOG: usize = 12;
+/// The most accounts that a bid writes. Each one lowers its rank.
+const ACCOUNTS_MAX: usize = 4;
+/// The longest wait for the bidder's funds or its first bid, in blocks.
+const START_WAIT_BLOCKS: u32 = 40;
+const BIDDER_LAMPORTS: u64 = 1_000_000_000_000;
+
+/// The compute units that a bid requests: enough for its three compute budget instructions.
+const REQUESTED_UNITS: u32 = 450;
+/// Block costs (protocol/epochs.md#costs).
+const SECP256K1_UNITS: u64 = 6_690;
+const ED25519_UNITS: u64 = 2_400;
+const WRITE_LOCK_UNITS: u64 = 300;
+/// A bid's own signature, requested units, data and loaded accounts, rounded up.
+const FIXED_UNITS: u64 = 1_200;
+
+const RAISE_ACCOUNT_LIMIT: &str = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
+const RAISE_BLOCK_LIMIT: &str = "P1BCUMpAC7V2GRBRiJCNUgpMyWZhoqt3LKo712ePqsz";
+
+/// The congestion that lasts now. There is one at a time.
+#[derive(Default)]
+pub(crate) struct Market(Mutex<Option<Congestion>>);
+
+struct Congestion {
+    accounts: Vec<String>,
+    end_height: u64,
+}
+
+impl Market {
+    /// Ends the congestion if it would hold up a cheat or an airdrop to one of these accounts.
+    pub fn spare(&self, accounts: &[&str]) {
+        if let Some(congestion) = lock(&self.0).as_mut()
+            && congestion.accounts.iter().any(|account| accounts.contains(&account.as_str()))
+        {
+            congestion.end_height = 0;
+        }
+    }
+
+    fn end_height(&self) -> u64 {
+        lock(&self.0).as_ref().map_or(0, |congestion| congestion.end_height)
+    }
+}
+
+/// Congests accounts for this many blocks. Returns one of them once the first bid is confirmed, or `None` if other
+/// accounts are congested already.
+pub(crate) fn congest(shared: &Arc<Shared>, accounts: &[String], blocks: u32) -> Option<String> {
+    let end_height = shared.clock.deadline(blocks);
+    // Signers come first, and the accounts that others compete for come last.
+    let keys: Vec<Pubkey> = accounts.iter().rev().filter_map(|key| key.parse().ok()).take(ACCOUNTS_MAX).collect();
+    let first = keys.first().map(Pubkey::to_string)?;
+    {
+        let mut current = lock(&shared.market.0);
+        if let Some(congestion) = current.as_mut() {
+            let common = congestion.accounts.iter().find(|account| accounts.contains(account))?.clone();
+            congestion.end_height = congestion.end_height.max(end_height);
+            return Some(common);
+        }
+        let accounts = keys.iter().map(Pubkey::to_string).collect();
+        *current = Some(Congestion { accounts, end_height });
+    }
+    let mut bidder =
+        Bidder { shared: Arc::clone(shared), key: Keypair::new(), keys, units: 0, bids: 0, waiting: Vec::new() };
+    bidder.start()?;
+    tokio::task::spawn_blocking(move || bidder.run());
+    Some(first)
+}
+
+/// Bids for some accounts. Dropping it ends the congestion.
+struct Bidder {
+    shared: Arc<Shared>,
+    key: Keypair,
+    keys: Vec<Pubkey>,
+    /// What one account may use in a block.
+    units: u64,
+    bids: u32,
+    /// The signatures of bids that are not confirmed.
+    waiting: Vec<String>,
+}
+
+impl Bidder {
+    fn start(&mut self) -> Option<()> {
+        let shared = Arc::clone(&self.shared);
+        let Shared { pool, clock, .. } = &*shared;
+        let params = json!([self.key.pubkey().to_string(), BIDDER_LAMPORTS]);
+        let airdrop: String = pool.client(pool.primary).call_as("requestAirdrop", &params).ok()?;
+        let is_funded = || pool.commitment_of(pool.primary, &airdrop) >= Some(Commitment::Confirmed);
+        clock.wait_until(START_WAIT_BLOCKS, is_funded).then_some(())?;
+        let limit = account_limit(pool)?;
+        // The feature gate for 200 ms slots halves the limit, and a bid above the limit never lands.
+        for units in [limit, limit / 2] {
+            self.units = units;
+            self.waiting.clear();
+            if clock.wait_until(START_WAIT_BLOCKS, || self.top_up().is_some_and(|landed| landed > 0)) {
+                return Some(());
+            }
+        }
+        None
+    }
+
+    fn run(mut self) {
+        let shared = Arc::clone(&self.shared);
+        while !shared.clock.has_reached(shared.market.end_height()) {
+            self.top_up();
+            shared.clock.wait_until(1, || false);
+        }
+    }
+
+    /// Replaces the bids that were confirmed, and returns how many those were.
+    fn top_up(&mut self) -> Option<usize> {
+        let pool = &self.shared.pool;
+        let mut statuses = pool.statuses(pool.primary, &self.waiting)?.into_iter();
+        let is_confirmed =
+            |status: Value| Commitment::parse(&status["confirmationStatus"]) > Some(Commitment::Processed);
+        let before = self.waiting.len();
+        self.waiting.retain(|_| !statuses.next().is_some_and(is_confirmed));
+        let landed = before - self.waiting.len();
+        let latest =
+            pool.client(pool.primary).call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
+        let blockhash = latest["value"]["blockhash"].as_str()?.parse().ok()?;
+        while self.waiting.len() < BACKLOG {
+            self.bids += 1;
+            let bid = BASE64_STANDARD.encode(bid(&self.key, &self.keys, self.units, self.bids, blockhash));
+            let params = json!([bid, {"encoding": "base64", "skipPreflight": true}]);
+            self.waiting.push(submit(pool, pool.primary, &params)?);
+        }
+        Some(landed)
+    }
+}
+
+impl Drop for Bidder {
+    fn drop(&mut self) {
+        *lock(&self.shared.market.0) = None;
+    }
+}
+
+/// The compute units that may write one account in a block.
+fn account_limit(pool: &Pool) -> Option<u64> {
+    let params = json!([[RAISE_ACCOUNT_LIMIT, RAISE_BLOCK_LIMIT], {"commitment": "confirmed", "encoding": "base64"}]);
+    let gates = pool.client(pool.primary).call("getMultipleAccounts", &params).ok()?;
+    Some(match [0, 1].map(|gate| !gates["value"][gate].is_null()) {
+        [false, _] => 12_000_000,
+        [true, false] => 24_000_000,
+        [true, true] => 40_000_000,
+    })
+}
+
+/// A signed transaction that writes these accounts and costs just under `units`.
+fn bid(payer: &Keypair, accounts: &[Pubkey], units: u64, number: u32, blockhash: Hash) -> Vec<u8> {
+    let instruction =
+        |program_id, data: &[&[u8]]| Instruction { program_id, accounts: Vec::new(), data: data.concat() };
+    let mut instructions = vec![
+        instruction(compute_budget::ID, &[&[2], &REQUESTED_UNITS.to_le_bytes()]),
+        instruction(compute_budget::ID, &[&[3], &PRICE.to_le_bytes()]),
+        // The default limit on loaded data would reserve units that the bid does not use.
+        instruction(compute_budget::ID, &[&[4], &1_u32.to_le_bytes()]),
+    ];
+    let room = units - FIXED_UNITS - WRITE_LOCK_UNITS * (accounts.len() as u64 + 1);
+    let mut claims = room / SECP256K1_UNITS;
+    while claims > 0 {
+        let count = u8::try_from(claims).unwrap_or(u8::MAX);
+        instructions.push(instruction(secp256k1_program::ID, &[&[count]]));
+        claims -= u64::from(count);
+    }
+    let rest = (room % SECP256K1_UNITS / ED25519_UNITS) as u8;
+    let mut last = instruction(ed25519_program::ID, &[&[rest], &number.to_le_bytes()]);
+    last.accounts = accounts.iter().map(|account| AccountMeta::new(*account, false)).collect();
+    instructions.push(last);
+    let message = Message::new(&instructions, Some(&payer.pubkey()));
+    encode_transaction(&solana_transaction::Transaction::new(&[payer], message, blockhash).into())
+}

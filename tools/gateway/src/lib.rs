@@ -1,0 +1,53 @@
+//! An RPC gateway that behaves like a hosted provider, and injects a seed's faults.
+//!
+//! # Design
+//!
+//! ```text
+//!   app --> http, websocket --> primary node, lagging nodes
+//!                |   |   `----> landing: orders to the cluster, and competing transactions
+//!              Plan  `--------> journal (parsed on its own thread) --> Record
+//! ```
+//!
+//! A `Plan` is a pure function from a request's position, such as "the third transaction", to a fault. Faults last for
+//! a number of blocks, so a slow machine meets the same faults as a fast one.
+//!
+//! # Invariants
+//! - Every result that an app receives came from a node, except the signature of a transaction that it sent itself.
+//! - Without a fault, a request goes to the primary node, so staleness always has a fault as its cause.
+//! - Cheats, airdrops and their confirmations meet no fault.
+//! - Every fault ends, and none cuts off a third of the stake.
+//!
+//! # What this crate does not know
+//! How a localnet is started, and whether an app passed.
+
+mod call;
+mod clock;
+mod fault;
+mod http;
+mod journal;
+mod landing;
+mod plan;
+mod pool;
+mod profile;
+mod server;
+mod setup;
+#[cfg(test)]
+mod tests;
+mod websocket;
+
+#[doc(hidden)]
+pub use {
+    call::{Commitment, Transaction},
+    fault::{Fault, Kind, Trigger},
+    journal::{Event, Fact, Landing, Record, Stamp},
+    landing::Control,
+    plan::Plan,
+    pool::Node,
+    profile::Profile,
+    server::{Gateway, Listeners, Output},
+};
+
+/// Locks a mutex. Its data stays usable after a panic elsewhere, because every update is a single step.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -1,0 +1,219 @@
+//! Decides which request meets which fault.
+
+use crate::{
+    Fault, Kind, Profile, Trigger,
+    fault::{SEND, is_method_name},
+};
+use std::collections::BTreeSet;
+use sundog_types::bounded::{BoundedMap, Evict};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Every kind of fault is enabled in at least one of this many consecutive seeds.
+const SEEDS_PER_CYCLE: u64 = 3;
+/// A seed also enables each other kind, with a chance of one in this many.
+const EXTRA_ONE_IN: u64 = 4;
+/// Signatures that are remembered. Beyond that, the resend of a forgotten one counts as a new transaction.
+const SIGNATURES_MAX: usize = 65_536;
+/// Methods that are counted between two transactions. Beyond that, a count may start over.
+const METHODS_MAX: usize = 256;
+
+/// The faults of one run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Plan {
+    /// The first transactions meet the `opening` faults, one each. All other faults are drawn at a profile's rates.
+    Seeded { seed: u64, profile: Profile, opening: Vec<Kind> },
+    /// Only these faults happen.
+    Exactly(Vec<Fault>),
+}
+
+impl Plan {
+    pub const CALM: Self = Self::Exactly(Vec::new());
+
+    /// All of a profile's faults at once.
+    pub const fn of_profile(profile: Profile) -> Self {
+        Self::Seeded { seed: 0, profile, opening: Vec::new() }
+    }
+
+    /// The subset of a profile's faults that a seed enables. A bug that needs one fault often hides behind another, so
+    /// subsets find more than all faults at once.
+    pub fn of_seed(profile: &Profile, seed: u64) -> Self {
+        let mut profile = profile.clone();
+        profile.rates.retain(|_, rate| rate.percent > 0);
+        let kinds: Vec<Kind> = profile.rates.keys().copied().collect();
+        let cycle = SEEDS_PER_CYCLE.min(kinds.len() as u64);
+        // At these rates, a test with only a few transactions would miss some faults in every default seed.
+        let mut opening = Vec::new();
+        for (index, kind) in (0..).zip(kinds) {
+            let has_turn = index % cycle == seed % cycle;
+            if has_turn && kind.needs_transaction() {
+                opening.push(kind);
+            }
+            if !has_turn && !draw(seed, kind, "enabled").is_multiple_of(EXTRA_ONE_IN) {
+                profile.rates.remove(&kind);
+            }
+        }
+        let rotation = (seed / SEEDS_PER_CYCLE).checked_rem(opening.len() as u64).unwrap_or_default();
+        opening.rotate_left(rotation as usize);
+        Self::Seeded { seed, profile, opening }
+    }
+
+    /// The kinds of fault that can happen.
+    pub fn kinds(&self) -> BTreeSet<Kind> {
+        match self {
+            Self::Seeded { profile, .. } => {
+                profile.rates.iter().filter(|(_, rate)| rate.percent > 0).map(|(kind, _)| *kind).collect()
+            }
+            Self::Exactly(faults) => faults.iter().map(|fault| fault.kind).collect(),
+        }
+    }
+
+    /// How many slots behind each lagging node must be.
+    pub fn lags(&self) -> BTreeSet<u32> {
+        match self {
+            Self::Seeded { profile, .. } => {
+                let stale = profile.rates.get(&Kind::Stale).filter(|rate| rate.percent > 0);
+                stale.map(|rate| rate.lengths.iter().copied().collect()).unwrap_or_default()
+            }
+            Self::Exactly(faults) => {
+                faults.iter().filter(|fault| fault.kind == Kind::Stale).map(|fault| fault.length).collect()
+            }
+        }
+    }
+
+    /// The fault that a request meets. If it draws several, the lowest draw wins.
+    pub fn fault_at(&self, trigger: &Trigger) -> Option<Fault> {
+        let (seed, profile, opening) = match self {
+            Self::Exactly(faults) => return faults.iter().find(|fault| fault.trigger == *trigger).cloned(),
+            Self::Seeded { seed, profile, opening } => (*seed, profile, opening),
+        };
+        let position = trigger.to_string();
+        let mut drawn = Vec::new();
+        for (kind, rate) in &profile.rates {
+            let number = draw(seed, *kind, &position);
+            if kind.applies_to(trigger) && number % 100 < u64::from(rate.percent) {
+                drawn.push((number, *kind));
+            }
+        }
+        let first = opening.get((trigger.transaction as usize).wrapping_sub(1)).filter(|_| trigger.is_first_send());
+        let (number, kind) = first.map(|kind| (draw(seed, *kind, &position), *kind)).or(drawn.into_iter().min())?;
+        let lengths = &profile.rates[&kind].lengths;
+        let length = if lengths.is_empty() { 0 } else { lengths[(number / 100 % lengths.len() as u64) as usize] };
+        Some(Fault { kind, length, trigger: trigger.clone() })
+    }
+}
+
+fn draw(seed: u64, kind: Kind, purpose: &str) -> u64 {
+    xxh3_64(format!("{seed} {} {purpose}", kind.name()).as_bytes())
+}
+
+/// Gives each request its position.
+pub(crate) struct Numbering {
+    transactions: u32,
+    signatures: BoundedMap<String, ()>,
+    calls: BoundedMap<String, u32>,
+}
+
+impl Default for Numbering {
+    fn default() -> Self {
+        Self {
+            transactions: 0,
+            signatures: BoundedMap::new(SIGNATURES_MAX, Evict::Lowest),
+            calls: BoundedMap::new(METHODS_MAX, Evict::Lowest),
+        }
+    }
+}
+
+impl Numbering {
+    pub const fn transactions(&self) -> u32 {
+        self.transactions
+    }
+
+    /// Counts a request. `signature` is that of the transaction which it sends. Malformed requests have no position.
+    pub fn next(&mut self, method: &str, signature: Option<&str>) -> Option<Trigger> {
+        if !is_method_name(method) || method == SEND && signature.is_none() {
+            return None;
+        }
+        if let Some(signature) = signature.filter(|signature| !self.signatures.contains_key(*signature)) {
+            self.signatures.insert(signature.to_owned(), ());
+            self.transactions = self.transactions.saturating_add(1);
+            self.calls.clear();
+        }
+        let nth = self.calls.get(method).map_or(1, |count| count.saturating_add(1));
+        self.calls.insert(method.to_owned(), nth);
+        Some(Trigger { transaction: self.transactions, method: method.to_owned(), nth })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn production() -> Profile {
+        Profile::named("production").expect("built in")
+    }
+
+    #[test]
+    fn any_three_consecutive_seeds_enable_every_fault_in_different_subsets() {
+        let kinds: Vec<_> = (0..50).map(|seed| Plan::of_seed(&production(), seed).kinds()).collect();
+        for three in kinds.windows(3) {
+            assert_eq!(three.iter().flatten().collect::<BTreeSet<_>>().len(), Kind::ALL.len());
+        }
+        assert!(kinds.iter().collect::<BTreeSet<_>>().len() > 35);
+    }
+
+    #[test]
+    fn every_seed_enables_a_profiles_only_fault_at_its_rate() {
+        let profile = Profile::parse("faults.drop.percent = 30").expect("valid");
+        for seed in 0..3 {
+            let plan = Plan::of_seed(&profile, seed);
+            let dropped = (1..=1_000).filter_map(|number| plan.fault_at(&Trigger::first_send(number))).count();
+            assert!((250..350).contains(&dropped), "{dropped}");
+            assert_eq!(plan.fault_at(&Trigger { transaction: 1, method: "getSlot".into(), nth: 1 }), None);
+        }
+    }
+
+    #[test]
+    fn a_test_with_one_transaction_meets_a_different_fault_in_each_default_seed() {
+        let met = |seed| Plan::of_seed(&production(), seed).fault_at(&Trigger::first_send(1)).expect("a fault").kind;
+        let expected = [Kind::Drop, Kind::LostResponse, Kind::Delay, Kind::Congestion, Kind::Disconnect, Kind::Fork];
+        assert_eq!([0, 1, 2, 3, 4, 5].map(met), expected);
+    }
+
+    #[test]
+    fn the_faults_of_a_seed_replay_as_a_list() {
+        let plan = Plan::of_profile(production());
+        let triggers: Vec<_> = (1..50).map(Trigger::first_send).collect();
+        let faults: Vec<_> = triggers.iter().filter_map(|trigger| plan.fault_at(trigger)).collect();
+        let list = Plan::Exactly(faults.iter().map(|fault| fault.to_string().parse().expect("valid")).collect());
+        assert!(faults.len() > 20);
+        assert!(triggers.iter().all(|trigger| list.fault_at(trigger) == plan.fault_at(trigger)));
+    }
+
+    #[test]
+    fn polls_and_resends_do_not_shift_later_requests() {
+        let position_after = |polls: usize| {
+            let mut numbering = Numbering::default();
+            for _ in 0..polls {
+                numbering.next(SEND, Some("a"));
+                numbering.next("getBalance", None);
+            }
+            [numbering.next(SEND, Some("b")), numbering.next("getBalance", None), numbering.next(SEND, Some("a"))]
+                .map(|trigger| trigger.expect("numbered").to_string())
+        };
+        assert_eq!(position_after(1), ["sendTransaction:2", "getBalance:2.1", "sendTransaction:2.2"]);
+        assert_eq!(position_after(9), position_after(1));
+    }
+
+    #[test]
+    fn numbering_is_bounded_and_skips_malformed_requests() {
+        let mut numbering = Numbering::default();
+        assert_eq!((numbering.next("rm -rf", None), numbering.next(SEND, None)), (None, None));
+        for number in 0..=SIGNATURES_MAX {
+            numbering.next(SEND, Some(&number.to_string()));
+        }
+        for number in 0..=METHODS_MAX {
+            numbering.next(&format!("method{number}"), None);
+        }
+        assert_eq!((numbering.signatures.len(), numbering.calls.len()), (SIGNATURES_MAX, METHODS_MAX));
+    }
+}

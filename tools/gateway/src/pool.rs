@@ -1,0 +1,99 @@
+//! The nodes behind the gateway.
+
+use crate::Commitment;
+use anyhow::Context as _;
+use axum::{
+    body::Body,
+    http::{Request, Response, Uri, header, request::Parts, uri::Authority},
+};
+use hyper_util::{
+    client::legacy::{self, connect::HttpConnector},
+    rt::TokioExecutor,
+};
+use serde_json::{Value, json};
+use sundog_net::client::Client;
+
+/// Idle connections that are kept to each node. Further ones are closed.
+const IDLE_CONNECTIONS_MAX: usize = 32;
+
+/// A node of the cluster. Its position in the list is its number.
+#[derive(Clone, Debug, Default)]
+pub struct Node {
+    pub identity: String,
+    pub rpc: String,
+    pub websocket: String,
+    pub stake: u64,
+    /// How many slots it is kept behind; 0 if it keeps up.
+    pub lag: u32,
+    /// Whether it obeys fault orders, which Agave does not.
+    pub takes_faults: bool,
+}
+
+pub(crate) struct Pool {
+    pub nodes: Vec<Node>,
+    /// The node with the most stake. It serves every request without a fault.
+    pub primary: usize,
+    authorities: Vec<Authority>,
+    clients: Vec<Client>,
+    http: legacy::Client<HttpConnector, Body>,
+}
+
+impl Pool {
+    pub fn new(nodes: Vec<Node>) -> anyhow::Result<Self> {
+        let primary = (0..nodes.len()).rev().max_by_key(|node| nodes[*node].stake).context("there is no node")?;
+        let mut authorities = Vec::new();
+        for node in &nodes {
+            authorities.push(node.rpc.parse::<Uri>()?.authority().context("a node has no RPC address")?.clone());
+        }
+        let clients = nodes.iter().map(|node| Client::new(&node.rpc).as_app()).collect();
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        let mut builder = legacy::Client::builder(TokioExecutor::new());
+        let http = builder.pool_max_idle_per_host(IDLE_CONNECTIONS_MAX).build(connector);
+        Ok(Self { nodes, primary, authorities, clients, http })
+    }
+
+    /// A blocking client of a node, which sees what an app sees.
+    pub fn client(&self, node: usize) -> &Client {
+        &self.clients[node]
+    }
+
+    pub fn lagging_by(&self, slots: u32) -> Option<usize> {
+        self.nodes.iter().position(|node| node.lag == slots)
+    }
+
+    /// A node's slot, or 0 if it does not respond.
+    pub fn slot(&self, node: usize, commitment: Commitment) -> u64 {
+        self.client(node).slot(commitment.name()).unwrap_or_default()
+    }
+
+    /// What a node knows about each of these signatures. `None` if it does not respond.
+    pub fn statuses(&self, node: usize, signatures: &[String]) -> Option<Vec<Value>> {
+        const SIGNATURES_PER_CALL: usize = 256;
+        let mut statuses = Vec::new();
+        for chunk in signatures.chunks(SIGNATURES_PER_CALL) {
+            let params = json!([chunk, {"searchTransactionHistory": true}]);
+            let response = self.client(node).call("getSignatureStatuses", &params).ok()?;
+            statuses.extend(response["value"].as_array()?.iter().cloned());
+        }
+        Some(statuses)
+    }
+
+    /// How far a transaction has come on a node.
+    pub fn commitment_of(&self, node: usize, signature: &str) -> Option<Commitment> {
+        Commitment::parse(&self.statuses(node, &[signature.to_owned()])?.first()?["confirmationStatus"])
+    }
+
+    /// Sends an app's request to a node, with its headers: the node refuses cheats from foreign web pages by `Origin`.
+    pub async fn forward(&self, node: usize, head: &Parts, body: Body) -> Option<Response<Body>> {
+        let mut request = Request::new(body);
+        *request.method_mut() = head.method.clone();
+        let uri = Uri::builder().scheme("http").authority(self.authorities[node].clone());
+        *request.uri_mut() = uri.path_and_query(head.uri.path_and_query()?.clone()).build().ok()?;
+        *request.headers_mut() = head.headers.clone();
+        for hop_by_hop in [header::HOST, header::CONNECTION, header::TRANSFER_ENCODING, header::EXPECT] {
+            request.headers_mut().remove(hop_by_hop);
+        }
+        Some(self.http.request(request).await.ok()?.map(Body::new))
+    }
+}

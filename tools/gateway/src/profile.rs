@@ -1,0 +1,162 @@
+//! How often each fault happens, and for how long. These are stress settings, not measurements of mainnet.
+
+use crate::Kind;
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde::Deserialize;
+use std::{collections::BTreeMap, path::Path};
+use sundog_storage::files;
+
+/// The highest rate. Below 100, an app that keeps trying always gets through.
+const PERCENT_MAX: u32 = 90;
+/// The most lengths of one fault. Each length of `stale` takes a node.
+const LENGTHS_MAX: usize = 4;
+
+const STRESSED: [&str; 3] = ["production", "congested", "outage"];
+
+/// Each fault's percentage and lengths in the profiles of [`STRESSED`]. The guide has the same table.
+const RATES: [(Kind, [(u32, &[u32]); 3]); 11] = [
+    (Kind::RateLimit, [(8, &[]), (15, &[]), (10, &[])]),
+    (Kind::BadGateway, [(4, &[]), (4, &[]), (30, &[])]),
+    (Kind::Slow, [(5, &[8]), (15, &[8, 20]), (15, &[40])]),
+    (Kind::LostResponse, [(25, &[]), (25, &[]), (40, &[])]),
+    (Kind::Stale, [(30, &[12, 24]), (30, &[12, 24]), (40, &[24, 200])]),
+    (Kind::Disconnect, [(30, &[20]), (30, &[20]), (50, &[80])]),
+    (Kind::Drop, [(20, &[]), (50, &[]), (40, &[])]),
+    (Kind::Delay, [(25, &[60]), (40, &[60, 120]), (25, &[120])]),
+    (Kind::Congestion, [(20, &[170]), (70, &[340]), (0, &[170])]),
+    (Kind::Skip, [(15, &[16]), (15, &[16]), (50, &[48])]),
+    (Kind::Fork, [(30, &[24]), (15, &[24]), (40, &[48])]),
+];
+
+/// How often one kind of fault happens.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Rate {
+    /// Of the requests that it applies to.
+    pub percent: u32,
+    /// Each fault has one of these. Empty for kinds without a length.
+    pub lengths: Vec<u32>,
+}
+
+/// The rates of all faults.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Profile {
+    pub(crate) rates: BTreeMap<Kind, Rate>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ProfileFile {
+    base: Option<String>,
+    #[serde(default)]
+    faults: BTreeMap<Kind, RateChange>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RateChange {
+    percent: Option<u32>,
+    lengths: Option<Vec<u32>>,
+}
+
+impl Profile {
+    /// The built-in profile with this name, or else the file at `path`.
+    pub fn load(name: &str, path: &Path) -> anyhow::Result<Self> {
+        if let Some(profile) = Self::named(name) {
+            return Ok(profile);
+        }
+        ensure!(path.exists(), "there is no profile `{name}`; use calm, {}, or a TOML file", STRESSED.join(", "));
+        Self::parse(&files::read_text(path)?.text).with_context(|| format!("{name} is not a valid profile"))
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let is_calm = name == "calm";
+        // A file that builds on `calm` gets the lengths of `production`.
+        let column = if is_calm { 0 } else { STRESSED.iter().position(|known| *known == name)? };
+        let mut rates = BTreeMap::new();
+        for (kind, columns) in RATES {
+            let (percent, lengths) = columns[column];
+            rates.insert(kind, Rate { percent: if is_calm { 0 } else { percent }, lengths: lengths.to_vec() });
+        }
+        Some(Self { rates })
+    }
+
+    pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
+        let file: ProfileFile = toml::from_str(text)?;
+        let base = file.base.as_deref().unwrap_or("calm");
+        let Some(mut profile) = Self::named(base) else {
+            bail!("there is no base `{base}`; use calm, {}", STRESSED.join(", "));
+        };
+        for (kind, change) in file.faults {
+            let (name, rate) = (kind.name(), profile.rates.get_mut(&kind).expect("a profile has every kind"));
+            if let Some(percent) = change.percent {
+                ensure!(
+                    percent <= PERCENT_MAX,
+                    "`{name}` at {percent}% leaves no way through; use {PERCENT_MAX} or less"
+                );
+                rate.percent = percent;
+            }
+            if let Some(lengths) = change.lengths {
+                for length in &lengths {
+                    kind.check_length(*length).map_err(|why| anyhow!(why))?;
+                }
+                ensure!((1..=LENGTHS_MAX).contains(&lengths.len()), "`{name}` takes 1 to {LENGTHS_MAX} lengths");
+                ensure!(rate.percent > 0, "`{name}` has lengths but never happens; set its percent");
+                rate.lengths = lengths;
+            }
+        }
+        Ok(profile)
+    }
+
+    /// Whether no fault ever happens.
+    pub fn is_calm(&self) -> bool {
+        self.rates.values().all(|rate| rate.percent == 0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_changes_its_base() {
+        let text = "base = 'outage'\n[faults]\ndrop = { percent = 0 }\nstale = { lengths = [5] }";
+        let profile = Profile::parse(text).expect("valid");
+        assert_eq!(profile.rates[&Kind::Drop].percent, 0);
+        assert_eq!(profile.rates[&Kind::Stale], Rate { percent: 40, lengths: vec![5] });
+        assert_eq!(profile.rates[&Kind::BadGateway].percent, 30);
+        assert!(Profile::parse("").expect("valid").is_calm());
+    }
+
+    #[test]
+    fn a_wrong_file_is_refused_with_a_remedy() {
+        let cases = [
+            ("base = 'mainnet'", "use calm, production"),
+            ("drop = 5", "expected `base` or `faults`"),
+            ("faults.lose.percent = 5", "rate-limit"),
+            ("faults.drop.percent = 100", "use 90 or less"),
+            ("faults.drop = { percent = 5, lengths = [3] }", "has no length"),
+            ("faults.stale = { percent = 5, lengths = [] }", "1 to 4 lengths"),
+            ("faults.stale.lengths = [3]", "set its percent"),
+        ];
+        for (text, expected) in cases {
+            let error = Profile::parse(text).expect_err(text).to_string();
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn the_guide_documents_every_rate() {
+        let guide = include_str!("../../../docs/guides/conditions.md");
+        for (kind, columns) in RATES {
+            let mut cells = String::new();
+            for (percent, lengths) in columns {
+                let lengths: Vec<String> = lengths.iter().map(u32::to_string).collect();
+                let shown = percent > 0 && !lengths.is_empty();
+                let lengths = if shown { format!(" ({})", lengths.join(", ")) } else { String::new() };
+                cells += &format!(" {percent}%{lengths} |");
+            }
+            let start = format!("| `{}` |", kind.name());
+            assert!(guide.lines().any(|line| line.starts_with(&start) && line.ends_with(&cells)), "{start} …{cells}");
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Starts and ends the gateway.
+
+use crate::{
+    Control, Fault, Node, Plan, Record,
+    call::Call,
+    clock::Clock,
+    http,
+    journal::{self, Journal},
+    landing::{Leaders, Market},
+    lock,
+    plan::Numbering,
+    pool::Pool,
+    setup::Setup,
+    websocket::Sockets,
+};
+use anyhow::Context as _;
+use axum::{Extension, Router};
+use std::{
+    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener},
+    sync::{Arc, Mutex, mpsc::SyncSender},
+    time::Duration,
+};
+use sundog_net::{capped::Capped, host, port_claim::PortClaim, sockets::bind_exclusively};
+use tokio::{runtime::Runtime, sync::Semaphore};
+
+/// Connections on each port. When it is full, the longest idle one is closed, or the newcomer gets a 429.
+const CONNECTIONS_MAX: usize = 1_024;
+/// How long an HTTP connection may be silent.
+const SILENCE: Duration = Duration::from_secs(60);
+/// Requests and transactions that faults may hold back at once. Further ones meet no fault.
+pub(crate) const HELD_MAX: usize = 1_024;
+/// Threads that wait for the cluster. Further waits queue.
+const BLOCKING_THREADS_MAX: usize = 64;
+
+/// The gateway's two ports. Both serve HTTP and WebSocket, but clients look for the WebSocket on the second.
+pub struct Listeners {
+    listeners: [TcpListener; 2],
+    addresses: [SocketAddr; 2],
+    _claim: Option<PortClaim>,
+}
+
+impl Listeners {
+    /// Binds a port and the one above it, or `websocket`. Port 0 picks free ones.
+    pub fn bind(ip: IpAddr, port: u16, websocket: Option<u16>) -> anyhow::Result<Self> {
+        let claim = (port == 0).then(|| PortClaim::take(std::process::id() as u16)).transpose()?;
+        let port = claim.as_ref().map_or(port, |claim| claim.port(0));
+        let websocket = websocket.or(port.checked_add(1)).context("the WebSocket needs the port above --rpc-port")?;
+        let bind = |port| {
+            bind_exclusively(SocketAddr::new(ip, port))
+                .with_context(|| format!("cannot listen on port {port}; stop what uses it, or change --rpc-port"))
+        };
+        let reached = if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip };
+        let addresses = [port, websocket].map(|port| SocketAddr::new(reached, port));
+        Ok(Self { listeners: [bind(port)?, bind(websocket)?], addresses, _claim: claim })
+    }
+
+    pub fn rpc_url(&self) -> String {
+        format!("http://{}", self.addresses[0])
+    }
+
+    pub fn websocket_url(&self) -> String {
+        format!("ws://{}", self.addresses[1])
+    }
+}
+
+/// What becomes of the traffic that the gateway sees.
+pub enum Output {
+    /// It is kept for [`Gateway::finish`].
+    Record,
+    /// Only the faults are reported, one line each. Lines are lost while the channel is full.
+    Lines(SyncSender<String>),
+}
+
+/// What all requests share.
+pub(crate) struct Shared {
+    pub plan: Plan,
+    /// Whether the plan has no fault, so that requests need not be parsed on their way.
+    pub is_calm: bool,
+    pub numbering: Mutex<Numbering>,
+    pub pool: Pool,
+    pub clock: Arc<Clock>,
+    pub journal: Journal,
+    pub setup: Setup,
+    pub sockets: Sockets,
+    pub leaders: Leaders,
+    pub market: Market,
+    pub held: Arc<Semaphore>,
+}
+
+impl Shared {
+    /// Counts a call, and returns the fault that it meets.
+    pub fn fault_for(&self, call: &Call, signature: Option<&str>) -> Option<Fault> {
+        if self.setup.confirms_airdrop(call) {
+            return None;
+        }
+        let trigger = lock(&self.numbering).next(&call.method, signature)?;
+        self.plan.fault_at(&trigger)
+    }
+
+    /// Runs work that waits for the cluster on a thread of its own.
+    pub async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Arc<Self>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let shared = Arc::clone(self);
+        tokio::task::spawn_blocking(move || work(&shared)).await.ok()
+    }
+}
+
+/// A running gateway. Dropping it closes its ports.
+pub struct Gateway {
+    pub(crate) shared: Arc<Shared>,
+    _runtime: Runtime,
+    _listeners: Listeners,
+}
+
+impl Gateway {
+    /// Starts to serve. `nodes` must hold a lagging node for each of the plan's lags.
+    pub fn start(
+        listeners: Listeners,
+        nodes: Vec<Node>,
+        control: Box<dyn Control>,
+        plan: Plan,
+        output: Output,
+    ) -> anyhow::Result<Self> {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        builder.worker_threads(1).max_blocking_threads(BLOCKING_THREADS_MAX).thread_name("gateway");
+        let runtime = builder.enable_all().build()?;
+        let _context = runtime.enter();
+        let pool = Pool::new(nodes)?;
+        assert!(plan.lags().iter().all(|lag| pool.lagging_by(*lag).is_some()), "every lag has its node");
+        let shared = Arc::new(Shared {
+            is_calm: plan.kinds().is_empty(),
+            plan,
+            numbering: Mutex::default(),
+            clock: Clock::follow(pool.client(pool.primary).clone())?,
+            journal: Journal::start(output)?,
+            setup: Setup::default(),
+            sockets: Sockets::default(),
+            leaders: Leaders::new(control, &pool),
+            market: Market::default(),
+            held: Arc::new(Semaphore::new(HELD_MAX)),
+            pool,
+        });
+        for listener in &listeners.listeners {
+            let listener = listener.try_clone()?;
+            listener.set_nonblocking(true)?;
+            let listener = tokio::net::TcpListener::from_std(listener)?;
+            let capped = Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default());
+            let router = Router::new().fallback(http::respond).with_state(Arc::clone(&shared));
+            runtime.spawn(host::serve(capped, move |_, seat| router.clone().layer(Extension(Arc::clone(seat)))));
+        }
+        Ok(Self { shared, _runtime: runtime, _listeners: listeners })
+    }
+
+    /// Whether this cluster has a leader whose blocks can be abandoned without halting it.
+    pub fn can_fork(&self) -> bool {
+        self.shared.leaders.can_fork()
+    }
+
+    /// Ends all faults, lets transactions in flight land, and compares the traffic with the chain.
+    pub fn finish(self) -> Record {
+        let Shared { pool, clock, journal, .. } = &*self.shared;
+        let ended = clock.stamp();
+        clock.release();
+        journal::conclude(journal, pool, clock, ended)
+    }
+}
+
+impl Drop for Gateway {
+    fn drop(&mut self) {
+        // The runtime waits for its blocking threads.
+        self.shared.clock.release();
+    }
+}

@@ -1,0 +1,180 @@
+//! The gateway in front of mock nodes on loopback.
+
+use crate::{Control, Fact, Gateway, Listeners, Node, Output, Plan, server::HELD_MAX};
+use axum::{Router, body::Bytes};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use solana_instruction::{AccountMeta, Instruction};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{
+    io::{Read as _, Write as _},
+    net::{Ipv4Addr, TcpStream},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+use sundog_net::{capped::Capped, client::Client};
+use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
+use tokio::runtime::Runtime;
+
+struct NoControl;
+
+impl Control for NoControl {
+    fn order(&self, line: &str) -> anyhow::Result<()> {
+        anyhow::bail!("unexpected order: {line}")
+    }
+
+    fn undo(&self, line: &str) -> anyhow::Result<()> {
+        self.order(line)
+    }
+}
+
+/// A primary and a lagging node. A balance is the node's number, and a block passes with every look at the clock.
+struct Rig {
+    gateway: Gateway,
+    url: String,
+    sent: Arc<Mutex<Vec<String>>>,
+    _nodes: Runtime,
+}
+
+impl Rig {
+    fn new(faults: &[&str]) -> Self {
+        let (runtime, sent) = (Runtime::new().expect("a runtime"), Arc::<Mutex<Vec<String>>>::default());
+        let height = Arc::new(AtomicU64::new(0));
+        let mut nodes = Vec::new();
+        for (number, lag) in [0, 9].into_iter().enumerate() {
+            let (sent, height) = (Arc::clone(&sent), Arc::clone(&height));
+            let respond = move |body: Bytes| async move {
+                let call: Value = serde_json::from_slice(&body).unwrap_or_default();
+                let result = match call["method"].as_str().unwrap_or_default() {
+                    "getEpochInfo" => json!({"absoluteSlot": 1, "blockHeight": height.fetch_add(1, Ordering::Relaxed)}),
+                    "getSlot" => json!(1),
+                    "requestAirdrop" => json!("AIRDROP"),
+                    "getSignatureStatuses" => json!({"value": [{"slot": 1, "confirmationStatus": "confirmed"}]}),
+                    "simulateTransaction" if call["params"][1]["minContextSlot"] == 99 => {
+                        json!({"value": {"err": "no"}})
+                    }
+                    "sendTransaction" => {
+                        sent.lock().expect("not poisoned").push(call["params"][0].to_string());
+                        json!("FROM-NODE")
+                    }
+                    _ => json!({"context": {"slot": 1}, "value": {"node": number}}),
+                };
+                json!({"jsonrpc": "2.0", "id": call["id"], "result": result}).to_string()
+            };
+            let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).expect("a port");
+            let rpc = format!("http://{}", listener.local_addr().expect("bound"));
+            let (capped, router) =
+                (Capped::new(listener, 64, Duration::from_secs(60), Arc::default()), Router::new().fallback(respond));
+            runtime.spawn(sundog_net::host::serve(capped, move |_, _| router.clone()));
+            nodes.push(Node { rpc, lag, stake: u64::from(lag == 0), ..Node::default() });
+        }
+        let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), 0, None).expect("free ports");
+        let url = listeners.rpc_url();
+        let plan = Plan::Exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect());
+        let gateway = Gateway::start(listeners, nodes, Box::new(NoControl), plan, Output::Record).expect("it starts");
+        Self { gateway, url, sent, _nodes: runtime }
+    }
+
+    fn call(&self, method: &str, params: &Value) -> Option<Value> {
+        Client::patient(&self.url, Duration::from_secs(120)).call(method, params).ok()
+    }
+
+    /// The whole HTTP response to a body.
+    fn post(&self, body: &str) -> String {
+        let mut stream = TcpStream::connect(self.url.trim_start_matches("http://")).expect("it listens");
+        let head = format!("POST / HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+        stream.write_all((head + body).as_bytes()).expect("written");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("read");
+        response
+    }
+
+    fn sent(&self) -> usize {
+        self.sent.lock().expect("not poisoned").len()
+    }
+}
+
+/// The parameters that send a transaction, and its signature.
+fn transaction(blockhash: u8, price: Option<u8>) -> (Value, String) {
+    let payer = Keypair::new_from_array([1; 32]);
+    let accounts = vec![AccountMeta::new(Pubkey::new_from_array([2; 32]), false)];
+    let mut instructions = vec![Instruction { program_id: Pubkey::new_from_array([9; 32]), accounts, data: vec![7] }];
+    let budget = |price| Instruction {
+        program_id: solana_sdk_ids::compute_budget::ID,
+        accounts: Vec::new(),
+        data: vec![3, price],
+    };
+    instructions.extend(price.map(budget));
+    let message = solana_message::Message::new(&instructions, Some(&payer.pubkey()));
+    let signed = solana_transaction::Transaction::new(&[&payer], message, Hash::new_from_array([blockhash; 32]));
+    let signature = signed.signatures[0].to_string();
+    (json!([BASE64_STANDARD.encode(encode_transaction(&signed.into())), {"encoding": "base64"}]), signature)
+}
+
+#[test]
+fn each_read_meets_its_own_fault_and_no_other() {
+    let rig = Rig::new(&["rate-limit@getBalance:0.1", "bad-gateway@getBalance:0.2", "stale-9@getBalance:0.3"]);
+    let responses = [(); 4].map(|()| rig.post(r#"{"id":1,"method":"getBalance","params":["A"]}"#));
+    assert!(responses[0].starts_with("HTTP/1.1 429") && responses[0].contains("retry-after: 1"), "{}", responses[0]);
+    assert!(responses[1].starts_with("HTTP/1.1 502"));
+    assert!(responses[2].contains(r#""node":1"#) && responses[3].contains(r#""node":0"#));
+    for malformed in ["", "[]", "{", "[1]", r#"{"method":"sendTransaction","params":[7]}"#] {
+        assert!(rig.post(malformed).starts_with("HTTP/1.1 200"), "a node responds to {malformed}");
+    }
+    let record = rig.gateway.finish();
+    assert_eq!(record.faults().len(), 3);
+    assert_eq!(record.events[2].detail.as_deref(), Some(r#"{"node":0} at slot 1"#));
+}
+
+#[test]
+fn transactions_are_dropped_delayed_or_sent_without_a_response() {
+    let rig = Rig::new(&["drop@sendTransaction:1", "lost-response@sendTransaction:2", "delay-3@sendTransaction:3"]);
+    let (dropped, signature) = transaction(1, None);
+    assert_eq!((rig.call("sendTransaction", &dropped), rig.sent()), (Some(signature.into()), 0));
+    assert_eq!((rig.call("sendTransaction", &dropped), rig.sent()), (Some("FROM-NODE".into()), 1));
+    assert_eq!((rig.call("sendTransaction", &transaction(2, None).0), rig.sent()), (None, 2));
+    let ((delayed, signature), clock) = (transaction(3, Some(5)), &rig.gateway.shared.clock);
+    let due = clock.deadline(3);
+    assert_eq!(rig.call("sendTransaction", &delayed), Some(signature.into()));
+    assert!(clock.wait_until(1_000, || rig.sent() == 3) && clock.height() >= due);
+
+    let mut intents = Vec::new();
+    for (_, fact) in rig.gateway.finish().facts() {
+        if let Fact::Sent { transaction, is_acknowledged } = fact {
+            intents.push((transaction.intent, *is_acknowledged));
+        }
+    }
+    let intent = intents[0].0;
+    assert_eq!(intents, [true, true, false, true].map(|acknowledged| (intent, acknowledged)), "all are one payment");
+}
+
+#[test]
+fn a_transaction_that_fails_preflight_is_not_accepted_by_a_fault() {
+    let rig = Rig::new(&["drop@sendTransaction:1"]);
+    let (mut params, _) = transaction(1, None);
+    params[1]["minContextSlot"] = 99.into();
+    assert_eq!(rig.call("sendTransaction", &params), Some("FROM-NODE".into()));
+    assert_eq!(rig.gateway.finish().faults(), []);
+}
+
+#[test]
+fn airdrops_cheats_and_their_confirmations_meet_no_fault() {
+    let methods = ["requestAirdrop", "surfnet_setAccount", "getSignatureStatuses"];
+    let faults = methods.map(|method| format!("bad-gateway@{method}:0.1"));
+    let rig = Rig::new(&faults.each_ref().map(String::as_str));
+    for method in methods {
+        assert!(rig.call(method, &json!([["AIRDROP"]])).is_some(), "{method}");
+    }
+    assert_eq!(rig.call("getSignatureStatuses", &json!([["OTHER"]])), None);
+}
+
+#[test]
+fn when_too_much_is_held_back_a_request_meets_no_fault() {
+    let rig = Rig::new(&["bad-gateway@getSlot:0.1"]);
+    let _all = rig.gateway.shared.held.try_acquire_many(HELD_MAX as u32).expect("none is held");
+    assert_eq!(rig.call("getSlot", &json!([])), Some(1.into()));
+}

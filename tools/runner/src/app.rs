@@ -1,0 +1,126 @@
+//! Runs the app's test command, and ends every process that it started.
+
+use anyhow::{Context as _, bail};
+use std::{
+    fs::File,
+    io::{Read as _, Seek as _, SeekFrom},
+    os::unix::process::CommandExt as _,
+    path::Path,
+    process::{Child, Command, ExitStatus, Stdio},
+    time::{Duration, Instant},
+};
+use sundog_cluster::Interrupt;
+use sundog_terminal::invocation::meant;
+
+/// How much of the end of the app's output is kept.
+const OUTPUT_BYTES_MAX: u64 = 16 * 1024;
+
+/// How the app ended.
+pub(crate) struct Ending {
+    /// Why it failed. `None` if it passed.
+    pub failure: Option<String>,
+    /// The end of its standard output and error.
+    pub output: String,
+}
+
+/// A process group that is killed when this is dropped, or when this process dies in any way.
+///
+/// Its leader is a shell that waits for the end of a pipe.
+struct Group(Child);
+
+impl Group {
+    fn start() -> std::io::Result<Self> {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", "read -r _; kill -s KILL 0"]).process_group(0);
+        shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Self)
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        // `wait` closes the pipe first.
+        let _ = self.0.wait();
+    }
+}
+
+/// Runs a command until it exits or its time is up.
+pub(crate) fn run(
+    words: &[String],
+    environment: &[(&str, String)],
+    limit: Duration,
+    interrupt: &Interrupt,
+) -> anyhow::Result<Ending> {
+    let (program, arguments) = words.split_first().context("there is no command")?;
+    let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
+    let group = Group::start().context("cannot start /bin/sh")?;
+    let mut command = Command::new(program);
+    command.args(arguments).envs(environment.iter().cloned()).current_dir(meant(Path::new(".")));
+    command.process_group(i32::try_from(group.0.id())?);
+    command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
+    let mut child = command.spawn().with_context(|| format!("cannot run `{program}`; check the command after `--`"))?;
+
+    let deadline = Instant::now() + limit;
+    let mut status = None;
+    while status.is_none() && Instant::now() < deadline && !interrupt.is_asked() {
+        std::thread::sleep(Duration::from_millis(10));
+        status = child.try_wait()?;
+    }
+    drop(group);
+    // It may have left the group.
+    let _ = child.kill();
+    child.wait()?;
+    if interrupt.is_asked() {
+        bail!("interrupted");
+    }
+    let failure = match status {
+        None => Some(format!("timed out after {} s", limit.as_secs())),
+        Some(status) => failure_of(status),
+    };
+    Ok(Ending { failure, output: tail(&mut log)? })
+}
+
+fn failure_of(status: ExitStatus) -> Option<String> {
+    match status.code() {
+        Some(0) => None,
+        Some(code) => Some(format!("exit code {code}")),
+        None => Some(status.to_string()),
+    }
+}
+
+fn tail(log: &mut File) -> std::io::Result<String> {
+    let start = log.metadata()?.len().saturating_sub(OUTPUT_BYTES_MAX);
+    log.seek(SeekFrom::Start(start))?;
+    let mut bytes = Vec::new();
+    log.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shell(script: &str, limit: Duration) -> Ending {
+        let words = ["sh", "-c", script].map(str::to_owned);
+        run(&words, &[("GIVEN", "value".to_owned())], limit, &Interrupt::default()).expect("it runs")
+    }
+
+    #[test]
+    fn the_exit_code_and_the_end_of_the_output_are_kept() {
+        let ending = shell("head -c 99999 /dev/zero; echo $GIVEN >&2; exit 3", Duration::from_secs(600));
+        assert_eq!(ending.failure.as_deref(), Some("exit code 3"));
+        assert!(ending.output.ends_with("value\n") && ending.output.len() as u64 == OUTPUT_BYTES_MAX);
+        assert_eq!(shell("sleep 600", Duration::ZERO).failure.as_deref(), Some("timed out after 0 s"));
+    }
+
+    #[test]
+    fn a_process_that_the_app_left_behind_is_killed() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let pipe = directory.path().join("pipe");
+        assert!(Command::new("mkfifo").arg(&pipe).status().expect("it runs").success());
+        let script = format!("exec 3>'{}'; sleep 9999 &", pipe.display());
+        // The pipe ends only when the last process that holds it has.
+        let reader = std::thread::spawn(move || std::fs::read(pipe).expect("a pipe"));
+        assert_eq!(shell(&script, Duration::from_secs(600)).failure, None);
+        assert!(reader.join().expect("no panic").is_empty());
+    }
+}

@@ -1,0 +1,192 @@
+//! The arguments of `sundog test`.
+
+use crate::Shard;
+use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind, parser::ValueSource};
+use std::{ops::Range, path::PathBuf};
+use sundog_cluster::LocalnetArgs;
+use sundog_gateway::Fault;
+use sundog_terminal::invocation::quoted;
+
+const DEFAULT_TIMEOUT_SECONDS: u64 = 300;
+
+/// Flags of `sundog localnet` that this command has itself.
+const OWN_FLAGS: [&str; 2] = ["rpc-port", "conditions"];
+/// Flags of `sundog localnet` that every run has anyway.
+const IMPLIED_FLAGS: [&str; 4] = ["faults", "quiet", "no-tui", "reset"];
+/// Flags of `sundog localnet` that make no sense for a temporary cluster.
+const REFUSED_FLAGS: [&str; 7] = ["dir", "wait", "awaited", "seconds", "websocket-port", "bind-address", "record"];
+const SLOT_FLAGS: [&str; 4] = ["slot-ms", "fast", "ticks-per-slot", "like"];
+const URL_FLAGS: [&str; 2] = ["url", "fork"];
+
+/// Arguments of `sundog test`.
+#[derive(Args)]
+#[command(after_help = "\
+It also takes the flags of `sundog localnet`, such as --alpenglow and --bpf-program. Each run gets a
+fresh cluster, with SOLANA_RPC_URL, SOLANA_WS_URL and ANCHOR_PROVIDER_URL set. The exit code is 0 if
+every run passed, 1 if one failed under conditions, and 2 if the calm run failed or nothing ran.
+
+Examples:
+  sundog test -- npm test
+  sundog test --seeds 0..50 --shard 2/8 --report reports -- pytest
+  sundog test --inject drop@sendTransaction:3 -- npm test")]
+pub struct TestArgs {
+    #[command(flatten)]
+    pub(crate) localnet: LocalnetFlags,
+    /// calm, production, congested, outage, or a TOML file.
+    #[arg(long, value_name = "PROFILE", default_value = "production")]
+    pub(crate) conditions: String,
+    /// The seeds to run after the calm run.
+    #[arg(long, value_name = "FROM..TO", default_value = "0..6", value_parser = seeds)]
+    pub(crate) seeds: Range<u64>,
+    /// Run one part of the seeds, such as 2/8.
+    #[arg(long, value_name = "I/N")]
+    pub(crate) shard: Option<Shard>,
+    /// Run once with exactly these faults, as a failure prints them.
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["conditions", "seeds", "shard", "keep_going", "reduce_seconds"])]
+    pub(crate) inject: Vec<Fault>,
+    /// Fail a run that has warnings.
+    #[arg(long)]
+    pub(crate) deny_warnings: bool,
+    /// Run the remaining seeds after a failure.
+    #[arg(long)]
+    pub(crate) keep_going: bool,
+    /// Write JUnit, JSON and an HTML timeline to this directory.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) report: Option<PathBuf>,
+    /// The time limit of each run.
+    #[arg(long, value_name = "SECONDS", default_value_t = DEFAULT_TIMEOUT_SECONDS)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    pub(crate) timeout: u64,
+    /// The time to spend on reducing each failure.
+    #[arg(long, value_name = "SECONDS", default_value_t = 90, value_parser = clap::value_parser!(u64).range(..=1_000_000))]
+    pub(crate) reduce_seconds: u64,
+    /// A fixed RPC port, such as 8899. Default: a free one.
+    #[arg(long, value_name = "PORT")]
+    pub(crate) rpc_port: Option<u16>,
+    /// The command that runs the tests.
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    pub(crate) command: Vec<String>,
+}
+
+impl TestArgs {
+    /// A shell command that runs the same tests on the same cluster, with `selection` choosing the faults.
+    pub(crate) fn command_line(&self, selection: &str) -> String {
+        let mut words = vec!["sundog test".to_owned(), selection.to_owned()];
+        words.extend(self.deny_warnings.then(|| "--deny-warnings".to_owned()));
+        words.extend((self.timeout != DEFAULT_TIMEOUT_SECONDS).then(|| format!("--timeout {}", self.timeout)));
+        words.extend(self.rpc_port.map(|port| format!("--rpc-port {port}")));
+        words.extend(self.localnet.shown.iter().cloned());
+        words.push("--".to_owned());
+        words.extend(self.command.iter().map(|word| quoted(word)));
+        words.join(" ")
+    }
+}
+
+fn seeds(text: &str) -> Result<Range<u64>, String> {
+    match text.split_once("..").and_then(|(from, to)| from.parse().ok().zip(to.parse().ok())) {
+        Some((from, to)) if from < to => Ok(from..to),
+        _ => Err("write seeds as FROM..TO with TO excluded, such as 0..50, or 7..8 for one seed".to_owned()),
+    }
+}
+
+/// The flags of `sundog localnet` on the command line.
+pub(crate) struct LocalnetFlags {
+    /// The arguments of each run's localnet.
+    pub words: Vec<String>,
+    /// Those that the user gave, quoted for a shell and without API keys.
+    shown: Vec<String>,
+    /// Whether the user chose the slot time.
+    pub sets_slots: bool,
+}
+
+fn localnet_command() -> Command {
+    LocalnetArgs::augment_args(Command::new("localnet"))
+}
+
+impl Args for LocalnetFlags {
+    fn augment_args(mut command: Command) -> Command {
+        for arg in localnet_command().get_arguments() {
+            if arg.get_long().is_some_and(|name| !OWN_FLAGS.contains(&name)) {
+                command = command.arg(arg.clone().global(false).hide(true));
+            }
+        }
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for LocalnetFlags {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let (mut words, mut shown, mut sets_slots) = (Vec::new(), Vec::new(), false);
+        for arg in localnet_command().get_arguments() {
+            let Some(name) = arg.get_long().filter(|name| !OWN_FLAGS.contains(name)) else { continue };
+            let id = arg.get_id().as_str();
+            if matches.value_source(id) != Some(ValueSource::CommandLine) || IMPLIED_FLAGS.contains(&name) {
+                continue;
+            }
+            if REFUSED_FLAGS.contains(&name) {
+                let why = format!("--{name} does not apply, because each run has its own temporary cluster; remove it");
+                return Err(clap::Error::raw(ErrorKind::ArgumentConflict, why));
+            }
+            sets_slots |= SLOT_FLAGS.contains(&name);
+            for values in matches.get_raw_occurrences(id).into_iter().flatten() {
+                let values = values.filter(|_| arg.get_action().takes_values());
+                let values: Vec<String> = values.map(|value| value.to_string_lossy().into_owned()).collect();
+                let flag = match values.as_slice() {
+                    [value] => vec![format!("--{name}={value}")],
+                    _ => [vec![format!("--{name}")], values.clone()].concat(),
+                };
+                if URL_FLAGS.contains(&name) && values.iter().any(|url| url.contains("://")) {
+                    shown.push(format!("--{name}=\"$RPC_URL\""));
+                } else {
+                    shown.extend(flag.iter().map(|word| quoted(word)));
+                }
+                words.extend(flag);
+            }
+        }
+        words.extend(IMPLIED_FLAGS.map(|name| format!("--{name}")));
+        Ok(Self { words, shown, sets_slots })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_terminal::invocation::parse;
+
+    #[test]
+    fn localnet_flags_reach_the_localnet_and_keys_do_not_reach_the_printed_command() {
+        let line = "--fast --deny-warnings --account - a.json --fork https://rpc.example/KEY --faults --stakes 5,3 -- sh -c a;b";
+        let args: TestArgs = parse(line.split(' ')).expect("valid");
+        let words = args.localnet.words.join(" ");
+        assert!(words.contains("--account - a.json") && words.contains("/KEY") && args.localnet.sets_slots, "{words}");
+        parse::<LocalnetArgs>(&args.localnet.words).expect("the localnet takes them");
+        assert_eq!(
+            args.command_line("--seeds 3..4"),
+            "sundog test --seeds 3..4 --deny-warnings --stakes=5,3 --fast --account - a.json --fork=\"$RPC_URL\" -- sh -c 'a;b'"
+        );
+    }
+
+    #[test]
+    fn flags_that_would_have_no_effect_are_refused() {
+        let lines = [
+            "--dir x -- a",
+            "--wait -- a",
+            "--seeds 3..3 -- a",
+            "--inject drop@sendTransaction:1 --seeds 0..2 -- a",
+            "",
+        ];
+        for line in lines {
+            assert!(parse::<TestArgs>(line.split_whitespace()).is_err(), "{line}");
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Finds the fewest faults that still fail. A run takes seconds, so likely causes are tried before a search.
+
+use crate::trial::Trial;
+use sundog_gateway::{Fault, Kind};
+
+/// How many single faults are tried before the search.
+const SUSPECTS_MAX: usize = 4;
+/// How many runs the smallest set gets, to see how reliably it fails.
+const REPEATS: u32 = 3;
+
+/// The result of a reduction.
+pub(crate) struct Reduction {
+    /// The smallest set that failed.
+    pub faults: Vec<Fault>,
+    /// A failed run with those faults.
+    pub trial: Trial,
+    /// How often a run with exactly those faults failed, and how often it was tried.
+    pub failures: u32,
+    pub attempts: u32,
+    /// Whether leaving out any one fault was seen to pass.
+    pub is_minimal: bool,
+}
+
+/// Runs the app with exactly these faults. `None` when the time is up.
+pub(crate) type Rerun<'a> = dyn FnMut(&[Fault]) -> anyhow::Result<Option<Trial>> + 'a;
+
+struct Reducer<'a, 'b> {
+    best: Reduction,
+    passed: Vec<Vec<Fault>>,
+    rerun: &'a mut Rerun<'b>,
+    is_out_of_time: bool,
+}
+
+/// Reduces a failed run.
+pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Reduction> {
+    let (faults, suspects) = (trial.record.faults(), suspects(&trial));
+    let best = Reduction { faults, trial, failures: 0, attempts: 0, is_minimal: false };
+    let mut reducer = Reducer { best, passed: Vec::new(), rerun, is_out_of_time: false };
+    for suspect in suspects {
+        reducer.try_subset(vec![suspect])?;
+    }
+    reducer.search()?;
+    reducer.best.is_minimal = reducer.best.faults.len() <= 1 || !reducer.is_out_of_time;
+    while reducer.best.attempts < REPEATS {
+        let Some(trial) = (reducer.rerun)(&reducer.best.faults)? else { break };
+        reducer.best.attempts += 1;
+        reducer.best.failures += u32::from(trial.failure.is_some());
+    }
+    Ok(reducer.best)
+}
+
+/// The likeliest single causes, best first: faults on a transaction that has a warning, and then the latest fault of
+/// each kind, because a test usually ends at its first failure.
+fn suspects(trial: &Trial) -> Vec<Fault> {
+    let mut suspects: Vec<Fault> = Vec::new();
+    let mut events: Vec<_> = trial.record.events.iter().filter(|event| event.fault.is_some()).rev().collect();
+    events.sort_by_key(|event| {
+        let has_warning = trial.warnings.iter().any(|warning| warning.cause == event.began);
+        // These only make an app wait a little.
+        let is_mild = event.fault.as_ref().is_some_and(|fault| matches!(fault.kind, Kind::Slow | Kind::Skip));
+        // The polls that follow a transaction must not crowd out what happened to it.
+        let fault = event.fault.as_ref().map(|fault| &fault.trigger);
+        let position = fault.map(|trigger| (std::cmp::Reverse(trigger.transaction), !trigger.is_first_send()));
+        (!has_warning, is_mild, position)
+    });
+    for fault in events.into_iter().filter_map(|event| event.fault.as_ref()) {
+        if suspects.len() < SUSPECTS_MAX && suspects.iter().all(|suspect| suspect.kind != fault.kind) {
+            suspects.push(fault.clone());
+        }
+    }
+    suspects
+}
+
+impl Reducer<'_, '_> {
+    /// Tries a proper subset of the best set, and makes it the best if it fails.
+    fn try_subset(&mut self, faults: Vec<Fault>) -> anyhow::Result<bool> {
+        let is_smaller = !faults.is_empty() && faults.len() < self.best.faults.len();
+        if !is_smaller || self.is_out_of_time || self.passed.contains(&faults) {
+            return Ok(false);
+        }
+        let Some(trial) = (self.rerun)(&faults)? else {
+            self.is_out_of_time = true;
+            return Ok(false);
+        };
+        if trial.failure.is_none() {
+            self.passed.push(faults);
+            return Ok(false);
+        }
+        // A fault whose request never came is not part of the cause.
+        let happened = trial.record.faults();
+        let attempts = u32::from(happened.len() == faults.len());
+        self.best = Reduction { faults: happened, trial, failures: attempts, attempts, is_minimal: false };
+        Ok(true)
+    }
+
+    /// Delta debugging: removes ever smaller chunks, the earliest first.
+    fn search(&mut self) -> anyhow::Result<()> {
+        let mut chunk = self.best.faults.len().div_ceil(2);
+        while chunk > 0 && !self.is_out_of_time {
+            let mut start = 0;
+            while start < self.best.faults.len() {
+                let mut rest = self.best.faults.clone();
+                rest.drain(start..rest.len().min(start + chunk));
+                if !self.try_subset(rest)? {
+                    start += chunk;
+                }
+            }
+            chunk = if chunk == 1 { 0 } else { chunk.min(self.best.faults.len()).div_ceil(2) };
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_gateway::{Event, Record};
+
+    fn drops(numbers: impl IntoIterator<Item = u32>) -> Vec<Fault> {
+        numbers.into_iter().map(|number| format!("drop@sendTransaction:{number}").parse().expect("a fault")).collect()
+    }
+
+    fn trial(faults: &[Fault], fails: bool) -> Trial {
+        let events = faults.iter().map(|fault| Event { fault: Some(fault.clone()), ..Event::default() }).collect();
+        Trial { failure: fails.then(String::new), record: Record { events, ..Record::default() }, ..Trial::default() }
+    }
+
+    /// Reduces 32 faults of an app that fails when it meets all of `cause`. Also returns the number of runs.
+    fn reduced(cause: &[Fault], runs_max: usize) -> (Reduction, usize) {
+        let mut runs = 0;
+        let mut rerun = |faults: &[Fault]| {
+            runs += 1;
+            Ok((runs <= runs_max).then(|| trial(faults, cause.iter().all(|fault| faults.contains(fault)))))
+        };
+        (reduce(trial(&drops(1..=32), true), &mut rerun).expect("no error"), runs)
+    }
+
+    #[test]
+    fn any_one_or_two_causes_are_isolated() {
+        for (first, second) in (1..=32).flat_map(|first| (first..=32).map(move |second| (first, second))) {
+            let cause = drops(std::collections::BTreeSet::from([first, second]));
+            let (reduction, runs) = reduced(&cause, 99);
+            assert_eq!((&reduction.faults, reduction.failures, reduction.attempts), (&cause, 3, 3));
+            assert!(reduction.is_minimal && runs <= 14 * cause.len(), "{runs} runs for {cause:?}");
+        }
+    }
+
+    #[test]
+    fn the_last_fault_is_tried_first() {
+        assert_eq!(reduced(&drops([32]), 99).1, 3);
+    }
+
+    #[test]
+    fn without_time_the_result_says_that_it_is_unconfirmed() {
+        let (reduction, _) = reduced(&drops([5, 20]), 2);
+        assert!(!reduction.is_minimal && reduction.attempts == 0 && reduction.faults.len() == 32);
+    }
+
+    #[test]
+    fn a_failure_that_never_returns_is_counted_honestly() {
+        let reduction =
+            reduce(trial(&drops(1..=3), true), &mut |faults| Ok(Some(trial(faults, false)))).expect("no error");
+        assert_eq!((reduction.faults.len(), reduction.failures, reduction.attempts), (3, 0, 3));
+    }
+}

@@ -1,0 +1,126 @@
+//! `sundog merge`: joins the reports of all shards.
+
+use super::Report;
+use crate::shard::SHARDS_MAX;
+use anyhow::{Context as _, bail, ensure};
+use clap::Args;
+use std::path::{Path, PathBuf};
+use sundog_storage::files;
+use sundog_terminal::{invocation::meant, say};
+
+/// The largest shard report that is read.
+const FILE_BYTES_MAX: u64 = 256 << 20;
+
+/// Arguments of `sundog merge`.
+#[derive(Args)]
+#[command(after_help = "\
+It writes report.html, report.xml and report.json to DIR. The exit code is 0 only if every shard is
+there, finished and passed.
+
+Example:
+  sundog test --seeds 0..50 --shard 1/2 --report reports -- npm test
+  sundog test --seeds 0..50 --shard 2/2 --report reports -- npm test
+  sundog merge reports")]
+pub struct MergeArgs {
+    /// The directory with the shards' reports, directly in it or in its subdirectories.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+}
+
+/// Runs `sundog merge`.
+pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
+    let (directory, mut reports) = (meant(&args.directory), Vec::new());
+    for path in shard_files(&directory, true)? {
+        let report = serde_json::from_slice(&files::read_bytes(&path, FILE_BYTES_MAX)?);
+        reports.push(report.with_context(|| format!("{} is not a Sundog report; remove it", path.display()))?);
+    }
+    let (report, incomplete) = join(reports).with_context(|| format!("cannot merge {}", directory.display()))?;
+    report.write(&directory)?;
+    for run in &report.runs {
+        if let Some(why) = &run.failure {
+            say(format_args!("{} FAILED: {why}", run.name));
+            run.cause.iter().for_each(|line| say(format_args!("  {line}")));
+        }
+    }
+    say(format_args!("{}\nreport: {}", report.summary(), report.path(&args.directory, "html").display()));
+    ensure!(
+        incomplete.is_empty(),
+        "these shards are missing or did not finish: {}; run them again",
+        incomplete.join(", ")
+    );
+    ensure!(!report.has_failures(), "some runs failed; see above");
+    Ok(())
+}
+
+fn shard_files(directory: &Path, descends: bool) -> anyhow::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))? {
+        let path = entry?.path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if name.starts_with("shard-") && name.ends_with(".json") {
+            found.push(path);
+        } else if descends && name != "lost+found" && path.is_dir() {
+            found.extend(shard_files(&path, false)?);
+        }
+    }
+    Ok(found)
+}
+
+/// One report of all runs, and the shards that are missing or unfinished.
+fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
+    reports.sort_by_key(|report| report.shard.map(|shard| shard.index));
+    let Some(Report { command, shard: Some(first), .. }) = reports.first().cloned() else {
+        bail!("it has no shard reports; pass the directory of `--shard I/N --report DIR`");
+    };
+    let (mut merged, mut finished, mut previous) = (Report::new(command, None), Vec::new(), None);
+    for report in reports {
+        let is_sibling = |count| count == first.count && count <= SHARDS_MAX && report.command == merged.command;
+        let Some(shard) = report.shard.filter(|shard| is_sibling(shard.count)) else {
+            bail!("its reports come from different commands or shard counts; remove the old ones");
+        };
+        ensure!(previous.replace(shard) != Some(shard), "shard {shard} is there twice; remove one");
+        finished.extend(report.is_finished.then_some(shard.index));
+        for mut run in report.runs {
+            if run.name == "calm" {
+                run.name = format!("calm {shard}");
+            }
+            merged.add(run);
+        }
+    }
+    let missing = (1..=first.count).filter(|index| !finished.contains(index));
+    let incomplete: Vec<String> = missing.map(|index| format!("{index}/{}", first.count)).collect();
+    merged.is_finished = incomplete.is_empty();
+    Ok((merged, incomplete))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::Run;
+
+    fn shard(text: &str, failure: Option<&str>) -> Report {
+        let run = Run { name: text.to_owned(), failure: failure.map(str::to_owned), ..Run::default() };
+        Report { command: "sundog test".into(), shard: text.parse().ok(), is_finished: true, runs: vec![run] }
+    }
+
+    #[test]
+    fn a_merge_passes_only_if_every_shard_finished_and_passed() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let after = |report: Report, folder: &str| {
+            report.write(&directory.path().join(folder)).expect("written");
+            merge(&MergeArgs { directory: directory.path().to_owned() }).err().map(|error| format!("{error:#}"))
+        };
+        let refuses =
+            |error: Option<String>, why: &str| assert!(error.as_ref().is_some_and(|e| e.contains(why)), "{error:?}");
+        refuses(after(Report { shard: None, ..shard("1/2", None) }, ""), "no shard reports");
+        refuses(after(shard("2/2", None), "artifact"), "did not finish: 1/2");
+        refuses(after(Report { is_finished: false, ..shard("1/2", None) }, ""), "did not finish: 1/2");
+        refuses(after(shard("1/2", Some("exit code 1")), ""), "some runs failed");
+        refuses(after(Report { command: "other".into(), ..shard("1/2", None) }, ""), "different commands");
+        assert_eq!(after(shard("1/2", None), ""), None);
+        assert!(
+            std::fs::read_to_string(directory.path().join("report.xml")).expect("written").contains(r#"tests="2""#)
+        );
+        refuses(after(shard("2/2", None), "copy"), "there twice");
+    }
+}

@@ -1,0 +1,237 @@
+//! Reports: JSON that can be merged, JUnit for CI, and a timeline for people.
+
+mod html;
+mod junit;
+pub(crate) mod merge;
+
+use crate::{Shard, explain::truth, session::count, trial::Trial};
+use serde::{Deserialize, Serialize};
+use std::{
+    path::{Path, PathBuf},
+    time::Instant,
+};
+use sundog_gateway::Record;
+use sundog_storage::files;
+
+/// Rows of one timeline. The earliest are left out.
+const ROWS_MAX: usize = 500;
+/// Runs that keep their timeline although they passed without a warning.
+const CLEAN_TIMELINES_MAX: usize = 8;
+/// Runs that keep their timeline at all.
+const TIMELINES_MAX: usize = 64;
+
+/// The runs of one command, or of one of its shards.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Report {
+    /// The command without its shard. Only reports of the same command are merged.
+    pub command: String,
+    pub shard: Option<Shard>,
+    /// Whether the command ran to its end.
+    pub is_finished: bool,
+    pub runs: Vec<Run>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Run {
+    pub name: String,
+    pub seconds: f64,
+    pub failure: Option<String>,
+    /// The explanation of a failure, as it was printed.
+    pub cause: Vec<String>,
+    pub warnings: Vec<String>,
+    /// The end of a failed app's output.
+    pub output: String,
+    pub timeline: Vec<Row>,
+}
+
+/// A request or notification. Repeats of the same request without a fault share a row, which shows the last response.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Row {
+    pub began_ms: u64,
+    pub ended_ms: u64,
+    pub slot: u64,
+    pub method: String,
+    pub subject: Option<String>,
+    pub times: u32,
+    pub node: Option<usize>,
+    pub response: String,
+    /// The fault, and what really happened.
+    pub fault: Option<(String, String)>,
+}
+
+impl Run {
+    pub fn of(name: &str, trial: &Trial, cause: Vec<String>) -> Self {
+        Self {
+            name: name.to_owned(),
+            seconds: trial.duration.as_secs_f64(),
+            failure: trial.failure.clone(),
+            cause,
+            warnings: trial.warnings.iter().map(ToString::to_string).collect(),
+            output: if trial.failure.is_some() { trial.output.clone() } else { String::new() },
+            timeline: timeline(&trial.record),
+        }
+    }
+}
+
+fn timeline(record: &Record) -> Vec<Row> {
+    /// A polling loop repeats up to this many different requests.
+    const LOOP_LENGTH: usize = 3;
+    let mut rows: Vec<Row> = Vec::new();
+    for event in &record.events {
+        let fault = event.fault.as_ref().map(|fault| (fault.to_string(), truth(record, event, fault)));
+        let (ended_ms, response) = (event.ended.micros / 1_000, event.response.clone());
+        let mut recent = rows.iter_mut().rev().take(LOOP_LENGTH).take_while(|row| row.fault.is_none());
+        let same =
+            recent.find(|row| row.method == event.method && row.subject == event.subject && row.node == event.node);
+        if let Some(row) = same.filter(|_| fault.is_none()) {
+            (row.times, row.ended_ms, row.response) = (row.times + 1, ended_ms, response);
+            continue;
+        }
+        let (began_ms, slot, node) = (event.began.micros / 1_000, event.began.slot, event.node);
+        let (method, subject) = (event.method.clone(), event.subject.clone());
+        rows.push(Row { began_ms, ended_ms, slot, method, subject, times: 1, node, response, fault });
+    }
+    rows.split_off(rows.len().saturating_sub(ROWS_MAX))
+}
+
+impl Report {
+    pub const fn new(command: String, shard: Option<Shard>) -> Self {
+        Self { command, shard, is_finished: false, runs: Vec::new() }
+    }
+
+    pub fn add(&mut self, mut run: Run) {
+        let is_clean = run.failure.is_none() && run.warnings.is_empty();
+        let timelines = self.runs.iter().filter(|run| !run.timeline.is_empty()).count();
+        if timelines >= if is_clean { CLEAN_TIMELINES_MAX } else { TIMELINES_MAX } {
+            run.timeline = Vec::new();
+        }
+        self.runs.push(run);
+    }
+
+    pub fn has_failures(&self) -> bool {
+        self.runs.iter().any(|run| run.failure.is_some())
+    }
+
+    pub fn summary(&self) -> String {
+        let failed = self.runs.iter().filter(|run| run.failure.is_some()).count();
+        let warnings = count(self.runs.iter().map(|run| run.warnings.len()).sum(), "warning");
+        format!("{} passed, {failed} failed, {warnings}", self.runs.len() - failed)
+    }
+
+    /// Shards have different names, so they can share a directory.
+    pub fn path(&self, directory: &Path, extension: &str) -> PathBuf {
+        match self.shard {
+            Some(Shard { index, count }) => directory.join(format!("shard-{index}-of-{count}.{extension}")),
+            None => directory.join(format!("report.{extension}")),
+        }
+    }
+
+    /// Writes all three files. Each replaces its predecessor in one step.
+    pub fn write(&self, directory: &Path) -> anyhow::Result<()> {
+        files::make_directory(directory)?;
+        files::write_whole(&self.path(directory, "json"), &serde_json::to_vec(self)?)?;
+        files::write_whole(&self.path(directory, "xml"), junit::render(self).as_bytes())?;
+        Ok(files::write_whole(&self.path(directory, "html"), html::render(self).as_bytes())?)
+    }
+}
+
+/// Runs a simulator search, and reports it as one run in the format that `sundog merge` reads.
+pub fn write_search_report(
+    directory: &Path,
+    (command, shard): (String, Option<Shard>),
+    seeds: &std::ops::Range<u64>,
+    search: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut report = Report::new(command, shard);
+    report.write(directory)?;
+    let started = Instant::now();
+    let result = search();
+    report.add(Run {
+        name: format!("seeds {}..{}", seeds.start, seeds.end),
+        seconds: started.elapsed().as_secs_f64(),
+        failure: result.as_ref().err().map(|error| format!("{error:#}")),
+        ..Run::default()
+    });
+    report.is_finished = true;
+    report.write(directory).and(result)
+}
+
+/// Text as XML or HTML, without terminal colors and the control characters that XML forbids.
+fn escape(text: &str) -> String {
+    let (mut escaped, mut chars) = (String::with_capacity(text.len()), text.chars());
+    while let Some(c) = chars.next() {
+        match c {
+            '&' => escaped.push_str("&amp;"),
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '"' => escaped.push_str("&quot;"),
+            '\u{1b}' if chars.as_str().starts_with('[') => drop(chars.find(char::is_ascii_alphabetic)),
+            '\n' | '\t' => escaped.push(c),
+            '\u{fffe}' | '\u{ffff}' => {}
+            c if c.is_control() => {}
+            c => escaped.push(c),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::{asked, record};
+
+    #[test]
+    fn text_from_the_app_stays_text() {
+        let hostile = "<script>\"&\0\u{1b}[31mred";
+        let text = || hostile.to_owned();
+        let row = Row {
+            method: text(),
+            subject: Some(text()),
+            response: text(),
+            fault: Some((text(), text())),
+            ..Row::default()
+        };
+        let mut report = Report::new(text(), None);
+        let (cause, warnings, timeline) = (vec![text()], vec![text()], vec![row]);
+        report.add(Run {
+            name: text(),
+            seconds: 1.0,
+            failure: Some(text()),
+            cause,
+            warnings,
+            output: text(),
+            timeline,
+        });
+        for page in [junit::render(&report), html::render(&report)] {
+            assert!(page.contains("&lt;script&gt;&quot;&amp;red") && !page.contains("<script") && !page.contains('\0'));
+        }
+    }
+
+    #[test]
+    fn junit_counts_failures_and_an_unfinished_report() {
+        let mut report = Report::new("sundog test".into(), None);
+        report.add(Run::default());
+        report.add(Run { failure: Some("exit code 1".into()), ..Run::default() });
+        assert!(junit::render(&report).contains(r#"tests="3" failures="1" errors="1""#));
+        report.is_finished = true;
+        assert!(junit::render(&report).contains(r#"tests="2" failures="1" errors="0""#));
+    }
+
+    #[test]
+    fn polls_share_a_row_and_timelines_are_bounded() {
+        let mut record = record(&vec![asked("a"); 2 * ROWS_MAX], &[]);
+        assert_eq!(timeline(&record).iter().map(|row| row.times as usize).collect::<Vec<_>>(), [2 * ROWS_MAX]);
+        for (number, event) in record.events.iter_mut().enumerate() {
+            event.method = number.to_string();
+        }
+        assert_eq!(timeline(&record).len(), ROWS_MAX);
+
+        let mut report = Report::new(String::new(), None);
+        for (failure, kept) in [(None, CLEAN_TIMELINES_MAX), (Some(String::new()), TIMELINES_MAX)] {
+            for _ in 0..=TIMELINES_MAX {
+                report.add(Run { failure: failure.clone(), timeline: vec![Row::default()], ..Run::default() });
+            }
+            assert_eq!(report.runs.iter().filter(|run| !run.timeline.is_empty()).count(), kept);
+        }
+    }
+}

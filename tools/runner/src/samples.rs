@@ -1,0 +1,38 @@
+//! Records for tests. Every transaction is the same payment to `shop`.
+
+use sundog_gateway::{Commitment, Event, Fact, Landing, Record, Stamp, Transaction};
+
+pub fn sent(signature: &str, is_acknowledged: bool) -> Fact {
+    let transaction = Transaction { signature: signature.to_owned(), intent: 1, writes: vec!["shop".to_owned()] };
+    Fact::Sent { transaction, is_acknowledged }
+}
+
+pub fn asked(signature: &str) -> Fact {
+    Fact::Asked { signature: signature.to_owned() }
+}
+
+pub fn told(signature: &str, slot: u64, commitment: Commitment) -> Fact {
+    Fact::Told { signature: signature.to_owned(), slot, commitment }
+}
+
+pub fn read(slot: u64, commitment: Commitment) -> Fact {
+    Fact::Read { address: "shop".to_owned(), slot, commitment }
+}
+
+/// A record with one fact in each slot from 1 on.
+pub fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
+    let mut record = Record { is_complete: true, ..Record::default() };
+    for (slot, fact) in (1..).zip(facts) {
+        record.ended = Stamp { micros: slot, slot };
+        record.events.push(Event {
+            began: record.ended,
+            ended: record.ended,
+            facts: vec![fact.clone()],
+            ..Event::default()
+        });
+    }
+    for (signature, slot) in landed {
+        record.landed.insert((*signature).to_owned(), Landing { slot: *slot, succeeded: true });
+    }
+    record
+}

@@ -1,0 +1,381 @@
+//! Finds mistakes that need no assertion, by comparing what the app was told with the chain.
+//!
+//! An app that recovers by itself gets no warning: one that reads again after a stale response, keeps polling a
+//! processed transaction, or catches up after a reconnect.
+
+use std::collections::BTreeMap;
+use sundog_gateway::{Commitment, Event, Fact, Landing, Record, Stamp, Transaction};
+
+/// The most warnings of one run. Later ones are left out.
+const WARNINGS_MAX: usize = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mistake {
+    LandedTwice,
+    GaveUp,
+    StaleRead,
+    RolledBack,
+    MissedNotification,
+}
+
+impl Mistake {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::LandedTwice => "landed twice",
+            Self::GaveUp => "gave up early",
+            Self::StaleRead => "stale read",
+            Self::RolledBack => "rolled back",
+            Self::MissedNotification => "missed notification",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Warning {
+    pub mistake: Mistake,
+    pub detail: String,
+    /// When the request began whose fault most likely led to it.
+    pub cause: Stamp,
+}
+
+impl std::fmt::Display for Warning {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {}", self.mistake.name(), self.detail)
+    }
+}
+
+/// The start of an address or a signature.
+pub(crate) fn short(text: &str) -> String {
+    format!("{}…", text.chars().take(8).collect::<String>())
+}
+
+/// Everything about one of the app's transactions.
+struct History<'a> {
+    number: usize,
+    transaction: &'a Transaction,
+    first_send: &'a Event,
+    landing: Option<Landing>,
+    /// Since when the app has been in doubt: it asked and learned nothing, or its send was not acknowledged.
+    doubted: Option<Stamp>,
+    /// The event, slot and commitment of each time that the app learned of it.
+    told: Vec<(&'a Event, u64, Commitment)>,
+    not_found: Vec<(&'a Event, Commitment)>,
+    last_asked: Stamp,
+}
+
+impl History<'_> {
+    fn name(&self) -> String {
+        format!("transaction {} ({})", self.number, short(&self.transaction.signature))
+    }
+
+    /// Whether the app knew by then that it had reached a commitment.
+    fn was_known(&self, by: Stamp, level: Commitment) -> bool {
+        self.told.iter().any(|(event, _, commitment)| event.ended.micros <= by.micros && *commitment >= level)
+    }
+}
+
+/// Everything about one address.
+#[derive(Default)]
+struct Account<'a> {
+    reads: Vec<(&'a Event, u64, Commitment)>,
+    notified: Vec<u64>,
+    /// From each dropped subscription to the next subscription, if there was one.
+    gaps: Vec<(Stamp, Option<Stamp>)>,
+}
+
+struct Analysis<'a> {
+    record: &'a Record,
+    /// In the order of their first sends.
+    histories: Vec<History<'a>>,
+    accounts: BTreeMap<&'a str, Account<'a>>,
+}
+
+/// The warnings of a run. An incomplete record has none, since a missing event would look like a mistake.
+pub(crate) fn find(record: &Record) -> Vec<Warning> {
+    if !record.is_complete {
+        return Vec::new();
+    }
+    let analysis = Analysis::of(record);
+    let mut warnings = Vec::new();
+    for history in &analysis.histories {
+        let found = [
+            analysis.landed_twice(history).or_else(|| gave_up(history)),
+            analysis.stale_read(history).or_else(|| stale_lookup(history)),
+            analysis.rolled_back(history),
+            analysis.missed_notification(history),
+        ];
+        for (mistake, detail, cause) in found.into_iter().flatten() {
+            warnings.push(Warning { mistake, detail, cause });
+        }
+        if warnings.len() >= WARNINGS_MAX {
+            break;
+        }
+    }
+    warnings.truncate(WARNINGS_MAX);
+    warnings
+}
+
+type Finding = (Mistake, String, Stamp);
+
+impl<'a> Analysis<'a> {
+    fn of(record: &'a Record) -> Self {
+        let mut analysis = Self { record, histories: Vec::new(), accounts: BTreeMap::new() };
+        let mut positions: BTreeMap<&str, usize> = BTreeMap::new();
+        for (event, fact) in record.facts() {
+            if let Fact::Sent { transaction, .. } = fact
+                && !positions.contains_key(transaction.signature.as_str())
+            {
+                positions.insert(&transaction.signature, analysis.histories.len());
+                analysis.histories.push(History {
+                    number: positions.len(),
+                    transaction,
+                    first_send: event,
+                    landing: record.landed.get(&transaction.signature).copied(),
+                    doubted: None,
+                    told: Vec::new(),
+                    not_found: Vec::new(),
+                    last_asked: Stamp::default(),
+                });
+            }
+        }
+        for (event, fact) in record.facts() {
+            let signature = match fact {
+                Fact::Sent { transaction, .. } => &transaction.signature,
+                Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
+                    signature
+                }
+                _ => {
+                    analysis.note_account(event, fact);
+                    continue;
+                }
+            };
+            let Some(position) = positions.get(signature.as_str()) else { continue };
+            let history = &mut analysis.histories[*position];
+            match fact {
+                Fact::Sent { is_acknowledged, .. } => {
+                    // A resend that gets through settles the doubt of an app that has not asked.
+                    if history.last_asked == Stamp::default() {
+                        history.doubted = (!is_acknowledged).then_some(event.ended);
+                    }
+                    continue;
+                }
+                Fact::Told { slot, commitment, .. } => history.told.push((event, *slot, *commitment)),
+                Fact::NotFound { commitment, .. } => history.not_found.push((event, *commitment)),
+                _ => {}
+            }
+            history.doubted.get_or_insert(event.ended);
+            history.last_asked = event.began;
+        }
+        analysis
+    }
+
+    fn note_account(&mut self, event: &'a Event, fact: &'a Fact) {
+        match fact {
+            Fact::Read { address, slot, commitment } => {
+                self.accounts.entry(address).or_default().reads.push((event, *slot, *commitment));
+            }
+            Fact::Notified { address, slot } => self.accounts.entry(address).or_default().notified.push(*slot),
+            Fact::Unsubscribed { address } => self.accounts.entry(address).or_default().gaps.push((event.began, None)),
+            Fact::Subscribed { address } => {
+                for (_, end) in &mut self.accounts.entry(address).or_default().gaps {
+                    end.get_or_insert(event.began);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn written(&self, history: &History<'a>) -> Vec<(&'a str, &Account<'a>)> {
+        let known = |address: &'a String| Some((address.as_str(), self.accounts.get(address.as_str())?));
+        history.transaction.writes.iter().filter_map(known).collect()
+    }
+
+    fn landed_twice(&self, first: &History<'_>) -> Option<Finding> {
+        let (landing, doubted) = (first.landing.filter(|landing| landing.succeeded)?, first.doubted?);
+        for second in &self.histories[first.number..] {
+            let sent = second.first_send.began;
+            if first.was_known(sent, Commitment::Processed) {
+                return None;
+            }
+            let is_retry = second.transaction.intent == first.transaction.intent && doubted.micros <= sent.micros;
+            if let Some(again) = second.landing.filter(|again| is_retry && again.succeeded) {
+                let (first_name, second_name) = (first.name(), second.name());
+                let detail = format!(
+                    "{first_name} was signed again as {second_name}; they landed in slots {} and {}",
+                    landing.slot, again.slot
+                );
+                return Some((Mistake::LandedTwice, detail, first.first_send.began));
+            }
+        }
+        None
+    }
+
+    fn stale_read(&self, history: &History<'a>) -> Option<Finding> {
+        let landed = history.landing?.slot;
+        for (address, account) in self.written(history) {
+            for (index, (event, slot, commitment)) in account.reads.iter().enumerate() {
+                if *slot >= landed || !history.was_known(event.began, Commitment::Confirmed.max(*commitment)) {
+                    continue;
+                }
+                // A fresh read makes up for it, unless the app has acted on the stale one by then.
+                let next_send =
+                    self.histories.iter().map(|next| next.first_send.began).find(|sent| *sent > event.began);
+                let mut later = account.reads[index..].iter();
+                if !later.any(|(read, slot, _)| *slot >= landed && next_send.is_none_or(|sent| read.began < sent)) {
+                    let detail = format!(
+                        "{} returned {} as of slot {slot}, but {} had written it in slot {landed}",
+                        event.method,
+                        short(address),
+                        history.name()
+                    );
+                    return Some((Mistake::StaleRead, detail, event.began));
+                }
+            }
+        }
+        None
+    }
+
+    fn rolled_back(&self, history: &History<'a>) -> Option<Finding> {
+        let is_abandoned = |slot: &u64| self.record.abandoned.contains(slot);
+        let fate = match history.landing {
+            Some(landing) => format!("it landed again in slot {}", landing.slot),
+            None => "it did not land again".to_owned(),
+        };
+        if let Some((event, slot, Commitment::Processed)) = history.told.last()
+            && is_abandoned(slot)
+            && event.began >= history.last_asked
+        {
+            let detail =
+                format!("{} was last seen processed in slot {slot}, which was abandoned; {fate}", history.name());
+            return Some((Mistake::RolledBack, detail, history.first_send.began));
+        }
+        for (address, account) in self.written(history) {
+            if let Some((event, slot, Commitment::Processed)) = account.reads.last()
+                && is_abandoned(slot)
+                && event.began > history.first_send.began
+                && history.landing.is_none_or(|landing| landing.slot > *slot)
+            {
+                let detail = format!(
+                    "{} was last read in slot {slot}, which was abandoned, after {} was sent; {fate}",
+                    short(address),
+                    history.name()
+                );
+                return Some((Mistake::RolledBack, detail, history.first_send.began));
+            }
+        }
+        None
+    }
+
+    fn missed_notification(&self, history: &History<'a>) -> Option<Finding> {
+        let landed = history.landing?.slot;
+        // Apps confirm their own transactions by status, which tells their listeners nothing.
+        let was_listed = history.told.iter().any(|(event, ..)| event.method == "getSignaturesForAddress");
+        for (address, account) in self.written(history) {
+            let is_in_gap = |(from, to): &&(Stamp, Option<Stamp>)| {
+                (from.slot..=to.unwrap_or(self.record.ended).slot).contains(&landed)
+            };
+            let Some((dropped, _)) = account.gaps.iter().find(is_in_gap) else { continue };
+            let caught_up = was_listed || account.reads.iter().any(|(_, slot, _)| *slot >= landed);
+            if !caught_up && !account.notified.contains(&landed) {
+                let detail = format!(
+                    "{} changed {} in slot {landed} while the WebSocket was down, and the app never caught up",
+                    history.name(),
+                    short(address)
+                );
+                let faulted = self.record.events.iter().rfind(|event| event.began <= *dropped && event.fault.is_some());
+                return Some((Mistake::MissedNotification, detail, faulted.map_or(*dropped, |event| event.began)));
+            }
+        }
+        None
+    }
+}
+
+fn gave_up(history: &History<'_>) -> Option<Finding> {
+    let landing = history.landing.filter(|_| history.doubted.is_some() && history.told.is_empty())?;
+    let detail = format!("the app stopped waiting for {}, which landed in slot {}", history.name(), landing.slot);
+    Some((Mistake::GaveUp, detail, history.first_send.began))
+}
+
+/// A `getTransaction` that found nothing after the app knew better, and was not repeated.
+fn stale_lookup(history: &History<'_>) -> Option<Finding> {
+    let (event, commitment) = history.not_found.last()?;
+    let was_repeated = history.told.iter().any(|(later, ..)| later.began > event.began && later.method == event.method);
+    if was_repeated || !history.was_known(event.began, *commitment) {
+        return None;
+    }
+    let detail = format!("getTransaction did not find {}, which was {}", history.name(), commitment.name());
+    Some((Mistake::StaleRead, detail, event.began))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Commitment::*, Mistake::*, *};
+    use crate::samples::{asked, read, record, sent, told};
+
+    #[track_caller]
+    fn check(facts: &[Fact], landed: &[(&str, u64)], expected: &[Mistake]) {
+        let mut record = record(facts, landed);
+        record.abandoned.insert(13);
+        assert_eq!(find(&record).iter().map(|warning| warning.mistake).collect::<Vec<_>>(), expected);
+        record.is_complete = false;
+        assert_eq!(find(&record), []);
+    }
+
+    #[test]
+    fn signing_again_in_doubt_is_reported_and_a_second_payment_is_not() {
+        let both = [("a", 5), ("b", 6)];
+        check(&[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)], &both, &[LandedTwice]);
+        check(&[sent("a", false), sent("b", true), told("a", 5, Confirmed)], &both, &[LandedTwice]);
+        check(&[sent("a", true), asked("a"), told("a", 5, Confirmed), sent("b", true)], &both, &[]);
+        check(&[sent("a", true), sent("b", true)], &both, &[]);
+        check(&[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)], &both[1..], &[]);
+    }
+
+    #[test]
+    fn giving_up_is_reported_only_if_the_transaction_landed() {
+        check(&[sent("a", true), asked("a")], &[("a", 5)], &[GaveUp]);
+        check(&[sent("a", false)], &[("a", 5)], &[GaveUp]);
+        check(&[sent("a", false), sent("a", true)], &[("a", 5)], &[]);
+        check(&[sent("a", true), asked("a")], &[], &[]);
+    }
+
+    #[test]
+    fn a_stale_read_of_a_known_write_is_reported_unless_it_is_repeated_in_time() {
+        let start = [sent("a", true), told("a", 5, Confirmed)];
+        let then = |more: &[Fact], expected| check(&[&start, more].concat(), &[("a", 5)], expected);
+        then(&[read(4, Confirmed)], &[StaleRead]);
+        then(&[read(4, Confirmed), sent("b", true), read(5, Confirmed)], &[StaleRead]);
+        then(&[read(4, Confirmed), read(5, Confirmed)], &[]);
+        then(&[read(4, Finalized)], &[]);
+        then(&[Fact::NotFound { signature: "a".into(), commitment: Confirmed }], &[StaleRead]);
+        then(&[Fact::NotFound { signature: "a".into(), commitment: Confirmed }, told("a", 5, Confirmed)], &[]);
+        check(&[sent("a", true), read(4, Confirmed), told("a", 5, Confirmed)], &[("a", 5)], &[]);
+    }
+
+    #[test]
+    fn data_from_an_abandoned_slot_is_reported_if_it_was_the_last_word() {
+        check(&[sent("a", true), told("a", 13, Processed)], &[], &[RolledBack]);
+        check(&[sent("a", true), read(13, Processed)], &[], &[RolledBack]);
+        check(&[sent("a", true), told("a", 13, Processed), asked("a")], &[], &[]);
+        check(&[sent("a", true), told("a", 12, Processed)], &[("a", 12)], &[]);
+        check(&[sent("a", true), read(13, Processed)], &[("a", 12)], &[]);
+    }
+
+    #[test]
+    fn a_change_between_subscriptions_is_reported_unless_the_app_catches_up() {
+        let address = || "shop".to_owned();
+        let gap = [Fact::Unsubscribed { address: address() }, sent("a", true), Fact::Subscribed { address: address() }];
+        check(&gap, &[("a", 2)], &[MissedNotification]);
+        check(&gap, &[("a", 4)], &[]);
+        check(&[&gap[..], &[read(3, Confirmed)]].concat(), &[("a", 2)], &[]);
+        check(&[&gap[..], &[Fact::Notified { address: address(), slot: 2 }]].concat(), &[("a", 2)], &[]);
+    }
+
+    #[test]
+    fn warnings_are_bounded() {
+        let names: Vec<String> = (0..2 * WARNINGS_MAX).map(|number| number.to_string()).collect();
+        let facts: Vec<Fact> = names.iter().map(|name| sent(name, false)).collect();
+        let landed: Vec<_> = names.iter().map(|name| (name.as_str(), 1)).collect();
+        assert_eq!(find(&record(&facts, &landed)).len(), WARNINGS_MAX);
+    }
+}

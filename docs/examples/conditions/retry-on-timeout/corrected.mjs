@@ -1,0 +1,12 @@
+// Fix: it signs again only after the blockhash has expired.
+
+import { confirm, send, sign } from '../client.mjs';
+import { testPayments } from '../shop.mjs';
+
+await testPayments(async (payment) => {
+  for (;;) {
+    const signed = await sign(payment);
+    await send(signed);
+    if (await confirm(signed, { resend: false })) return;
+  }
+});

@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { describe, test } from 'node:test';
+
+// Each app with the fault that exposes it, and what its failure says.
+const APPS = [
+  ['retry-on-error', 'lost-response@sendTransaction:1', /received 2 SOL instead of 1[^]*warning {2}landed twice/],
+  ['retry-on-timeout', 'delay-120@sendTransaction:1', /received 2 SOL instead of 1[^]*warning {2}landed twice/],
+  ['send-once', 'drop@sendTransaction:1', /the payment expired[^]*reached no leader; the transaction did not land/],
+  ['no-priority-fee', 'congestion-340@sendTransaction:1', /the payment expired[^]*higher bids filled the blocks/],
+  ['trust-processed', 'fork-24@sendTransaction:1', /received 0 SOL instead of 1[^]*the cluster abandoned that block/],
+  ['stale-balance', 'stale-60@getBalance:1.1', /shows 0 SOL instead of 1[^]*warning {2}stale read/],
+  ['missed-deposit', 'disconnect-60@sendTransaction:1', /is missing[^]*warning {2}missed notification/],
+  ['swallowed-error', 'rate-limit@getBalance:0.3', /shows 0 lamports[^]*HTTP 429/],
+];
+
+/** Runs `sundog test` with one fault. */
+function inject(fault, app, ...flags) {
+  const words = ['test', '--deny-warnings', '--inject', fault, ...flags, '--', process.execPath, app];
+  return new Promise((resolve) => {
+    execFile(process.env.SUNDOG_PROGRAM ?? 'sundog', words, { cwd: import.meta.dirname }, (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, said: stdout + stderr }),
+    );
+  });
+}
+
+describe('under production conditions', { concurrency: 2 }, () => {
+  for (const [app, fault, failure] of APPS) {
+    test(`${fault} breaks the naive ${app} and not the corrected one`, async () => {
+      const naive = await inject(fault, `${app}/naive.mjs`);
+      assert.equal(naive.code, 1, naive.said);
+      assert.match(naive.said, failure);
+      const corrected = await inject(fault, `${app}/corrected.mjs`);
+      assert.equal(corrected.code, 0, corrected.said);
+    });
+  }
+
+  test('a block is abandoned under Alpenglow too', async () => {
+    const { code, said } = await inject('fork-24@sendTransaction:1', 'trust-processed/naive.mjs', '--alpenglow');
+    assert.equal(code, 1, said);
+    assert.match(said, /the cluster abandoned that block/);
+  });
+});

@@ -1,0 +1,90 @@
+# Runs an app's tests under 48 seeds in eight pods. Needs Kubernetes 1.29 or later, a storage class with ReadWriteMany,
+# and an image `app-tests:local` with your tests and `sundog` (COPY --from=sundog:local /usr/local/bin/sundog /usr/local/bin/).
+#
+#   kubectl apply -f kubernetes.yaml
+#   kubectl patch job sundog-merge -p '{"spec":{"suspend":false}}'     # once sundog-test has ended
+#   kubectl logs -f job/sundog-merge
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: sundog-reports
+spec:
+  accessModes: [ReadWriteMany]
+  resources:
+    requests: {storage: 1Gi}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: sundog-test
+spec:
+  completionMode: Indexed
+  completions: 8
+  parallelism: 8
+  # A failure is a result. It is not retried, and it does not stop the other shards.
+  backoffLimitPerIndex: 0
+  podFailurePolicy:
+    rules:
+      - action: Ignore
+        onPodConditions: [{type: DisruptionTarget, status: "True"}]
+  template:
+    spec:
+      restartPolicy: Never
+      # A service whose name starts with `sundog` would otherwise set variables that the nodes read.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10000
+        runAsGroup: 10000
+        fsGroup: 10000
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: test
+          image: app-tests:local
+          # Indexes count from 0 and shards from 1. Kubernetes turns `$$` into `$`.
+          command:
+            - sh
+            - -c
+            - exec sundog test --seeds 0..48 --shard "$$((JOB_COMPLETION_INDEX + 1))/8" --report /reports -- npm test
+          resources:
+            requests: {cpu: 2, memory: 1Gi}
+            limits: {memory: 4Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: reports, mountPath: /reports}
+      volumes:
+        - name: reports
+          persistentVolumeClaim: {claimName: sundog-reports}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: sundog-merge
+spec:
+  suspend: true
+  backoffLimit: 0
+  template:
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10000
+        runAsGroup: 10000
+        fsGroup: 10000
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: merge
+          image: app-tests:local
+          command: [sundog, merge, /reports]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: reports, mountPath: /reports}
+      volumes:
+        - name: reports
+          persistentVolumeClaim: {claimName: sundog-reports}

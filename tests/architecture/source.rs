@@ -43,9 +43,9 @@ pub struct Outline {
 
 impl Outline {
     /// Parses a file.
-    pub fn of(source: &str) -> syn::Result<Self> {
+    pub fn of(tokens: TokenStream) -> syn::Result<Self> {
         let mut outline = Self::default();
-        outline.visit_file(&syn::parse_str(source)?);
+        outline.visit_file(&syn::parse2(tokens)?);
         Ok(outline)
     }
 
@@ -198,27 +198,26 @@ fn macro_function(tokens: &[TokenTree]) -> Option<Function> {
 }
 
 /// The code alone: comments and literals are replaced by spaces, and line breaks stay.
-pub fn code(source: &str) -> syn::Result<String> {
-    let mut code = blank(source);
-    copy_tokens(source.parse()?, source, &mut code);
-    Ok(code)
+pub fn code(source: &str, tokens: TokenStream) -> String {
+    let mut code = blank(source).into_bytes();
+    copy_tokens(tokens, source.as_bytes(), &mut code);
+    String::from_utf8(code).expect("only whole tokens are copied")
 }
 
-fn copy_tokens(tokens: TokenStream, source: &str, code: &mut String) {
+fn copy_tokens(tokens: TokenStream, source: &[u8], code: &mut [u8]) {
     for token in tokens {
         let range = token.span().byte_range();
         // A doc comment becomes an attribute, each of whose tokens spans the whole comment.
         let text = &source[range.clone()];
-        if text.starts_with("//") || text.starts_with("/*") {
+        if matches!(text, [b'/', b'/' | b'*', ..]) {
             continue;
         }
         match token {
             TokenTree::Literal(_) => {}
-            TokenTree::Ident(_) | TokenTree::Punct(_) => code.replace_range(range, text),
+            TokenTree::Ident(_) | TokenTree::Punct(_) => code[range].copy_from_slice(text),
             TokenTree::Group(group) => {
-                for bracket in [range.start..range.start + 1, range.end - 1..range.end] {
-                    code.replace_range(bracket.clone(), &source[bracket]);
-                }
+                code[range.start] = source[range.start];
+                code[range.end - 1] = source[range.end - 1];
                 copy_tokens(group.stream(), source, code);
             }
         }
@@ -250,13 +249,13 @@ mod tests {
     use super::*;
 
     fn outline(source: &str) -> Outline {
-        Outline::of(source).unwrap()
+        Outline::of(source.parse().unwrap()).unwrap()
     }
 
     #[test]
     fn comments_and_literals_are_not_code() {
         let source = "/// HashMap é\nlet a = \"HashMap\"; // HashMap\n/* HashMap /* nested */ */ f(r#\"Hash\"Map\"#, 'é', 1 / 2);\n";
-        let code = code(source).unwrap();
+        let code = code(source, source.parse().unwrap());
         assert_eq!((code.len(), code.lines().count()), (source.len(), 3));
         assert_eq!(code.split_whitespace().collect::<Vec<_>>(), ["let", "a", "=", ";", "f(", ",", ",", "/", ");"]);
     }
@@ -264,7 +263,7 @@ mod tests {
     #[test]
     fn a_lifetime_is_not_a_character() {
         let source = "fn f<'a>(x: &'a str) -> &'a str { HashMap }";
-        assert_eq!(code(source).unwrap(), source);
+        assert_eq!(code(source, source.parse().unwrap()), source);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The repository as the rules see it: crates with their manifests, and source files.
 
 use super::source::{self, Outline};
+use proc_macro2::TokenStream;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -146,11 +147,11 @@ impl File {
     /// Makes a file from its path and text.
     pub fn new(path: &str, text: &str) -> Self {
         let kind = kind(path);
-        let outline = if kind == Kind::Test { Ok(Outline::default()) } else { Outline::of(text) };
-        match (source::code(text), outline) {
-            (Ok(code), Ok(outline)) => Self { path: path.to_owned(), text: text.to_owned(), code, outline, kind },
-            (Err(error), _) | (_, Err(error)) => panic!("{path}:{}: {error}", error.span().start().line),
-        }
+        let tokens: TokenStream = text.parse().unwrap_or_else(|error| panic!("{path}: {error}"));
+        let code = source::code(text, tokens.clone());
+        let outline = if kind == Kind::Test { Ok(Outline::default()) } else { Outline::of(tokens) };
+        let outline = outline.unwrap_or_else(|error| panic!("{path}:{}: {error}", error.span().start().line));
+        Self { path: path.to_owned(), text: text.to_owned(), code, outline, kind }
     }
 
     /// The file's code without tests; `None` if the whole file is a test.

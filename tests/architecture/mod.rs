@@ -40,7 +40,7 @@ fn protocol_code_knows_no_world() {
 fn only_a_consensus_protocols_module_names_its_crate() {
     holds(&rules::seam(tree::files()));
     finds(&rules::seam(&planted("validator/node/src/roots.rs", "use sundog_tower::Tower;")), &["roots.rs:1"]);
-    finds(&rules::seam(&planted("validator/node/src/tower/a.rs", "use sundog_tower::Tower;")), &[]);
+    finds(&rules::seam(&planted("validator/node/src/consensus/tower/a.rs", "use sundog_tower::Tower;")), &[]);
 }
 
 #[test]

@@ -132,9 +132,9 @@ pub fn seam(files: &[File]) -> Vec<String> {
         let Some(code) = file.production() else {
             continue;
         };
-        for (name, module) in [("sundog_tower", "tower/"), ("sundog_votor", "alpenglow/")] {
+        for (name, module) in [("sundog_tower", "consensus/tower/"), ("sundog_votor", "consensus/alpenglow/")] {
             let outside = named(file, &code, name).filter(|_| !file.path[NODE.len()..].starts_with(module));
-            wrong.extend(outside.map(|place| format!("{place}: `{name}` outside {module}; go through `Protocol`")));
+            wrong.extend(outside.map(|place| format!("{place}: `{name}` outside {module}; go through `Consensus`")));
         }
     }
     wrong

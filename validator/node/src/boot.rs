@@ -1,26 +1,42 @@
 //! Builds a node from what is on disk: the rooted bank, the tower, and machines without any state yet.
 
-use super::{
-    Cluster, Config, Counters, Effect, Frozen, Node, Retention, Slots, Startup, Tally, Voter,
-    alpenglow::HistoryError,
+use crate::{
     checks::Checks,
-    consensus::{Origin, Restored},
-    leading::Leading,
-    memory::Disk,
-    reexecution,
+    cluster::Cluster,
+    compat::inactive::INACTIVE,
+    config::{Config, Voter},
+    consensus::{
+        Consensus,
+        alpenglow::{Alpenglow, start::HistoryError},
+        chain_view::Origin,
+        tower::{TowerBft, start::SavedError},
+    },
+    job::{
+        load::last_shred,
+        replay::{Tally, meta_of},
+    },
+    node::Node,
+    ports::Effect,
+    producer::BlockProducer,
+    replay::{
+        Replayer,
+        duplicate_proofs::DuplicateProofs,
+        ledger_replay::{LedgerReplay, STORED_SLOTS_MAX},
+        progress::Frozen,
+    },
     restart::{self, RestartError, RestartOrder, WayBack},
-    retention::Kept,
-    roots::{self, Roots},
+    roots::{Roots, schedules::Schedules},
+    storage::{
+        Storage,
+        retention::{Kept, Retention},
+    },
     sync::BulkSync,
-    tower::SavedError,
     view::Publisher,
     waiting::Wait,
-    windows::FirstVote,
-    wiring::Queue,
 };
 use bytes::Bytes;
 use solana_keypair::Keypair;
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc};
 use sundog_gossip::{Contact, Gossip, GossipConfig, KnownPeer, PacketLimits, table::Limits};
 use sundog_gulfstream::{Gulfstream, GulfstreamConfig};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
@@ -32,10 +48,9 @@ use sundog_turbine::{
     sync::{Role, Sync, SyncConfig, SyncConfigError},
 };
 use sundog_types::{
-    HardForks, Hash, Now, Pubkey, ShredIndex, Slot,
+    ConsensusKind, HardForks, Hash, Now, Pubkey, ShredIndex, Slot,
     alpenglow::{BlockRef, Outline, Scheme},
     peer::{Addresses, Version},
-    schedule::Leaders,
     sign::{Identity, Sign},
     store::{Store, StoreError},
 };
@@ -197,76 +212,102 @@ impl Boot {
         ledger.claim(&genesis_hash)?;
         let (root, restarts, restarted) = self.restarted_root(&ledger, signer.scheme())?;
         let wait = self.wait(&ledger, &root)?;
-        let config = self.config(signer, restarts.forks.shred_version(&genesis_hash));
-        let (me, version, signer) = (config.identity, config.shred_version, Arc::clone(&config.signer));
-        let reexecuted = reexecution::executed_before(&ledger, root.slot())?;
-        let reexecute = !reexecuted.is_empty();
-        let origin =
-            Origin { now, signer: &signer, root: &root, ledger: &ledger, restarts: &restarts, restarted, reexecute };
-        let Restored { protocol, tower, alpenglow, last_vote } = self.restore_consensus(&origin)?;
+        let config = self.config(signer, restarts.forks.shred_version(&genesis_hash), now);
+        let Config { identity, shred_version: version, ref signer, .. } = config;
+        let ledger_replay = LedgerReplay::new(now, &ledger, root.slot())?;
+        let saved = self.tower.as_deref();
+        let origin = Origin {
+            config: &config,
+            root: &root,
+            restarts: &restarts,
+            saved,
+            are_votes_void: restarted
+                || saved.is_some_and(|saved| restarts.void_tower == Some(restart::fingerprint(saved))),
+            may_vote_without: self.tower_policy.vote_without,
+            is_replaying_ledger: ledger_replay.is_running(),
+        };
+        let (consensus, last_vote) = self.consensus(&origin, &ledger)?;
         // The record of led slots may be gone with an old ledger, so no slot up to the last vote is led again. And nobody
         // makes a block in a slot that lies before a restart.
         let led = ledger.last_led()?.or(last_vote).max(restarts.forks.last());
 
         let versions = Versions::new(version, earlier_versions(&restarts.forks, &genesis_hash));
         let served = Arc::new(Served(SingleShreds::new(ledger.clone())));
-        let mut turbine = Turbine::new(self.turbine(version), Arc::clone(&signer), served, self.seed_for(b"turbine"));
+        let mut turbine = Turbine::new(self.turbine(version), Arc::clone(signer), served, self.seed_for(b"turbine"));
         turbine.set_versions(versions.clone());
-        let mut sync = Sync::new(self.sync(version, genesis_hash).validate()?, me, self.seed_for(b"sync"));
+        let mut sync = Sync::new(self.sync(version, genesis_hash).validate()?, identity, self.seed_for(b"sync"));
         sync.set_versions(versions);
-        let gulfstream = GulfstreamConfig { slot: config.slot, ..GulfstreamConfig::default() };
+        let gulfstream = GulfstreamConfig { slot: self.genesis.slot_duration(), ..GulfstreamConfig::default() };
         let block_id = last_set_root(&ledger, &root)?;
-        let new_gossip = if self.genesis.is_alpenglow() { Gossip::for_alpenglow } else { Gossip::new };
-        let gossip = new_gossip(self.gossip(version, now), Arc::clone(&signer), self.seed_for(b"gossip"), now)?;
+        let new_gossip = if root.consensus().sends_votes_directly() { Gossip::for_alpenglow } else { Gossip::new };
         let mut node = Node {
             now,
+            maintained: now,
+            queue: Default::default(),
             out: Vec::new(),
-            queue: Queue::new(),
-            gossip,
+            gossip: new_gossip(self.gossip(version, now), Arc::clone(signer), self.seed_for(b"gossip"), now)?,
             turbine,
             sync: BulkSync::new(sync, root.slot(), &ledger),
-            protocol,
-            tower,
-            alpenglow,
-            gulfstream: Gulfstream::new(gulfstream, me, self.seed_for(b"gulfstream"))
+            gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream"))
                 .with_instant_slots(root.is_instant()),
-            slots: Slots::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
+            consensus,
+            producer: BlockProducer::new(led),
+            replayer: Replayer::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
+            ledger_replay,
+            duplicate_proofs: DuplicateProofs::new(root.slot()),
             roots: Roots::new(root.slot()),
-            leading: Leading::after(led),
-            cluster: Cluster::at(&root),
-            disk: Disk::new(Kept::new(self.retention, &ledger, root.slot())?, ledger),
-            startup: Startup {
-                started: now,
-                genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
-                first_vote: FirstVote::default(),
-                reexecuting: reexecute.then_some(now),
-                wait,
-                missing_voter: None,
-            },
+            schedules: Schedules::new(&root),
+            cluster: Cluster { wait, ..Cluster::default() },
+            storage: Storage::new(Kept::new(self.retention, &ledger, root.slot())?, ledger),
             checks: Checks::default(),
-            view: Publisher::new(now),
-            counters: Counters::default(),
+            publisher: Publisher::new(now),
+            counters: Default::default(),
+            omissions: Default::default(),
+            inactive: &INACTIVE,
             config,
         };
-        node.slots.reexecute(reexecuted);
-        let effects = node.start_at(&root);
+        let mut effects = Vec::new();
+        node.start(&mut effects);
         Ok((node, effects))
     }
 
-    fn config(&self, signer: Arc<dyn Sign>, shred_version: u16) -> Config {
+    /// Restores the chain's consensus protocol. Also returns the slot of the last saved vote.
+    pub(crate) fn consensus(
+        &self,
+        origin: &Origin<'_>,
+        ledger: &Ledger,
+    ) -> Result<(Consensus, Option<Slot>), BootError> {
+        if self.tower_policy.require && self.voter.is_some() && origin.saved.is_none() && !origin.are_votes_void {
+            return Err(BootError::NoTower(origin.config.identity));
+        }
+        let slot_time = self.genesis.slot_duration();
+        Ok(match origin.root.consensus() {
+            ConsensusKind::Tower => {
+                let (tower, last_vote) = TowerBft::restore(origin, self.recorder(), slot_time)?;
+                (Consensus::Tower(Box::new(tower)), last_vote)
+            }
+            ConsensusKind::Alpenglow => {
+                if let Some(outline) = ledger.outline(origin.root.slot())? {
+                    origin.root.set_block_id(outline.id());
+                }
+                let (alpenglow, last_vote) = Alpenglow::restore(origin, slot_time)?;
+                (Consensus::Alpenglow(Box::new(alpenglow)), last_vote)
+            }
+        })
+    }
+
+    pub(crate) fn config(&self, signer: Arc<dyn Sign>, shred_version: u16, started: Now) -> Config {
         Config {
             identity: signer.identity(),
             key: Arc::clone(&self.identity),
             signer,
             voter: self.voter.clone(),
-            slot: self.genesis.slot_duration(),
             ticks_per_slot: self.genesis.ticks_per_slot(),
-            pace: self.recorder(),
             shred_version,
             first_slot: Slot::new(self.genesis.first_slot),
+            genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
+            started,
             health_distance_slots: self.health_distance_slots,
-            omits: super::Omissions::default(),
-            replays_v2_recording: false,
         }
     }
 
@@ -373,7 +414,7 @@ impl Boot {
         let bank = Bank::genesis_block(&self.genesis, accounts).map_err(|e| BootError::Bank(e.to_string()))?;
         let mut batch = bank.root_batch();
         sundog_ledger::set_root(&mut batch, bank.slot(), &[]);
-        let meta = SlotMeta { previous_blockhash: Hash::default(), ..roots::meta_of(&bank, Tally::default()) };
+        let meta = SlotMeta { previous_blockhash: Hash::default(), ..meta_of(&bank, Tally::default()) };
         sundog_ledger::put_meta(&mut batch, bank.slot(), &meta);
         sundog_ledger::put_header(&mut batch, bank.slot(), &bank.header());
         self.store.commit(&batch, true)?;
@@ -383,24 +424,10 @@ impl Boot {
     }
 }
 
-impl Cluster {
-    fn at(root: &Bank) -> Self {
-        Self {
-            leaders: Leaders::new(root.epoch_schedule().clone()),
-            peers: Arc::default(),
-            newest_votes: BTreeMap::new(),
-            distant_towers: BTreeMap::new(),
-            highest_seen: Slot::ZERO,
-            saw_supermajority: false,
-            catch_up: Default::default(),
-        }
-    }
-}
-
 /// The Merkle root of the root's last FEC set. Genesis has no shreds, nor has a block that came without them.
 fn last_set_root(ledger: &Ledger, root: &Bank) -> Result<Option<Hash>, LedgerError> {
-    let stored = super::sync::last_shred(ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
-    Ok(stored.or_else(|| root.block_id().filter(|id| *id != Hash::default() && !root.is_alpenglow())))
+    let stored = last_shred(ledger, root.slot())?.and_then(|shred| shred.merkle_root().ok());
+    Ok(stored.or_else(|| root.block_id().filter(|id| *id != Hash::default() && !root.consensus().has_block_markers())))
 }
 
 /// The shred versions that a chain had before its hard forks, each with the last slot that has it.
@@ -420,7 +447,7 @@ fn earlier_versions(forks: &HardForks, genesis: &Hash) -> Vec<(Slot, u16)> {
 /// If the storage fails.
 pub fn stored(ledger: &Ledger) -> Result<Vec<Vec<Bytes>>, LedgerError> {
     let root = ledger.root()?.unwrap_or_default();
-    let slots = ledger.shred_slots(root.next(), reexecution::STORED_SLOTS_MAX)?;
+    let slots = ledger.shred_slots(root.next(), STORED_SLOTS_MAX)?;
     slots.into_iter().map(|slot| ledger.data_shreds(slot)).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Checks of data from gossip that the pool has not finished yet.
 
-use super::{Done, Job};
+use crate::job::{Done, Job};
 use std::collections::BTreeMap;
 use sundog_types::rate::Host;
 

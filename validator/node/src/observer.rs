@@ -97,7 +97,7 @@ impl Observer {
         let why = Hold::lines(&view.vote_view.holds);
         let state = State { clock, tip, confirmed, finalized, why, trouble: trouble(view).map(str::to_owned) };
         let totals = Totals { blocks: view.confirmed.block_height(), transactions: view.confirmed.transaction_count() };
-        self.witness.reached(state, totals, view.vote_view.decision.as_ref());
+        self.witness.reached(state, totals, view.vote_view.tower().and_then(|tower| tower.decision.as_ref()));
         if self.witness.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
             self.gossip_at = self.witness.at;
             let knows = view.peers.iter().map(|peer| Who::of(&peer.identity)).filter(|peer| *peer != self.witness.me);
@@ -125,8 +125,8 @@ impl Observer {
     fn event(&mut self, event: &Event) {
         match (event, &self.view) {
             (Event::BlockComplete { block, .. }, _) => self.block(block),
-            (Event::Voted { vote, .. }, Some(view)) => {
-                self.witness.voted(vote, &view.vote_view.choice, view.finalized.current_epoch_stakes().total());
+            (Event::Voted { vote, .. }, Some(view)) if let Some(tower) = view.vote_view.tower() => {
+                self.witness.voted(vote, &tower.choice, view.finalized.current_epoch_stakes().total());
             }
             (Event::VoteSeen { vote, .. }, Some(view)) => {
                 let stakes = view.processed.current_epoch_stakes();

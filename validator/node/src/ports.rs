@@ -1,9 +1,9 @@
 //! What goes into a node and what comes out of it.
 
-use super::{
-    Divergence,
-    job::{Done, Job},
-    replay::Tally,
+use crate::{
+    consensus::tower::report::Divergence,
+    job::{Done, Job, replay::Tally},
+    view::View,
     waiting::Attendance,
 };
 use bytes::Bytes;
@@ -79,13 +79,22 @@ pub enum Effect {
     /// Replace the tower file durably, then answer [`Input::Durable`] with this id.
     SaveTower { id: u64, bytes: Vec<u8> },
     /// Give readers a new view of the node.
-    Publish(Arc<super::View>),
+    Publish(Arc<View>),
     /// Tell subscribers and the log what happened.
     Event(Event),
     /// End this node, and tell the operator why: another instance runs with the same identity.
     Stop { why: String },
     /// Send an Alpenglow vote or certificate to a peer, as a QUIC datagram.
     SendVote { to: Pubkey, address: SocketAddr, bytes: Bytes },
+}
+
+impl Effect {
+    /// A write that need not be durable yet, unless it is empty.
+    pub(crate) fn write(fill: impl FnOnce(&mut Batch)) -> Option<Self> {
+        let mut batch = Batch::default();
+        fill(&mut batch);
+        (!batch.is_empty()).then_some(Self::Write { batch, durable: None })
+    }
 }
 
 /// The changes that [`Effect::WriteTransactions`] asks for. They take milliseconds to make, too long for the node itself.

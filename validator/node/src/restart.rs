@@ -12,9 +12,11 @@
 
 use super::{
     boot::BootError,
-    replay::{Replay, Start},
-    roots::{meta_of, schedule_of},
-    sync::last_shred,
+    job::{
+        load::last_shred,
+        replay::{Replay, Start, meta_of},
+    },
+    roots::schedules::schedule_of,
 };
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, sync::Arc};

@@ -1,27 +1,29 @@
 //! One node on a bench, for tests that look inside it: its jobs, its disk and its recorder answer at once, and nobody
 //! else is there. Blocks of other leaders are made here, and so are votes.
 
-use super::{Boot, Effect, Event, GossipSettings, Input, Node, Retention, SyncBounds, TowerPolicy, Voter};
-use solana_keypair::Keypair;
+use crate::{
+    Effect, Event, Input, Node,
+    consensus::{
+        ports::{self as consensus, Step},
+        tower::step::TowerStep,
+    },
+    fixture::{self, HASHES_PER_TICK, Keys, START},
+};
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::MemoryStore;
 use sundog_poh::Recorder;
 use sundog_runtime::Rules;
-use sundog_runtime::genesis::{GenesisRules, GenesisValidator, LocalnetGenesis};
+use sundog_runtime::genesis::GenesisRules;
 use sundog_turbine::Shredder;
 use sundog_types::{
     Effects, Hash, Machine as _, Now, Slot,
     entry::{Entry, encode_batch},
     machine::earliest,
-    peer::Addresses,
     shred::{Shred, Signed},
     sign::{Identity, Verifier},
     store::Store as _,
 };
-
-const HASHES_PER_TICK: u64 = 8;
-const UNIX_START_MS: u64 = 1_800_000_000_000;
 
 pub(super) struct Rig {
     pub(super) node: Node,
@@ -30,68 +32,21 @@ pub(super) struct Rig {
     pub(super) out: Effects<Effect>,
     pub(super) store: Arc<MemoryStore>,
     recorder: Recorder,
-    /// The validators' keys: identity and vote account.
-    pub(super) keys: Vec<(Keypair, Keypair)>,
+    pub(super) keys: Keys,
     verifier: Verifier,
+    pub(super) checks_invariants: bool,
 }
 
 impl Rig {
     /// The last of the validators with these stakes, in SOL, at genesis.
     pub(super) fn new(stakes: &[u64]) -> Self {
-        Self::with_genesis(stakes, |_| ())
-    }
-
-    /// Like [`Self::new`], with changes to the genesis.
-    pub(super) fn with_genesis(stakes: &[u64], change: impl FnOnce(&mut LocalnetGenesis)) -> Self {
-        Self::under(Rules::default(), stakes, change)
-    }
-
-    /// Like [`Self::with_genesis`], on a chain with these rules.
-    pub(super) fn under(rules: Rules, stakes: &[u64], change: impl FnOnce(&mut LocalnetGenesis)) -> Self {
-        let key = |number: usize| Keypair::new_from_array([number as u8 + 1; 32]);
-        let keys: Vec<_> = (0..stakes.len()).map(|number| (key(2 * number), key(2 * number + 1))).collect();
-        let validator = |((identity, vote), stake): (&(Keypair, Keypair), &u64)| GenesisValidator {
-            identity: identity.pubkey(),
-            identity_lamports: 500_000_000_000,
-            vote: vote.pubkey(),
-            vote_authority: vote.pubkey(),
-            vote_lamports: 0,
-            stake: Keypair::new_from_array(vote.pubkey().to_bytes()).pubkey(),
-            delegated: stake * 1_000_000_000,
-        };
-        let validators = keys.iter().zip(stakes).map(validator).collect();
-        let mut genesis = LocalnetGenesis::new((UNIX_START_MS / 1_000) as i64, key(200).pubkey(), validators);
-        genesis.hashes_per_tick = Some(HASHES_PER_TICK);
-        change(&mut genesis);
-        let (identity, vote) = keys.last().expect("there is one");
-        let store = Arc::new(MemoryStore::new());
-        let boot = Boot {
-            genesis: Arc::new(
-                genesis
-                    .build_under(&GenesisRules::new(rules).with_voters(keys.iter().map(|(_, vote)| vote)))
-                    .expect("it is consistent"),
-            ),
-            identity: Arc::new(identity.insecure_clone()),
-            voter: Some(Voter { account: vote.pubkey(), keys: vec![Arc::new(vote.insecure_clone())] }),
-            store: Arc::<MemoryStore>::clone(&store),
-            tower: None,
-            tower_policy: TowerPolicy::default(),
-            restart: super::RestartOrder::default(),
-            addresses: Addresses::default(),
-            entrypoints: Vec::new(),
-            allow_private: true,
-            fanout: None,
-            gossip: GossipSettings::default(),
-            sync: SyncBounds::default(),
-            retention: Retention::default(),
-            health_distance_slots: 32,
-            seed: [7; 32],
-        };
-        let now = Now { mono_us: 1_000_000, unix_ms: UNIX_START_MS };
+        let (mut boot, keys) = fixture::boot(GenesisRules::new(Rules::default()), stakes, |_| ());
+        let (store, now) = (Arc::new(MemoryStore::new()), START);
+        boot.store = Arc::<MemoryStore>::clone(&store);
         let recorder = Recorder::new(boot.recorder());
         let (node, effects) = boot.start(now).expect("the disk is empty");
         let verifier = Verifier::without_memory();
-        let mut rig = Self { node, now, out: Vec::new(), store, recorder, keys, verifier };
+        let mut rig = Self { node, now, out: Vec::new(), store, recorder, keys, verifier, checks_invariants: true };
         rig.obey(effects);
         rig
     }
@@ -99,15 +54,23 @@ impl Rig {
     /// Gives the node an input, and answers to all that comes of it.
     pub(super) fn give(&mut self, input: Input) {
         let mut out = Vec::new();
-        self.node.handle(self.now, input, &mut out);
+        self.handle(input, &mut out);
         self.obey(out);
     }
 
     /// Handles what a test has caused by calling the node's own methods.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn finish(&mut self) {
         let mut out = Vec::new();
         self.node.finish(&mut out);
         self.obey(out);
+    }
+
+    /// Checks the invariants after every input, as the simulator does.
+    fn handle(&mut self, input: Input, out: &mut Effects<Effect>) {
+        self.node.handle(self.now, input, out);
+        if self.checks_invariants {
+            self.node.check_invariants();
+        }
     }
 
     fn obey(&mut self, mut effects: Effects<Effect>) {
@@ -131,7 +94,7 @@ impl Rig {
                     }
                     other => self.out.push(other),
                 }
-                answers.into_iter().for_each(|answer| self.node.handle(self.now, answer, &mut effects));
+                answers.into_iter().for_each(|answer| self.handle(answer, &mut effects));
             }
         }
     }
@@ -147,7 +110,7 @@ impl Rig {
             if self.recorder.poll_timeout().is_some_and(|due| self.now.reached(due)) {
                 let mut ticks = Vec::new();
                 self.recorder.handle_timeout(self.now, &mut ticks);
-                ticks.into_iter().for_each(|tick| self.node.handle(self.now, Input::Poh(tick), &mut out));
+                ticks.into_iter().for_each(|tick| self.handle(Input::Poh(tick), &mut out));
             }
             self.node.handle_timeout(self.now, &mut out);
             self.obey(out);
@@ -156,7 +119,7 @@ impl Rig {
 
     /// A block without transactions, as its leader makes it.
     pub(super) fn block(&self, slot: u64, parent: u64) -> Vec<Shred<Signed>> {
-        let bank = &self.node.slots.get(Slot::new(parent)).expect("the parent is executed").bank;
+        let bank = &self.node.slots().get(Slot::new(parent)).expect("the parent is executed").bank;
         let ticks = (slot - parent) * self.node.config.ticks_per_slot;
         let mut hash = bank.last_blockhash();
         let tick = |_| {
@@ -170,9 +133,9 @@ impl Rig {
 
     /// A block with this content, valid or not, signed by the slot's leader.
     pub(super) fn version(&self, slot: u64, parent: u64, content: &[u8]) -> Vec<Shred<Signed>> {
-        let leader = self.node.cluster.leaders.leader(Slot::new(slot)).expect("the schedule is known");
+        let leader = self.node.schedules.leaders.leader(Slot::new(slot)).expect("the schedule is known");
         let (key, _) = self.keys.iter().find(|(identity, _)| identity.pubkey() == leader).expect("one of them leads");
-        let parent_id = self.node.slots.get(Slot::new(parent)).and_then(|parent| parent.block_id);
+        let parent_id = self.node.slots().get(Slot::new(parent)).and_then(|parent| parent.block_id);
         let version = self.node.config.shred_version;
         let shredder = Shredder::new(Slot::new(slot), Slot::new(parent), version, parent_id.unwrap_or_default());
         let sets = shredder.expect("near").shred(content, 1, true, &Identity::new(key.insecure_clone()));
@@ -185,7 +148,7 @@ impl Rig {
         for slot in slots {
             let shreds = self.block(slot, parent).iter().map(|shred| shred.payload().clone()).collect();
             self.give(Input::Stored { shreds });
-            assert!(self.node.slots.get(Slot::new(slot)).is_some(), "slot {slot} is executed");
+            assert!(self.node.slots().get(Slot::new(slot)).is_some(), "slot {slot} is executed");
             parent = slot;
         }
     }
@@ -194,14 +157,15 @@ impl Rig {
     pub(super) fn vote(&mut self, slot: u64, hash: Hash, block_id: Hash) {
         for (_, vote) in &self.keys[..self.keys.len() - 1] {
             let (vote_account, slot) = (vote.pubkey(), Slot::new(slot));
-            self.node.consensus(sundog_tower::Input::VoteSeen { vote_account, slot, hash, block_id });
+            let seen = sundog_tower::Input::VoteSeen { vote_account, slot, hash, block_id };
+            self.node.consensus(consensus::Input::Step(Step::Tower(TowerStep::Input(seen))));
         }
-        self.settle();
+        self.finish();
     }
 
     /// The bank hash of a block, if it is executed.
     pub(super) fn hash(&self, slot: u64) -> Option<Hash> {
-        self.node.slots.get(Slot::new(slot)).map(|frozen| frozen.bank.hash())
+        self.node.slots().get(Slot::new(slot)).map(|frozen| frozen.bank.hash())
     }
 
     /// The events since the last call: blocks thrown away, and what was reported about duplicates.

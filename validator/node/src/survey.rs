@@ -2,8 +2,8 @@
 
 use super::{
     BootError, History,
+    consensus::tower::start::saved_votes,
     restart::{blocks_above, fingerprint},
-    tower::saved_votes,
 };
 use std::sync::Arc;
 use sundog_faults::hard_fork::StoppedNode;

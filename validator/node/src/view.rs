@@ -1,14 +1,25 @@
 //! What readers see of a node: an immutable view, replaced whole.
 
-use super::{Effect, Node, VIEW_EVERY, VoteView, waiting::Attendance};
+use crate::{
+    consensus::{
+        obstacle::Obstacle,
+        report::{Report, VoteView},
+    },
+    waiting::Attendance,
+};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
     time::Duration,
 };
+use sundog_gossip::Gossip;
+use sundog_gulfstream::VALID_BLOCKS;
+use sundog_ledger::FrozenBlock;
 use sundog_runtime::Bank;
+use sundog_telemetry::Cause;
 use sundog_types::{
     Now, Pubkey, Slot,
+    consensus_report::{ForksFacts, Round, TowerFacts},
     executed::ExecutedTransaction,
     health::{Health, Leaderless},
     peer::Peer,
@@ -17,6 +28,8 @@ use sundog_types::{
     vote::is_simple_vote,
 };
 
+/// How often RPC clients get a new view if nothing renews it sooner.
+const VIEW_EVERY: Duration = Duration::from_millis(500);
 /// Samples of the chain's pace kept: twelve hours of one-minute samples, as clients ask for at most 720.
 const SAMPLES_MAX: usize = 720;
 /// Length of a sample, seconds.
@@ -121,6 +134,42 @@ pub struct GossipNow {
 }
 
 impl View {
+    /// Whether one more transaction from RPC is accepted. `handed_in`: how many were submitted so far.
+    /// `last_valid_block_height`: the last height at which this one can land, if that is known.
+    #[must_use]
+    pub fn takes(&self, handed_in: u64, last_valid_block_height: Option<u64>) -> bool {
+        let height = self.processed.block_height();
+        let blocks_left = last_valid_block_height.map_or(VALID_BLOCKS, |last| last.saturating_sub(height));
+        self.backlog.takes(handed_in, blocks_left)
+    }
+
+    /// The node's tower.
+    #[must_use]
+    pub fn tower(&self) -> TowerFacts {
+        let VoteView { identity, account, report, .. } = &*self.vote_view;
+        let votes = match report {
+            Report::Tower(report) => report.votes(*account),
+            Report::Alpenglow(report) => report.votes(self.processed.slot(), self.root),
+        };
+        TowerFacts { identity: identity.to_string(), vote_account: account.map(|account| account.to_string()), ..votes }
+    }
+
+    /// The node's forks.
+    #[must_use]
+    pub fn forks(&self) -> ForksFacts {
+        let Self { processed, confirmed, finalized, leaders, .. } = self;
+        match &self.vote_view.report {
+            Report::Tower(report) => report.forks(finalized, leaders),
+            Report::Alpenglow(report) => report.forks(processed.slot(), confirmed.slot(), finalized, leaders),
+        }
+    }
+
+    /// Under Alpenglow, how far the votes on recent slots have come, the newest first.
+    #[must_use]
+    pub fn rounds(&self) -> &[Round] {
+        if let Report::Alpenglow(report) = &self.vote_view.report { &report.rounds } else { &[] }
+    }
+
     /// What the node and its machines have counted.
     #[must_use]
     pub fn families(&self) -> Vec<sundog_types::metrics::Family> {
@@ -244,117 +293,77 @@ impl Samples {
     }
 }
 
-/// When the next view is due.
+/// Decides when a view is published, and keeps the statistics that only views contain.
 #[derive(Default)]
-pub(super) struct Publisher {
-    /// When the node last did the work that no input triggers.
-    pub(super) tended: Now,
+pub(crate) struct Publisher {
     last: Now,
-    changed: bool,
-    gossip: Arc<GossipNow>,
+    /// Set if something has changed that RPC clients want to see at once.
+    pub(crate) is_stale: bool,
+    pub(crate) gossip: Arc<GossipNow>,
     gossip_since: Option<Now>,
     samples: Samples,
-    pub(super) block_times: BlockTimes,
-    /// The causes of the holds that are in the log and still last.
-    pub(super) logged_holds: Vec<sundog_telemetry::Cause>,
+    pub(crate) replay_times: Histogram,
+    /// The causes of the obstacles that are in the log and still last.
+    logged: Vec<Cause>,
 }
 
 impl Publisher {
-    pub(super) fn new(now: Now) -> Self {
-        Self { tended: now, last: now, changed: true, ..Self::default() }
-    }
-
-    /// Notes that something changed that readers want to see soon.
-    pub(super) fn touch(&mut self) {
-        self.changed = true;
+    pub(crate) fn new(now: Now) -> Self {
+        Self { last: now, is_stale: true, ..Self::default() }
     }
 
     /// When the next view is due if nothing changes before.
-    pub(super) fn due(&self) -> Now {
+    pub(crate) fn due(&self) -> Now {
         self.last.after(VIEW_EVERY)
     }
-}
 
-impl Node {
-    pub(super) fn count_block(&mut self, slot: Slot, block: &[ExecutedTransaction]) {
-        self.counters.blocks += 1;
-        self.counters.transactions += block.len() as u64;
-        self.view.samples.count(slot, self.now, block);
+    /// Whether a view is to be published now. If so, it counts as published.
+    pub(crate) fn begin_view(&mut self, now: Now, me: Pubkey, gossip: &Gossip) -> bool {
+        if !std::mem::take(&mut self.is_stale) && !now.reached(self.due()) {
+            return false;
+        }
+        self.last = now;
+        if self.gossip_since.is_none_or(|since| now.since(since) >= GOSSIP_EVERY) {
+            self.gossip_since = Some(now);
+            self.gossip = Arc::new(GossipNow {
+                me,
+                pushed_to: gossip.pushed_to().collect(),
+                nodes: gossip.table().origins().count(),
+                values: gossip.table().len(),
+                table_bytes: gossip.table().held_bytes(),
+                waiting: gossip.waiting_len(),
+            });
+        }
+        true
     }
 
-    /// Gives readers a new view, if something changed or one is due.
-    pub(super) fn publish(&mut self) {
-        if !std::mem::take(&mut self.view.changed) && !self.now.reached(self.view.due()) {
-            return;
-        }
-        self.view.last = self.now;
-        if self.view.gossip_since.is_none_or(|since| self.now.since(since) >= GOSSIP_EVERY) {
-            self.view.gossip_since = Some(self.now);
-            self.view.gossip = Arc::new(self.gossip_now());
-        }
-        let view = Arc::new(self.look());
-        self.out.push(Effect::Publish(view));
-    }
-
-    fn gossip_now(&self) -> GossipNow {
-        let table = self.gossip.table();
-        GossipNow {
-            me: self.config.identity,
-            pushed_to: self.gossip.pushed_to().collect(),
-            nodes: table.origins().count(),
-            values: table.len(),
-            table_bytes: table.held_bytes(),
-            waiting: self.gossip.waiting_len(),
-        }
-    }
-
-    /// A view of the node at this moment.
-    fn look(&mut self) -> View {
-        let marks = self.gulfstream.trail.take();
-        let root = self.slots.root_bank();
-        let at = |slot: Slot| Arc::clone(self.slots.get(slot).map_or(root, |frozen| &frozen.bank));
-        let processed = at(self.protocol.tip(self));
-        View {
-            fork: Arc::new(self.slots.chain_to(processed.slot())),
-            processed,
-            confirmed: at(self.roots.confirmed),
-            finalized: Arc::clone(root),
-            unwritten_roots: Arc::clone(&self.roots.unwritten),
-            cluster_voted: self.voted_beyond(2),
-            root: self.roots.tower,
-            highest_seen: self.cluster.highest_seen,
-            clock_slot: self.protocol.shown_slot(self),
-            peers: Arc::clone(&self.cluster.peers),
-            leaders: Arc::new(self.cluster.leaders.clone()),
-            health_distance_slots: self.config.health_distance_slots,
-            samples: Arc::new(self.view.samples.complete.iter().copied().collect()),
-            waiting: self.startup.wait.as_ref().map(|wait| wait.attendance.clone()),
-            leaderless: self.leading.leaderless,
-            catching_up: self.sync.progress,
-            stranded: self.sync.stranded,
-            counters: Arc::new(self.counters.clone()),
-            turbine: Arc::new(self.turbine.metrics()),
-            sync: Arc::new(self.sync.machine.metrics().clone()),
-            gossip: Arc::new(self.gossip.metrics().clone()),
-            gossip_now: Arc::clone(&self.view.gossip),
-            gulfstream: Arc::new(self.gulfstream.metrics().clone()),
-            stages: Arc::new(self.gulfstream.stages.clone()),
-            block_times: self.view.block_times,
-            marks,
-            backlog: self.gulfstream.backlog(),
-            vote_view: Arc::new(self.vote_view()),
+    /// `replay_ms` is `None` for our own block.
+    pub(crate) fn count_block(
+        &mut self,
+        now: Now,
+        block: &FrozenBlock,
+        replay_ms: Option<u64>,
+        counters: &mut Counters,
+    ) {
+        counters.blocks += 1;
+        counters.transactions += block.transactions.len() as u64;
+        self.samples.count(block.slot, now, &block.transactions);
+        if let Some(ms) = replay_ms {
+            counters.propagation_ms += ms;
+            counters.propagated += 1;
+            self.replay_times.note(Duration::from_millis(ms), 1);
         }
     }
 
-    /// Tells Gulf Stream who leads next.
-    pub(super) fn tell_upcoming(&mut self) {
-        let slot = self.clock_slot(self.now);
-        let upcoming: Vec<_> = (0..super::leading::UPCOMING_SLOTS)
-            .map(|offset| slot.saturating_add(offset))
-            .filter_map(|slot| self.cluster.leaders.leader(slot).map(|leader| (slot, leader)))
-            .collect();
-        self.gulf(sundog_gulfstream::Input::Leaders(Arc::new(upcoming)));
-        let block_height = self.slots.root_bank().block_height();
-        self.gulf(sundog_gulfstream::Input::Tip { slot, block_height });
+    pub(crate) fn samples(&self) -> Vec<Sample> {
+        self.samples.complete.iter().copied().collect()
+    }
+
+    /// Logs each obstacle once, when it appears.
+    pub(crate) fn log_new(&mut self, obstacles: &[Obstacle]) {
+        for obstacle in obstacles.iter().filter(|obstacle| !self.logged.contains(&obstacle.cause)) {
+            obstacle.log();
+        }
+        self.logged = obstacles.iter().map(|obstacle| obstacle.cause).collect();
     }
 }

@@ -1,13 +1,11 @@
 //! Waiting, after a coordinated restart, until enough of the stake is online.
 
-use super::{Effect, Event, Node};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     net::SocketAddr,
     time::Duration,
 };
-use sundog_gossip::Trouble;
 use sundog_types::{Now, Pubkey, Slot, peer::Peer};
 
 /// The cluster goes on once this much of the stake is online, in percent (protocol/votes.md#levels): more than the two
@@ -52,7 +50,7 @@ impl Wait {
     }
 
     /// Notes a node that is on another shred version.
-    fn note_elsewhere(&mut self, address: SocketAddr, version: u16) {
+    pub(super) fn note_elsewhere(&mut self, address: SocketAddr, version: u16) {
         let elsewhere = &mut self.attendance.elsewhere;
         if elsewhere.len() < ELSEWHERE_MAX || elsewhere.contains_key(&address) {
             elsewhere.insert(address, version);
@@ -61,7 +59,7 @@ impl Wait {
 
     /// Checks who is online: `stakes` by node as of the slot, `peers` with this node's shred version. Returns whether it
     /// is time to say so.
-    fn look(&mut self, now: Now, me: Pubkey, stakes: &BTreeMap<Pubkey, u64>, peers: &[Peer]) -> bool {
+    pub(super) fn look(&mut self, now: Now, me: Pubkey, stakes: &BTreeMap<Pubkey, u64>, peers: &[Peer]) -> bool {
         let seen = peers.iter().filter(|peer| now.since(peer.last_seen) <= SEEN_WITHIN).map(|peer| peer.identity);
         let here: BTreeSet<Pubkey> = seen.chain([me]).collect();
         let staked = stakes.iter().filter(|(_, stake)| **stake > 0).map(|(node, stake)| (*node, *stake));
@@ -110,31 +108,6 @@ impl fmt::Display for Attendance {
             write!(f, "{lead}{address} ({version})")?;
         }
         Ok(())
-    }
-}
-
-impl Node {
-    /// While the node waits, checks whether enough of the stake is online. Once it is, the node builds on the block of
-    /// the restart, and the clock of the chain starts afresh.
-    pub(super) fn look_around(&mut self) {
-        let Some(wait) = &mut self.startup.wait else { return };
-        let stakes = self.slots.root_bank().current_epoch_stakes().by_node();
-        let due = wait.look(self.now, self.config.identity, &stakes, &self.cluster.peers);
-        let who = Box::new(wait.attendance.clone());
-        if who.suffices() {
-            self.startup.wait = None;
-            self.out.push(Effect::Event(Event::GoesOn(who)));
-            self.protocol.go_on(self);
-        } else if due {
-            self.out.push(Effect::Event(Event::Waiting(who)));
-        }
-    }
-
-    /// Notes who is on another shred version.
-    pub(super) fn note_elsewhere(&mut self, trouble: &Trouble) {
-        if let (Some(wait), Trouble::OtherShredVersion { address, theirs, .. }) = (&mut self.startup.wait, trouble) {
-            wait.note_elsewhere(*address, *theirs);
-        }
     }
 }
 

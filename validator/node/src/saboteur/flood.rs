@@ -68,7 +68,7 @@ impl Flooder {
     pub(super) fn burst(&mut self, node: &Node, now: Now, peers: &[&Peer], out: &mut Effects<Effect>) {
         self.due =
             self.due.map(|due| due.after(Duration::from_secs(1) / BURSTS).max(now.after(Duration::from_millis(1))));
-        let Some(tip) = node.slots.get(node.protocol.tip(node)).filter(|_| !peers.is_empty()) else { return };
+        let Some(tip) = node.slots().get(node.tip()).filter(|_| !peers.is_empty()) else { return };
         let forger = Forger { node, now, bank: &tip.bank, shred: &self.shred };
         for flood in &mut self.floods {
             let [from, to] = [flood.bursts, flood.bursts + 1].map(|bursts| bursts * flood.rate / u64::from(BURSTS));
@@ -98,8 +98,7 @@ impl Forger<'_> {
     /// Transfers from the node to itself, for the next of these peers to lead.
     fn transactions(&self, peers: &[&Peer], flood: &Stream, numbers: std::ops::Range<u64>) -> Option<Effect> {
         let (me, slot) = (self.node.identity(), self.node.clock_slot(self.now));
-        let mut leaders = (0..crate::leading::UPCOMING_SLOTS)
-            .filter_map(|ahead| self.node.cluster.leaders.leader(slot.saturating_add(ahead)));
+        let mut leaders = self.node.schedules.upcoming(slot).map(|(_, leader)| leader);
         let leader = leaders.find_map(|leader| peers.iter().find(|peer| peer.identity == leader)).or(peers.first())?;
         let address = leader.addresses.tpu_quic.filter(|_| self.bank.balance(&me) > RESERVE)?;
         let transfer = |lamports| {
@@ -191,7 +190,7 @@ impl Forger<'_> {
         let (config, stakes, by_gossip) =
             (&self.node.config, self.bank.current_epoch_stakes(), number.is_multiple_of(2));
         let others: Vec<_> =
-            stakes.by_vote_account.keys().filter(|account| Some(**account) != self.node.account()).collect();
+            stakes.by_vote_account.keys().filter(|account| Some(**account) != config.vote_account()).collect();
         let vote = VoteOnWire {
             vote_account: *others[(number as usize / 2).checked_rem(others.len())?],
             slots: vec![(self.bank.slot().get() + if by_gossip { 0 } else { 1_000 + number }, 1)],

@@ -41,7 +41,7 @@ impl Lie {
     #[must_use]
     pub fn new(node: &Node, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
         let hash =
-            node.slots.get(batch.shredder.parent()).map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
+            node.slots().get(batch.shredder.parent()).map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
         Self {
             slot: batch.shredder.slot(),
             flaw,

@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn the_sound_file_is_deployed_and_the_loader_survives_thousands_of_others() {
         let node = Rig::new(&[1]).node;
-        let bank = node.slots.root_bank();
+        let bank = node.slots().root_bank();
         let fails_at = |number| {
             let transaction =
                 payments::signed(&node.config.key, &deployment(&node.identity(), number), bank.last_blockhash());

@@ -5,10 +5,11 @@ mod flood;
 mod lag;
 mod lie;
 mod malformed;
+pub(crate) mod omissions;
 
 pub use lie::Lie;
 
-use crate::{Done, Effect, Input, Job, Node, Omissions, Replay, ShredJob, Socket, Start};
+use crate::{Done, Effect, Input, Job, Node, Replay, ShredJob, Socket, Start};
 use bytes::Bytes;
 use flood::Flooder;
 use lag::Lag;
@@ -62,13 +63,11 @@ impl Saboteur {
 
     /// Replaces what the node does wrong. Its clock and its disk are the driver's to change.
     pub fn set(&mut self, node: &mut Node, conduct: Conduct) {
-        node.config.omits = Omissions {
-            slots: conduct.has(&Fault::Skip) || conduct.lag().is_some(),
-            votes: conduct.has(&Fault::Withhold { what: Withheld::Votes }),
-            block_ids: conduct.has(&Fault::Downgrade),
-        };
+        node.producer.is_disabled = conduct.has(&Fault::Skip) || conduct.lag().is_some();
+        node.omissions.votes = conduct.has(&Fault::Withhold { what: Withheld::Votes });
+        node.omissions.block_ids = conduct.has(&Fault::Downgrade);
         self.members = conduct.identities.iter().map(|identity| identity.parse().unwrap_or_default()).collect();
-        self.lag.delay = node.config.slot * conduct.lag().unwrap_or_default();
+        self.lag.delay = node.consensus.slot_time() * conduct.lag().unwrap_or_default();
         self.flooder.set(node.now, &conduct);
         self.conduct = conduct;
     }

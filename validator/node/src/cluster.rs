@@ -1,0 +1,49 @@
+//! The peers in gossip, and whether enough of their stake is online for the chain to run.
+
+use crate::{ports::Event, waiting::Wait};
+use std::sync::Arc;
+use sundog_types::{Now, Pubkey, Slot, health::Leaderless, peer::Peer, stakes::EpochStakes};
+
+#[derive(Default)]
+pub(crate) struct Cluster {
+    /// Sorted by identity.
+    pub(crate) peers: Arc<Vec<Peer>>,
+    /// The highest slot for which a shred has arrived.
+    pub(crate) highest_shred: Slot,
+    /// Whether more than two thirds of the stake have been online at once since this node started.
+    pub(crate) saw_supermajority: bool,
+    /// Set after a hard fork, while too little of the stake is online.
+    pub(crate) wait: Option<Wait>,
+    /// Set while the leader schedule has run out.
+    pub(crate) leaderless: Option<Leaderless>,
+}
+
+impl Cluster {
+    pub(crate) fn is_in_gossip(&self, node: &Pubkey) -> bool {
+        self.peers.binary_search_by_key(node, |peer| peer.identity).is_ok()
+    }
+
+    /// Replaces the peers. Returns true the first time that they make a supermajority.
+    pub(crate) fn set_peers(&mut self, peers: Arc<Vec<Peer>>, me: Pubkey, stakes: &EpochStakes) -> bool {
+        self.peers = peers;
+        if self.saw_supermajority {
+            return false;
+        }
+        let online = stakes.by_node().into_iter().filter(|(node, _)| *node == me || self.is_in_gossip(node));
+        let online: u128 = online.map(|(_, stake)| u128::from(stake)).sum();
+        self.saw_supermajority = online * 3 > u128::from(stakes.total()) * 2;
+        self.saw_supermajority
+    }
+
+    /// Ends the wait after a hard fork if enough of the stake is online, and otherwise reports on it now and then.
+    pub(crate) fn check_wait(&mut self, now: Now, me: Pubkey, stakes: &EpochStakes) -> Option<Event> {
+        let wait = self.wait.as_mut()?;
+        let is_report_due = wait.look(now, me, &stakes.by_node(), &self.peers);
+        let attendance = Box::new(wait.attendance.clone());
+        if attendance.suffices() {
+            self.wait = None;
+            return Some(Event::GoesOn(attendance));
+        }
+        is_report_due.then_some(Event::Waiting(attendance))
+    }
+}

@@ -1,0 +1,33 @@
+//! What exists only for released versions: their recordings, and their direct access to a protocol's state.
+
+pub(crate) mod inactive;
+pub(crate) mod quirks;
+
+use crate::{
+    consensus::{Consensus, alpenglow::Votor, tower::Tower},
+    node::Node,
+};
+use quirks::Quirks;
+
+impl Node {
+    /// Its tower and its fork choice, which are empty under Alpenglow.
+    #[must_use]
+    pub const fn tower_bft(&self) -> &Tower {
+        if let Consensus::Tower(running) = &self.consensus { &running.tower } else { &self.inactive.tower }
+    }
+
+    /// Its Votor, which is empty under Tower BFT.
+    #[must_use]
+    pub const fn alpenglow(&self) -> &Votor {
+        if let Consensus::Alpenglow(running) = &self.consensus { &running.votor } else { &self.inactive.votor }
+    }
+
+    /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
+    /// A live node must never call this.
+    pub fn replay_v2_recording(&mut self) {
+        if let Consensus::Tower(running) = &mut self.consensus {
+            running.tower.replay_v2_recording();
+            running.quirks = Quirks::V2_RECORDING;
+        }
+    }
+}

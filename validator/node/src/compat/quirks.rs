@@ -1,0 +1,16 @@
+//! The ways in which the release that wrote version 2 recordings decided differently. A live node has none of them.
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Quirks {
+    /// A node that trails the cluster's votes waits for their fork forever.
+    pub(crate) never_gives_up: bool,
+    /// A node that has begun one block keeps leading, even if it never votes.
+    pub(crate) leads_without_voting: bool,
+    /// Gulf Stream is not told when the block to build on changes.
+    pub(crate) keeps_overtaken_transactions: bool,
+}
+
+impl Quirks {
+    pub(super) const V2_RECORDING: Self =
+        Self { never_gives_up: true, leads_without_voting: true, keeps_overtaken_transactions: true };
+}

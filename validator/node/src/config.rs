@@ -1,0 +1,49 @@
+//! The settings that stay fixed while a node runs.
+
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::sync::Arc;
+use sundog_runtime::Bank;
+use sundog_types::{Now, Pubkey, Slot, sign::Sign};
+
+pub(crate) struct Config {
+    pub(crate) identity: Pubkey,
+    /// The identity's key, which pays for vote transactions.
+    pub(crate) key: Arc<Keypair>,
+    /// Signs everything that is not a transaction.
+    pub(crate) signer: Arc<dyn Sign>,
+    /// `None` if the node follows without voting.
+    pub(crate) voter: Option<Voter>,
+    pub(crate) ticks_per_slot: u64,
+    /// Identifies the chain (protocol/shreds.md#version).
+    pub(crate) shred_version: u16,
+    /// The slot of the genesis block.
+    pub(crate) first_slot: Slot,
+    /// When the genesis was created, in milliseconds since the Unix epoch.
+    pub(crate) genesis_ms: u64,
+    pub(crate) started: Now,
+    /// The node reports that it is behind once its confirmed slot trails the cluster's by more than this.
+    pub(crate) health_distance_slots: u64,
+}
+
+impl Config {
+    pub(crate) fn vote_account(&self) -> Option<Pubkey> {
+        self.voter.as_ref().map(|voter| voter.account)
+    }
+}
+
+/// A vote account, and the keys that may vote for it.
+#[derive(Clone)]
+pub struct Voter {
+    pub account: Pubkey,
+    /// The vote account names one of them for each epoch.
+    pub keys: Vec<Arc<Keypair>>,
+}
+
+impl Voter {
+    /// The key of the authorized voter in this bank's epoch, or that voter's address if its key is missing.
+    pub(crate) fn key(&self, bank: &Bank) -> Result<&Arc<Keypair>, Pubkey> {
+        let authorized = bank.authorized_voter(&self.account).unwrap_or_default();
+        self.keys.iter().find(|key| key.pubkey() == authorized).ok_or(authorized)
+    }
+}

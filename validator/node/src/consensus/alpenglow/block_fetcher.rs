@@ -1,0 +1,302 @@
+//! Gets the blocks that certificates name, even if this node has another version of their slot.
+//!
+//! The node replays one version of each slot. It walks down from the block that it needs until it meets one that is
+//! frozen, fetches by id what is missing on the way, and swaps versions from the bottom up. A version that is swapped
+//! out stays in the ledger as an alternate, because this node may have voted for it and be the only one to have it.
+
+use super::step::AlpenglowStep;
+use crate::{
+    consensus::{
+        chain_view::ChainView,
+        cluster_votes::ClusterVotes,
+        ports::{Effect, Out, Step},
+    },
+    producer::ports::Input as Produce,
+    replay::{Input as Replay, slots::Block},
+};
+use std::{collections::BTreeSet, time::Duration};
+use sundog_runtime::{Bank, MarkerError};
+use sundog_turbine::Input as Turbine;
+use sundog_types::{
+    Now, Slot,
+    alpenglow::{BlockRef, Marker, Outline},
+    bounded::{BoundedMap, Evict},
+    shred::Shred,
+};
+use sundog_votor::{Input, Votor, window_of};
+
+/// The most slots, alternates and final blocks above the root that are remembered. When full, the highest is evicted,
+/// and is fetched or proven again when the node gets there.
+const REMEMBERED_MAX: usize = 8_192;
+/// The most blocks that fallback votes wait for. When full, the oldest is evicted.
+const WANTED_MAX: usize = 4;
+/// How often a node searches again while a block is missing.
+const SEARCH_EVERY: Duration = Duration::from_millis(50);
+/// A missing block is left to Turbine and ordinary repair for this long, because those take fewer round trips.
+const REPAIR_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// The version of a slot that Turbine is assembling, or has assembled.
+struct Received {
+    /// As its header names it.
+    parent: BlockRef,
+    /// Known once all its shreds are here.
+    block: Option<BlockRef>,
+}
+
+pub(crate) struct BlockFetcher {
+    received: BoundedMap<Slot, Received>,
+    /// Other versions in the ledger, with their parents.
+    alternates: BoundedMap<BlockRef, BlockRef>,
+    finals: BoundedMap<BlockRef, ()>,
+    /// The blocks that Votor has asked for.
+    wanted: BoundedMap<BlockRef, ()>,
+    /// The block at which the last walk ended, and since when.
+    missing: Option<(BlockRef, Now)>,
+    /// A certified block that is dead here.
+    pub(super) invalid: Option<Slot>,
+    /// The lowest block above the root whose footer has another bank hash than replay gave.
+    pub(super) mismatch: Option<Slot>,
+    /// What ordinary repair was last asked for.
+    repairing: BTreeSet<Slot>,
+    pub(super) due: Option<Now>,
+}
+
+impl BlockFetcher {
+    pub(super) const fn new() -> Self {
+        Self {
+            received: BoundedMap::new(REMEMBERED_MAX, Evict::Highest),
+            alternates: BoundedMap::new(REMEMBERED_MAX, Evict::Highest),
+            finals: BoundedMap::new(REMEMBERED_MAX, Evict::Highest),
+            wanted: BoundedMap::new(WANTED_MAX, Evict::Lowest),
+            missing: None,
+            invalid: None,
+            mismatch: None,
+            repairing: BTreeSet::new(),
+            due: None,
+        }
+    }
+
+    /// Searches for missing blocks at the end of this input.
+    pub(super) fn wake(&mut self, now: Now) {
+        self.due = Some(now);
+    }
+
+    pub(super) fn want(&mut self, now: Now, block: BlockRef) {
+        self.wanted.insert(block, ());
+        self.wake(now);
+    }
+
+    pub(super) fn add_final(&mut self, block: BlockRef) {
+        self.finals.insert(block, ());
+    }
+
+    /// Roots the newest final block that is frozen here.
+    pub(super) fn root_newest_final(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        self.wake(chain.now);
+        let end = BlockRef { slot: chain.forks.highest().next(), ..BlockRef::default() };
+        if let Some((block, ())) = self.finals.range(..end).rfind(|(block, ())| chain.is_frozen(**block)) {
+            out.push(Effect::Rooted(block.slot));
+            out.push(Effect::Finalized(block.slot));
+        }
+    }
+
+    pub(super) fn set_root(&mut self, root: Slot) {
+        let above = BlockRef { slot: root.next(), ..BlockRef::default() };
+        self.received.keep_from(&above.slot);
+        self.alternates.keep_from(&above);
+        self.finals.keep_from(&above);
+        self.wanted.keep_from(&above);
+        self.mismatch.take_if(|slot| *slot <= root);
+    }
+
+    pub(super) fn first_batch(&mut self, now: Now, slot: Slot, batch: &[u8]) {
+        self.received.remove(&slot);
+        if let Ok(Some(Marker::Header(parent))) = Marker::decode(batch) {
+            self.received.insert(slot, Received { parent, block: None });
+            self.wake(now);
+        }
+    }
+
+    /// Computes the id of a block that has all its shreds.
+    pub(super) fn arrived(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(received) = self.received.get_mut(&slot) else { return };
+        let Some(roots) = chain.turbine.set_roots(slot) else { return };
+        let outline = Outline { parent: received.parent, roots };
+        let block = *received.block.insert(BlockRef { slot, id: outline.id() });
+        out.write(|batch| sundog_ledger::put_outline(batch, slot, &outline));
+        report_parent(block, outline.parent, chain, out);
+    }
+
+    pub(super) fn add_alternate(&mut self, block: BlockRef, parent: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
+        self.alternates.insert(block, parent);
+        self.wake(chain.now);
+        report_parent(block, parent, chain, out);
+    }
+
+    /// Checks a replayed block against its header and its footer, and gives its bank the block id.
+    pub(crate) fn verify(&mut self, bank: &Bank, chain: &ChainView<'_>) -> Result<(), String> {
+        let slot = bank.slot();
+        if !bank.header_parent().is_some_and(|parent| chain.is_frozen(parent)) {
+            return Err("it builds on a different version of its parent".to_owned());
+        }
+        if bank.check_footer().is_err() {
+            self.mismatch = Some(self.mismatch.map_or(slot, |earlier| earlier.min(slot)));
+            return Err(format!("{}: replay gave {}", MarkerError::BankHash, bank.hash()));
+        }
+        let block = self.received.get(&slot).and_then(|received| received.block);
+        bank.set_block_id(block.ok_or("there was no room to compute its block id")?.id);
+        Ok(())
+    }
+
+    /// Replays what it can on the way to the block that the node needs most, then requests the rest.
+    pub(super) fn search_if_due(&mut self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
+        if self.due.take_if(|due| chain.now.reached(*due)).is_none() {
+            return;
+        }
+        self.invalid = None;
+        let needed = self.needed_block(votor, chain).filter(|block| !chain.is_frozen(*block));
+        let missing = needed.and_then(|block| self.walk_down(block, chain, out));
+        if missing != self.missing.map(|(block, _)| block) {
+            self.missing = missing.map(|block| (block, chain.now));
+        }
+        out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Request { is_behind: needed.is_some() })));
+    }
+
+    pub(super) fn request(&mut self, is_behind: bool, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) {
+        // Votor's requests are fetched by id until they are here.
+        let (arrived, mut fetches): (Vec<BlockRef>, _) =
+            self.wanted.keys().partition(|block| self.parent_of(**block).is_some());
+        self.wanted.retain(|block, ()| !arrived.contains(block));
+        // So is the missing block, if ordinary repair is too slow or has brought another version.
+        if let Some((block, since)) = self.missing {
+            let has_other = chain.turbine.block_id(block.slot).is_some() || chain.forks.is_dead(block.slot);
+            if (has_other || chain.now.since(since) >= REPAIR_TIMEOUT) && !chain.is_syncing {
+                fetches.push(block);
+            }
+        }
+        if is_behind || !fetches.is_empty() {
+            self.due = Some(chain.now.after(SEARCH_EVERY));
+        }
+        for block in fetches {
+            out.turbine(Turbine::Fetch(block));
+        }
+        // Ordinary repair gets the missing block's slot, and the slots that others have notarized.
+        let slots = self.missing.map(|(block, _)| block.slot).into_iter().chain(votes.latest.values().copied());
+        let slots: BTreeSet<Slot> =
+            slots.filter(|slot| chain.forks.lacks(*slot) && chain.leaders.leader(*slot).is_some()).collect();
+        if slots != self.repairing {
+            out.turbine(Turbine::Wanted(slots.iter().copied().collect()));
+            self.repairing = slots;
+        }
+    }
+
+    /// Dumps a block and its descendants for another version. Returns false if the slot is final.
+    pub(super) fn vacate(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) -> bool {
+        if slot <= chain.root {
+            out.counters().lost_too_late += 1;
+            return false;
+        }
+        if chain.turbine.slot_status(slot).is_none() && chain.forks.get(slot).is_none() {
+            out.replay(Replay::Clear(slot));
+            return true;
+        }
+        let mut subtree = chain.forks.subtree(slot);
+        subtree.insert(slot);
+        for orphan in chain.orphans(slot, &subtree) {
+            out.replay(Replay::Defer { slot: orphan.slot, parent: orphan.parent });
+        }
+        for slot in subtree {
+            self.store_as_alternate(slot, chain, out);
+            out.replay(Replay::Dump(slot));
+            out.produce(Produce::Disown(slot));
+            out.turbine(Turbine::Choose { slot, block_id: None, lost: None, fetch: false });
+        }
+        out.produce(Produce::Pruned);
+        true
+    }
+
+    fn is_received(&self, block: BlockRef) -> bool {
+        self.received.get(&block.slot).is_some_and(|received| received.block == Some(block))
+    }
+
+    /// The parent of a block whose data is all here.
+    fn parent_of(&self, block: BlockRef) -> Option<BlockRef> {
+        if self.is_received(block) {
+            Some(self.received[&block.slot].parent)
+        } else {
+            self.alternates.get(&block).copied()
+        }
+    }
+
+    /// The block that the node needs most: the latest final one, then the parent of the current window.
+    fn needed_block(&self, votor: &Votor, chain: &ChainView<'_>) -> Option<BlockRef> {
+        if !chain.is_frozen(votor.finalized()) && votor.finalized().slot > chain.root {
+            return Some(votor.finalized());
+        }
+        let first = window_of(votor.current()).start;
+        let mut ready = votor.ready_parents(first).filter(|parent| parent.slot > chain.root);
+        match self.received.get(&first) {
+            Some(block) => ready.find(|parent| *parent == block.parent),
+            None if votor.ready_parents(first).any(|parent| chain.is_frozen(parent)) => None,
+            None => ready.next(),
+        }
+    }
+
+    /// Starts replay of a block's lowest ancestor that is not frozen, or returns the first whose data is missing.
+    fn walk_down(&mut self, mut block: BlockRef, chain: &ChainView<'_>, out: &mut Out) -> Option<BlockRef> {
+        while block.slot > chain.root {
+            let Some(parent) = self.parent_of(block) else { return Some(block) };
+            if chain.is_frozen(parent) {
+                self.swap_in(block, parent, chain, out);
+                break;
+            }
+            // Only with over 20 % Byzantine stake can a certified block name a later slot as its parent.
+            block = Some(parent).filter(|parent| parent.slot < block.slot)?;
+        }
+        None
+    }
+
+    /// Makes a block whose data is here the one that its slot replays.
+    fn swap_in(&mut self, block: BlockRef, parent: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
+        let slot = block.slot;
+        if chain.producer.is_busy() && chain.producer.last_begun() == Some(slot) {
+            return;
+        }
+        if self.is_received(block) {
+            match chain.forks.block(slot) {
+                Some(Block::Dead) => self.invalid = Some(slot),
+                Some(_) => {}
+                None => {
+                    out.replay(Replay::Defer { slot, parent: parent.slot });
+                    out.replay(Replay::ResumeDeferred);
+                }
+            }
+            return;
+        }
+        // A block that has just been fetched may still be on its way into the ledger.
+        let stored = chain.ledger.alternate_shreds(block).unwrap_or_default();
+        let shreds: Vec<_> =
+            stored.into_iter().filter_map(|bytes| Shred::raw(bytes).parse().ok()?.trust_own_ledger().ok()).collect();
+        if !shreds.is_empty() && self.vacate(slot, chain, out) {
+            out.turbine(Turbine::Synced { from: chain.config.identity, shreds });
+        }
+    }
+
+    /// Keeps a block that is about to be dumped, if it is complete.
+    fn store_as_alternate(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(Received { block: Some(block), parent }) = self.received.remove(&slot) else { return };
+        let shreds = chain.ledger.data_shreds(slot).unwrap_or_default();
+        if let Some(roots) = chain.turbine.set_roots(slot)
+            && chain.turbine.length(slot) == Some(shreds.len() as u32)
+        {
+            out.write(|batch| sundog_ledger::put_alternate(batch, block, &Outline { parent, roots }, &shreds));
+            self.add_alternate(block, parent, chain, out);
+        }
+    }
+}
+
+/// Tells Votor a block's parent, by the id under which it knows a parent that is frozen.
+fn report_parent(block: BlockRef, named: BlockRef, chain: &ChainView<'_>, out: &mut Out) {
+    let parent = if chain.is_frozen(named) { chain.frozen_block(named.slot).unwrap_or(named) } else { named };
+    out.push(Effect::Then(Step::Alpenglow(AlpenglowStep::Input(Box::new(Input::Parent { block, parent })))));
+}

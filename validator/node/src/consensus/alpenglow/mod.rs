@@ -1,0 +1,336 @@
+//! Alpenglow in the node: connects [`sundog_votor`] to blocks, peers and the leader's clock.
+
+mod block_fetcher;
+mod leader;
+mod obstacles;
+pub(crate) mod report;
+pub(crate) mod start;
+pub(crate) mod step;
+mod transport;
+
+pub(crate) use sundog_votor::Votor;
+
+use super::{
+    chain_view::{ChainView, Origin},
+    cluster_votes::{ClusterVotes, Lag},
+    ports::{Effect, Input, OurVote, Out, Phase, Step},
+    report::Report,
+};
+use crate::{job::Job, ports::Event, producer::ports::Progress};
+use block_fetcher::BlockFetcher;
+use leader::{Clock, Leader};
+use report::AlpenglowReport;
+use start::Startup;
+use std::{sync::Arc, time::Duration};
+use step::AlpenglowStep;
+use sundog_runtime::Bank;
+use sundog_types::{
+    Epoch, Machine as _, Now, Pubkey, Slot, StakeThreshold,
+    alpenglow::{Claim, Keypair, Message, Rank, Ranks, Vote},
+    machine::earliest,
+};
+use sundog_votor::{EpochRanks, HistoryError, Input as I, window_of};
+use transport::{DropReason, Transport, nearest_ranks};
+
+/// Votor, with blocks that are paced by the leader's own clock.
+pub(crate) struct Alpenglow {
+    pub(crate) votor: Votor,
+    /// The BLS keys of all authorized voters that the node has.
+    keys: Vec<Arc<Keypair>>,
+    startup: Startup,
+    transport: Transport,
+    pub(super) blocks: BlockFetcher,
+    leader: Leader,
+    clock: Clock,
+    votes: ClusterVotes,
+    /// The last block that this node notarized, or replayed while it did not vote.
+    tip: Slot,
+    finalized_at: Now,
+}
+
+impl Alpenglow {
+    /// Restores Votor from the vote history. Also returns the slot of its last vote.
+    pub(crate) fn restore(origin: &Origin<'_>, slot_time: Duration) -> Result<(Self, Option<Slot>), HistoryError> {
+        let (votor, startup) = start::restore(origin)?;
+        let last_vote = votor.history().votes().next_back().map(|vote| vote.slot());
+        let voters = origin.config.voter.iter().flat_map(|voter| &voter.keys);
+        let this = Self {
+            clock: Clock { slot: votor.current(), since: origin.config.started, slot_time },
+            votor,
+            keys: voters.map(|key| Arc::new(Keypair::derive(&**key))).collect(),
+            startup,
+            transport: Transport::default(),
+            blocks: BlockFetcher::new(),
+            leader: Leader::default(),
+            votes: ClusterVotes::default(),
+            tip: origin.root.slot(),
+            finalized_at: origin.config.started,
+        };
+        Ok((this, last_vote))
+    }
+
+    pub(super) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+        let now = chain.now;
+        match input {
+            Input::Start => {
+                queue(std::mem::take(&mut self.startup.restored), out);
+                if let Some(hard_fork) = self.startup.pending_hard_fork {
+                    self.feed(now, I::AbstainThrough(hard_fork), out);
+                }
+            }
+            Input::Epoch(bank, epoch) => self.add_epoch(bank, epoch, chain, out),
+            Input::FirstBatch(slot, batch) => self.blocks.first_batch(now, slot, batch),
+            Input::Arrived(slot) => self.blocks.arrived(slot, chain, out),
+            Input::Fetched(block, outline, shreds) => {
+                out.write(|batch| sundog_ledger::put_alternate(batch, block, outline, shreds));
+                self.blocks.add_alternate(block, outline.parent, chain, out);
+            }
+            Input::Frozen(frozen) => self.frozen(&frozen.bank, chain, out),
+            Input::Dead(_) => self.blocks.wake(now),
+            Input::Offered { from, slot, shreds } => {
+                let is_vacant = self.blocks.vacate(slot, chain, out);
+                if is_vacant {
+                    out.turbine(sundog_turbine::Input::Synced { from, shreds });
+                }
+            }
+            Input::RootMoved => {
+                // `confirmed` and `finalized` are both the root, so a client never reads older state from either.
+                out.push(Effect::Confirmed(chain.forks.root()));
+                self.blocks.set_root(chain.forks.root());
+            }
+            Input::Message(from, bytes) => {
+                if let Err(reason) = self.receive(from, bytes, chain) {
+                    reason.count(out);
+                }
+            }
+            Input::VerifiedMessages(messages) => self.transport.verified(now, messages, &self.votor, out),
+            Input::Peers(ports) => self.transport.set_peers(&ports, &self.votor, chain, out),
+            Input::Cast(OurVote::Alpenglow(vote)) => self.sign(vote, chain, out),
+            Input::Signed(vote, signature) => self.feed(now, I::Signed { vote, signature: *signature }, out),
+            Input::Saved(id) => self.feed(now, I::Saved { id }, out),
+            Input::Record { mixin, .. } => self.leader.record(&mixin, out),
+            Input::OurBlock(Progress::Idle) | Input::LeaderTimeout => {
+                self.leader.pace(self.clock.tick(chain), &self.votor, chain, out)
+            }
+            Input::OurBlock(Progress::EndEarly(_)) => self.leader.seal(&self.votor, chain, out),
+            Input::OurBlock(Progress::Shredded { slot, roots }) => self.leader.shredded(slot, roots),
+            Input::OurBlock(Progress::Abandoned) => self.leader.abandon(),
+            Input::Timeout => {
+                let mut effects = Vec::new();
+                self.votor.handle_timeout(now, &mut effects);
+                queue(effects, out);
+            }
+            Input::Maintain => self.votes.track_lag(now, self.clock.slot_time, chain.forks),
+            Input::Phase(phase) => self.phase(phase, chain, out),
+            Input::Step(Step::Alpenglow(step)) => match step {
+                AlpenglowStep::Input(input) => self.feed(now, *input, out),
+                AlpenglowStep::Effect(effect) => self.votor_effect(effect, chain, out),
+                AlpenglowStep::Request { is_behind } => self.blocks.request(is_behind, &self.votes, chain, out),
+            },
+            _ => {}
+        }
+    }
+
+    pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
+        earliest(
+            earliest(self.votor.poll_timeout(), self.blocks.due),
+            self.leader.poll_timeout(self.clock.tick(chain), chain),
+        )
+    }
+
+    pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
+        self.votor.check_invariants();
+        self.leader.check_invariants(chain);
+        assert!(self.clock.slot <= self.votor.current(), "the clock is ahead of the certificates");
+    }
+
+    pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
+        let descends_from_root = chain.forks.ancestor_not_above(self.tip, chain.root) == Some(chain.root);
+        if descends_from_root { self.tip } else { chain.root }
+    }
+
+    /// No later window can begin before certificates say so.
+    pub(super) fn clock_slot(&self, now: Now, _chain: &ChainView<'_>) -> Slot {
+        self.elapsed_slot(now).min(window_of(self.clock.slot).end)
+    }
+
+    pub(super) fn elapsed_slot(&self, now: Now) -> Slot {
+        let elapsed = now.since(self.clock.since).as_micros() / self.clock.slot_time.as_micros().max(1);
+        self.clock.slot.saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
+    }
+
+    pub(super) const fn slot_time(&self) -> Duration {
+        self.clock.slot_time
+    }
+
+    pub(super) const fn votes(&self) -> &ClusterVotes {
+        &self.votes
+    }
+
+    pub(super) fn lag(&self, chain: &ChainView<'_>) -> Lag {
+        self.votes.lag(chain.forks, true)
+    }
+
+    pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {
+        Report::Alpenglow(AlpenglowReport::new(&self.votor, chain.forks))
+    }
+
+    fn feed(&mut self, now: Now, input: I, out: &mut Out) {
+        let mut effects = Vec::new();
+        self.votor.handle(now, input, &mut effects);
+        queue(effects, out);
+    }
+
+    fn phase(&mut self, phase: Phase, chain: &ChainView<'_>, out: &mut Out) {
+        match phase {
+            Phase::Received => {}
+            Phase::StartVoting => match self.startup.update(&self.votor, chain) {
+                Some(true) => {
+                    let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
+                    self.check_history(&newest.bank, chain, out);
+                    self.clock.since = chain.now;
+                    self.feed(chain.now, I::Start, out);
+                }
+                Some(false) => self.feed(chain.now, I::Pause, out),
+                None => {}
+            },
+            Phase::FetchBlocks => {
+                self.follow_votor(chain, out);
+                self.blocks.search_if_due(&self.votor, chain, out);
+            }
+            Phase::CompleteBlock => self.leader.complete(chain, out),
+            Phase::BeginBlock => {
+                if self.startup.is_voting {
+                    self.leader.plan_window(self.clock, &self.votor, chain, out);
+                }
+                self.leader.try_begin(self.clock.slot_time, &self.votor, chain, out);
+                self.transport.verify_waiting(&self.votor, chain, out);
+            }
+        }
+    }
+
+    fn votor_effect(&mut self, effect: sundog_votor::Effect, chain: &ChainView<'_>, out: &mut Out) {
+        use sundog_votor::Effect as E;
+        match effect {
+            E::Sign(vote) => {
+                self.startup.voted_in(vote.slot());
+                if let Vote::Notarize(block) = vote
+                    && chain.is_frozen(block)
+                {
+                    self.tip = block.slot;
+                    out.is_view_stale = true;
+                }
+                out.push(Effect::Vote(OurVote::Alpenglow(vote)));
+            }
+            E::Save { id, bytes } => out.push(Effect::Save { id, bytes }),
+            E::Send(message) => self.transport.broadcast(&message, &self.votor, chain, out),
+            E::Voted(vote) => {
+                self.note_vote(chain.config.identity, vote, chain);
+                out.counters().votes += 1;
+                out.event(Event::Ballot { voter: chain.config.identity, vote, mine: true });
+                out.is_view_stale = true;
+            }
+            E::Ready { .. } => self.blocks.wake(chain.now),
+            E::Finalized { block, fast } => {
+                out.counters().finalized_fast += u64::from(fast);
+                out.counters().finalized_slow += u64::from(!fast);
+                out.event(Event::Certified { block, fast });
+                self.finalized_at = chain.now;
+                self.blocks.add_final(block);
+                self.blocks.root_newest_final(chain, out);
+            }
+            E::Fetch(block) => self.blocks.want(chain.now, block),
+        }
+    }
+
+    fn add_epoch(&mut self, root: &Bank, epoch: Epoch, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(ranks) = root.ranks(epoch) else { return };
+        let first = |epoch: Epoch| Slot::new(root.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
+        let own = ranks.of_node(&chain.config.identity).filter(|rank| self.key_of(&ranks, *rank, chain).is_some());
+        let slot_time = root.slot_time(first(epoch)).duration;
+        self.feed(
+            chain.now,
+            I::Epoch(EpochRanks { slots: first(epoch)..first(epoch.next()), ranks, own, slot_time }),
+            out,
+        );
+    }
+
+    fn frozen(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
+        let block = chain.frozen_block(bank.slot()).expect("it was just frozen");
+        let parent = chain.frozen_block(bank.parent_slot()).expect("a frozen block has its parent");
+        self.check_history(bank, chain, out);
+        // A node that is catching up learns of finality only from footers.
+        if let Some(finality) = bank.footer().and_then(|footer| footer.finality.as_ref()) {
+            self.blocks.add_final(finality.block);
+            if self.votor.wants_certificate(Claim::FastFinalize(finality.block)).is_ok() {
+                for certificate in finality.certificates(chain.config.signer.scheme()).unwrap_or_default() {
+                    self.feed(chain.now, I::Certificate { certificate, relay: false }, out);
+                }
+            }
+        }
+        let has_rank = self.votor.epoch(block.slot).is_some_and(|epoch| epoch.own.is_some());
+        if !(has_rank && self.startup.may_vote_in(block.slot)) {
+            self.tip = block.slot;
+        }
+        self.feed(chain.now, I::Block { block, parent }, out);
+        self.blocks.root_newest_final(chain, out);
+    }
+
+    fn check_history(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
+        if let Some(through) = self.startup.find_lost_votes(bank, &self.votor, chain.config) {
+            self.feed(chain.now, I::AbstainThrough(through), out);
+        }
+    }
+
+    /// Moves the clock when certificates have moved the cluster on, and tells Turbine and Gulf Stream.
+    fn follow_votor(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        let slot = self.votor.current();
+        if slot != self.clock.slot {
+            self.clock = Clock { slot, since: chain.now, slot_time: chain.forks.root_bank().slot_time(slot).duration };
+            out.turbine(sundog_turbine::Input::Tip(slot));
+            out.push(Effect::ClockMoved(slot));
+            out.gulfstream(sundog_gulfstream::Input::Overtaken);
+        }
+    }
+
+    fn receive(&mut self, from: Pubkey, bytes: &[u8], chain: &ChainView<'_>) -> Result<(), DropReason> {
+        let message = self.transport.decode(from, bytes, &self.votor, chain)?;
+        if let Message::Vote(vote, _) = message {
+            self.note_vote(from, vote, chain);
+        }
+        self.transport.enqueue(from, message, &self.votor, chain)
+    }
+
+    /// Notes how far a validator has come. Its connection vouches for that, so it counts even in an epoch whose keys
+    /// this node does not know yet, which is how a node finds out that it must catch up.
+    fn note_vote(&mut self, voter: Pubkey, vote: Vote, chain: &ChainView<'_>) {
+        let Vote::Notarize(block) = vote else { return };
+        let ranks = nearest_ranks(&self.votor, block.slot, chain);
+        let Some(member) = ranks.and_then(|ranks| ranks.get(ranks.of_node(&voter)?)) else { return };
+        self.votes.add(member.vote_account, block.slot);
+        let reached = self.votes.reached_by(StakeThreshold::OverOneThird, chain.forks).unwrap_or_default();
+        self.votes.highest_seen = self.votes.highest_seen.max(reached);
+        if chain.forks.lacks(block.slot) && chain.turbine.slot_status(block.slot).is_none() {
+            self.blocks.wake(chain.now);
+        }
+    }
+
+    fn sign(&self, vote: Vote, chain: &ChainView<'_>, out: &mut Out) {
+        let epoch = self.votor.epoch(vote.slot());
+        if let Some(key) = epoch.and_then(|epoch| self.key_of(&epoch.ranks, epoch.own?, chain)) {
+            out.run(Job::SignVote { vote, key: Arc::clone(key), shred_version: chain.config.shred_version });
+        }
+    }
+
+    /// The key of a rank, if that is our vote account's rank.
+    fn key_of(&self, ranks: &Ranks, rank: Rank, chain: &ChainView<'_>) -> Option<&Arc<Keypair>> {
+        let member = ranks.get(rank).filter(|member| Some(member.vote_account) == chain.config.vote_account())?;
+        self.keys.iter().find(|key| *key.key() == member.key)
+    }
+}
+
+fn queue(effects: Vec<sundog_votor::Effect>, out: &mut Out) {
+    for effect in effects {
+        out.push(Effect::Queue(Step::Alpenglow(AlpenglowStep::Effect(effect))));
+    }
+}

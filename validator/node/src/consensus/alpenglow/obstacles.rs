@@ -1,0 +1,83 @@
+//! Why Alpenglow keeps this node from voting or finalizing.
+
+use super::{Alpenglow, transport::nearest_ranks};
+use crate::consensus::{
+    chain_view::ChainView,
+    cluster_votes::Lag,
+    obstacle::{Duty, Obstacle},
+};
+use std::time::Duration;
+use sundog_telemetry::Cause;
+use sundog_types::{ConsensusKind, Pubkey};
+
+/// A stalled validator repeats its votes every few seconds, so one that is silent for this long is out of reach.
+const SILENCE: Duration = Duration::from_secs(5);
+
+impl Alpenglow {
+    pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
+        let mut obstacles = Vec::from_iter(self.invalid_block().into_iter().chain(self.silent_stake(chain)));
+        let mut add = |cause, why: String| obstacles.push(Obstacle::to(Duty::Vote, cause, why));
+        if let Some(wait) = &chain.cluster.wait {
+            add(Cause::Starting, wait.attendance.to_string());
+        } else if chain.is_replaying_ledger {
+            add(Cause::Starting, "it is replaying its ledger".to_owned());
+        } else if let Lag::Behind(slots) = self.lag(chain) {
+            add(Cause::Behind, format!("it is {slots} slots behind the cluster's votes"));
+        } else if !self.startup.is_voting {
+            add(Cause::Starting, "it is waiting for its peers and their latest block".to_owned());
+        }
+        if let Some(through) = self.startup.abstains_through.filter(|through| self.votor.current() <= *through) {
+            add(
+                Cause::LostTower,
+                format!("its vote history is missing or stale, and it may have voted up to slot {through}"),
+            );
+        }
+        if let Some(why) = self.vote_account_problem(chain) {
+            add(Cause::VoteAccount, why);
+        }
+        obstacles
+    }
+
+    fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
+        let epoch = self.votor.epoch(self.votor.current()).filter(|epoch| epoch.own.is_none())?;
+        Some(match (epoch.ranks.of_node(&chain.config.identity), chain.config.vote_account()) {
+            (Some(_), None) => "it has stake, but was started without a vote account".to_owned(),
+            (Some(_), Some(account)) => {
+                format!("none of its authorized voters has the BLS key in its vote account {account}")
+            }
+            (None, Some(account)) => {
+                format!("its vote account {account} is not admitted, which takes stake, a BLS key and the ticket")
+            }
+            (None, None) => return None,
+        })
+    }
+
+    fn invalid_block(&self) -> Option<Obstacle> {
+        let slot = self.blocks.invalid?;
+        Some(if self.blocks.mismatch == Some(slot) {
+            let what = format!("disagrees with the cluster on the bank hash of the certified slot {slot}");
+            Obstacle::observed(Cause::BankHashMismatch, what)
+        } else {
+            Obstacle::observed(Cause::InvalidBlock, format!("cannot replay the certified slot {slot}"))
+        })
+    }
+
+    /// Stake that has sent nothing during a stall, if the rest cannot make a certificate.
+    fn silent_stake(&self, chain: &ChainView<'_>) -> Option<Obstacle> {
+        let timeout = SILENCE + self.clock.slot_time * 4;
+        if chain.now.since(self.finalized_at) <= timeout {
+            return None;
+        }
+        let ranks = nearest_ranks(&self.votor, self.votor.current(), chain)?;
+        let is_heard = |node: &Pubkey| {
+            *node == chain.config.identity
+                || self.transport.heard_at(node).is_some_and(|at| chain.now.since(at) < timeout)
+        };
+        let heard: u64 =
+            ranks.members().iter().filter(|member| is_heard(&member.node)).map(|member| member.stake).sum();
+        let percent = u128::from(heard) * 100 / u128::from(ranks.total().max(1));
+        let quorum = ConsensusKind::Alpenglow.quorum();
+        let what = format!("hears from {percent} % of the stake, and a certificate needs {quorum}");
+        (!quorum.is_met(heard, ranks.total())).then_some(Obstacle::observed(Cause::StakeOffline, what))
+    }
+}

@@ -1,0 +1,101 @@
+//! Restores Votor from the vote history, and decides when a node that has just started may vote.
+
+pub use sundog_votor::{History, HistoryError};
+
+use crate::{
+    config::Config,
+    consensus::chain_view::{ChainView, Origin},
+};
+use std::time::Duration;
+use sundog_runtime::Bank;
+use sundog_types::{Slot, alpenglow::BlockRef, schedule::LEADER_WINDOW_SLOTS};
+use sundog_votor::{Effect, Votor, window_of};
+
+/// A node waits this long for two thirds of the stake in gossip. Without peers its first window would only time out.
+const PEERS_WAIT: Duration = Duration::from_secs(3);
+
+pub(super) struct Startup {
+    /// What Votor knew from its history.
+    pub(super) restored: Vec<Effect>,
+    /// The slot of a hard fork whose block this node has yet to fetch. Nothing up to there is open to a vote.
+    pub(super) pending_hard_fork: Option<Slot>,
+    pub(super) is_voting: bool,
+    /// Set until this run casts a vote, while votes on the chain may show that the history is missing or stale.
+    is_unproven: bool,
+    pub(super) abstains_through: Option<Slot>,
+    /// The last slot that the saved history covers.
+    last_saved: Slot,
+}
+
+pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryError> {
+    let Config { identity, first_slot, started, .. } = *origin.config;
+    let history = match origin.saved {
+        Some(bytes) if !origin.are_votes_void => History::decode(bytes, &identity)?,
+        _ => History::default(),
+    };
+    let last_saved = history.last_slot();
+    let slot = origin.root.slot();
+    let id = if slot == first_slot { None } else { origin.root.block_id() };
+    let config = sundog_votor::Config { identity, scheme: origin.config.signer.scheme(), first_slot };
+    let (votor, restored) = Votor::new(config, started, BlockRef { slot, id: id.unwrap_or_default() }, history);
+    let startup = Startup {
+        restored,
+        pending_hard_fork: origin.restarts.forks.last().filter(|hard_fork| *hard_fork > slot),
+        is_voting: false,
+        is_unproven: origin.config.voter.is_some() && !origin.are_votes_void && !origin.may_vote_without,
+        abstains_through: None,
+        last_saved,
+    };
+    Ok((votor, startup))
+}
+
+/// A Votor that has never had an input.
+pub(crate) fn empty_votor() -> Votor {
+    let config = sundog_votor::Config {
+        identity: Default::default(),
+        scheme: sundog_types::alpenglow::Scheme::Bls,
+        first_slot: Slot::ZERO,
+    };
+    Votor::new(config, Default::default(), BlockRef::default(), History::default()).0
+}
+
+impl Startup {
+    /// Whether the node votes from now on, if that has changed. Until its history is known to be complete, it votes
+    /// only while it has replayed the latest final block, because that is where its earlier votes would show.
+    pub(super) fn update(&mut self, votor: &Votor, chain: &ChainView<'_>) -> Option<bool> {
+        if self.is_voting && !self.is_unproven {
+            return None;
+        }
+        let has_peers = chain.cluster.saw_supermajority || chain.now.since(chain.config.started) >= PEERS_WAIT;
+        let is_up = has_peers && chain.cluster.wait.is_none() && !chain.is_replaying_ledger;
+        let is_ready = is_up && (!self.is_unproven || chain.is_frozen(votor.finalized()));
+        (std::mem::replace(&mut self.is_voting, is_ready) != is_ready).then_some(is_ready)
+    }
+
+    pub(super) fn may_vote_in(&self, slot: Slot) -> bool {
+        self.is_voting && Some(slot) > self.abstains_through
+    }
+
+    pub(super) fn voted_in(&mut self, slot: Slot) {
+        self.is_unproven &= slot <= self.last_saved;
+    }
+
+    /// The slot to abstain through, if the bank has a vote of ours that the history lacks. The earlier run can have
+    /// voted one window beyond what the cluster has reached, and no further.
+    pub(super) fn find_lost_votes(&mut self, bank: &Bank, votor: &Votor, config: &Config) -> Option<Slot> {
+        if !(self.is_unproven && self.is_voting) {
+            return None;
+        }
+        let ours = bank.vote_accounts().into_iter().find(|account| Some(account.pubkey) == config.vote_account())?;
+        let landed = ours.lockouts.last().map(|(slot, _)| Slot::new(*slot)).filter(|slot| *slot > self.last_saved)?;
+        let through = window_of(votor.current()).end.saturating_add(LEADER_WINDOW_SLOTS - 1);
+        tracing::warn!(
+            %landed, %through,
+            "this node does not vote until the cluster has passed the slots that it may have voted in: its vote \
+             history is missing or stale; if the cluster needs its stake, restart it with --vote-without-tower"
+        );
+        self.is_unproven = false;
+        self.abstains_through = Some(through);
+        Some(through)
+    }
+}

@@ -1,0 +1,138 @@
+//! How far the cluster's votes have come, and whether a node that trails them is still catching up.
+//!
+//! A node that is catching up skips its leader slots and does not send stale votes. But the votes ahead may be on a fork
+//! that it can never replay, and then the cluster needs its blocks. So the wait lasts only while the gap shrinks, or
+//! while a supermajority makes progress without this node.
+
+use crate::replay::slots::Slots;
+use std::{collections::BTreeMap, time::Duration};
+use sundog_types::{Now, Pubkey, Slot, StakeThreshold};
+
+/// A node is behind when more than a third of the stake votes this far beyond its highest replayed block.
+const BEHIND_SLOTS: u64 = 32;
+/// The gap must shrink at least once in this many slots.
+const TIMEOUT_SLOTS: u32 = 16;
+/// Repair and bulk sync need this long to deliver their first block, however short slots are.
+const TIMEOUT_MIN: Duration = Duration::from_secs(3);
+
+/// A node's progress in closing the gap to the cluster's votes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum CatchUp {
+    #[default]
+    NotBehind,
+    /// The smallest gap so far, in slots, and when it was reached.
+    Closing { gap: u64, at: Now },
+    /// The gap stopped shrinking. This lasts until the gap is closed, since our own new blocks shrink it too.
+    TimedOut,
+}
+
+impl CatchUp {
+    fn next(self, gap: u64, now: Now, timeout: Duration) -> Self {
+        match self {
+            _ if gap <= BEHIND_SLOTS => Self::NotBehind,
+            Self::NotBehind => Self::Closing { gap, at: now },
+            Self::Closing { gap: smallest, .. } if gap < smallest => Self::Closing { gap, at: now },
+            Self::Closing { at, .. } if now.since(at) >= timeout => Self::TimedOut,
+            _ => self,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lag {
+    None,
+    /// The node is catching up, and is this many slots behind.
+    Behind(u64),
+    /// The node has stopped waiting for the fork ahead, and works on the forks that it has.
+    GaveUp,
+}
+
+#[derive(Default)]
+pub(crate) struct ClusterVotes {
+    /// The slot of the latest vote of each staked vote account.
+    pub(crate) latest: BTreeMap<Pubkey, Slot>,
+    /// The highest slot that the votes show to exist.
+    pub(crate) highest_seen: Slot,
+    catch_up: CatchUp,
+}
+
+impl ClusterVotes {
+    /// Returns whether the vote is the account's latest.
+    pub(super) fn add(&mut self, account: Pubkey, slot: Slot) -> bool {
+        let latest = self.latest.entry(account).or_default();
+        let is_newer = slot > *latest;
+        *latest = slot.max(*latest);
+        is_newer
+    }
+
+    /// The highest slot that this much stake has voted for or beyond, whether or not this node has it.
+    pub(crate) fn reached_by(&self, threshold: StakeThreshold, forks: &Slots) -> Option<Slot> {
+        self.reached_without(None, threshold, forks)
+    }
+
+    pub(super) fn reached_without(
+        &self,
+        excluded: Option<Pubkey>,
+        threshold: StakeThreshold,
+        forks: &Slots,
+    ) -> Option<Slot> {
+        let stakes = forks.root_bank().current_epoch_stakes();
+        let voters = self.latest.iter().filter(|(account, _)| Some(**account) != excluded);
+        let mut votes: Vec<(Slot, u64)> =
+            voters.map(|(account, slot)| (*slot, stakes.of_vote_account(account))).collect();
+        votes.sort_unstable();
+        let total = stakes.total();
+        let mut voted = 0;
+        for (slot, stake) in votes.into_iter().rev() {
+            voted += u128::from(stake);
+            if threshold.is_met(voted, total) {
+                return Some(slot);
+            }
+        }
+        None
+    }
+
+    pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &Slots) {
+        self.catch_up = self.catch_up.next(self.gap(forks), now, TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS));
+    }
+
+    pub(super) fn lag(&self, forks: &Slots, may_give_up: bool) -> Lag {
+        match self.gap(forks) {
+            _ if may_give_up && self.catch_up == CatchUp::TimedOut => Lag::GaveUp,
+            gap if gap > BEHIND_SLOTS => Lag::Behind(gap),
+            _ => Lag::None,
+        }
+    }
+
+    /// The gap starts at the highest frozen block, not at our tip: lockouts may keep us on a shorter fork.
+    fn gap(&self, forks: &Slots) -> u64 {
+        let voted = self.reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default();
+        voted.get().saturating_sub(forks.highest().get())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Feeds one gap a second, with a timeout of three.
+    fn times_out(gaps: &[u64]) -> bool {
+        let step = |state: CatchUp, (second, gap): (u64, &u64)| {
+            state.next(*gap, Now::default().after(Duration::from_secs(second)), TIMEOUT_MIN)
+        };
+        (0..).zip(gaps).fold(CatchUp::default(), step) == CatchUp::TimedOut
+    }
+
+    #[test]
+    fn the_wait_lasts_only_while_the_gap_shrinks() {
+        assert!(!times_out(&[900, 900, 900, 800, 800, 800, 700]));
+        assert!(times_out(&[40, 40, 40, 40]));
+        assert!(times_out(&[40, 50, 45, 41]), "it never got below its first value");
+    }
+
+    #[test]
+    fn a_new_wait_starts_only_after_the_gap_was_closed() {
+        assert!(times_out(&[90, 90, 90, 90, 80, 33]));
+        assert!(!times_out(&[90, 90, 90, 90, 32, 90]));
+    }
+}

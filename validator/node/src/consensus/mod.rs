@@ -1,0 +1,140 @@
+//! Consensus as one value: Tower BFT or Alpenglow, with only that protocol's state.
+//!
+//! ```text
+//!   blocks, votes, time --> Input --> Consensus --> Effect --> vote, save, confirm, root, produce, dump
+//!                                         |
+//!                                     ChainView (read-only)
+//! ```
+//!
+//! Each protocol has a module, which alone may name its crate. The rest of the node replays, stores and broadcasts
+//! blocks without knowing which protocol decides on them.
+
+pub(crate) mod alpenglow;
+pub(crate) mod chain_view;
+pub(crate) mod cluster_votes;
+pub(crate) mod obstacle;
+pub(crate) mod ports;
+pub(crate) mod report;
+#[cfg(test)]
+mod tests;
+pub(crate) mod tower;
+
+use alpenglow::Alpenglow;
+use chain_view::ChainView;
+use cluster_votes::{ClusterVotes, Lag};
+use obstacle::Obstacle;
+use ports::{Input, Out};
+use report::Report;
+use std::time::Duration;
+use sundog_runtime::Bank;
+use sundog_telemetry::Cause;
+use sundog_types::{Now, Slot, StakeThreshold, health::Leaderless};
+use tower::{TowerBft, leader_rules::ROTATION_SLOTS};
+
+pub(crate) enum Consensus {
+    Tower(Box<TowerBft>),
+    Alpenglow(Box<Alpenglow>),
+}
+
+/// Evaluates an expression that both protocols support.
+macro_rules! either {
+    ($consensus:expr, $protocol:ident => $expression:expr) => {
+        match $consensus {
+            Consensus::Tower($protocol) => $expression,
+            Consensus::Alpenglow($protocol) => $expression,
+        }
+    };
+}
+
+impl Consensus {
+    pub(crate) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+        either!(self, protocol => protocol.handle(input, chain, out));
+    }
+
+    /// Checks a replayed block before it joins the forks. The error says why it is dead.
+    pub(crate) fn verify(&mut self, bank: &Bank, chain: &ChainView<'_>) -> Result<(), String> {
+        match self {
+            Self::Tower(_) => Ok(()),
+            Self::Alpenglow(alpenglow) => alpenglow.blocks.verify(bank, chain),
+        }
+    }
+
+    /// When [`Input::Timeout`] or [`Input::LeaderTimeout`] has work.
+    pub(crate) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
+        either!(self, protocol => protocol.poll_timeout(chain))
+    }
+
+    pub(crate) fn check_invariants(&self, chain: &ChainView<'_>) {
+        either!(self, protocol => protocol.check_invariants(chain));
+    }
+
+    /// The slot of the block that RPC calls `processed`.
+    pub(crate) fn tip(&self, chain: &ChainView<'_>) -> Slot {
+        either!(self, protocol => protocol.tip(chain))
+    }
+
+    /// The slot whose leader should be producing.
+    pub(crate) fn clock_slot(&self, now: Now, chain: &ChainView<'_>) -> Slot {
+        either!(self, protocol => protocol.clock_slot(now, chain))
+    }
+
+    /// The slot by elapsed time alone, against which RPC clients measure a stall.
+    pub(crate) fn elapsed_slot(&self, chain: &ChainView<'_>) -> Slot {
+        match self {
+            Self::Tower(tower) => tower.clock_slot(chain.now, chain),
+            Self::Alpenglow(alpenglow) => alpenglow.elapsed_slot(chain.now),
+        }
+    }
+
+    /// The current length of a slot, which feature gates can change.
+    pub(crate) fn slot_time(&self) -> Duration {
+        either!(self, protocol => protocol.slot_time())
+    }
+
+    /// Our blocks above this slot may hold only votes.
+    pub(crate) fn vote_only_above(&self, root: Slot) -> Slot {
+        match self {
+            Self::Tower(_) => tower::leader_rules::vote_only_above(root),
+            Self::Alpenglow(_) => Slot::new(u64::MAX),
+        }
+    }
+
+    pub(crate) fn votes(&self) -> &ClusterVotes {
+        either!(self, protocol => protocol.votes())
+    }
+
+    pub(crate) fn lag(&self, chain: &ChainView<'_>) -> Lag {
+        either!(self, protocol => protocol.lag(chain))
+    }
+
+    /// Detects a chain that has stood still since `last_block` at the end of the known leader schedule. If others vote
+    /// beyond that end, this node is only behind.
+    pub(crate) fn leaderless(&self, last_block: Now, chain: &ChainView<'_>) -> Option<Leaderless> {
+        let from = chain.leaders.known_end();
+        let used_up = match self {
+            Self::Tower(_) => chain.forks.highest().saturating_add(ROTATION_SLOTS),
+            // Skip certificates use up slots for good, however far back the last block is.
+            Self::Alpenglow(alpenglow) => alpenglow.votor.current(),
+        };
+        let is_stalled = chain.now.since(last_block) > self.slot_time() * ROTATION_SLOTS as u32;
+        let voted = self.votes().reached_by(StakeThreshold::OverOneThird, chain.forks);
+        (is_stalled && used_up >= from && voted < Some(from)).then_some(Leaderless { from, root: chain.root })
+    }
+
+    /// Everything that keeps this node from voting or leading, one for each cause.
+    pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
+        let mut obstacles = either!(self, protocol => protocol.obstacles(chain));
+        if let Some(Leaderless { from, root }) = chain.cluster.leaderless {
+            let why = format!("has no leader schedule from slot {from} on: its root is stuck at {root}");
+            obstacles.push(Obstacle::observed(Cause::NoLeaderSchedule, why));
+        }
+        obstacles.sort_by_key(|obstacle| obstacle.cause);
+        obstacles.dedup_by_key(|obstacle| obstacle.cause);
+        obstacles
+    }
+
+    /// The protocol's state, for RPC clients.
+    pub(crate) fn report(&self, chain: &ChainView<'_>) -> Report {
+        either!(self, protocol => protocol.report(chain))
+    }
+}

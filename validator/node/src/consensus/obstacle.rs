@@ -1,0 +1,49 @@
+//! Why this node does not vote or lead, for the log and the cluster's diagnosis (docs/guides/tower.md).
+
+use sundog_telemetry::{Cause, Hold};
+use sundog_types::Slot;
+
+/// What an obstacle keeps the node from doing.
+#[derive(Clone, Copy)]
+pub(crate) enum Duty {
+    Vote,
+    VoteFor(Slot),
+    Lead,
+}
+
+pub(crate) struct Obstacle {
+    pub(crate) cause: Cause,
+    duty: Option<Duty>,
+    why: String,
+}
+
+impl Obstacle {
+    pub(super) fn to(duty: Duty, cause: Cause, why: impl Into<String>) -> Self {
+        Self { cause, duty: Some(duty), why: why.into() }
+    }
+
+    /// A problem of the cluster. `what` follows the node's name, as in "sees 40 % of the stake offline".
+    pub(super) const fn observed(cause: Cause, what: String) -> Self {
+        Self { cause, duty: None, why: what }
+    }
+
+    pub(crate) fn hold(&self) -> Hold {
+        self.worded("does not")
+    }
+
+    /// Operators alert on "does not vote", which in the log means a lost tower. So the log says "cannot".
+    pub(crate) fn log(&self) {
+        tracing::info!("this node {}", self.worded("cannot"));
+    }
+
+    fn worded(&self, negation: &str) -> Hold {
+        let why = &self.why;
+        let text = match self.duty {
+            Some(Duty::Vote) => format!("{negation} vote: {why}"),
+            Some(Duty::VoteFor(slot)) => format!("{negation} vote for {slot}: {why}"),
+            Some(Duty::Lead) => format!("{negation} lead: {why}"),
+            None => why.clone(),
+        };
+        Hold { cause: self.cause, text }
+    }
+}

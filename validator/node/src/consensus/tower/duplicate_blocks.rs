@@ -1,0 +1,245 @@
+//! Duplicate blocks: dumps and repairs what [`sundog_tower::versions`] decides to replace.
+
+use super::step::TowerStep;
+use crate::{
+    consensus::{
+        chain_view::ChainView,
+        ports::{Effect, Out, Step},
+    },
+    ports::Event,
+    producer::ports::Input as Produce,
+    replay::{
+        Input as Replay,
+        progress::Frozen,
+        slots::{Block, SLOTS_MAX},
+    },
+};
+use std::collections::BTreeSet;
+use sundog_tower::{
+    Consensus, Versions,
+    versions::{Facts, Here, Order, Replace, Synced},
+};
+use sundog_turbine::Input as Turbine;
+use sundog_types::{
+    Hash, Slot,
+    bounded::{BoundedMap, Evict},
+};
+
+/// What the decisions rest on.
+pub(super) struct Known<'a> {
+    pub(super) tower: &'a Consensus,
+    pub(super) chain: &'a ChainView<'a>,
+}
+
+impl Facts for Known<'_> {
+    fn root(&self) -> Slot {
+        self.tower.root()
+    }
+
+    fn chosen(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
+        self.tower.chosen_version(slot)
+    }
+
+    fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool {
+        self.tower.fork_choice().is_confirmed(&(slot, hash))
+    }
+
+    fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+        self.tower.newest_chosen_on(slot)
+    }
+
+    fn here(&self, slot: Slot) -> Here {
+        let ChainView { forks, turbine, .. } = self.chain;
+        let block_id = self.chain.last_merkle_root(slot);
+        Here {
+            executed: forks.get(slot).map(|frozen| frozen.bank.hash()),
+            block_id,
+            parent: block_id.and_then(|_| turbine.parent(slot)).zip(turbine.parent_id(slot)),
+            dead: forks.is_dead(slot),
+            mixed: turbine.is_mixed(slot),
+        }
+    }
+}
+
+/// Why validators disagree on a slot, from the weakest evidence to the strongest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Dispute {
+    /// Others voted for another block. A leader that sends each node only one of its two leaves no other sign.
+    OtherBlock,
+    /// Others voted for the same block with another bank hash.
+    OtherBankHash,
+    ProvenDuplicate,
+}
+
+pub(super) struct DuplicateBlocks {
+    versions: Versions,
+    /// The tower soon evicts the votes that show a dispute, so it is kept here.
+    disputes: BoundedMap<Slot, Dispute>,
+    /// The ledger says up to this slot which blocks are duplicate-confirmed.
+    stored_to: Slot,
+}
+
+impl DuplicateBlocks {
+    pub(super) fn new() -> Self {
+        Self {
+            versions: Versions::default(),
+            disputes: BoundedMap::new(SLOTS_MAX, Evict::Highest),
+            stored_to: Slot::ZERO,
+        }
+    }
+
+    pub(super) fn set_root(&mut self, root: Slot) {
+        self.versions.set_root(root);
+        self.disputes.keep_from(&root);
+    }
+
+    pub(super) fn proven(&mut self, slot: Slot) {
+        self.disputes.insert(slot, Dispute::ProvenDuplicate);
+    }
+
+    /// The first disputed slot above `confirmed`, if the dispute is about a duplicate block.
+    pub(super) fn first_duplicate(&self, confirmed: Slot) -> Option<Slot> {
+        let (slot, dispute) = self.disputes.range(confirmed.next()..).next()?;
+        (*dispute != Dispute::OtherBankHash).then_some(*slot)
+    }
+
+    /// More than 52 % of the stake voted for a version of a slot that this node does not have, or that is dead here.
+    pub(super) fn other_version(&mut self, slot: Slot, hash: Hash, known: &Known<'_>, out: &mut Out) {
+        let order = self.versions.other_version(known.chain.now, slot, hash, known);
+        let remedy = if order.is_some() { "; dumping and repairing the slot" } else { "" };
+        let why = format!("the cluster voted for a different version of this duplicate block, {hash}{remedy}");
+        out.event(Event::Duplicate { slot, why });
+        if let Some(order) = order {
+            carry_out(order, known.chain, out);
+        }
+    }
+
+    /// Replaces the ancestor, if any, whose wrong version holds up a block that others voted for.
+    pub(super) fn trace(&mut self, voted: Slot, known: &Known<'_>, out: &mut Out) {
+        if let Some(order) = self.versions.trace(known.chain.now, voted, known) {
+            carry_out(order, known.chain, out);
+        }
+    }
+
+    pub(super) fn give_up(&mut self, known: &Known<'_>, out: &mut Out) {
+        if known.chain.is_syncing {
+            return;
+        }
+        for slot in self.versions.give_up(known.chain.now, known) {
+            out.counters().versions_given_up += 1;
+            out.turbine(Turbine::Choose { slot, block_id: None, lost: None, fetch: true });
+        }
+    }
+
+    /// Asks peers about a block that cannot be replayed here, and records what the latest votes have shown.
+    pub(super) fn review(&mut self, known: &Known<'_>, out: &mut Out) {
+        let chain = known.chain;
+        let dead = chain.forks.above(chain.root).filter(|(_, block)| matches!(block, Block::Dead));
+        let stuck: BTreeSet<Slot> =
+            dead.map(|(slot, _)| slot).chain(chain.turbine.mixed_from(chain.root.next())).collect();
+        if let Some(slot) = self.versions.ask(chain.now, stuck) {
+            out.turbine(Turbine::AskAncestors(slot));
+        }
+        self.store_duplicate_confirmed(known, out);
+        let is_disputed = |slot: Slot| slot > chain.confirmed && known.tower.rival_votes(slot).next().is_some();
+        if let Some((slot, ours)) = chain.forks.iter().find(|(slot, _)| is_disputed(*slot)) {
+            let is_same_block = known.tower.rival_votes(slot).any(|block_id| Some(block_id) == ours.block_id);
+            let dispute = if is_same_block { Dispute::OtherBankHash } else { Dispute::OtherBlock };
+            self.disputes.insert(slot, self.disputes.get(&slot).map_or(dispute, |before| dispute.max(*before)));
+        }
+    }
+
+    /// Over half of the peers that were asked agree on the bank hashes from a slot downward.
+    pub(super) fn ancestors_agreed(&mut self, hashes: &[(Slot, Hash)], known: &Known<'_>, out: &mut Out) {
+        let Some(order) = self.versions.ancestors(known.chain.now, hashes, known) else { return };
+        let (Order::Replace(Replace { slot, .. }) | Order::FetchAgain(slot)) = order;
+        let why = "peers agree that a different version is duplicate-confirmed; dumping and repairing the slot";
+        out.counters().lost_by_ancestors += 1;
+        out.event(Event::Duplicate { slot, why: why.to_owned() });
+        carry_out(order, known.chain, out);
+    }
+
+    /// Clears a slot for a version that bulk sync peers call final. Returns false if ours must stay.
+    pub(super) fn make_way(&mut self, slot: Slot, block_id: Option<Hash>, known: &Known<'_>, out: &mut Out) -> bool {
+        let turbine = known.chain.turbine;
+        let verdict = self.versions.synced(known.chain.now, slot, block_id, known);
+        let why = match verdict {
+            Synced::MakeRoom => {
+                // No shred of ours may stay in the ledger: parts of two versions make a dead block.
+                out.replay(if turbine.slot_status(slot).is_some() { Replay::Dump(slot) } else { Replay::Clear(slot) });
+                let choose = Turbine::Choose { slot, block_id, lost: None, fetch: false };
+                out.turbine(if turbine.is_chosen(slot) { choose } else { Turbine::Forget(slot) });
+                return true;
+            }
+            Synced::Replace(order) => {
+                carry_out(order, known.chain, out);
+                "bulk sync peers finalized a different version of this block; replacing ours"
+            }
+            Synced::PeerIsWrong => {
+                out.push(Effect::Rejected(slot));
+                "a bulk sync peer reports a finalized block that differs from the one the cluster voted for"
+            }
+            Synced::TooLate => {
+                out.counters().lost_too_late += 1;
+                "bulk sync peers report a finalized block that differs from the one this node rooted"
+            }
+        };
+        out.event(Event::Duplicate { slot, why: why.to_owned() });
+        matches!(verdict, Synced::Replace(_))
+    }
+
+    /// Stores the highest duplicate-confirmed block and its ancestors, for peers that request ancestor hashes.
+    fn store_duplicate_confirmed(&mut self, known: &Known<'_>, out: &mut Out) {
+        let forks = known.chain.forks;
+        let is_confirmed = |(slot, frozen): &(Slot, &Frozen)| known.is_confirmed(*slot, frozen.bank.hash());
+        let mut unstored = forks.iter().rev().take_while(|(slot, _)| *slot > self.stored_to);
+        let Some((highest, _)) = unstored.find(is_confirmed) else { return };
+        out.write(|batch| {
+            for slot in forks.chain_to(highest).into_iter().filter(|slot| *slot > self.stored_to) {
+                sundog_ledger::put_settled(batch, slot, &forks.get(slot).expect("a chain is frozen").bank.hash());
+            }
+        });
+        self.stored_to = highest;
+    }
+}
+
+fn carry_out(order: Order, chain: &ChainView<'_>, out: &mut Out) {
+    match order {
+        Order::Replace(Replace { slot, block_id, proven }) => {
+            dump_subtree(slot, block_id, chain, out);
+            out.push(Effect::Then(Step::Tower(TowerStep::Dumped { slot, proven })));
+        }
+        Order::FetchAgain(slot) => {
+            out.replay(Replay::Dump(slot));
+            out.turbine(Turbine::Forget(slot));
+            forget(slot, out);
+        }
+    }
+    out.push(Effect::Forgotten);
+}
+
+/// Dumps a block and its descendants, and repairs the version with this block id, or any other if the id is unknown. A
+/// descendant is repaired at once if a block that stays was built on it, and otherwise when such a block arrives.
+fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: &mut Out) {
+    let subtree = chain.forks.subtree(slot);
+    let orphans = chain.orphans(slot, &subtree);
+    for orphan in &orphans {
+        out.replay(Replay::Defer { slot: orphan.slot, parent: orphan.parent });
+        if orphan.is_dead {
+            forget(orphan.slot, out);
+        }
+    }
+    for &descendant in subtree.range(slot.next()..) {
+        let fetch = orphans.iter().any(|orphan| orphan.parent == descendant);
+        out.replay(Replay::Dump(descendant));
+        out.turbine(Turbine::Choose { slot: descendant, block_id: None, lost: None, fetch });
+    }
+    out.replay(Replay::Dump(slot));
+    out.turbine(Turbine::Choose { slot, block_id, lost: chain.last_merkle_root(slot), fetch: true });
+    out.produce(Produce::Pruned);
+}
+
+/// Tells the tower that a block which was never frozen will arrive again.
+fn forget(slot: Slot, out: &mut Out) {
+    out.push(Effect::Then(Step::Tower(TowerStep::Input(sundog_tower::Input::Forgotten { slot, proven: false }))));
+}

@@ -1,0 +1,92 @@
+//! Leading under Tower BFT: which block to build on, and whether to produce when the timeline reaches our slot.
+//!
+//! A block that was begun is finished, even if the tower would build on another by then: that costs only the rest of
+//! its slot, and the block may still win. It is abandoned only when its parent has left the forks.
+
+use super::TowerBft;
+use crate::{
+    consensus::{
+        chain_view::ChainView,
+        ports::{Effect, Out},
+    },
+    ports::Event,
+    producer::ports::{Input as Produce, Progress},
+    replay::Input as Replay,
+};
+use sundog_types::Slot;
+
+impl TowerBft {
+    /// Builds on `parent` from now on, or as soon as our block is done.
+    pub(super) fn build_on(&mut self, parent: Slot, chain: &ChainView<'_>, out: &mut Out) {
+        let producer = chain.producer;
+        if producer.block().is_some() || producer.freezing().is_some_and(|block| block.slot != parent) {
+            self.timeline.next_parent = Some(parent);
+            return;
+        }
+        let Some(frozen) = chain.forks.get(parent) else { return };
+        self.timeline.reset(frozen, chain, out);
+        out.push(Effect::ClockMoved(self.clock_slot(chain.now, chain)));
+        if !self.quirks.keeps_overtaken_transactions {
+            out.gulfstream(sundog_gulfstream::Input::Overtaken);
+        }
+        self.try_lead(chain, out);
+    }
+
+    /// Begins our block if its time has come, or skips the slot if something is in the way.
+    pub(super) fn try_lead(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(slot) = self.timeline.due_slot(chain, out) else { return };
+        if Some(slot) > chain.producer.last_begun() {
+            let obstacle = chain.producer.obstacle(slot, chain.turbine).map(str::to_owned);
+            match obstacle.or_else(|| Some(self.leader_obstacle(slot, chain)?.hold().to_string())) {
+                Some(why) => tracing::info!(%slot, "skipped our leader slot: this node {why}"),
+                None => return self.timeline.begin(slot, chain, out),
+            }
+        }
+        let parent = self.tip(chain);
+        if let Some(last) = self.tower.newest_own(parent)
+            && !self.tower.may_build(parent, slot)
+        {
+            out.counters().unpropagated += 1;
+            out.event(Event::Unpropagated { slot, last });
+        }
+        self.timeline.plan(slot.next(), chain, out);
+    }
+
+    /// Plans our next slot if none is planned, as after a dump.
+    pub(super) fn replan(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(parent) = self.timeline.parent() else { return };
+        if !chain.producer.is_busy() && !self.timeline.has_plan() && chain.forks.get(parent).is_some() {
+            self.timeline.plan(parent.next(), chain, out);
+            self.try_lead(chain, out);
+        }
+    }
+
+    pub(super) fn our_block(&mut self, progress: Progress, chain: &ChainView<'_>, out: &mut Out) {
+        match progress {
+            Progress::Idle => self.timeline.pass_ticks(chain, out),
+            Progress::EndEarly(slot) => self.timeline.finish_slot(slot, out),
+            Progress::Shredded { slot, .. } => {
+                if let Some(id) = chain.producer.broadcast().last_root(slot) {
+                    out.replay(Replay::BlockId { slot, id });
+                }
+            }
+            Progress::Frozen => out.produce(Produce::Complete { id: None }),
+            Progress::Released(slot) => {
+                if let Some(parent) = self.timeline.next_parent.take() {
+                    self.build_on(parent, chain, out);
+                } else if self.tip(chain) < slot && !self.timeline.has_plan() {
+                    // The tower does not build on our block, whose ticks are used up, so the next one needs new ticks.
+                    self.timeline.stop_recorder(out);
+                    self.timeline.plan(slot.next(), chain, out);
+                }
+                self.try_lead(chain, out);
+            }
+            Progress::Abandoned => {
+                self.timeline.abandon(out);
+                if let Some(parent) = self.timeline.next_parent.take() {
+                    self.build_on(parent, chain, out);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! Tower BFT in the node: connects [`sundog_tower`] and the PoH recorder to blocks, gossip and the leaders.
+
+mod duplicate_blocks;
+mod leader;
+pub(crate) mod leader_rules;
+mod observed_votes;
+mod obstacles;
+pub(crate) mod report;
+pub(crate) mod start;
+pub(crate) mod step;
+pub(crate) mod timeline;
+mod voting;
+pub(crate) mod witness;
+
+pub(crate) use sundog_tower::Consensus as Tower;
+
+use super::{
+    chain_view::{ChainView, Origin},
+    cluster_votes::{ClusterVotes, Lag},
+    ports::{Effect, Input, OurVote, Out, Phase, Step},
+    report::Report,
+};
+use crate::{compat::quirks::Quirks, ports::Event, replay::progress::Frozen};
+use duplicate_blocks::{DuplicateBlocks, Known};
+use leader_rules::FirstVote;
+use observed_votes::ObservedVotes;
+use report::TowerReport;
+use std::{collections::BTreeSet, time::Duration};
+use step::TowerStep;
+use sundog_poh::RecorderConfig;
+use sundog_tower::{Block, SavedError};
+use sundog_types::{Machine as _, Now, Slot, StakeThreshold, machine::earliest};
+use timeline::Timeline;
+use voting::Voting;
+
+/// The most data shreds of a block that are sent again at once: what a busy node sends in a tenth of a second.
+const RESENT_SHREDS_MAX: usize = 2_048;
+
+/// Proof of History with Tower BFT.
+pub(crate) struct TowerBft {
+    pub(crate) tower: Tower,
+    pub(crate) timeline: Timeline,
+    pub(crate) observed: ObservedVotes,
+    voting: Voting,
+    duplicates: DuplicateBlocks,
+    first_vote: FirstVote,
+    /// Set while the node looks for votes of an earlier run, because it has no tower file.
+    is_listening: bool,
+    pub(crate) quirks: Quirks,
+}
+
+impl TowerBft {
+    /// Restores the tower. Also returns the slot of its last vote.
+    pub(crate) fn restore(
+        origin: &Origin<'_>,
+        pace: RecorderConfig,
+        slot_time: Duration,
+    ) -> Result<(Self, Option<Slot>), SavedError> {
+        let restored = start::restore(origin)?;
+        let this = Self {
+            tower: restored.tower,
+            timeline: Timeline::new(pace, slot_time),
+            observed: ObservedVotes::default(),
+            voting: Voting::default(),
+            duplicates: DuplicateBlocks::new(),
+            first_vote: FirstVote::after(origin.root.slot()),
+            is_listening: restored.is_listening,
+            quirks: Quirks::default(),
+        };
+        Ok((this, restored.last_vote))
+    }
+
+    pub(super) fn handle(&mut self, input: Input<'_>, chain: &ChainView<'_>, out: &mut Out) {
+        use sundog_tower::Input as I;
+        let now = chain.now;
+        let known = &Known { tower: &self.tower, chain };
+        match input {
+            Input::Start => {
+                if let Some(ours) = voting::our_state(chain.forks.root_bank(), chain.config) {
+                    self.feed(now, I::OwnVote(ours), out);
+                }
+            }
+            Input::StartClock => self.build_on(chain.forks.root(), chain, out),
+            Input::Epoch(bank, epoch) => {
+                let Some(stakes) = bank.epoch_stakes(epoch) else { return };
+                let first = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
+                self.feed(now, I::Epoch { first, stakes }, out);
+            }
+            Input::ScheduleExtended => self.observed.schedule_extended(chain, out),
+            Input::Stored(slot) => self.first_vote.was_stored(slot),
+            Input::LedgerReplayed => self.feed(now, I::Reexecuted, out),
+            Input::Frozen(frozen) => self.frozen(frozen, chain, out),
+            Input::Dead(slot) => self.feed(now, I::Dead(slot), out),
+            Input::Duplicate(slot) => {
+                self.duplicates.proven(slot);
+                self.feed(now, I::Duplicate(slot), out);
+            }
+            Input::Ancestors(hashes) => self.duplicates.ancestors_agreed(hashes, known, out),
+            Input::Offered { from, slot, shreds } => {
+                let block_id = shreds.last().map(|shred| shred.merkle_root());
+                if self.duplicates.make_way(slot, block_id, known, out) {
+                    out.turbine(sundog_turbine::Input::Synced { from, shreds });
+                }
+            }
+            Input::RootMoved => self.duplicates.set_root(chain.forks.root()),
+            Input::GossipVote(from, transaction) => observed_votes::filter(from, transaction, &self.tower, chain, out),
+            Input::VerifiedVote(transaction) => {
+                self.observed.count(transaction, chain, out);
+                voting::offer_to_leader(transaction, out);
+            }
+            // An instant chain cannot wait for gossip to confirm a block.
+            Input::DirectVote(transaction) if chain.is_instant() => self.observed.count(transaction, chain, out),
+            Input::Announced(node, slots) => {
+                for &slot in slots {
+                    self.feed(now, I::Announced { node, slot }, out);
+                }
+            }
+            Input::Cast(OurVote::Tower(vote)) => {
+                self.first_vote.cast.get_or_insert(vote.slot);
+                let transaction = voting::cast(&vote, self.clock_slot(now, chain), chain, out);
+                self.observed.count(&transaction, chain, out);
+            }
+            Input::Saved(id) => self.feed(now, I::Saved { id }, out),
+            Input::Record { id, slot, mixin } => self.timeline.record(id, slot, mixin, out),
+            Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
+            Input::OurBlock(progress) => self.our_block(progress, chain, out),
+            Input::Timeout => self.drive(|tower, effects| tower.handle_timeout(now, effects), out),
+            Input::LeaderTimeout => self.try_lead(chain, out),
+            Input::Maintain => self.maintain(chain, out),
+            Input::Phase(Phase::Received)
+                if self.is_listening && start::has_listened(self.votes(), self.tip(chain), chain) =>
+            {
+                self.is_listening = false;
+                self.feed(now, I::CaughtUp, out);
+            }
+            Input::Step(Step::Tower(step)) => self.step(step, chain, out),
+            _ => {}
+        }
+    }
+
+    pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
+        earliest(self.tower.poll_timeout(), self.timeline.poll_timeout(chain))
+    }
+
+    pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
+        self.tower.check_invariants();
+        self.timeline.check_invariants();
+        assert!(chain.root <= self.tower.root(), "the node has rooted {}, but its tower has not", chain.root);
+    }
+
+    pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
+        self.timeline.parent().unwrap_or(chain.forks.root())
+    }
+
+    pub(super) fn clock_slot(&self, now: Now, chain: &ChainView<'_>) -> Slot {
+        self.timeline.slot_at(now, chain)
+    }
+
+    pub(super) const fn slot_time(&self) -> Duration {
+        self.timeline.slot_time
+    }
+
+    pub(super) const fn votes(&self) -> &ClusterVotes {
+        &self.observed.cluster
+    }
+
+    /// A node keeps catching up for as long as a supermajority makes progress without it.
+    pub(super) fn lag(&self, chain: &ChainView<'_>) -> Lag {
+        let must_wait = self.quirks.never_gives_up || self.first_vote.others_advance(chain.now, self.slot_time());
+        self.votes().lag(chain.forks, !must_wait)
+    }
+
+    pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {
+        Report::Tower(Box::new(TowerReport::new(&self.tower, self.voting.abstained, chain.forks, chain.confirmed)))
+    }
+
+    fn feed(&mut self, now: Now, input: sundog_tower::Input, out: &mut Out) {
+        self.drive(|tower, effects| tower.handle(now, input, effects), out);
+    }
+
+    fn drive(&mut self, turn: impl FnOnce(&mut Tower, &mut Vec<sundog_tower::Effect>), out: &mut Out) {
+        let mut effects = Vec::new();
+        turn(&mut self.tower, &mut effects);
+        for effect in effects {
+            out.push(Effect::Queue(Step::Tower(TowerStep::Effect(effect))));
+        }
+    }
+
+    fn step(&mut self, step: TowerStep, chain: &ChainView<'_>, out: &mut Out) {
+        let known = &Known { tower: &self.tower, chain };
+        match step {
+            TowerStep::Input(input) => self.feed(chain.now, input, out),
+            TowerStep::Effect(effect) => self.tower_effect(effect, chain, out),
+            TowerStep::Dumped { slot, proven } => {
+                self.replan(chain, out);
+                self.feed(chain.now, sundog_tower::Input::Forgotten { slot, proven }, out);
+            }
+            TowerStep::Trace(slot) => self.duplicates.trace(slot, known, out),
+            TowerStep::GiveUp => self.duplicates.give_up(known, out),
+            TowerStep::Review => {
+                self.duplicates.review(known, out);
+                // Only a supermajority without our stake finalizes blocks without us. Any less needs our votes, and
+                // our blocks to carry them if we are locked out on another fork.
+                let us = chain.config.vote_account();
+                if let Some(voted) = self.votes().reached_without(us, StakeThreshold::OverTwoThirds, chain.forks) {
+                    self.first_vote.others_voted(chain.now, voted);
+                }
+                self.observed.cluster.track_lag(chain.now, self.timeline.slot_time, chain.forks);
+            }
+        }
+    }
+
+    fn tower_effect(&mut self, effect: sundog_tower::Effect, chain: &ChainView<'_>, out: &mut Out) {
+        use sundog_tower::Effect as E;
+        match effect {
+            E::Save { id, bytes } => out.push(Effect::Save { id, bytes }),
+            E::Vote { blockhash_of, .. }
+                if voting::is_stale(blockhash_of, self.votes(), chain) && self.lag(chain) != Lag::GaveUp =>
+            {
+                out.counters().stale_votes += 1;
+            }
+            E::Vote { vote, blockhash_of, last_slot } => {
+                if let Some(vote) = self.voting.prepare(vote, last_slot, blockhash_of, chain) {
+                    out.push(Effect::Vote(OurVote::Tower(Box::new(vote))));
+                }
+            }
+            E::Root { slot } => out.push(Effect::Rooted(slot)),
+            E::Reset { slot } => self.build_on(slot, chain, out),
+            E::Confirmed { slot, .. } => out.push(Effect::Confirmed(slot)),
+            E::Finalized { slot } => out.push(Effect::Finalized(slot)),
+            E::OtherVersion { slot, hash } => {
+                self.duplicates.other_version(slot, hash, &Known { tower: &self.tower, chain }, out);
+            }
+            E::Diverged(found) => out.event(Event::Diverged(Box::new(found))),
+            E::Abandoned { slot, hash, root } => out.event(Event::Abandoned { slot, hash, root }),
+            E::Abstained { slot, why } => self.voting.abstain(slot, why, out),
+        }
+    }
+
+    fn frozen(&mut self, frozen: &Frozen, chain: &ChainView<'_>, out: &mut Out) {
+        let bank = &frozen.bank;
+        if let Some(first) = self.first_vote.looks_for(bank.slot()) {
+            let landed = voting::our_state(bank, chain.config).and_then(|ours| ours.lockouts.last().copied());
+            self.first_vote.landed = landed.is_some_and(|(slot, _)| slot >= first.get());
+        }
+        let epoch_stakes = bank.current_epoch_stakes();
+        let block = Block {
+            slot: bank.slot(),
+            parent: bank.parent_slot(),
+            parent_hash: bank.parent_hash(),
+            hash: bank.hash(),
+            block_id: frozen.block_id.unwrap_or_default(),
+            leader: bank.leader(),
+            mine: frozen.mine,
+            votes: voting::voter_states(bank, chain.config),
+            total_stake: epoch_stakes.total(),
+            epoch_stakes,
+        };
+        self.feed(chain.now, sundog_tower::Input::Frozen(block), out);
+    }
+
+    fn maintain(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        // Our last block on this fork has not propagated for too long.
+        if let Some(slot) = self.tower.resend(chain.now) {
+            let mut shreds = chain.ledger.data_shreds(slot).unwrap_or_default();
+            shreds.truncate(RESENT_SHREDS_MAX);
+            out.counters().spread_again += 1;
+            out.turbine(sundog_turbine::Input::OwnAgain { shreds });
+        }
+        // The newest votes may all be for blocks that are not duplicate-confirmed, and no trace begins at those.
+        let mut voted = BTreeSet::from_iter(self.observed.wanted(chain));
+        voted.extend(self.tower.newest_chosen().filter(|slot| chain.forks.lacks(*slot)));
+        for step in voted.into_iter().map(TowerStep::Trace).chain([TowerStep::GiveUp, TowerStep::Review]) {
+            out.push(Effect::Then(Step::Tower(step)));
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Vote transactions outside of blocks: they confirm blocks, and show which blocks this node must repair.
+
+use super::step::TowerStep;
+use crate::{
+    consensus::{
+        chain_view::ChainView,
+        cluster_votes::ClusterVotes,
+        ports::{Effect, Out, Step},
+    },
+    job::Job,
+    ports::Event,
+};
+use solana_transaction::versioned::VersionedTransaction;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+use sundog_tower::{Consensus, Input, VoterState};
+use sundog_types::{
+    Pubkey, Slot,
+    schedule::LEADER_WINDOW_SLOTS,
+    vote::{ParsedVote, parse_vote},
+};
+
+/// The most voted-for slots that are requested at a time.
+const WANTED_MAX: usize = 64;
+/// How many leader windows at the end of the schedule are searched for a block. Offline leaders leave some empty.
+const WINDOWS_TRIED: u64 = 8;
+/// The most slots that are kept of another validator's tower: all of a valid one.
+const TOWER_SLOTS_MAX: usize = 32;
+
+#[derive(Default)]
+pub(crate) struct ObservedVotes {
+    pub(crate) cluster: ClusterVotes,
+    /// The tower of each latest vote whose last slot had no known leader. It shows the way to that slot.
+    distant_towers: BTreeMap<Pubkey, Vec<Slot>>,
+}
+
+impl ObservedVotes {
+    /// Counts a verified vote toward optimistic confirmation, and requests its block if this node lacks it.
+    pub(super) fn count(&mut self, transaction: &VersionedTransaction, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(parsed) = parse_vote(transaction).filter(|vote| is_authorized(vote, chain)) else { return };
+        let ParsedVote { vote_account, voted, .. } = parsed;
+        let slot = Slot::new(parsed.last_slot);
+        // This comes first: the vote may confirm a block, and RPC clients compare the two.
+        if self.cluster.add(vote_account, slot) {
+            if slot >= chain.leaders.known_end() {
+                let tower = voted.slots.iter().rev().take(TOWER_SLOTS_MAX).map(|(slot, _)| Slot::new(*slot));
+                self.distant_towers.insert(vote_account, tower.collect());
+            } else {
+                self.distant_towers.remove(&vote_account);
+            }
+            let signature = transaction.signatures.first().copied().unwrap_or_default();
+            out.event(Event::VoteSeen { vote: Arc::new(voted.clone()), signature });
+        }
+        self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
+        let seen = Input::VoteSeen { vote_account, slot, hash: voted.hash, block_id: voted.block_id };
+        out.push(Effect::Then(Step::Tower(TowerStep::Input(seen))));
+        if chain.config.vote_account() == Some(vote_account) {
+            let last_timestamp = voted.timestamp.unwrap_or_default();
+            let ours = VoterState { vote_account, stake: 0, lockouts: voted.slots, root: voted.root, last_timestamp };
+            out.push(Effect::Then(Step::Tower(TowerStep::Input(Input::OwnVote(ours)))));
+        }
+        if chain.forks.lacks(slot) {
+            out.turbine(sundog_turbine::Input::Wanted(self.wanted(chain)));
+        }
+    }
+
+    /// A longer schedule brings repair closer to the distant votes.
+    pub(super) fn schedule_extended(&self, chain: &ChainView<'_>, out: &mut Out) {
+        if !self.distant_towers.is_empty() {
+            out.turbine(sundog_turbine::Input::Wanted(self.wanted(chain)));
+        }
+    }
+
+    /// The slots of the latest votes that this node lacks, the lowest first.
+    ///
+    /// Shreds of a slot beyond the leader schedule cannot be verified. For such a vote, the highest scheduled slot of its
+    /// tower is wanted too: replaying it moves the root, which extends the schedule. On a halted cluster, no later vote
+    /// or shred would lead there. Nor may the tower, whose later votes can have expired, so the last slots of the last
+    /// scheduled leader windows are tried as well.
+    ///
+    /// Older votes are ignored, because repair finds a missing block from whatever is built on it. Agave also requests
+    /// slots that 52 % of the stake announce in EpochSlots, but an announcement carries no hash, so it says no more
+    /// than a block built on that slot does.
+    pub(crate) fn wanted(&self, chain: &ChainView<'_>) -> Vec<Slot> {
+        let stakes = chain.forks.root_bank().current_epoch_stakes();
+        let staked = self.cluster.latest.iter().filter(|(account, _)| stakes.of_vote_account(account) > 0);
+        let mut slots: BTreeSet<Slot> = staked.map(|(_, slot)| *slot).collect();
+        let end = chain.leaders.known_end();
+        for tower in self.distant_towers.values().filter(|tower| tower.iter().any(|slot| *slot >= end)) {
+            let Some(scheduled) = tower.iter().copied().filter(|slot| *slot < end).max() else { continue };
+            let window_ends = (0..WINDOWS_TRIED).map(|back| end.saturating_sub(1 + back * LEADER_WINDOW_SLOTS));
+            slots.extend(window_ends.filter(|slot| *slot > scheduled).chain([scheduled]));
+        }
+        slots.into_iter().filter(|slot| chain.forks.lacks(*slot)).take(WANTED_MAX).collect()
+    }
+}
+
+/// Has the signatures of a vote from gossip verified, if it could count. A vote in our name comes from an earlier run or
+/// a duplicate instance, and matters only if the tower does not know it.
+pub(super) fn filter(
+    from: Pubkey,
+    vote: Box<VersionedTransaction>,
+    tower: &Consensus,
+    chain: &ChainView<'_>,
+    out: &mut Out,
+) {
+    let Some(parsed) = parse_vote(&vote) else { return };
+    let is_from_us = from == chain.config.identity;
+    let is_our_account = chain.config.vote_account() == Some(parsed.vote_account);
+    if is_from_us && (!is_our_account || tower.knows_vote(&parsed.voted.slots, parsed.voted.root)) {
+        return;
+    }
+    if is_authorized(&parsed, chain) {
+        out.push(Effect::Verify(Job::CheckVote(vote)));
+    } else if !is_from_us {
+        out.counters().strange_votes += 1;
+    }
+}
+
+/// Whether the signer may vote for the account in the epoch of the slot. If the root does not fix that epoch's stakes
+/// yet, as on a node that is far behind, the root's own epoch decides.
+fn is_authorized(parsed: &ParsedVote, chain: &ChainView<'_>) -> bool {
+    let root = chain.forks.root_bank();
+    let epoch = chain.leaders.epoch(Slot::new(parsed.last_slot));
+    let stakes = root.epoch_stakes(epoch).unwrap_or_else(|| root.current_epoch_stakes());
+    stakes.by_vote_account.get(&parsed.vote_account).is_some_and(|vote| vote.authorized_voter == parsed.voter)
+}

@@ -1,0 +1,105 @@
+//! Why Tower BFT keeps this node from voting or leading.
+
+use super::{TowerBft, report::abstention};
+use crate::{
+    consensus::{
+        chain_view::ChainView,
+        cluster_votes::Lag,
+        obstacle::{Duty, Obstacle},
+    },
+    replay::slots::Block,
+};
+use std::time::Duration;
+use sundog_telemetry::Cause;
+use sundog_tower::Verdict;
+use sundog_types::Slot;
+
+/// A node leads no slot before it sees peers with two thirds of the stake, or this much time has passed.
+const LEAD_AFTER: Duration = Duration::from_secs(10);
+/// After this many slots without a confirmation, the node looks for the cause even while it can still vote.
+const STALLED_SLOTS: u64 = 16;
+
+impl TowerBft {
+    /// Why this node would not begin a block in `slot`.
+    pub(super) fn leader_obstacle(&self, slot: Slot, chain: &ChainView<'_>) -> Option<Obstacle> {
+        let obstacle = |cause, why: &str| Some(Obstacle::to(Duty::Lead, cause, why));
+        // A block made before the others' votes arrived does not entitle a node that never votes to lead for good.
+        let never_voted = self.first_vote.cast.is_none() && !self.quirks.leads_without_voting;
+        let is_untried = chain.producer.last_begun().is_none() || never_voted;
+        if let Some(wait) = &chain.cluster.wait {
+            obstacle(Cause::Starting, &wait.attendance.to_string())
+        } else if chain.is_replaying_ledger {
+            obstacle(Cause::Starting, "it is replaying its ledger")
+        } else if !chain.cluster.saw_supermajority && chain.now.since(chain.config.started) < LEAD_AFTER {
+            obstacle(Cause::Starting, "it has not seen two thirds of the stake in gossip yet")
+        } else if let Lag::Behind(slots) = self.lag(chain) {
+            obstacle(Cause::Behind, &format!("it is {slots} slots behind the cluster's votes"))
+        } else if chain.forks.is_nearly_full() {
+            obstacle(Cause::NoProgress, "it has reached the limit on unrooted blocks")
+        } else if !self.tower.may_build(self.tip(chain), slot) {
+            obstacle(Cause::Propagation, "its last block has not propagated to more than a third of the stake")
+        } else if is_untried && self.first_vote.waits(chain.now, self.slot_time()) {
+            obstacle(Cause::Starting, "none of its votes has landed since it started")
+        } else {
+            None
+        }
+    }
+
+    pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
+        let clock = self.clock_slot(chain.now, chain);
+        let mut obstacles = Vec::from_iter(self.tower.decision().and_then(|decision| abstention(decision, clock)));
+        if !obstacles.is_empty() || clock > chain.confirmed.saturating_add(STALLED_SLOTS) {
+            obstacles.extend(self.bad_block(chain));
+            obstacles.extend(self.absent_stake(chain));
+        }
+        if let Some(slot) = self.tower.diverged() {
+            let what = format!("disagrees with over a third of the stake on the bank hash of slot {slot}");
+            obstacles.push(Obstacle::observed(Cause::BankHashMismatch, what));
+        }
+        let is_staked = chain.forks.root_bank().current_epoch_stakes().of_node(&chain.config.identity) > 0;
+        if let Some(why) = self.vote_account_problem(is_staked, chain) {
+            obstacles.push(Obstacle::to(Duty::Vote, Cause::VoteAccount, why));
+        }
+        if is_staked {
+            obstacles.extend(self.leader_obstacle(clock, chain));
+        }
+        obstacles
+    }
+
+    fn vote_account_problem(&self, is_staked: bool, chain: &ChainView<'_>) -> Option<String> {
+        let decision = self.tower.decision()?;
+        let lacks_stake = decision.vote == Verdict::Nothing && decision.best.0 > self.tower.root();
+        Some(match (chain.config.vote_account(), self.voting.missing_voter) {
+            (None, _) if is_staked => "it has stake, but was started without a vote account".to_owned(),
+            (_, Some(voter)) => format!("it does not have the keypair for the authorized voter {voter}"),
+            (Some(account), _) if lacks_stake => format!("no stake is delegated to its vote account {account}"),
+            _ => return None,
+        })
+    }
+
+    /// The first unconfirmed block that is duplicate, or else dead. Blocks on the other version of a duplicate are dead
+    /// here, which is only a symptom.
+    fn bad_block(&self, chain: &ChainView<'_>) -> Option<Obstacle> {
+        if let Some(slot) = self.duplicates.first_duplicate(chain.confirmed) {
+            let what = format!("has seen duplicate blocks for slot {slot}, and neither is duplicate-confirmed");
+            return Some(Obstacle::observed(Cause::DuplicateBlock, what));
+        }
+        let (slot, _) = chain.forks.above(chain.confirmed).find(|(_, block)| matches!(block, Block::Dead))?;
+        Some(Obstacle::observed(Cause::InvalidBlock, format!("cannot replay slot {slot} or any block built on it")))
+    }
+
+    /// Stake that is not in gossip and has not voted since our start, if the rest is no supermajority.
+    fn absent_stake(&self, chain: &ChainView<'_>) -> Option<Obstacle> {
+        let stakes = chain.forks.get(chain.forks.highest())?.bank.current_epoch_stakes();
+        let mut absent = 0;
+        for (account, vote) in &stakes.by_vote_account {
+            let is_online = vote.node == chain.config.identity || chain.cluster.is_in_gossip(&vote.node);
+            if !is_online && !self.votes().latest.contains_key(account) {
+                absent += u128::from(vote.stake);
+            }
+        }
+        let total = u128::from(stakes.total().max(1));
+        let what = format!("sees {} % of the stake offline", absent * 100 / total);
+        (absent * 3 >= total).then_some(Obstacle::observed(Cause::StakeOffline, what))
+    }
+}

@@ -1,0 +1,290 @@
+//! Leader timing under Tower BFT: when this node's slots begin, and how the PoH recorder paces them.
+//!
+//! ```text
+//!   reset to a parent -> plan our next slot -> PoH ticks early -> begin -> ticks and records ... -> last tick
+//! ```
+//!
+//! Slots follow the timeline of the block that they build on: after a reset at time `t` to a block of slot `R`, slot
+//! `N` begins at `t + (N - R - 1) * slot`. The recorder hashes the ticks of the missing slots before that moment, fast,
+//! so that a slot after missing leaders still begins on time.
+//!
+//! A block can make up for a limited number of missing slots, and leaders are known for one epoch ahead. A cluster that
+//! stood still for longer, for example because all its processes were halted, goes on all the same: the timeline starts
+//! over at the slot after the parent, as often as needed, and on all nodes alike.
+
+use super::leader_rules::{ROTATION_SLOTS, grace_halves};
+use crate::{
+    consensus::{chain_view::ChainView, ports::Out},
+    ports::Effect,
+    producer::ports::{Input as Produce, Tick},
+    replay::progress::Frozen,
+};
+use std::{collections::VecDeque, time::Duration};
+use sundog_poh::{RecorderConfig, RecorderEffect, RecorderInput};
+use sundog_types::{Hash, Now, Slot, TickHeight, schedule::LEADER_WINDOW_SLOTS};
+
+/// How far ahead the schedule is searched for our next slot.
+const LOOKAHEAD_SLOTS: u64 = 2_048;
+/// The most missing slots that a block makes up for: their ticks are entries of the block (48 bytes each, 64 a slot),
+/// and must leave space for a full block's transactions among the slot's 32,768 data shreds.
+pub(crate) const MISSING_SLOTS_MAX: u64 = 3_072;
+/// The most ticks that wait for a block: those of the missing slots and of the windows after them.
+const TICKS_MAX: usize = 64 * (MISSING_SLOTS_MAX + 4 * LEADER_WINDOW_SLOTS) as usize;
+// A block names its parent by a distance of 16 bits (protocol/shreds.md#headers).
+const _: () = assert!(MISSING_SLOTS_MAX < 65_535);
+/// The most leader slots in a row that are passed over because they already have shreds. The next reset looks further.
+const TAKEN_SLOTS_MAX: usize = 64;
+
+/// The parent of our next block, and its timeline.
+#[derive(Clone, Copy)]
+struct Reset {
+    slot: Slot,
+    /// When the slot after it begins.
+    at: Now,
+    mine: bool,
+}
+
+/// Our next slot.
+#[derive(Clone, Copy)]
+struct Plan {
+    slot: Slot,
+    /// When the slot after the parent begins, or began, on this timeline.
+    since: Now,
+    /// When the recorder must start in order to be ready.
+    wake: Now,
+    start: Now,
+}
+
+pub(crate) struct Timeline {
+    pub(super) slot_time: Duration,
+    reset: Option<Reset>,
+    /// A parent that the tower chose while we were producing. It applies once our block is done.
+    pub(crate) next_parent: Option<Slot>,
+    plan: Option<Plan>,
+    pace: RecorderConfig,
+    /// Output of the recorder from an earlier generation is ignored.
+    pub(crate) generation: u64,
+    /// The last slot that the recorder ticks to, while it runs.
+    ticking_to: Option<Slot>,
+    /// Ticks that no block holds yet.
+    ticks: VecDeque<Tick>,
+    /// Our block that the recorder's chain runs through, so that the next block may use the ticks that follow.
+    carried: Option<Slot>,
+}
+
+impl Timeline {
+    pub(super) fn new(pace: RecorderConfig, slot_time: Duration) -> Self {
+        let (reset, next_parent, plan, generation, ticking_to, ticks, carried) = Default::default();
+        Self { slot_time, reset, next_parent, plan, pace, generation, ticking_to, ticks, carried }
+    }
+
+    pub(crate) fn parent(&self) -> Option<Slot> {
+        self.reset.map(|reset| reset.slot)
+    }
+
+    pub(super) const fn has_plan(&self) -> bool {
+        self.plan.is_some()
+    }
+
+    pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
+        let plan = if chain.producer.is_busy() { None } else { self.plan }?;
+        Some(if self.ticking_to.is_some() { plan.start } else { plan.wake })
+    }
+
+    pub(super) fn check_invariants(&self) {
+        assert!(self.plan.is_none_or(|plan| Some(plan.slot) > self.parent()), "our next slot precedes its parent");
+        assert!(self.ticking_to.is_some() || self.ticks.is_empty(), "ticks of a stopped recorder remain");
+    }
+
+    /// The slot that the clock is in.
+    pub(super) fn slot_at(&self, now: Now, chain: &ChainView<'_>) -> Slot {
+        let Some(reset) = self.reset else { return chain.forks.root() };
+        let reset = self.current_lap(reset, now, chain);
+        let elapsed = now.since(reset.at).as_micros() / self.slot_time.as_micros().max(1);
+        reset.slot.next().saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
+    }
+
+    /// Starts the timeline of a new parent, and plans our next slot on it.
+    pub(super) fn reset(&mut self, parent: &Frozen, chain: &ChainView<'_>, out: &mut Out) {
+        let slot = parent.bank.slot();
+        let at = if parent.mine && self.ticking_to.is_some() && self.carried == Some(slot) {
+            // The recorder has run on through our own block, so the old timeline continues.
+            let before = self.reset.expect("our block had a parent");
+            let steps = slot.since(before.slot).map_or(0, |slots| u32::try_from(slots.get()).unwrap_or(u32::MAX));
+            let on_time = before.at.after(self.slot_time * steps);
+            if chain.is_instant() { on_time.min(chain.now) } else { on_time }
+        } else {
+            self.stop_recorder(out);
+            chain.now
+        };
+        self.slot_time = parent.bank.slot_time(slot.next()).duration;
+        self.reset = Some(Reset { slot, at, mine: parent.mine });
+        self.next_parent = None;
+        self.plan(slot.next(), chain, out);
+    }
+
+    /// Plans our first slot at or after `from`. A recorder that would not reach the end of that slot is stopped, and
+    /// started again later.
+    pub(super) fn plan(&mut self, from: Slot, chain: &ChainView<'_>, out: &mut Out) {
+        self.plan = if chain.cluster.wait.is_some() { None } else { self.next_plan(from, chain) };
+        let Some(plan) = self.plan else { return };
+        if Some(plan.since) != self.reset.map(|reset| reset.at) || Some(plan.slot) > self.ticking_to {
+            self.stop_recorder(out);
+        }
+    }
+
+    /// Starts the recorder when it is time, and returns the planned slot once that has begun.
+    pub(super) fn due_slot(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<Slot> {
+        let plan = if chain.producer.is_busy() { None } else { self.plan }?;
+        if self.ticking_to.is_none() && chain.now.reached(plan.wake) {
+            self.start_recorder(plan, chain, out);
+        }
+        chain.now.reached(plan.start).then_some(plan.slot)
+    }
+
+    pub(super) fn begin(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
+        self.plan = None;
+        if let Some(parent) = self.parent().filter(|parent| chain.forks.get(*parent).is_some()) {
+            self.carried = Some(slot);
+            out.produce(Produce::Begin { slot, parent });
+            out.produce(self.take_ticks(slot));
+        }
+    }
+
+    /// Gives our block its ticks, unless a job has its bank.
+    pub(super) fn pass_ticks(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        if let Some(block) = chain.producer.block().filter(|block| block.bank.is_some()) {
+            out.produce(self.take_ticks(block.slot));
+        }
+    }
+
+    /// The ticks that piled up while the batch was executed precede its entry.
+    pub(super) fn record(&mut self, id: u64, slot: Slot, mixin: Hash, out: &mut Out) {
+        out.external(Effect::Poh(RecorderInput::Record { generation: self.generation, id, slot, mixins: vec![mixin] }));
+        out.produce(self.take_ticks(slot));
+    }
+
+    /// Has the recorder make the remaining ticks of a slot at once.
+    pub(super) fn finish_slot(&self, slot: Slot, out: &mut Out) {
+        out.external(Effect::Poh(RecorderInput::Finish { generation: self.generation, slot }));
+    }
+
+    pub(super) fn handle_poh(&mut self, effect: RecorderEffect, chain: &ChainView<'_>, out: &mut Out) {
+        match effect {
+            RecorderEffect::Tick { generation, height, num_hashes, hash } if generation == self.generation => {
+                if self.ticks.len() < TICKS_MAX {
+                    self.ticks.push_back(Tick { height, num_hashes, hash });
+                }
+                self.pass_ticks(chain, out);
+            }
+            RecorderEffect::Recorded { generation, entries, .. } if generation == self.generation => {
+                let (num_hashes, hash) = *entries.first().expect("one entry for one mixin");
+                out.produce(Produce::Recorded { num_hashes, hash });
+            }
+            RecorderEffect::Refused { generation, .. } if generation == self.generation => {
+                out.produce(Produce::Refused)
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn abandon(&mut self, out: &mut Out) {
+        self.plan = None;
+        self.stop_recorder(out);
+    }
+
+    pub(super) fn stop_recorder(&mut self, out: &mut Out) {
+        self.generation += 1;
+        self.ticks.clear();
+        self.carried = None;
+        if self.ticking_to.take().is_some() {
+            out.external(Effect::Poh(RecorderInput::Sleep));
+        }
+    }
+
+    fn start_recorder(&mut self, plan: Plan, chain: &ChainView<'_>, out: &mut Out) {
+        let Some(reset) = self.reset else { return };
+        let Some(Frozen { bank, .. }) = chain.forks.get(reset.slot) else {
+            // Another fork was rooted, and the reset to it will make a new plan.
+            self.plan = None;
+            return;
+        };
+        // A feature gate may have changed the slot time.
+        let time = bank.slot_time(plan.slot);
+        let ticks_per_slot = self.pace.ticks_per_slot;
+        let tick = time.duration / u32::try_from(ticks_per_slot).expect("a genesis has a few thousand at most");
+        let pace = RecorderConfig { ticks_per_slot, tick, hashes_per_tick: time.hashes_per_tick };
+        if std::mem::replace(&mut self.pace, pace) != pace {
+            out.external(Effect::Poh(RecorderInput::Pace(pace)));
+        }
+        // The recorder runs on through our slots that follow, two windows at most.
+        let following = (1..=2 * LEADER_WINDOW_SLOTS).map(|next| plan.slot.saturating_add(next));
+        let ours = following.take_while(|slot| chain.is_leader(*slot) && bank.slot_time(*slot) == time);
+        let last = ours.last().unwrap_or(plan.slot);
+        out.produce(Produce::MarkLed(last));
+        self.reset = Some(Reset { at: plan.since, ..reset });
+        self.ticking_to = Some(last);
+        out.external(Effect::Poh(RecorderInput::Start {
+            generation: self.generation,
+            tick_height: TickHeight::end_of(reset.slot, ticks_per_slot),
+            hash: bank.last_blockhash(),
+            since: plan.since,
+            until: TickHeight::end_of(last, ticks_per_slot),
+        }));
+    }
+
+    fn take_ticks(&mut self, slot: Slot) -> Produce {
+        let end = TickHeight::end_of(slot, self.pace.ticks_per_slot);
+        Produce::Ticks(std::iter::from_fn(|| self.ticks.pop_front_if(|tick| tick.height <= end)).collect())
+    }
+
+    /// The reset as of `now`, on a timeline that starts over after every [`reach`].
+    fn current_lap(&self, reset: Reset, now: Now, chain: &ChainView<'_>) -> Reset {
+        let lap = self.slot_time * reach(reset.slot, chain);
+        let laps = now.since(reset.at).as_micros() / lap.as_micros().max(1);
+        Reset { at: reset.at.after(lap * u32::try_from(laps).unwrap_or(u32::MAX)), ..reset }
+    }
+
+    /// Our next slot at or after `from` in this lap, or else our first in the next lap.
+    fn next_plan(&self, from: Slot, chain: &ChainView<'_>) -> Option<Plan> {
+        let this_lap = self.current_lap(self.reset?, chain.now, chain);
+        let next_lap = Reset { at: this_lap.at.after(self.slot_time * reach(this_lap.slot, chain)), ..this_lap };
+        self.plan_in(this_lap, from, chain).or_else(|| self.plan_in(next_lap, next_lap.slot.next(), chain))
+    }
+
+    fn plan_in(&self, lap: Reset, from: Slot, chain: &ChainView<'_>) -> Option<Plan> {
+        let first = next_free_slot(lap.slot.max(chain.producer.last_led().unwrap_or_default()).next(), chain)?;
+        let halves = grace_halves(chain.leaders, &chain.config.identity, (lap.slot, lap.mine), first);
+        let mut not_before = from.max(first.saturating_add(u64::from(halves / 2)));
+        if chain.now.since(lap.at) > self.slot_time {
+            not_before = not_before.max(self.slot_at(chain.now, chain));
+        }
+        let slot = next_free_slot(not_before, chain)?;
+        let missing = |slot: Slot| u32::try_from(slot.get().saturating_sub(lap.slot.next().get())).unwrap_or(u32::MAX);
+        if missing(slot) >= reach(lap.slot, chain) {
+            return None;
+        }
+        let begins = |slot| lap.at.after(self.slot_time.saturating_mul(missing(slot)));
+        let start = begins(slot).max(begins(first).after(self.slot_time * halves / 2));
+        // One slot, and a tenth of the missing ones: the recorder makes late ticks twenty times as fast as they fall due.
+        let early = self.slot_time + self.slot_time / 10 * missing(slot).min(1_000);
+        let wake = lap.at.after(begins(slot).since(lap.at).saturating_sub(early));
+        Some(Plan { slot, since: lap.at, wake, start })
+    }
+}
+
+/// How many slots after `parent` the next block may come. It can make up for a limited number of missing slots. And only
+/// half of the slots whose leaders are known are used: the rest is left for moving the root, which schedules more.
+fn reach(parent: Slot, chain: &ChainView<'_>) -> u32 {
+    let scheduled = chain.leaders.known_end().since(parent.next()).map_or(0, |slots| slots.get());
+    // If no leader is known after it, nothing follows, whatever the time.
+    let usable = if scheduled == 0 { u64::MAX } else { (scheduled / 2).max(scheduled.min(ROTATION_SLOTS)) };
+    u32::try_from(usable.min(MISSING_SLOTS_MAX + 1)).expect("a few thousand")
+}
+
+/// Our first slot from `from` on that has no shreds. An earlier run or a duplicate instance may have produced some.
+fn next_free_slot(from: Slot, chain: &ChainView<'_>) -> Option<Slot> {
+    let next = |from| chain.leaders.next_slot_of(&chain.config.identity, from, LOOKAHEAD_SLOTS);
+    let ours = std::iter::successors(next(from), |slot| next(slot.next()));
+    ours.take(TAKEN_SLOTS_MAX).find(|slot| chain.turbine.slot_status(*slot).is_none())
+}

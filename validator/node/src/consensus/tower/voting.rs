@@ -1,0 +1,153 @@
+//! Our Tower BFT votes: from the tower's decision to a signed transaction on its way to the leaders.
+
+use crate::{
+    config::Config,
+    consensus::{
+        chain_view::ChainView,
+        cluster_votes::ClusterVotes,
+        ports::{Out, TowerVote},
+    },
+    ports::{Effect, Socket},
+};
+use bytes::Bytes;
+use solana_transaction::versioned::VersionedTransaction;
+use std::net::SocketAddr;
+use sundog_gulfstream::Source;
+use sundog_runtime::{Bank, VoteAccount};
+use sundog_tower::{Abstain, VoterState};
+use sundog_types::{
+    Pubkey, Slot, StakeThreshold,
+    vote::{VoteOnWire, tower_sync_transaction},
+};
+
+/// A vote goes directly to the leaders of the slots this far from now (protocol/votes.md#casting).
+const LEADER_OFFSETS: [u64; 2] = [0, 2];
+/// The most other nodes that get a vote directly on an instant chain. The rest learn of it from gossip.
+const INSTANT_RECIPIENTS_MAX: usize = 64;
+/// A vote this far behind the cluster's is not sent: it would be worthless by the time a leader had it, and a node
+/// that catches up would send one for every block. Its lockout applies all the same.
+const STALE_VOTE_SLOTS: u64 = 256;
+
+/// Why this node last failed to vote.
+#[derive(Default)]
+pub(super) struct Voting {
+    /// The authorized voter whose key is missing.
+    pub(super) missing_voter: Option<Pubkey>,
+    pub(super) abstained: Option<(Slot, Abstain)>,
+}
+
+impl Voting {
+    /// Finds the blockhash and the key for a vote that is durable in the tower.
+    pub(super) fn prepare(
+        &mut self,
+        vote: VoteOnWire,
+        slot: Slot,
+        blockhash_of: Slot,
+        chain: &ChainView<'_>,
+    ) -> Option<TowerVote> {
+        let voter = chain.config.voter.as_ref()?;
+        let bank = &chain.forks.get(blockhash_of)?.bank;
+        match voter.key(bank) {
+            Ok(key) => {
+                self.missing_voter = None;
+                Some(TowerVote { vote, slot, blockhash: bank.last_blockhash(), key: key.clone() })
+            }
+            Err(authorized) => {
+                if self.missing_voter.replace(authorized) != Some(authorized) {
+                    tracing::warn!(account = %voter.account, voter = %authorized, "not voting: the keypair for the vote \
+                        account's authorized voter is missing; pass it with --authorized-voter");
+                }
+                None
+            }
+        }
+    }
+
+    /// Counts an abstention, and logs what to do if an earlier run is the reason.
+    pub(super) fn abstain(&mut self, slot: Slot, why: Abstain, out: &mut Out) {
+        *out.counters().abstained.entry(why.name()).or_default() += 1;
+        let before = self.abstained.replace((slot, why));
+        if before.is_some_and(|(_, before)| before.name() == why.name()) {
+            return;
+        }
+        match why {
+            Abstain::Forgotten { last } => tracing::error!(
+                %last,
+                "this node does not vote: its vote account has a vote that is not in its tower file, so the file is \
+                 missing or stale, or another instance is voting; restore the latest tower file to the ledger \
+                 directory and restart, or, if it is permanently lost and no other instance is running, start with \
+                 --vote-without-tower true, which waits for all known lockouts to expire"
+            ),
+            Abstain::Waiting { until } => {
+                tracing::warn!(%slot, %until, "this node will vote without its tower file once all known lockouts have expired");
+            }
+            Abstain::Listening => {
+                tracing::info!(%slot, "there is no tower file: checking for votes from an earlier run before voting");
+            }
+            _ => {}
+        }
+    }
+}
+
+/// An old vote that is sent again with a new blockhash is not stale: its fork may win only once it has landed.
+pub(super) fn is_stale(blockhash_of: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
+    votes.reached_by(StakeThreshold::OverOneThird, chain.forks) > Some(blockhash_of.saturating_add(STALE_VOTE_SLOTS))
+}
+
+/// Signs a vote, and sends it to gossip and to the leaders from the slot `clock` on.
+pub(super) fn cast(ours: &TowerVote, clock: Slot, chain: &ChainView<'_>, out: &mut Out) -> VersionedTransaction {
+    let transaction = tower_sync_transaction(&ours.vote, ours.blockhash, &chain.config.key, &ours.key);
+    out.event(ours.event());
+    out.counters().votes += 1;
+    out.gossip(sundog_gossip::Input::PublishVote { transaction: transaction.clone(), slot: ours.slot });
+    if let Some(bytes) = offer_to_leader(&transaction, out) {
+        for to in recipients(clock, chain) {
+            out.external(Effect::SendUdp { socket: Socket::TpuVote, to, bytes: bytes.clone() });
+        }
+    }
+    transaction
+}
+
+/// Gives a vote to Gulf Stream, for a block of ours. Returns its bytes.
+pub(super) fn offer_to_leader(vote: &VersionedTransaction, out: &mut Out) -> Option<Bytes> {
+    let bytes = Bytes::from(bincode::serialize(vote).ok()?);
+    out.gulfstream(sundog_gulfstream::Input::Packets { source: Source::Vote, packets: vec![bytes.clone()] });
+    Some(bytes)
+}
+
+/// The next leaders, and on an instant chain the other nodes too.
+fn recipients(clock: Slot, chain: &ChainView<'_>) -> Vec<SocketAddr> {
+    let mut leaders: Vec<Pubkey> =
+        LEADER_OFFSETS.iter().filter_map(|offset| chain.leaders.leader(clock.saturating_add(*offset))).collect();
+    leaders.dedup();
+    let peers = &chain.cluster.peers;
+    let others = peers.iter().filter(|peer| !leaders.contains(&peer.identity));
+    let others = others.take(if chain.is_instant() { INSTANT_RECIPIENTS_MAX } else { 0 });
+    let leaders = leaders.iter().filter_map(|leader| peers.iter().find(|peer| peer.identity == *leader));
+    let recipients = leaders.chain(others).filter(|peer| peer.identity != chain.config.identity);
+    recipients.filter_map(|peer| peer.addresses.tpu_vote).collect()
+}
+
+/// This node's vote account in a bank.
+pub(super) fn our_state(bank: &Bank, config: &Config) -> Option<VoterState> {
+    let ours = config.vote_account()?;
+    bank.vote_accounts().into_iter().find(|account| account.pubkey == ours).map(voter_state)
+}
+
+/// The voters in a frozen bank, each with its stake in the bank's epoch. Our account is among them as soon as stake is
+/// delegated to it, before that stake counts.
+pub(super) fn voter_states(bank: &Bank, config: &Config) -> Vec<VoterState> {
+    let stakes = bank.current_epoch_stakes();
+    let mut voters = Vec::new();
+    for account in bank.vote_accounts() {
+        let stake = stakes.of_vote_account(&account.pubkey);
+        if stake > 0 || account.stake > 0 && Some(account.pubkey) == config.vote_account() {
+            voters.push(VoterState { stake, ..voter_state(account) });
+        }
+    }
+    voters
+}
+
+fn voter_state(account: VoteAccount) -> VoterState {
+    let VoteAccount { pubkey, stake, lockouts, root, last_timestamp, .. } = account;
+    VoterState { vote_account: pubkey, stake, lockouts, root, last_timestamp: last_timestamp.1 }
+}

@@ -1,0 +1,95 @@
+//! Notes what a voter does, and says in words when it leaves a fork or holds its vote back.
+
+use super::report::abstention;
+use sundog_telemetry::{Meter, Note, State, Totals, Vote, What, Who, event::Code};
+use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
+use sundog_types::{Hash, Slot, vote::VoteOnWire};
+
+/// Notes what a voter does. A whole node has one, and so has consensus when it is simulated alone.
+#[derive(Default)]
+pub struct Witness {
+    pub me: Who,
+    /// The time that new notes get, in milliseconds since the Unix epoch.
+    pub at: u64,
+    /// For the owner to take.
+    pub notes: Vec<Note>,
+    voted: Option<(Slot, Hash)>,
+    /// The kind of reason that was last told for not voting, since the last vote.
+    abstains: Option<&'static str>,
+    state: Option<State>,
+    meter: Meter,
+}
+
+impl Witness {
+    /// A witness of this node.
+    #[must_use]
+    pub fn new(me: Who) -> Self {
+        Self { me, ..Self::default() }
+    }
+
+    /// Notes something.
+    pub fn note(&mut self, what: What) {
+        self.notes.push(Note { at: self.at, node: self.me, what });
+    }
+
+    /// The node made a block.
+    pub fn made(&mut self, slot: Slot, parent: Slot) {
+        if slot > parent.next() {
+            self.note(
+                Code::SlotsSkipped
+                    .event(format!("built slot {slot} on {parent}, skipping {}", slot.get() - parent.get() - 1)),
+            );
+        }
+    }
+
+    /// The node cast a vote, and knew these forks.
+    pub fn voted(&mut self, vote: &VoteOnWire, choice: &ForkChoice, total_stake: u64) {
+        let block = (Slot::new(vote.last_slot().unwrap_or_default()), vote.hash);
+        let before = self.voted.replace(block);
+        if before == Some(block) {
+            return;
+        }
+        self.note(What::Vote(Vote::new(self.me, vote)));
+        let abstained = self.abstains.take().is_some();
+        let down_from = |block| {
+            let known = |key| Some((key, choice.get(&key)?));
+            std::iter::successors(known(block), move |(_, status)| known(status.parent?))
+        };
+        let left =
+            before.filter(|before| before.0 > choice.root().0 && down_from(block).all(|(key, _)| key != *before));
+        let old_fork: Vec<_> =
+            left.into_iter().flat_map(down_from).map(|(key, _)| key).chain([choice.root()]).collect();
+        if let Some((left, _)) = left
+            && let Some(((first, _), status)) = down_from(block).take_while(|(key, _)| !old_fork.contains(key)).last()
+        {
+            let percent = u128::from(status.stake_subtree) * 100 / u128::from(total_stake.max(1));
+            self.note(
+                Code::ForkSwitch.event(format!(
+                    "switched away from the fork of slot {left}: {percent} % voted for {first} or above"
+                )),
+            );
+        } else if abstained {
+            self.note(Code::VotingResumed.event(format!("resumed voting at slot {}", block.0)));
+        }
+    }
+
+    /// The node has reached these slots, and last decided this.
+    pub fn reached(&mut self, mut state: State, totals: Totals, decision: Option<&Decision>) {
+        if let Some(decision @ Decision { vote: Verdict::Abstain(why), .. }) = decision
+            && let Some(hold) = abstention(decision, Slot::new(state.clock)).map(|obstacle| obstacle.hold())
+        {
+            state.why.get_or_insert_with(|| hold.to_string());
+            if self.abstains.replace(why.name()) != Some(why.name()) {
+                let is_switch = matches!(why, Abstain::Switch { .. });
+                self.note(if is_switch { Code::SwitchThreshold } else { Code::Hold(hold.cause) }.event(hold.text));
+            }
+        }
+        if let Some(pace) = self.meter.note(self.at, &state, totals) {
+            self.note(What::Pace(pace));
+        }
+        if self.state.as_ref() != Some(&state) {
+            self.note(What::State(state.clone()));
+            self.state = Some(state);
+        }
+    }
+}

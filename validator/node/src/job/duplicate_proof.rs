@@ -1,0 +1,34 @@
+//! Verifies a duplicate proof from gossip, off the node's thread.
+
+use bytes::Bytes;
+use sundog_gossip::wire::duplicate::DuplicateProof;
+use sundog_turbine::gather::proof;
+use sundog_types::{
+    Pubkey, Slot,
+    shred::{Parsed, Shred, signature_holds},
+};
+
+/// Two shreds that, as a node claims in gossip, prove that a leader made two versions of a slot. Nothing of that is
+/// checked yet.
+pub struct ProofCheck {
+    pub slot: Slot,
+    /// Who leads it.
+    pub leader: Pubkey,
+    /// The shred version of the chain.
+    pub shred_version: u16,
+    /// The shreds, as they were on the wire.
+    pub shreds: Box<DuplicateProof>,
+}
+
+impl ProofCheck {
+    /// The proof's bytes if the shreds are of this slot, signed by its leader, and contradict each other as
+    /// protocol/gossip.md#duplicate-proofs says.
+    #[must_use]
+    pub fn run(self) -> Option<Bytes> {
+        let parse = |bytes: &[u8]| Shred::raw(Bytes::copy_from_slice(bytes)).parse().ok();
+        let (first, second) = (parse(&self.shreds.first)?, parse(&self.shreds.second)?);
+        let signed = |shred: &Shred<Parsed>| shred.clone().verify(&self.leader, signature_holds).is_ok();
+        let proves = first.slot() == self.slot && proof::conflicts(&first, &second, self.shred_version, signed).is_ok();
+        proves.then(|| proof::encode(&self.shreds.first, &self.shreds.second))
+    }
+}

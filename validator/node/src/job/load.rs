@@ -1,0 +1,143 @@
+//! Reads blocks from the ledger for a bulk sync peer, off the node's thread.
+
+use sundog_ledger::Ledger;
+use sundog_turbine::sync::{Load, LoadWhat, Loaded, StoredBlock};
+use sundog_types::{
+    Hash, Slot,
+    shred::{Parsed, Shred},
+};
+
+/// The lowest slot whose block the ledger has. One that began with a snapshot has none at first.
+pub(crate) fn lowest(ledger: &Ledger) -> Slot {
+    let after_root = || ledger.root().ok().flatten().map_or(Slot::ZERO, Slot::next);
+    ledger.lowest_slot().ok().flatten().unwrap_or_else(after_root)
+}
+
+/// Reads what a peer asked for. Whatever cannot be read counts as missing. `unwritten`: rooted slots that are not
+/// marked so in the ledger yet; the root that peers are told of is one of them.
+pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
+    let lowest = lowest(ledger);
+    let stored = |slot, shreds| StoredBlock { slot, shreds };
+    let (blocks, next) = match load.what {
+        LoadWhat::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
+            Ok(stretch) => (stretch.blocks.into_iter().map(|b| stored(b.slot, b.shreds)).collect(), stretch.next),
+            Err(error) => {
+                tracing::error!(%error, %from, "cannot read the blocks that a peer requested");
+                (Vec::new(), from)
+            }
+        },
+        LoadWhat::Block { slot, block_id } => {
+            let shreds = if may_be_final(ledger, unwritten, slot) { whole(ledger, slot, block_id) } else { None };
+            (shreds.map(|shreds| stored(slot, shreds)).into_iter().collect(), slot.saturating_add(1))
+        }
+    };
+    Loaded { id: load.id, blocks, next, lowest }
+}
+
+/// Whether the block of a slot is on the rooted chain, or beyond it. A block that was abandoned below the root is on
+/// nobody's chain: a node that served it would vouch for a peer that serves blocks built on it.
+fn may_be_final(ledger: &Ledger, unwritten: &[Slot], slot: Slot) -> bool {
+    let root = unwritten.last().copied().or_else(|| ledger.root().ok().flatten()).unwrap_or_default();
+    slot > root || unwritten.contains(&slot) || ledger.is_rooted(slot).unwrap_or(false)
+}
+
+/// The data shreds of the block with this id, if all of them are here. Its last shred is read before the others: a peer
+/// that asks for blocks that are not here costs little.
+fn whole(ledger: &Ledger, slot: Slot, block_id: Hash) -> Option<Vec<bytes::Bytes>> {
+    let last = last_shred(ledger, slot).ok()??;
+    if last.merkle_root().ok()? != block_id {
+        return None;
+    }
+    let shreds = ledger.data_shreds(slot).ok()?;
+    (shreds.len() as u64 == u64::from(last.index().get()) + 1).then_some(shreds)
+}
+
+/// The last shred of a block, if it is here.
+pub(crate) fn last_shred(ledger: &Ledger, slot: Slot) -> Result<Option<Shred<Parsed>>, sundog_ledger::LedgerError> {
+    let highest = ledger.highest_data_shred(slot)?.and_then(|bytes| Shred::raw(bytes).parse().ok());
+    Ok(highest.filter(|shred| shred.last_in_slot()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_keypair::Keypair;
+    use std::{collections::BTreeMap, sync::Arc};
+    use sundog_ledger::MemoryStore;
+    use sundog_turbine::Shredder;
+    use sundog_types::{
+        sign::Identity,
+        store::{Batch, Store as _},
+    };
+
+    /// Blocks in slots 5 to 8, of which 6 and 7 are rooted; the id of each.
+    fn ledger() -> (Ledger, BTreeMap<u64, Hash>) {
+        let store = Arc::new(MemoryStore::default());
+        let leader = Identity::new(Keypair::new_from_array([1; 32]));
+        let (mut batch, mut ids) = (Batch::default(), BTreeMap::new());
+        for slot in 5..9 {
+            let mut shredder = Shredder::new(Slot::new(slot), Slot::new(slot - 1), 7, Hash::default()).expect("near");
+            let sets = shredder.shred(&[1], 0, true, &leader).expect("short");
+            sets.iter().for_each(|set| sundog_ledger::put_shreds(&mut batch, &set.data));
+            ids.insert(slot, shredder.chained_root());
+        }
+        sundog_ledger::set_root(&mut batch, Slot::new(7), &[Slot::new(6)]);
+        store.commit(&batch, true).expect("memory");
+        (Ledger::new(store), ids)
+    }
+
+    fn loaded(ledger: &Ledger, slot: u64, block_id: Hash) -> usize {
+        let what = LoadWhat::Block { slot: Slot::new(slot), block_id };
+        let Loaded { blocks, .. } = load(ledger, &[], Load { id: 1, what });
+        blocks.len()
+    }
+
+    #[test]
+    fn what_is_rooted_and_not_written_yet_is_shown_like_any_finalised_block() {
+        let (ledger, ids) = ledger();
+        let unwritten = [Slot::new(8)];
+        let shown = |what| {
+            let Loaded { blocks, .. } = load(&ledger, &unwritten, Load { id: 1, what });
+            blocks.iter().map(|block| block.slot.get()).collect::<Vec<_>>()
+        };
+        assert_eq!(shown(LoadWhat::Range { from: Slot::new(5), count: 9, bytes_max: usize::MAX }), [6, 7, 8]);
+        assert_eq!(shown(LoadWhat::Range { from: Slot::new(5), count: 3, bytes_max: usize::MAX }), [6, 7]);
+        assert_eq!(shown(LoadWhat::Block { slot: Slot::new(8), block_id: ids[&8] }), [8]);
+        assert_eq!(shown(LoadWhat::Block { slot: Slot::new(5), block_id: ids[&5] }), [0; 0]);
+        // Abandoned by a root that is not written: it is no more final than one abandoned by a written root.
+        assert!(!may_be_final(&ledger, &[Slot::new(12)], Slot::new(8)));
+    }
+
+    #[test]
+    fn a_block_is_shown_by_its_id_unless_the_rooted_chain_left_it() {
+        let (ledger, ids) = ledger();
+        let held: Vec<usize> = ids.iter().map(|(slot, id)| loaded(&ledger, *slot, *id)).collect();
+        assert_eq!(held, [0, 1, 1, 1], "5 was left, 8 is beyond the root");
+        assert_eq!(loaded(&ledger, 6, ids[&7]), 0);
+    }
+
+    #[test]
+    fn a_block_of_which_a_shred_is_missing_is_not_shown() {
+        let store = Arc::new(MemoryStore::default());
+        let leader = Identity::new(Keypair::new_from_array([1; 32]));
+        let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 7, Hash::default()).expect("near");
+        let sets = shredder.shred(&[1; 60_000], 0, true, &leader).expect("short");
+        let shreds: Vec<_> = sets.iter().flat_map(|set| set.data.clone()).collect();
+        let ledger = Ledger::new(Arc::clone(&store) as _);
+        let held = [&shreds[1..], &shreds[..1]].map(|part| {
+            let mut batch = Batch::default();
+            sundog_ledger::put_shreds(&mut batch, part);
+            store.commit(&batch, true).expect("memory");
+            loaded(&ledger, 5, shredder.chained_root())
+        });
+        assert_eq!(held, [0, 1]);
+    }
+
+    #[test]
+    fn slots_at_the_end_of_time_may_be_asked_for() {
+        let (ledger, ids) = ledger();
+        assert_eq!(loaded(&ledger, u64::MAX, ids[&6]), 0);
+        let what = LoadWhat::Range { from: Slot::new(u64::MAX), count: u64::MAX, bytes_max: usize::MAX };
+        assert!(load(&ledger, &[], Load { id: 1, what }).blocks.is_empty());
+    }
+}

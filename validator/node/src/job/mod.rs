@@ -1,0 +1,278 @@
+//! Heavy pure work that the node hands out: the shell runs it on a pool, the simulator inline.
+
+pub(crate) mod duplicate_proof;
+pub(crate) mod load;
+pub(crate) mod replay;
+pub(crate) mod vote_check;
+
+use bytes::Bytes;
+use duplicate_proof::ProofCheck;
+use replay::{Replay, Replayed};
+use solana_transaction::versioned::VersionedTransaction;
+use std::{net::SocketAddr, sync::Arc};
+use sundog_gossip::Checked;
+use sundog_gulfstream::VerifiedTransaction;
+use sundog_ledger::Ledger;
+use sundog_runtime::{Bank, Executed};
+use sundog_turbine::{
+    FecSet, RecoverJob, Shredder, VerifyItem,
+    sync::{self, Load, RangeCheck},
+};
+use sundog_types::{
+    Hash, Pubkey, Slot,
+    alpenglow::{Footer, Keypair, Marker, Message, Signature, Vote},
+    entry::{self, Entry},
+    sign::{Sign, Verifier},
+    store::Batch,
+};
+use vote_check::VoteCheck;
+
+/// A piece of work. It owns all it needs.
+pub enum Job {
+    /// Decode and verify a gossip datagram.
+    CheckGossip { from: SocketAddr, bytes: Bytes },
+    /// Check leader signatures over FEC set roots. The id is Turbine's.
+    VerifyShreds { id: u64, items: Vec<VerifyItem> },
+    /// Decode an FEC set.
+    Recover(RecoverJob),
+    /// Verify the signatures of a vote from gossip.
+    CheckVote(Box<VersionedTransaction>),
+    /// Check a proof from gossip that a leader made two versions of a slot.
+    CheckProof(ProofCheck),
+    /// Sanitise and verify transactions, one in each packet. The id is Gulf Stream's.
+    CheckTransactions { id: u64, packets: Vec<Bytes> },
+    /// Verify and execute a stretch of another leader's block.
+    Replay(Box<Replay>),
+    /// Execute transactions, in order, on the bank of the block that this node leads.
+    Execute { bank: Box<Bank>, transactions: Vec<VerifiedTransaction> },
+    /// Freeze the complete bank of the block that this node led.
+    Freeze(Box<Bank>),
+    /// Make shreds of entries.
+    Shred(Box<ShredJob>),
+    /// Read blocks that a peer asks for. `unwritten`: rooted slots that are not marked so on disk yet, ascending.
+    Load { load: Load, ledger: Ledger, unwritten: Arc<Vec<Slot>> },
+    /// Check the blocks of a range that a peer served.
+    CheckRange(Box<RangeCheck>),
+    /// Work out what a new root changes on disk, if it is to be written: a root that stays in memory costs nothing here.
+    Root { bank: Arc<Bank>, write: bool },
+    /// A job whose answer carries this number, so that a recording can name it.
+    Numbered(u64, Box<Job>),
+    /// Verify Alpenglow votes and certificates.
+    CheckBallots(VoteCheck),
+    /// Sign an Alpenglow vote of this node.
+    SignVote { vote: Vote, key: Arc<Keypair>, shred_version: u16 },
+    /// Apply the footer and the only tick to the bank of the block that this node led, and freeze it.
+    Seal { bank: Box<Bank>, footer: Box<Footer>, tick: Hash },
+    /// Make shreds of a marker. The batch has no entries.
+    ShredMarker { batch: Box<ShredJob>, marker: Marker },
+}
+
+/// The shredding of one entry batch.
+pub struct ShredJob {
+    /// The slot's shredder, lent: it carries the chain of Merkle roots.
+    pub shredder: Box<Shredder>,
+    pub entries: Vec<Entry>,
+    /// Ticks of the slot recorded when the batch was closed.
+    pub reference_tick: u8,
+    pub last_in_slot: bool,
+    pub signer: Arc<dyn Sign>,
+}
+
+/// The answer to a [`Job`].
+pub enum Done {
+    /// What a datagram from gossip is, or why it is dropped.
+    Gossip { from: SocketAddr, packet: Result<Checked, sundog_gossip::DropReason> },
+    /// What Turbine waits for: the answer to [`Job::VerifyShreds`] or [`Job::Recover`].
+    Turbine(sundog_turbine::Input),
+    /// What bulk sync waits for: the answer to [`Job::Load`] or [`Job::CheckRange`].
+    Sync(sync::Input),
+    /// A vote from gossip, if its signatures hold.
+    Vote(Option<Box<VersionedTransaction>>),
+    /// The bytes of a proof of two versions, if it holds.
+    Proof { slot: Slot, proof: Option<Bytes> },
+    /// By packet, the transactions that Gulf Stream had checked.
+    Transactions { id: u64, results: Vec<Result<VerifiedTransaction, sundog_gulfstream::DropReason>> },
+    /// An executed stretch of another leader's block.
+    Replayed(Box<Replayed>),
+    /// To [`Job::Execute`].
+    Executed {
+        /// The bank, given back.
+        bank: Box<Bank>,
+        transactions: Vec<VerifiedTransaction>,
+        /// The outcome, not yet committed.
+        executed: Box<Executed>,
+        /// What the block has no room for.
+        left: Vec<VerifiedTransaction>,
+    },
+    /// The bank of the own block, with its hash.
+    Frozen(Box<Bank>),
+    /// The sets of a batch, in order, and the shredder, given back.
+    Shredded { shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool },
+    /// The new root, and what changes on disk if it is written.
+    Rooted { bank: Arc<Bank>, batch: Option<Batch> },
+    /// To [`Job::Numbered`].
+    Numbered(u64, Box<Done>),
+    /// Alpenglow votes and certificates, each with its sender and whether it is valid.
+    Ballots(Vec<(Pubkey, Message, bool)>),
+    /// To [`Job::SignVote`].
+    Signed { vote: Vote, signature: Box<Signature> },
+}
+
+impl Job {
+    /// A word for metrics and traces.
+    #[must_use]
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::CheckGossip { .. } => "check_gossip",
+            Self::VerifyShreds { .. } => "verify_shreds",
+            Self::Recover(_) => "recover",
+            Self::CheckVote(_) => "check_vote",
+            Self::CheckProof(_) => "check_proof",
+            Self::CheckTransactions { .. } => "check_transactions",
+            Self::Replay(_) => "replay",
+            Self::Execute { .. } => "execute",
+            Self::Freeze(_) | Self::Seal { .. } => "freeze",
+            Self::Shred(_) | Self::ShredMarker { .. } => "shred",
+            Self::CheckBallots(_) => "check_ballots",
+            Self::SignVote { .. } => "sign_vote",
+            Self::Load { .. } => "load",
+            Self::CheckRange(_) => "check_range",
+            Self::Root { .. } => "root",
+            Self::Numbered(_, job) => job.name(),
+        }
+    }
+
+    const fn bare(&self) -> &Self {
+        if let Self::Numbered(_, job) = self { job } else { self }
+    }
+
+    /// Whether it is a check of something that others sent. These are many, and each is short. Checks of transactions
+    /// are not among them: they come in batches already.
+    #[must_use]
+    pub const fn is_check(&self) -> bool {
+        matches!(
+            self.bare(),
+            Self::CheckGossip { .. } | Self::VerifyShreds { .. } | Self::CheckVote(_) | Self::CheckProof(_)
+        )
+    }
+
+    /// Whether it serves other nodes, or checks what anybody may send: jobs for blocks and votes go first.
+    #[must_use]
+    pub const fn can_wait(&self) -> bool {
+        matches!(
+            self.bare(),
+            Self::CheckGossip { .. }
+                | Self::CheckProof(_)
+                | Self::CheckTransactions { .. }
+                | Self::Load { .. }
+                | Self::CheckRange(_)
+        )
+    }
+
+    /// Does several jobs. The signatures of gossip datagrams are verified together, after all other jobs.
+    pub fn run_all(jobs: Vec<Self>, verifier: &Verifier) -> impl Iterator<Item = Done> + use<'_> {
+        let (mut others, mut senders, mut datagrams) = (Vec::new(), Vec::new(), Vec::new());
+        for job in jobs {
+            if let Self::CheckGossip { from, bytes } = job {
+                senders.push(from);
+                datagrams.push(bytes);
+            } else {
+                others.push(job);
+            }
+        }
+        let gossip = move || {
+            let packets = sundog_gossip::check_all(&datagrams, verifier);
+            senders.into_iter().zip(packets).map(|(from, packet)| Done::Gossip { from, packet })
+        };
+        let others = others.into_iter().map(|job| job.run(verifier));
+        others.chain(std::iter::once_with(gossip).flatten())
+    }
+
+    /// Does the work. Pure: the same job gives the same answer, whatever the verifier remembers.
+    #[must_use]
+    pub fn run(self, verifier: &Verifier) -> Done {
+        match self {
+            Self::CheckGossip { from, bytes } => {
+                Done::Gossip { from, packet: sundog_gossip::check_with(&bytes, verifier) }
+            }
+            Self::VerifyShreds { id, items } => {
+                let valid = items.iter().map(|item| item.check(verifier)).collect();
+                Done::Turbine(sundog_turbine::Input::Verified { id, valid })
+            }
+            Self::Recover(job) => {
+                let (id, outcome) = job.run();
+                Done::Turbine(sundog_turbine::Input::Recovered { id, outcome })
+            }
+            Self::CheckVote(transaction) => {
+                let (message, keys) = (transaction.message.serialize(), transaction.message.static_account_keys());
+                let holds = |(signature, key)| verifier.holds(key, &message, signature);
+                let signed = transaction.signatures.iter().zip(keys).all(holds);
+                Done::Vote(Some(transaction).filter(|_| signed))
+            }
+            Self::CheckProof(check) => Done::Proof { slot: check.slot, proof: check.run() },
+            Self::CheckTransactions { id, packets } => {
+                Done::Transactions { id, results: sundog_gulfstream::check_packets(&packets, verifier) }
+            }
+            Self::Replay(replay) => Done::Replayed(Box::new(replay.run(verifier))),
+            Self::Execute { bank, transactions } => execute(bank, transactions),
+            Self::Freeze(mut bank) => {
+                bank.freeze();
+                Done::Frozen(bank)
+            }
+            Self::Seal { mut bank, footer, tick } => {
+                bank.apply_footer(footer).expect("a leader's footer fits its own bank");
+                bank.register_tick(&tick);
+                Self::Freeze(bank).run(verifier)
+            }
+            Self::Shred(job) => {
+                let bytes = entry::encode_batch(&job.entries);
+                job.run(&bytes)
+            }
+            Self::ShredMarker { batch, marker } => batch.run(&marker.encode()),
+            Self::CheckBallots(check) => Done::Ballots(check.run(verifier.scheme())),
+            Self::SignVote { vote, key, shred_version } => {
+                Done::Signed { vote, signature: Box::new(verifier.scheme().sign(&key, &vote.payload(shred_version))) }
+            }
+            Self::Numbered(number, job) => Done::Numbered(number, Box::new(job.run(verifier))),
+            Self::Load { load, ledger, unwritten } => {
+                Done::Sync(sync::Input::Loaded(load::load(&ledger, &unwritten, load)))
+            }
+            Self::CheckRange(check) => Done::Sync(sync::Input::Checked(Box::new(check.run()))),
+            Self::Root { bank, write } => {
+                let batch = write.then(|| bank.root_batch());
+                Done::Rooted { bank, batch }
+            }
+        }
+    }
+}
+
+impl ShredJob {
+    fn run(mut self, bytes: &[u8]) -> Done {
+        let sets = self
+            .shredder
+            .shred(bytes, self.reference_tick, self.last_in_slot, &*self.signer)
+            .expect("the leader ends a block long before its slot has no room for shreds");
+        Done::Shredded { shredder: self.shredder, sets, last_in_slot: self.last_in_slot }
+    }
+}
+
+fn execute(bank: Box<Bank>, transactions: Vec<VerifiedTransaction>) -> Done {
+    let clone = |of: &[VerifiedTransaction]| -> Vec<_> { of.iter().map(|t| t.transaction().clone()).collect() };
+    let all = clone(&transactions);
+    let mut fits = bank.fits(&all).into_iter();
+    let (transactions, left): (Vec<_>, Vec<_>) = transactions.into_iter().partition(|_| fits.next().unwrap_or(false));
+    let executed = Box::new(bank.execute(if left.is_empty() { all } else { clone(&transactions) }));
+    Done::Executed { bank, transactions, executed, left }
+}
+
+impl std::fmt::Debug for Job {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl std::fmt::Debug for Done {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Done")
+    }
+}

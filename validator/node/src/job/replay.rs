@@ -1,0 +1,269 @@
+//! A stretch of another leader's block, verified and executed: a job for the pool.
+
+use bytes::Bytes;
+use solana_transaction::versioned::VersionedTransaction;
+use std::sync::Arc;
+use sundog_ledger::SlotMeta;
+use sundog_poh::TickPosition;
+use sundog_runtime::{Bank, MarkerError};
+use sundog_types::{
+    Hash, Slot, block::EntryOutline, entry, executed::ExecutedTransaction, sign::Verifier, transaction::fits_size_limit,
+};
+
+/// How a block arrived, for the log line of its completion.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Tally {
+    /// Data shreds in it.
+    pub shreds: u32,
+    /// Of them, brought back by erasure coding.
+    pub recovered: u32,
+    /// Of them, brought by repair.
+    pub repaired: u32,
+    /// From its first shred to frozen, milliseconds.
+    pub ms: u64,
+}
+
+/// What the ledger keeps of a frozen bank.
+#[must_use]
+pub fn meta_of(bank: &Bank, tally: Tally) -> SlotMeta {
+    SlotMeta {
+        parent: bank.parent_slot(),
+        last_index: tally.shreds.checked_sub(1),
+        full: true,
+        blockhash: bank.last_blockhash(),
+        previous_blockhash: bank.parent_blockhash(),
+        block_height: bank.block_height(),
+        block_time: bank.clock().unix_timestamp,
+        bank_hash: bank.hash(),
+        rewards: bank.rewards().to_vec(),
+        ..SlotMeta::default()
+    }
+}
+
+/// Where the bank of a stretch comes from.
+pub enum Start {
+    /// The block's first stretch: a child of its parent.
+    Child {
+        parent: Arc<Bank>,
+        /// Who leads the slot.
+        leader: sundog_types::Pubkey,
+    },
+    /// A later stretch.
+    Bank {
+        /// The bank so far.
+        bank: Box<Bank>,
+        chain: ChainSoFar,
+    },
+}
+
+/// How far a block's chain of hashes has been verified.
+#[derive(Clone, Copy, Debug)]
+pub struct ChainSoFar {
+    /// The hash of the last entry.
+    pub hash: Hash,
+    pub ticks: TickPosition,
+}
+
+/// A stretch of a block to verify and execute.
+pub struct Replay {
+    /// The block's slot.
+    pub slot: Slot,
+    /// Which attempt at the slot this is: another version of a block may be executed after a first one was given up.
+    pub attempt: u64,
+    /// What it continues.
+    pub start: Start,
+    /// Entry batches, in order.
+    pub batches: Vec<Bytes>,
+    /// Whether the slot ends with them.
+    pub last: bool,
+}
+
+/// An executed stretch.
+pub struct Replayed {
+    pub slot: Slot,
+    pub attempt: u64,
+    /// The bank and its chain so far, or why the block can never become valid.
+    pub outcome: Result<(Box<Bank>, ChainSoFar), String>,
+    /// The transactions of the stretch, executed.
+    pub committed: Vec<ExecutedTransaction>,
+    pub entries: Vec<EntryOutline>,
+    /// Whether the bank is frozen now.
+    pub frozen: bool,
+}
+
+impl Start {
+    /// The bank of a block of which nothing is executed yet.
+    pub(crate) fn child(parent: &Arc<Bank>, slot: Slot, leader: sundog_types::Pubkey) -> (Box<Bank>, ChainSoFar) {
+        let mut bank = Box::new(Bank::child(parent, slot, leader));
+        bank.begin_replay();
+        let ticks = TickPosition { height: bank.tick_height(), end: bank.max_tick_height(), hashes: 0 };
+        (bank, ChainSoFar { hash: parent.last_blockhash(), ticks })
+    }
+}
+
+impl Replay {
+    /// Verifies and executes the stretch. A panic, which only a bug can cause, makes this block dead and does not end the
+    /// process. Otherwise a block that provokes one would end every node, and again after each restart.
+    #[must_use]
+    pub fn run(self, verifier: &Verifier) -> Replayed {
+        let (slot, attempt, last) = (self.slot, self.attempt, self.last);
+        let run = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.execute(verifier)));
+        let panicked = "replay panicked; see the log for the location, and please report it with the ledger directory";
+        match run.unwrap_or_else(|_| Err(panicked.to_owned())) {
+            Ok(Stretch { bank, chain, committed, entries, .. }) => {
+                Replayed { slot, attempt, outcome: Ok((bank, chain)), committed, entries, frozen: last }
+            }
+            Err(why) => {
+                Replayed { slot, attempt, outcome: Err(why), committed: Vec::new(), entries: Vec::new(), frozen: false }
+            }
+        }
+    }
+
+    fn execute(self, verifier: &Verifier) -> Result<Stretch<'_>, String> {
+        let (bank, chain) = match self.start {
+            Start::Child { parent, leader } => Start::child(&parent, self.slot, leader),
+            Start::Bank { bank, chain } => (bank, chain),
+        };
+        let mut stretch = Stretch { bank, chain, committed: Vec::new(), entries: Vec::new(), verifier };
+        for (place, batch) in (1..).zip(&self.batches) {
+            stretch.replay_batch(batch, self.last && place == self.batches.len())?;
+        }
+        if self.last {
+            // Entries are checked for too few ticks, but a block may also end in a marker.
+            if stretch.bank.tick_height() < stretch.bank.max_tick_height() {
+                return Err(MarkerError::Order.to_string());
+            }
+            stretch.bank.freeze();
+        }
+        Ok(stretch)
+    }
+}
+
+/// A stretch while it is executed.
+struct Stretch<'a> {
+    bank: Box<Bank>,
+    chain: ChainSoFar,
+    committed: Vec<ExecutedTransaction>,
+    entries: Vec<EntryOutline>,
+    verifier: &'a Verifier,
+}
+
+impl Stretch<'_> {
+    fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
+        if self.bank.replay_marker(batch, self.verifier.scheme()).map_err(|error| error.to_string())? {
+            return Ok(());
+        }
+        let entries = entry::decode_batch(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
+        self.bank.admit_entries(&entries, last).map_err(|error| error.to_string())?;
+        let hashes_per_tick = self.bank.hashes_per_tick();
+        let poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
+        let ticks = entries.iter().filter(|entry| entry.is_tick()).count() as u64;
+        sundog_poh::verify_ticks(&mut self.chain.ticks, &entries, hashes_per_tick, last).map_err(|e| poh(&e))?;
+        let budget = sundog_poh::hash_budget(ticks + 1, hashes_per_tick);
+        sundog_poh::verify_entries(self.chain.hash, &entries, budget).map_err(|e| poh(&e))?;
+        self.chain.hash = entries.last().map_or(self.chain.hash, |entry| entry.hash);
+        self.entries.extend(entries.iter().map(EntryOutline::from));
+        // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
+        // executed together, which fills the lanes and the threads.
+        let mut pending = Vec::new();
+        for entry in entries {
+            if !entry.is_tick() {
+                pending.extend(entry.transactions);
+                continue;
+            }
+            if self.bank.tick_height().next() == self.bank.max_tick_height() {
+                self.commit(&mut pending)?;
+            }
+            self.bank.register_tick(&entry.hash);
+        }
+        self.commit(&mut pending)
+    }
+
+    /// Executes transactions that are all valid, or none.
+    fn commit(&mut self, pending: &mut Vec<VersionedTransaction>) -> Result<(), String> {
+        if pending.is_empty() {
+            return Ok(());
+        }
+        let invalid = |which: &str, why: &dyn std::fmt::Display| {
+            Err(format!("a transaction is not valid in this block: {which}: {why}"))
+        };
+        let number = |index: usize| format!("number {index}");
+        if let Some(index) = pending.iter().position(|transaction| !fits_size_limit(transaction)) {
+            return invalid(&number(index), &"it is longer than its version allows");
+        }
+        if let Err(index) = sundog_runtime::verify_signatures_under(self.bank.cheat_authority(), pending, self.verifier)
+        {
+            return invalid(&number(index), &"it failed signature verification");
+        }
+        let executed = self.bank.execute(std::mem::take(pending));
+        if let Some((index, error)) = executed.first_rejected() {
+            return invalid(&number(index), &error);
+        }
+        self.committed.extend(self.bank.commit(executed));
+        self.bank.overfull().map_or(Ok(()), |error| invalid("the batch as a whole", &error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{fixture::Fixture, payments::transfer};
+    use solana_keypair::Keypair;
+    use solana_message::VersionedMessage;
+    use solana_signer::Signer as _;
+    use sundog_types::{Pubkey, sign::impersonation};
+
+    #[test]
+    fn a_transaction_that_no_packet_holds_is_no_part_of_a_block() {
+        let payer = Keypair::new_from_array([1; 32]);
+        let mut transaction = transfer(&payer, &sundog_types::Pubkey::default(), 1, Hash::default());
+        let length = bincode::serialized_size(&transaction).expect("it encodes");
+        let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
+        // From 128 bytes on, the length of the data takes one byte more.
+        let (data, room) = (&mut message.instructions[0].data, (1_232 - length) as usize - 1);
+        data.resize(data.len() + room, 0);
+        assert!(fits_size_limit(&transaction));
+        let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
+        message.instructions[0].data.push(0);
+        assert!(!fits_size_limit(&transaction));
+    }
+
+    /// Replays a call that the faucet pays for, and that `signer` signs in the faucet's place.
+    fn replay_impersonation(authority: Option<&Keypair>, signer: &Keypair, program: Pubkey) -> Result<(), String> {
+        let fixture = Fixture::with_genesis(&[1_000], |genesis| {
+            genesis.brought.extend(authority.iter().flat_map(|key| sundog_cheats::genesis_accounts(&key.pubkey())));
+        });
+        let parent = fixture.forks.root_bank();
+        let faucet = Keypair::new_from_array([201; 32]);
+        let call = solana_instruction::Instruction::new_with_bytes(program, &[], Vec::new());
+        let mut transaction = crate::payments::signed(&faucet, &[call], parent.last_blockhash());
+        transaction.signatures[0] = sundog_types::Signature::default();
+        // Even a verifier that trusts the signer must not decide for the chain.
+        let verifier = Verifier::without_memory().with_cheat_authority(Some(signer.pubkey()));
+        assert_eq!(impersonation::sign(signer, &mut transaction, &verifier), [faucet.pubkey()]);
+        let mut stretch = Stretch {
+            bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
+            chain: ChainSoFar {
+                hash: Hash::default(),
+                ticks: TickPosition { height: parent.tick_height(), end: parent.tick_height(), hashes: 0 },
+            },
+            committed: Vec::new(),
+            entries: Vec::new(),
+            verifier: &verifier,
+        };
+        stretch.commit(&mut vec![transaction])
+    }
+
+    #[test]
+    fn a_block_with_an_impersonation_is_valid_only_if_the_genesis_names_its_signer_and_it_is_no_vote() {
+        let [authority, other] = [7, 8].map(|byte| Keypair::new_from_array([byte; 32]));
+        let (system, vote) = (Pubkey::default(), Pubkey::from_str_const("Vote111111111111111111111111111111111111111"));
+        assert_eq!(replay_impersonation(Some(&authority), &authority, system), Ok(()));
+        for (named, signer, program) in
+            [(None, &authority, system), (Some(&authority), &other, system), (Some(&authority), &authority, vote)]
+        {
+            let replayed = replay_impersonation(named, signer, program);
+            assert!(replayed.is_err_and(|why| why.contains("failed signature verification")));
+        }
+    }
+}

@@ -1,0 +1,305 @@
+//! The node: routes each input to its part, and each effect to where it goes. It decides nothing but their order.
+//!
+//! There are two rules of order:
+//! - The effects of a **part** (consensus, replay, block production, roots) are carried out at once, depth first.
+//! - The effects of a **protocol** (gossip, Turbine, bulk sync, Gulf Stream, and the voting rules inside consensus) join
+//!   one queue, first in, first out. So a long chain of causes never runs in the middle of another: votes choose another
+//!   version of a block, which dumps ours, which changes the votes.
+//!
+//! Only this file drains that queue. `protocols.rs` and `parts.rs` hold the routes.
+
+/// Borrows only the fields that consensus reads, so that consensus itself can be borrowed mutably.
+macro_rules! chain_view {
+    ($node:ident) => {
+        &$crate::consensus::chain_view::ChainView {
+            now: $node.now,
+            config: &$node.config,
+            forks: $node.replayer.forks(),
+            root: $node.roots.local,
+            confirmed: $node.roots.confirmed,
+            leaders: &$node.schedules.leaders,
+            cluster: &$node.cluster,
+            turbine: &$node.turbine,
+            ledger: &$node.storage.ledger,
+            producer: &$node.producer,
+            is_syncing: $node.sync.machine.is_syncing(),
+            is_replaying_ledger: $node.ledger_replay.is_running(),
+        }
+    };
+}
+
+/// The same for block production.
+macro_rules! producer_view {
+    ($node:ident) => {
+        &$crate::producer::ports::ProducerView {
+            now: $node.now,
+            config: &$node.config,
+            forks: $node.replayer.forks(),
+            root: $node.roots.local,
+            confirmed: $node.roots.confirmed,
+            vote_only_above: $node.consensus.vote_only_above($node.roots.local),
+        }
+    };
+}
+
+mod parts;
+mod protocols;
+mod publish;
+#[cfg(test)]
+mod tests;
+
+use crate::{
+    checks::Checks,
+    cluster::Cluster,
+    compat::inactive::Inactive,
+    config::Config,
+    consensus::{
+        Consensus,
+        ports::{self as consensus, Phase, Step},
+    },
+    ports::{Effect, Event, Input},
+    producer::{
+        BlockProducer,
+        ports::{self as producer, Progress},
+    },
+    replay::{
+        self, Replayer, duplicate_proofs::DuplicateProofs, ledger_replay::LedgerReplay, progress::NewBlock,
+        slots::Slots,
+    },
+    roots::{Roots, schedules::Schedules},
+    saboteur::omissions::Omissions,
+    storage::Storage,
+    sync::BulkSync,
+    view::{Counters, Publisher},
+};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+use sundog_gossip::Gossip;
+use sundog_gulfstream::Gulfstream;
+use sundog_ledger::Ledger;
+use sundog_turbine::Turbine;
+use sundog_types::{Effects, Machine, Now, Pubkey, Slot, machine::earliest};
+
+/// How often the node does the work that no input triggers.
+const MAINTAIN_EVERY: Duration = Duration::from_millis(500);
+
+/// An effect of a protocol, waiting for its turn.
+pub(crate) enum Queued {
+    Gossip(sundog_gossip::Effect),
+    Turbine(sundog_turbine::Effect),
+    Sync(sundog_turbine::sync::Effect),
+    GulfStream(sundog_gulfstream::Effect),
+    Consensus(Step),
+}
+
+/// A validator.
+pub struct Node {
+    pub(crate) config: Config,
+    /// The time of the current input.
+    pub(crate) now: Now,
+    pub(crate) maintained: Now,
+    /// Both are empty between inputs, so they hold no more than one input causes.
+    pub(crate) queue: VecDeque<Queued>,
+    pub(crate) out: Effects<Effect>,
+
+    pub(crate) gossip: Gossip,
+    pub(crate) turbine: Turbine,
+    pub(crate) sync: BulkSync,
+    pub(crate) gulfstream: Gulfstream,
+
+    pub(crate) consensus: Consensus,
+    pub(crate) producer: BlockProducer,
+    pub(crate) replayer: Replayer,
+    pub(crate) ledger_replay: LedgerReplay,
+    pub(crate) duplicate_proofs: DuplicateProofs,
+    pub(crate) roots: Roots,
+    pub(crate) schedules: Schedules,
+    pub(crate) cluster: Cluster,
+    pub(crate) storage: Storage,
+    pub(crate) checks: Checks,
+    pub(crate) publisher: Publisher,
+    pub(crate) counters: Counters,
+    pub(crate) omissions: Omissions,
+    pub(crate) inactive: &'static Inactive,
+}
+
+impl Machine for Node {
+    type Input = Input;
+    type Effect = Effect;
+
+    fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
+        self.set_time(now);
+        self.route_input(input);
+        self.finish(out);
+    }
+
+    fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
+        self.set_time(now);
+        self.gossip(None);
+        self.turbine(None);
+        self.sync(None);
+        self.consensus(consensus::Input::Timeout);
+        self.gulfstream(None);
+        self.drain();
+        self.consensus(consensus::Input::LeaderTimeout);
+        self.produce(producer::Input::Flush);
+        self.storage.handle_timeout(now, &mut self.out);
+        if now.reached(self.maintained.after(MAINTAIN_EVERY)) {
+            self.maintain();
+        }
+        self.finish(out);
+    }
+
+    fn poll_timeout(&self) -> Option<Now> {
+        let timeouts = [
+            self.gossip.poll_timeout(),
+            self.turbine.poll_timeout(),
+            self.sync.machine.poll_timeout(),
+            self.gulfstream.poll_timeout(),
+            self.consensus.poll_timeout(chain_view!(self)),
+            self.producer.poll_timeout(producer_view!(self), &self.gulfstream),
+            self.storage.poll_timeout(),
+            Some(self.publisher.due()),
+            Some(self.maintained.after(MAINTAIN_EVERY)),
+        ];
+        timeouts.into_iter().fold(None, earliest)
+    }
+
+    fn check_invariants(&self) {
+        Self::check_invariants(self);
+    }
+}
+
+impl Node {
+    /// The node's identity.
+    #[must_use]
+    pub const fn identity(&self) -> Pubkey {
+        self.config.identity
+    }
+
+    /// What it knows of each slot from its root on.
+    #[must_use]
+    pub const fn slots(&self) -> &Slots {
+        self.replayer.forks()
+    }
+
+    /// The ledger it reads.
+    #[must_use]
+    pub const fn ledger(&self) -> &Ledger {
+        &self.storage.ledger
+    }
+
+    /// The slot that the chain's clock is in.
+    #[must_use]
+    pub fn clock_slot(&self, now: Now) -> Slot {
+        self.consensus.clock_slot(now, chain_view!(self))
+    }
+
+    /// The time from one transaction that clients may send over QUIC to the next.
+    #[must_use]
+    pub fn client_interval(&self) -> Duration {
+        self.consensus.slot_time() / u32::try_from(self.gulfstream.clients_per_slot()).unwrap_or(u32::MAX)
+    }
+
+    /// Writes what a later start profits from. The node must not be given another input.
+    pub fn shut_down(&self, out: &mut Effects<Effect>) {
+        out.extend(self.roots.last_write(self.slots()).map(|batch| Effect::Write { batch, durable: None }));
+        if let Some(led) = self.producer.final_mark() {
+            out.extend(Effect::write(|batch| sundog_ledger::put_led(batch, led)));
+        }
+    }
+
+    /// Panics if the state of any part is inconsistent. The simulator calls it after every input; a validator never does.
+    #[doc(hidden)]
+    pub fn check_invariants(&self) {
+        assert!(self.queue.is_empty() && self.out.is_empty(), "effects are left over from the last input");
+        self.gossip.check_invariants();
+        self.turbine.check_invariants();
+        self.sync.machine.check_invariants();
+        self.gulfstream.check_invariants();
+        self.replayer.check_invariants();
+        self.roots.check_invariants(self.slots());
+        self.producer.check_invariants();
+        self.consensus.check_invariants(chain_view!(self));
+    }
+
+    /// The slot of the block that RPC calls `processed`.
+    pub(crate) fn tip(&self) -> Slot {
+        self.consensus.tip(chain_view!(self))
+    }
+
+    /// Tells all parts of the root that the node starts from.
+    pub(crate) fn start(&mut self, out: &mut Effects<Effect>) {
+        self.add_epochs(&Arc::clone(self.slots().root_bank()));
+        self.consensus(consensus::Input::Start);
+        self.announce_root();
+        self.turbine(sundog_turbine::Input::Root(self.slots().root()));
+        self.consensus(consensus::Input::StartClock);
+        self.finish(out);
+    }
+
+    /// Carries out everything that the current input has caused.
+    pub(crate) fn finish(&mut self, out: &mut Effects<Effect>) {
+        for phase in Phase::ALL {
+            self.consensus(consensus::Input::Phase(phase));
+            self.drain();
+        }
+        self.produce(producer::Input::EndEarlyIfDue);
+        self.drain();
+        // Votes are saved after the blocks that they are for, which includes the last shreds of our own.
+        if !self.producer.broadcast().owes() {
+            self.storage.save_votes(&mut self.out);
+        }
+        // No vote waits for these: a restarted node replays the blocks.
+        self.storage.write_transactions(self.replayer.forks(), &mut self.out);
+        self.publish();
+        out.append(&mut self.out);
+    }
+
+    /// Adds our block to the forks. The producer stays busy until consensus has said what to build on next.
+    fn complete_our_block(&mut self, block: Box<NewBlock>) {
+        let slot = block.frozen.bank.slot();
+        self.replay(replay::Input::Insert(block));
+        self.drain();
+        self.produce(producer::Input::Release);
+        self.consensus(consensus::Input::OurBlock(Progress::Released(slot)));
+    }
+
+    fn drain(&mut self) {
+        while let Some(queued) = self.queue.pop_front() {
+            match queued {
+                Queued::Gossip(effect) => self.route_gossip(effect),
+                Queued::Turbine(effect) => self.route_turbine(effect),
+                Queued::Sync(effect) => self.route_sync(effect),
+                Queued::GulfStream(effect) => self.route_gulfstream(effect),
+                Queued::Consensus(step) => self.consensus(consensus::Input::Step(step)),
+            }
+        }
+    }
+
+    fn maintain(&mut self) {
+        self.maintained = self.now;
+        self.check_wait();
+        let clock = self.clock_slot(self.now);
+        self.turbine(sundog_turbine::Input::Tip(clock));
+        self.announce_leaders(clock);
+        self.report_standing();
+        for vote in self.omissions.release() {
+            self.consensus(consensus::Input::Cast(vote));
+        }
+        self.consensus(consensus::Input::Maintain);
+        let last_block = self.roots.ended(self.slots().highest()).unwrap_or(self.config.started);
+        let leaderless = self.consensus.leaderless(last_block, chain_view!(self));
+        if std::mem::replace(&mut self.cluster.leaderless, leaderless) != leaderless {
+            self.out.extend(leaderless.map(Event::Leaderless).map(Effect::Event));
+        }
+        if self.ledger_replay.handle_timeout(self.now, self.replayer.forks()) {
+            self.consensus(consensus::Input::LedgerReplayed);
+        }
+        self.publisher.log_new(&self.consensus.obstacles(chain_view!(self)));
+    }
+
+    fn set_time(&mut self, now: Now) {
+        self.now = now;
+        self.gulfstream.trail.unix_ms = now.unix_ms;
+    }
+}

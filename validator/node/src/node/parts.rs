@@ -1,0 +1,261 @@
+//! The routes of the effects of consensus, block production, replay and the roots.
+
+use super::{Node, Queued};
+use crate::{
+    checks::Checks,
+    consensus::ports::{self as consensus, Input as Consensus},
+    outbox::{Outbox, Routed},
+    producer::ports::{self as producer, Input as Produce, Progress},
+    replay::{
+        self, Input as Replay, ReplayView,
+        duplicate_proofs::{DuplicateProofs, Proven},
+    },
+    roots::{self, Input as Roots, RootsView},
+    storage::Awaited,
+    sync::{self, Standing},
+};
+use std::sync::Arc;
+use sundog_runtime::Bank;
+use sundog_turbine::EpochInfo;
+use sundog_types::{Slot, StakeThreshold, store::Batch};
+
+/// The lowest slot is announced in gossip again each time it has risen by this many slots, not with every root.
+const LOWEST_STEP: u64 = 64;
+
+impl Node {
+    /// Carries out the effects of a part, each with all that it causes before the next.
+    pub(super) fn route<E>(&mut self, out: Outbox<E>, route_part: fn(&mut Self, E)) {
+        self.publisher.is_stale |= out.is_view_stale;
+        if let Some(counted) = &out.counted {
+            self.counters = std::mem::take(&mut self.counters).with(counted);
+        }
+        for effect in out.effects {
+            match effect {
+                Routed::External(effect) => self.out.push(effect),
+                Routed::Gossip(input) => self.gossip(input),
+                Routed::Turbine(input) => self.turbine(input),
+                Routed::GulfStream(input) => self.gulfstream(input),
+                Routed::Part(effect) => route_part(self, effect),
+            }
+        }
+    }
+
+    pub(crate) fn consensus(&mut self, input: Consensus<'_>) {
+        let out = Outbox::of(|out| self.consensus.handle(input, chain_view!(self), out));
+        self.route(out, Self::route_consensus);
+    }
+
+    fn route_consensus(&mut self, effect: consensus::Effect) {
+        use consensus::Effect as E;
+        match effect {
+            E::Save { id, bytes } => self.storage.unsaved_votes = Some((id, bytes)),
+            E::Vote(vote) => {
+                if let Some(vote) = self.omissions.filter(vote, &mut self.out) {
+                    self.consensus(Consensus::Cast(vote));
+                }
+            }
+            E::Verify(job) => self.verify(job),
+            E::Confirmed(slot) => self.commit(Roots::Confirmed(slot)),
+            E::Rooted(slot) => self.commit(Roots::Rooted(slot)),
+            E::Finalized(slot) => self.commit(Roots::Finalized(slot)),
+            E::ClockMoved(slot) => self.announce_leaders(slot),
+            E::Produce(input) => self.produce(input),
+            E::Replay(input) => self.replay(input),
+            E::Rejected(slot) => self.blame_sync_peer(slot),
+            E::Forgotten => self.prune_ledger_replay(),
+            E::Then(step) => self.consensus(Consensus::Step(step)),
+            E::Queue(step) => self.queue.push_back(Queued::Consensus(step)),
+        }
+    }
+
+    pub(crate) fn produce(&mut self, input: Produce) {
+        let out = Outbox::of(|out| self.producer.handle(input, producer_view!(self), &mut self.gulfstream, out));
+        self.route(out, Self::route_producer);
+    }
+
+    fn route_producer(&mut self, effect: producer::Effect) {
+        use producer::Effect as E;
+        match effect {
+            E::MarkLed(slot) => {
+                let mut batch = Batch::default();
+                sundog_ledger::put_led(&mut batch, slot);
+                self.storage.write_durably(batch, Awaited::Led(slot), &mut self.out);
+            }
+            E::Record { slot, mixin } => {
+                let id = self.storage.ids.take();
+                self.consensus(Consensus::Record { id, slot, mixin });
+            }
+            E::Progress(progress) => self.consensus(Consensus::OurBlock(progress)),
+            E::Completed(block) => self.complete_our_block(block),
+            E::Invalid { slot, why } => self.replay(Replay::Invalid { slot, why }),
+            E::Abandoned => {
+                self.consensus(Consensus::OurBlock(Progress::Abandoned));
+                self.produce(Produce::Flush);
+            }
+        }
+    }
+
+    pub(crate) fn replay(&mut self, input: Replay) {
+        let view = ReplayView {
+            now: self.now,
+            root: self.roots.local,
+            leaders: &self.schedules.leaders,
+            turbine: &self.turbine,
+            ledger: &self.storage.ledger,
+        };
+        let out = Outbox::of(|out| self.replayer.handle(input, &view, &mut self.storage.ids, out));
+        self.route(out, Self::route_replay);
+    }
+
+    fn route_replay(&mut self, effect: replay::Effect) {
+        use replay::Effect as E;
+        match effect {
+            E::Verify(block) => match self.consensus.verify(&block.frozen.bank, chain_view!(self)) {
+                Ok(()) => self.replay(Replay::Insert(block)),
+                Err(why) => self.replay(Replay::Invalid { slot: block.frozen.bank.slot(), why }),
+            },
+            E::Inserted { frozen, stored, replay_ms, ended } => {
+                let slot = stored.slot;
+                self.publisher.count_block(self.now, &stored, (!frozen.mine).then_some(replay_ms), &mut self.counters);
+                self.roots.add_block(self.now, &frozen, &stored.transactions, ended);
+                self.producer.block_inserted(self.now, &frozen, &stored.transactions);
+                self.storage.unwritten_blocks.push(stored);
+                self.consensus(Consensus::Frozen(&frozen));
+                self.advance_ledger_replay(slot);
+                self.replay(Replay::ResumeChildren(slot));
+                let out = Outbox::of(|out| self.sync.block_frozen(slot, self.replayer.forks(), out));
+                self.route(out, Self::route_catch_up);
+            }
+            E::Dead(slot) => {
+                self.consensus(Consensus::Dead(slot));
+                self.advance_ledger_replay(slot);
+                self.blame_sync_peer(slot);
+            }
+            E::Dumped { slot, was_frozen } => {
+                self.storage.dump(slot, self.turbine.length(slot).unwrap_or_default(), &mut self.out);
+                if was_frozen {
+                    self.produce(Produce::Disown(slot));
+                }
+            }
+        }
+    }
+
+    fn advance_ledger_replay(&mut self, slot: Slot) {
+        if self.ledger_replay.block_done(self.now, slot, self.replayer.forks()) {
+            self.consensus(Consensus::LedgerReplayed);
+        }
+    }
+
+    fn prune_ledger_replay(&mut self) {
+        if self.ledger_replay.prune(self.replayer.forks()) {
+            self.consensus(Consensus::LedgerReplayed);
+        }
+    }
+
+    pub(super) fn prove(&mut self, step: impl FnOnce(&mut DuplicateProofs, &mut Checks, &mut Outbox<Proven>)) {
+        let out = Outbox::of(|out| step(&mut self.duplicate_proofs, &mut self.checks, out));
+        self.route(out, |node, Proven(slot)| node.consensus(Consensus::Duplicate(slot)));
+    }
+
+    pub(super) fn commit(&mut self, input: Roots) {
+        let view = RootsView { now: self.now, forks: self.replayer.forks(), leaders: &self.schedules.leaders };
+        let out = Outbox::of(|out| self.roots.handle(input, &view, &mut self.gulfstream.stages, out));
+        self.route(out, Self::route_roots);
+    }
+
+    fn route_roots(&mut self, effect: roots::Effect) {
+        match effect {
+            roots::Effect::Rooted(bank) if self.schedules.grows_with(&bank) => self.add_epochs(&bank),
+            roots::Effect::Rooted(_) => {}
+            roots::Effect::Write { slot, batch } => {
+                self.storage.write_durably(batch, Awaited::Root(slot), &mut self.out)
+            }
+            roots::Effect::Moved(root) => self.set_root(root),
+        }
+    }
+
+    /// Prunes every part to a new root.
+    fn set_root(&mut self, root: Slot) {
+        let rooted = self.slots().chain_to(root);
+        self.replay(Replay::Root(root));
+        self.duplicate_proofs.set_root(root);
+        self.sync.fetched.keep_from(&root);
+        self.consensus(Consensus::RootMoved);
+        let bank = Arc::clone(self.slots().root_bank());
+        bank.squash();
+        self.storage.purge(&rooted, &self.roots.unwritten, &mut self.out);
+        self.prune_ledger_replay();
+        self.produce(Produce::Pruned);
+        self.replay(Replay::ResumeDeferred);
+        self.add_epochs(&bank);
+        self.turbine(sundog_turbine::Input::Root(root));
+        self.announce_root();
+        self.report_standing();
+        self.commit(Roots::Advance);
+    }
+
+    /// Tells all parts about the epochs that a rooted bank fixes.
+    pub(super) fn add_epochs(&mut self, bank: &Bank) {
+        for info in self.schedules.update_gates(bank) {
+            self.announce_epoch(info);
+        }
+        while let Some(info) = self.schedules.add_next(bank) {
+            self.consensus(Consensus::Epoch(bank, info.epoch));
+            self.announce_epoch(info);
+            self.consensus(Consensus::ScheduleExtended);
+        }
+        self.gossip(sundog_gossip::Input::Stakes(Arc::new(bank.current_epoch_stakes().by_node())));
+    }
+
+    fn announce_epoch(&mut self, info: EpochInfo) {
+        self.sync(sundog_turbine::sync::Input::Epoch(info.clone()));
+        self.turbine(sundog_turbine::Input::Epoch(info));
+    }
+
+    /// Tells gossip which slots this node has, and which it wants to hear about.
+    pub(super) fn announce_root(&mut self) {
+        let slot = self.slots().root();
+        let schedule = self.slots().root_bank().epoch_schedule();
+        let window = schedule.get_slots_in_epoch(schedule.get_epoch(slot.get()));
+        self.gossip(sundog_gossip::Input::Root { slot, window });
+        let retained = Slot::new(self.storage.retention.from().get().next_multiple_of(LOWEST_STEP));
+        self.gossip(sundog_gossip::Input::Lowest(self.sync.lowest.max(retained)));
+    }
+
+    /// Tells Gulf Stream who leads from the clock's slot on.
+    pub(super) fn announce_leaders(&mut self, clock: Slot) {
+        self.gulfstream(sundog_gulfstream::Input::Leaders(Arc::new(self.schedules.upcoming(clock).collect())));
+        let block_height = self.slots().root_bank().block_height();
+        self.gulfstream(sundog_gulfstream::Input::Tip { slot: clock, block_height });
+    }
+
+    pub(super) fn route_catch_up(&mut self, effect: sync::Effect) {
+        match effect {
+            sync::Effect::Offer { from, slot, shreds } => self.consensus(Consensus::Offered { from, slot, shreds }),
+            sync::Effect::Applied => self.report_standing(),
+        }
+    }
+
+    fn blame_sync_peer(&mut self, slot: Slot) {
+        if self.sync.fetched.remove(&slot).is_some() {
+            self.sync(sundog_turbine::sync::Input::Dead { slot });
+        }
+    }
+
+    /// Tells bulk sync how far this node trails the cluster.
+    pub(crate) fn report_standing(&mut self) {
+        if self.cluster.wait.is_some() {
+            return;
+        }
+        let forks = self.replayer.forks();
+        let standing = Standing {
+            tip: self.tip().max(forks.root()),
+            voted: self.consensus.votes().reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default(),
+            lag: self.consensus.lag(chain_view!(self)),
+            retained: self.storage.retention.from(),
+        };
+        if let Some(state) = self.sync.update(&standing, forks, &mut self.out) {
+            self.sync(sundog_turbine::sync::Input::Chain(state));
+        }
+    }
+}

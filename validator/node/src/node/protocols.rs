@@ -1,0 +1,290 @@
+//! The routes of the node's inputs, and of the effects of gossip, Turbine, bulk sync and Gulf Stream.
+
+use super::{Node, Queued};
+use crate::{
+    consensus::ports::Input as Consensus,
+    job::{Done, Job, duplicate_proof::ProofCheck, replay::Tally},
+    outbox::Outbox,
+    ports::{Effect, Event, Input, Socket},
+    producer::ports::{ExecutedBatch, Input as Produce},
+    replay::{Input as Replay, progress::Arrival},
+    roots::Input as Roots,
+    storage::Awaited,
+    sync::SyncView,
+};
+use bytes::Bytes;
+use std::sync::Arc;
+use sundog_gossip::{
+    CrdsData, Trouble,
+    wire::{duplicate::DuplicateProof, kinds::SnapshotHashes},
+};
+use sundog_gulfstream::{Step, signature_of};
+use sundog_turbine::sync;
+use sundog_types::{Machine, Now, ShredIndex, Slot, peer::Peer, shred::View as ShredView};
+
+/// Gives a protocol an input, or with `None` its timeout, and returns its effects.
+fn turn<M: Machine>(machine: &mut M, now: Now, input: Option<M::Input>) -> impl Iterator<Item = M::Effect> + use<M> {
+    let mut effects = Vec::new();
+    match input {
+        Some(input) => machine.handle(now, input, &mut effects),
+        None => machine.handle_timeout(now, &mut effects),
+    }
+    effects.into_iter()
+}
+
+impl Node {
+    pub(crate) fn gossip(&mut self, input: impl Into<Option<sundog_gossip::Input>>) {
+        self.queue.extend(turn(&mut self.gossip, self.now, input.into()).map(Queued::Gossip));
+    }
+
+    pub(crate) fn turbine(&mut self, input: impl Into<Option<sundog_turbine::Input>>) {
+        self.queue.extend(turn(&mut self.turbine, self.now, input.into()).map(Queued::Turbine));
+    }
+
+    pub(crate) fn sync(&mut self, input: impl Into<Option<sync::Input>>) {
+        self.queue.extend(turn(&mut self.sync.machine, self.now, input.into()).map(Queued::Sync));
+    }
+
+    pub(crate) fn gulfstream(&mut self, input: impl Into<Option<sundog_gulfstream::Input>>) {
+        self.queue.extend(turn(&mut self.gulfstream, self.now, input.into()).map(Queued::GulfStream));
+    }
+
+    pub(super) fn route_input(&mut self, input: Input) {
+        use sundog_turbine::Input as Turbine;
+        match input {
+            Input::Gossip { from, bytes } => {
+                if self.gossip.accept(self.now, from, bytes.len()).is_ok() {
+                    self.verify(Job::CheckGossip { from, bytes });
+                }
+            }
+            // After a hard fork, the node takes no block until enough of the stake is online.
+            Input::Shred { .. } | Input::RepairResponse { .. } if self.cluster.wait.is_some() => {}
+            Input::Shred { from, bytes } => self.turbine(Turbine::Shred { bytes, from }),
+            Input::RepairResponse { from, bytes } => self.turbine(Turbine::RepairResponse { from, bytes }),
+            Input::RepairRequest { from, bytes } => self.turbine(Turbine::RepairRequest { from, bytes }),
+            Input::Transactions { source, packets } => {
+                self.gulfstream(sundog_gulfstream::Input::Packets { source, packets })
+            }
+            Input::Submit { packet, last_valid_block_height, retries_max } => {
+                self.submit(packet, last_valid_block_height, retries_max);
+            }
+            Input::Vote { from, bytes } => self.consensus(Consensus::Message(from, &bytes)),
+            Input::Done(done) => self.route_result(done),
+            Input::Poh(effect) => self.consensus(Consensus::Poh(effect)),
+            Input::Durable { id } => match self.storage.awaited.remove(&id) {
+                Some(Awaited::Votes(id)) => self.consensus(Consensus::Saved(id)),
+                Some(Awaited::Led(slot)) => self.produce(Produce::Marked(slot)),
+                Some(Awaited::Root(slot)) => self.commit(Roots::Written(slot)),
+                Some(Awaited::Blocks) | None => {}
+            },
+            Input::Sync(input) => self.sync(input),
+            Input::Snapshot { slot, hash } => {
+                let from = self.config.identity;
+                let hashes = SnapshotHashes { from, full: (slot.get(), hash), incremental: Vec::new(), wallclock: 0 };
+                self.gossip(sundog_gossip::Input::Publish(Box::new(CrdsData::SnapshotHashes(hashes))));
+            }
+            Input::Serves { oldest } => self.storage.retention.serve_from(oldest),
+            Input::Stored { shreds } => {
+                let first = shreds.first().and_then(|shred| ShredView::read(shred).ok());
+                let slot = first.map_or(Slot::ZERO, |shred| shred.slot());
+                self.consensus(Consensus::Stored(slot));
+                if let Ok(Some(proof)) = self.storage.ledger.duplicate(slot) {
+                    self.prove(|proofs, _, out| {
+                        proofs.add(slot, proof, Some("the ledger contains a duplicate proof"), out)
+                    });
+                }
+                self.ledger_replay.block_read(self.now);
+                self.turbine(Turbine::Stored { shreds });
+            }
+        }
+    }
+
+    /// Runs a check of something from gossip, unless the pool is too far behind.
+    pub(super) fn verify(&mut self, job: Job) {
+        if self.checks.begin(&job) { self.out.push(Effect::Run(job)) } else { self.counters.unchecked += 1 }
+    }
+
+    /// Takes a transaction from RPC. Clients resend what they hear nothing of, so it may have landed already.
+    fn submit(&mut self, packet: Bytes, last_valid_block_height: Option<u64>, retries_max: Option<u64>) {
+        let signature = signature_of(&packet);
+        self.gulfstream(sundog_gulfstream::Input::Submit { packet, last_valid_block_height, retries_max });
+        if let Some((signature, confirmed)) = signature.zip(self.slots().get(self.roots.confirmed))
+            && confirmed.bank.signature_status(&signature).is_some()
+        {
+            let block_height = confirmed.bank.block_height();
+            self.gulfstream(sundog_gulfstream::Input::Landed { block_height, signatures: vec![signature] });
+        }
+    }
+
+    fn route_result(&mut self, done: Done) {
+        self.checks.end(&done);
+        match done {
+            Done::Gossip { from, packet: Ok(packet) } => self.gossip(sundog_gossip::Input::Packet { from, packet }),
+            Done::Gossip { packet: Err(why), .. } => self.gossip.metrics_mut().dropped[why] += 1,
+            Done::Turbine(input) => self.turbine(input),
+            Done::Sync(input) => self.sync(input),
+            Done::Vote(Some(vote)) => self.consensus(Consensus::VerifiedVote(&vote)),
+            Done::Vote(None) => self.counters.unsigned_votes += 1,
+            Done::Proof { slot, proof } => self.prove(|proofs, _, out| proofs.checked(slot, proof, out)),
+            Done::Transactions { id, results } => {
+                self.counters.checked += results.len() as u64;
+                for vote in results.iter().flatten().filter(|transaction| transaction.is_vote()) {
+                    self.consensus(Consensus::DirectVote(vote.transaction()));
+                }
+                self.gulfstream(sundog_gulfstream::Input::Checked { id, results });
+                self.produce(Produce::Fill);
+            }
+            Done::Replayed(replayed) => self.replay(Replay::Replayed(replayed)),
+            Done::Executed { bank, transactions, executed, left } => {
+                self.produce(Produce::Executed(Box::new(ExecutedBatch { bank, transactions, executed, left })));
+            }
+            Done::Frozen(bank) => self.produce(Produce::Frozen(bank)),
+            Done::Shredded { shredder, sets, last_in_slot } => {
+                self.produce(Produce::Shredded { shredder, sets, last_in_slot })
+            }
+            Done::Rooted { bank, batch } => self.commit(Roots::Computed { bank, batch }),
+            Done::Ballots(messages) => self.consensus(Consensus::VerifiedMessages(messages)),
+            Done::Signed { vote, signature } => self.consensus(Consensus::Signed(vote, signature)),
+            Done::Numbered(_, done) => self.route_result(*done),
+        }
+    }
+
+    pub(super) fn route_gossip(&mut self, effect: sundog_gossip::Effect) {
+        use sundog_gossip::Effect as E;
+        match effect {
+            E::Send { to, bytes } => self.out.push(Effect::SendUdp { socket: Socket::Gossip, to, bytes }),
+            E::Peers(peers) => self.route_peers(&peers),
+            E::Vote { from, transaction } => self.consensus(Consensus::GossipVote(from, Box::new(transaction))),
+            E::Slots { from, slots } => {
+                self.consensus(Consensus::Announced(from, &slots));
+                self.turbine(sundog_turbine::Input::Announced { from, slots });
+            }
+            E::Duplicate { slot, proof: shreds, .. } => {
+                let Some(leader) = self.schedules.leaders.leader(slot) else { return };
+                let claim = ProofCheck { slot, leader, shred_version: self.config.shred_version, shreds };
+                self.prove(|proofs, checks, out| proofs.claimed(claim, checks, out));
+            }
+            E::AnotherInstance { gossip, .. } => {
+                let at = gossip.map_or_else(String::new, |address| format!(" at {address}"));
+                let why = format!(
+                    "duplicate instance: a newer instance is running with this node's identity{at}, so this one is \
+                     stopping; give each node its own keypair, or run only one of them"
+                );
+                self.out.push(Effect::Stop { why });
+            }
+            E::Trouble(trouble) => {
+                if let (Some(wait), Trouble::OtherShredVersion { address, theirs, .. }) =
+                    (&mut self.cluster.wait, &trouble)
+                {
+                    wait.note_elsewhere(*address, *theirs);
+                }
+                self.out.push(Effect::Event(Event::Gossip(trouble)));
+            }
+        }
+    }
+
+    fn route_peers(&mut self, peers: &Arc<Vec<Peer>>) {
+        self.turbine(sundog_turbine::Input::Peers(Arc::clone(peers)));
+        self.gulfstream(sundog_gulfstream::Input::Peers(Arc::clone(peers)));
+        self.sync(sync::Input::Peers(Arc::clone(peers)));
+        let stakes = self.slots().root_bank().current_epoch_stakes();
+        let is_first_supermajority = self.cluster.set_peers(Arc::clone(peers), self.config.identity, &stakes);
+        // The clock of a new chain starts when the cluster is online, not when the first process is.
+        if is_first_supermajority && self.tip() == self.config.first_slot {
+            self.consensus(Consensus::StartClock);
+        }
+        self.check_wait();
+        let vote_port = |peer: &Peer| Some((peer.identity, self.gossip.alpenglow_socket(&peer.identity)?));
+        self.consensus(Consensus::Peers(peers.iter().filter_map(vote_port).collect()));
+    }
+
+    /// Starts the clock when the wait after a hard fork ends.
+    pub(super) fn check_wait(&mut self) {
+        let stakes = self.slots().root_bank().current_epoch_stakes();
+        let Some(event) = self.cluster.check_wait(self.now, self.config.identity, &stakes) else { return };
+        self.out.push(Effect::Event(event));
+        if self.cluster.wait.is_none() {
+            self.consensus(Consensus::StartClock);
+        }
+    }
+
+    pub(super) fn route_turbine(&mut self, effect: sundog_turbine::Effect) {
+        use sundog_turbine::Effect as E;
+        match effect {
+            E::Verify { id, items } => self.out.push(Effect::Run(Job::VerifyShreds { id, items })),
+            E::Recover(job) => self.out.push(Effect::Run(Job::Recover(job))),
+            E::Timeline { slot, timeline } => {
+                self.out.extend(Effect::write(|batch| sundog_ledger::put_timeline(batch, slot, timeline.encode())));
+            }
+            E::Send { to, addresses, shred, .. } => self.out.push(Effect::SendShred { to, addresses, shred }),
+            E::SendRepair { to, bytes, .. } => self.out.push(Effect::SendUdp { socket: Socket::Repair, to, bytes }),
+            E::SendServed { to, bytes, .. } => {
+                self.out.push(Effect::SendUdp { socket: Socket::ServeRepair, to, bytes })
+            }
+            E::Store { shreds } => self.storage.add_shreds(self.now, &shreds, &mut self.out),
+            E::SlotStarted { slot, .. } => {
+                self.cluster.highest_shred = self.cluster.highest_shred.max(slot);
+                if let Some(leader) = self.schedules.leaders.leader(slot)
+                    && !self.is_our_block(slot)
+                {
+                    self.out.push(Effect::Event(Event::SlotStarted { slot, leader, mine: leader == self.identity() }));
+                }
+            }
+            E::Data { slot, parent, batch, first_index, last_in_slot } => {
+                let is_first = first_index == ShredIndex::ZERO;
+                if is_first {
+                    self.consensus(Consensus::FirstBatch(slot, &batch));
+                }
+                if !self.is_our_block(slot) {
+                    self.replay(Replay::Batch { slot, parent, bytes: batch, is_first, is_last: last_in_slot });
+                }
+            }
+            E::Complete { slot, shreds, recovered, repaired, block_id, .. } => {
+                self.storage.flush_slot(slot, &mut self.out);
+                self.consensus(Consensus::Arrived(slot));
+                let tally = Tally { shreds, recovered, repaired, ms: 0 };
+                self.replay(Replay::Arrived(slot, Arrival { at: self.now, tally, block_id }));
+            }
+            E::Fetched { block, outline, shreds } => self.consensus(Consensus::Fetched(block, &outline, &shreds)),
+            E::Dead { slot, why } => self.replay(Replay::Invalid { slot, why: why.to_string() }),
+            E::Ancestors { hashes, .. } => self.consensus(Consensus::Ancestors(&hashes)),
+            E::Duplicate { slot, first, second, why, proof } => {
+                self.out.push(Effect::Event(Event::Duplicate { slot, why: why.to_string() }));
+                if let Some(proof) = proof {
+                    self.prove(|proofs, _, out| proofs.add(slot, proof, None, out));
+                    let proof = Box::new(DuplicateProof { first: first.into(), second: second.into() });
+                    self.gossip(sundog_gossip::Input::PublishDuplicate { slot, proof });
+                }
+            }
+        }
+    }
+
+    fn is_our_block(&self, slot: Slot) -> bool {
+        self.producer.has_produced(slot) && self.schedules.leaders.leader(slot) == Some(self.config.identity)
+    }
+
+    pub(crate) fn route_sync(&mut self, effect: sync::Effect) {
+        let view = SyncView {
+            now: self.now,
+            forks: self.replayer.forks(),
+            turbine: &self.turbine,
+            ledger: &self.storage.ledger,
+            unwritten_roots: &self.roots.unwritten,
+        };
+        let out = Outbox::of(|out| self.sync.handle(effect, &view, out));
+        self.route(out, Self::route_catch_up);
+    }
+
+    pub(super) fn route_gulfstream(&mut self, effect: sundog_gulfstream::Effect) {
+        use sundog_gulfstream::Effect as E;
+        match effect {
+            E::Check { id, packets } => self.out.push(Effect::Run(Job::CheckTransactions { id, packets })),
+            E::Forward { to, addr, transactions } => {
+                for packet in &transactions {
+                    self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
+                }
+                self.out.push(Effect::SendTransactions { to, address: addr, transactions });
+            }
+        }
+    }
+}

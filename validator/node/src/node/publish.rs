@@ -1,0 +1,64 @@
+//! Collects the state of all parts into the view that RPC clients read.
+
+use super::Node;
+use crate::{
+    consensus::{obstacle::Obstacle, report::VoteView},
+    ports::Effect,
+    view::{BlockTimes, View},
+};
+use std::sync::Arc;
+use sundog_types::{Slot, StakeThreshold};
+
+impl Node {
+    /// Publishes a new view, if something has changed or one is due.
+    pub(super) fn publish(&mut self) {
+        if !self.publisher.begin_view(self.now, self.config.identity, &self.gossip) {
+            return;
+        }
+        let chain = chain_view!(self);
+        let forks = self.replayer.forks();
+        let root = forks.root_bank();
+        let at = |slot: Slot| Arc::clone(forks.get(slot).map_or(root, |frozen| &frozen.bank));
+        let processed = at(self.consensus.tip(chain));
+        let vote_view = VoteView {
+            identity: self.config.identity,
+            account: self.config.vote_account(),
+            holds: self.consensus.obstacles(chain).iter().map(Obstacle::hold).collect(),
+            report: self.consensus.report(chain),
+        };
+        let view = View {
+            fork: Arc::new(forks.chain_to(processed.slot())),
+            processed,
+            confirmed: at(self.roots.confirmed),
+            finalized: Arc::clone(root),
+            unwritten_roots: Arc::clone(&self.roots.unwritten),
+            cluster_voted: self.consensus.votes().reached_by(StakeThreshold::OverTwoThirds, forks),
+            root: self.roots.local,
+            highest_seen: self.consensus.votes().highest_seen.max(self.cluster.highest_shred),
+            clock_slot: self.consensus.elapsed_slot(chain),
+            peers: Arc::clone(&self.cluster.peers),
+            leaders: Arc::new(self.schedules.leaders.clone()),
+            health_distance_slots: self.config.health_distance_slots,
+            samples: Arc::new(self.publisher.samples()),
+            waiting: self.cluster.wait.as_ref().map(|wait| wait.attendance.clone()),
+            leaderless: self.cluster.leaderless,
+            catching_up: self.sync.progress,
+            stranded: self.sync.stranded,
+            counters: Arc::new(self.counters.clone()),
+            turbine: Arc::new(self.turbine.metrics()),
+            sync: Arc::new(self.sync.machine.metrics().clone()),
+            gossip: Arc::new(self.gossip.metrics().clone()),
+            gossip_now: Arc::clone(&self.publisher.gossip),
+            gulfstream: Arc::new(self.gulfstream.metrics().clone()),
+            stages: Arc::new(self.gulfstream.stages.clone()),
+            block_times: BlockTimes {
+                replay: self.publisher.replay_times,
+                confirmation: self.roots.confirmation_times,
+            },
+            marks: self.gulfstream.trail.take(),
+            backlog: self.gulfstream.backlog(),
+            vote_view: Arc::new(vote_view),
+        };
+        self.out.push(Effect::Publish(Arc::new(view)));
+    }
+}

@@ -1,0 +1,59 @@
+use crate::{Effect, Retention, rig::Rig, roots::WRITE_EVERY, storage::retention::Kept};
+use std::sync::Arc;
+use sundog_ledger::{Ledger, MemoryStore};
+use sundog_runtime::{Bank, RootedAccounts};
+use sundog_types::{
+    Slot,
+    store::{Space, Store as _, Write},
+};
+
+/// A node with some roots in memory that are not on disk, and the newest of these roots.
+fn with_unwritten() -> (Rig, Slot) {
+    let mut rig = Rig::new(&[1_000]);
+    rig.run_until(|node| {
+        (3..WRITE_EVERY).contains(&node.roots.unwritten.len())
+            && node.slots().root().get() > 16
+            && node.roots.moving.is_none()
+    });
+    let root = rig.node.slots().root();
+    (rig, root)
+}
+
+#[test]
+fn a_clean_shutdown_writes_the_newest_root() {
+    let (mut rig, root) = with_unwritten();
+    let store = Arc::clone(&rig.store);
+    let restored = || {
+        let accounts = RootedAccounts::new(Arc::<MemoryStore>::clone(&store));
+        Bank::restore(Arc::new(accounts)).expect("it was written here")
+    };
+    assert!(restored().slot() < root);
+    let node = &mut rig.node;
+    store.commit(&node.roots.last_write(node.slots()).expect("the root is not on disk"), false).expect("memory");
+    let bank = restored();
+    assert_eq!((bank.slot(), bank.hash()), (root, node.slots().root_bank().hash()));
+    let ledger = Ledger::new(Arc::<MemoryStore>::clone(&store));
+    assert_eq!(ledger.root().expect("memory"), Some(root));
+    assert!(node.roots.unwritten.iter().all(|slot| ledger.is_rooted(*slot).expect("memory")));
+
+    node.roots.moving = Some(root.next());
+    assert!(node.roots.last_write(node.slots()).is_none(), "a newer one may be on its way to the disk");
+}
+
+#[test]
+fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
+    let (mut rig, root) = with_unwritten();
+    let node = &mut rig.node;
+    let bounds = Retention { slots: 1, ..Retention::default() };
+    node.storage.retention = Kept::new(bounds, node.ledger(), root).expect("memory");
+    node.storage.purge(&[root], &node.roots.unwritten, &mut node.out);
+    let [Effect::Write { batch, .. }] = &node.out[..] else { panic!("older blocks go") };
+    let first = node.roots.unwritten.first().expect("some are unwritten").get().to_be_bytes();
+    let removed = batch.writes.iter().filter_map(|write| match write {
+        Write::Delete(space, key) => Some((*space, key)),
+        Write::Put(..) => None,
+    });
+    let shreds = removed.filter(|(space, _)| *space == Space::FecSets);
+    let newest = shreds.map(|(_, key)| key[..8].to_vec()).max().expect("shreds go");
+    assert!(newest < first.to_vec());
+}

@@ -1,0 +1,216 @@
+//! The block in production: its bank, and the one batch of transactions that is being executed or recorded.
+
+use super::ports::{Effect, ExecutedBatch, Out, ProducerView, Progress, Tick};
+use crate::{
+    fee_payer::fee_payer_problem,
+    job::{Job, replay::Tally},
+    replay::progress::{Contents, Frozen, NewBlock},
+};
+use solana_transaction::versioned::VersionedTransaction;
+use solana_transaction_error::TransactionError;
+use std::time::Duration;
+use sundog_gulfstream::{DropReason, Gulfstream, Step, VerifiedTransaction};
+use sundog_runtime::{Bank, Executed};
+use sundog_types::{
+    Hash, Now, Slot, TickHeight,
+    entry::Entry,
+    stages::{Stage, Stages},
+    vote::is_simple_vote,
+};
+
+/// Transactions executed at a time: few enough that a batch is recorded within a tick or two.
+const BATCH_TRANSACTIONS: usize = 64;
+/// Bytes of transactions executed at a time: they fill one FEC set.
+const BATCH_BYTES: usize = 28_000;
+/// The most bytes in an entry: the batch and its header.
+pub(super) const ENTRY_BYTES_MAX: usize = BATCH_BYTES + 48;
+/// The most rejections in a batch that name their fee payer, so that a flood of unfunded payers does not slow the leader.
+const DETAILED_MAX: usize = 16;
+/// The most transactions in a block: what other nodes can replay in a slot. Long transactions run out of shreds sooner.
+const BLOCK_TRANSACTIONS: usize = 16_384;
+/// A block is full once this many transactions have exceeded its cost limits: all that can wait. So those that queue
+/// for one busy account do not keep out the others behind them.
+const LEFT_MAX: usize = sundog_gulfstream::BUFFER_MAX;
+
+#[derive(Default)]
+pub(crate) struct WorkingBlock {
+    pub(crate) slot: Slot,
+    pub(crate) parent: Slot,
+    pub(crate) began: Now,
+    ended: Now,
+    /// `None` while a job has it.
+    pub(crate) bank: Option<Box<Bank>>,
+    recording: Option<Recording>,
+    /// Transactions that exceeded the cost limits, and wait for the next block.
+    pub(crate) left: Vec<VerifiedTransaction>,
+    /// The recorder refused a batch, so the next one waits for a tick.
+    awaits_tick: bool,
+    /// A batch was taken since the last tick. Only full ones follow until the next: each costs a round through three
+    /// threads, however little it holds.
+    is_coalescing: bool,
+    /// When the last batch was taken.
+    taken: Now,
+    /// When each batch was recorded, and how many of its transactions are not votes.
+    pub(crate) recorded: Vec<(Now, u32)>,
+    pub(crate) ticks: u64,
+    pub(super) has_last_tick: bool,
+    pub(super) contents: Contents,
+}
+
+/// An executed batch that waits for its entry.
+struct Recording {
+    transactions: Vec<VerifiedTransaction>,
+    executed: Box<Executed>,
+    /// The transactions that go into the entry.
+    processed: Vec<VersionedTransaction>,
+}
+
+impl WorkingBlock {
+    pub(super) fn new(began: Now, bank: Box<Bank>) -> Self {
+        Self { slot: bank.slot(), parent: bank.parent_slot(), began, bank: Some(bank), ..Self::default() }
+    }
+
+    /// Whether no batch is being executed or recorded.
+    pub(crate) const fn is_idle(&self) -> bool {
+        self.bank.is_some() && self.recording.is_none()
+    }
+
+    pub(super) fn has_user_transactions(&self) -> bool {
+        self.recorded.iter().any(|(_, transactions)| *transactions > 0)
+    }
+
+    /// When the last batch was taken, if only full ones may follow it until the next tick.
+    pub(crate) fn coalescing_since(&self) -> Option<Now> {
+        self.is_coalescing.then_some(self.taken)
+    }
+
+    pub(super) const fn pass_tick(&mut self, ticks: u64) {
+        self.is_coalescing = false;
+        self.awaits_tick = false;
+        self.ticks = ticks;
+    }
+
+    pub(super) fn add_tick(&mut self, tick: &Tick, ticks_per_slot: u64) -> Entry {
+        self.bank.as_mut().expect("ticks wait for the bank").register_tick(&tick.hash);
+        let end = TickHeight::end_of(self.slot, ticks_per_slot);
+        self.pass_tick(tick.height.get().saturating_sub(end.saturating_sub(ticks_per_slot).get()));
+        self.has_last_tick = tick.height == end;
+        let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
+        self.contents.entries.push((&entry).into());
+        entry
+    }
+
+    /// The bank, if the block may take a batch while this many transactions wait.
+    pub(super) fn bank_for_batch(&self, waiting: usize) -> Option<&Bank> {
+        let is_full = self.contents.transactions.len() >= BLOCK_TRANSACTIONS || self.left.len() >= LEFT_MAX;
+        let waits = self.awaits_tick || self.is_coalescing && waiting < BATCH_TRANSACTIONS;
+        if is_full || waits || self.has_last_tick || self.recording.is_some() { None } else { self.bank.as_deref() }
+    }
+
+    pub(super) fn execute_batch(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+        let transactions = if self.slot > view.vote_only_above {
+            pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)
+        } else {
+            pool.take(BATCH_TRANSACTIONS, BATCH_BYTES)
+        };
+        if transactions.is_empty() {
+            return;
+        }
+        let bank = self.bank.take().expect("the block is ready for a batch");
+        for since in transactions.iter().filter(|each| !each.is_vote()).filter_map(VerifiedTransaction::held_since) {
+            pool.stages.note(Stage::Queue, view.now.since(since), 1);
+            self.is_coalescing = !bank.is_instant();
+        }
+        self.taken = view.now;
+        out.run(Job::Execute { bank, transactions });
+    }
+
+    /// Reports the rejected transactions of an executed batch, and asks for an entry for the others.
+    pub(super) fn record_batch(&mut self, batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
+        let ExecutedBatch { bank, transactions, executed, left } = batch;
+        let bank = self.bank.insert(bank);
+        self.left.extend(left);
+        let mut rejected = 0;
+        for (transaction, error) in transactions.iter().zip(executed.rejections()) {
+            let Some(error) = error else { continue };
+            tracing::debug!(slot = %self.slot, %error, "a transaction cannot be included in this block");
+            out.counters().rejected += 1;
+            let step = match error {
+                _ if transaction.is_vote() => continue,
+                TransactionError::AlreadyProcessed => Step::Dropped(DropReason::Duplicate),
+                error => {
+                    rejected += 1;
+                    let problem =
+                        (rejected <= DETAILED_MAX).then(|| fee_payer_problem(bank, transaction.transaction(), &error));
+                    Step::Rejected(problem.flatten().unwrap_or_else(|| error.to_string()).into())
+                }
+            };
+            pool.trail.mark(transaction.signature(), step);
+        }
+        let processed = executed.processed();
+        if processed.is_empty() {
+            return out.push(Effect::Progress(Progress::Idle));
+        }
+        out.push(Effect::Record { slot: self.slot, mixin: sundog_poh::mixin(&processed) });
+        self.recording = Some(Recording { transactions, executed, processed });
+    }
+
+    /// Commits the batch, now that it is part of the hash chain, and returns its entry.
+    pub(super) fn commit_batch(&mut self, now: Now, hashes: (u64, Hash), pool: &mut Gulfstream) -> Option<Entry> {
+        let Recording { executed, processed, .. } = self.recording.take()?;
+        let mut non_votes = 0;
+        for transaction in processed.iter().filter(|transaction| !is_simple_vote(transaction)) {
+            pool.trail.mark(transaction.signatures.first().copied(), Step::Executed(self.slot));
+            non_votes += 1;
+        }
+        pool.stages.note(Stage::Execute, now.since(self.taken), non_votes);
+        self.recorded.push((now, non_votes));
+        let bank = self.bank.as_mut().expect("the bank stays here while its entry is recorded");
+        self.contents.transactions.extend(bank.commit(*executed));
+        let (num_hashes, hash) = hashes;
+        let entry = Entry { num_hashes, hash, transactions: processed };
+        self.contents.entries.push((&entry).into());
+        Some(entry)
+    }
+
+    /// Returns the batch that waits for its entry to Gulf Stream, and whether there was one.
+    pub(super) fn cancel_batch(&mut self, pool: &mut Gulfstream) -> bool {
+        let Some(recording) = self.recording.take() else { return false };
+        pool.give_back(recording.transactions);
+        self.awaits_tick = true;
+        true
+    }
+
+    pub(super) fn abandon(&mut self, pool: &mut Gulfstream) {
+        pool.give_back(std::mem::take(&mut self.left));
+        self.cancel_batch(pool);
+    }
+
+    /// Takes the bank out to freeze it.
+    pub(super) fn end(&mut self, now: Now, pool: &mut Gulfstream) -> Box<Bank> {
+        pool.give_back(std::mem::take(&mut self.left));
+        self.ended = now;
+        self.bank.take().expect("a block ends between two batches")
+    }
+
+    pub(super) fn complete(
+        &mut self,
+        now: Now,
+        id: Option<Hash>,
+        last_root: Option<Hash>,
+        stages: &mut Stages,
+    ) -> NewBlock {
+        let bank = self.bank.take().expect("its bank is frozen");
+        if let Some(id) = id {
+            bank.set_block_id(id);
+        }
+        for (at, transactions) in &self.recorded {
+            stages.note(Stage::Block, now.since(*at), *transactions);
+        }
+        let contents = std::mem::take(&mut self.contents);
+        let transactions = contents.transactions.len() as u64;
+        let frozen = Frozen { bank: bank.into(), mine: true, block_id: last_root, transactions };
+        let ms = now.since(self.began).min(Duration::from_secs(3_600)).as_millis() as u64;
+        NewBlock { frozen, contents, tally: Tally { ms, ..Tally::default() }, ended: self.ended }
+    }
+}

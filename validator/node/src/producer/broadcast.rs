@@ -1,0 +1,545 @@
+//! From entries to shreds: batches of a leader's entries are closed, shredded off the critical path,
+//! and sent, in order, one slot after the other.
+//!
+//! ```text
+//!  entries -> open batch --(full, waited, slot over)--> queue --(pool: shred, sign)--> held --(slot is marked)--> Turbine
+//! ```
+//!
+//! Nothing is dropped on the way, so each queue must hold all that may enter it: a slot makes at most [`SLOT_SETS_MAX`]
+//! sets ([`Broadcast::has_room`] is asked before anything but ticks is added), and no slot begins while the one before
+//! the last is still on its way ([`Broadcast::is_behind`]).
+
+use super::ports::Out;
+use crate::{
+    config::Config,
+    job::{Job, ShredJob},
+};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+use sundog_turbine::{FecSet, Shredder};
+use sundog_types::{
+    Hash, Now, Slot,
+    alpenglow::Marker,
+    entry::Entry,
+    shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
+};
+
+/// How long an entry with transactions waits for more of its batch (protocol/shreds.md#fec-sets).
+const COALESCE: Duration = Duration::from_millis(50);
+/// Entry bytes that fill an FEC set (protocol/shreds.md#fec-sets).
+const SET_BYTES: usize = 30_816;
+/// The most bytes in a batch, unless it is a single entry that is longer (protocol/shreds.md#fec-sets).
+const BATCH_BYTES_MAX: usize = 2 * SET_BYTES;
+/// A batch that lacks no more than this of its last set is closed: the padding costs less than waiting
+/// (protocol/shreds.md#fec-sets).
+const NEARLY_BYTES: usize = SET_BYTES / 20;
+/// Bytes of the count that a batch begins with.
+const COUNT_BYTES: usize = 8;
+/// Bytes of a tick.
+const TICK_BYTES: usize = 48;
+/// The most FEC sets in a slot: its data shreds have 32,768 indexes (protocol/shreds.md#limits).
+const SLOT_SETS_MAX: usize = MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND;
+/// Sets that [`Broadcast::has_room`] allows for because they may not be filled: those of the open batch and of the next
+/// entry's batch, each closed by time; one before an entry that does not fit; and the slot's last, split in two.
+const PADDED_SETS: usize = 6;
+/// The most batches, and the most sets, on their way: those of two slots, see [`Broadcast::is_behind`]. A batch makes
+/// at least one set.
+const UNDER_WAY_MAX: usize = 2 * SLOT_SETS_MAX;
+/// Sets given to Turbine in one call, a fraction of a millisecond's work; then other inputs have their turn.
+const SETS_PER_CALL: usize = 4;
+
+/// A block's position in the chain.
+#[derive(Clone, Copy)]
+pub(super) struct Position {
+    pub(super) slot: Slot,
+    pub(super) parent: Slot,
+    /// The Merkle root of the parent's last FEC set, if it was known when the block began.
+    pub(super) chained: Option<Hash>,
+}
+
+/// A batch of entries. They are added to it until it is closed.
+struct Batch {
+    block: Position,
+    entries: Vec<Entry>,
+    bytes: usize,
+    /// Ticks of the slot when the last entry was recorded.
+    ticks: u64,
+    /// When the batch must be closed, if others wait for it: it holds transactions, or is the slot's first.
+    close_at: Option<Now>,
+    /// Sets that the closed batches of the slot make.
+    sets: usize,
+    last_in_slot: bool,
+    /// What it carries in place of entries.
+    marker: Option<Marker>,
+}
+
+/// A leader's outgoing blocks.
+#[derive(Default)]
+pub(crate) struct Broadcast {
+    open: Option<Batch>,
+    queue: VecDeque<Batch>,
+    /// The shredder of the slot in work, unless a job has it.
+    shredder: Option<Box<Shredder>>,
+    /// The slot whose batch a job is shredding.
+    working: Option<Slot>,
+    /// The last block that was shredded whole, and the Merkle root of its last FEC set.
+    last_root: Option<(Slot, Hash)>,
+    held: VecDeque<FecSet>,
+    /// Set if the last call left over sets that may leave.
+    again: Option<Now>,
+}
+
+impl Batch {
+    fn new(block: Position, sets: usize) -> Self {
+        Self {
+            block,
+            entries: Vec::new(),
+            bytes: COUNT_BYTES,
+            ticks: 0,
+            close_at: None,
+            sets,
+            last_in_slot: false,
+            marker: None,
+        }
+    }
+
+    /// The ticks of its slot when it was closed, as far as the field of a shred holds them.
+    fn reference_tick(&self) -> u8 {
+        u8::try_from(self.ticks.min(63)).expect("at most 63")
+    }
+
+    fn is_due(&self, now: Now) -> bool {
+        let nearly_full = self.bytes.next_multiple_of(SET_BYTES) - self.bytes <= NEARLY_BYTES;
+        let full = nearly_full || self.bytes >= BATCH_BYTES_MAX;
+        !self.entries.is_empty() && (full || self.close_at.is_some_and(|at| now.reached(at)))
+    }
+}
+
+impl Broadcast {
+    /// Opens a new block. One that is still open is ended first, see [`Self::interrupt`].
+    pub(super) fn open(&mut self, block: Position, ticks_per_slot: u64) {
+        self.interrupt(ticks_per_slot);
+        self.open = Some(Batch::new(block, 0));
+    }
+
+    /// Ends a block that gets no more entries: an empty batch closes its slot, so that nobody waits for more of it
+    /// (protocol/shreds.md#fec-sets). A block of which nothing was closed yet leaves no trace.
+    pub(super) fn interrupt(&mut self, ticks_per_slot: u64) {
+        let Some(open) = self.open.take().filter(|open| open.sets > 0) else { return };
+        self.close(Batch { ticks: ticks_per_slot, ..Batch::new(open.block, open.sets) }, true);
+    }
+
+    /// Adds an entry to the open batch. `over`: it is the slot's last tick.
+    pub(super) fn push(&mut self, now: Now, entry: Entry, ticks: u64, over: bool) {
+        let bytes = entry.encoded_length();
+        if self.open.as_ref().is_some_and(|open| open.bytes + bytes > BATCH_BYTES_MAX) {
+            self.close_open();
+        }
+        let Some(open) = &mut self.open else { return };
+        if !entry.is_tick() || open.sets == 0 {
+            open.close_at = open.close_at.or_else(|| Some(now.after(COALESCE)));
+        }
+        open.entries.push(entry);
+        open.bytes += bytes;
+        open.ticks = ticks;
+        if over {
+            let open = self.open.take().expect("it is open");
+            self.close(open, true);
+        } else {
+            self.close_due(now);
+        }
+    }
+
+    /// Adds a marker, which is a batch and an FEC set of its own.
+    pub(super) fn push_marker(&mut self, marker: Marker, ticks: u64) {
+        self.close_open();
+        let Some(open) = &mut self.open else { return };
+        let batch = Batch { marker: Some(marker), ticks, ..Batch::new(open.block, open.sets) };
+        // The header also reserves the sets of the footer and the final tick.
+        open.sets += if open.sets == 0 { 3 } else { 1 };
+        self.close(batch, false);
+    }
+
+    /// Whether an entry of at most `bytes`, and `ticks` more ticks, surely fit in the open block, which may have
+    /// `shreds_max` data shreds.
+    pub(super) fn has_room(&self, bytes: usize, ticks: u64, shreds_max: u64) -> bool {
+        let Some(open) = &self.open else { return false };
+        let ticks = usize::try_from(ticks).unwrap_or(usize::MAX);
+        let to_come = ticks.saturating_mul(TICK_BYTES).saturating_add(open.bytes).saturating_add(bytes);
+        // A batch that is closed because it is nearly full holds at least this much per set.
+        let sets = to_come.div_ceil(SET_BYTES - NEARLY_BYTES - COUNT_BYTES);
+        open.sets.saturating_add(sets).saturating_add(PADDED_SETS)
+            <= SLOT_SETS_MAX.min(shreds_max as usize / SHREDS_PER_KIND)
+    }
+
+    /// The slots of all sets and batches that are on their way, in the order in which they were led.
+    fn under_way(&self) -> impl Iterator<Item = Slot> {
+        let queued = self.queue.iter().map(|batch| batch.block.slot);
+        self.held.iter().filter_map(slot_of).chain(self.working).chain(queued)
+    }
+
+    /// Whether two slots are on their way: a third would have to wait, and must not begin.
+    pub(super) fn is_behind(&self) -> bool {
+        self.under_way().next() != self.under_way().last()
+    }
+
+    /// Whether any block that gets no more entries still has sets to be made or sent.
+    pub(crate) fn owes(&self) -> bool {
+        let open = self.open.as_ref().map(|open| open.block.slot);
+        self.under_way().any(|slot| Some(slot) != open)
+    }
+
+    fn close_due(&mut self, now: Now) {
+        if self.open.as_ref().is_some_and(|open| open.is_due(now)) {
+            self.close_open();
+        }
+    }
+
+    fn close_open(&mut self) {
+        let Some(open) = self.open.take_if(|open| !open.entries.is_empty()) else { return };
+        let sets = open.sets + Shredder::sets_for(open.bytes, false);
+        self.open = Some(Batch::new(open.block, sets));
+        self.close(open, false);
+    }
+
+    fn close(&mut self, batch: Batch, last_in_slot: bool) {
+        assert!(self.queue.len() < UNDER_WAY_MAX, "a batch is at least a set, and two slots have no more");
+        self.queue.push_back(Batch { last_in_slot, ..batch });
+    }
+
+    /// When the open batch must be closed, or left-over sets must be sent.
+    pub(super) fn poll_timeout(&self) -> Option<Now> {
+        self.again.or_else(|| self.open.as_ref().and_then(|open| open.close_at))
+    }
+
+    /// The Merkle root of the last FEC set of an own block, if it is the last one that was shredded whole.
+    pub(crate) fn last_root(&self, slot: Slot) -> Option<Hash> {
+        self.last_root.filter(|(last, _)| *last == slot).map(|(_, root)| root)
+    }
+
+    /// The next batch to shred, with its slot's shredder, unless a job has one already. Blocks are shredded in the
+    /// order they were made, so the parent's last root is known by now if it is an own block.
+    fn next_work(&mut self, shred_version: u16) -> Option<(Box<Shredder>, Batch)> {
+        if self.working.is_some() {
+            return None;
+        }
+        let batch = self.queue.pop_front()?;
+        let Position { slot, parent, chained } = batch.block;
+        let shredder = self.shredder.take().filter(|shredder| shredder.slot() == slot).unwrap_or_else(|| {
+            let chained = self.last_root(parent).or(chained).unwrap_or_default();
+            let shredder = Shredder::new(slot, parent, shred_version, chained);
+            Box::new(shredder.expect("a slot is led on an earlier one, not far back"))
+        });
+        self.working = Some(slot);
+        Some((shredder, batch))
+    }
+
+    /// Takes back the shredder with the sets it made.
+    pub(super) fn worked(&mut self, shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool) {
+        self.working = None;
+        if last_in_slot {
+            // The root that peers see: a fault may have signed the last set again.
+            let root = sets.last().map_or(shredder.chained_root(), |set| set.root);
+            self.last_root = Some((shredder.slot(), root));
+        } else {
+            self.shredder = Some(shredder);
+        }
+        self.held.extend(sets);
+        assert!(self.held.len() <= UNDER_WAY_MAX, "two slots have no more sets");
+    }
+
+    /// Whether the next set may leave: its slot is durably marked as led.
+    fn may_release(&self, marked: Option<Slot>) -> bool {
+        self.held.front().is_some_and(|set| slot_of(set) <= marked)
+    }
+
+    /// The next set, if it may leave.
+    fn release(&mut self, marked: Option<Slot>) -> Option<FecSet> {
+        if self.may_release(marked) { self.held.pop_front() } else { None }
+    }
+
+    /// Closes a batch that is due, has the next one shredded, and sends the sets of the slots up to `marked`.
+    pub(super) fn flush(&mut self, now: Now, marked: Option<Slot>, config: &Config, out: &mut Out) {
+        self.close_due(now);
+        if let Some((shredder, batch)) = self.next_work(config.shred_version) {
+            let job = Box::new(ShredJob {
+                shredder,
+                reference_tick: batch.reference_tick(),
+                entries: batch.entries,
+                last_in_slot: batch.last_in_slot,
+                signer: Arc::clone(&config.signer),
+            });
+            out.run(match batch.marker {
+                Some(marker) => Job::ShredMarker { batch: job, marker },
+                None => Job::Shred(job),
+            });
+        }
+        for _ in 0..SETS_PER_CALL {
+            let Some(set) = self.release(marked) else { break };
+            out.turbine(sundog_turbine::Input::Own { set });
+        }
+        self.again = self.may_release(marked).then_some(now);
+    }
+}
+
+fn slot_of(set: &FecSet) -> Option<Slot> {
+    set.data.first().map(|shred| shred.slot())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Done, consensus::tower::timeline::MISSING_SLOTS_MAX};
+    use proptest::prelude::*;
+    use solana_keypair::Keypair;
+    use solana_message::{Message, VersionedMessage, compiled_instruction::CompiledInstruction};
+    use solana_transaction::versioned::VersionedTransaction;
+    use sundog_types::{
+        Pubkey, Signature, entry,
+        sign::{Identity, Verifier},
+    };
+
+    const T0: Now = Now { mono_us: 1_000_000, unix_ms: 0 };
+    const TICK: Duration = Duration::from_micros(6_250);
+
+    fn after(ticks: u64) -> Now {
+        T0.after(TICK * u32::try_from(ticks).expect("few"))
+    }
+
+    fn position(slot: u64, parent: u64) -> Position {
+        Position { slot: Slot::new(slot), parent: Slot::new(parent), chained: None }
+    }
+
+    fn tick() -> Entry {
+        Entry { num_hashes: 8, ..Entry::default() }
+    }
+
+    /// An entry of `bytes` bytes, or up to two more, in one long transaction.
+    fn loaded(bytes: usize) -> Entry {
+        let entry = |data: usize| {
+            let data = vec![7; data];
+            let instructions = vec![CompiledInstruction { program_id_index: 0, accounts: Vec::new(), data }];
+            let account_keys = vec![Pubkey::new_from_array([3; 32])];
+            let message = VersionedMessage::Legacy(Message { account_keys, instructions, ..Message::default() });
+            let transaction = VersionedTransaction { signatures: vec![Signature::default()], message };
+            Entry { transactions: vec![transaction], ..tick() }
+        };
+        entry(bytes.saturating_sub(Entry::encoded_length(&entry(0))))
+    }
+
+    /// Shreds all that is queued, and returns the sets of each batch.
+    fn shred_all(broadcast: &mut Broadcast) -> Vec<Vec<FecSet>> {
+        let mut made = Vec::new();
+        while let Some((shredder, batch)) = broadcast.next_work(7) {
+            let job = ShredJob {
+                shredder,
+                reference_tick: batch.reference_tick(),
+                entries: batch.entries,
+                last_in_slot: batch.last_in_slot,
+                signer: Arc::new(Identity::new(Keypair::new_from_array([1; 32]))),
+            };
+            assert!(broadcast.next_work(7).is_none(), "one job at a time has the chain of roots");
+            let Done::Shredded { shredder, sets, last_in_slot } =
+                Job::Shred(Box::new(job)).run(&Verifier::without_memory())
+            else {
+                panic!("shreds are answered with sets")
+            };
+            made.push(sets.clone());
+            broadcast.worked(shredder, sets, last_in_slot);
+        }
+        made
+    }
+
+    /// All ticks of a slot, each at its time; the timer is kept.
+    fn idle_slot(broadcast: &mut Broadcast) {
+        for number in 1..=64 {
+            let now = after(number);
+            if broadcast.poll_timeout().is_some_and(|due| now.reached(due)) {
+                broadcast.close_due(now);
+            }
+            broadcast.push(now, tick(), number, number == 64);
+        }
+    }
+
+    #[test]
+    fn an_idle_slot_is_two_sets_one_early_and_one_at_its_end() {
+        let mut broadcast = Broadcast::default();
+        broadcast.open(position(5, 4), 64);
+        idle_slot(&mut broadcast);
+        assert!(broadcast.poll_timeout().is_none(), "a block that is over waits for nothing");
+        let batches = shred_all(&mut broadcast);
+        let sets: Vec<&FecSet> = batches.iter().flatten().collect();
+        let ticks: Vec<u8> = sets.iter().map(|set| set.data[0].reference_tick()).collect();
+        assert_eq!(ticks, [8, 63], "50 ms are eight ticks; the field ends at 63");
+        assert!(!sets[0].data[31].last_in_slot() && sets[0].data[31].data_complete());
+        assert!(sets[1].data[31].last_in_slot() && sets[1].data[31].resigned());
+    }
+
+    #[test]
+    fn the_size_of_a_batch_is_the_one_it_has_on_the_wire() {
+        let entries = vec![tick(), loaded(1), loaded(5_000), tick(), loaded(28_000)];
+        let counted: usize = entries.iter().map(Entry::encoded_length).sum();
+        assert_eq!(COUNT_BYTES + counted, entry::encode_batch(&entries).len());
+        assert_eq!([SET_BYTES, SET_BYTES + 1].map(|bytes| Shredder::sets_for(bytes, false)), [1, 2]);
+    }
+
+    #[test]
+    fn a_batch_waits_50_ms_for_more_and_is_closed_sooner_when_it_nearly_fills_its_sets() {
+        let mut broadcast = Broadcast::default();
+        broadcast.open(position(5, 4), 64);
+        broadcast.push(T0, tick(), 1, false);
+        broadcast.close_due(T0.after(COALESCE));
+        assert_eq!(broadcast.queue.len(), 1, "the first batch tells that the slot has begun");
+        broadcast.push(after(9), tick(), 9, false);
+        assert_eq!(broadcast.poll_timeout(), None, "ticks alone wait for the end of the slot");
+        broadcast.push(after(10), loaded(10_000), 10, false);
+        assert_eq!(broadcast.poll_timeout(), Some(after(10).after(COALESCE)));
+        broadcast.push(after(11), loaded(19_300), 11, false);
+        assert_eq!(broadcast.queue.len(), 2, "nearly one set");
+        broadcast.push(after(12), loaded(20_000), 12, false);
+        broadcast.push(after(13), loaded(20_000), 13, false);
+        assert_eq!(broadcast.queue.len(), 2);
+        broadcast.push(after(14), loaded(28_000), 14, false);
+        assert_eq!(broadcast.queue.len(), 3, "what does not fit in two sets begins the next batch");
+        let ticks: Vec<u8> = broadcast.queue.iter().map(Batch::reference_tick).collect();
+        assert_eq!(ticks, [1, 11, 13], "the tick of the last entry");
+        let sets: Vec<usize> = shred_all(&mut broadcast).iter().map(Vec::len).collect();
+        assert_eq!(sets, [1, 1, 2]);
+    }
+
+    #[test]
+    fn a_block_that_gets_no_more_entries_is_ended_by_an_empty_batch() {
+        let mut broadcast = Broadcast::default();
+        broadcast.open(position(5, 4), 64);
+        broadcast.push(T0, tick(), 1, false);
+        broadcast.close_due(T0.after(COALESCE));
+        broadcast.push(after(9), loaded(5_000), 9, false);
+        broadcast.open(position(7, 4), 64);
+        broadcast.push(after(10), tick(), 1, true);
+        let batches = shred_all(&mut broadcast);
+        let slots: Vec<u64> = batches.iter().flatten().map(|set| set.data[0].slot().get()).collect();
+        assert_eq!(slots, [5, 5, 7]);
+        let end = &batches[1][0];
+        let bytes: Vec<u8> = end.data.iter().flat_map(|shred| shred.data().to_vec()).collect();
+        assert_eq!(bytes, 0_u64.to_le_bytes(), "no entries");
+        assert!(end.data[31].last_in_slot() && end.data[31].resigned());
+        assert_eq!(end.data[31].reference_tick(), 63, "all 64, as the field holds them");
+        assert_eq!(end.data[0].chained_merkle_root(), batches[0][0].root);
+    }
+
+    #[test]
+    fn a_block_of_which_nothing_was_closed_leaves_no_trace() {
+        let mut broadcast = Broadcast::default();
+        broadcast.open(position(5, 4), 64);
+        broadcast.push(T0, tick(), 1, false);
+        broadcast.interrupt(64);
+        broadcast.push(after(2), tick(), 2, true);
+        assert!(broadcast.queue.is_empty() && broadcast.poll_timeout().is_none());
+    }
+
+    #[test]
+    fn own_slots_in_a_row_chain_though_the_next_begins_before_the_last_is_shredded() {
+        let mut broadcast = Broadcast::default();
+        let known = Hash::new_from_array([9; 32]);
+        broadcast.open(Position { chained: Some(known), ..position(5, 4) }, 64);
+        idle_slot(&mut broadcast);
+        broadcast.open(position(6, 5), 64);
+        assert_eq!(broadcast.last_root(Slot::new(5)), None, "not shredded yet");
+        idle_slot(&mut broadcast);
+        broadcast.open(Position { chained: Some(known), ..position(7, 4) }, 64);
+        idle_slot(&mut broadcast);
+        let sets: Vec<FecSet> = shred_all(&mut broadcast).into_iter().flatten().collect();
+        let chained: Vec<Hash> = sets.iter().map(|set| set.data[0].chained_merkle_root()).collect();
+        assert_eq!(chained, [known, sets[0].root, sets[1].root, sets[2].root, known, sets[4].root]);
+        assert_eq!(broadcast.last_root(Slot::new(7)), Some(sets[5].root));
+    }
+
+    #[test]
+    fn two_full_slots_wait_for_their_mark_without_loss_and_a_third_does_not_begin() {
+        let mut broadcast = Broadcast::default();
+        for slot in [5, 6] {
+            broadcast.open(position(slot, slot - 1), 64);
+            broadcast.push(T0, tick(), 1, true);
+            assert_eq!(broadcast.is_behind(), slot == 6);
+            let batches = shred_all(&mut broadcast);
+            let filler = vec![batches[0][0].clone(); SLOT_SETS_MAX - 1];
+            broadcast.held.extend(filler);
+        }
+        assert_eq!(broadcast.held.len(), UNDER_WAY_MAX);
+        assert!(broadcast.is_behind(), "two slots are held");
+        assert!(broadcast.release(None).is_none() && broadcast.release(Some(Slot::new(4))).is_none());
+        let first = std::iter::from_fn(|| broadcast.release(Some(Slot::new(5)))).filter_map(|set| slot_of(&set));
+        assert_eq!(first.collect::<Vec<_>>(), vec![Slot::new(5); SLOT_SETS_MAX]);
+        assert!(!broadcast.is_behind(), "the next may begin");
+        assert_eq!(std::iter::from_fn(|| broadcast.release(Some(Slot::new(8)))).count(), SLOT_SETS_MAX);
+        assert!(!broadcast.is_behind() && broadcast.held.is_empty());
+    }
+
+    /// Fills a slot with entries of these sizes, over and over, as long as there is room, then adds the ticks for which
+    /// room was kept. Returns how many sets that takes.
+    fn fill(sizes: &[usize], step_us: u64, (missing, late): (u64, bool)) -> usize {
+        let mut broadcast = Broadcast::default();
+        broadcast.open(position(5_000, 4), 64);
+        let ticks = 64 * (missing + 1);
+        let mut now = T0;
+        let mut sets = 0;
+        let mut left = ticks;
+        let mut ticking = |broadcast: &mut Broadcast, now: Now, count: u64| {
+            for _ in 0..count {
+                left -= 1;
+                broadcast.push(now, tick(), 0, left == 0);
+            }
+            left
+        };
+        let mut to_come = if late { ticks } else { ticking(&mut broadcast, now, ticks - 64) };
+        for size in sizes.iter().cycle() {
+            let entry = loaded(*size);
+            let most = size + 2;
+            assert!(entry.encoded_length() <= most);
+            if !broadcast.has_room(most, to_come, MAX_SHREDS_PER_SLOT.into()) {
+                break;
+            }
+            now = now.after(Duration::from_micros(step_us));
+            broadcast.close_due(now);
+            broadcast.push(now, entry, 0, false);
+            if to_come > 1 && step_us.is_multiple_of(3) {
+                to_come = ticking(&mut broadcast, now, 1);
+            }
+            sets += drain(&mut broadcast);
+        }
+        let end = now.after(COALESCE);
+        broadcast.close_due(end);
+        ticking(&mut broadcast, end, to_come);
+        sets + drain(&mut broadcast)
+    }
+
+    fn drain(broadcast: &mut Broadcast) -> usize {
+        let sets = |batch: Batch| {
+            Shredder::sets_for(
+                COUNT_BYTES + batch.entries.iter().map(Entry::encoded_length).sum::<usize>(),
+                batch.last_in_slot,
+            )
+        };
+        broadcast.queue.drain(..).map(sets).sum()
+    }
+
+    #[test]
+    fn a_slot_of_long_transactions_ends_just_before_its_indexes_do() {
+        let full = fill(&[28_000], 1_000, (0, false));
+        assert!((1_000..=SLOT_SETS_MAX).contains(&full), "{full} sets");
+        let after_missing = fill(&[28_000], 1_000, (MISSING_SLOTS_MAX, false));
+        assert!((980..=SLOT_SETS_MAX).contains(&after_missing), "{after_missing} sets");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(24))]
+        #[test]
+        fn whatever_is_recorded_when_a_block_never_needs_more_sets_than_its_slot_has(
+            sizes in proptest::collection::vec(600_usize..28_000, 1..6),
+            step_us in prop_oneof![Just(60_000_u64), 0..20_000_u64],
+            missing in prop_oneof![Just(0), Just(MISSING_SLOTS_MAX), 0..MISSING_SLOTS_MAX],
+            late: bool,
+        ) {
+            prop_assert!(fill(&sizes, step_us, (missing, late)) <= SLOT_SETS_MAX);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Block production, without a node.
+
+use super::*;
+use crate::{
+    Done,
+    fixture::{Fixture, empty_block},
+    outbox::{Outbox, Routed},
+};
+use sundog_gulfstream::GulfstreamConfig;
+use sundog_types::{TickHeight, sign::Verifier};
+
+/// Runs the producer's jobs at once, and keeps its other effects.
+struct Bench {
+    fixture: Fixture,
+    producer: BlockProducer,
+    pool: Gulfstream,
+    effects: Vec<Effect>,
+    sets_sent: usize,
+}
+
+impl Bench {
+    /// A producer that has begun slot 2, on a block in slot 1.
+    fn new() -> Self {
+        let mut fixture = Fixture::new(&[1_000]);
+        assert!(fixture.forks.insert(empty_block(&fixture.forks, 1, 0)));
+        let pool = Gulfstream::new(GulfstreamConfig::default(), fixture.config.identity, [7; 32]);
+        let mut bench = Self { fixture, producer: BlockProducer::new(None), pool, effects: Vec::new(), sets_sent: 0 };
+        bench.give(Input::MarkLed(Slot::new(3)));
+        bench.give(Input::Begin { slot: Slot::new(2), parent: Slot::new(1) });
+        bench
+    }
+
+    fn step(&mut self, input: Input) -> Vec<Job> {
+        let Fixture { now, config, forks, .. } = &self.fixture;
+        let root = forks.root();
+        let view = ProducerView { now: *now, config, forks, root, confirmed: root, vote_only_above: Slot::new(400) };
+        let out = Outbox::of(|out| self.producer.handle(input, &view, &mut self.pool, out));
+        self.producer.check_invariants();
+        let mut jobs = Vec::new();
+        for effect in out.effects {
+            match effect {
+                Routed::Part(effect) => self.effects.push(effect),
+                Routed::Turbine(sundog_turbine::Input::Own { .. }) => self.sets_sent += 1,
+                Routed::External(crate::Effect::Run(job)) => jobs.push(job),
+                _ => {}
+            }
+        }
+        jobs
+    }
+
+    fn give(&mut self, input: Input) {
+        for job in self.step(input) {
+            self.give(result_of(job));
+        }
+    }
+}
+
+fn result_of(job: Job) -> Input {
+    match job.run(&Verifier::without_memory()) {
+        Done::Frozen(bank) => Input::Frozen(bank),
+        Done::Shredded { shredder, sets, last_in_slot } => Input::Shredded { shredder, sets, last_in_slot },
+        _ => panic!("no transaction waits"),
+    }
+}
+
+/// All the ticks of slot 2.
+fn ticks() -> Input {
+    let end = TickHeight::end_of(Slot::new(2), 64);
+    let tick = |before| Tick { height: end.saturating_sub(before), num_hashes: 8, hash: Hash::new_from_array([1; 32]) };
+    Input::Ticks((0..64).rev().map(tick).collect())
+}
+
+#[test]
+fn a_block_is_frozen_after_its_last_tick_and_no_shred_leaves_before_its_slot_is_marked() {
+    let mut bench = Bench::new();
+    bench.give(ticks());
+    assert!(matches!(bench.effects[..], [Effect::MarkLed(_), .., Effect::Progress(Progress::Frozen)]));
+    assert_eq!(bench.sets_sent, 0);
+    bench.give(Input::Marked(Slot::new(3)));
+    assert_eq!(bench.sets_sent, 1);
+
+    bench.give(Input::Complete { id: None });
+    let Some(Effect::Completed(block)) = bench.effects.last() else { panic!("the block is handed over") };
+    assert!(block.frozen.mine && block.frozen.block_id.is_some());
+    assert_eq!(block.contents.entries.len(), 64);
+    assert!(bench.producer.is_busy(), "consensus has not seen it yet");
+    bench.give(Input::Release);
+    assert!(!bench.producer.is_busy() && bench.producer.has_produced(Slot::new(2)));
+    assert_eq!(bench.producer.final_mark(), Some(Slot::new(2)), "slot 3 was marked, but not begun");
+}
+
+#[test]
+fn the_next_batch_is_shredded_as_soon_as_the_one_before_it_is_done() {
+    let mut bench = Bench::new();
+    for _ in 0..1_300 {
+        bench.producer.broadcast.push(bench.fixture.now, Entry { num_hashes: 8, ..Entry::default() }, 20, false);
+    }
+    bench.producer.broadcast.push(bench.fixture.now, Entry::default(), 64, true);
+    let first = bench.step(Input::Flush).pop().expect("the first batch is shredded at once");
+    assert!(matches!(bench.step(result_of(first))[..], [Job::Shred(_)]));
+}
+
+#[test]
+fn a_block_whose_parent_is_pruned_is_abandoned_and_its_late_batch_stays_out_of_the_next() {
+    let mut bench = Bench::new();
+    let bank = bench.producer.block.as_mut().and_then(|block| block.bank.take()).expect("it is idle");
+    let forks = &mut bench.fixture.forks;
+    assert!(forks.insert(empty_block(forks, 4, 0)));
+    forks.set_root(Slot::new(4));
+    bench.give(Input::Pruned);
+    assert!(matches!(bench.effects[..], [_, Effect::Invalid { slot, .. }, Effect::Abandoned] if slot == Slot::new(2)));
+
+    bench.give(Input::Begin { slot: Slot::new(5), parent: Slot::new(4) });
+    let executed = Box::new(bank.execute(&[]));
+    bench.give(Input::Executed(Box::new(ExecutedBatch { bank, transactions: Vec::new(), executed, left: Vec::new() })));
+    assert_eq!(
+        bench.producer.block().and_then(|block| block.bank.as_ref()).map(|bank| bank.slot()),
+        Some(Slot::new(5))
+    );
+}
+
+#[test]
+#[should_panic(expected = "slot 2 is led a second time")]
+fn leading_a_slot_of_an_earlier_run_violates_an_invariant() {
+    let mut bench = Bench::new();
+    bench.producer = BlockProducer::new(Some(Slot::new(3)));
+    bench.give(Input::Begin { slot: Slot::new(2), parent: Slot::new(1) });
+}

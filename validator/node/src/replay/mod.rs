@@ -1,0 +1,262 @@
+//! Replay: turns entry batches into frozen banks, with one job at a time for each slot. It owns the forks, so our own
+//! blocks and dumps go through it too.
+
+pub(crate) mod duplicate_proofs;
+pub(crate) mod ledger_replay;
+pub(crate) mod progress;
+pub(crate) mod slots;
+#[cfg(test)]
+mod tests;
+
+use crate::{
+    job::{
+        Job,
+        replay::{Replayed, Start, meta_of},
+    },
+    outbox::Outbox,
+    ports::Event,
+    storage::Ids,
+};
+use bytes::Bytes;
+use progress::{Arrival, Frozen, NewBlock, Replaying, Stage};
+use slots::{Block, Slots};
+use std::sync::Arc;
+use sundog_ledger::{FrozenBlock, Ledger, SlotMeta};
+use sundog_turbine::Turbine;
+use sundog_types::{Hash, Now, Slot, schedule::Leaders};
+
+/// What replay reads.
+pub(crate) struct ReplayView<'a> {
+    pub(crate) now: Now,
+    /// The root of this node's consensus, which events report.
+    pub(crate) root: Slot,
+    pub(crate) leaders: &'a Leaders,
+    pub(crate) turbine: &'a Turbine,
+    pub(crate) ledger: &'a Ledger,
+}
+
+pub(crate) enum Input {
+    /// The next entry batch of another leader's block.
+    Batch {
+        slot: Slot,
+        parent: Slot,
+        bytes: Bytes,
+        is_first: bool,
+        is_last: bool,
+    },
+    /// A block has all its shreds.
+    Arrived(Slot, Arrival),
+    Replayed(Box<Replayed>),
+    /// Add a valid block to the forks.
+    Insert(Box<NewBlock>),
+    /// Mark a slot dead.
+    Invalid {
+        slot: Slot,
+        why: String,
+    },
+    /// Start on the blocks that waited for this one.
+    ResumeChildren(Slot),
+    /// Read back the deferred blocks whose parent is frozen.
+    ResumeDeferred,
+    /// Drop a block from memory until its parent is frozen.
+    Defer {
+        slot: Slot,
+        parent: Slot,
+    },
+    /// Forget a block that is not frozen, because it will arrive again.
+    Clear(Slot),
+    /// Remove a block, frozen or not, from the forks and the ledger.
+    Dump(Slot),
+    /// The last FEC set of our frozen block has this Merkle root.
+    BlockId {
+        slot: Slot,
+        id: Hash,
+    },
+    Root(Slot),
+}
+
+pub(crate) enum Effect {
+    /// Let consensus check this block, then answer [`Input::Insert`] or [`Input::Invalid`].
+    Verify(Box<NewBlock>),
+    /// A block has joined the forks.
+    Inserted {
+        frozen: Frozen,
+        stored: Arc<FrozenBlock>,
+        replay_ms: u64,
+        ended: Now,
+    },
+    Dead(Slot),
+    Dumped {
+        slot: Slot,
+        was_frozen: bool,
+    },
+}
+
+type Out = Outbox<Effect>;
+
+pub(crate) struct Replayer {
+    forks: Slots,
+}
+
+impl Replayer {
+    pub(crate) fn new(root: Frozen) -> Self {
+        Self { forks: Slots::new(root) }
+    }
+
+    pub(crate) const fn forks(&self) -> &Slots {
+        &self.forks
+    }
+
+    pub(crate) fn handle(&mut self, input: Input, view: &ReplayView<'_>, ids: &mut Ids, out: &mut Out) {
+        match input {
+            Input::Batch { slot, parent, bytes, is_first, is_last } => {
+                match self.forks.block(slot) {
+                    _ if slot <= self.forks.root() => return,
+                    Some(Block::Frozen(_) | Block::Deferred(_) | Block::Dead) => return,
+                    Some(Block::Replaying(_)) if !is_first => {}
+                    // A first batch restarts the block: Turbine has assembled it again, perhaps in another version.
+                    Some(Block::Replaying(_)) | None => {
+                        let block =
+                            Replaying { attempt: ids.take(), parent, first_seen: view.now, ..Default::default() };
+                        self.forks.set(slot, Block::Replaying(Box::new(block)));
+                    }
+                }
+                self.forks.update(slot, |block| {
+                    block.batches.push(bytes);
+                    block.has_last_batch |= is_last;
+                });
+                self.start_job(slot, view, out);
+                self.forks.limit_waiting_bytes();
+            }
+            Input::Arrived(slot, arrival) => {
+                self.forks.update(slot, |block| block.arrival = Some(arrival));
+                self.try_finish(slot, view, out);
+            }
+            Input::Replayed(replayed) => self.job_done(*replayed, view, out),
+            Input::Insert(block) => self.insert(*block, view, out),
+            Input::Invalid { slot, why } => self.mark_dead(slot, why, view, out),
+            Input::ResumeChildren(parent) => {
+                let is_child = |block: &Block| matches!(block, Block::Replaying(block) if block.parent == parent);
+                let children = self.forks.above(parent).filter(|(_, block)| is_child(block));
+                for child in children.map(|(slot, _)| slot).collect::<Vec<_>>() {
+                    self.start_job(child, view, out);
+                }
+                self.resume_deferred(view, out);
+            }
+            Input::ResumeDeferred => self.resume_deferred(view, out),
+            Input::Defer { slot, parent } => self.forks.set(slot, Block::Deferred(parent)),
+            Input::Clear(slot) if self.forks.get(slot).is_none() => drop(self.forks.remove(slot)),
+            Input::Clear(_) => {}
+            Input::Dump(slot) => self.dump(slot, out),
+            Input::BlockId { slot, id } => self.forks.set_block_id(slot, id),
+            Input::Root(slot) => self.forks.set_root(slot),
+        }
+    }
+
+    pub(crate) fn check_invariants(&self) {
+        self.forks.check_invariants();
+    }
+
+    /// Replays the waiting batches of a block, if its parent is frozen and no job has its bank.
+    fn start_job(&mut self, slot: Slot, view: &ReplayView<'_>, out: &mut Out) {
+        let Some(Block::Replaying(block)) = self.forks.block(slot) else { return };
+        let parent = self.forks.get(block.parent).map(|parent| Arc::clone(&parent.bank));
+        let child = parent.zip(view.leaders.leader(slot)).map(|(parent, leader)| Start::Child { parent, leader });
+        let Some(job) = self.forks.update(slot, |block| block.next_job(slot, child)).flatten() else { return };
+        if let Start::Child { parent, .. } = &job.start {
+            out.event(Event::BankCreated { slot, parent: parent.slot(), root: view.root });
+        }
+        out.run(Job::Replay(Box::new(job)));
+    }
+
+    fn job_done(&mut self, replayed: Replayed, view: &ReplayView<'_>, out: &mut Out) {
+        let Replayed { slot, attempt, outcome, committed, entries, frozen } = replayed;
+        if !matches!(self.forks.block(slot), Some(Block::Replaying(block)) if block.attempt == attempt) {
+            return;
+        }
+        let (bank, chain) = match outcome {
+            Ok(progress) => progress,
+            Err(why) => return self.mark_dead(slot, why, view, out),
+        };
+        self.forks.update(slot, |block| {
+            block.stage = if frozen { Stage::Executed(bank) } else { Stage::AwaitingBatches(bank, chain) };
+            block.contents.transactions.extend(committed);
+            block.contents.entries.extend(entries);
+        });
+        if frozen { self.try_finish(slot, view, out) } else { self.start_job(slot, view, out) }
+    }
+
+    /// Checks the shreds of a block that is both executed and complete, and passes it to consensus.
+    fn try_finish(&mut self, slot: Slot, view: &ReplayView<'_>, out: &mut Out) {
+        let Some(block) = self.forks.update(slot, |block| block.take_block(view.now)).flatten() else { return };
+        let Frozen { bank, block_id, .. } = &block.frozen;
+        // A parent that came without shreds has no id, and passes, as in Agave (protocol/shreds.md#chaining).
+        let parent_ids = self.forks.block_id(bank.parent_slot()).zip(view.turbine.parent_id(slot));
+        if block_id.is_none() {
+            // The last 32 data shreds must be one set (protocol/shreds.md#last-set).
+            self.mark_dead(slot, "the last FEC set is incomplete".to_owned(), view, out);
+        } else if parent_ids.is_some_and(|(replayed, named)| replayed != named) && bank.validates_chained_block_id() {
+            self.mark_dead(slot, "it does not chain to its parent's block id".to_owned(), view, out);
+        } else {
+            out.push(Effect::Verify(Box::new(block)));
+        }
+    }
+
+    fn insert(&mut self, block: NewBlock, view: &ReplayView<'_>, out: &mut Out) {
+        let NewBlock { frozen, contents, tally, ended } = block;
+        let Frozen { bank, transactions, .. } = frozen.clone();
+        let slot = bank.slot();
+        let parent = bank.parent_slot();
+        if let Some(id) = frozen.block_id {
+            bank.set_block_id(id);
+        }
+        if !self.forks.insert(frozen.clone()) {
+            if slot > self.forks.root() && !frozen.mine {
+                // The forks are full, so it is replayed again after the root has moved.
+                self.forks.set(slot, Block::Deferred(parent));
+            }
+            return;
+        }
+        let meta = meta_of(&bank, tally);
+        out.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
+        let stored = sundog_ledger::Block { slot, meta, transactions: contents.transactions };
+        let stored = Arc::new(FrozenBlock::new(stored, bank.details(contents.entries)));
+        let (bank_hash, root, block) = (bank.hash(), view.root, Arc::clone(&stored));
+        out.event(Event::BlockComplete { slot, parent, tally, transactions, bank_hash, root, block });
+        out.gossip(sundog_gossip::Input::Completed(vec![slot]));
+        out.push(Effect::Inserted { frozen, stored, replay_ms: tally.ms, ended });
+        out.is_view_stale = true;
+    }
+
+    /// Turbine assembles a deferred block again, from the ledger's shreds.
+    fn resume_deferred(&mut self, view: &ReplayView<'_>, out: &mut Out) {
+        for slot in self.forks.resumable() {
+            self.forks.remove(slot);
+            let shreds = view.ledger.data_shreds(slot).inspect_err(|error| tracing::error!(%error, "a block is lost"));
+            out.turbine(sundog_turbine::Input::Forget(slot));
+            out.turbine(sundog_turbine::Input::Stored { shreds: shreds.unwrap_or_default() });
+        }
+    }
+
+    fn mark_dead(&mut self, slot: Slot, why: String, view: &ReplayView<'_>, out: &mut Out) {
+        if self.forks.get(slot).is_some() {
+            return;
+        }
+        out.counters().dead += u64::from(!self.forks.is_dead(slot));
+        self.forks.set(slot, Block::Dead);
+        out.event(Event::Dead { slot, why });
+        let meta = view.ledger.slot_meta(slot).ok().flatten().unwrap_or_default();
+        out.write(|batch| sundog_ledger::put_meta(batch, slot, &SlotMeta { dead: true, ..meta }));
+        out.push(Effect::Dead(slot));
+    }
+
+    fn dump(&mut self, slot: Slot, out: &mut Out) {
+        assert!(slot != self.forks.root(), "the root is never dumped");
+        let was_frozen = self.forks.get(slot).is_some();
+        if let Some(Block::Frozen(frozen)) = self.forks.remove(slot) {
+            out.counters().lost += 1;
+            out.event(Event::Lost { slot, hash: frozen.bank.hash() });
+        }
+        out.push(Effect::Dumped { slot, was_frozen });
+    }
+}

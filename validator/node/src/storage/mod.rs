@@ -1,0 +1,130 @@
+//! The node's writes to the ledger and the tower file, and what waits for them.
+
+pub(crate) mod retention;
+mod shred_buffer;
+
+use crate::{ports::Effect, replay::slots::Slots};
+use retention::Kept;
+use shred_buffer::ShredBuffer;
+use std::{collections::BTreeMap, sync::Arc};
+use sundog_ledger::{FrozenBlock, Ledger};
+use sundog_types::{
+    Effects, Now, Slot,
+    shred::{Shred, Signed},
+    store::Batch,
+};
+
+/// The most rows removed from the ledger at each root: several blocks' worth, so that purging keeps up.
+const PURGE_MAX: usize = 4_096;
+
+/// Numbers writes, PoH records and replay attempts. They share one sequence, because recordings contain these numbers.
+#[derive(Default)]
+pub(crate) struct Ids(u64);
+
+impl Ids {
+    pub(crate) const fn take(&mut self) -> u64 {
+        self.0 += 1;
+        self.0
+    }
+}
+
+/// The purpose of a durable write.
+pub(crate) enum Awaited {
+    /// Our saved votes, with the id that consensus gave them.
+    Votes(u64),
+    /// The blocks that those votes are for.
+    Blocks,
+    /// Our leader slots up to this one are marked as led.
+    Led(Slot),
+    /// The bank of this slot is the root on disk.
+    Root(Slot),
+}
+
+pub(crate) struct Storage {
+    pub(crate) ledger: Ledger,
+    pub(crate) retention: Kept,
+    pub(crate) ids: Ids,
+    shred_buffer: ShredBuffer,
+    /// The durable writes in flight: those of the votes, of one root, and of a few leader slots.
+    pub(crate) awaited: BTreeMap<u64, Awaited>,
+    /// Votes for [`Self::save_votes`]. Consensus saves no others until these are durable.
+    pub(crate) unsaved_votes: Option<(u64, Vec<u8>)>,
+    /// The blocks that the current input has frozen, for [`Self::write_transactions`].
+    pub(crate) unwritten_blocks: Vec<Arc<FrozenBlock>>,
+}
+
+impl Storage {
+    pub(crate) fn new(retention: Kept, ledger: Ledger) -> Self {
+        let (ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks) = Default::default();
+        Self { ledger, retention, ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks }
+    }
+
+    pub(crate) fn write_durably(&mut self, batch: Batch, purpose: Awaited, out: &mut Effects<Effect>) {
+        out.push(Effect::Write { batch, durable: Some(self.expect(purpose)) });
+    }
+
+    /// Stores shreds, so that the node can serve repair and replay its blocks after a restart.
+    pub(crate) fn add_shreds(&mut self, now: Now, shreds: &[Shred<Signed>], out: &mut Effects<Effect>) {
+        write_shreds(&self.shred_buffer.add(now, shreds), out);
+    }
+
+    /// Writes the buffered shreds of a block that is complete.
+    pub(crate) fn flush_slot(&mut self, slot: Slot, out: &mut Effects<Effect>) {
+        write_shreds(&self.shred_buffer.take_slot(slot), out);
+    }
+
+    pub(crate) fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
+        write_shreds(&self.shred_buffer.take_due(now), out);
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Now> {
+        self.shred_buffer.poll_timeout()
+    }
+
+    /// Removes a block with this many shreds. A crash may bring all of it back, but never a part, since writes keep
+    /// their order. The node then dumps it again.
+    pub(crate) fn dump(&mut self, slot: Slot, shreds: u32, out: &mut Effects<Effect>) {
+        self.shred_buffer.take_slot(slot);
+        match self.ledger.forget(slot, shreds) {
+            Ok(batch) => out.push(Effect::Write { batch, durable: None }),
+            Err(error) => tracing::error!(%error, %slot, "cannot remove the losing duplicate block"),
+        }
+    }
+
+    /// Counts newly rooted blocks, and purges those beyond the retention. `unwritten` are the roots above the bank on
+    /// disk. They always stay, because a restarted node replays them.
+    pub(crate) fn purge(&mut self, rooted: &[Slot], unwritten: &[Slot], out: &mut Effects<Effect>) {
+        let counted = self.retention.root(rooted, &self.ledger);
+        let below = unwritten.first().map_or(self.retention.from(), |first| self.retention.from().min(*first));
+        match counted.and_then(|()| self.ledger.purge(below, PURGE_MAX)) {
+            Ok(batch) if batch.is_empty() => {}
+            Ok(batch) => out.push(Effect::Write { batch, durable: None }),
+            Err(error) => tracing::error!(%error, "cannot purge old blocks"),
+        }
+    }
+
+    /// Makes the blocks durable, then the votes for them. If a power cut took the block of the last vote from the
+    /// ledger, the tower might leave its fork without a switch proof (protocol/votes.md#switching).
+    pub(crate) fn save_votes(&mut self, out: &mut Effects<Effect>) {
+        let Some((votes, bytes)) = self.unsaved_votes.take() else { return };
+        self.write_durably(Batch::default(), Awaited::Blocks, out);
+        let id = self.expect(Awaited::Votes(votes));
+        out.push(Effect::SaveTower { id, bytes });
+    }
+
+    /// Writes the transactions of new blocks that have not been dumped since.
+    pub(crate) fn write_transactions(&mut self, forks: &Slots, out: &mut Effects<Effect>) {
+        let blocks = self.unwritten_blocks.drain(..).filter(|block| forks.get(block.slot).is_some());
+        out.extend(blocks.map(Effect::WriteTransactions));
+    }
+
+    fn expect(&mut self, purpose: Awaited) -> u64 {
+        let id = self.ids.take();
+        self.awaited.insert(id, purpose);
+        id
+    }
+}
+
+fn write_shreds(shreds: &[Shred<Signed>], out: &mut Effects<Effect>) {
+    out.extend(Effect::write(|batch| sundog_ledger::put_shreds(batch, shreds)));
+}

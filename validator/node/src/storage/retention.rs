@@ -1,0 +1,198 @@
+//! Which blocks the ledger keeps: those of the newest slots and no more than fit the limits for shreds and bytes.
+
+use std::collections::VecDeque;
+use sundog_ledger::{Ledger, LedgerError};
+use sundog_types::Slot;
+
+/// Slots below the root whose blocks stay whatever they hold: peers that are behind fetch them from here, and this node
+/// executes them again after a restart.
+pub const LEDGER_SLOTS_MIN: u64 = 512;
+
+/// What the operator wants kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Retention {
+    /// The most slots below the root.
+    pub slots: u64,
+    /// The most data shreds in rooted blocks, unless the last [`LEDGER_SLOTS_MIN`] slots have more, or those since the
+    /// oldest root that is served.
+    pub shreds: Option<u64>,
+    /// The same for their bytes.
+    pub bytes: Option<u64>,
+}
+
+impl Default for Retention {
+    fn default() -> Self {
+        Self { slots: 20_000, shreds: None, bytes: None }
+    }
+}
+
+/// A block, and what it counts towards the limits that are set.
+#[derive(Debug)]
+struct Counted {
+    slot: Slot,
+    shreds: u64,
+    bytes: u64,
+}
+
+/// The rooted blocks that are kept.
+#[derive(Debug)]
+pub(crate) struct Kept {
+    bounds: Retention,
+    /// The lowest slot whose block stays.
+    from: Slot,
+    /// With a limit: the blocks from there on, the oldest first. One for each slot that is kept at most.
+    blocks: VecDeque<Counted>,
+    /// The sums of these.
+    shreds: u64,
+    bytes: u64,
+    /// The oldest root that this node serves.
+    served: Option<Slot>,
+}
+
+impl Kept {
+    /// What a ledger with this root keeps. It reads no more blocks than that.
+    pub(crate) fn new(bounds: Retention, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
+        let mut kept = Self { bounds, from: Slot::ZERO, blocks: VecDeque::new(), shreds: 0, bytes: 0, served: None };
+        let lowest = root.saturating_sub(bounds.slots).max(ledger.lowest_slot()?.unwrap_or_default());
+        let mut next = bounds.shreds.or(bounds.bytes).and(Some(root));
+        while let Some(slot) = next.filter(|_| !kept.is_too_much(root)) {
+            let counted = kept.count(slot, ledger)?;
+            kept.blocks.push_front(counted);
+            next = slot.previous().filter(|slot| *slot >= lowest);
+        }
+        kept.cut(root);
+        Ok(kept)
+    }
+
+    /// The lowest slot whose block stays.
+    pub(crate) const fn from(&self) -> Slot {
+        self.from
+    }
+
+    /// Keeps the blocks after this root whatever their size.
+    pub(crate) const fn serve_from(&mut self, oldest: Slot) {
+        self.served = Some(oldest);
+    }
+
+    fn count(&mut self, slot: Slot, ledger: &Ledger) -> Result<Counted, LedgerError> {
+        let shreds = self.bounds.shreds.map_or(Ok(0), |_| ledger.shred_count(slot))?;
+        let bytes = self.bounds.bytes.map_or(Ok(0), |_| ledger.block_bytes(slot))?;
+        self.shreds += shreds;
+        self.bytes += bytes;
+        Ok(Counted { slot, shreds, bytes })
+    }
+
+    /// Counts the blocks up to a new root, and gives up the oldest ones that are too much. Shreds that were not written
+    /// by now are not counted.
+    pub(crate) fn root(&mut self, chain: &[Slot], ledger: &Ledger) -> Result<(), LedgerError> {
+        let Some(root) = chain.last() else { return Ok(()) };
+        let has_limit = self.bounds.shreds.or(self.bounds.bytes).is_some();
+        for slot in chain.iter().filter(|_| has_limit) {
+            let counted = self.count(*slot, ledger)?;
+            self.blocks.push_back(counted);
+        }
+        self.cut(*root);
+        Ok(())
+    }
+
+    /// Whether the oldest block must go for a limit.
+    fn is_too_much(&self, root: Slot) -> bool {
+        let recent = root.saturating_sub(LEDGER_SLOTS_MIN);
+        let needed = self.served.map_or(recent, |served| served.min(recent));
+        let old = self.blocks.front().is_some_and(|block| block.slot < needed);
+        let exceeds = |sum: u64, limit: Option<u64>| limit.is_some_and(|most| sum > most);
+        old && (exceeds(self.shreds, self.bounds.shreds) || exceeds(self.bytes, self.bounds.bytes))
+    }
+
+    fn cut(&mut self, root: Slot) {
+        self.from = self.from.max(root.saturating_sub(self.bounds.slots));
+        while self.is_too_much(root) || self.blocks.front().is_some_and(|block| block.slot < self.from) {
+            let Some(Counted { slot, shreds, bytes }) = self.blocks.pop_front() else { return };
+            self.shreds -= shreds;
+            self.bytes -= bytes;
+            self.from = self.from.max(slot.next());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_keypair::Keypair;
+    use std::sync::Arc;
+    use sundog_ledger::{MemoryStore, put_shreds};
+    use sundog_turbine::Shredder;
+    use sundog_types::{
+        Hash,
+        sign::Identity,
+        store::{Batch, Store as _},
+    };
+
+    /// A ledger with a block of 32 data shreds in each slot up to 700, apart from slot 300.
+    fn ledger() -> Ledger {
+        let store = Arc::new(MemoryStore::default());
+        let leader = Identity::new(Keypair::new_from_array([1; 32]));
+        for slot in (1..=700).filter(|slot| *slot != 300) {
+            let mut shredder = Shredder::new(Slot::new(slot), Slot::new(slot - 1), 7, Hash::default()).expect("near");
+            let sets = shredder.shred(&[7; 9], 0, true, &leader).expect("room");
+            let mut batch = Batch::default();
+            sets.iter().for_each(|set| put_shreds(&mut batch, &set.data));
+            sundog_ledger::put_block(&mut batch, Slot::new(slot), &[], &Default::default());
+            store.commit(&batch, false).expect("memory");
+        }
+        Ledger::new(store)
+    }
+
+    #[test]
+    fn the_oldest_blocks_go_for_the_limit_and_those_of_the_last_slots_stay() {
+        let ledger = ledger();
+        let from = |slots, shreds, root| {
+            let kept = Kept::new(Retention { slots, shreds, bytes: None }, &ledger, Slot::new(root)).expect("memory");
+            kept.from().get()
+        };
+        assert_eq!([from(600, None, 700), from(800, None, 700)], [100, 0]);
+        // 625 blocks, and the slot without one.
+        assert_eq!(from(800, Some(20_000), 700), 75);
+        assert_eq!([from(800, Some(699 * 32), 700), from(800, Some(698 * 32), 700)], [0, 2]);
+        assert_eq!([from(600, Some(20_000), 700), from(800, Some(10), 700), from(800, Some(0), 400)], [100, 188, 0]);
+    }
+
+    #[test]
+    fn the_blocks_after_a_root_that_is_served_stay() {
+        let ledger = ledger();
+        let mut kept =
+            Kept::new(Retention { slots: 800, shreds: Some(0), bytes: None }, &ledger, Slot::new(520)).expect("memory");
+        for (snapshot, root, from) in [(None, 530, 18), (Some(20), 600, 20), (None, 610, 20), (Some(90), 690, 90)] {
+            snapshot.map(Slot::new).into_iter().for_each(|slot| kept.serve_from(slot));
+            kept.root(&[Slot::new(root)], &ledger).expect("memory");
+            assert_eq!(kept.from().get(), from, "root {root}");
+        }
+    }
+
+    #[test]
+    fn a_node_that_runs_keeps_what_it_would_keep_after_a_start() {
+        let ledger = ledger();
+        for shreds in [None, Some(0), Some(17_000), Some(20_000), Some(u64::MAX)] {
+            let bounds = Retention { slots: 650, shreds, bytes: None };
+            let mut kept = Kept::new(bounds, &ledger, Slot::new(250)).expect("memory");
+            for root in [251, 270, 299, 302, 699, 700] {
+                let first = kept.blocks.back().map_or(251, |block| block.slot.get() + 1);
+                let chain: Vec<Slot> = (first..=root).filter(|slot| *slot != 300).map(Slot::new).collect();
+                kept.root(&chain, &ledger).expect("memory");
+                let started = Kept::new(bounds, &ledger, Slot::new(root)).expect("memory");
+                assert_eq!(kept.from(), started.from(), "{shreds:?}, root {root}");
+                assert_eq!(kept.shreds, kept.blocks.iter().map(|block| block.shreds).sum::<u64>());
+            }
+        }
+    }
+
+    #[test]
+    fn the_oldest_blocks_go_for_the_limit_in_bytes() {
+        let ledger = ledger();
+        let bytes = Some(625 * ledger.block_bytes(Slot::new(1)).expect("memory"));
+        let mut kept = Kept::new(Retention { bytes, ..Retention::default() }, &ledger, Slot::new(699)).expect("memory");
+        assert_eq!(kept.from().get(), 74);
+        kept.root(&[Slot::new(700)], &ledger).expect("memory");
+        assert_eq!(kept.from().get(), 75);
+    }
+}

@@ -21,7 +21,6 @@ const SCATTERED_TYPES: &[(&str, &str, usize)] = &[
     ("tools/sim", "VotesWorld", 6),
     ("tools/sim", "World", 11),
     ("tower", "Consensus", 7),
-    ("validator/node", "Node", 32),
 ];
 
 /// Names that protocol code must not use, and what to do instead.

@@ -5,9 +5,9 @@ import { describe, test } from 'node:test';
 // Each app with the fault that exposes it, and what its failure says.
 const APPS = [
   ['retry-on-error', 'lost-response@sendTransaction:1', /received 2 SOL instead of 1[^]*warning {2}landed twice/],
-  ['retry-on-timeout', 'delay-120@sendTransaction:1', /received 2 SOL instead of 1[^]*warning {2}landed twice/],
+  ['retry-on-timeout', 'delay-60@sendTransaction:1', /received 2 SOL instead of 1[^]*warning {2}landed twice/],
   ['send-once', 'drop@sendTransaction:1', /the payment expired[^]*reached no leader; the transaction did not land/],
-  ['no-priority-fee', 'congestion-340@sendTransaction:1', /the payment expired[^]*higher bids filled the blocks/],
+  ['no-priority-fee', 'congestion-340@sendTransaction:1', /the payment expired[^]*competing bids used all compute units/],
   ['trust-processed', 'fork-24@sendTransaction:1', /received 0 SOL instead of 1[^]*the cluster abandoned that block/],
   ['stale-balance', 'stale-60@getBalance:1.1', /shows 0 SOL instead of 1[^]*warning {2}stale read/],
   ['missed-deposit', 'disconnect-60@sendTransaction:1', /is missing[^]*warning {2}missed notification/],

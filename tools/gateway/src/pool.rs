@@ -35,6 +35,7 @@ pub(crate) struct Pool {
     pub primary: usize,
     authorities: Vec<Authority>,
     clients: Vec<Client>,
+    ledger_clients: Vec<Client>,
     http: legacy::Client<HttpConnector, Body>,
 }
 
@@ -46,11 +47,12 @@ impl Pool {
             authorities.push(node.rpc.parse::<Uri>()?.authority().context("a node has no RPC address")?.clone());
         }
         let clients = nodes.iter().map(|node| Client::new(&node.rpc).as_app()).collect();
+        let ledger_clients = nodes.iter().map(|node| Client::new(&node.rpc)).collect();
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
         let mut builder = legacy::Client::builder(TokioExecutor::new());
         let http = builder.pool_max_idle_per_host(IDLE_CONNECTIONS_MAX).build(connector);
-        Ok(Self { nodes, primary, authorities, clients, http })
+        Ok(Self { nodes, primary, authorities, clients, ledger_clients, http })
     }
 
     /// A blocking client of a node, which sees what an app sees.
@@ -62,9 +64,9 @@ impl Pool {
         self.nodes.iter().position(|node| node.lag == slots)
     }
 
-    /// A node's slot, or 0 if it does not respond.
-    pub fn slot(&self, node: usize, commitment: Commitment) -> u64 {
-        self.client(node).slot(commitment.name()).unwrap_or_default()
+    /// A node's slot in the ledger, which cheats do not move. 0 if it does not respond.
+    pub fn ledger_slot(&self, node: usize, commitment: Commitment) -> u64 {
+        self.ledger_clients[node].slot(commitment.name()).unwrap_or_default()
     }
 
     /// What a node knows about each of these signatures. `None` if it does not respond.

@@ -50,16 +50,16 @@ impl Setup {
             clock
                 .wait_until(WAIT_BLOCKS, || pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed));
         }
-        let slot = pool.slot(pool.primary, Commitment::Confirmed);
+        let slot = pool.ledger_slot(pool.primary, Commitment::Confirmed);
         self.slot.fetch_max(slot, Ordering::Relaxed);
         for node in lagging {
-            clock.wait_until(WAIT_BLOCKS, || pool.slot(node, Commitment::Confirmed) >= slot);
+            clock.wait_until(WAIT_BLOCKS, || pool.ledger_slot(node, Commitment::Confirmed) >= slot);
         }
     }
 
     /// Blocks until a lagging node has finalized as much of the set-up as the primary node has.
     pub fn await_finalized(&self, pool: &Pool, clock: &Clock, node: usize) {
-        let slot = self.slot.load(Ordering::Relaxed).min(pool.slot(pool.primary, Commitment::Finalized));
-        clock.wait_until(WAIT_BLOCKS, || pool.slot(node, Commitment::Finalized) >= slot);
+        let slot = self.slot.load(Ordering::Relaxed).min(pool.ledger_slot(pool.primary, Commitment::Finalized));
+        clock.wait_until(WAIT_BLOCKS, || pool.ledger_slot(node, Commitment::Finalized) >= slot);
     }
 }

@@ -47,7 +47,9 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::Disconnect => format!("nothing was delivered for {length} blocks"),
         Kind::Drop => "this send reached no leader".to_owned(),
         Kind::Delay => format!("this send reached a leader {length} blocks later"),
-        Kind::Congestion => format!("higher bids filled the blocks for account {} for {length} blocks", short(detail)),
+        Kind::Congestion => {
+            format!("competing bids used all compute units of account {} for up to {length} blocks", short(detail))
+        }
         Kind::Skip => format!("{detail} skipped its leader slots for {length} slots"),
         Kind::Fork => format!("the cluster abandoned that block, {detail}"),
     };

@@ -275,7 +275,7 @@ fn look_up_landings(record: &mut Record, pool: &Pool) -> Option<()> {
 
 fn look_up_forks(record: &mut Record, pool: &Pool) -> Option<()> {
     const SLOTS_PER_CALL: u64 = 1_000;
-    let confirmed = pool.slot(pool.primary, Commitment::Confirmed);
+    let confirmed = pool.client(pool.primary).slot("confirmed").ok()?;
     let mut seen = BTreeSet::new();
     for (_, fact) in record.facts() {
         if let Fact::Told { slot, commitment, .. } | Fact::Read { slot, commitment, .. } = fact

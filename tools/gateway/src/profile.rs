@@ -13,8 +13,11 @@ const LENGTHS_MAX: usize = 4;
 
 const STRESSED: [&str; 3] = ["production", "congested", "outage"];
 
-/// Each fault's percentage and lengths in the profiles of [`STRESSED`]. The guide has the same table.
-const RATES: [(Kind, [(u32, &[u32]); 3]); 11] = [
+/// A percentage and the lengths to choose from.
+type Cell = (u32, &'static [u32]);
+
+/// Each fault's rate in the profiles of [`STRESSED`]. The guide has the same table.
+const RATES: [(Kind, [Cell; 3]); 11] = [
     (Kind::RateLimit, [(8, &[]), (15, &[]), (10, &[])]),
     (Kind::BadGateway, [(4, &[]), (4, &[]), (30, &[])]),
     (Kind::Slow, [(5, &[8]), (15, &[8, 20]), (15, &[40])]),

@@ -109,6 +109,7 @@ fn a_large_version_1_transaction_is_proven_explained_streamed_and_exported() {
     assert_eq!(light(&localnet, &["prove", signature, "--finalized"])["transfers"][0]["lamports"], 7_000_000);
     let explained = run(&localnet.beside(&["explain", signature])).stdout;
     assert!(explained.contains("2 system: transfer") && explained.contains("fee: 5100 lamports"), "{explained}");
+    assert!(explained.contains("lamports = 7000000") && explained.contains("destination: "), "{explained}");
 
     let out = directory.path().join("parquet");
     let slot = landed["slot"].to_string();

@@ -80,6 +80,11 @@ impl Versions {
         self.0.range(..=slot).rev().map(|(_, idl)| &**idl)
     }
 
+    /// The newest IDL that applies at a slot.
+    pub(crate) fn newest(&self, slot: u64) -> Option<Arc<Idl>> {
+        self.0.range(..=slot).next_back().map(|(_, idl)| Arc::clone(idl))
+    }
+
     /// The cheat that stores these IDLs as a program's. If they are too large together, it drops the lowest slots, but
     /// never `keep`.
     pub(crate) fn store(&self, bank: &dyn BankView, program: &Pubkey, keep: u64) -> Result<Cheat, RpcError> {

@@ -18,6 +18,7 @@
 //! Where IDLs are stored, and which program owns an account.
 
 mod borsh;
+mod describe;
 #[cfg(test)]
 mod tests;
 

@@ -94,6 +94,12 @@ impl Idls {
         address.map(|address| self.0.insert(address, idl)).is_some()
     }
 
+    /// The IDL of the program with this address.
+    #[must_use]
+    pub fn get(&self, program: &str) -> Option<&Value> {
+        self.0.get(program)
+    }
+
     /// Adds names to the explanations in a node's answer about a transaction.
     pub fn annotate_answer(&self, Answer { facts, .. }: &mut Answer) {
         let annotate = |holder: &mut Value| {

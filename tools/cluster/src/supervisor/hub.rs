@@ -1,23 +1,23 @@
 //! Gathers the notes of all nodes of a localnet, and serves the page that shows them and gives orders.
 
-use super::control;
+use super::{airdrop_button::Airdrop, control};
 use crate::{Cluster, Layout, genesis::workspace};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 use std::{
     net::TcpListener,
     sync::{Arc, Mutex},
     thread,
     time::{Duration, Instant},
 };
-use sundog_net::page::{self, Control, Outcome, Remote, Site, Source, Stock};
+use sundog_net::page::{self, Control, Lookup, Outcome, Remote, Site, Source, Stock, Subject, WorkspaceIdls};
 use sundog_platform::{
     clock::unix_ms,
     lock,
     usage::{Gauge, load_average},
 };
 use sundog_terminal::invocation::Invocation;
-use sundog_watch::{
-    About, Answer, Batch, Journal, Member, Note, OverloadWatch, Question, State, What, Who, explanation::Idls,
-};
+use sundog_watch::{About, Answer, Batch, Journal, Member, Note, OverloadWatch, Question, State, What, Who};
 
 /// Notes that are kept: ten minutes of three nodes, in 5 MB.
 const NOTES_MAX: usize = 32_768;
@@ -36,9 +36,11 @@ pub struct Hub {
     layout: Layout,
     called: Invocation,
     token: String,
+    /// Whether the nodes accept injected faults.
+    has_faults: bool,
     gathered: Mutex<Gathered>,
     /// The workspace's IDLs, and when they were read.
-    idls: Mutex<Option<(Instant, Idls)>>,
+    idls: Mutex<Option<(Instant, WorkspaceIdls)>>,
 }
 
 struct Gathered {
@@ -55,12 +57,19 @@ impl Hub {
         token: String,
         layout: &Layout,
         called: &Invocation,
+        has_faults: bool,
     ) -> std::io::Result<Arc<Self>> {
         let about = About { title: "localnet".to_owned(), began: unix_ms(), members: Vec::new(), acts: true };
         let gathered =
             Mutex::new(Gathered { journal: Journal::new(about, NOTES_MAX), cluster: Cluster::default(), read: None });
-        let hub =
-            Arc::new(Self { layout: layout.clone(), called: called.clone(), token, gathered, idls: Mutex::default() });
+        let hub = Arc::new(Self {
+            layout: layout.clone(),
+            called: called.clone(),
+            token,
+            has_faults,
+            gathered,
+            idls: Mutex::default(),
+        });
         page::serve(listener, Arc::<Self>::clone(&hub))?;
         let watcher = Arc::clone(&hub);
         thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
@@ -103,6 +112,38 @@ impl Hub {
         journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
         known.clone_from(cluster);
         Ok(())
+    }
+
+    /// Asks the running nodes, or only one, all at once: their answers are compared, and a slow node must not age the rest.
+    fn ask_nodes(&self, only: Option<Who>, ask: impl Fn(&Remote) -> Vec<Answer> + Sync) -> Vec<Answer> {
+        let cluster = lock(&self.gathered).cluster.clone();
+        let is_asked = |identity: &str| only.is_none() || identity.parse().ok().as_ref().map(Who::of) == only;
+        thread::scope(|scope| {
+            let mut asking = Vec::new();
+            for node in cluster.own_awake().filter(|node| is_asked(&node.identity)) {
+                let ask = || ask(&Remote::new(&node.metrics));
+                asking.extend(thread::Builder::new().name("ask".into()).spawn_scoped(scope, ask));
+            }
+            asking.into_iter().flat_map(|thread| thread.join().unwrap_or_default()).collect()
+        })
+    }
+
+    fn apply_idls(&self, answers: &mut [Answer]) {
+        let mut idls = lock(&self.idls);
+        idls.take_if(|(read, _)| read.elapsed() > IDLS_FRESH);
+        let read = || (Instant::now(), WorkspaceIdls::new(workspace::idls(&workspace::root())));
+        let (_, idls) = idls.get_or_insert_with(read);
+        answers.iter_mut().for_each(|answer| idls.apply(answer));
+    }
+
+    fn carry_out(&self, order: &[u8]) -> anyhow::Result<String> {
+        let invalid = |error| anyhow::anyhow!("invalid command: {error}");
+        let order: Value = serde_json::from_slice(order).map_err(invalid)?;
+        if order["verb"] == "airdrop" {
+            let cluster = lock(&self.gathered).cluster.clone();
+            return Airdrop::deserialize(order).map_err(invalid)?.run(&cluster);
+        }
+        control::ask(&self.layout, &serde_json::from_value(order).map_err(invalid)?)
     }
 
     fn follow(&self, place: usize) {
@@ -160,16 +201,22 @@ impl Site for Hub {
     }
 
     fn ask(&self, question: Question) -> Vec<Answer> {
-        let cluster = lock(&self.gathered).cluster.clone();
-        let mut answers: Vec<Answer> =
-            cluster.own_awake().flat_map(|node| Remote::new(&node.metrics).ask(question)).collect();
+        let mut answers = self.ask_nodes(None, |node| node.ask(question));
         // A recording asks about every block's last transaction, and IDLs can be large.
         if matches!(question, Question::Transaction(_)) {
-            let mut idls = lock(&self.idls);
-            idls.take_if(|(read, _)| read.elapsed() > IDLS_FRESH);
-            let (_, idls) = idls.get_or_insert_with(|| (Instant::now(), workspace::idls(&workspace::root())));
-            answers.iter_mut().for_each(|answer| idls.annotate_answer(answer));
+            self.apply_idls(&mut answers);
         }
+        answers
+    }
+
+    fn explore(&self, lookup: &Lookup) -> Vec<Answer> {
+        if lookup.subject == Subject::Abilities {
+            let command = self.called.reworded("`sundog localnet VERB`");
+            let facts = json!({"faults": self.has_faults, "command": command.trim_matches('`')});
+            return vec![Answer { node: Who::ALL, facts }];
+        }
+        let mut answers = self.ask_nodes(lookup.node, |node| node.explore(lookup));
+        self.apply_idls(&mut answers);
         answers
     }
 
@@ -184,8 +231,7 @@ impl Control for Hub {
     }
 
     fn act(&self, order: &[u8]) -> Outcome {
-        let request = serde_json::from_slice(order).map_err(|error| anyhow::anyhow!("invalid command: {error}"));
-        let done = request.and_then(|request| control::ask(&self.layout, &request));
+        let done = self.carry_out(order);
         Outcome { ok: done.is_ok(), message: self.called.reworded(&done.unwrap_or_else(|error| format!("{error:#}"))) }
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod advisories;
 pub(crate) mod agave;
 pub(crate) mod agave_node;
+mod airdrop_button;
 pub(crate) mod clock_wait;
 pub(crate) mod control;
 pub(crate) mod damage;

@@ -1,8 +1,12 @@
 //! The page over HTTP, and who may read it and give orders (docs/guides/watch.md).
 
+mod idls;
+mod lookup;
 mod remote;
 mod stock;
 
+pub use idls::{WorkspaceIdls, apply_idls};
+pub use lookup::{FeedFilter, FeedOutcome, Lookup, Subject};
 pub use remote::{Remote, Source};
 pub use stock::Stock;
 
@@ -10,7 +14,7 @@ use crate::{capped::Capped, host};
 use axum::{
     Router,
     extract::Request,
-    http::{HeaderMap, Method, StatusCode, header},
+    http::{HeaderMap, Method, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
     routing::any,
 };
@@ -47,6 +51,11 @@ pub trait Site: Send + Sync {
 
     /// What the nodes answer.
     fn ask(&self, question: Question) -> Vec<Answer>;
+
+    /// What the nodes answer to the explorer. Looking changes nothing on a chain.
+    fn explore(&self, _lookup: &Lookup) -> Vec<Answer> {
+        Vec::new()
+    }
 
     /// Who takes orders, if anybody does.
     fn control(&self) -> Option<&dyn Control> {
@@ -146,6 +155,7 @@ async fn answer(
         (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
         (&Method::GET, Some("diagnosis")) => Ok(json(&sundog_platform::lock(&follower).diagnose(&*site))),
+        (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(&*site, &head.uri),
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
             Some(next) => Ok(json(&site.notes(next))),
             None => Ok(json(&site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
@@ -153,6 +163,12 @@ async fn answer(
         _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
     };
     tokio::task::spawn_blocking(work).await.or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
+}
+
+fn explore(site: &dyn Site, uri: &Uri) -> Result<Response, Refusal> {
+    let path = uri.path_and_query().and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
+    let lookup = path.unwrap_or_default().parse().map_err(|why| (StatusCode::BAD_REQUEST, why))?;
+    Ok(json(&site.explore(&lookup)))
 }
 
 fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, Refusal> {

@@ -1,6 +1,6 @@
 //! Follows a cluster as its page does.
 
-use super::{Outcome, Stock, TOKEN_HEADER};
+use super::{Lookup, Outcome, Stock, TOKEN_HEADER};
 use crate::client::{CallError, Client};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -62,6 +62,12 @@ impl Remote {
     #[must_use]
     pub fn ask(&self, question: Question) -> Vec<Answer> {
         self.get(&question.to_string()).unwrap_or_default()
+    }
+
+    /// What the nodes answer to the explorer; nothing if the server does not.
+    #[must_use]
+    pub fn explore(&self, lookup: &Lookup) -> Vec<Answer> {
+        self.get(&format!("explore/{lookup}")).unwrap_or_default()
     }
 
     /// Gives an order.

@@ -36,7 +36,7 @@ pub(crate) fn revise_inner(shown: &mut UiInnerInstructions, group: &InnerInstruc
     }
 }
 
-fn revise(shown: &mut UiInstruction, instruction: &CompiledInstruction, keys: &AccountKeys<'_>) {
+pub(crate) fn revise(shown: &mut UiInstruction, instruction: &CompiledInstruction, keys: &AccountKeys<'_>) {
     let UiInstruction::Parsed(shown) = shown else { return };
     if keys.get(instruction.program_id_index.into()) == Some(&solana_sdk_ids::stake::ID) {
         stake::revise(shown, instruction, keys);

@@ -1,5 +1,6 @@
 //! `sundog explain`: why a transaction failed, or where it went.
 
+mod arguments;
 mod servers;
 mod story;
 
@@ -9,10 +10,10 @@ use clap::Args;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::PathBuf};
 use story::Story;
-use sundog_net::page::Remote;
+use sundog_net::page::{Remote, WorkspaceIdls};
 use sundog_terminal::{invocation::meant, say, say_json};
 use sundog_types::Signature;
-use sundog_watch::{Answer, Failure, Question, explanation::Idls};
+use sundog_watch::{Answer, Failure, Question};
 
 /// The most failures that are listed, the newest.
 const LISTED_MAX: usize = 30;
@@ -32,7 +33,7 @@ pub struct ExplainArgs {
     /// Ask the node with this JSON-RPC or metrics URL, or a dashboard, instead of a localnet.
     #[arg(long, value_name = "URL", conflicts_with = "dir")]
     url: Option<String>,
-    /// An Anchor IDL that names instructions and errors, besides those in target/idl. Can be repeated.
+    /// An Anchor IDL that decodes instructions and names errors, besides those in target/idl. Can be repeated.
     #[arg(long, value_name = "FILE")]
     idl: Vec<PathBuf>,
     /// Print JSON.
@@ -68,13 +69,14 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
         let is_added = idls.add(workspace::read_json(&meant(file)).context("--idl")?);
         anyhow::ensure!(is_added, "{} has no `address`; pass an IDL from target/idl", file.display());
     }
+    let mut idls = WorkspaceIdls::new(idls);
     let nodes = args.nodes()?;
     let (facts, lines) = match args.signature {
         Some(signature) => {
-            let story = Story::of(&ask(&nodes, Question::Transaction(signature), &idls))?;
+            let story = Story::of(&ask(&nodes, Question::Transaction(signature), &mut idls))?;
             (story.json(), story.lines())
         }
-        None => list(&nodes, &idls),
+        None => list(&nodes, &mut idls),
     };
     if args.json {
         say_json(&facts);
@@ -86,11 +88,11 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
 }
 
 /// Every answer, with the name of the server that gave it.
-fn ask(nodes: &[(String, Remote)], question: Question, idls: &Idls) -> Vec<(String, Answer)> {
+fn ask(nodes: &[(String, Remote)], question: Question, idls: &mut WorkspaceIdls) -> Vec<(String, Answer)> {
     let mut answers = Vec::new();
     for (name, remote) in nodes {
         for mut answer in remote.ask(question) {
-            idls.annotate_answer(&mut answer);
+            idls.apply(&mut answer);
             answers.push((name.clone(), answer));
         }
     }
@@ -101,7 +103,7 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-fn list(nodes: &[(String, Remote)], idls: &Idls) -> (Value, Vec<String>) {
+fn list(nodes: &[(String, Remote)], idls: &mut WorkspaceIdls) -> (Value, Vec<String>) {
     let mut failures = newest_failures(&ask(nodes, Question::Failures, idls));
     // Nodes have no IDLs, so a program's own error gets its name here.
     for failure in failures.iter_mut().filter(|failure| text(&failure["why"]).contains("custom program error")) {

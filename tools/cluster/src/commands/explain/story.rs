@@ -1,6 +1,6 @@
 //! What became of one transaction, from the answers of all nodes.
 
-use super::text;
+use super::{arguments, text};
 use anyhow::bail;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -16,6 +16,8 @@ pub(super) struct Story {
     headline: String,
     slot: Value,
     explanation: Value,
+    /// The accounts and arguments of each instruction of the explanation.
+    details: Value,
 }
 
 impl Story {
@@ -30,11 +32,11 @@ impl Story {
             all("blocks").map(|(_, block)| block).filter(|block| rank(block).is_some()).max_by_key(|block| rank(block));
         let rejected = answers.iter().find(|(_, answer)| answer.facts["rejection"].is_object());
         let cause = all("steps").max_by_key(|(_, step)| (step["blame"].as_u64(), Reverse(step["at"].as_u64())));
-        let (status, headline, explanation) = match (landed, rejected, cause) {
+        let (status, headline, execution) = match (landed, rejected, cause) {
             (Some(block), ..) => {
                 let status = if block["error"].is_null() { "succeeded" } else { "failed" };
                 let fate = if block["fate"] == "open" { "not confirmed yet" } else { text(&block["fate"]) };
-                (status, format!("{status} in slot {}, which is {fate}", block["slot"]), &block["explanation"])
+                (status, format!("{status} in slot {}, which is {fate}", block["slot"]), block)
             }
             (None, _, Some((name, step))) if step["blame"] != 0 => {
                 ("dropped", format!("dropped: {name} {}", text(&step["words"])), &Value::Null)
@@ -46,14 +48,20 @@ impl Story {
             (None, Some((name, answer)), None) => (
                 "rejected",
                 format!("rejected by the preflight of {name}, so it was never sent and paid no fee"),
-                &answer.facts["rejection"]["explanation"],
+                &answer.facts["rejection"],
             ),
             (None, None, None) => {
                 bail!("no running node knows this transaction; it was not sent here, or has been purged")
             }
         };
         let slot = landed.map(|block| block["slot"].clone()).unwrap_or_default();
-        Ok(Self { status, headline, slot, explanation: explanation.clone() })
+        Ok(Self {
+            status,
+            headline,
+            slot,
+            explanation: execution["explanation"].clone(),
+            details: execution["details"].clone(),
+        })
     }
 
     fn is_simulated(&self) -> bool {
@@ -71,6 +79,7 @@ impl Story {
             "slot": self.slot,
             "simulated": self.is_simulated(),
             "explanation": self.explanation,
+            "details": self.details,
         })
     }
 
@@ -85,7 +94,7 @@ impl Story {
             lines.push(format!("{label}fee: {fee} lamports; {label}compute units: {}", compute_units.unwrap_or(0)));
         }
         let sections = [
-            ("instructions".to_owned(), instruction_lines(instructions)),
+            ("instructions".to_owned(), instruction_lines(instructions, &self.details)),
             (format!("{label}balances"), balance_lines(balances)),
             (format!("{label}logs"), logs.iter().map(|line| format!("  {line}")).collect()),
         ];
@@ -96,14 +105,17 @@ impl Story {
     }
 }
 
-fn instruction_lines(instructions: &[Call]) -> Vec<String> {
+fn instruction_lines(instructions: &[Call], details: &Value) -> Vec<String> {
     let culprit = instructions.iter().rposition(|call| call.failed);
-    let line = |(index, Call { path, depth, program, program_name, name, .. }): (usize, &Call)| {
+    let mut lines = Vec::new();
+    for (index, Call { path, depth, program, program_name, name, .. }) in instructions.iter().enumerate() {
         let name = name.as_ref().map(|name| format!(": {name}")).unwrap_or_default();
         let mark = if Some(index) == culprit { "   <-- failed here" } else { "" };
-        format!("  {}{path} {}{name}{mark}", "  ".repeat(*depth), program_name.as_ref().unwrap_or(program))
-    };
-    instructions.iter().enumerate().map(line).collect()
+        let indent = "  ".repeat(depth + 1);
+        lines.push(format!("{indent}{path} {}{name}{mark}", program_name.as_ref().unwrap_or(program)));
+        lines.extend(arguments::lines(&details[index]).iter().map(|line| format!("{indent}    {line}")));
+    }
+    lines
 }
 
 /// Token accounts, and other accounts whose balance changed.

@@ -95,6 +95,7 @@ impl Readers {
         }
         let pacer = Arc::new(Pacer::default());
         tokio::spawn(Arc::clone(&pacer).run(Arc::clone(&chain), feed.clone()));
+        let ledger_view = Arc::clone(&chain);
         let chain: Arc<dyn Chain> = Arc::new(ClientView::new(chain, pacer));
         let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;
         let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
@@ -112,7 +113,7 @@ impl Readers {
             }
         });
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
-        guard(fail, "metrics", pages::serve(metrics, sources));
+        guard(fail, "metrics", pages::serve_with_explorer(metrics, sources, ledger_view));
         Ok(ClientConnections(places))
     }
 }

@@ -1,6 +1,8 @@
 //! What a node serves on its metrics port. Nothing here changes the node.
 
+use crate::run::api::chain::NodeChain;
 use crate::run::telemetry::{
+    explorer::Explorer,
     metrics::Sources,
     pushes::PushPage,
     shreds::{ShredsError, SlotShreds},
@@ -33,13 +35,26 @@ const STEPS_MAX: usize = 1_024;
 /// # Errors
 /// If the listener fails.
 pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
+    serve_site(listener, sources.clone(), Arc::new(sources)).await
+}
+
+/// The same, with the explorer.
+pub(crate) async fn serve_with_explorer(
+    listener: Capped,
+    sources: Sources,
+    chain: Arc<NodeChain>,
+) -> std::io::Result<()> {
+    serve_site(listener, sources.clone(), Arc::new(Explorer::new(sources, chain))).await
+}
+
+async fn serve_site(listener: Capped, sources: Sources, site: Arc<dyn Site>) -> std::io::Result<()> {
     let router = Router::new()
         .route("/metrics", get(metrics))
         .route("/shreds/{slot}", get(shreds))
         .route("/accounts/{slot}", get(accounts))
         .route("/gossip", get(gossip))
-        .with_state(sources.clone())
-        .merge(page::router(Arc::new(sources), listener.address()?));
+        .with_state(sources)
+        .merge(page::router(site, listener.address()?));
     host::serve(listener, |_, _| router.clone()).await
 }
 

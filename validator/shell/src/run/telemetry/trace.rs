@@ -1,7 +1,11 @@
 //! What a node knows of the way of a transaction.
 
 use crate::run::telemetry::{
-    explain::{explain, explain_with},
+    explain::{
+        details::{InstructionDetails, instruction_details},
+        explain, explain_with,
+    },
+    explorer::standing::{Forks, LostFork, Standing},
     shreds::{ArrivedBy, ShredKind, SlotShreds},
 };
 use serde::Serialize;
@@ -25,6 +29,7 @@ pub struct Trace {
 struct Rejection {
     at: u64,
     explanation: Explanation,
+    details: Vec<InstructionDetails>,
 }
 
 #[derive(Debug, Serialize)]
@@ -43,12 +48,18 @@ struct TracedStep {
 struct TracedBlock {
     slot: u64,
     fate: &'static str,
+    /// Unlike the fate, it tells this node's own fork from the others.
+    standing: Standing,
+    /// The slot as RPC clients see it, if time travel has changed it.
+    app_slot: Option<u64>,
+    fork: Option<LostFork>,
     /// The data shred in which it begins, and when that left if this node made it.
     shred: Option<u32>,
     left_at: Option<u64>,
     error: Option<String>,
     logs: Vec<String>,
     explanation: Explanation,
+    details: Vec<InstructionDetails>,
 }
 
 impl Trace {
@@ -63,6 +74,7 @@ impl Trace {
                 firsts.push(mark);
             }
         }
+        let forks = Forks::new(ledger, view)?;
         let mut blocks = Vec::new();
         for (slot, index) in ledger.positions(signature)? {
             let Some(executed) = ledger.transaction_at(slot, index)? else { continue };
@@ -70,6 +82,10 @@ impl Trace {
             blocks.push(TracedBlock {
                 slot: slot.get(),
                 fate: fate(ledger, view, slot)?,
+                standing: forks.standing(slot)?,
+                app_slot: forks.app_slot(slot),
+                fork: forks.lost_fork(slot)?,
+                details: instruction_details(&executed),
                 shred,
                 left_at: shred.and_then(|shred| left_at(ledger, slot, shred)),
                 explanation: explain_with(&executed, Some(&view.processed)),
@@ -90,7 +106,8 @@ impl Trace {
                 if let Some(error) = explanation.error.as_mut().filter(|_| !is_instruction_error(simulated)) {
                     error.message = Some(failure.why.clone());
                 }
-                self.rejection = Some(Rejection { at: failure.at, explanation });
+                self.rejection =
+                    Some(Rejection { at: failure.at, explanation, details: instruction_details(simulated) });
             } else if failure.kind == FailureKind::Dropped {
                 let why = failure.why.trim_end_matches('.');
                 if self.steps.iter().all(|step| !step.words.ends_with(why)) {

@@ -1,5 +1,6 @@
 //! Explains an executed transaction: its instruction tree, its error by name, and its balances.
 
+pub(crate) mod details;
 mod funds;
 
 use funds::Evidence;

@@ -1,0 +1,82 @@
+//! One slot: its block and a page of the block's transactions, or why there is none.
+
+use super::{
+    row::{PAGE_ROWS, Row, RowBlock},
+    standing::Forks,
+};
+use serde_json::{Value, json};
+use sundog_ledger::{Block, LedgerError};
+use sundog_types::{Slot, executed::ExecutedTransaction, vote::is_simple_vote};
+
+/// The most rewards that are listed. The first blocks of an epoch pay thousands.
+const REWARDS_MAX: usize = 25;
+
+/// What the node knows about a slot, which may be a ledger slot or the number that RPC clients see after time travel.
+pub(super) fn describe(forks: &Forks<'_>, asked: Slot, skip: usize, has_votes: bool) -> Result<Value, LedgerError> {
+    let timeline = forks.view.processed.cheats().timeline();
+    let renumbered = timeline.and_then(|timeline| timeline.ledger_slot(asked));
+    let renumbered = renumbered.filter(|slot| *slot != asked && *slot <= forks.tip());
+    let slot = if asked > forks.tip() { renumbered.unwrap_or(asked) } else { asked };
+    let mut facts = json!({
+        "slot": slot.get(),
+        "app_slot": forks.app_slot(slot),
+        "namesake_slot": renumbered.filter(|other| *other != slot).map(Slot::get),
+        "leader": forks.view.leaders.leader(slot).map(|leader| leader.to_string()),
+    });
+    let Some(block) = forks.ledger.block(slot)? else {
+        facts["absence"] = absence(forks, slot)?.into();
+        return Ok(facts);
+    };
+    let row_block = RowBlock { slot, standing: forks.standing(slot)?, time: block.meta.block_time };
+    let is_listed = |(_, executed): &(u32, &ExecutedTransaction)| has_votes || !is_simple_vote(&executed.transaction);
+    let listed = (0..).zip(&block.transactions).filter(is_listed).skip(skip).take(PAGE_ROWS);
+    let rows: Vec<Row> = listed.map(|(index, executed)| Row::new(row_block, index, executed, None)).collect();
+    facts["rows"] = json!(rows);
+    facts["standing"] = json!(row_block.standing);
+    facts["fork"] = json!(forks.lost_fork(slot)?);
+    facts["block"] = summary(&block);
+    Ok(facts)
+}
+
+/// Why the node has no executed block in a slot.
+fn absence(forks: &Forks<'_>, slot: Slot) -> Result<&'static str, LedgerError> {
+    Ok(match forks.ledger.slot_meta(slot)? {
+        Some(meta) if meta.dead => "dead",
+        _ if Some(slot) < forks.ledger.lowest_slot()? => "purged",
+        _ if slot < forks.view.confirmed.slot() => "skipped",
+        Some(_) => "incomplete",
+        None if slot > forks.view.clock_slot => "future",
+        None => "missing",
+    })
+}
+
+fn summary(Block { meta, transactions, .. }: &Block) -> Value {
+    let (mut votes, mut failed, mut fees, mut compute_units) = (0, 0, 0_u64, 0_u64);
+    for executed in transactions {
+        if is_simple_vote(&executed.transaction) {
+            votes += 1;
+        } else if executed.meta.status.is_err() {
+            failed += 1;
+        }
+        fees = fees.saturating_add(executed.meta.fee);
+        compute_units = compute_units.saturating_add(executed.meta.compute_units.unwrap_or(0));
+    }
+    let mut rewards = Vec::new();
+    for reward in meta.rewards.iter().take(REWARDS_MAX) {
+        rewards.push(json!({"address": reward.pubkey.to_string(), "kind": reward.kind, "lamports": reward.lamports}));
+    }
+    json!({
+        "parent": meta.parent.get(),
+        "blockhash": meta.blockhash.to_string(),
+        "bank_hash": meta.bank_hash.to_string(),
+        "height": meta.block_height,
+        "time": meta.block_time,
+        "transactions": transactions.len() - votes,
+        "votes": votes,
+        "failed": failed,
+        "fees": fees,
+        "compute_units": compute_units,
+        "rewards": rewards,
+        "reward_count": meta.rewards.len(),
+    })
+}

@@ -1,0 +1,97 @@
+//! A node's answers to the dashboard's explorer.
+//!
+//! They come from the published banks and the ledger, not through JSON-RPC. So slots are ledger slots, commitments are
+//! strict even on a chain that reads the latest state, and looking at an account never imports it into a fork.
+
+mod account;
+mod block;
+mod feed;
+mod holdings;
+mod row;
+pub(crate) mod standing;
+
+use crate::run::{
+    api::{
+        chain::{BankFacts, NodeChain},
+        cheats::bank_at,
+    },
+    telemetry::metrics::Sources,
+};
+use feed::Feed;
+use serde_json::{Value, json};
+use standing::Forks;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+use sundog_ledger::LedgerError;
+use sundog_net::page::{Lookup, Site, Subject, apply_idls};
+use sundog_node::View;
+use sundog_platform::lock;
+use sundog_rpc::{Commitment, cheater::Cheater, decode};
+use sundog_storage::rooted::readable;
+use sundog_telemetry::{Answer, Batch, Question, Who};
+
+/// A node's dashboard with its explorer.
+pub(crate) struct Explorer {
+    sources: Sources,
+    chain: Arc<NodeChain>,
+    feed: Mutex<Feed>,
+}
+
+impl Explorer {
+    pub(crate) fn new(sources: Sources, chain: Arc<NodeChain>) -> Self {
+        Self { sources, chain, feed: Mutex::default() }
+    }
+
+    fn facts(&self, view: &View, lookup: &Lookup) -> Result<Option<Value>, LedgerError> {
+        let forks = Forks::new(self.chain.history.written(), view)?;
+        let commitment = lookup.commitment;
+        Ok(Some(match &lookup.subject {
+            Subject::Feed(filter) => json!(lock(&self.feed).page(&forks, filter, commitment)?),
+            Subject::Block { slot, skip, has_votes } => block::describe(&forks, *slot, *skip, *has_votes)?,
+            Subject::Account(address) => {
+                let mut facts = account::describe(view, address);
+                facts["may_import"] = Cheater::is_missing(&*self.chain, address, Commitment::Processed).into();
+                facts
+            }
+            Subject::History { address, before } => account::history(&forks, address, *before, commitment)?,
+            Subject::Holdings(address) => holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address),
+            _ => return Ok(None),
+        }))
+    }
+}
+
+fn apply_registered_idls(view: &View, facts: &mut Value) {
+    let bank = BankFacts::numbered(&view.processed);
+    let mut found = BTreeMap::new();
+    apply_idls(facts, &mut |program| {
+        let read = || decode::registered_idl(&bank, &program.parse().ok()?);
+        found.entry(program.to_owned()).or_insert_with(read).clone()
+    });
+}
+
+impl Site for Explorer {
+    fn notes(&self, next: u64) -> Batch {
+        self.sources.notes(next)
+    }
+
+    fn ask(&self, question: Question) -> Vec<Answer> {
+        let mut answers = self.sources.ask(question);
+        if let Some(view) = self.sources.view.load_full() {
+            answers.iter_mut().for_each(|answer| apply_registered_idls(&view, &mut answer.facts));
+        }
+        answers
+    }
+
+    fn explore(&self, lookup: &Lookup) -> Vec<Answer> {
+        let Some(view) = self.sources.view.load_full() else { return Vec::new() };
+        let node = Who::of(&view.gossip_now.me);
+        if lookup.node.is_some_and(|asked| asked != node) {
+            return Vec::new();
+        }
+        let Some(mut facts) = readable(self.facts(&view, lookup)).flatten() else { return Vec::new() };
+        apply_registered_idls(&view, &mut facts);
+        vec![Answer { node, facts }]
+    }
+}

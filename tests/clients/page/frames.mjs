@@ -7,7 +7,7 @@ const browser = await launch();
 const page = await browser.newPage({ viewport: WIDE });
 const began = Date.now();
 await page.goto(pathToFileURL(process.argv[2]).href);
-await button(page, 'Time').waitFor();
+await button(page, 'Forks').waitFor();
 console.log(`open after ${Date.now() - began} ms`);
 for (const view of VIEWS) {
   await button(page, view).click();

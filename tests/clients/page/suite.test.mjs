@@ -11,84 +11,44 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
-import { Connection, Keypair, PublicKey, SystemProgram, Transaction } from '@solana/web3.js';
+import { Connection, Keypair } from '@solana/web3.js';
 import Ajv from 'ajv';
-import axe from 'axe-core';
 import { Localnet } from '../../../clients/npm/index.js';
 import { FINALIZED_MS, until } from '../cluster.mjs';
-import { VIEWS, WIDE, button, launch } from './browser.mjs';
+import { VIEWS, WIDE, button, fitsOn, holds, inspect, launch, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
+import { MARKUP, MARKUP_MEMO, betweenTurns, fundedOn, signedFor, tokenSetup, transfer } from './wallet.mjs';
 import { IDL, WITHDRAW, writeWorkspace } from './workspace.mjs';
 
-const MEMO = new PublicKey('MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr');
-const TOKEN = new PublicKey('TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA');
-const ASSOCIATED_TOKEN = new PublicKey('ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL');
-const MARKUP = '</script><b id=markup>this memo stays text</b>';
-const MARKUP_MEMO = { programId: MEMO, keys: [], data: Buffer.from(MARKUP) };
+/** Pictures are named after the views in links, which some tabs are not. */
+const PICTURE_NAMES = { Forks: 'time', Faults: 'network', Metrics: 'numbers' };
 const scratch = mkdtempSync(join(tmpdir(), 'sundog-page-'));
 const pictures = resolve(process.env.SUNDOG_PICTURES ?? scratch);
 const sundog = (...words) => promisify(execFile)(process.env.SUNDOG_PROGRAM, words);
-const errors = [];
 const payer = Keypair.generate();
 let localnet, browser, page, link;
 
 const cluster = () => JSON.parse(readFileSync(join(localnet.directory, 'cluster.json')));
 const click = (name, on = page) => button(on, name).click().then(() => on.evaluate(() => new Promise(requestAnimationFrame)));
-const shows = (text, on = page) => on.getByText(text).filter({ visible: true }).last().waitFor();
-const holds = (what, check) => until(what, FINALIZED_MS, async () => (await check()) || undefined);
+const shows = (text, on = page) => showsOn(on, text);
 const slot = async (on = page) => Number(await on.locator('#slot').textContent());
-const rows = (name, on = page) => on.getByRole('table', { name }).locator('tbody tr')
-  .evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent)));
+const rows = (name, on = page) => rowsOn(on, name);
 const items = (name, on = page) => on.getByRole('list', { name }).getByRole('listitem').allTextContents();
 const outcome = (title, on = page) => on.locator('#outcome').getByRole('heading', { name: title }).waitFor();
-const noErrors = () => assert.deepEqual(errors.splice(0), []);
 const colour = (locator) => locator.evaluate((element) => getComputedStyle(element).color);
-
-async function open(url) {
-  const opened = await browser.newPage({ viewport: WIDE });
-  opened.setDefaultTimeout(FINALIZED_MS);
-  opened.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
-  opened.on('pageerror', (error) => errors.push(error.stack));
-  await opened.goto(url);
-  await button(opened, 'Time').waitFor();
-  return opened;
-}
+const open = (url) => openIn(browser, url);
+const fits = (width, on = page) => fitsOn(on, width);
+const paste = (text, on = page) => searchOn(on, text);
 
 async function view(name, on = page) {
   await click(name, on);
-  await on.getByRole('heading', { name, exact: true }).waitFor();
+  await on.getByRole('heading', { name, exact: true, level: 2 }).waitFor();
 }
 
-/** Resizes the window, and checks that neither the page nor any table in it is cut off at the side. */
-async function fits(width, on = page) {
-  await on.setViewportSize({ ...WIDE, width });
-  // A resize is observed at the end of one frame, and drawn in the next.
-  for (let frame = 0; frame < 2; frame += 1) await on.evaluate(() => new Promise(requestAnimationFrame));
-  const clipped = await on.locator('html, .scrolls').evaluateAll((all) =>
-    all.filter((element) => element.scrollWidth > element.clientWidth).map((element) => element.ariaLabel ?? element.localName));
-  assert.deepEqual(clipped, [], `clipped at ${width} pixels`);
-}
+const photograph = (name) => inspect(page, (width) => join(pictures, `${name}-${width}.png`));
 
-/** Takes a picture of a view on a phone in the dark and on a desk in the light, and checks that everybody can use it. */
 async function look(name) {
   await view(name);
-  await page.evaluate(axe.source);
-  for (const [width, colorScheme] of [[390, 'dark'], [1440, 'light']]) {
-    await page.emulateMedia({ colorScheme });
-    await fits(width);
-    const { violations } = await page.evaluate(() => globalThis.axe.run({ resultTypes: ['violations'] }));
-    assert.deepEqual(violations.map(({ id, nodes }) => `${name}: ${id}: ${nodes[0].html}`), []);
-    await page.evaluate(() => scrollTo(0, 0));
-    await page.mouse.move(0, 0);
-    const path = join(pictures, `${name.toLowerCase()}-${width}.png`);
-    await page.screenshot({ path, caret: 'initial' });
-  }
-}
-
-/** The same while the page is paused. */
-async function lookPaused(...names) {
-  await click('Pause');
-  for (const name of names) await look(name);
-  await click('Live');
+  await photograph(PICTURE_NAMES[name] ?? name.toLowerCase());
 }
 
 /** Waits for an event of node-2 or of the cluster after a time. Lockouts may last for hundreds of slots. */
@@ -101,62 +61,13 @@ function timeOf(words, since) {
   });
 }
 
-/**
- * Keeps node-2 from leading while it is parted from the others. A leader makes no further turn until its last block has
- * spread, so a partition during its turn may leave no fork to see.
- */
-async function betweenTurns(part) {
-  const connection = new Connection(localnet.nodes[2].rpc);
-  await localnet.order('skip', 2);
-  const afterItsTurn = (await connection.getSlot('processed')) + 8;
-  await holds('a root above its blocks', async () => (await connection.getSlot('finalized')) > afterItsTurn);
-  await part();
-  // `heal` would end the partition too. A new fault replaces the old one.
-  await localnet.order('skip', 2, '--for', '1s');
-}
-
-/** Signs a transaction, whose first signer pays. Returns a function that sends it, by default without preflight. */
-async function signed(instructions, ...signers) {
-  const connection = new Connection(localnet.nodes[1].rpc, 'confirmed');
-  const transaction = new Transaction(await connection.getLatestBlockhash()).add(...instructions);
-  transaction.sign(...signers);
-  return (skipPreflight = true) => connection.sendRawTransaction(transaction.serialize(), { skipPreflight });
-}
-
+const signed = (instructions, ...signers) => signedFor(localnet.nodes[1], instructions, ...signers);
 const send = async (instructions, ...signers) => (await signed(instructions, ...signers))();
 const sendMemo = (from) => send([MARKUP_MEMO], from);
-const transfer = (from, to, lamports) => SystemProgram.transfer({ fromPubkey: from.publicKey, toPubkey: to.publicKey, lamports });
-const writable = (pubkey, isSigner = false) => ({ pubkey, isSigner, isWritable: true });
-const readonly = (pubkey, isSigner = false) => ({ pubkey, isSigner, isWritable: false });
-
-/** A new wallet, once the node that runs preflight has seen its funds. */
-async function funded(lamports) {
-  const wallet = Keypair.generate();
-  await localnet.fund(wallet.publicKey, lamports);
-  await holds('the funds on node-1', () => new Connection(localnet.nodes[1].rpc, 'confirmed').getBalance(wallet.publicKey));
-  return wallet;
-}
-
-/** The instructions that create a mint with two decimals, and the wallet's associated token account. */
-function tokenSetup({ publicKey: wallet }, { publicKey: mint }) {
-  const [account] = PublicKey.findProgramAddressSync([wallet, TOKEN, mint].map((key) => key.toBuffer()), ASSOCIATED_TOKEN);
-  const others = [wallet, mint, SystemProgram.programId, TOKEN].map((key) => readonly(key));
-  const instructions = [
-    SystemProgram.createAccount({ fromPubkey: wallet, newAccountPubkey: mint, lamports: 1_461_600, space: 82, programId: TOKEN }),
-    { programId: TOKEN, keys: [writable(mint)], data: Buffer.from([20, 2, ...wallet.toBytes(), 0]) },
-    { programId: ASSOCIATED_TOKEN, keys: [writable(wallet, true), writable(account), ...others], data: Buffer.alloc(0) },
-  ];
-  return { account, instructions };
-}
+const funded = (lamports) => fundedOn(localnet, localnet.nodes[1], lamports);
 
 /** The row of the newest failure that has this text. */
 const failure = (text, on = page) => on.getByRole('table', { name: 'Recent failures' }).getByRole('row').filter({ hasText: text }).first();
-
-async function paste(text, on = page) {
-  await view('Transaction', on);
-  await on.getByLabel('Signature').fill(text);
-  await click('Show', on);
-}
 
 before(async () => {
   const flags = writeWorkspace(scratch);
@@ -193,7 +104,9 @@ describe('the page', () => {
     assert.equal(await page.locator('#markup').count(), 0);
     await page.getByRole('button', { name: /^Follow shred/ }).first().click();
     await holds('the shred at every node', async () => (await rows('This shred')).length === 3);
-    await lookPaused('Turbine');
+    await click('Pause');
+    await photograph('turbine');
+    await click('Live');
   });
 
   test('says why a transaction did not land', async () => {
@@ -202,8 +115,9 @@ describe('the page', () => {
     await shows(/It has not landed: node-\d could not include it in its block: .*no record of a prior credit/);
     await shows(/node-1 forwarded it to the leader node-/);
     await outcome('Dropped');
+    await view('Transactions');
     await failure(signature.slice(0, 12)).getByText('dropped', { exact: true }).waitFor();
-    await paste(localnet.nodes[0].identity);
+    await paste(signature.slice(0, 60));
     await shows('That is not a signature');
     await paste('1'.repeat(64));
     await shows('No node has a record of it');
@@ -216,10 +130,12 @@ describe('a failed transaction', () => {
   test('names an error from the IDL, whose texts stay text', async () => {
     const signature = await send([MARKUP_MEMO, WITHDRAW], payer);
     const [{ name, msg }] = IDL.errors;
+    await view('Transactions');
     await failure(name).getByTitle(signature).click();
     await outcome(`Failed: ${name}`);
     for (const text of [`${msg} (error 6000, 0x1770)`, `${IDL.metadata.name}: ${IDL.instructions[0].name}`, MARKUP]) await shows(text);
     assert.equal(await page.locator('#markup').count(), 0);
+    await view('Transactions');
     assert.equal((await rows('Recent failures')).filter(([text]) => signature.startsWith(text.slice(0, 12))).length, 1);
   });
 
@@ -227,23 +143,24 @@ describe('a failed transaction', () => {
     const wallet = await funded(1e9);
     const submit = await signed([transfer(wallet, payer, 1.5e9)], wallet);
     await assert.rejects(submit(false), /Simulation failed/);
-    await failure('rejected').getByRole('button').click();
+    await failure('rejected').getByRole('link').first().click();
     await outcome('Rejected by preflight: ResultWithNegativeLamports');
     for (const text of ['fee, not charged', /insufficient lamports \d+, need 1500000000/]) await shows(text);
     await localnet.fund(wallet.publicKey, 1e9);
     await submit();
     await outcome('Succeeded');
+    await view('Transactions');
     await holds('no rejection in the list', async () => (await rows('Recent failures')).every(([, kind]) => kind !== 'rejected'));
   });
 
   test('shows token balances before and after', async () => {
     const [wallet, mint] = [await funded(1e9), Keypair.generate()];
-    const { account, instructions } = tokenSetup(wallet, mint);
-    const keys = [writable(mint.publicKey), writable(account), readonly(wallet.publicKey, true)];
-    const mintTo = { programId: TOKEN, keys, data: Buffer.from([7, 125, 0, 0, 0, 0, 0, 0, 0]) };
+    const { account, instructions, mintTo } = tokenSetup(wallet, mint);
     await paste(await send([...instructions, mintTo], wallet, mint));
     await shows(account.toBase58());
-    assert.deepEqual(await rows('Token balances'), [[account.toBase58(), mint.publicKey.toBase58(), '0', '1.25', '+1.25']]);
+    const [[address, , ...amounts], ...others] = await rows('Token balances');
+    assert.deepEqual([address, amounts, others], [account.toBase58(), ['0', '1.25', '+1.25'], []]);
+    await page.getByRole('table', { name: 'Token balances' }).getByTitle(mint.publicKey.toBase58()).waitFor();
   });
 
   test('marks the inner instruction that failed, with the logs, the costs and the balances', async () => {
@@ -252,13 +169,13 @@ describe('a failed transaction', () => {
     await paste(await send([...tokenSetup(wallet, mint).instructions, transfer(wallet, payer, 1)], wallet, mint));
     await outcome('Failed: ResultWithNegativeLamports');
     await shows(/slot \d+ is confirmed, and so is the failure/);
-    const marks = (await items('Instructions')).map((text) => [text.match(/[\d.]+/)[0], text.match(/caller|failed here|not run|$/)[0]]);
+    const marks = (await page.locator('.call-title').allTextContents()).map((text) => [text.match(/[\d.]+/)[0], text.match(/caller|failed here|not run|$/)[0]]);
     assert.deepEqual(marks, [['1', ''], ['2', ''], ['3', 'caller'], ['3.1', ''], ['3.2', 'failed here'], ['4', 'not run']]);
     assert.ok((await items('Logs')).includes('Transfer: insufficient lamports 1528400, need 2039280'));
     assert.match(await page.locator('.costs').textContent(), /^compute units[1-9][\d,]+fee10,000 lamports$/);
     assert.deepEqual((await rows('SOL balances'))[0], [wallet.publicKey.toBase58(), '0.003', '0.00299', '−0.00001']);
     assert.equal(await page.locator('#outcome.good, .steps .good').count(), 0);
-    await lookPaused('Transaction');
+    await photograph('transaction');
   });
 });
 
@@ -267,19 +184,19 @@ describe('the page of a cluster with faults', () => {
 
   test('parts the network by a click, shows the fork, heals it by another, and shows the end of the fork', async () => {
     let parted;
-    await betweenTurns(async () => {
-      await view('Network');
+    await betweenTurns(localnet, async () => {
+      await view('Faults');
       await click('Partition node-2');
       await button(page, 'node-2 to node-0: partitioned').waitFor();
       assert.deepEqual(cluster().network.groups, [[2]]);
-      await view('Time');
+      await view('Forks');
       parted = await slot();
     });
     const isForked = ([number, leader, , fork, , voters]) => number >= parted && leader === 'node-2' && fork > 'A' && voters === 'node-2';
     await holds('a fork', async () => (await rows('Slots')).some(isForked));
     await shows(/Cluster (degraded|halted) since slot \d+/);
     await shows(/Fix: sundog localnet heal/);
-    await view('Network');
+    await view('Faults');
     await click('Heal the network');
     await button(page, 'node-2 to node-0: ok').waitFor();
     assert.equal(cluster().network, undefined);
@@ -287,10 +204,10 @@ describe('the page of a cluster with faults', () => {
     await page.goto(`${cluster().page}/#at=${await timeOf(/^switched away from the fork/, began)}`);
     await shows(/node-2 switched away from the fork of slot \d+: \d+ % voted for \d+/);
     await click('Previous block');
-    for (const name of ['Time', 'Numbers', 'Towers']) await look(name);
+    for (const name of ['Forks', 'Metrics', 'Towers']) await look(name);
     await page.goto(`${cluster().page}/#at=${began}`);
-    await page.getByRole('heading', { name: 'Time' }).waitFor();
-    for (const name of ['Network', 'Gossip']) await look(name);
+    await page.getByRole('heading', { name: 'Forks', level: 2 }).waitFor();
+    for (const name of ['Faults', 'Gossip']) await look(name);
     assert.equal((await rows('Gossip connectivity'))[2][1], 'nobody');
   });
 
@@ -299,7 +216,7 @@ describe('the page of a cluster with faults', () => {
     assert.doesNotMatch(page.url(), /token/);
     const other = await open(page.url());
     await holds('the same moment', async () => (await slot(other)) === (await slot()));
-    await view('Network', other);
+    await view('Faults', other);
     assert.ok(await button(other, 'Kill node-0').isDisabled());
     await other.close();
   });
@@ -314,7 +231,7 @@ describe('the page of a cluster with faults', () => {
       }
       await page.keyboard.press('Enter');
     };
-    for (const name of ['Live', 'Network', 'node-1 to node-2: ok']) await press(name);
+    for (const name of ['Live', 'Faults', 'node-1 to node-2: ok']) await press(name);
     const orders = {
       'Slow down by 300 ms': 'from node-1 to node-2: 300 ms late',
       'Heal this link': 'from node-1 to node-2: healed',
@@ -337,6 +254,9 @@ describe('the page from another source', () => {
     const own = await open(cluster().nodes[1].metrics.replace('metrics', ''));
     assert.deepEqual((await rows('Validators', own)).map((row) => row[2]), ['50 %', '30 %', '20 %']);
     for (const name of VIEWS) await view(name, own);
+    await paste(payer.publicKey, own);
+    await holds('one row', async () => (await rows('Each node’s view', own)).length === 1);
+    assert.ok(await button(own, 'Airdrop').isDisabled());
     await own.close();
   });
 
@@ -348,7 +268,15 @@ describe('the page from another source', () => {
     await sundog('localnet', 'record', file, '--dir', localnet.directory);
     const replay = await open(pathToFileURL(file).href);
     await paste(signature, replay);
-    for (const text of [MARKUP, 'node-2 has started']) await shows(text, replay);
+    await shows(MARKUP, replay);
+    await replay.locator('#outcome').getByRole('link').click();
+    await shows(/each node’s view need a running cluster/, replay);
+    await paste(payer.publicKey, replay);
+    await shows('Accounts, tokens and programs need a running cluster', replay);
+    await view('Transactions', replay);
+    await shows('The live feed needs a running cluster', replay);
+    await view('Forks', replay);
+    await shows('node-2 has started', replay);
     await replay.close();
   });
 
@@ -409,7 +337,7 @@ const eventAt = (words) => noted(({ event }) => event?.startsWith(words)).at;
 
 async function visit(at) {
   await story.goto(`${storyUrl}#at=${at}`);
-  await view('Time', story);
+  await view('Forks', story);
 }
 
 describe('the report of a scenario', () => {
@@ -417,8 +345,8 @@ describe('the report of a scenario', () => {
   afterEach(noErrors);
 
   test('lists its failed transaction, and explains it', async () => {
-    await view('Transaction', story);
-    await failure('failed', story).getByRole('button').click();
+    await view('Transactions', story);
+    await failure('failed', story).getByRole('link').first().click();
     await outcome(/Failed: \w+/, story);
     await shows('failed here', story);
   });
@@ -433,6 +361,14 @@ describe('the report of a scenario', () => {
       const { y, height } = await banner.boundingBox();
       assert.ok(y + height < WIDE.height / 2, `${name}: the diagnosis is out of sight`);
     }
+    await fits(WIDE.width, story);
+  });
+
+  test('keeps the last blocks in the chart of a halt, which starts in the upper third of a phone', async () => {
+    await visit(eventAt('the network is partitioned: 0 | 1,2') + 20_000);
+    await fits(390, story);
+    assert.ok((await story.locator('.opens').count()) > 0);
+    assert.ok((await story.getByRole('img').boundingBox()).y < WIDE.height / 3);
     await fits(WIDE.width, story);
   });
 
@@ -501,12 +437,17 @@ describe('nobody else', () => {
     };
     const [hub, node] = [cluster().page, cluster().nodes[0].metrics.replace('/metrics', '')];
     const token = { 'x-sundog-token': link.split('token=')[1] };
+    const reads = [hub, node].flatMap((server) => [`${server}/watch/notes/0`, `${server}/watch/explore/feed`]);
+    const airdrop = JSON.stringify({ verb: 'airdrop', address: payer.publicKey, lamports: '1' });
     for (const other of [{ origin: 'http://127.0.0.1:3000' }, { origin: 'null' }, { host: `site.example:${new URL(hub).port}` }]) {
-      for (const url of [hub, `${hub}/watch/notes/0`, `${node}/watch/notes/0`]) assert.equal(await status(url, other), 403);
-      assert.equal(await status(`${hub}/watch/act`, { ...token, ...other }, KILL), 403);
+      for (const url of [hub, ...reads]) assert.equal(await status(url, other), 403);
+      for (const order of [KILL, airdrop]) assert.equal(await status(`${hub}/watch/act`, { ...token, ...other }, order), 403);
     }
-    for (const wrong of [{}, { 'x-sundog-token': 'wrong' }]) assert.equal(await status(`${hub}/watch/act`, wrong, KILL), 403);
-    assert.equal(await status(`${node}/watch/act`, token, KILL), 403);
+    for (const order of [KILL, airdrop]) {
+      for (const wrong of [{}, { 'x-sundog-token': 'wrong' }]) assert.equal(await status(`${hub}/watch/act`, wrong, order), 403);
+      assert.equal(await status(`${node}/watch/act`, token, order), 403);
+    }
+    assert.equal(await status(`${hub}/watch/explore/account/nonsense`, {}), 400);
     assert.equal(await status(`${hub}/watch/act`, token, KILL.padEnd(3000)), 413);
     assert.equal(await status(`${hub}/watch/act`, token, '{"verb":"heal"}'), 200);
     assert.equal(statSync(join(localnet.directory, 'control.json')).mode & 0o077, 0);

@@ -19,6 +19,8 @@ function patch(parent, children) {
     if (child.tag) {
       setAttributes(element, child.attributes);
       patch(element, child.children);
+      // A value can be chosen only once its option exists.
+      if (child.tag === 'select' && element.value !== child.attributes.value) element.value = child.attributes.value;
     } else if (element.data !== String(child)) {
       element.data = child;
     }
@@ -89,3 +91,5 @@ function tileWidth(width, least, most) {
   const count = Math.max(1, Math.min(most, Math.floor(width / least)));
   return Math.floor((width - 16 * (count - 1)) / count);
 }
+
+export { badge, box, button, figure, h, label, line, picture, remark, table };

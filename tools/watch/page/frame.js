@@ -1,14 +1,16 @@
 // What surrounds every view: the summary, the controls of time, and the events.
 
+/** The tabs. Their keys are in links, so they stay when a name changes. */
 const VIEWS = new Map([
-  ['time', ['Time', timeView]],
+  ['time', ['Forks', timeView]],
+  ['transaction', ['Transactions']],
   ['towers', ['Towers', towersView]],
   ['turbine', ['Turbine', turbineView]],
   ['gossip', ['Gossip', gossipView]],
-  ['network', ['Network', networkView]],
-  ['transaction', ['Transaction', transactionView]],
-  ['numbers', ['Numbers', numbersView]],
+  ['network', ['Faults', networkView]],
+  ['numbers', ['Metrics', numbersView]],
 ]);
+const EXPLORER_PAGES = new Map([['transaction', transactionPage], ['block', blockPage], ['account', accountPage]]);
 /** Alpenglow has no towers, so its certificates take their place. */
 const ALPENGLOW_VIEWS = new Map(VIEWS).set('towers', [
   'Certificates',
@@ -28,10 +30,12 @@ function timeWords({ about }, at) {
   return `${Math.floor(tenths / 600)}:${((tenths % 600) / 10).toFixed(1).padStart(4, '0')}`;
 }
 
-function summary({ past, moment }) {
-  const facts = { slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: moment.confirmed, finalized: moment.finalized };
+function summary(context) {
+  const { past, moment } = context;
+  const facts = { slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: slotLink(moment.confirmed), finalized: slotLink(moment.finalized) };
   return h('header', {},
-    h('div', {}, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title, past.protocol && ` · ${past.protocol}`)),
+    h('div', { class: 'brand' }, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title, past.protocol && ` · ${past.protocol}`)),
+    searchBox(context),
     h('dl', {}, Object.entries(facts).map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', { id: name }, value ?? '–')))));
 }
 
@@ -63,7 +67,7 @@ function statusBanner(context) {
       h('h2', {}, `Cluster ${headline}`),
       faults.slice(0, isOpen ? Infinity : FAULTS_SHOWN).map((fault) => badge(fault, 'fault warn')),
       !faults.length && h('span', { class: 'grey' }, noFaults),
-      fix.length > 0 && h('span', { class: 'grey' }, 'Fix: ', h('code', {}, fix.join(' && ')))),
+      fix.length > 0 && fixControl(context, fix, ui.at === undefined)),
     h('p', {}, lines[0], ' ', toggle),
     isOpen && lines.slice(1).map((words) => h('p', {}, words)));
 }
@@ -82,7 +86,7 @@ function timeControls({ past, moment, source, ui, set, go }) {
     'aria-label': 'Moment', 'aria-valuetext': ui.plays ? 'playing' : `slot ${moment.clock}`,
     oninput: ({ target }) => go(past.first + 200 * target.value),
   };
-  return h('div', { class: 'row', role: 'group', 'aria-label': 'Move in time' },
+  return h('div', { class: 'row time-controls', role: 'group', 'aria-label': 'Move in time' },
     ui.plays ? button('Pause', () => go(moment.at)) : button('Play', play),
     button('‹ event', back(past.events), { 'aria-label': 'Previous event' }),
     button('‹ block', back(past.blocks), { 'aria-label': 'Previous block' }),
@@ -134,8 +138,17 @@ function eventList({ past, moment, ui, set, go }) {
     groups.length ? h('ol', { class: 'scrolls' }, groups.map(group)) : remark('Nothing unusual so far.'));
 }
 
+function clusterView(context, [title, view]) {
+  const { main, tables } = view(context);
+  return [
+    h('section', { class: 'card view' }, h('h2', { class: 'unseen' }, title), main),
+    h('div', {}, pager(context)),
+    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), eventList(context)),
+  ];
+}
+
 function frame(context) {
-  const { past, ui, set, go } = context;
+  const { past, source, ui, set, go, open } = context;
   const alarm = (...parts) => h('div', { class: 'card alarm', role: 'alert' }, parts);
   const alarms = h('div', {},
     ui.trouble && alarm(ui.trouble),
@@ -143,14 +156,21 @@ function frame(context) {
   if (past.first > past.last) return [summary(context), alarms, h('main', {}, remark('Waiting for the first slot…'))];
   const nodes = past.nodes.slice(ui.page * NODES_SHOWN, (ui.page + 1) * NODES_SHOWN);
   const views = past.isAlpenglow ? ALPENGLOW_VIEWS : VIEWS;
-  const [title, view] = views.get(ui.view);
-  const { main, tables } = view({ ...context, nodes });
-  const tab = ([name, [words]]) => button(words, () => set({ view: name }), { 'aria-current': String(name === ui.view) });
+  const tab = ([name, [words]]) => {
+    const show = () => {
+      const { plays } = ui;
+      open({ view: name, at: source.isLive && EXPLORER_PAGES.has(name) ? undefined : ui.at });
+      if (plays) set({ plays });
+    };
+    return button(words, show, { 'aria-current': String(name === ui.view) });
+  };
+  const explorerPage = EXPLORER_PAGES.get(ui.view);
+  const showsPresent = explorerPage && source.isLive && ui.at === undefined;
   return [summary(context), alarms, h('main', {},
-    timeControls(context),
     h('nav', { 'aria-label': 'Views' }, [...views].map(tab)),
+    h('div', {}, !showsPresent && timeControls(context)),
     statusBanner(context),
-    h('section', { class: 'card' }, h('h2', { class: 'unseen' }, title), main),
-    h('div', {}, pager(context)),
-    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), eventList(context)))];
+    explorerPage
+      ? h('article', {}, explorerPage({ ...context, nodes }), pager(context))
+      : clusterView({ ...context, nodes }, views.get(ui.view)))];
 }

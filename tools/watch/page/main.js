@@ -4,7 +4,9 @@ const TICK_MS = 200;
 /** How far a live page can go back. */
 const KEPT_MS = 30 * 60_000;
 /** The part of the state that a link holds. */
-const LINKED = ['view', 'at', 'slot', 'shred', 'signature'];
+const LINKED = ['view', 'at', 'slot', 'shred', 'signature', 'address', 'node', 'commitment', 'outcome', 'program', 'before', 'skip', 'votes'];
+/** The part that is about one page, and ends with it. */
+const PASSING = ['searchProblem', 'heldFeed', 'airdrop', 'fix'];
 
 /** `at` is the moment that is shown; without it, the newest. */
 const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false, failures: 'all' };
@@ -33,8 +35,23 @@ function readAddress() {
   const named = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
   if (named.token) sessionStorage.setItem('token', named.token);
   const at = Number(named.at) || (source.isLive ? undefined : past.last);
-  const view = VIEWS.has(named.view) ? named.view : 'time';
+  const view = VIEWS.has(named.view) || EXPLORER_PAGES.has(named.view) ? named.view : 'time';
+  if (view !== ui.view || ['signature', 'address'].some((name) => named[name] !== ui[name])) scrollTo(0, 0);
+  for (const name of PASSING) ui[name] = undefined;
   set({ ...Object.fromEntries(LINKED.map((name) => [name, named[name]])), view, at, plays: !at });
+}
+
+/** Goes to another page, so that the browser's back button returns to this one. */
+function openPlace(place) {
+  history.pushState(null, '', hrefOf(place));
+  readAddress();
+}
+
+/** The browser's history lists pages by their titles. */
+function nameWindow() {
+  const page = [root.querySelector('.title h2, .view h2')?.textContent, (ui.signature ?? ui.address)?.slice(0, 8)].filter(Boolean);
+  const title = page.length ? `${page.join(' ')} · Sundog` : 'Sundog';
+  if (document.title !== title) document.title = title;
 }
 
 function redraw() {
@@ -45,7 +62,10 @@ function redraw() {
     const moment = new Moment(past, within(ui.at ?? Infinity));
     // The padding of the page and of a card, and its border.
     const width = root.clientWidth - 50;
-    patch(root, frame({ past, moment, source, width, ui, set, go }));
+    // A recording stays at its moment. A live explorer always shows the present.
+    prepareLinks({ node: ui.node, commitment: ui.commitment, at: source.isLive ? undefined : ui.at }, past.nodes);
+    patch(root, frame({ past, moment, source, width, ui, set, go, open: openPlace }));
+    nameWindow();
   });
 }
 

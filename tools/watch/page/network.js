@@ -1,4 +1,4 @@
-// Network: the faults on links and nodes, and the buttons that set them.
+// Faults: the faults on links and nodes, and the buttons that set them.
 
 const TREATMENTS = [
   ['Cut', { block: true }],
@@ -6,14 +6,6 @@ const TREATMENTS = [
   ['Lose 30 %', { loss_percent: 30 }],
   ['Heal this link', {}],
 ];
-
-/** Why no orders can be given, if they cannot. */
-function hindrance({ past, source }) {
-  if (!source.isLive) return 'This is a recording, so nothing can be changed.';
-  if (!past.about.acts) return 'This is a single node’s view. Run `sundog localnet page` to see and inject faults.';
-  if (!source.token) return 'The buttons need the link with the token: `sundog localnet page` prints it.';
-  return undefined;
-}
 
 function nodeOrders({ moment, nodes }, order) {
   const row = (member) => {
@@ -41,12 +33,15 @@ function linkOrders({ past, ui, set }, order) {
 
 function networkView(context) {
   const { past, moment, source, nodes, ui, set } = context;
-  const hindered = hindrance(context);
+  const [hindered, faultsHindered] = [hindrance(context), faultHindrance(context)];
   const act = async (request) => {
     set({ at: undefined, plays: true, done: { ok: true, message: 'In progress…' } });
     set({ done: await source.act(request) });
   };
-  const order = (words, request, name) => button(words, () => act(request), { disabled: Boolean(hindered), 'aria-label': name });
+  const order = (words, request, name) => {
+    const needsFaults = ['partition', 'link', 'heal'].includes(request.verb);
+    return button(words, () => act(request), { disabled: Boolean(needsFaults ? faultsHindered : hindered), 'aria-label': name });
+  };
   const link = (from, to) => {
     const fault = moment.fault(from, to);
     return {
@@ -69,7 +64,7 @@ function networkView(context) {
         nodeOrders(context, order),
         h('div', { class: 'row' }, order('Heal the network', { verb: 'heal' })),
         linkOrders(context, order),
-        h('p', { role: 'status', class: ui.done?.ok === false ? 'bad' : '' }, hindered ?? ui.done?.message))),
+        h('p', { role: 'status', class: ui.done?.ok === false ? 'bad' : '' }, hindered ?? ui.done?.message ?? faultsHindered))),
     ],
     tables: table('Links', ['from', ...nodes.map(({ name }) => `to ${name}`)], rows),
   };

@@ -1,4 +1,4 @@
-// Numbers: the last two minutes, a line for each node.
+// Metrics: the last two minutes, a line for each node.
 
 const CHART_MS = 120_000;
 /** A line has a gap where a node told nothing for this long. */
@@ -20,7 +20,8 @@ function samplesOf({ at }, node, [, , kind, read]) {
 }
 
 function chart({ past, moment, nodes, width: room }, measure) {
-  const [title, width] = [measure[0], tileWidth(room, 330, 3)];
+  // Alpenglow's votes are not transactions.
+  const [title, width] = [past.isAlpenglow ? measure[0].replace(', including votes', '') : measure[0], tileWidth(room, 330, 3)];
   const lines = nodes.map((node) => samplesOf(moment, node, measure));
   const highest = Math.max(1, ...lines.flat().map(([, value]) => value));
   const top = [1, 2, 4, 6, 10].map((step) => step * 10 ** Math.floor(Math.log10(highest))).find((round) => round >= highest);

@@ -1,10 +1,18 @@
 // Where notes and answers come from: the server, or the recording in this file.
 
 /** How long an answer of the server is shown before it is asked for again. */
-const FRESH_MS = 1500;
+const FRESH_MS = 1000;
+/** Answers that are large, expensive or constant stay for longer. */
+const FRESH_MS_BY_PATH = [['shreds/', 15_000], ['explore/abilities', 15_000], ['explore/holdings/', 3000]];
 const PATIENCE_MS = 70_000;
 /** Questions whose answers are kept: more than one view asks at once. The least recently asked is evicted. */
 const ASKED_MAX = 32;
+
+/** Parses JSON, with integers that a float might round as text. */
+function parseExactly(json) {
+  const quote = (token) => (/^-?\d{16,}$/.test(token) ? `"${token}"` : token);
+  return JSON.parse(json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, quote));
+}
 
 /** The entry for a path in a cache of questions, which `create` makes if it is missing. */
 function cached(cache, path, create) {
@@ -27,7 +35,7 @@ class Server {
   async #fetch(path, options) {
     const response = await fetch(`/watch/${path}`, { signal: AbortSignal.timeout(PATIENCE_MS), ...options });
     if (!response.ok) throw new Error(await response.text());
-    return response.json();
+    return /^(explore|transaction)\//.test(path) ? parseExactly(await response.text()) : response.json();
   }
 
   notes(next) {
@@ -38,15 +46,15 @@ class Server {
     return this.#fetch('diagnosis');
   }
 
-  /** The answers to a question (src/question.rs), or nothing until they are here. */
+  /** The answers to a question (src/question.rs) or a lookup (validator/net/src/page/lookup.rs), or nothing until they are here. */
   ask(path) {
-    // Shreds are many, so they are asked for less often.
-    return this.#ask(path, ({ answers }) => (answers?.length && path.startsWith('shreds') ? 10 * FRESH_MS : FRESH_MS));
+    const [, freshMs] = FRESH_MS_BY_PATH.find(([start]) => path.startsWith(start)) ?? [path, FRESH_MS];
+    return this.#ask(path, ({ answers }) => (answers?.length ? freshMs : FRESH_MS));
   }
 
   /** Like `ask`, for the rows of a list: one at a time and rarely, so that they leave the connections to the notes. */
   askWhenIdle(path) {
-    return this.#pending ? this.#asked.get(path)?.answers : this.#ask(path, () => 10 * FRESH_MS);
+    return this.#pending ? this.#asked.get(path)?.answers : this.#ask(path, () => 15 * FRESH_MS);
   }
 
   #ask(path, freshMs) {
@@ -86,7 +94,7 @@ class Recording {
   }
 
   ask(path) {
-    return cached(this.#asked, path, () => JSON.parse(this.answers[path] ?? '[]'));
+    return cached(this.#asked, path, () => parseExactly(this.answers[path] ?? '[]'));
   }
 
   askWhenIdle(path) {

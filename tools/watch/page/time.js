@@ -1,4 +1,4 @@
-// Time: slots with their leaders, blocks as branches, the waves of confirmation, and each validator's votes.
+// Forks: slots with their leaders, blocks as branches, the waves of confirmation, and each validator's votes.
 
 const COLUMN = 28;
 const MARGIN = 68;
@@ -17,9 +17,16 @@ const FATES = {
 const fateName = (fate) => (fate === 'open' ? 'processed' : fate);
 const forkName = (lane) => String.fromCharCode(65 + (lane % 26));
 
-function timeView({ moment, nodes, width }) {
+/** The first slot of the chart. It follows the clock, but in a halt it stays with the last blocks. */
+function firstSlot({ past, clock, tree }, columns) {
+  const following = clock + Math.ceil(columns / 8) - columns + 1;
+  const staying = past.broken || !tree.length ? Infinity : tree.at(-1).slot - Math.floor(columns / 2);
+  return Math.max(0, Math.min(following, staying));
+}
+
+function timeView({ moment, nodes, width, open }) {
   const columns = Math.max(4, Math.floor((width - MARGIN) / COLUMN));
-  const first = Math.max(0, moment.clock + Math.ceil(columns / 8) - columns + 1);
+  const first = firstSlot(moment, columns);
   const slots = range(columns, first);
   const x = (slot) => MARGIN + (Math.max(slot - first, -0.5) + 0.5) * COLUMN;
   const forks = forksOf(moment, first);
@@ -31,12 +38,12 @@ function timeView({ moment, nodes, width }) {
     box([x(moment.clock) - COLUMN / 2, 0], COLUMN, height, 'faint'),
     h('g', {}, leaderBand(moment, slots, x)),
     h('g', {}, range(lanes).map((lane) => label(0, laneY(lane), `fork ${forkName(lane)}`, 'grey'))),
-    h('g', {}, branches(moment, slots, x)),
+    h('g', {}, branches(moment, slots, x, open)),
     h('g', {}, forks.length > 1 && rivals.map((fork) => forkWeight(fork, first, x))),
     h('g', {}, ['confirmed', 'finalized'].map((fate, row) => wave(fate, moment[fate], x, top + 10 + row * 20))),
     nodes.map((node, row) => voteRow(moment, node, { x, y: top + 62 + row * 24, width })));
   return {
-    main: [timeLegend(moment.past), drawn],
+    main: [timeLegend(moment.past), drawn, moment.clock > slots.at(-1) && remark(`No block has been built since slot ${moment.tree.at(-1).slot}.`)],
     tables: [validatorTable(moment, nodes), h('div', {}, rivals.length > 1 && forkTable(rivals)), slotTable(moment, slots)],
   };
 }
@@ -85,7 +92,7 @@ function forksOf({ tree }, first) {
 
 /** Gives the blocks of each fork a lane. Returns how many lanes there are. */
 function layLanes(forks, first) {
-  const lanes = [[], []];
+  const lanes = [[]];
   const isBefore = (one, other) => Math.max(one.end, first) + WEIGHT_COLUMNS <= other.parent[0];
   for (const { start } of forks) {
     const isFree = (taken) => taken.every((other) => isBefore(other, start) || isBefore(start, other));
@@ -123,14 +130,14 @@ function leaderBand(moment, slots, x) {
 
 const isSkipped = (moment, slot) => moment.tree[0]?.slot < slot && slot < moment.tip && !moment.versions(slot).length;
 
-function branches(moment, slots, x) {
+function branches(moment, slots, x, open) {
   const blocks = slots.flatMap((slot) => moment.versions(slot));
   const edge = ({ slot, parent, lane, below, fate }) => {
     const [from, y] = [x(parent[0]), laneY(lane)];
     const bend = parent[0] < slots[0] ? y : laneY(below?.lane ?? lane);
     return line([[from, bend], [from + COLUMN / 2, y], [x(slot), y]], fate === 'abandoned' ? 'line bad dotted' : 'line grey');
   };
-  const mark = ({ slot, lane, fate, share, transactions }) => h('g', {},
+  const mark = ({ slot, lane, fate, share, transactions }) => h('g', { class: 'opens', onclick: () => open({ view: 'block', slot }) },
     h('title', {}, `slot ${slot}: ${fateName(fate)}, ${transactions} transactions, ${figure(share)} % of the stake behind it`),
     blockMark([x(slot), laneY(lane)], fate));
   const skipped = slots.filter((slot) => isSkipped(moment, slot)).map((slot) => box([x(slot) - 6, 54], 12, 3, 'bad'));
@@ -222,7 +229,7 @@ function slotTable(moment, slots) {
       const names = [...new Set(voters.get(block)?.map(({ voter }) => moment.past.node(voter).name))];
       const votes = names.length > 8 ? `${names.length} validators` : names.join(', ');
       const counts = [`${figure(block.share)} %`, figure(block.transactions)];
-      return [slot, leader, fateName(block.fate), forkName(block.lane), block.parent[0], votes, ...counts];
+      return [slotLink(slot), leader, fateName(block.fate), forkName(block.lane), block.parent[0], votes, ...counts];
     };
     const empty = isSkipped(moment, slot) ? 'skipped' : slot > moment.clock ? 'upcoming' : 'no block';
     return moment.versions(slot).length ? moment.versions(slot).map(row) : [[slot, leader, empty, '', '', '', '', '']];

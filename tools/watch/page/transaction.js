@@ -1,7 +1,6 @@
 // A transaction: its outcome, why it failed, and its way from the wallet to finality or to where it was dropped.
 
 const FAILURES_SHOWN = 20;
-const SOL_DECIMALS = 9;
 const OUTCOMES = {
   succeeded: { colour: 'good', title: '✓ Succeeded' },
   processed: { colour: 'grey', title: 'Processed, not confirmed' },
@@ -12,9 +11,6 @@ const OUTCOMES = {
   pending: { colour: 'grey', title: 'Pending' },
   unknown: { colour: 'grey', title: 'Unknown' },
 };
-
-/** The signature in what was pasted, which may be a link to an explorer or a line of a log. */
-const signatureIn = (text) => text?.match(/(?<!\w)[1-9A-HJ-NP-Za-km-z]{64,88}(?!\w)/)?.[0];
 
 /** Whether a reason only says that the blockhash is too old, as `Failure::is_expiry` does. An earlier reason says more. */
 const isExpiry = (why) => /^(Blockhash not found|its blockhash expired)/.test(why);
@@ -72,17 +68,18 @@ function traceOf(past, answers) {
 }
 
 /** The `kind` of outcome, the same in `words`, and the execution that decided it, if there was one. */
-function outcomeOf({ blocks, steps, rejections }) {
+function outcomeOf({ blocks, steps, rejections }, node) {
   const landed = blocks.find(({ fate }) => fate !== 'abandoned');
   if (landed) {
-    const { slot, fate, error, explanation } = landed;
-    const place = `It is in slot ${slot}, which is ${fate === 'open' ? 'not confirmed yet' : fate}.`;
-    if (error) return { kind: 'failed', words: `${place} It paid its fee, and its instructions had no effect.`, explanation };
-    return { kind: fate === 'open' ? 'processed' : 'succeeded', words: place, explanation };
+    const { slot, fate, error, explanation, details, app_slot: appSlot } = landed;
+    const place = ['It is in ', slotLink(slot, `slot ${slot}`), appSlot && ` (${appSlot} for apps, after time travel)`,
+      `, which is ${fate === 'open' ? 'not confirmed yet' : fate}.`];
+    if (error) return { kind: 'failed', words: [place, ' It paid its fee, and its instructions had no effect.'], explanation, details };
+    return { kind: fate === 'open' ? 'processed' : 'succeeded', words: place, explanation, details };
   }
   if (blocks.length) {
-    const [{ slot, explanation }] = blocks;
-    return { kind: 'abandoned', words: `It has not landed: its block, slot ${slot}, was abandoned.`, explanation };
+    const [{ slot, explanation, details }] = blocks;
+    return { kind: 'abandoned', words: ['It has not landed: its block, ', slotLink(slot, `slot ${slot}`), ', was abandoned.'], explanation, details };
   }
   // Among equally good reasons, the later ones come from retries.
   const [dropped] = steps.filter(({ blame }) => blame).sort((a, b) => b.blame - a.blame || a.at - b.at);
@@ -90,10 +87,11 @@ function outcomeOf({ blocks, steps, rejections }) {
   const rejection = rejections.findLast(hasReason) ?? (dropped ? undefined : rejections.at(-1));
   // A client may send it again without preflight, or to a node with a different state.
   if (rejection && steps.every(({ at }) => at <= rejection.at)) {
-    return { kind: 'rejected', words: `${rejection.words}, so it was not forwarded and paid no fee.`, explanation: rejection.explanation };
+    return { ...rejection, kind: 'rejected', words: `${rejection.words}, so it was not forwarded and paid no fee.` };
   }
-  if (dropped) return { kind: 'dropped', words: `It has not landed: ${dropped.words}.` };
+  if (dropped) return { kind: 'dropped', words: linked(`It has not landed: ${dropped.words}.`) };
   if (steps.length) return { kind: 'pending', words: 'It is on its way to a leader.' };
+  if (node) return { kind: 'unknown', words: `${node.name} has no record of it.` };
   return { kind: 'unknown', words: 'No node has a record of it. It was not sent here, was malformed, or has been purged.' };
 }
 
@@ -103,29 +101,8 @@ function outcomeBanner({ kind, words, explanation }) {
   const code = Number.isInteger(error?.code) && h('span', { class: 'grey' }, ` (error ${error.code}, 0x${error.code.toString(16)})`);
   return h('div', { id: 'outcome', role: 'status', class: `banner ${colour}` },
     h('h3', {}, title, error && `: ${error.name ?? error.message ?? error.text}`),
-    error?.name && h('p', {}, error.message ?? error.text, code),
+    error?.name && h('p', {}, linked(error.message ?? error.text), code),
     h('p', {}, words));
-}
-
-/** The instructions in the order of execution. Callers of the failing instruction fail with it. */
-function instructionTree(instructions) {
-  const culprit = instructions.findLastIndex(({ failed }) => failed);
-  const item = ({ path, depth, program, program_name: programName, name, failed }, index) => {
-    const isSkipped = culprit >= 0 && index > culprit && depth === 0;
-    return h('li', { class: failed ? 'bad' : isSkipped && 'grey' },
-      h('code', { class: 'path' }, depth ? `${'  '.repeat(depth - 1)}└ ${path}` : path),
-      h('span', {}, h('b', {}, programName ?? 'Unknown program'), name && `: ${name}`, h('code', { class: 'program' }, program)),
-      failed && badge(index === culprit ? '✕ failed here' : 'caller', 'bad'),
-      isSkipped && badge('not run', 'grey'));
-  };
-  return h('ol', { class: 'calls', 'aria-label': 'Instructions' }, instructions.map(item));
-}
-
-/** An integer of the smallest unit as a decimal. Balances exceed what a float holds exactly. */
-function decimal(units, decimals) {
-  const [size, one] = [units < 0n ? -units : units, 10n ** BigInt(decimals)];
-  const fraction = String(size % one).padStart(decimals, '0').replace(/0+$/, '');
-  return `${units < 0n ? '−' : ''}${figure(size / one)}${fraction && `.${fraction}`}`;
 }
 
 /** Before, after and change, from integers of the smallest unit. */
@@ -143,10 +120,9 @@ function tokenCells({ before, after }) {
 }
 
 function balanceTables(balances, suffix) {
-  const address = (text) => h('code', {}, text);
-  const lamports = (one) => [address(one.address), ...amountCells([one.before, one.after].map(BigInt), SOL_DECIMALS)];
+  const lamports = (one) => [addressLink(one.address), ...amountCells([one.before, one.after].map(BigInt), SOL_DECIMALS)];
   const tokens = balances.filter(({ token }) => token)
-    .map((one) => [address(one.address), address(one.token.mint), ...tokenCells(one.token)]);
+    .map((one) => [addressLink(one.address), shortAddressLink(one.token.mint), ...tokenCells(one.token)]);
   return [
     balances.length > 0 && table(`SOL balances${suffix}`, ['account', 'before', 'after', 'change'], balances.map(lamports)),
     tokens.length > 0 && table(`Token balances${suffix}`, ['account', 'mint', 'before', 'after', 'change'], tokens),
@@ -154,42 +130,46 @@ function balanceTables(balances, suffix) {
 }
 
 /** Two columns: what ran, and what it cost and changed. */
-function executionColumns({ kind, explanation: { instructions, logs, compute_units: units, fee, balances } }) {
+function executionColumns({ kind, details, explanation: { instructions, logs, compute_units: units, fee, balances } }) {
   const suffix = { rejected: ', simulated', abandoned: ', rolled back' }[kind] ?? '';
   const cost = (name, value) => h('div', {}, h('dt', {}, name), h('dd', {}, value));
-  const log = (text) => h('li', { class: /^Program \w+ failed: /.test(text) && 'bad' }, text);
+  const log = (text) => h('li', { class: /^Program \w+ failed: /.test(text) && 'bad' }, linked(text));
   return [
     [
-      h('h3', {}, 'Instructions'),
-      instructionTree(instructions),
-      h('h3', {}, 'Logs'),
-      logs.length
+      h('div', { class: 'card' }, h('h3', {}, 'Instructions'), instructionTree(instructions, details)),
+      h('div', { class: 'card' }, h('h3', {}, 'Logs'), logs.length
         ? h('ol', { class: 'logs scrolls', tabindex: 0, 'aria-label': 'Logs' }, logs.map(log))
-        : remark('No program logged anything.'),
+        : remark('No program logged anything.')),
     ],
-    [
-      // Preflight can refuse a transaction without running it, and then has no figures.
-      balances.length > 0 && h('dl', { class: 'costs' },
+    // Preflight can refuse a transaction without running it, and then has no figures.
+    balances.length > 0 && h('div', { class: 'card' },
+      h('dl', { class: 'stats costs' },
         cost(kind === 'rejected' ? 'compute units, simulated' : 'compute units', units === null ? '–' : figure(units)),
         cost(suffix ? 'fee, not charged' : 'fee', `${figure(fee)} lamports`)),
-      balanceTables(balances, suffix),
-    ],
+      balanceTables(balances, suffix)),
   ];
 }
 
-function transactionStory({ past, set }, answers) {
-  const trace = traceOf(past, answers);
-  const outcome = outcomeOf(trace);
+function transactionStory(context, signature, answers) {
+  const { past, open } = context;
+  const chosen = chosenAnswers(context, answers);
+  const compared = transactionComparison(context, signature, answers);
+  if (!chosen.length) return [card('Outcome', silenceRemark(context, answers)), compared];
+  const trace = traceOf(past, chosen);
+  const outcome = outcomeOf(trace, chosenNode(context));
   const steps = [...trace.rejections, ...trace.steps, ...trace.blocks.flatMap((block) => blockSteps(past, block))];
   steps.sort((a, b) => a.at - b.at);
   const step = ({ at, words, colour }) =>
     h('li', { class: colour ?? 'grey' }, h('time', {}, `${figure(at - steps[0].at)} ms`), h('span', {}, words));
   const follow = ({ slot, shred }) => shred !== null
-    && button(`Follow shred ${shred} of slot ${slot}`, () => set({ view: 'turbine', slot: String(slot), shred: `data ${shred}` }));
+    && button(`Follow shred ${shred} of slot ${slot}`, () => open({ view: 'turbine', slot, shred: `data ${shred}` }));
   const timeline = steps.length > 0
-    && [h('h3', {}, 'Timeline'), h('ol', { class: 'steps' }, steps.map(step)), h('div', { class: 'row' }, trace.blocks.map(follow))];
+    && card('Timeline', h('h3', {}, 'Timeline'), h('ol', { class: 'steps' }, steps.map(step)), h('div', { class: 'row' }, trace.blocks.map(follow)));
   const [ran, changed] = outcome.explanation ? executionColumns(outcome) : [];
-  return [outcomeBanner(outcome), h('div', { class: 'tiles' }, ran && h('div', {}, ran), h('div', {}, changed, timeline))];
+  const fork = trace.blocks.find((block) => block.fork)?.fork;
+  return [outcomeBanner(outcome), h('div', { class: 'columns story' },
+    h('div', {}, ran ?? timeline),
+    h('div', {}, compared, fork && lostForkCard(context, fork), changed, ran && timeline))];
 }
 
 /** One report for each transaction, newest first. Failing in a block says more than any node's drop or rejection. */
@@ -198,14 +178,6 @@ function failuresOf({ past, moment }, answers) {
   const bySignature = Map.groupBy(reports.sort((a, b) => a.at - b.at), ({ signature }) => signature);
   const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.findLast(({ why }) => !isExpiry(why)) ?? same.at(-1);
   return [...bySignature.values()].map(decisive).sort((a, b) => b.at - a.at);
-}
-
-function signatureButton({ set }, signature) {
-  const show = () => {
-    set({ signature });
-    scrollTo(0, 0);
-  };
-  return button(`${signature.slice(0, 12)}…`, show, { title: signature });
 }
 
 function failureList(context) {
@@ -222,9 +194,9 @@ function failureList(context) {
     const now = outcomeOf(traceOf(past, source.askWhenIdle(`transaction/${signature}`) ?? []));
     const later = { succeeded: 'succeeded', processed: 'processed', abandoned: 'rolled back' }[now.kind];
     const name = now.kind === kind && now.explanation?.error?.name;
-    const reason = h('span', { class: 'why' }, name && !why.includes(name) && [h('b', {}, name), ': '], why);
+    const reason = h('span', { class: 'why' }, name && !why.includes(name) && [h('b', {}, name), ': '], linked(why));
     const outcome = later ? badge(`${kind}, then ${later}`, 'grey') : badge(kind, 'bad');
-    return [signatureButton(context, signature), outcome, h('time', {}, timeWords(past, at)), slot ?? '', reason];
+    return [signatureLink(signature), outcome, h('time', {}, timeWords(past, at)), slot === null ? '' : slotLink(slot), reason];
   };
   const chosen = ofKind(ui.failures);
   const caption = `Recent failures${chosen.length > FAILURES_SHOWN ? `, the newest ${FAILURES_SHOWN}` : ''}`;
@@ -234,26 +206,18 @@ function failureList(context) {
   ];
 }
 
-function transactionView(context) {
-  const { past, moment, source, ui, set } = context;
-  const signature = signatureIn(ui.signature);
-  const answers = signature && source.ask(`transaction/${signature}`);
-  const wrong = ui.signature && 'That is not a signature. A signature has about 88 letters and digits; an address has about 44.';
-  const isLeftOut = !source.isLive && answers?.length === 0;
-  const notice = isLeftOut ? 'This recording does not have it. It keeps the failures below and the last transaction of each block.'
-    : signature ? 'Querying the nodes…' : wrong;
-  const row = ({ key, last, transactions }) => [key[0], figure(transactions), signatureButton(context, last)];
-  const recent = past.blocks.between(0, moment.at).filter(({ last }) => last).slice(-10).reverse();
-  return {
-    main: [
-      question('Signature', ui.signature ?? '', (text) => set({ signature: signatureIn(text) ?? text })),
-      answers && !isLeftOut ? transactionStory(context, answers) : notice && h('p', {}, notice),
-    ],
-    tables: [
-      h('div', {}, failureList(context)),
-      recent.length
-        ? table('Recent blocks with transactions', ['slot', 'transactions', 'the last one'], recent.map(row))
-        : remark('All blocks so far contain only votes.'),
-    ],
-  };
+/** One transaction, or without a signature the feed and the recent failures. */
+function transactionPage(context) {
+  const { source, ui } = context;
+  if (!ui.signature) return [feedPage(context), card('Failures', failureList(context))];
+  const signature = ui.signature.split(/\W+/).find(isSignature);
+  const title = pageTitle('Transaction', signature, signature && viewpointControls(context, { view: 'transaction', signature }, false));
+  const say = (words) => [title, card('Outcome', h('p', {}, words))];
+  if (!signature) return say('That is not a signature. A signature has about 88 letters and digits; an address has about 44.');
+  const answers = source.ask(`transaction/${signature}`);
+  if (!answers) return say('Querying the nodes…');
+  if (!source.isLive && !answers.length) {
+    return say('This recording keeps only the recent failures and the last transaction of each block. Others need a running cluster.');
+  }
+  return [title, transactionStory(context, signature, answers)];
 }

@@ -8,8 +8,8 @@ use std::io::{self, BufWriter};
 
 const STYLE: &str = include_str!("../page/style.css");
 
-/// These files make one module, and share its names.
-const SCRIPT: &str = concat!(
+/// These files make one module, and share its names. Their `import` lines are for the type checker.
+const SOURCES: &str = concat!(
     include_str!("../page/elements.js"),
     include_str!("../page/past.js"),
     include_str!("../page/moment.js"),
@@ -21,6 +21,18 @@ const SCRIPT: &str = concat!(
     include_str!("../page/ring.js"),
     include_str!("../page/gossip.js"),
     include_str!("../page/network.js"),
+    include_str!("../page/explorer/links.js"),
+    include_str!("../page/explorer/search.js"),
+    include_str!("../page/explorer/values.js"),
+    include_str!("../page/explorer/viewpoint.js"),
+    include_str!("../page/explorer/rows.js"),
+    include_str!("../page/explorer/feed.js"),
+    include_str!("../page/explorer/fork.js"),
+    include_str!("../page/explorer/instructions.js"),
+    include_str!("../page/explorer/block.js"),
+    include_str!("../page/explorer/holdings.js"),
+    include_str!("../page/explorer/actions.js"),
+    include_str!("../page/explorer/account.js"),
     include_str!("../page/transaction.js"),
     include_str!("../page/numbers.js"),
     include_str!("../page/frame.js"),
@@ -46,13 +58,16 @@ pub fn replay(recording: &Recording) -> String {
 
 /// The browser runs this script and this style, which it knows by their hashes, and nothing else.
 fn document(recording: &str) -> String {
+    let lines: Vec<&str> = SOURCES.lines().filter(|line| !line.starts_with("import ")).collect();
+    let script = lines.join("\n");
     // Browsers hash a text after they have made its line ends plain.
-    let [style_hash, script_hash] = [STYLE, SCRIPT].map(|text| STANDARD.encode(Sha256::digest(text.replace('\r', ""))));
+    let [style_hash, script_hash] =
+        [STYLE, &script].map(|text| STANDARD.encode(Sha256::digest(text.replace('\r', ""))));
     format!(
         include_str!("../page/index.html"),
         style = STYLE,
         style_hash = style_hash,
-        script = SCRIPT,
+        script = script,
         script_hash = script_hash,
         recording = recording
     )

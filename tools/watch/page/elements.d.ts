@@ -1,0 +1,16 @@
+// The types of what the checked files import from elements.js.
+
+/** An element's description, a text, a list of either, or nothing. */
+export type Content = unknown;
+type Point = [x: number, y: number];
+
+export function h(tag: string, attributes?: Record<string, unknown>, ...children: Content[]): Content;
+export function button(words: Content, onclick: () => void, more?: Record<string, unknown>): Content;
+export function remark(words: Content): Content;
+export function badge(words: Content, kind: string): Content;
+export function table(caption: string, heads: string[], rows: Content[][]): Content;
+export function picture(about: string, width: number, height: number, ...parts: Content[]): Content;
+export function label(x: number, y: number, words: Content, kind?: string): Content;
+export function box(corner: Point, width: number, height: number, kind?: string): Content;
+export function line(points: Point[], kind?: string): Content;
+export function figure(number: number | bigint): string;

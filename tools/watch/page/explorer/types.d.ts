@@ -1,0 +1,108 @@
+// The dashboard's state, and the nodes' answers (validator/shell/src/run/telemetry/explorer).
+
+export type { Content } from '../elements.js';
+
+/** An integer. One that a float would round arrives as text. */
+export type Integer = number | string;
+export type Commitment = 'processed' | 'confirmed' | 'finalized';
+export type Standing = Commitment | 'other-fork' | 'rolled-back';
+/** The parameters of a link. */
+export type Place = Record<string, string | number | undefined>;
+
+export interface Member { id: number; name: string; short: string; colour: string; identity: string; share: number; place: number }
+export interface Answer<Facts> { node: number; facts: Facts }
+export interface Result { ok: boolean; message: string }
+export interface NotedBlock { key: [number, number]; parent: [number, number]; transactions: number; last: string | null }
+
+export interface Context {
+  past: {
+    nodes: Member[];
+    node(id: number): Member;
+    about: { acts?: boolean };
+    blocks: { between(after: number, at: number): NotedBlock[] };
+  };
+  moment: { at: number; halted(node: Member): string | undefined; leader(slot: number): Member | undefined };
+  source: {
+    isLive: boolean;
+    token?: string | null;
+    ask<Facts>(path: string): Answer<Facts>[] | undefined;
+    act(order: object): Promise<Result>;
+  };
+  /** The nodes on the current page of a large cluster. */
+  nodes: Member[];
+  width: number;
+  ui: Partial<Record<'view' | 'node' | 'commitment' | 'address' | 'slot' | 'outcome' | 'program' | 'before' | 'skip' | 'votes', string>> & {
+    searchProblem?: string;
+    heldFeed?: Answer<Feed>[];
+    airdrop?: Result;
+    fix?: Result;
+  };
+  /** Changes the state. */
+  set(changes: object): void;
+  /** Goes to another page, with an entry in the browser's history. */
+  open(place: Place): void;
+}
+
+export interface Call { path: string; depth: number; program: string; program_name: string | null; name: string | null; failed: boolean }
+export interface Decoded { program: string; name?: string; problem?: string; arguments?: object; account_names?: (string | null)[]; fields?: unknown }
+export interface Details { accounts: { address: string; signer: boolean; writable: boolean }[]; data: string; decoded: Decoded | null }
+export interface Explanation {
+  error: { text: string; name: string | null; message: string | null } | null;
+  instructions: Call[];
+  balances: { before: string; after: string }[];
+}
+
+export interface LostFork { base: number; lost: number[]; won: number[] }
+export interface Trace {
+  steps: { blame: number }[];
+  blocks: { slot: number; standing: Standing; error: string | null; fork: LostFork | null }[];
+  rejection: object | null;
+}
+
+export interface Row { signature: string; slot: number; index: number; standing: Standing; time: number; payer: string | null; explanation: Explanation }
+export interface Rows { rows?: Row[]; first_slot?: number }
+export interface Feed extends Rows { matching: number; older: number; first_slot: number; last_slot: number; is_loading: boolean; programs: string[] }
+export interface History extends Rows { has_older: boolean }
+
+export interface Block {
+  parent: number; blockhash: string; bank_hash: string; height: number; time: number;
+  transactions: number; votes: number; failed: number; fees: Integer; compute_units: Integer;
+  rewards: { address: string; kind: string; lamports: Integer }[];
+  reward_count: number;
+}
+export interface SlotFacts extends Rows {
+  slot: number;
+  app_slot: Integer | null;
+  /** The block that RPC clients know by this slot's number, after time travel. */
+  namesake_slot: number | null;
+  leader: string | null;
+  absence?: 'dead' | 'purged' | 'skipped' | 'incomplete' | 'future' | 'missing';
+  block?: Block;
+  standing?: Standing;
+  fork?: LostFork | null;
+}
+
+export interface AccountState {
+  lamports: Integer; owner: string; executable: boolean; space: number; data_hash: string; data: string;
+  decoded: Decoded | null;
+  program_data?: AccountState;
+}
+export interface IdlOutline {
+  name: string;
+  instructions: { name: string; arguments: string[]; accounts: string[] }[];
+  errors: { code: number; name: string; msg?: string }[];
+}
+export interface AccountFacts {
+  /** Processed, confirmed and finalized. */
+  levels: { slot: number; state: number }[];
+  states: (AccountState | null)[];
+  reads_latest: boolean;
+  may_import: boolean;
+  idl: IdlOutline | null;
+}
+export interface Holdings {
+  owned?: { address: string; lamports: Integer; space: number; decoded?: Decoded | null }[];
+  token_accounts?: { address: string; owner: string; mint: string; amount: Integer; decimals: number }[];
+  count: number;
+  is_partial: boolean;
+}

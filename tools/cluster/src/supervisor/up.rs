@@ -57,7 +57,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let claim = Claim::take(layout, &interrupt)?;
     let (listener, token) = (ports.page()?, control::token());
     let page = format!("http://{}", listener.local_addr()?);
-    let hub = Hub::start(listener, token.clone(), layout, called, args.faults || is_live)?;
+    let hub = Hub::start(listener, token.clone(), layout, called, has_faults)?;
     let requests = control::listen(layout, token, Some(page.clone()))?;
     control::record_run_flags(layout, args.given.run_flags(has_faults))?;
     let terminal = match (quiet, is_live) {

@@ -33,7 +33,7 @@ fn a_node_killed_from_outside_leaves_the_others_running_and_no_node_outlives_its
     assert_eq!((&status[0]["health"], &status[0]["pid"]), (&json!("down"), &json!(null)));
     assert!(status[0]["ended"].as_str().is_some_and(|why| why.contains("SIGKILL")), "{status}");
     let page = localnet.ask(&["status", "--measure", "1"]);
-    assert!(page.contains("node-0 is down: ") && page.contains("localnet restart node-0 --dir '"), "{page}");
+    assert!(page.contains("node-0 is down: ") && page.contains("localnet restart 0 --dir '"), "{page}");
 
     let before = localnet.slot(2, "finalized");
     until("the others finalize on", || (1..3).all(|node| localnet.slot(node, "finalized") > before + 8));

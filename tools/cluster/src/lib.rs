@@ -25,7 +25,7 @@ pub mod surfpool;
 #[cfg(test)]
 mod tests;
 
-pub use commands::{explain, features, localnet::run, member, monitor, page};
+pub use commands::{explain, features, localnet::run, member, monitor, page, shortcuts};
 
 pub use directory::{
     cluster::{Cluster, ClusterNode},

@@ -13,6 +13,7 @@
 pub mod invocation;
 pub mod json;
 pub mod live;
+pub mod progress;
 pub mod screen;
 pub mod table;
 

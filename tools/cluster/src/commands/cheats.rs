@@ -14,7 +14,7 @@ use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenC
 use sundog_net::client::Client;
 use sundog_scenario::Cheating;
 use sundog_storage::files;
-use sundog_terminal::{invocation::meant, say};
+use sundog_terminal::{invocation::meant, progress, say};
 use sundog_types::Pubkey;
 
 /// A node reports a halted cluster long before this.
@@ -49,7 +49,8 @@ pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
         *code = to_hex(&files::read_bytes(&meant(Path::new(code)), ACCOUNT_BYTES_MAX as u64)?);
     }
     let (method, params) = call_of(cheating.cheat()?)?;
-    let result = client(layout)?.call(&format!("surfnet_{method}"), &params)?;
+    let client = client(layout)?;
+    let result = progress::during("waiting for finality", || client.call(&format!("surfnet_{method}"), &params))?;
     match result["absoluteSlot"].as_u64() {
         Some(slot) => say(format_args!("applied; the Clock sysvar was at slot {slot}, in epoch {}", result["epoch"])),
         None => say("applied"),
@@ -93,6 +94,7 @@ fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
 pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
     let client = client(layout)?;
     let filter = json!({"includeProgramAccounts": args.programs, "excludeSysvars": true, "excludeFeatureGates": true});
+    let spinner = progress::Spinner::start("reading the accounts");
     let accounts = settled(|after| {
         let config =
             json!({"filter": filter, "page": {"after": after.map(|key| key.to_string()), "bytes": PAGE_BYTES}});
@@ -100,6 +102,7 @@ pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
         Ok(page.value)
     })?;
     files::write_json(&meant(&args.file), &accounts)?;
+    drop(spinner);
     say(format_args!("wrote {} accounts to {}; load them with --snapshot", accounts.len(), args.file.display()));
     Ok(())
 }

@@ -1,9 +1,16 @@
 //! `sundog localnet` and its subcommands.
 
-use super::{cheats, member::USUAL_DIR, page, wait};
+use super::{
+    airdrop::{self, AirdropArgs},
+    cheats,
+    member::USUAL_DIR,
+    page,
+    stop::{self, OrderOrStop},
+    wait,
+};
 use crate::{
     Layout, Ledgers, LocalnetArgs,
-    directory::saves,
+    directory::{saves, search},
     flags::test_validator,
     status::{self, diagnosis},
     supervisor::{
@@ -13,25 +20,45 @@ use crate::{
 };
 use anyhow::Context as _;
 use clap::Subcommand;
-use std::{collections::VecDeque, path::PathBuf};
+use std::{
+    collections::VecDeque,
+    path::{Path, PathBuf},
+};
 use sundog_faults::Order;
 use sundog_storage::log_file::LogFile;
 use sundog_terminal::{
     invocation::{self, Invocation},
-    say,
+    progress, say, tell,
 };
 
 /// Maximum number of lines of a log that are printed.
 const LINES_MAX: usize = 10_000;
+/// How long `start` waits for the nodes, unless `--wait` gives another time.
+const START_SECONDS: u64 = 60;
 
 /// What to do with a running cluster.
 #[derive(Subcommand)]
 pub(crate) enum Verb {
-    /// Show whether the cluster is healthy, degraded or halted, and each node's slots, peers, memory, CPU and disk.
+    /// Start in the background, and return once it is ready.
+    ///
+    /// It takes the options of `sundog localnet`. If the localnet is already running, it fails only if those options
+    /// ask for something else.
+    #[command(alias = "up")]
+    Start,
+    /// Show the cluster's health, and how to fix a problem.
+    ///
+    /// The cluster is healthy, degraded or halted. A table lists each node's slots, peers, memory, CPU and disk.
     Status(status::StatusArgs),
-    /// Print the dashboard URL, including the token that enables its controls. In a terminal, also open it.
-    Page,
-    /// Save the last few minutes as a standalone dashboard file that opens in a browser.
+    /// Send SOL from the faucet to a wallet.
+    Airdrop(AirdropArgs),
+    /// Open the dashboard in a browser.
+    ///
+    /// It prints the dashboard's URL, with the token that enables its controls. Without a terminal, it opens nothing.
+    #[command(visible_alias = "page")]
+    Dashboard,
+    /// Save the dashboard's last few minutes as an HTML file.
+    ///
+    /// The file opens in a browser, without a localnet. To record inputs for `sundog replay`, use --record instead.
     Record(page::RecordArgs),
     /// Print a node's log.
     Logs {
@@ -44,18 +71,20 @@ pub(crate) enum Verb {
     },
     /// Save the state of all nodes under a name, until the next --reset.
     Save {
+        /// A name of letters, digits, `-` and `_`.
         #[arg(value_parser = saves::name)]
         name: String,
     },
     /// Roll all nodes back to a saved state, on the same ports.
     Restore {
+        /// The name that was given to `save`.
         #[arg(value_parser = saves::name)]
         name: String,
     },
-    /// Stop the whole cluster cleanly.
+    /// Stop the localnet and keep its ledger, as `stop` does.
     Down,
     #[command(flatten)]
-    Order(Order),
+    Order(OrderOrStop),
     #[command(flatten)]
     Cheat(sundog_scenario::Cheating),
     /// Cheatcode: write the chain's accounts to a file that --snapshot loads.
@@ -64,50 +93,75 @@ pub(crate) enum Verb {
 
 /// Runs `sundog localnet`.
 pub fn run(args: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
+    let default_dir = Path::new(if args.as_test_validator { test_validator::DIR } else { USUAL_DIR });
+    if let Some(verb) = args.verb.as_ref().filter(|_| !args.is_start_command()) {
+        args.given.beside_command().into_iter().for_each(tell);
+        let nearest = || if args.as_test_validator { search::nearest_of(&[default_dir]) } else { search::nearest() };
+        return control(verb, args.dir.as_deref(), nearest);
+    }
+    // A start never searches, so that --reset cannot erase the localnet of an enclosing project.
+    let layout = Layout::new(&args.dir.as_deref().map_or_else(|| default_dir.to_owned(), invocation::meant));
     let called = Invocation::of_this_process().in_directory(args.dir.as_deref());
-    let default_dir = if args.as_test_validator { test_validator::DIR } else { USUAL_DIR };
-    let layout = Layout::new(&args.dir.as_deref().map_or_else(|| PathBuf::from(default_dir), invocation::meant));
-    let done = match (&args.verb, args.wait) {
-        (None, Some(seconds)) if !args.awaited => wait::run(args, seconds, &layout, &called),
-        (None, _) => up::run(args, &layout, &called, ledgers),
-        (Some(verb), _) => {
-            args.given.beside_command().into_iter().for_each(sundog_terminal::tell);
-            verb.run(&layout, &called)
-        }
+    let done = match args.wait.or(args.is_start_command().then_some(START_SECONDS)) {
+        Some(seconds) if !args.awaited => wait::run(args, seconds, &layout, &called),
+        _ => up::run(args, &layout, &called, ledgers),
     };
-    done.map_err(|error| anyhow::anyhow!(called.reworded(&format!("{error:#}"))))
+    done.map_err(|error| reworded(&error, &called))
+}
+
+/// Runs a command on the localnet in `dir`, or else on the `nearest` one.
+pub(super) fn control(verb: &Verb, dir: Option<&Path>, nearest: impl FnOnce() -> PathBuf) -> anyhow::Result<()> {
+    if dir.is_some() && matches!(verb, Verb::Airdrop(args) if args.url.is_some()) {
+        tell("--dir has no effect with --url");
+    }
+    let layout = Layout::new(&dir.map_or_else(nearest, invocation::meant));
+    // Hints must name a localnet that was found elsewhere, because a start would not find it.
+    let usual = if test_validator::is_called_as_test_validator() { test_validator::DIR } else { USUAL_DIR };
+    let elsewhere = (layout.dir != Path::new(usual)).then_some(layout.dir.as_path());
+    let called = Invocation::of_this_process().in_directory(dir.or(elsewhere));
+    verb.run(&layout, &called).map_err(|error| reworded(&error, &called))
+}
+
+fn reworded(error: &anyhow::Error, called: &Invocation) -> anyhow::Error {
+    anyhow::anyhow!(called.reworded(&format!("{error:#}")))
 }
 
 impl Verb {
     fn run(&self, layout: &Layout, called: &Invocation) -> anyhow::Result<()> {
-        let request = match self {
-            Self::Status(args) => return status::run(layout, called, args),
-            Self::Page => return page::open(layout),
-            Self::Record(args) => return page::record(layout, args),
-            Self::Logs { node, lines } => return logs(layout, *node, *lines),
-            Self::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. }) => {
-                return hard_fork::ask(layout, called, *slot);
-            }
-            Self::Order(order) => {
-                if let Some(warning) = diagnosis::warning(layout, &order.verb) {
-                    sundog_terminal::tell(called.reworded(&warning));
-                }
-                Request::Order { line: order.to_string() }
-            }
-            Self::Cheat(cheating) => return cheats::run(layout, cheating),
-            Self::ExportSnapshot(args) => return cheats::export(layout, args),
-            Self::Save { name } => Request::Save { name: name.clone() },
-            Self::Restore { name } => Request::Restore { name: name.clone() },
-            Self::Down => Request::Down,
+        let ask = |step: String, request: Request| {
+            let response = progress::during(step, || control::ask(layout, &request))?;
+            say(called.reworded(&response));
+            Ok(())
         };
-        ask(layout, called, &request)
+        match self {
+            Self::Start => unreachable!("`start` needs no running localnet"),
+            Self::Status(args) => status::run(layout, called, args),
+            Self::Airdrop(args) => airdrop::run(layout, args),
+            Self::Dashboard => page::open(layout),
+            Self::Record(args) => page::record(layout, args),
+            Self::Logs { node, lines } => logs(layout, *node, *lines),
+            Self::Save { name } => ask(format!("saving {name}"), Request::Save { name: name.clone() }),
+            Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),
+            Self::Down | Self::Order(OrderOrStop::StopAll) => {
+                ask("stopping the nodes".to_owned(), Request::Down)?;
+                if let Some(notice) = stop::ledger_notice(layout) {
+                    say(called.reworded(&notice));
+                }
+                Ok(())
+            }
+            Self::Order(OrderOrStop::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. })) => {
+                hard_fork::ask(layout, called, *slot)
+            }
+            Self::Order(OrderOrStop::Order(order)) => {
+                if let Some(warning) = diagnosis::warning(layout, &order.verb) {
+                    tell(called.reworded(&warning));
+                }
+                ask(order.to_string(), Request::Order { line: order.to_string() })
+            }
+            Self::Cheat(cheating) => cheats::run(layout, cheating),
+            Self::ExportSnapshot(args) => cheats::export(layout, args),
+        }
     }
-}
-
-/// Asks the running localnet to do something, and prints what was done.
-fn ask(layout: &Layout, called: &Invocation, request: &Request) -> anyhow::Result<()> {
-    say(called.reworded(&control::ask(layout, request)?));
-    Ok(())
 }
 
 /// Prints the last lines of a node's log.
@@ -124,4 +178,23 @@ fn logs(layout: &Layout, node: usize, lines: usize) -> anyhow::Result<()> {
     }
     last.into_iter().for_each(say);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn verb(line: &str) -> Result<Option<Verb>, clap::Error> {
+        invocation::parse::<LocalnetArgs>(line.split(' ')).map(|args| args.verb)
+    }
+
+    #[test]
+    fn stop_means_the_whole_localnet_only_without_a_node() {
+        assert!(matches!(verb("stop --dir other"), Ok(Some(Verb::Order(OrderOrStop::StopAll)))));
+        for line in ["stop 0", "stop 2 --for 3 slots"] {
+            let Ok(Some(Verb::Order(OrderOrStop::Order(order)))) = verb(line) else { panic!("{line}") };
+            assert_eq!(order.to_string(), line);
+        }
+        assert!(verb("stop --for 3s").is_err() && verb("kill").is_err() && verb("stop ").is_err());
+    }
 }

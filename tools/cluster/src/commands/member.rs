@@ -1,11 +1,11 @@
 //! Finds the node of a localnet that a command asks, and first checks in the localnet's own record whether it can
 //! answer.
 
-use crate::{Cluster, ClusterNode, Layout};
+use crate::{Cluster, ClusterNode, Layout, directory::search};
 use anyhow::{anyhow, bail};
 use clap::Args;
 use std::path::{Path, PathBuf};
-use sundog_terminal::invocation::quoted;
+use sundog_terminal::invocation::{meant, quoted};
 
 /// Where a localnet usually keeps its files.
 pub const USUAL_DIR: &str = "localnet";
@@ -13,13 +13,13 @@ pub const USUAL_DIR: &str = "localnet";
 /// The node to inspect.
 #[derive(Args)]
 pub struct Member {
-    /// The localnet's directory. Its cluster.json also provides the names of the other nodes.
-    #[arg(long, value_name = "DIR", default_value = USUAL_DIR)]
-    dir: PathBuf,
+    /// The localnet's directory. Default: the nearest localnet, here or above.
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
     /// The localnet node, by name or number.
     #[arg(long, value_name = "NODE", default_value = "node-0")]
     node: String,
-    /// Query the node at this JSON-RPC URL; for `shreds`, use its metrics URL.
+    /// Query the node at this JSON-RPC URL instead.
     #[arg(long, value_name = "URL", conflicts_with = "node")]
     url: Option<String>,
     /// Read the ledger directory of a stopped node.
@@ -27,11 +27,20 @@ pub struct Member {
     pub ledger: Option<PathBuf>,
 }
 
+/// The directory that `--dir` names. Without it, the nearest localnet in the current directory or above.
+pub fn directory(given: Option<&Path>) -> PathBuf {
+    given.map_or_else(search::nearest, meant)
+}
+
 impl Member {
+    fn dir(&self) -> PathBuf {
+        directory(self.dir.as_deref())
+    }
+
     /// The localnet, if there is one: for a ledger, it is two directories above.
     pub fn cluster(&self) -> Option<Cluster> {
         let of = |dir: &Path| Cluster::read(&Layout::new(dir).cluster()).ok();
-        self.ledger.as_deref().and_then(|ledger| ledger.ancestors().nth(2)).and_then(of).or_else(|| of(&self.dir))
+        self.ledger.as_deref().and_then(|ledger| ledger.ancestors().nth(2)).and_then(of).or_else(|| of(&self.dir()))
     }
 
     /// The URL at which the node serves something. The localnet is looked up each time, so that a live view survives
@@ -39,17 +48,17 @@ impl Member {
     pub fn url(&self, service: impl Fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
         let Some(url) = &self.url else {
             let cluster = self.cluster().ok_or_else(|| self.absent())?;
-            return awake(&cluster, &self.dir, &self.node).map(|node| service(node).clone());
+            return awake(&cluster, &self.dir(), &self.node).map(|node| service(node).clone());
         };
         let url = if url.contains("://") { url.clone() } else { format!("http://{url}") };
         if let Some(cluster) = self.cluster() {
-            awake_at(&cluster, &self.dir, &url)?;
+            awake_at(&cluster, &self.dir(), &url)?;
         }
         Ok(url)
     }
 
     fn absent(&self) -> anyhow::Error {
-        let Self { dir, node, .. } = self;
+        let (dir, node) = (self.dir(), &self.node);
         let (dir, name) = (dir.display(), if node.parse::<usize>().is_ok() { "node-" } else { "" });
         anyhow!(
             "no localnet is running in {dir}; start one, pass its --dir, or read a stopped node with --ledger \

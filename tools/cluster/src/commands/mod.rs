@@ -1,5 +1,6 @@
 //! Commands that talk to a running localnet from another process.
 
+mod airdrop;
 pub(crate) mod cheats;
 pub mod explain;
 pub mod features;
@@ -7,4 +8,6 @@ pub(crate) mod localnet;
 pub mod member;
 pub mod monitor;
 pub mod page;
+pub mod shortcuts;
+pub(crate) mod stop;
 pub(crate) mod wait;

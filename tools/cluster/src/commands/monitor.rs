@@ -1,6 +1,6 @@
 //! `sundog monitor`: the live view of a cluster that runs elsewhere.
 
-use super::{member::USUAL_DIR, page::ASK_EVERY};
+use super::{member, page::ASK_EVERY};
 use crate::{
     Layout,
     supervisor::{control, interrupt::Interrupt, ports::RPC_PORT},
@@ -28,7 +28,7 @@ pub struct MonitorArgs {
     /// The JSON-RPC URL of any Solana node, or the dashboard URL of a Sundog node or localnet. Default: the localnet in
     /// DIR, or else the node at 127.0.0.1:8899.
     url: Option<String>,
-    /// The directory of a localnet. Default: localnet.
+    /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, value_name = "DIR", conflicts_with = "url")]
     dir: Option<PathBuf>,
     /// Print the view once and exit. This is the default without a terminal.
@@ -41,7 +41,7 @@ pub fn run(args: &MonitorArgs) -> anyhow::Result<()> {
     let mut source = match (&args.url, &args.dir) {
         (Some(url), _) => at(url.trim())?,
         (None, Some(dir)) => Source::Page(control::page(&Layout::new(&meant(dir)))?),
-        (None, None) => match control::page(&Layout::new(USUAL_DIR.as_ref())) {
+        (None, None) => match control::page(&Layout::new(&member::directory(None))) {
             Ok(remote) => Source::Page(remote),
             Err(absent) => at("127.0.0.1").or(Err(absent))?,
         },

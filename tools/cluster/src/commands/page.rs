@@ -1,4 +1,4 @@
-//! `sundog localnet page` and `sundog localnet record`.
+//! `sundog localnet dashboard` and `sundog localnet record`.
 
 use crate::{
     Layout,
@@ -13,13 +13,16 @@ use std::{
 use sundog_net::page::Remote;
 use sundog_platform::clock::unix_ms;
 use sundog_storage::files;
-use sundog_terminal::{invocation::meant, live, say, tell};
+use sundog_terminal::{invocation::meant, live, progress::Spinner, say, tell};
 use sundog_watch::{Journal, Note, Recording, What, Who};
 
 /// Notes of a recording: hours of three nodes. Of a longer one the end is kept.
 const NOTES_MAX: usize = 1 << 20;
 /// How often a recording asks for notes. Within this time a localnet has also fetched the newest from its nodes.
 pub(crate) const ASK_EVERY: Duration = Duration::from_millis(500);
+
+/// How long an interrupted recording still collects details, failed transactions first.
+const LAST_DETAILS: Duration = Duration::from_secs(2);
 
 /// Arguments of `sundog localnet record`.
 #[derive(Args)]
@@ -64,6 +67,7 @@ pub(crate) fn gather(
     named: &[sundog_types::Signature],
 ) -> anyhow::Result<Recording> {
     let (end, at) = (Instant::now() + time.max(ASK_EVERY), unix_ms());
+    let spinner = Spinner::start("recording the localnet");
     let mut batch = remote.notes()?;
     let mut journal = Journal::new(batch.about.clone(), NOTES_MAX);
     while batch.about.began == journal.about.began {
@@ -77,12 +81,51 @@ pub(crate) fn gather(
         }
         batch = remote
             .notes()
-            .inspect_err(|error| tell(format_args!("the recording stopped early: {error}")))
+            .inspect_err(|error| spinner.tell(format_args!("the recording stopped early: {error}")))
             .unwrap_or_default();
     }
     journal.about.title = format!("recording of the {}", journal.about.title);
     broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
-    Ok(Recording::with_transactions(journal.into_batch(), named, |question| remote.ask(question)))
+    let mut details = Details::new(interrupt, LAST_DETAILS);
+    let recording = Recording::with_transactions(journal.into_batch(), named, |question| {
+        if !details.admit() {
+            return Vec::new();
+        }
+        spinner.step(format!("collecting transactions and shreds: {}", details.asked));
+        remote.ask(question)
+    });
+    if details.skipped > 0 {
+        spinner.tell(format_args!("interrupted, so {} transactions and blocks have no details", details.skipped));
+    }
+    Ok(recording)
+}
+
+/// Limits the requests for details after an interrupt. There are thousands, and on a busy machine they take minutes.
+struct Details<'a> {
+    interrupt: &'a Interrupt,
+    grace: Duration,
+    deadline: Option<Instant>,
+    asked: usize,
+    skipped: usize,
+}
+
+impl<'a> Details<'a> {
+    const fn new(interrupt: &'a Interrupt, grace: Duration) -> Self {
+        Self { interrupt, grace, deadline: None, asked: 0, skipped: 0 }
+    }
+
+    /// Whether one more request may be made.
+    fn admit(&mut self) -> bool {
+        if self.interrupt.is_asked() && self.deadline.is_none() {
+            self.deadline = Some(Instant::now() + self.grace);
+        }
+        if self.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            self.skipped += 1;
+            return false;
+        }
+        self.asked += 1;
+        true
+    }
 }
 
 /// Writes a recording as a page, and says so.
@@ -95,4 +138,21 @@ pub fn write_replay(file: &Path, recording: &Recording) -> anyhow::Result<()> {
 
 fn unwritable(file: &Path) -> String {
     format!("cannot write {}; choose a file in a writable directory", file.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interrupted_recording_asks_for_details_only_during_its_grace_period() {
+        for (grace, is_admitted) in [(Duration::ZERO, false), (Duration::from_secs(3_600), true)] {
+            let interrupt = Interrupt::default();
+            let mut details = Details::new(&interrupt, grace);
+            assert!(details.admit());
+            interrupt.ask();
+            assert_eq!([details.admit(), details.admit()], [is_admitted; 2]);
+            assert_eq!(details.skipped, if is_admitted { 0 } else { 2 });
+        }
+    }
 }

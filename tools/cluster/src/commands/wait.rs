@@ -33,6 +33,11 @@ pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocati
     if runs && args.reset {
         bail!("{}", directory::taken(layout));
     }
+    // `--wait` only warns about this, as it always has.
+    if runs && args.is_start_command() {
+        until_ready(None, layout, &Terminal::silent(called.clone())?, || interrupt.is_asked(), seconds)?;
+        ignored::check_running(args, layout)?;
+    }
     let mut background =
         if runs { None } else { Some(Background::start(layout, !args.reset && directory::continues(layout))?) };
     let ready = until_ready(background.as_mut(), layout, &terminal, || interrupt.is_asked(), seconds);
@@ -42,11 +47,11 @@ pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocati
                 terminal.warn(&degraded.to_string());
             }
             ignored::beside_running(args, layout).iter().for_each(|line| tell(called.reworded(line)));
-            terminal.say("it was already running and keeps its settings and accounts; `sundog localnet down` stops it");
+            terminal.say("it was already running and keeps its settings and accounts; `sundog localnet stop` stops it");
         }
         (Ok(()), Some(background)) => {
             background.said().lines().for_each(|line| terminal.warn(line));
-            terminal.say("it is running in the background; `sundog localnet down` stops it");
+            terminal.say("it is running in the background; `sundog localnet stop` stops it");
         }
         (Err(why), None) => return Err(why),
         (Err(why), Some(background)) => {
@@ -96,7 +101,7 @@ fn until_ready(
     }
     let why = match halt(layout) {
         Some(halt) if background.is_some() => {
-            format!("{halt:#}\nthe localnet was stopped; start it without --wait to fix it")
+            format!("{halt:#}\nthe localnet was stopped; run `sundog localnet` in a terminal to fix it")
         }
         Some(halt) => format!("{halt:#}"),
         None => "`sundog localnet logs 0` may show why".to_owned(),

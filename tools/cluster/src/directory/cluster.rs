@@ -1,9 +1,9 @@
 //! `cluster.json`: what other programs need to know about a localnet.
 
 use crate::{Layout, supervisor::control};
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
-use std::path::Path;
+use std::{io::ErrorKind, path::Path};
 use sundog_faults::Network;
 use sundog_net::bound::Bound;
 
@@ -66,16 +66,16 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn read(path: &Path) -> anyhow::Result<Self> {
-        let text = std::fs::read(path).with_context(|| {
-            let dir = path.parent().unwrap_or(Path::new(""));
-            if control::answers(&Layout::new(dir)) {
-                return format!("the localnet in {} is starting; try again in a few seconds", dir.display());
+        let text = match std::fs::read(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                let layout = Layout::new(path.parent().unwrap_or(Path::new("")));
+                if control::answers(&layout) {
+                    bail!("the localnet in {} is starting; try again in a few seconds", layout.dir.display());
+                }
+                bail!(control::absent(&layout));
             }
-            format!(
-                "{} does not exist: no localnet is running in this directory; start one, or pass its --dir",
-                path.display()
-            )
-        })?;
+            text => text.with_context(|| format!("cannot read {}; check --dir and its permissions", path.display()))?,
+        };
         serde_json::from_slice(&text).with_context(|| format!("{} is incomplete; restart the localnet", path.display()))
     }
 
@@ -134,7 +134,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let layout = Layout::new(directory.path());
         let why = || Cluster::read(&layout.cluster()).expect_err("it is not written yet").to_string();
-        assert!(why().contains("no localnet is running in this directory"), "{}", why());
+        assert!(why().starts_with("no localnet is running in") && why().ends_with("pass its --dir"), "{}", why());
         let _requests = control::listen(&layout, control::token(), None).expect("a port");
         assert!(why().contains("is starting"), "{}", why());
     }

@@ -3,6 +3,8 @@
 pub(crate) mod cluster;
 pub(crate) mod layout;
 pub(crate) mod saves;
+pub(crate) mod search;
+pub(crate) mod urls;
 
 use super::{
     Layout, LocalnetArgs,

@@ -39,12 +39,12 @@ pub struct SettingsArgs {
     /// Truncate a transaction's logs at this size. Default: 10,000.
     #[arg(long, value_name = "BYTES", value_parser = limit, overrides_with = "log_messages_bytes_limit")]
     log_messages_bytes_limit: Option<u32>,
-    /// Confirm and finalize transactions as fast as the validators can: leaders end their blocks early until those are
-    /// finalized. An idle chain keeps its usual pace.
+    /// Confirm transactions within milliseconds. Leaders end their blocks early until every transaction is finalized.
+    /// An idle chain keeps its usual pace.
     #[arg(long, conflicts_with = "clock")]
     pub(crate) instant: bool,
-    /// Let tests set accounts and move the clock while the chain runs, with Surfpool's `surfnet_*` methods. The faucet's
-    /// key becomes the authority that signs these changes.
+    /// Let tests set accounts and move the clock. This enables Surfpool's `surfnet_*` methods, and the faucet's key
+    /// becomes the authority that signs these changes.
     #[arg(long)]
     pub(crate) cheatcodes: bool,
     /// What RPC serves at `finalized`. Signature statuses always report real finality. Default: latest with --cheatcodes

@@ -43,7 +43,7 @@ pub struct FeatureArgs {
     /// Deactivate a feature gate at genesis, by name or address. Can be repeated.
     #[arg(long = "deactivate-feature", num_args = 1.., value_name = "GATE", value_parser = gate_text)]
     deactivated: Vec<String>,
-    /// Run Alpenglow instead of Tower BFT: finality within a slot, and blocks without vote transactions.
+    /// Run Alpenglow instead of Tower BFT. Blocks are finalized within a slot, and have no vote transactions.
     #[arg(long)]
     alpenglow: bool,
     /// Refused by name.

@@ -173,22 +173,34 @@ fn by_running(args: &LocalnetArgs, layout: &Layout, plan: &Plan) -> anyhow::Resu
     Ok(flags)
 }
 
+/// Says which flags the running localnet lacks, and how to apply them. `None` if it has them all.
+fn unmet_by_running(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<Option<String>> {
+    let text = std::fs::read(layout.plan()).context("cannot read plan.json")?;
+    let plan: Plan = serde_json::from_slice(&text).context("cannot read plan.json")?;
+    let flags = by_running(args, layout, &plan)?;
+    Ok((!flags.is_empty()).then(|| {
+        format!(
+            "the localnet was already running ({plan}); ignored: {}; to apply them, stop it with `sundog localnet \
+             stop`, and start it again with --reset",
+            flags.join(", ")
+        )
+    }))
+}
+
+/// Fails if the localnet that is already running lacks any of these flags.
+pub fn check_running(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<()> {
+    match unmet_by_running(args, layout)? {
+        Some(unmet) => anyhow::bail!(unmet),
+        None => Ok(()),
+    }
+}
+
 /// The warnings for `--wait` beside a localnet that is already running.
 pub fn beside_running(args: &LocalnetArgs, layout: &Layout) -> Vec<String> {
     let mut warnings = Vec::from_iter(args.without_effect.lines());
     warnings.extend(args.given.unused_url().map(str::to_owned));
-    let compare = || {
-        let text = std::fs::read(layout.plan()).context("cannot read plan.json")?;
-        let plan: Plan = serde_json::from_slice(&text).context("cannot read plan.json")?;
-        anyhow::Ok((by_running(args, layout, &plan)?, plan))
-    };
-    let remedy = "stop it with `sundog localnet down`, and start it again with --reset";
-    match compare() {
-        Ok((flags, _)) if flags.is_empty() => {}
-        Ok((flags, plan)) => warnings.push(format!(
-            "warning: the localnet was already running ({plan}); ignored: {}; to apply them, {remedy}",
-            flags.join(", ")
-        )),
+    match unmet_by_running(args, layout) {
+        Ok(unmet) => warnings.extend(unmet.map(|unmet| format!("warning: {unmet}"))),
         Err(error) => {
             warnings.push(format!("warning: the localnet was already running; ignored: all flags ({error:#})"))
         }

@@ -12,43 +12,41 @@ use std::{net::IpAddr, path::PathBuf};
 /// Arguments of `sundog localnet`.
 #[derive(Args)]
 #[command(version, subcommand_precedence_over_arg = true)]
-#[command(
-    after_help = "An existing localnet in DIR resumes with its original settings and accounts. If a node exits, the
-others keep running. This command is a drop-in replacement for `solana-test-validator` in scripts: it accepts the same
-flags and reports the ones that have no effect.
+#[command(after_help = "\
+Without a command, the localnet runs in this terminal until Ctrl-C. An existing localnet in DIR resumes with its original
+settings and accounts. If a node exits, the others keep running. Scripts can use this command in place of
+`solana-test-validator`: it accepts the same flags, and reports the ones that have no effect.
 
 Examples:
-  sundog localnet
+  sundog localnet                  (run in this terminal until Ctrl-C)
+  sundog localnet start --instant --reset --bpf-program ADDRESS program.so
+  sundog localnet lag 2 20 --for 30s
   sundog localnet --validators 4 --fast --reset
-  sundog localnet kill 2        (from another terminal)
-  sundog localnet page          (from another terminal)
-  (trap 'sundog localnet down' EXIT; sundog localnet --wait && npm test)
-  sundog localnet --faults      (then: sundog localnet partition 0,1 2; sundog localnet heal)
-  sundog localnet lag 2 20 --for 30s        (from another terminal)
-  sundog localnet --rpc-port 0 --dir OTHER        (a second cluster alongside the first)
-  sundog localnet --reset --bpf-program ADDRESS target/deploy/mine.so --account - state.json
-  sundog localnet --validators 4 --agave ~/agave/bin=2        (two validators of each client)"
-)]
+  sundog localnet start --rpc-port 0 --dir OTHER    (a second cluster beside the first)
+  sundog localnet --validators 4 --agave ~/agave/bin=2    (two validators of each client)
+  (trap 'sundog localnet stop' EXIT; sundog localnet start && npm test)")]
 pub struct LocalnetArgs {
     #[command(flatten)]
     pub(crate) given: ignored::Given,
-    /// The localnet's directory. Default: localnet, or test-ledger when invoked as solana-test-validator.
+    /// The localnet's directory. Default: ./localnet.
+    ///
+    /// Under the name `solana-test-validator`, the default is ./test-ledger. Commands for a running localnet also look
+    /// in the directories above.
     #[arg(long, short = 'l', visible_alias = "ledger", value_name = "DIR", global = true)]
     pub(crate) dir: Option<PathBuf>,
     /// Number of validators, up to 32. Default: 3.
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=32))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
     pub(crate) validators: Option<u16>,
     /// Validator stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, then 100 for each additional validator,
     /// scaled up if the genesis has other stake.
     #[arg(long, value_name = "SOL", num_args = 1..)]
     pub(crate) stakes: Option<Vec<String>>,
-    /// Delete the existing cluster in DIR and start over.
+    /// Erase the ledger in DIR and start from genesis.
     #[arg(long, short)]
     pub(crate) reset: bool,
-    /// JSON-RPC port of node 0; node i uses this port + 10 i. With 0, all ports are picked from the free ones below the
-    /// ephemeral range. A node keeps its ports while the localnet runs, and the same DIR reuses them if they are still
-    /// free.
-    #[arg(long, default_value_t = ports::RPC_PORT)]
+    /// JSON-RPC port, or 0 for free ports. Each further node adds 10. A node keeps its ports while the localnet runs,
+    /// and the same DIR reuses them if they are still free.
+    #[arg(long, value_name = "PORT", default_value_t = ports::RPC_PORT)]
     pub(crate) rpc_port: u16,
     /// WebSocket port of node 0. Default: its JSON-RPC port + 1, where clients look for it.
     #[arg(long, value_name = "PORT", conflicts_with = "agave")]
@@ -59,7 +57,7 @@ pub struct LocalnetArgs {
     /// Slot duration, in milliseconds. Default: 400, or 200 with --like mainnet.
     #[arg(long, value_parser = clap::value_parser!(u64).range(20..=10_000), conflicts_with = "fast")]
     pub(crate) slot_ms: Option<u64>,
-    /// Use 100 ms slots, so that blocks are finalized within seconds.
+    /// Use 100 ms slots instead of 400 ms. Blocks are then finalized within seconds.
     #[arg(long)]
     pub(crate) fast: bool,
     /// Slot duration in ticks of 6.25 ms: 8 ticks are 50 ms. The minimum is 20 ms.
@@ -85,8 +83,7 @@ pub struct LocalnetArgs {
     /// Run the last N validators with Agave. PATH is the `agave-validator` binary or its directory. N defaults to 1.
     #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
     pub(crate) agave: Option<agave::Agave>,
-    /// Enable fault injection on every node, for `partition`, `link`, `lag` and similar commands. The live view enables
-    /// it automatically.
+    /// Allow `partition`, `lag` and the other faults. The live view always allows them.
     #[arg(long)]
     pub(crate) faults: bool,
     /// Serve RPC as a flaky hosted provider does. PROFILE is calm, production, congested, outage, or a TOML file. A
@@ -103,7 +100,7 @@ pub struct LocalnetArgs {
     pub(crate) seconds: Option<u64>,
     /// Start in the background and return when all nodes are ready, or fail after this many seconds. If a localnet is
     /// already running in DIR, wait for that one, and warn about flags that it lacks. Stop it with
-    /// `sundog localnet down`.
+    /// `sundog localnet stop`.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60", conflicts_with = "seconds")]
     pub(crate) wait: Option<u64>,
     /// Another process is waiting for this localnet and reads only its warnings and errors.
@@ -136,6 +133,11 @@ pub struct LocalnetArgs {
 }
 
 impl LocalnetArgs {
+    /// Whether this is `sundog localnet start`.
+    pub(crate) const fn is_start_command(&self) -> bool {
+        matches!(self.verb, Some(Verb::Start))
+    }
+
     pub(crate) const fn wants_cheatcodes(&self) -> bool {
         self.settings.cheatcodes || self.fork.fork.is_some()
     }

@@ -38,12 +38,12 @@ const IDENTITY_SOL: u64 = 500;
 
 /// Arguments of `sundog genesis`.
 #[derive(Args)]
-#[command(after_help = "Example:
-  sundog keygen id.json && sundog keygen vote.json && sundog keygen faucet.json
-  sundog genesis --validator id.json,vote.json,1000 --faucet faucet.json --out genesis.bin
+#[command(after_help = "\
+Create the keypair files with `sundog keygen`. An existing genesis with the same settings is kept, so its hash stays valid
+for existing ledgers. Any other file is replaced only with --force.
 
-An existing genesis with the same settings is kept, so its hash stays valid for existing ledgers. Any other file is
-replaced only with --force.")]
+Examples:
+  sundog genesis --validator id.json,vote.json,1000 --faucet faucet.json")]
 pub struct GenesisArgs {
     /// A validator: its identity keypair file, its vote account keypair file, and its stake in SOL. Can be repeated.
     #[arg(long = "validator", value_name = "IDENTITY,VOTE,SOL", required = true)]
@@ -60,6 +60,7 @@ pub struct GenesisArgs {
     /// Slot duration, in milliseconds. Default: 400, or 200 with --like mainnet.
     #[arg(long, value_parser = clap::value_parser!(u64).range(20..=10_000))]
     slot_ms: Option<u64>,
+    /// Slots per epoch, at least 32.
     #[arg(long, default_value_t = 8_192, value_parser = epoch_slots)]
     slots_per_epoch: u64,
     /// Inflation, paid to stakers and validators at the end of each epoch.

@@ -1,7 +1,10 @@
 //! Finds the nodes that hold another state than the others.
 
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 use sundog_net::client::Client;
 use sundog_rpc::votes::ForksFacts;
 
@@ -15,20 +18,29 @@ pub fn hashes(client: &Client) -> Hashes {
     forks.blocks.into_iter().map(|block| (block.slot, block.bank_hash)).collect()
 }
 
-/// For each node, given with its stake, the first slot in which it has another bank hash than most of the stake.
+/// For each node, given with its stake, the first slot in which it has another bank hash than most of the stake. In a
+/// tie, the hash that more nodes have wins, and then the hash of the first node.
 pub fn parted(nodes: &[(u64, &Hashes)]) -> Vec<Option<u64>> {
-    let mut stakes = BTreeMap::<u64, BTreeMap<&str, u64>>::new();
-    for (stake, hashes) in nodes {
-        for (slot, hash) in *hashes {
-            *stakes.entry(*slot).or_default().entry(hash).or_default() += stake;
+    let mut parted = vec![None; nodes.len()];
+    let slots: BTreeSet<u64> = nodes.iter().flat_map(|(_, hashes)| hashes.keys().copied()).collect();
+    for slot in slots {
+        // A node that has diverged says nothing about which later hashes are right.
+        let mut holders = BTreeMap::<&str, Vec<usize>>::new();
+        for (node, (_, hashes)) in nodes.iter().enumerate() {
+            if let (Some(hash), None) = (hashes.get(&slot), parted[node]) {
+                holders.entry(hash).or_default().push(node);
+            }
+        }
+        let mut groups = Vec::from_iter(holders.into_values());
+        groups.sort_by_key(|group| {
+            (group.iter().map(|node| nodes[*node].0).sum::<u64>(), group.len(), Reverse(group[0]))
+        });
+        groups.pop();
+        for node in groups.into_iter().flatten() {
+            parted[node] = Some(slot);
         }
     }
-    let differs = |slot: &u64, hash: &String| {
-        let most = stakes[slot].iter().max_by_key(|(hash, stake)| (**stake, **hash));
-        most.is_some_and(|(most, _)| *most != hash)
-    };
-    let first = |hashes: &Hashes| hashes.iter().find(|(slot, hash)| differs(slot, hash)).map(|(slot, _)| *slot);
-    nodes.iter().map(|(_, hashes)| first(hashes)).collect()
+    parted
 }
 
 #[cfg(test)]
@@ -42,5 +54,13 @@ mod tests {
         let unknown = Hashes::new();
         assert_eq!(parted(&[(600, &one), (1_000, &other), (500, &one), (9, &unknown)]), [None, Some(6), None, None]);
         assert_eq!(parted(&[(600, &one), (400, &one)]), [None, None]);
+    }
+
+    #[test]
+    fn only_one_side_has_diverged_when_the_stake_is_split_in_half() {
+        let hashes = |all: &[&str]| (5..).zip(all.iter().map(|hash| (*hash).to_owned())).collect::<Hashes>();
+        let (alone, ahead, behind) = (hashes(&["z", "a", "x"]), hashes(&["a", "z", "y"]), hashes(&["a", "z"]));
+        assert_eq!(parted(&[(1_000, &alone), (600, &ahead), (400, &behind)]), [Some(5), None, None]);
+        assert_eq!(parted(&[(500, &alone), (500, &ahead)]), [None, Some(5)]);
     }
 }

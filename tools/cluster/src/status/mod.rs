@@ -8,7 +8,10 @@ use super::{Cluster, ClusterNode, Layout, supervisor::agave};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 use sundog_faults::{Network, NodeFault};
 use sundog_net::{
     catching_up::CatchingUp,
@@ -18,6 +21,7 @@ use sundog_net::{
 use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
 use sundog_terminal::{
     invocation::Invocation,
+    progress::Spinner,
     say, say_json,
     screen::Screen,
     table::{Column, Table},
@@ -95,14 +99,15 @@ pub struct StatusArgs {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// How long to sample CPU and disk usage, in seconds.
-    #[arg(long, default_value_t = 3)]
+    /// How long to sample CPU and disk usage.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3)]
     measure: u64,
 }
 
 /// Prints every node's figures.
 pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::Result<()> {
     let cluster = Cluster::read(&layout.cluster())?;
+    let spinner = Spinner::start("measuring the nodes");
     let before: Vec<Usage> = cluster.nodes.iter().map(|node| Usage::of(layout, node)).collect();
     std::thread::sleep(Duration::from_secs(args.measure.clamp(1, 600)));
     let diagnosis = diagnosis::fetch(layout);
@@ -123,6 +128,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let parted = divergence::parted(&hashes);
     nodes.iter_mut().zip(parted).for_each(|(node, slot)| node.parted_at = slot);
     nodes.iter_mut().for_each(|node| node.cluster.clone_from(&diagnosis));
+    drop(spinner);
     if args.json {
         say_json(&nodes);
     } else {
@@ -132,6 +138,9 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
                 "`{verb}` ends in {} s",
                 end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
             ));
+        }
+        if let Some(node) = cluster.nodes.first() {
+            say(format_args!("RPC: {}   dashboard: {}", node.rpc, cluster.page));
         }
         if let Some(protocol) = diagnosis.as_ref().and_then(|diagnosis| diagnosis.protocol) {
             say(format_args!("consensus: {protocol}"));
@@ -205,28 +214,39 @@ impl NodeStatus {
         }
     }
 
+    /// The node's own words about its health, if they say more than the table.
+    fn complaint(&self) -> Option<&str> {
+        (self.catching_up.is_none() && !self.is_halted() && self.health.contains(' ')).then_some(&self.health)
+    }
+
+    /// How to bring the node back, unless the diagnosis says so.
+    fn restart_hint(&self) -> String {
+        let command = format!("restart {}", self.name.trim_start_matches("node-"));
+        let mut fixes = self.cluster.iter().flat_map(|diagnosis| &diagnosis.fix);
+        if fixes.any(|fix| format!("{fix} ").contains(&format!("{command} "))) {
+            return String::new();
+        }
+        format!("; `sundog localnet {command}` brings it back")
+    }
+
     /// The details that one word cannot say.
     fn more(&self) -> Vec<String> {
         let name = &self.name;
         let condition = match &self.catching_up {
             Some(progress @ CatchingUp::Fetches { .. }) => Some(format!("{name} is catching up: {progress}")),
             Some(stranded @ CatchingUp::Stranded { .. }) => Some(format!("{name} cannot catch up: {stranded}")),
-            None if self.is_halted() => None,
-            None => self.health.contains(' ').then(|| format!("{name}: {}", self.health)),
+            None => None,
         };
         let parted = self.parted_at.map(|slot| {
             format!(
-                "{name} has diverged from the stake majority since slot {slot}: a duplicate block, or a different \
+                "{name} has diverged from the other nodes since slot {slot}: a duplicate block, or a different \
                  execution result"
             )
         });
         let disk = self
             .disk_slowest_ms
             .map(|ms| format!("{name} has a slow disk: a write took {:.1} s in the last minute", ms as f64 / 1_000.0));
-        let ended = self
-            .ended
-            .as_ref()
-            .map(|why| format!("{name} is down: {why}; `sundog localnet restart {name}` brings it back"));
+        let ended = self.ended.as_ref().map(|why| format!("{name} is down: {why}{}", self.restart_hint()));
         [condition, parted, disk, ended].into_iter().flatten().collect()
     }
 }
@@ -285,10 +305,22 @@ fn page(nodes: &[NodeStatus], network: &Network, columns: usize) -> String {
     };
     let mut lines = Table::new(HEAD, nodes.iter().map(cells).collect()).lines(columns);
     lines.extend(nodes.iter().flat_map(NodeStatus::more));
+    lines.extend(complaints(nodes));
     lines.extend(network.partitioned(nodes.len()).map(|groups| format!("partitioned: {groups}")));
     lines.extend(network.links.iter().map(|link| format!("link {link}")));
     lines.extend(network.faults.iter().map(NodeFault::sentence));
     lines.join("\n")
+}
+
+/// A line for each complaint, with all nodes that have it.
+fn complaints(nodes: &[NodeStatus]) -> Vec<String> {
+    let mut names = BTreeMap::<&str, Vec<&str>>::new();
+    for node in nodes {
+        if let Some(complaint) = node.complaint() {
+            names.entry(complaint).or_default().push(&node.name);
+        }
+    }
+    names.iter().map(|(complaint, names)| format!("{}: {complaint}", names.join(", "))).collect()
 }
 
 fn mib(bytes: u64) -> f64 {
@@ -350,7 +382,7 @@ node-0   1000  ok               54321      54320      54289      2       104.2  
 node-1   1000  catching up      54321      54320      54289      2       104.2   12.0      33.0      0.0
 node-2   1000  stranded         54321      54320      54289      2       104.2   12.0      33.0      0.0
 node-3   1000  behind               -      54320      54289      2       104.2   12.0      33.0      0.0
-node-0 has diverged from the stake majority since slot 118: a duplicate block, or a different execution result
+node-0 has diverged from the other nodes since slot 118: a duplicate block, or a different execution result
 node-1 is catching up: 1200 slots to go, 52.5 slots/s, 22 s left
 node-2 cannot catch up: no peer has blocks before slot 900; see the node's log for how to recover
 node-3: Node is behind by 42 slots
@@ -358,6 +390,12 @@ partitioned: 0,1 | 2,3";
         let network = Network { groups: vec![vec![0, 1]], ..Network::default() };
         let text = page(&four(), &network, usize::MAX);
         assert_eq!(text, expected, "\n{text}");
+    }
+
+    #[test]
+    fn a_complaint_that_nodes_share_is_stated_once() {
+        let nodes = [node("node-0", "no leader schedule"), node("node-1", "ok"), node("node-2", "no leader schedule")];
+        assert_eq!(complaints(&nodes), ["node-0, node-2: no leader schedule"]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::{Layout, flags::ignored::Flags};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use std::{
-    io::{BufRead as _, BufReader, Read as _, Write as _},
+    io::{BufRead as _, BufReader, ErrorKind, Read as _, Write as _},
     net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::Duration,
@@ -176,13 +176,17 @@ pub fn answers(layout: &Layout) -> bool {
     read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok())
 }
 
-fn absent(layout: &Layout) -> String {
+/// The error of a command that finds no localnet.
+pub fn absent(layout: &Layout) -> String {
     format!("no localnet is running in {}; start one with `sundog localnet`, or pass its --dir", layout.dir.display())
 }
 
 fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
     let absent = || absent(layout);
-    serde_json::from_slice(&std::fs::read(layout.control()).with_context(absent)?).with_context(absent)
+    match std::fs::read(layout.control()) {
+        Err(error) if error.kind() == ErrorKind::NotFound => bail!(absent()),
+        bytes => serde_json::from_slice(&bytes.with_context(absent)?).with_context(absent),
+    }
 }
 
 /// Records the flags of the localnet that this process runs, for a later `--wait` to compare.
@@ -209,6 +213,7 @@ pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
     // A suspended localnet is reported after the usual time.
     let wait = if is_slow && answers(layout) { LEDGERS_WAIT } else { WAIT };
     let answer = match exchange(read(layout)?, request, wait) {
+        Err(Unanswered::Absent(error)) if error.kind() == ErrorKind::ConnectionRefused => bail!(absent(layout)),
         Err(Unanswered::Absent(error)) => return Err(error).context(absent(layout)),
         Err(Unanswered::Silent) => bail!(
             "the localnet in {} is not responding; it may have just exited, be suspended (Ctrl-Z; `fg` resumes it), \

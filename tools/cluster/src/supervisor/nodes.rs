@@ -86,7 +86,7 @@ pub struct Localnet<'a> {
     pub running: Vec<Running>,
     /// What happened by itself and was not reported yet.
     news: Vec<String>,
-    interrupt: Interrupt,
+    pub interrupt: Interrupt,
 }
 
 impl<'a> Localnet<'a> {

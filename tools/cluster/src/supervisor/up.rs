@@ -11,8 +11,9 @@ use super::{
     watch::Watch,
 };
 use crate::{
-    Layout, Ledgers, LocalnetArgs,
-    directory::{self, Claim},
+    Cluster, Layout, Ledgers, LocalnetArgs,
+    commands::stop,
+    directory::{self, Claim, urls},
     embedded::conditions::Conditions,
     genesis::accounts::Console,
 };
@@ -25,7 +26,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::page::{Outcome, Source};
-use sundog_terminal::{invocation::Invocation, live, tell};
+use sundog_terminal::{invocation::Invocation, live, say, tell};
 
 /// How long to wait for a request before checking on the nodes.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -87,6 +88,12 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         localnet.close();
         ran
     });
+    let notice = stop::ledger_notice(layout).filter(|_| (ran.is_ok() || interrupt.is_asked()) && !quiet);
+    match notice {
+        Some(notice) if is_live => say(called.reworded(&notice)),
+        Some(notice) => terminal.say(notice),
+        None => {}
+    }
     terminal.close();
     // A user who interrupts a start knows why it failed.
     if interrupt.is_asked() { Ok(()) } else { ran }
@@ -114,7 +121,9 @@ impl Session<'_> {
     fn run_in_view(self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
         let (source, interrupt, over) =
             (Source::Page(control::page(localnet.layout)?), self.interrupt, Interrupt::default());
-        let show = || match live::show(source, "stop", &|| over.is_asked()) {
+        let file = localnet.layout.cluster();
+        let links = || Cluster::read(&file).map(|cluster| urls::for_live_view(&cluster)).unwrap_or_default();
+        let show = || match live::show_with_links(source, "stop", &|| over.is_asked(), &links) {
             Ok(()) if over.is_asked() => {}
             Ok(()) => interrupt.ask(),
             Err(error) => {

@@ -1,7 +1,7 @@
 //! Watches a running localnet: says when it is ready, and prints a line per slot.
 
 use super::{clock_wait::ClockWait, terminal::Terminal};
-use crate::{Cluster, Layout};
+use crate::{Cluster, Layout, directory::urls};
 use serde_json::json;
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
@@ -124,6 +124,10 @@ impl Watch {
                     terminal.say("--reads latest: RPC serves confirmed state at `finalized`");
                 }
                 terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
+                // The live view shows these all the time.
+                if terminal.is_read() {
+                    urls::lines(cluster).iter().for_each(|line| terminal.say(line));
+                }
                 if self.protocol.has_lockouts() {
                     terminal.waits_for("waiting for the first root (32 votes deep)");
                 }

@@ -19,6 +19,8 @@ pub(super) struct View {
     pub quit: &'static str,
     /// The link to the page, if there is one.
     pub link: Option<String>,
+    /// Lines with the cluster's other URLs.
+    pub links: Vec<String>,
     /// The answer to the last key.
     pub status: String,
     /// Why there are no new notes.

@@ -11,6 +11,9 @@ use sundog_watch::{Condition, Glance, State};
 /// A node of which only votes are known counts as silent if the last is this many slots old.
 const SILENT_SLOTS: u64 = 32;
 
+/// A shorter screen keeps its room for the nodes and the diagnosis.
+const ROWS_FOR_LINKS: usize = 24;
+
 const HEAD: [Column; 11] = [
     Column::left("  node", 0),
     Column::left("role", 2).at_least(6),
@@ -46,6 +49,11 @@ Any key closes this help.";
 /// The whole screen.
 pub(super) fn screen(view: &View, columns: usize, rows: usize) -> Vec<Line<'static>> {
     let mut foot = wrapped(view.trouble.as_ref().unwrap_or(&view.status), columns, Color::Yellow.into());
+    if rows >= ROWS_FOR_LINKS && !view.shows_help {
+        // A link that is cut off would lead somewhere else.
+        let whole = view.links.iter().filter(|line| line.len() <= columns);
+        foot.extend(whole.map(|line| Line::from(plain(line))));
+    }
     let orders = if view.acts { "k kill  r restart  p pause  / partition  " } else { "" };
     let keys = format!("{orders}{}? help  q {}", if view.link.is_some() { "o dashboard  " } else { "" }, view.quit);
     foot.push(Line::from(if keys.len() > columns { keys.replace("o dashboard  ", "") } else { keys }).reversed());

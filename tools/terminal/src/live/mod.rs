@@ -53,7 +53,20 @@ pub fn leave() {
 /// # Errors
 /// If the terminal fails.
 pub fn show(source: Source, quit: &'static str, is_over: &dyn Fn() -> bool) -> io::Result<()> {
-    let shown = ratatui::try_init().and_then(|terminal| run(terminal, source, quit, is_over));
+    show_with_links(source, quit, is_over, &Vec::new)
+}
+
+/// The same, with lines of URLs above the keys. `links` is called until it returns some.
+///
+/// # Errors
+/// If the terminal fails.
+pub fn show_with_links(
+    source: Source,
+    quit: &'static str,
+    is_over: &dyn Fn() -> bool,
+    links: &dyn Fn() -> Vec<String>,
+) -> io::Result<()> {
+    let shown = ratatui::try_init().and_then(|terminal| run(terminal, source, quit, is_over, links));
     leave();
     shown
 }
@@ -70,6 +83,7 @@ fn run(
     source: Source,
     quit: &'static str,
     is_over: &dyn Fn() -> bool,
+    links: &dyn Fn() -> Vec<String>,
 ) -> io::Result<()> {
     let remote = if let Source::Page(remote) = &source { Some(remote.clone()) } else { None };
     let acts = remote.as_ref().is_some_and(|remote| remote.token.is_some());
@@ -78,6 +92,9 @@ fn run(
     let notes = tell.clone();
     thread::Builder::new().name("follow".into()).spawn(move || follow(source, &notes))?;
     while !is_over() {
+        if view.links.is_empty() {
+            view.links = links();
+        }
         for news in news.try_iter() {
             match news {
                 News::Notes(notes) => view.trouble = notes.map(|batch| view.glance.take(batch)).err(),

@@ -4,7 +4,7 @@ mod arguments;
 mod servers;
 mod story;
 
-use crate::{Cluster, Layout, commands::member::USUAL_DIR, genesis::workspace};
+use crate::{Cluster, Layout, commands::member, genesis::workspace};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ pub struct ExplainArgs {
     /// The transaction. Without one, list the recent failed, dropped and preflight-rejected transactions.
     #[arg(value_parser = signature)]
     signature: Option<Signature>,
-    /// The localnet's directory. Default: localnet, or else the one that Anchor started.
+    /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     /// Ask the node with this JSON-RPC or metrics URL, or a dashboard, instead of a localnet.
@@ -53,11 +53,7 @@ impl ExplainArgs {
         if let Some(url) = &self.url {
             return servers::behind(url);
         }
-        let runs = |dir: &PathBuf| Layout::new(dir).cluster().exists();
-        let usual = meant(USUAL_DIR.as_ref());
-        let found = [usual.clone(), workspace::localnet_dir(&workspace::root())].into_iter().find(runs);
-        let cluster =
-            Cluster::read(&Layout::new(&self.dir.as_deref().map(meant).or(found).unwrap_or(usual)).cluster())?;
+        let cluster = Cluster::read(&Layout::new(&member::directory(self.dir.as_deref())).cluster())?;
         Ok(cluster.own_awake().map(|node| (node.name.clone(), Remote::new(&node.metrics))).collect())
     }
 }

@@ -18,11 +18,15 @@ pub use store::Store;
 
 use crate::{
     genesis::plan::Plan,
-    supervisor::{clock_wait::ClockWait, nodes::Localnet},
+    supervisor::{clock_wait::ClockWait, interrupt::Interrupt, nodes::Localnet},
 };
 use anyhow::ensure;
+use disk::{Disk, Step};
 use manifest::Manifest;
-use std::time::{Duration, Instant};
+use std::{
+    io,
+    time::{Duration, Instant},
+};
 use sundog_net::client::Client;
 use sundog_platform::kernel::process::{self, Signal};
 
@@ -52,6 +56,16 @@ impl Drop for Suspended {
     }
 }
 
+/// A fault point that ends a copy once the localnet is asked to stop. Cleaning up still works, as it writes nothing.
+fn stop_on(interrupt: Interrupt) -> impl Fn(Step) -> io::Result<()> {
+    move |step| {
+        if step == Step::Write && interrupt.is_asked() {
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the localnet is stopping"));
+        }
+        Ok(())
+    }
+}
+
 impl Localnet<'_> {
     fn clients(&self) -> Vec<Client> {
         self.cluster.own_awake().map(|node| Client::patient(&node.rpc, ASK_TIMEOUT)).collect()
@@ -67,7 +81,8 @@ impl Localnet<'_> {
 
     pub fn save(&mut self, name: &str) -> anyhow::Result<String> {
         self.needs_own_nodes("its ledger cannot be saved")?;
-        let store = Store::new(self.layout);
+        let fault_point = &stop_on(self.interrupt.clone());
+        let store = Store { layout: self.layout, disk: Disk { fault_point } };
         store.finish_restore()?;
         let clients = self.clients();
         let highest = |level| clients.iter().filter_map(|client| client.slot(level).ok()).max().unwrap_or_default();
@@ -88,7 +103,8 @@ impl Localnet<'_> {
 
     pub fn restore(&mut self, name: &str) -> anyhow::Result<String> {
         self.needs_own_nodes("its ledger cannot be restored")?;
-        let store = Store::new(self.layout);
+        let fault_point = &stop_on(self.interrupt.clone());
+        let store = Store { layout: self.layout, disk: Disk { fault_point } };
         let manifest = store.manifest(name)?;
         ensure!(
             manifest.genesis_hash == self.cluster.genesis_hash,
@@ -134,6 +150,7 @@ impl Localnet<'_> {
                 Instant::now() < deadline,
                 "the ledgers were restored, but the cluster confirms no block; see `sundog localnet status`"
             );
+            ensure!(!self.interrupt.is_asked(), "the ledgers were restored, and the localnet is stopping");
             std::thread::sleep(ASK_EVERY);
         }
         Ok(())

@@ -229,6 +229,7 @@ fn damaged(name: &str, damage: &str) -> anyhow::Error {
 fn not_copied(what: &str, error: &io::Error) -> anyhow::Error {
     let remedy = match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => "free some disk space",
+        io::ErrorKind::ConnectionAborted => "start it",
         _ => "check the directory's permissions and its disk",
     };
     anyhow!("cannot copy {what}, so nothing was changed: {error}; {remedy}, and try again")

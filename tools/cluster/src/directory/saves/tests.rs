@@ -251,3 +251,13 @@ fn a_copy_has_the_same_bytes_around_and_after_runs_of_zeros() {
     assert!(fs::read(to).unwrap() == bytes);
     assert_eq!((checksum.bytes, checksum.xxh3), (bytes.len() as u64, xxhash_rust::xxh3::xxh3_64(&bytes)));
 }
+
+#[test]
+fn a_signal_ends_a_save_and_leaves_the_directory_as_it_was() {
+    let (fixture, interrupt) = (Fixture::new(), crate::Interrupt::default());
+    let before = tree(&fixture.layout.dir);
+    interrupt.ask();
+    let error = fixture.save(Disk { fault_point: &super::stop_on(interrupt) }).unwrap_err().to_string();
+    assert!(error.contains("nothing was changed: the localnet is stopping"), "{error}");
+    assert!(tree(&fixture.layout.dir) == before);
+}

@@ -17,7 +17,7 @@ use std::{
 use sundog_faults::hard_fork::{HardFork, StoppedNode, start_command};
 use sundog_net::client::Client;
 use sundog_storage::files;
-use sundog_terminal::{invocation::Invocation, say};
+use sundog_terminal::{invocation::Invocation, progress, say};
 use sundog_types::{HardForks, Hash, Pubkey, Slot};
 
 /// How long the restarted cluster may take to root its first new block.
@@ -31,7 +31,8 @@ const WAITING: &str = "the hard fork is in place, but";
 
 /// Asks the running localnet to restart, and waits until it roots blocks again.
 pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::Result<()> {
-    let response = control::ask(layout, &control::Request::HardFork { slot })?;
+    let request = control::Request::HardFork { slot };
+    let response = progress::during("restarting the cluster", || control::ask(layout, &request))?;
     if let Some((done, remedy)) = response.split_once(WAITING) {
         say(done.trim_end());
         bail!("{WAITING}{remedy}");
@@ -44,6 +45,7 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
     let roots = || clients.iter().map(|client| client.slot("finalized").unwrap_or_default());
     let before = roots().max().unwrap_or_default();
     let started = Instant::now();
+    let spinner = progress::Spinner::start("waiting for a new root");
     while !roots().all(|root| root > before) {
         if started.elapsed() > ROOT_WAIT {
             bail!(
@@ -54,6 +56,7 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
         }
         std::thread::sleep(ASK_EVERY);
     }
+    drop(spinner);
     let root = roots().min().unwrap_or_default();
     say(format_args!(
         "all nodes are rooting blocks again: slot {root}, {:.1} s after the restart",

@@ -35,8 +35,8 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Forking another cluster")]
 pub struct ForkArgs {
-    /// Continue this cluster from its current slot, and fetch its accounts when they are first needed: a URL, or a name
-    /// as for --url. Implies --cheatcodes.
+    /// Fetch another cluster's accounts on demand. The chain continues from that cluster's current slot. Takes a URL,
+    /// or a name as for --url. Implies --cheatcodes.
     #[arg(long, value_name = "URL")]
     pub(crate) fork: Option<String>,
     /// Pin the fetched accounts in this file, so that later runs get the same data. Default: each run fetches again,

@@ -15,29 +15,37 @@ pub const NAME: &str = "cheat";
 pub enum Cheating {
     /// Cheatcode: change, create or remove an account. Fields that are left out stay.
     SetAccount {
+        /// The account's address.
         address: Pubkey,
         /// The balance; 0 removes the account.
         #[arg(long)]
         lamports: Option<u64>,
+        /// The program that owns the account.
         #[arg(long, value_name = "ADDRESS")]
         owner: Option<Pubkey>,
         /// All of its data.
         #[arg(long, value_name = "HEX")]
         data: Option<String>,
+        /// Whether the account is a program.
         #[arg(long, value_name = "BOOL")]
         executable: Option<bool>,
     },
     /// Cheatcode: change or create an owner's associated token account.
     SetTokenAccount {
+        /// The wallet's address.
         owner: Pubkey,
+        /// The token's mint.
         mint: Pubkey,
         /// The balance, in base units.
         #[arg(long)]
         amount: Option<u64>,
+        /// The token account's state.
         #[arg(long, value_parser = token::STATES)]
         state: Option<String>,
+        /// The address that may spend the delegated amount.
         #[arg(long, value_name = "ADDRESS")]
         delegate: Option<Pubkey>,
+        /// What the delegate may spend, in base units.
         #[arg(long, value_name = "AMOUNT")]
         delegated_amount: Option<u64>,
         /// The token program. Default: SPL Token.
@@ -47,11 +55,13 @@ pub enum Cheating {
     /// Cheatcode: move the Clock sysvar forward.
     #[command(group(ArgGroup::new("destination").required(true)))]
     TimeTravel {
-        /// In seconds since the Unix epoch.
+        /// Move to this time, in seconds since the Unix epoch.
         #[arg(long, group = "destination", value_name = "SECONDS")]
         timestamp: Option<i64>,
+        /// Move to this slot.
         #[arg(long, group = "destination")]
         slot: Option<u64>,
+        /// Move to this epoch.
         #[arg(long, group = "destination")]
         epoch: Option<u64>,
     },
@@ -60,12 +70,17 @@ pub enum Cheating {
     /// Cheatcode: let the Clock sysvar's timestamp continue.
     ResumeClock,
     /// Cheatcode: remove an account, so that a fork fetches it again.
-    ResetAccount { address: Pubkey },
+    ResetAccount {
+        /// The account's address.
+        address: Pubkey,
+    },
     /// Cheatcode: write an upgradeable program's code.
     WriteProgram {
+        /// The program's address.
         program: Pubkey,
         /// The code in hex. On the command line, also the path of a .so file.
         code: String,
+        /// Where in the program to write the code, in bytes.
         #[arg(long, default_value_t = 0)]
         offset: u64,
         /// Also set the upgrade authority.
@@ -73,7 +88,12 @@ pub enum Cheating {
         authority: Option<Pubkey>,
     },
     /// Cheatcode: set a program's upgrade authority, or remove it if none is given.
-    SetProgramAuthority { program: Pubkey, authority: Option<Pubkey> },
+    SetProgramAuthority {
+        /// The program's address.
+        program: Pubkey,
+        /// The new upgrade authority.
+        authority: Option<Pubkey>,
+    },
 }
 
 fn hex(text: &str) -> Result<Vec<u8>, Refusal> {

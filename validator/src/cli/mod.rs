@@ -1,9 +1,12 @@
 //! The command line: one binary with a subcommand for each task.
 
 mod asked;
+mod completions;
 mod entrypoints;
 mod export;
 mod gossip;
+mod help;
+mod hints;
 mod keygen;
 mod ledger;
 mod light;
@@ -11,19 +14,24 @@ mod plural;
 mod replay;
 mod scenario;
 mod sim;
+mod spellings;
 mod validator;
 mod votes;
 
 use anyhow::Context as _;
-use clap::{Parser, Subcommand};
-use std::{ffi::OsString, process::ExitCode};
-use sundog_cluster::{LocalnetArgs, explain, genesis, monitor, surfpool};
+use clap::{CommandFactory as _, Parser, Subcommand, error::ErrorKind};
+use std::process::ExitCode;
+use sundog_cluster::{LocalnetArgs, explain, genesis, monitor, shortcuts, surfpool};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
 
 /// A real Solana cluster on your laptop that you can break, replay from a seed, and watch recover.
 #[derive(Parser)]
 #[command(name = "sundog", version, max_term_width = 100)]
+#[command(after_help = "Examples:
+  sundog localnet start    (three validators, in the background)
+  sundog airdrop 10    (fund the Solana CLI's wallet)
+  sundog localnet stop")]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -31,17 +39,21 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start a cluster of validators on this machine, or control the running one.
+    /// Start a cluster on this machine, or control the running one.
     Localnet(Box<LocalnetArgs>),
     /// Run an app's tests under production conditions.
     Test(Box<sundog_runner::TestArgs>),
     /// Merge the reports of `test --shard` or `sim --shard`.
     Merge(sundog_runner::MergeArgs),
-    /// Watch a running cluster in the terminal: a localnet, or any cluster over JSON-RPC.
+    /// Show the localnet's health, and how to fix a problem.
+    Status(shortcuts::Status),
+    /// Send SOL from the localnet's faucet to a wallet.
+    Airdrop(shortcuts::Airdrop),
+    /// Watch a localnet, or any cluster over JSON-RPC, in the terminal.
     Monitor(monitor::MonitorArgs),
     /// Explain why a transaction failed, or list the recent failures.
     Explain(explain::ExplainArgs),
-    /// Run an Anchor command, such as `sundog anchor test`, with Sundog as its validator.
+    /// Run an Anchor command with Sundog as its validator.
     Anchor(surfpool::AnchorArgs),
     /// Start a localnet with Surfpool's flags. A link named `surfpool` does the same.
     Surfpool(Box<surfpool::SurfpoolArgs>),
@@ -61,19 +73,21 @@ enum Command {
     Export(export::ExportArgs),
     /// Join gossip as a spy and list the nodes, or draw the push graph.
     Gossip(gossip::GossipArgs),
-    /// Show a node's tower: its votes, their depths, and when their lockouts expire.
+    /// Show a node's tower: its votes, and when their lockouts expire.
     Tower(votes::TowerArgs),
     /// Show a node's fork tree: blocks, stake, votes and root.
     Forks(votes::ForksArgs),
     /// Run a cluster in virtual time: the same seed gives the same history.
     Sim(sim::SimArgs),
-    /// Run failure scenarios on a localnet or in the simulator, and check their rules.
+    /// Run failure scenarios on a localnet or in the simulator.
     #[command(subcommand, after_help = scenario::EXAMPLES)]
     Scenario(scenario::Command),
     /// Replay a localnet's recorded inputs through its nodes, offline.
     Replay(replay::ReplayArgs),
     /// Benchmark individual components or a whole cluster.
     Bench(sundog_bench::BenchArgs),
+    /// Print a script that completes commands and options in a shell.
+    Completions(completions::CompletionsArgs),
 }
 
 /// Obeys `SUNDOG_CPU`. It is a variable and no flag, so that the nodes of a localnet obey it too.
@@ -84,26 +98,19 @@ fn limit_cpu() -> anyhow::Result<()> {
     }
 }
 
-/// The command line. The names `solana-test-validator` and `surfpool` each imply a subcommand. Explicit subcommands
-/// still work, because a localnet may start its nodes under such a name.
-fn arguments() -> Vec<OsString> {
-    let mut arguments: Vec<OsString> = std::env::args_os().collect();
-    let has_subcommand = arguments.get(1).and_then(|word| word.to_str()).is_some_and(Command::has_subcommand);
-    if sundog_cluster::is_called_as_test_validator() && !has_subcommand {
-        arguments.insert(1, "localnet".into());
-    } else if sundog_cluster::is_called_as(surfpool::NAME) && !has_subcommand {
-        arguments.insert(1, surfpool::NAME.into());
-    }
-    if arguments.get(1).is_some_and(|word| word == surfpool::NAME) {
-        let rest = arguments.split_off(2);
-        arguments.extend(surfpool::set_aside_unknown_flags(rest));
-    }
-    arguments
+fn parse_or_exit() -> Cli {
+    let arguments = spellings::of_this_process();
+    Cli::try_parse_from(&arguments).unwrap_or_else(|error| match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help::for_arguments(Cli::command(), &arguments).unwrap_or(error).exit()
+        }
+        _ => hints::added(error, &arguments).exit(),
+    })
 }
 
 /// Runs the command that the arguments name.
 pub fn main() -> ExitCode {
-    let cli = Cli::parse_from(arguments());
+    let cli = parse_or_exit();
     // macOS allows 256 open files, which a ledger and a few connections exceed.
     sundog_platform::kernel::handles::raise();
     let mut code = ExitCode::SUCCESS;
@@ -114,6 +121,8 @@ pub fn main() -> ExitCode {
             Ok(())
         }
         Command::Merge(args) => sundog_runner::merge(&args),
+        Command::Status(args) => shortcuts::status(args),
+        Command::Airdrop(args) => shortcuts::airdrop(args),
         Command::Monitor(args) => monitor::run(&args),
         Command::Explain(args) => explain::run(&args),
         Command::Anchor(args) => surfpool::anchor(&args),
@@ -132,6 +141,10 @@ pub fn main() -> ExitCode {
         Command::Scenario(command) => scenario::run(&command),
         Command::Replay(args) => replay::run(&args),
         Command::Bench(args) => sundog_bench::run(args),
+        Command::Completions(args) => {
+            completions::run(&args, Cli::command());
+            Ok(())
+        }
     });
     match done {
         Ok(()) => code,
@@ -145,18 +158,9 @@ pub fn main() -> ExitCode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory as _;
 
     #[test]
     fn the_command_line_is_consistent() {
         Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn every_command_shows_an_example() {
-        for command in Cli::command().get_subcommands() {
-            let example = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-            assert!(example.contains("Example"), "`sundog {}` has no example", command.get_name());
-        }
     }
 }

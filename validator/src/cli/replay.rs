@@ -3,10 +3,10 @@
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use std::path::{Path, PathBuf};
-use sundog_cluster::{Layout, member::USUAL_DIR};
+use sundog_cluster::{Layout, member};
 use sundog_faults::notation;
 use sundog_shell::recording::{Ending, Played, play, recordings};
-use sundog_terminal::{invocation::meant, say, say_json};
+use sundog_terminal::{progress::Spinner, say, say_json};
 use sundog_types::Slot;
 
 /// Arguments of `sundog replay`.
@@ -20,9 +20,8 @@ Examples:
   gdb -ex 'rbreak replay_breakpoint' -ex run --args sundog replay localnet --node 2 --break-at 118"
 )]
 pub struct ReplayArgs {
-    /// A localnet directory, a ledger directory, or a single recording.
-    #[arg(default_value = USUAL_DIR)]
-    dir: PathBuf,
+    /// A localnet directory, a ledger directory, or a single recording. Default: the nearest localnet.
+    dir: Option<PathBuf>,
     /// Replay only this node: 2 or node-2.
     #[arg(long, value_parser = notation::node)]
     node: Option<usize>,
@@ -55,16 +54,21 @@ fn files(dir: &Path, only: Option<usize>) -> Vec<PathBuf> {
 
 pub fn run(args: &ReplayArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off,sundog_shell=warn");
-    let (files, mut all) = (files(&meant(&args.dir), args.node), Vec::new());
+    let dir = member::directory(args.dir.as_deref());
+    let (files, mut all) = (files(&dir, args.node), Vec::new());
     let of = args.node.map(|node| format!(" of node {node}")).unwrap_or_default();
     ensure!(
         !files.is_empty(),
         "{} contains no recording{of}; create one with `sundog localnet --record`",
-        args.dir.display()
+        dir.display()
     );
     for path in files {
         let file = path.display().to_string();
+        // A spinner would garble the log, and the prompt of a debugger.
+        let is_quiet = args.break_at.is_none() && std::env::var_os("RUST_LOG").is_none();
+        let spinner = is_quiet.then(|| Spinner::start(format!("replaying {file}")));
         let played = play(&path, args.break_at.map(Slot::new)).with_context(|| format!("{file} cannot be replayed"))?;
+        drop(spinner);
         let Played { inputs, blocks, slot, bank_hash, root, .. } = &played;
         let verdict = match played.ending {
             Ending::End => "the same as recorded",

@@ -14,9 +14,10 @@ use sundog_terminal::say;
 /// Arguments of `sundog validator`.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  sundog validator --identity id.json --vote-account vote.json --genesis genesis.bin --ledger ledger
+  sundog validator --identity id.json --ledger ledger --entrypoint HOST:8000
+  sundog validator --print-config > validator.toml
   sundog validator --config validator.toml
-  sundog validator --print-config > validator.toml")]
+  sundog validator --identity id.json --vote-account vote.json --genesis genesis.bin --ledger ledger")]
 pub struct ValidatorArgs {
     /// A TOML file with settings; flags and environment variables take precedence.
     #[arg(long, value_name = "FILE", env = "SUNDOG_CONFIG")]

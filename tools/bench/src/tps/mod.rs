@@ -70,7 +70,7 @@ pub struct TpsArgs {
     /// How long to send transactions, in seconds.
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Raise the rate from --rate until latency or losses are too high, print that knee, then try twice the rate.
+    /// Raise the rate from --rate until latency or losses are too high, print that rate, then try twice as much.
     #[arg(long)]
     find: bool,
     /// With --find, search this many times and report the median.

@@ -16,7 +16,7 @@ use std::{
 };
 use sundog_cluster::{
     Cluster, Layout,
-    member::{USUAL_DIR, dir_flag},
+    member::{dir_flag, directory},
 };
 use sundog_shell::run::spy::Spy;
 use sundog_terminal::{json, say, screen::Screen};
@@ -56,7 +56,7 @@ JSON for a graph (--graph FILE.svg --json):
 A number above 2^53 is also included as a string, such as \"stake_text\" next to \"stake\".
 
 Examples:
-  sundog gossip                                     (the localnet running in ./localnet)
+  sundog gossip                                     (the running localnet)
   sundog gossip --watch
   sundog gossip --entrypoint 10.0.0.5:8001 --timeout 60
   sundog gossip --num 3 --json
@@ -66,7 +66,7 @@ pub struct GossipArgs {
     /// --dir, or else 127.0.0.1:8000.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with = "graph")]
     entrypoint: Vec<String>,
-    /// The localnet's directory. Default: localnet.
+    /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
     /// Exit after at most this many seconds. Default: 15, or 60 for a public entrypoint, or no limit with --watch.
@@ -91,8 +91,8 @@ pub struct GossipArgs {
 }
 
 impl GossipArgs {
-    fn localnet(&self) -> &Path {
-        self.dir.as_deref().unwrap_or_else(|| Path::new(USUAL_DIR))
+    fn localnet(&self) -> PathBuf {
+        directory(self.dir.as_deref())
     }
 }
 
@@ -102,7 +102,7 @@ impl GossipArgs {
 /// One line with the cause and one with the remedy.
 pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
     if let Some(file) = &args.graph {
-        return graph::run(file, args.localnet(), args.json);
+        return graph::run(file, &args.localnet(), args.json);
     }
     let wanted = args.pubkey.as_deref().map(identity).transpose()?;
     let entrypoints = entrypoints(args)?;
@@ -132,8 +132,12 @@ fn identity(text: &str) -> anyhow::Result<Pubkey> {
 
 /// The addresses to start from.
 fn entrypoints(args: &GossipArgs) -> anyhow::Result<Vec<SocketAddr>> {
-    let usual = || match Cluster::read(&Layout::new(args.localnet()).cluster()) {
-        Ok(localnet) => members(&localnet, args.localnet()),
+    entrypoints_in(args, &args.localnet())
+}
+
+fn entrypoints_in(args: &GossipArgs, dir: &Path) -> anyhow::Result<Vec<SocketAddr>> {
+    let usual = || match Cluster::read(&Layout::new(dir).cluster()) {
+        Ok(localnet) => members(&localnet, dir),
         // A user who names a localnet wants no other cluster.
         Err(error) if args.dir.is_some() => Err(error),
         Err(_) => Ok(vec![USUAL_ENTRYPOINT.to_owned()]),
@@ -283,9 +287,9 @@ mod tests {
 
     #[test]
     fn without_a_localnet_the_usual_address_is_asked() {
-        let found = entrypoints(&args(&[])).expect("an address");
-        assert_eq!(found, [USUAL_ENTRYPOINT.parse().expect("an address")]);
         let directory = tempfile::tempdir().expect("a directory");
+        let found = entrypoints_in(&args(&[]), directory.path()).expect("an address");
+        assert_eq!(found, [USUAL_ENTRYPOINT.parse().expect("an address")]);
         let dir = directory.path().to_str().expect("UTF-8");
         let error = entrypoints(&args(&["--dir", dir])).expect_err("no localnet where one was named").to_string();
         assert!(error.contains("no localnet is running"), "{error}");

@@ -12,7 +12,7 @@ use std::{
 };
 use sundog_cluster::{
     Cluster, ClusterNode, Layout,
-    member::{USUAL_DIR, awake},
+    member::{awake, directory},
 };
 use sundog_net::client::Client;
 use sundog_shell::run::written::{Written, WrittenAccount};
@@ -41,9 +41,9 @@ pub struct DiffArgs {
     one: String,
     /// The node to compare it with.
     other: String,
-    /// The localnet's directory.
-    #[arg(long, value_name = "DIR", default_value = USUAL_DIR)]
-    dir: PathBuf,
+    /// The localnet's directory. Default: the nearest localnet, here or above.
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -71,8 +71,9 @@ struct Report {
 }
 
 pub fn run(args: &DiffArgs) -> anyhow::Result<()> {
-    let cluster = Cluster::read(&Layout::new(&args.dir).cluster())?;
-    let [one, other] = [&args.one, &args.other].map(|node| awake(&cluster, &args.dir, node));
+    let dir = directory(args.dir.as_deref());
+    let cluster = Cluster::read(&Layout::new(&dir).cluster())?;
+    let [one, other] = [&args.one, &args.other].map(|node| awake(&cluster, &dir, node));
     let (one, other) = (one?, other?);
     if one.name == other.name {
         bail!("both are {}; specify two different nodes", one.name);

@@ -27,13 +27,13 @@ const WIDTH: usize = 100;
 /// Arguments of `sundog ledger`.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  sundog ledger verify localnet/node-0/ledger               (a stopped node; also list, accounts, repair)
+  sundog ledger shreds 120    (node 0 of the running localnet)
+  sundog ledger diff 120 node-0 node-2    (where two nodes diverge)
+  sundog ledger verify localnet/node-0/ledger
+  sundog ledger list localnet/node-0/ledger --from 100
   sundog ledger block localnet/node-0/ledger 120
-  sundog ledger shreds 120                                  (node 0 of the running localnet)
-  sundog ledger shreds 120 --node node-2 --json
-  sundog ledger shreds 120 --ledger localnet/node-0/ledger  (a stopped node)
-  sundog ledger diff 120 node-0 node-2                      (where two nodes diverge)
-  sundog ledger renew localnet/node-2/ledger                (a node whose damaged ledger keeps it from starting)")]
+  sundog ledger accounts localnet/node-0/ledger --owner PROGRAM
+  sundog ledger repair localnet/node-0/ledger")]
 pub struct LedgerArgs {
     #[command(subcommand)]
     verb: Verb,
@@ -65,6 +65,7 @@ enum Verb {
   sundog ledger shreds 120
   sundog ledger shreds 120 --node node-2 --width 160
   sundog ledger shreds 120 --url http://127.0.0.1:8902 --json")]
+#[command(mut_arg("url", |url| url.help("Query the node at this metrics URL instead")))]
 struct ShredsArgs {
     /// The slot to show.
     slot: u64,

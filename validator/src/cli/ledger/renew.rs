@@ -3,18 +3,18 @@
 use clap::Args;
 use std::path::PathBuf;
 use sundog_storage::ledger_files::renew::renew;
-use sundog_terminal::say;
+use sundog_terminal::{progress, say};
 
 /// Arguments of `sundog ledger renew`.
 #[derive(Args)]
-#[command(after_help = "The node's identity and tower file stay in place, so it still honors its lockouts.
+#[command(
+    after_help = "The node's identity and tower file stay in place, so it still honors its lockouts. Start the node
+again afterward. If its peers no longer have the oldest blocks, copy the ledger of another stopped node with --from.
 
 Examples:
   sundog ledger renew localnet/node-2/ledger
-  sundog localnet restart 2
-
-  If the peers no longer have the oldest blocks, copy the ledger of another stopped node:
-  sundog ledger renew localnet/node-2/ledger --from localnet/node-1/ledger")]
+  sundog ledger renew localnet/node-2/ledger --from localnet/node-1/ledger"
+)]
 pub struct RenewArgs {
     /// The ledger directory of a stopped node.
     ledger: PathBuf,
@@ -24,7 +24,7 @@ pub struct RenewArgs {
 }
 
 pub fn run(args: &RenewArgs) -> anyhow::Result<()> {
-    let aside = renew(&args.ledger, args.from.as_deref())?;
+    let aside = progress::during("renewing the ledger", || renew(&args.ledger, args.from.as_deref()))?;
     let then = match &args.from {
         Some(from) => format!("the ledger is now a copy of {}", from.display()),
         None => "it will fetch everything from its peers".to_owned(),

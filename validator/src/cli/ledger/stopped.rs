@@ -6,6 +6,7 @@ use std::{path::PathBuf, sync::Arc};
 use sundog_ledger::Ledger;
 use sundog_runtime::{Bank, RestoreError, RootedAccounts};
 use sundog_storage::{ledger_files::renew::has_files, store::FjallStore};
+use sundog_terminal::progress;
 use sundog_types::store::Store;
 
 #[derive(Args)]
@@ -25,7 +26,7 @@ impl Stopped {
             "{} contains no ledger; pass a node's ledger, such as localnet/node-0/ledger",
             self.ledger.display()
         );
-        Ok(Arc::new(FjallStore::open(&self.ledger)?))
+        Ok(Arc::new(progress::during("opening the ledger", || FjallStore::open(&self.ledger))?))
     }
 
     pub fn open(&self) -> anyhow::Result<Ledger> {
@@ -35,5 +36,5 @@ impl Stopped {
 
 /// The rooted bank, once its accounts are checked against its lattice hash.
 pub fn bank(store: &Arc<dyn Store>) -> Result<Arc<Bank>, RestoreError> {
-    Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(store))))
+    progress::during("checking the accounts", || Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(store)))))
 }

@@ -6,7 +6,7 @@ use serde::Serialize;
 use std::sync::Arc;
 use sundog_ledger::{Block, Ledger, LedgerError, SlotMeta};
 use sundog_storage::{ledger_files::renew::renew, store::OpenError};
-use sundog_terminal::{invocation::quoted, say, say_json};
+use sundog_terminal::{invocation::quoted, progress::Spinner, say, say_json};
 use sundog_types::{Hash, Slot, sign::Verifier, store::Store};
 
 /// Rows that are removed at once.
@@ -42,6 +42,7 @@ pub fn repair(args: &Stopped) -> anyhow::Result<()> {
         (Some(_), Some(slot)) => {
             let store = args.store()?;
             let ledger = Ledger::new(Arc::clone(&store));
+            let _spinner = Spinner::start("removing the damaged blocks");
             while let Some(batch) = Some(ledger.purge(slot.next(), PURGED_AT_ONCE)?).filter(|batch| !batch.is_empty()) {
                 store.commit(&batch, true)?;
             }
@@ -90,6 +91,7 @@ fn examine(args: &Stopped) -> anyhow::Result<Report> {
 
 fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
     let (ledger, mut bank, mut lamports) = (Ledger::new(Arc::clone(store)), stopped::bank(store)?, 0);
+    let spinner = Spinner::start("adding up the balances");
     let stated = bank.hash();
     Arc::get_mut(&mut bank).expect("nobody else has it").set_hard_forks(ledger.restarts()?.forks);
     ensure!(
@@ -114,6 +116,7 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
     let (lowest, verifier) = (lowest.max(first_shred.saturating_add(is_cut.into())), Verifier::of_keys());
     let authority = bank.cheat_authority();
     while let Some(expected) = next.filter(|expected| expected.slot >= lowest) {
+        spinner.step(format!("verifying slot {}, down to slot {lowest}", expected.slot));
         let (parent, transactions) = expected.check(&ledger, &verifier, authority).map_err(|error| {
             // Rows cannot be removed from a file that cannot be read.
             report.damaged_slot =

@@ -24,7 +24,8 @@ Examples:
   sundog light follow
   sundog light prove SIGNATURE --finalized
   sundog light balance ADDRESS --by all-accounts
-  sundog light follow --url http://any:8899 --checkpoint $(sundog light checkpoint --url http://trusted:8899)"
+  sundog light checkpoint --url http://trusted:8899
+  sundog light follow --url http://any:8899 --checkpoint EPOCH:HASH"
 )]
 pub struct LightArgs {
     #[command(subcommand)]
@@ -62,6 +63,7 @@ enum Verb {
     },
     /// Prove that a transaction is in a confirmed block.
     Prove {
+        /// The transaction's signature.
         #[arg(value_parser = base58::<Signature>)]
         signature: Signature,
         /// Also prove that the block is finalized.
@@ -70,6 +72,7 @@ enum Verb {
     },
     /// Prove the balance of an account as of one block.
     Balance {
+        /// The account's address.
         #[arg(value_parser = base58::<Pubkey>)]
         address: Pubkey,
         /// The proof method. Solana has no compact proof of a balance.

@@ -1,0 +1,180 @@
+//! What `-h` shows of the largest commands, and the examples of commands that bring none.
+
+/// Subcommands and options that serve one task.
+pub struct Group {
+    pub heading: &'static str,
+    /// These each get a row with their first sentence.
+    pub rows: &'static str,
+    /// These are only named, after a label.
+    pub lists: &'static [(&'static str, &'static str)],
+}
+
+/// In a list, this stands for the subcommands that the page names nowhere else.
+pub const REST: &str = "*";
+
+impl Group {
+    pub fn names(&self) -> impl Iterator<Item = &'static str> {
+        let lists = self.lists.iter().map(|(_, names)| *names);
+        lists.chain([self.rows]).flat_map(str::split_whitespace).filter(|name| *name != REST)
+    }
+}
+
+const fn rows(heading: &'static str, rows: &'static str) -> Group {
+    Group { heading, rows, lists: &[] }
+}
+
+const fn lists(heading: &'static str, lists: &'static [(&'static str, &'static str)]) -> Group {
+    Group { heading, rows: "", lists }
+}
+
+/// The pages that are grouped by hand. What a page does not name is left to `--help`.
+pub const GROUPED: &[(&str, &[Group])] = &[
+    ("sundog", SUNDOG),
+    ("sundog localnet", LOCALNET),
+    ("sundog validator", VALIDATOR),
+    ("sundog genesis", GENESIS),
+    ("sundog surfpool start", SURFPOOL),
+    ("sundog ledger", LEDGER),
+    ("sundog sim", SIM),
+    ("sundog scenario run", SCENARIO_RUN),
+    ("sundog bench", BENCH),
+];
+
+const SUNDOG: &[Group] = &[
+    rows("Build and test an app", "localnet status airdrop explain anchor"),
+    rows("Rehearse failures", "scenario sim replay"),
+    rows("Watch consensus", "monitor tower forks gossip"),
+    lists(
+        "More",
+        &[("Index and verify", "export light"), ("Run validators", "validator genesis keygen ledger"), ("Other", REST)],
+    ),
+];
+
+const LOCALNET: &[Group] = &[
+    rows("Everyday commands", "start stop status airdrop dashboard logs"),
+    Group {
+        heading: "Options for starting",
+        rows: "--instant --fast --validators --alpenglow --cheatcodes --fork --faults --reset --rpc-port --dir",
+        lists: &[("Load at genesis", "--bpf-program --account --clone --snapshot")],
+    },
+    lists(
+        "More commands",
+        &[
+            ("Nodes", "kill restart pause resume add"),
+            ("Faults", "partition link lag skip equivocate flood heal"),
+            ("State", "save restore export-snapshot record"),
+            ("Cheatcodes", "set-account set-token-account write-program time-travel"),
+        ],
+    ),
+];
+
+const VALIDATOR: &[Group] = &[
+    rows("Keys and storage", "--identity --vote-account --ledger"),
+    rows("Join a cluster", "--entrypoint --genesis --expected-genesis-hash"),
+    rows("Serve", "--bind-address --gossip-port --rpc-port --grpc-port"),
+    rows("Configure", "--config --log"),
+];
+
+const GENESIS: &[Group] = &[
+    rows("Validators and output", "--validator --faucet --out --force"),
+    rows("Chain", "--slot-ms --slots-per-epoch --alpenglow"),
+    rows("Programs and accounts", "--bpf-program --account --clone --url"),
+];
+
+const SURFPOOL: &[Group] = &[
+    rows("Run", "--port --slot-time --daemon --ci"),
+    rows("Fork a cluster", "--rpc-url --network --offline"),
+    rows("Programs and accounts", "--no-deploy --airdrop --snapshot"),
+];
+
+const LEDGER: &[Group] = &[
+    rows("Query running nodes", "shreds diff"),
+    rows("Read a stopped node's ledger", "list block accounts verify"),
+    rows("Fix a damaged ledger", "repair renew"),
+];
+
+const SIM: &[Group] = &[
+    rows("Run a cluster", "--seed --nodes --slots --loss --alpenglow --page"),
+    rows("Search for violations", "--scenario --seeds --whole"),
+    rows("Study one protocol", "turbine gossip"),
+];
+
+const SCENARIO_RUN: &[Group] = &[
+    rows("What to run, and where", "scenarios --on --seed --jobs"),
+    rows("Consensus", "--alpenglow --compare"),
+    rows("Results", "--report --json"),
+];
+
+const BENCH: &[Group] = &[
+    rows("Measure a cluster", "tps growth join"),
+    lists(
+        "Measure a component",
+        &[
+            ("Proof of History", "poh verify"),
+            ("Turbine", "shred recover merkle tree"),
+            ("Execution", "sigverify execute block"),
+            ("Other", REST),
+        ],
+    ),
+    rows("Options", "--measure --json"),
+];
+
+/// Examples of subcommands that would be too many for their parent's help, or that scenario files share.
+pub const EXAMPLES: &str = "\
+sundog status
+sundog status --json
+sundog airdrop 0.5 ADDRESS
+sundog airdrop 10 wallet.json
+sundog localnet status --json
+sundog localnet airdrop 10 ADDRESS
+sundog localnet dashboard
+sundog localnet record incident.html --seconds 30
+sundog localnet logs 2 -n 1000
+sundog localnet save funded
+sundog localnet restore funded
+sundog localnet down
+sundog localnet stop 2 --for 10s
+sundog localnet kill 2 --for 10s
+sundog localnet pause 2 --for 20 slots
+sundog localnet resume 2
+sundog localnet lose 2 tower
+sundog localnet restart 2
+sundog localnet restart --hard-fork
+sundog localnet add
+sundog localnet heal
+sundog localnet partition 0,1 2 --for 30s
+sundog localnet equivocate 2 --to 1
+sundog localnet spoil 2 ticks
+sundog localnet skip 2 --for 30s
+sundog localnet withhold 2 votes
+sundog localnet flood transactions --rate 5000 --for 10s
+sundog localnet skew 2 +2000
+sundog localnet slow-disk 2 500
+sundog localnet full-disk 2 --for 10s
+sundog localnet corrupt 2
+sundog localnet foreign 2
+sundog localnet hang-up 0 --for 5s
+sundog localnet truncate 2 25
+sundog localnet diverge 2
+sundog localnet forge 2
+sundog localnet downgrade 2
+sundog localnet set-account ADDRESS --lamports 1000000000
+sundog localnet set-token-account OWNER MINT --amount 5000000
+sundog localnet time-travel --epoch 10
+sundog localnet pause-clock
+sundog localnet resume-clock
+sundog localnet reset-account ADDRESS
+sundog localnet write-program PROGRAM target/deploy/vault.so
+sundog localnet set-program-authority PROGRAM ADDRESS
+sundog localnet export-snapshot state.json
+sundog surfpool stop
+sundog scenario check mine.toml
+sundog bench verify
+sundog bench recover
+sundog bench merkle
+sundog bench tree
+sundog bench sigverify
+sundog bench block
+sundog bench execute
+sundog bench growth --accounts 100000
+sundog bench join --slots 1000";

@@ -1,4 +1,4 @@
-// The npm package in the default setups of Jest and Vitest, with two parallel workers each.
+// The npm package in the default setups of Jest, Vitest and node --test, with two parallel workers each.
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -20,3 +20,11 @@ for (const [runner, ...flags] of [
     assert.doesNotMatch(stderr, /failed to exit|did not exit|close timed out/);
   });
 }
+
+test('node --test runs a localnet in each worker, and exits by itself', async () => {
+  // This variable would make the inner runner report to the outer one.
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+  const flags = ['--test', '--test-concurrency=2', '--test-reporter=tap', 'node/first.test.mjs', 'node/second.test.mjs'];
+  const { stdout } = await promisify(execFile)(process.execPath, flags, { env });
+  assert.match(stdout, /^# pass 2$/m);
+});

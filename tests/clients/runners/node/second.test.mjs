@@ -1,0 +1,2 @@
+// The same test in a second worker.
+import './first.test.mjs';

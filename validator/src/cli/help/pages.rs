@@ -31,6 +31,7 @@ const fn lists(heading: &'static str, lists: &'static [(&'static str, &'static s
 pub const GROUPED: &[(&str, &[Group])] = &[
     ("sundog", SUNDOG),
     ("sundog localnet", LOCALNET),
+    ("sundog test", TEST),
     ("sundog validator", VALIDATOR),
     ("sundog genesis", GENESIS),
     ("sundog surfpool start", SURFPOOL),
@@ -41,7 +42,7 @@ pub const GROUPED: &[(&str, &[Group])] = &[
 ];
 
 const SUNDOG: &[Group] = &[
-    rows("Build and test an app", "localnet status airdrop explain anchor"),
+    rows("Build and test an app", "localnet status airdrop explain test anchor"),
     rows("Rehearse failures", "scenario sim replay"),
     rows("Watch consensus", "monitor tower forks gossip"),
     lists(
@@ -54,7 +55,7 @@ const LOCALNET: &[Group] = &[
     rows("Everyday commands", "start stop status airdrop dashboard logs"),
     Group {
         heading: "Options for starting",
-        rows: "--instant --fast --validators --alpenglow --cheatcodes --fork --faults --reset --rpc-port --dir",
+        rows: "--instant --fast --validators --alpenglow --cheatcodes --fork --conditions --faults --reset --rpc-port --dir",
         lists: &[("Load at genesis", "--bpf-program --account --clone --snapshot")],
     },
     lists(
@@ -66,6 +67,11 @@ const LOCALNET: &[Group] = &[
             ("Cheatcodes", "set-account set-token-account write-program time-travel"),
         ],
     ),
+];
+
+const TEST: &[Group] = &[
+    rows("What to run", "command --conditions --seeds --inject"),
+    rows("In CI", "--shard --report --keep-going --deny-warnings --timeout"),
 ];
 
 const VALIDATOR: &[Group] = &[

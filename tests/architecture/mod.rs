@@ -124,9 +124,9 @@ fn a_stray_arrow_is_found() {
     finds(&rules::arrows(&[Manifest::new("validator/node", node)]), &["sundog-rpc"]);
     let old = "[package]\n[target.'cfg(unix)'.dependencies]\nsundog-os = '1'\nsundog-platform = '1'";
     finds(&rules::arrows(&[Manifest::new("validator", old)]), &["sundog-os"]);
-    let tool = "[package]\n[dependencies]\nsundog-watch = '1'\nsundog-telemetry = '1'";
+    let tool = "[package]\n[dependencies]\nsundog-scenario = '1'\nsundog-telemetry = '1'";
     for folder in ["validator/node", "validator/os", "validator/shell"] {
-        finds(&rules::arrows(&[Manifest::new(folder, tool)]), &["sundog-watch, a tool"]);
+        finds(&rules::arrows(&[Manifest::new(folder, tool)]), &["sundog-scenario, a tool"]);
     }
     let fine = "[package]\n[dependencies]\nsundog-ledger = '1'\nsundog-types = '1'";
     finds(&rules::arrows(&[Manifest::new("api/rpc", fine)]), &[]);

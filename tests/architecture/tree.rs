@@ -44,7 +44,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/net",
         Io::Yes,
-        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage validator/faults validator/telemetry tools/watch",
+        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage validator/faults validator/telemetry validator/watch",
     ),
     (
         "validator/shell",
@@ -54,18 +54,18 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
     ("validator/telemetry", Io::No, "chain/types"),
     ("validator/faults", Io::No, "chain/types validator/telemetry"),
-    ("tools/watch", Io::No, "validator/telemetry"),
+    ("validator/watch", Io::No, "validator/telemetry"),
     ("tools/scenario", Io::No, "chain/types chain/cheats validator/telemetry validator/faults"),
     (
         "tools/sim",
         Io::No,
-        "protocols chain/ validator/node validator/telemetry validator/faults tools/watch tools/scenario",
+        "protocols chain/ validator/node validator/telemetry validator/faults validator/watch tools/scenario",
     ),
-    ("tools/terminal", Io::Yes, "validator/os validator/net validator/telemetry tools/watch"),
+    ("tools/terminal", Io::Yes, "validator/os validator/net validator/telemetry validator/watch"),
     (
         "tools/cluster",
         Io::Yes,
-        "poh chain/ api/rpc validator/net validator/storage validator/os validator/telemetry validator/faults tools/watch tools/scenario tools/terminal tools/gateway",
+        "poh chain/ api/rpc validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway",
     ),
     ("tools/gateway", Io::Yes, "chain/types validator/net validator/storage"),
     ("tools/runner", Io::Yes, "validator/net validator/storage tools/terminal tools/gateway tools/cluster"),
@@ -73,10 +73,6 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/"),
 ];
-
-/// The only dependency on `tools/` from below. The released `sundog_net::page::router` serves the dashboard's HTML, and
-/// has no parameter through which the binary could pass it.
-const TOOLS_EXCEPTION: (&str, &str) = ("validator/net", "tools/watch");
 
 /// What `protocols` stands for in [`CRATES`].
 const PROTOCOLS: [&str; 6] = ["poh", "tower", "votor", "gossip", "turbine", "gulfstream"];
@@ -115,7 +111,7 @@ pub fn may_use(user: &str, used: &str) -> bool {
 /// Whether a dependency points from the validator or a library up into `tools/`. No row of [`CRATES`] can allow that.
 pub fn points_up(user: &str, used: &str) -> bool {
     let is_above = user.starts_with("tools/") || matches!(user, "validator" | "tests");
-    used.starts_with("tools/") && !is_above && (user, used) != TOOLS_EXCEPTION
+    used.starts_with("tools/") && !is_above
 }
 
 /// The role of a source file in its crate.

@@ -65,8 +65,13 @@ class Signatures:
             for member in (self.index[str(number)] for number in impl["items"]):
                 if member["visibility"] == "public":
                     yield from self.item(member, (*path, member["name"]))
-        elif not impl["is_synthetic"]:
+        elif not impl["is_synthetic"] and self.is_public(impl["trait"]):
             yield f"{'::'.join(path)}: impl {self.show(impl['trait'])} for {self.show(impl['for'])}"
+
+    def is_public(self, trait: Json) -> bool:
+        """Whether other programs can use a trait. Those of other crates are not in the index."""
+        item = self.index.get(str(trait["id"]))
+        return item is None or item["visibility"] == "public"
 
     def show(self, value: Any) -> str:
         """A type as compact text. It is for comparing, so only the common forms look like Rust."""

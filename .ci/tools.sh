@@ -1,9 +1,7 @@
 # Shared by .ci/run and .ci/full: the build settings, and installing what a bare machine lacks.
 
-# Nothing is built twice here, so each crate is compiled as one part for each core. That is a third less work than with
-# the profile's own settings, which suit a rebuild after an edit. The wrappers lint our crates as they are compiled.
-export CARGO_INCREMENTAL=0 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=2 CARGO_PROFILE_RELEASE_LTO=off
-export RUSTC_WRAPPER="$PWD/.ci/plain" RUSTC_WORKSPACE_WRAPPER="$PWD/.ci/rustc"
+# The build is the one that users get. This wrapper only adds lints to it.
+export CARGO_INCREMENTAL=0 RUSTC_WORKSPACE_WRAPPER="$PWD/.ci/rustc"
 # Most tests that start processes wait for them, so four run at a time even on two cores.
 export RUST_TEST_THREADS=4
 

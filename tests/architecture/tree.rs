@@ -51,6 +51,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         Io::Yes,
         "protocols chain/ api/rpc api/geyser validator/node validator/net validator/storage validator/os validator/faults validator/telemetry",
     ),
+    ("validator/alloc", Io::Yes, "validator/os"),
     ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
     ("validator/telemetry", Io::No, "chain/types"),
     ("validator/faults", Io::No, "chain/types validator/telemetry"),

@@ -1,10 +1,7 @@
 //! The `sundog` command.
 
 use std::process::ExitCode;
-use sundog_platform::kernel::memory::Allocator;
-
-#[global_allocator]
-static ALLOCATOR: Allocator = Allocator;
+use sundog_alloc as _;
 
 fn main() -> ExitCode {
     sundog_validator::cli::main()

@@ -1,0 +1,16 @@
+//! Installs the global allocator of the `sundog` binary.
+//!
+//! # Design
+//! Every allocation goes through functions that are compiled into the crate that declares the allocator. The binary's own
+//! crate is not optimized, so the declaration lives here.
+//!
+//! # Invariants
+//! - Only the binary links this crate, which leaves tests free to install another allocator.
+//!
+//! # What this crate does not know
+//! How memory is allocated.
+
+use sundog_platform::kernel::memory::Allocator;
+
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;

@@ -82,8 +82,8 @@ pub fn assert_agreement(localnet: &Localnet, nodes: usize) {
     }
 }
 
-#[test]
-fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
+#[cfg_attr(feature = "full", test)]
+pub fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
     let directory = tempfile::tempdir().expect("a directory");
     // With a limited ledger, a new node joins by state sync.
     let localnet = start(directory.path(), &["--cheatcodes", "--faults", "--limit-ledger-size"]);
@@ -122,8 +122,8 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
     assert!(proven["lamports"] == 7 * SOL && proven["slot"].as_u64() < Some(YEAR), "{proven}");
 }
 
-#[test]
-fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_change_nothing() {
+#[cfg_attr(feature = "full", test)]
+pub fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_change_nothing() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(directory.path(), &["--cheatcodes", "--validators", "2"]);
     let target = address(1);
@@ -161,8 +161,8 @@ fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_
     assert!(call(&localnet, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("halted")));
 }
 
-#[test]
-fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_without_cheatcodes() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_without_cheatcodes() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(&directory.path().join("net"), &["--cheatcodes"]);
     let ports = || (0..3).map(|node| url(&localnet, node)).collect::<Vec<_>>();

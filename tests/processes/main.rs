@@ -1,51 +1,51 @@
 //! Real processes on loopback, controlled through the program's own commands. Everything is polled until a deadline.
 
 mod agave;
-mod alpenglow;
+pub mod alpenglow;
 mod bench;
 mod brought;
 #[cfg(feature = "full")]
 mod catching_up;
-mod cheats;
+pub mod cheats;
 mod conditions;
-mod epochs;
-mod explain;
-mod foreign_genesis;
+pub mod epochs;
+pub mod explain;
+pub mod foreign_genesis;
 mod forking;
-mod gossip;
+pub mod gossip;
 mod halts;
-mod hands;
-mod instant;
-mod joining;
-mod kept;
+pub mod hands;
+pub mod instant;
+pub mod joining;
+pub mod kept;
 #[cfg(feature = "full")]
 mod kills;
-mod latest;
+pub mod latest;
 #[cfg(feature = "full")]
 mod leaders;
 #[cfg(feature = "full")]
 mod ledgers;
-mod light;
-mod partitions;
+pub mod light;
+pub mod partitions;
 mod program;
-mod readers;
+pub mod readers;
 mod released;
 mod restart;
 mod resumed;
 mod rules;
 mod scenarios;
 mod sim;
-mod spy;
+pub mod spy;
 #[cfg(target_os = "linux")]
 mod stalled_disk;
-mod state_sync;
+pub mod state_sync;
 mod stranger;
-mod sync_refusals;
+pub mod sync_refusals;
 mod test_validator;
-mod towers;
-mod verbs;
+pub mod towers;
+pub mod verbs;
 mod waited;
-mod warped;
+pub mod warped;
 
 use program::{Localnet, run, until};
 use serde_json::{Value, json};
@@ -130,8 +130,8 @@ fn identities(list: &Value, key: &str) -> BTreeSet<String> {
     list.as_array().into_iter().flatten().filter_map(|node| Some(node[key].as_str()?.to_owned())).collect()
 }
 
-#[test]
-fn seven_nodes_with_a_fanout_of_two_use_three_layers_of_the_tree_and_the_timeline_shows_them() {
+#[cfg_attr(feature = "full", test)]
+pub fn seven_nodes_with_a_fanout_of_two_use_three_layers_of_the_tree_and_the_timeline_shows_them() {
     let directory = tempfile::tempdir().expect("a directory");
     let equal = ["100"; 7].join(",");
     let mut localnet = Localnet::start(directory.path(), &["--stakes", &equal, "--fanout", "2"]);

@@ -60,8 +60,8 @@ fn refused(localnet: &Localnet, verb: &[&str]) -> String {
     ended.stderr
 }
 
-#[test]
-fn halves_finalize_nothing_a_minority_neither_and_healed_they_go_on_as_one() {
+#[cfg_attr(feature = "full", test)]
+pub fn halves_finalize_nothing_a_minority_neither_and_healed_they_go_on_as_one() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast", "--faults"]);
     localnet.wait_until_ready();

@@ -34,8 +34,8 @@ fn run_to_arrival(world: &mut World, host: usize) {
     holds(world);
 }
 
-#[test]
-fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_catch_up_in_bulk() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_catch_up_in_bulk() {
     let mut world = with_newcomer(61);
     run_cluster_to(&mut world, 1_000);
     world.kill(2);
@@ -55,8 +55,8 @@ fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_catch_
     assert!(newcomer.iter().all(|(slot, hash)| old.get(slot).is_none_or(|other| other == hash)));
 }
 
-#[test]
-fn a_node_killed_in_the_middle_of_catching_up_goes_on_where_it_was() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_node_killed_in_the_middle_of_catching_up_goes_on_where_it_was() {
     let mut world = with_newcomer(62);
     run_cluster_to(&mut world, 600);
     world.start(NEWCOMER);
@@ -80,8 +80,8 @@ fn a_node_killed_in_the_middle_of_catching_up_goes_on_where_it_was() {
 
 /// Servers write their root to disk only from time to time, but tell peers the newest one. So they also serve rooted
 /// blocks that are not marked as rooted on disk yet.
-#[test]
-fn honest_servers_are_never_blamed_wherever_their_roots_stand() {
+#[cfg_attr(feature = "full", test)]
+pub fn honest_servers_are_never_blamed_wherever_their_roots_stand() {
     for more in [0, 5, 10] {
         let mut world = with_newcomer(66);
         run_cluster_to(&mut world, 150 + more);
@@ -118,8 +118,8 @@ fn with_one_server_forging_and_one_cutting_blocks_off_it_still_arrives() {
     arrives_among(64, [SyncFault::Forges, SyncFault::CutsOff]);
 }
 
-#[test]
-fn with_one_server_boasting_and_one_forging_it_still_arrives() {
+#[cfg_attr(feature = "full", test)]
+pub fn with_one_server_boasting_and_one_forging_it_still_arrives() {
     arrives_among(65, [SyncFault::Boasts, SyncFault::Forges]);
 }
 

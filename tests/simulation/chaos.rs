@@ -1,5 +1,5 @@
 //! Safety by search: thousands of clusters in which everything goes wrong, and a judge that checks what their nodes
-//! say. docs/guides/chaos.md describes what the search shows and what it does not.
+//! say. tools/sim/README.md describes what the search shows and what it does not.
 
 use sundog_scenario::Without;
 use sundog_validator::sim::votes::{self, Liars, Violation, VotesConfig, VotesOutcome, checker::Standstill};
@@ -75,7 +75,7 @@ fn without_the_threshold_check_nodes_bury_votes_alone() {
     assert!(found.iter().any(|violation| matches!(violation, Violation::Buried { .. })), "{found:?}");
 }
 
-/// The reference's rules allow this; docs/guides/chaos.md explains why.
+/// The reference's rules allow this; tools/sim/README.md explains why.
 #[test]
 fn after_a_torn_ledger_a_node_may_leave_its_fork_without_proof_in_seed_4() {
     let outcome = votes::run(&VotesConfig { seed: 4, torn_ledgers: true, ..VotesConfig::default() });
@@ -100,7 +100,7 @@ fn seeds_69_353_and_1919_go_on_because_versions_come_back() {
 }
 
 /// No node lies, and recovery takes 131 slots, although the rest of the longest lockout and 64 slots more are only 65:
-/// docs/guides/chaos.md explains why.
+/// tools/sim/README.md explains why.
 #[test]
 fn a_promise_that_was_made_deeper_just_after_the_heal_is_waited_out_in_seed_1656_of_five_nodes() {
     let outcome = split(&VotesConfig { seed: 1_656, nodes: Some(5), ..VotesConfig::default() });
@@ -183,7 +183,7 @@ fn a_version_that_was_given_up_in_a_partition_is_fetched_after_it_in_seed_925810
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
 
-/// The reference's rules allow these: docs/guides/chaos.md explains why.
+/// The reference's rules allow these: tools/sim/README.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
     let versions = [15, 4_122, 8_362, 9_668, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, Standstill::Versions));

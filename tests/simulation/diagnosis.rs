@@ -81,8 +81,8 @@ fn every_fault_ends(node: &str, peers: &str) {
     }
 }
 
-#[test]
-fn every_fault_of_node_0_ends() {
+#[cfg_attr(feature = "full", test)]
+pub fn every_fault_of_node_0_ends() {
     every_fault_ends("0", "1,2");
 }
 
@@ -182,8 +182,8 @@ fn a_new_cluster_is_starting_until_it_is_healthy_and_names_its_protocol() {
     }
 }
 
-#[test]
-fn leaders_and_voters_resume_when_the_protocol_allows_it() {
+#[cfg_attr(feature = "full", test)]
+pub fn leaders_and_voters_resume_when_the_protocol_allows_it() {
     let files = [
         include_str!("../scenarios/leaders-wait-behind-invalid-fork.toml"),
         include_str!("../scenarios/diverge-0-restart.toml"),

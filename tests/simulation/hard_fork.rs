@@ -79,13 +79,13 @@ fn search(setup: Setup) {
     }
 }
 
-#[test]
-fn a_hard_fork_keeps_what_tower_bft_confirmed() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_hard_fork_keeps_what_tower_bft_confirmed() {
     search(Setup::default());
 }
 
-#[test]
-fn a_hard_fork_keeps_what_alpenglow_finalized() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_hard_fork_keeps_what_alpenglow_finalized() {
     search(Setup::alpenglow(Scheme::StandIn));
 }
 

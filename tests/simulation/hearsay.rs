@@ -90,8 +90,8 @@ fn a_proof_that_proves_nothing_is_counted_and_forgotten() {
     holds(&world);
 }
 
-#[test]
-fn a_leader_whose_blocks_nobody_gets_stops_making_them_and_goes_on_when_it_is_heard_again() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_leader_whose_blocks_nobody_gets_stops_making_them_and_goes_on_when_it_is_heard_again() {
     let mut world = three(73);
     run_to_root(&mut world, 8);
     let begun = |world: &World| {

@@ -94,8 +94,8 @@ fn without_a_supermajority_nothing_is_hurried_and_with_it_the_payment_is_finaliz
     }
 }
 
-#[test]
-fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
     for protocol in Protocol::ALL {
         let seconds = |is_instant: bool| {
             let file = format!("slots = 80\nload.rate = 20\ncluster = {{ slot-ms = 400, instant = {is_instant} }}");
@@ -109,8 +109,8 @@ fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
     }
 }
 
-#[test]
-fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
+#[cfg_attr(feature = "full", test)]
+pub fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
     let config = ChaosConfig { seed: 2, slots: 50, ..ChaosConfig::default() };
     let scenarios = [
         votes::scenario(&VotesConfig::default()),

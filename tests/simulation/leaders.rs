@@ -312,8 +312,8 @@ fn kill_at_all_moments(seeds: std::ops::Range<u64>) {
     assert!(counts.iter().all(|count| *count > 0), "{counts:?} of {MOMENTS:?}");
 }
 
-#[test]
-fn leaders_killed_in_their_own_slots_never_sign_them_twice_and_the_cluster_goes_on() {
+#[cfg_attr(feature = "full", test)]
+pub fn leaders_killed_in_their_own_slots_never_sign_them_twice_and_the_cluster_goes_on() {
     kill_at_all_moments(500..510);
 }
 

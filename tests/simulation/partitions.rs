@@ -30,8 +30,8 @@ fn parted(world: &mut World, slots: u32, cut: impl FnOnce(&mut World)) -> [Vec<u
     [early, late]
 }
 
-#[test]
-fn two_halves_finalize_nothing_and_together_again_they_agree() {
+#[cfg_attr(feature = "full", test)]
+pub fn two_halves_finalize_nothing_and_together_again_they_agree() {
     for seed in [201, 202, 203] {
         let mut world = cluster(seed, &[500, 500, 500, 500]);
         let [early, late] = parted(&mut world, 100, |world| world.part(&[&[0, 1], &[2, 3]]));
@@ -85,8 +85,8 @@ fn with_one_direction_between_two_of_three_cut_the_third_carries_everything() {
     }
 }
 
-#[test]
-fn a_partition_that_moves_three_times_leaves_one_chain() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_partition_that_moves_three_times_leaves_one_chain() {
     let mut world = cluster(241, &[500, 500, 500, 500]);
     run_to_root(&mut world, 12);
     for groups in [[[0, 1], [2, 3]], [[0, 2], [1, 3]], [[0, 3], [1, 2]]] {

@@ -34,8 +34,8 @@ fn cut_the_power(seed: u64) {
     holds(&world);
 }
 
-#[test]
-fn whatever_moment_the_power_fails_no_vote_breaks_a_lockout_and_no_slot_is_made_twice() {
+#[cfg_attr(feature = "full", test)]
+pub fn whatever_moment_the_power_fails_no_vote_breaks_a_lockout_and_no_slot_is_made_twice() {
     (100..110).for_each(cut_the_power);
 }
 

@@ -14,8 +14,8 @@ fn all_pass(set: &str) {
     }
 }
 
-#[test]
-fn the_cluster_tests_of_agave_pass() {
+#[cfg_attr(feature = "full", test)]
+pub fn the_cluster_tests_of_agave_pass() {
     all_pass("agave");
 }
 

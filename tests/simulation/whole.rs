@@ -5,7 +5,7 @@ use sundog_validator::sim::chaos::{self, ChaosConfig, ChaosOutcome};
 
 /// Asserts that no rule is broken in any of these seeds, and that after the faults all nodes have a new root within 64
 /// slots after the longest lockout that still keeps some apart, and never later than after 640 slots. With leaders that
-/// make two versions the rules promise less (docs/guides/chaos.md), but in none of these seeds does that matter.
+/// make two versions the rules promise less (tools/sim/README.md), but in none of these seeds does that matter.
 #[track_caller]
 fn rules_hold(seeds: std::ops::Range<u64>) {
     for seed in seeds {
@@ -19,8 +19,8 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
 }
 
 /// `.ci/run` searches the first hundred.
-#[test]
-fn rules_hold_in_seeds_from_100() {
+#[cfg_attr(feature = "full", test)]
+pub fn rules_hold_in_seeds_from_100() {
     rules_hold(100..104);
 }
 
@@ -53,8 +53,8 @@ fn a_large_liar_that_leaves_without_proof_can_undo_a_confirmation_in_seed_11548(
 }
 
 /// The other nodes build a full tower above the diverged node's last vote. Its lockouts must not set the deadline.
-#[test]
-fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named() {
+#[cfg_attr(feature = "full", test)]
+pub fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named() {
     let scenario = r#"
         step = [{ at = "slot 40", do = "diverge 1" }, { after = "40 slots", do = "heal" }]
         rules.end = ["the cluster recovers"]"#;
@@ -64,8 +64,8 @@ fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named() {
     assert!(deadline <= outcome.slots && why.contains("node-1 has a bank hash mismatch"), "{why}");
 }
 
-#[test]
-fn an_even_split_over_a_duplicate_block_is_a_halt_with_a_reason() {
+#[cfg_attr(feature = "full", test)]
+pub fn an_even_split_over_a_duplicate_block_is_a_halt_with_a_reason() {
     let scenario = r#"
         step = [{ at = "slot 8", do = "equivocate 0 --to 1,2" }, { after = "60 slots", do = "heal" }]
         rules.end = ["the cluster recovers"]"#;

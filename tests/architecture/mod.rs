@@ -3,6 +3,7 @@
 //!
 //! Each rule is tested twice: it finds nothing in the repository, and it finds a violation planted for it.
 
+mod manual;
 mod rules;
 mod source;
 mod tree;
@@ -96,7 +97,7 @@ fn names_say_what_they_name() {
 
 #[test]
 fn every_dependency_has_its_reason() {
-    holds(&rules::dependencies(&tree::manifests(), &tree::read("docs/reference/dependencies.md")));
+    holds(&rules::dependencies(&tree::manifests(), &tree::read("DEPENDENCIES.md")));
 }
 
 #[test]
@@ -222,18 +223,6 @@ fn an_unexplained_or_stale_dependency_is_found() {
 #[test]
 fn documentation_names_files_that_are_there() {
     holds(&rules::named_files(&tree::pages(), tree::files()));
-}
-
-#[test]
-fn pages_link_to_pages_and_headings_that_are_there() {
-    holds(&rules::links(&tree::pages(), tree::read));
-}
-
-#[test]
-fn a_link_to_nowhere_is_found() {
-    let text = "# Own\n[a](#own), [b](b.md#whats-new), [c](b.md#old), [d](c.md), [e](https://example.org/c.md)";
-    let read = |path: &str| if path == "docs/b.md" { "## What's new\n".to_owned() } else { String::new() };
-    finds(&rules::links(&[("docs/a.md".to_owned(), text.to_owned())], read), &["to b.md#old", "to c.md"]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The rules. Each is a function from the state of the repository to its violations, one sentence for each.
 
+use super::manual::has_heading;
 use super::source;
 use super::tree::{self, File, Kind, Manifest};
 use std::collections::{BTreeMap, BTreeSet};
@@ -320,12 +321,8 @@ pub fn dependencies(manifests: &[Manifest], table: &str) -> Vec<String> {
     let missing = used.iter().filter(|name| !told.contains(**name));
     let stale = told.iter().filter(|name| !used.contains(name.as_str()));
     missing
-        .map(|name| format!("docs/reference/dependencies.md: no row for `{name}`; say why it is here and its licence"))
-        .chain(
-            stale.map(|name| {
-                format!("docs/reference/dependencies.md: a row for `{name}`, which nothing uses; remove it")
-            }),
-        )
+        .map(|name| format!("DEPENDENCIES.md: no row for `{name}`; say why it is here and its licence"))
+        .chain(stale.map(|name| format!("DEPENDENCIES.md: a row for `{name}`, which nothing uses; remove it")))
         .collect()
 }
 
@@ -369,31 +366,6 @@ pub fn places(files: &[File], page: impl Fn(&str) -> String) -> Vec<String> {
                     "{}:{line}: docs/{PROTOCOL}{name}.md has no heading `{heading}`; name one that is there",
                     file.path
                 ));
-            }
-        }
-    }
-    wrong
-}
-
-/// Whether a page has a heading with this anchor.
-fn has_heading(page: &str, anchor: &str) -> bool {
-    let words = |line: &str| line.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "");
-    page.lines().any(|line| line.starts_with('#') && words(line).trim().to_lowercase().replace(' ', "-") == anchor)
-}
-
-/// Every link from one page to another, or to one of its headings, leads somewhere. `read` reads a page by its path.
-pub fn links(pages: &[(String, String)], read: impl Fn(&str) -> String) -> Vec<String> {
-    let mut wrong = Vec::new();
-    for (page, text) in pages {
-        let folder = &page[..page.rfind('/').map_or(0, |slash| slash + 1)];
-        for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            if link.contains("://") || !(file.is_empty() || file.ends_with(".md")) {
-                continue;
-            }
-            let target = if file.is_empty() { text.clone() } else { read(&format!("{folder}{file}")) };
-            if target.is_empty() || !(anchor.is_empty() || has_heading(&target, anchor)) {
-                wrong.push(format!("{page} links to {link}, which is not there; name a page and a heading that are"));
             }
         }
     }

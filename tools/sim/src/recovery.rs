@@ -32,7 +32,7 @@ pub struct Recovery {
     /// descendant.
     pub promised: u64,
     /// The same, counted from the end of the faults and including lockouts created since. A node that does not know yet
-    /// that the faults are over may vote on its own fork once more, which doubles its lockout (docs/guides/chaos.md).
+    /// that the faults are over may vote on its own fork once more, which doubles its lockout (tools/sim/README.md).
     pub promised_since: u64,
 }
 

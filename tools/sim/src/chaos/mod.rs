@@ -67,7 +67,7 @@ pub struct ChaosOutcome {
     /// Slots that recovery was allowed to take.
     pub allowed: Option<u64>,
     /// Whether recovery took longer than allowed or never came. That is a violation unless later lockouts or a stall
-    /// that the protocol permits explain it (docs/guides/chaos.md).
+    /// that the protocol permits explain it (tools/sim/README.md).
     pub late: bool,
     /// The first rule that was broken.
     pub violation: Option<String>,

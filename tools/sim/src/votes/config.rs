@@ -25,7 +25,7 @@ pub struct VotesConfig {
     /// How much stake lies. `None`: drawn from the seed.
     pub liars: Option<Liars>,
     /// Whether a crash also loses the newest blocks of a ledger. The reference's rule for a last vote whose block is
-    /// unknown then lets nodes leave forks without proof (docs/guides/chaos.md), so this is off by default.
+    /// unknown then lets nodes leave forks without proof (tools/sim/README.md), so this is off by default.
     pub torn_ledgers: bool,
     /// A check that honest nodes leave out before they vote.
     pub without: Option<Without>,

@@ -1,4 +1,4 @@
-//! The halts that the protocol permits (docs/guides/chaos.md).
+//! The halts that the protocol permits (tools/sim/README.md).
 
 use super::{
     Checker, Promise,

@@ -438,23 +438,20 @@ pub(crate) mod tests {
         let pairs = lines.next().unwrap_or_default().split(['{', ',']);
         let labels: Vec<&str> = pairs.filter_map(|pair| Some(pair.split_once('=')?.0)).collect();
         let suffix = if kind == "counter" { "_total" } else { "" };
-        format!("| `{name}{suffix}` | {kind} | {} | {help} |\n", labels.join(", "))
+        format!("{name}{suffix},{kind},{},\"{}\"\n", labels.join(" "), help.replace('"', "\"\""))
     }
 
     #[tokio::test]
     async fn the_manual_lists_the_metrics_as_they_are_defined() {
         let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
         rows.sort_by_key(|row| (row.contains("Deprecated"), row.clone()));
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
-        let manual = fs::read_to_string(path).expect("a text");
-        let head = manual.split_inclusive("|---|---|---|---|\n").next().expect("a table");
+        let table = format!("name,type,labels,help\n{}", rows.concat());
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.csv");
         if std::env::var_os("SUNDOG_WRITE_DOCS").is_some() {
-            return fs::write(path, head.to_owned() + &rows.concat()).expect("it can be written");
+            return fs::write(path, table).expect("it can be written");
         }
-        assert!(
-            manual[head.len()..] == rows.concat(),
-            "docs/reference/metrics.md is out of date; run this with SUNDOG_WRITE_DOCS=1"
-        );
+        let listed = fs::read_to_string(path).expect("a text");
+        assert!(listed == table, "docs/reference/metrics.csv is out of date; run this with SUNDOG_WRITE_DOCS=1");
     }
 
     #[tokio::test]

@@ -466,7 +466,8 @@ pub(crate) mod tests {
         });
         for path in pages.chain([repository.join("tests/released/66ceb08/answers.json")]) {
             let text = fs::read_to_string(&path).expect("a text");
-            // What follows `RUST_LOG=` names crates, which begin as metrics do.
+            // The Python package, and the crates that follow `RUST_LOG=`, begin as metrics do.
+            let text = text.replace("sundog_localnet", "");
             let words = text.split_whitespace().filter(|word| !word.contains("RUST_LOG="));
             for word in words.flat_map(|word| word.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c))) {
                 if word.starts_with("sundog_") && !word.contains(|c: char| c.is_uppercase() || c == ':') {

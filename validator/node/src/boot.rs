@@ -1,16 +1,12 @@
 //! Builds a node from what is on disk: the rooted bank, the tower, and machines without any state yet.
 
 use crate::{
+    boot_error::{BootError, RestartError},
     checks::Checks,
     cluster::Cluster,
     compat::inactive::INACTIVE,
     config::{Config, Voter},
-    consensus::{
-        Consensus,
-        alpenglow::{Alpenglow, start::HistoryError},
-        chain_view::Origin,
-        tower::{TowerBft, start::SavedError},
-    },
+    consensus::{Consensus, alpenglow::Alpenglow, chain_view::Origin, tower::TowerBft},
     job::{
         load::last_shred,
         replay::{Tally, meta_of},
@@ -24,7 +20,7 @@ use crate::{
         ledger_replay::{LedgerReplay, STORED_SLOTS_MAX},
         progress::Frozen,
     },
-    restart::{self, RestartError, RestartOrder, WayBack},
+    restart::{self, RestartOrder, WayBack},
     roots::{Roots, schedules::Schedules},
     storage::{
         Storage,
@@ -45,14 +41,14 @@ use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_turbine::{
     ShredSource, Turbine, TurbineConfig, Versions,
     repair::wire::ANCESTORS_MAX,
-    sync::{Role, Sync, SyncConfig, SyncConfigError},
+    sync::{Role, Sync, SyncConfig},
 };
 use sundog_types::{
-    ConsensusKind, HardForks, Hash, Now, Pubkey, ShredIndex, Slot,
+    ConsensusKind, HardForks, Hash, Now, ShredIndex, Slot,
     alpenglow::{BlockRef, Outline, Scheme},
     peer::{Addresses, Version},
     sign::{Identity, Sign},
-    store::{Store, StoreError},
+    store::Store,
 };
 
 /// The [`version`] of a node on a chain with the 3.1 rules.
@@ -145,41 +141,6 @@ impl Default for SyncBounds {
     fn default() -> Self {
         Self { frame_bytes_max: 10_000_000, messages_per_second: 100, connections_per_address: 3 }
     }
-}
-
-/// Why a node cannot start.
-#[derive(Debug, thiserror::Error)]
-pub enum BootError {
-    /// The ledger cannot be used.
-    #[error(transparent)]
-    Ledger(#[from] LedgerError),
-    /// The storage below it fails.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The rooted bank cannot be read.
-    #[error("the ledger's rooted bank cannot be used: {0}")]
-    Bank(String),
-    /// The tower cannot be used, and voting without it could violate lockouts.
-    #[error("the tower file cannot be used: {0}")]
-    Tower(#[from] SavedError),
-    /// There is no tower file, and one is required.
-    #[error(
-        "--require-tower is set, but the ledger directory has no tower file for {0}; restore the latest tower file, \
-         or, if this node has never voted, start it once without --require-tower"
-    )]
-    NoTower(Pubkey),
-    /// The cluster is restarting, and this ledger cannot follow.
-    #[error(transparent)]
-    Restart(#[from] RestartError),
-    /// The bounds of bulk sync cannot work.
-    #[error(transparent)]
-    Sync(#[from] SyncConfigError),
-    /// The gossip settings contradict each other.
-    #[error(transparent)]
-    Gossip(#[from] sundog_gossip::config::ConfigError),
-    /// The vote history cannot be used, and voting without it could contradict earlier votes.
-    #[error("the vote history in the tower file cannot be used: {0}")]
-    History(#[from] HistoryError),
 }
 
 impl Boot {

@@ -25,6 +25,7 @@
 //! Any protocol's rules: they live in the machines that it composes. Nor sockets, threads, clocks and files.
 
 mod boot;
+mod boot_error;
 mod checks;
 mod cluster;
 mod compat;
@@ -51,7 +52,8 @@ mod sync;
 mod view;
 mod waiting;
 
-pub use boot::{Boot, BootError, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
+pub use boot::{Boot, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
+pub use boot_error::{BootError, RestartError};
 pub use config::Voter;
 pub use consensus::{
     alpenglow::start::{History, HistoryError},
@@ -72,7 +74,7 @@ pub use node::Node;
 pub use observer::Observer;
 pub use ports::{Effect, Event, Input, Socket, transactions_batch};
 pub use replay::{progress::Frozen, slots::Slots};
-pub use restart::{RestartError, RestartOrder, WayBack, blocks_above, way_back};
+pub use restart::{RestartOrder, WayBack, blocks_above, way_back};
 pub use saboteur::{Lie, Saboteur};
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
 pub use sundog_runtime::FEATURE_SET;

@@ -11,7 +11,7 @@
 //! nobody can mistake a slot that was led before for the same slot led again.
 
 use super::{
-    boot::BootError,
+    boot_error::{BootError, RestartError},
     job::{
         load::last_shred,
         replay::{Replay, Start, meta_of},
@@ -59,47 +59,6 @@ impl RestartOrder {
         let (forks, _) = agree(&ledger.restarts()?.forks, &self.hard_forks, root)?;
         Ok(forks.shred_version(&genesis))
     }
-}
-
-/// Why a ledger cannot be restarted as ordered.
-#[derive(Debug, thiserror::Error)]
-pub enum RestartError {
-    /// The flags name a hard fork, and the ledger went past that slot without it.
-    #[error(
-        "--hard-fork {slot} conflicts with the ledger, which is rooted at {root} and has these hard forks: {kept}; \
-         pass the list that the cluster agreed on, or, if this node missed a restart and continued alone, replace its \
-         ledger with a copy from another node"
-    )]
-    Conflict { slot: Slot, root: Slot, kept: HardForks },
-    /// The rooted chain has no whole block at the slot, but at others.
-    #[error(
-        "this ledger cannot be restarted at slot {slot}: its rooted chain has no complete block there; it can be \
-         restarted at {possible}; pass the slot that all operators agreed on, or replace the ledger with a copy from \
-         another node"
-    )]
-    NotHere { slot: Slot, possible: String },
-    /// The block is there, but is not valid.
-    #[error("cannot replay slot {slot} ({why}); replace the ledger with a copy from another node")]
-    Invalid { slot: Slot, why: String },
-    /// The block is not the one that the other operators have.
-    #[error(
-        "slot {slot} has bank hash {ours} on this node, but --expected-bank-hash is {expected}; compare the slot, hard \
-         forks and genesis with the other operators, or replace the ledger with a copy from another node; nothing was \
-         changed"
-    )]
-    OtherBank { slot: Slot, ours: Hash, expected: Hash },
-    /// The restart is at one slot, and the wait would be at another.
-    #[error(
-        "--wait-for-supermajority {wait} does not match the new hard fork at slot {slot}; pass the same slot to both; \
-         nothing was changed"
-    )]
-    WaitElsewhere { slot: Slot, wait: Slot },
-    /// The ledger ends before the slot to wait at.
-    #[error(
-        "--wait-for-supermajority {slot} is beyond the root of this ledger, {root}; also pass the --hard-fork that \
-         makes it the root, or let the node catch up first without waiting"
-    )]
-    Early { slot: Slot, root: Slot },
 }
 
 /// The hard forks of a ledger once those that it was told of are added, and the slot to go back to, if one of them is

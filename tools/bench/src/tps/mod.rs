@@ -11,6 +11,7 @@ mod sender;
 mod setup;
 mod swap;
 mod tip;
+mod yardstick;
 
 use carrier::{Batch, Carrier};
 use clap::{Args, value_parser};
@@ -171,6 +172,8 @@ impl<'a> Bench<'a> {
         seen.latencies.sort_unstable();
         let (confirmed, slots) = (seen.latencies.len(), last_slot.saturating_sub(first_slot));
         let percentile = |p: usize| seen.latencies.get(confirmed * p / 100).map_or(0, |time| time.as_millis() as u64);
+        let node_us = after.cpu_since(&before).filter(|_| confirmed > 0).map(|s| s * 1e6 / confirmed as f64);
+        let verification_us = yardstick::verification_us();
         Ok(Report {
             by: args.by,
             load: args.load,
@@ -188,10 +191,9 @@ impl<'a> Bench<'a> {
             slots,
             slots_skipped: slots.saturating_sub(blocks.len() as u64),
             slots_per_second: slots as f64 / elapsed.as_secs_f64(),
-            node_us_per_transaction: after
-                .cpu_since(&before)
-                .filter(|_| confirmed > 0)
-                .map(|s| s * 1e6 / confirmed as f64),
+            node_us_per_transaction: node_us,
+            node_verifications_per_transaction: node_us.map(|us| us / verification_us),
+            verification_us,
             client_cpu_percent: after.client_percent_since(&before, elapsed),
             stages: after.stages_since(&before),
         })

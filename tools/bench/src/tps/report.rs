@@ -44,6 +44,10 @@ pub(super) struct Report {
     pub slots_per_second: f64,
     /// All processor time of a node, divided by the confirmed transactions.
     pub node_us_per_transaction: Option<f64>,
+    /// The same in units of `verification_us`, which compares across machines.
+    pub node_verifications_per_transaction: Option<f64>,
+    /// The time of one ed25519-dalek verification on this machine, measured right after the run.
+    pub verification_us: f64,
     /// The share of this machine's cores that the benchmark's own client used, in percent.
     pub client_cpu_percent: Option<f64>,
     pub stages: Vec<StageTime>,
@@ -72,9 +76,31 @@ impl fmt::Display for Report {
         if let Some(percent) = self.client_cpu_percent {
             write!(f, "\n  this client: {percent:.0} % of the machine")?;
         }
-        match self.node_us_per_transaction {
-            Some(us) => write!(f, "\n  CPU time per node: {us:.0} µs per transaction"),
-            None => Ok(()),
+        if let Some(us) = self.node_us_per_transaction {
+            write!(f, "\n  CPU time per node: {us:.0} µs per transaction")?;
         }
+        if let Some(count) = self.node_verifications_per_transaction {
+            write!(f, ", or {count:.1} ed25519-dalek verifications of {:.0} µs", self.verification_us)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_time_is_reported_in_microseconds_and_in_verifications() {
+        let report = Report {
+            node_us_per_transaction: Some(100.0),
+            node_verifications_per_transaction: Some(2.5),
+            verification_us: 40.0,
+            ..Report::default()
+        };
+        assert!(report.to_string().ends_with("100 µs per transaction, or 2.5 ed25519-dalek verifications of 40 µs"));
+        let json = serde_json::to_value(&report).expect("a report serializes");
+        assert_eq!(json["node_verifications_per_transaction"], 2.5);
+        assert!(!Report::default().to_string().contains("CPU time"), "a remote cluster's CPU time is unknown");
     }
 }

@@ -1,4 +1,8 @@
 //! Transactions that wait for this node to lead, best price first.
+//!
+//! A leader that runs out of time never gets to the cheapest transactions, however long they wait. So those that a whole
+//! block has passed over share the next block with the best paying ones. After a block that ran out of compute units,
+//! the price alone decides, as in any fee market.
 
 use crate::{DropReason, VerifiedTransaction, submissions::signature_of};
 use std::cmp::Reverse;
@@ -25,6 +29,14 @@ pub(crate) struct Buffer {
     by_signature: BTreeMap<Signature, Rank>,
     by_age: BTreeSet<(Now, Rank)>,
     arrivals: u64,
+    /// How many had arrived when our latest block began.
+    arrivals_before_block: u64,
+    /// Those that our last block passed over, the oldest last. Some may have left the buffer since.
+    overdue: Vec<Rank>,
+    is_turn_of_overdue: bool,
+    /// Whether our latest block ran out of compute units.
+    pub(crate) is_block_full: bool,
+    pub(crate) is_strictly_by_price: bool,
 }
 
 impl Buffer {
@@ -36,6 +48,11 @@ impl Buffer {
             by_signature: BTreeMap::new(),
             by_age: BTreeSet::new(),
             arrivals: 0,
+            arrivals_before_block: 0,
+            overdue: Vec::new(),
+            is_turn_of_overdue: false,
+            is_block_full: false,
+            is_strictly_by_price: false,
         }
     }
 
@@ -68,13 +85,33 @@ impl Buffer {
         if cheapest == rank { Err(DropReason::Outbid) } else { Ok(Some(evicted.signature())) }
     }
 
-    /// Takes the best one, if it is no larger than `bytes_max`.
-    pub(crate) fn take_best(&mut self, bytes_max: usize) -> Option<VerifiedTransaction> {
-        let (rank, transaction) = self.ranked.last_key_value()?;
+    /// Takes the best paying one and the oldest overdue one in turns, if that is no larger than `bytes_max`.
+    pub(crate) fn take_next(&mut self, bytes_max: usize) -> Option<VerifiedTransaction> {
+        while self.overdue.pop_if(|rank| !self.ranked.contains_key(rank)).is_some() {}
+        let (rank, transaction) = match self.overdue.last() {
+            Some(rank) if self.is_turn_of_overdue => self.ranked.get_key_value(rank)?,
+            _ => self.ranked.last_key_value()?,
+        };
         if transaction.packet().len() > bytes_max {
             return None;
         }
+        self.is_turn_of_overdue = !self.is_turn_of_overdue;
         self.remove(*rank)
+    }
+
+    pub(crate) fn begin_block(&mut self) {
+        self.arrivals_before_block = self.arrivals;
+        self.is_block_full = false;
+    }
+
+    /// Marks the transactions as overdue that were here for the whole block, and were never taken.
+    pub(crate) fn end_block(&mut self) {
+        if self.is_block_full || self.is_strictly_by_price {
+            return self.overdue.clear();
+        }
+        let passed_over = self.ranked.keys().filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);
+        self.overdue = passed_over.copied().collect();
+        self.overdue.sort_unstable_by_key(|(_, arrival)| *arrival);
     }
 
     /// Removes one that has landed.
@@ -94,9 +131,14 @@ impl Buffer {
         expired
     }
 
+    /// When the oldest one arrived.
+    pub(crate) fn oldest(&self) -> Option<Now> {
+        self.by_age.first().map(|(since, _)| *since)
+    }
+
     /// When the oldest one expires.
     pub(crate) fn next_expiry(&self) -> Option<Now> {
-        self.by_age.first().map(|(since, _)| since.after(self.held_for))
+        self.oldest().map(|since| since.after(self.held_for))
     }
 
     /// The best ones that have not been sent to another leader yet, at most `count`.
@@ -159,7 +201,7 @@ mod tests {
         assert_eq!(buffer.offer(T0, newcomer(2_000)), Err(DropReason::Duplicate));
         assert_eq!(buffer.len(), BUFFER_MAX);
         assert!(buffer.holds(newcomer(2_000).packet()) && !buffer.holds(newcomer(0).packet()) && !buffer.holds(&[1]));
-        assert_eq!(buffer.take_best(9_999), Some(held(newcomer(2_000))));
+        assert_eq!(buffer.take_next(9_999), Some(held(newcomer(2_000))));
         assert_eq!((buffer.by_signature.len(), buffer.by_age.len()), (buffer.len(), buffer.len()));
         assert_eq!(buffer.expire(T0.after(SLOT * HELD_SLOTS)).len(), BUFFER_MAX - 1);
     }
@@ -176,7 +218,7 @@ mod tests {
             assert_eq!(buffer.offer(T0, samples::unsigned(number, 5)), Ok(None));
         }
         buffer.forget(&samples::unsigned(2, 5).signature());
-        let best = std::iter::from_fn(|| buffer.take_best(9_999)).map(|t| t.signature());
+        let best = std::iter::from_fn(|| buffer.take_next(9_999)).map(|t| t.signature());
         let expected = [1, 3].map(|number| samples::unsigned(number, 5).signature());
         assert_eq!(best.collect::<Vec<_>>(), expected);
         assert_eq!(buffer.next_expiry(), None);

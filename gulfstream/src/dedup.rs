@@ -1,7 +1,11 @@
 //! Remembers what was seen a moment ago.
 
-use std::time::Duration;
-use sundog_types::{Now, bounded::Recent};
+use std::{
+    collections::VecDeque,
+    hash::{DefaultHasher, Hasher as _},
+    time::Duration,
+};
+use sundog_types::Now;
 
 /// For how many slots something counts as seen. This is less than the interval between two sends of a transaction
 /// ([`crate::RETRY_SLOTS`]): a sender that hears nothing sends the same bytes again, and they must get through.
@@ -13,30 +17,67 @@ pub const SEEN_MAX: usize = 65_536;
 
 const _: () = assert!(SEEN_SLOTS < crate::RETRY_SLOTS);
 
-/// Remembers for a while which hashes were seen.
+/// Hash buckets. A full table has eight keys in each.
+const BUCKETS: usize = SEEN_MAX / 8;
+
+struct Entry {
+    key: u64,
+    at: Now,
+    /// The number of the previous entry in the same bucket.
+    previous: u64,
+}
+
+/// Remembers for a while which byte strings were seen, by a salted hash, so that senders cannot choose collisions.
+///
+/// Entries are numbered as they arrive, and each bucket is a chain from its newest entry to older ones. Forgetting the
+/// oldest entry therefore touches no chain: a chain ends at the first number that is too old.
 pub(crate) struct Seen {
     lasts: Duration,
-    /// The first halves of the hashes: enough to tell apart things whose hashes nobody can choose.
-    keys: Recent<[u8; 16], ()>,
+    salted: DefaultHasher,
+    entries: VecDeque<Entry>,
+    /// The number of the oldest entry. Numbers start at 1.
+    oldest: u64,
+    /// For each bucket, the number of its newest entry.
+    newest: Vec<u64>,
 }
 
 impl Seen {
     /// An empty one, for slots of this duration.
-    pub(crate) fn new(slot: Duration) -> Self {
-        Self { lasts: slot * SEEN_SLOTS, keys: Recent::new(SEEN_MAX) }
+    pub(crate) fn new(slot: Duration, salt: &[u8; 32]) -> Self {
+        let mut salted = DefaultHasher::new();
+        salted.write(salt);
+        Self { lasts: slot * SEEN_SLOTS, salted, entries: VecDeque::new(), oldest: 1, newest: vec![0; BUCKETS] }
     }
 
-    /// Records a hash, and returns whether it was new.
-    pub(crate) fn note(&mut self, now: Now, hash: &[u8; 32]) -> bool {
-        let (key, _) = hash.split_first_chunk().expect("a half");
-        while self.keys.oldest().is_some_and(|(at, _)| now.since(at) >= self.lasts) {
-            self.keys.forget_oldest();
+    /// Records these bytes, and returns whether they were new.
+    pub(crate) fn note(&mut self, now: Now, bytes: &[u8]) -> bool {
+        while self.entries.front().is_some_and(|entry| now.since(entry.at) >= self.lasts) {
+            self.forget_oldest();
         }
-        let new = self.keys.get(key).is_none();
-        if new {
-            self.keys.note(now, *key, ());
+        let mut hasher = self.salted.clone();
+        hasher.write(bytes);
+        let key = hasher.finish();
+        let bucket = key as usize % BUCKETS;
+        let mut number = self.newest[bucket];
+        while number >= self.oldest {
+            let entry = &self.entries[(number - self.oldest) as usize];
+            if entry.key == key {
+                return false;
+            }
+            number = entry.previous;
         }
-        new
+        if self.entries.len() == SEEN_MAX {
+            self.forget_oldest();
+        }
+        let number = self.oldest + self.entries.len() as u64;
+        let previous = std::mem::replace(&mut self.newest[bucket], number);
+        self.entries.push_back(Entry { key, at: now, previous });
+        true
+    }
+
+    fn forget_oldest(&mut self) {
+        self.entries.pop_front();
+        self.oldest += 1;
     }
 }
 
@@ -55,7 +96,7 @@ mod tests {
 
     #[test]
     fn a_repetition_is_noticed_until_it_is_forgotten() {
-        let mut seen = Seen::new(SLOT);
+        let mut seen = Seen::new(SLOT, &[3; 32]);
         assert!(seen.note(T0, &hash(1)));
         assert!(!seen.note(T0.after(SLOT * SEEN_SLOTS / 2), &hash(1)));
         assert!(seen.note(T0.after(SLOT * SEEN_SLOTS), &hash(1)));
@@ -63,12 +104,12 @@ mod tests {
 
     #[test]
     fn when_full_the_oldest_is_forgotten() {
-        let mut seen = Seen::new(SLOT);
+        let mut seen = Seen::new(SLOT, &[3; 32]);
         for number in 0..=SEEN_MAX {
             assert!(seen.note(T0, &hash(number)));
         }
-        assert_eq!(seen.keys.len(), SEEN_MAX);
-        assert!(!seen.note(T0, &hash(SEEN_MAX)));
+        assert_eq!(seen.entries.len(), SEEN_MAX);
+        assert!((1..=SEEN_MAX).all(|number| !seen.note(T0, &hash(number))));
         assert!(seen.note(T0, &hash(0)));
     }
 }

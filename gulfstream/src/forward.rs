@@ -79,6 +79,11 @@ impl Horizon {
         self.is_hurried || self.slots_to_own().is_some_and(|slots| slots < HOLD_SLOTS)
     }
 
+    /// Whether this node leads the slot after this one. Instant slots may pass too quickly to count on that.
+    pub(crate) fn leads_after(&self, slot: Slot) -> bool {
+        !self.is_hurried && self.leaders.contains(&(slot.next(), self.me))
+    }
+
     /// The next distinct leaders, which may include this node.
     pub(crate) fn next_leaders(&self) -> Vec<Pubkey> {
         let mut next = Vec::with_capacity(LEADERS_FANOUT);

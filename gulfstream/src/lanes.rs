@@ -108,6 +108,13 @@ impl Lanes {
         Some(Effect::Check { id: self.last_id, packets })
     }
 
+    /// When the packet arrived that has waited longest for its check, not counting the queue of votes.
+    pub(crate) fn oldest(&self) -> Option<Now> {
+        let queued = [&self.submitted, &self.transactions].map(|lane| lane.front().map(|(arrival, _)| arrival));
+        let checking = self.out.values().next().and_then(|batch| batch.first());
+        queued.into_iter().chain([checking]).flatten().map(|(_, since, _)| *since).min()
+    }
+
     pub(crate) fn check_invariants(&self) {
         let lanes =
             [(&self.votes, VOTE_LANE_MAX), (&self.submitted, SUBMITTED_LANE_MAX), (&self.transactions, LANE_MAX)];

@@ -65,6 +65,8 @@ mod ingress;
 mod lanes;
 mod machine;
 mod metrics;
+#[cfg(test)]
+mod overload_tests;
 mod pace;
 mod ports;
 mod price;

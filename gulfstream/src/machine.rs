@@ -1,20 +1,19 @@
 //! The machine: takes transactions in and decides where they go.
 
-use crate::backlog::{LATE_PERCENT, Landings};
 use crate::ballots::Ballots;
 use crate::buffer::Buffer;
 use crate::dedup::Seen;
 use crate::forward::{Horizon, LeaderPort, Outbox};
 use crate::ingress::Ingress;
 use crate::lanes::{Lanes, Origin};
-use crate::pace::{self, Baseline};
+use crate::pace::{self, Pace};
 use crate::submissions::{REPEATS_PER_CALL_MAX, Submissions, signature_of};
 use crate::{
     Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, Trail, VALID_BLOCKS,
     VerifiedTransaction,
 };
 use bytes::Bytes;
-use sha2::{Digest as _, Sha256};
+use std::time::Duration;
 use sundog_types::machine::earliest;
 use sundog_types::stages::{Stage, Stages};
 use sundog_types::transaction::size_limit;
@@ -26,15 +25,17 @@ const LEFTOVERS_MAX: usize = 1_024;
 /// If this node's own slot is at most this far away, clients' transactions are held and not forwarded.
 const HOLD_ONLY_SLOTS: u64 = 1;
 
-/// A leader with more transactions waiting does not keep up.
-const QUEUE_LONG: usize = 512;
+/// If a transaction has waited this long for its signature check, or for the block that this node is producing, the
+/// node does not keep up. It then stops reading clients until the queue is drained, cheap transactions included.
+const WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Carries transactions to the nodes that will execute them.
 pub struct Gulfstream {
     relays_per_second: u64,
     relays_left: u64,
     relays_counted_since: Option<Now>,
-    salt: [u8; 32],
+    /// The time of the latest input or timeout.
+    now: Now,
     ingress: Ingress,
     seen_packets: Seen,
     seen_messages: Seen,
@@ -42,12 +43,12 @@ pub struct Gulfstream {
     buffer: Buffer,
     ballots: Ballots,
     submissions: Submissions,
-    /// Of all transactions, whoever sent them.
-    landings: Landings,
-    baseline: Baseline,
+    pace: Pace,
     horizon: Horizon,
     outbox: Outbox,
     leading: Option<Slot>,
+    /// Transactions taken for the block in production.
+    taken: u64,
     block_height: u64,
     metrics: Metrics,
     /// How long transactions waited where. The leader adds the stages after this machine.
@@ -64,19 +65,19 @@ impl Gulfstream {
             relays_per_second: config.relays_per_second,
             relays_left: config.relays_per_second,
             relays_counted_since: None,
-            salt: seed,
+            now: Now::default(),
             ingress: Ingress::new(config.ingress),
-            seen_packets: Seen::new(config.slot),
-            seen_messages: Seen::new(config.slot),
+            seen_packets: Seen::new(config.slot, &seed),
+            seen_messages: Seen::new(config.slot, &seed),
             lanes: Lanes::default(),
             buffer: Buffer::new(config.slot),
             ballots: Ballots::new(),
             submissions: Submissions::new(config.slot),
-            landings: Landings::default(),
-            baseline: Baseline::default(),
+            pace: Pace::new(config.slot),
             horizon: Horizon::new(me, config.slot),
             outbox: Outbox::default(),
             leading: None,
+            taken: 0,
             block_height: 0,
             metrics: Metrics::default(),
             stages: Stages::default(),
@@ -89,6 +90,12 @@ impl Gulfstream {
     pub fn with_instant_slots(mut self, is_instant: bool) -> Self {
         self.horizon.is_hurried = is_instant;
         self
+    }
+
+    /// Takes transactions strictly by price, like the releases that wrote recordings up to version 3.
+    #[doc(hidden)]
+    pub fn replay_v3_recording(&mut self) {
+        self.buffer.is_strictly_by_price = true;
     }
 
     /// The machine's counters.
@@ -106,9 +113,9 @@ impl Gulfstream {
     /// How many transactions all clients together may send over QUIC in a slot.
     #[must_use]
     pub fn clients_per_slot(&self) -> u64 {
-        let is_behind = self.leading.is_some() && self.buffer.len() > QUEUE_LONG;
-        let delay = if is_behind { 4 * LATE_PERCENT } else { self.backlog().delay_percent };
-        pace::per_slot(self.landings.per_block(), delay)
+        let oldest = earliest(self.lanes.oldest(), self.leading.and(self.buffer.oldest()));
+        let is_behind = oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX);
+        if is_behind || self.pace.is_ahead_of_followers(self.now) { pace::AT_LEAST } else { self.pace.per_slot() }
     }
 
     /// Transactions and votes that wait for this node to lead.
@@ -118,15 +125,17 @@ impl Gulfstream {
     }
 
     /// For the leader loop: at most `max` transactions of at most `bytes_max` bytes together. Up to half are votes,
-    /// then come the best paying transactions, then more votes if there is room.
+    /// then come the best paying transactions, then more votes if there is room. If transactions were passed over for
+    /// a whole slot of ours, every second place is theirs.
     pub fn take(&mut self, max: usize, bytes_max: usize) -> Vec<VerifiedTransaction> {
         let mut taken = self.take_votes(max.div_ceil(2), bytes_max);
         let mut bytes_left = bytes_max - taken.iter().map(|vote| vote.packet().len()).sum::<usize>();
         while taken.len() < max
-            && let Some(transaction) = self.buffer.take_best(bytes_left)
+            && let Some(transaction) = self.buffer.take_next(bytes_left)
         {
             bytes_left -= transaction.packet().len();
             taken.push(transaction);
+            self.taken += 1;
         }
         taken.extend(self.take_votes(max - taken.len(), bytes_left));
         taken
@@ -150,6 +159,12 @@ impl Gulfstream {
                 self.hold(since, transaction);
             }
         }
+    }
+
+    /// Notes that the block in production has run out of compute units, so the price alone decides who is next.
+    #[doc(hidden)]
+    pub fn note_full_block(&mut self) {
+        self.buffer.is_block_full = true;
     }
 
     /// Counts a transaction as dropped.
@@ -194,8 +209,7 @@ impl Gulfstream {
         if !self.ingress.admit(now, source) {
             return Err(DropReason::RateLimited);
         }
-        let hash = Sha256::new().chain_update(self.salt).chain_update(&packet).finalize();
-        if !self.seen_packets.note(now, &hash.into()) {
+        if !self.seen_packets.note(now, &packet) {
             return Err(DropReason::Duplicate);
         }
         self.lanes.push(now, Origin::Outside(source), packet)
@@ -276,7 +290,7 @@ impl Gulfstream {
 
     /// Forwards a transaction, once, within the budget.
     fn relay(&mut self, now: Now, transaction: &mut VerifiedTransaction) -> Result<(), DropReason> {
-        let second = std::time::Duration::from_secs(1);
+        let second = Duration::from_secs(1);
         if self.relays_counted_since.is_none_or(|since| now.since(since) >= second) {
             self.relays_counted_since = Some(now);
             self.relays_left = self.relays_per_second;
@@ -319,6 +333,20 @@ impl Gulfstream {
         }
     }
 
+    fn set_leading(&mut self, now: Now, slot: Option<Slot>) {
+        let before = std::mem::replace(&mut self.leading, slot);
+        if slot.is_some() {
+            self.buffer.begin_block();
+        } else if let Some(ended) = before {
+            self.buffer.end_block();
+            self.pace.produced(now, std::mem::take(&mut self.taken));
+            // Forwarding in the middle of our window would have the next leader verify what we are about to execute.
+            if !self.horizon.leads_after(ended) {
+                self.pass_on_leftovers(now);
+            }
+        }
+    }
+
     /// When this node's slots are over, the leftovers go to the next leaders, and are also kept for its next own slots.
     fn pass_on_leftovers(&mut self, now: Now) {
         let mut leftovers: Vec<_> = self.buffer.unforwarded(LEFTOVERS_MAX).cloned().collect();
@@ -350,6 +378,7 @@ impl Machine for Gulfstream {
     type Effect = Effect;
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
+        self.now = now;
         self.horizon.pass_to(now);
         match input {
             Input::Packets { source, packets } => {
@@ -387,20 +416,12 @@ impl Machine for Gulfstream {
                 self.block_height = block_height;
                 self.submissions.expire(block_height).into_iter().for_each(|late| self.lose(late, DropReason::Expired));
             }
-            Input::Leading { slot } => {
-                let over = self.leading.is_some() && slot.is_none();
-                self.leading = slot;
-                if over {
-                    self.pass_on_leftovers(now);
-                }
-            }
+            Input::Leading { slot } => self.set_leading(now, slot),
             Input::Overtaken if self.leads_next() => {}
             Input::Overtaken => self.pass_on_leftovers(now),
-            Input::Confirmed { after } => {
-                self.submissions.confirmed(self.baseline.excess(after, self.landings.per_block()))
-            }
+            Input::Confirmed { after } => self.submissions.confirmed(self.pace.confirmed(now, after)),
             Input::Landed { block_height, signatures } => {
-                self.landings.note(block_height, signatures.len() as u64);
+                self.pace.landed(signatures.len() as u64);
                 self.metrics.landed += self.submissions.landed(block_height, &signatures);
                 signatures.iter().for_each(|signature| self.buffer.forget(signature));
             }
@@ -410,6 +431,7 @@ impl Machine for Gulfstream {
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
+        self.now = now;
         self.horizon.pass_to(now);
         self.repeat_submitted(now);
         self.buffer.expire(now).into_iter().for_each(|old| self.discard(old, DropReason::Stale));
@@ -434,7 +456,6 @@ mod tests {
     use super::*;
     use crate::samples::{self, Sample};
     use crate::{CHECK_BATCH_MAX, HELD_SLOTS, RETRY_SLOTS, SEEN_SLOTS, check_packet};
-    use std::time::Duration;
     use std::{net::SocketAddr, sync::Arc};
     use sundog_types::{
         peer::{Addresses, Peer, Version},
@@ -617,7 +638,7 @@ mod tests {
         // Nor is it forwarded at the end of this node's own slots, when other leftovers are.
         let mut cluster = Cluster::new(&[2, 3, 1]).check(source, &[], 1);
         let other = samples::transfer(Sample { lamports: 2, ..Sample::default() });
-        cluster.give(T0, Input::Leading { slot: Some(Slot::new(8)) });
+        cluster.give(T0, Input::Leading { slot: Some(Slot::new(11)) });
         cluster.packet(T0, Source::Client(None), &other);
         cluster.give(T0, Input::Leading { slot: None });
         assert_eq!(cluster.sent, [(2, 7, 1), (3, 7, 1)]);
@@ -830,14 +851,27 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_slowed_down_while_block_after_block_is_confirmed_late() {
+    fn clients_are_slowed_down_while_blocks_are_confirmed_late() {
         let mut cluster = Cluster::new(&[2, 3]);
-        cluster.give(T0, Input::Landed { block_height: 1, signatures: vec![Signature::default(); 4_000] });
-        let slowed = [10, 900, 10, 10, 120, 120, 120, 10, 10].map(|ms| {
-            cluster.give(T0, Input::Confirmed { after: Duration::from_millis(ms) });
-            u8::from(cluster.gulfstream.clients_per_slot() < 2_000)
-        });
-        assert_eq!(slowed, [0, 0, 0, 0, 0, 1, 1, 0, 0]);
+        let mut slowed = Vec::new();
+        for (slot, ms) in (1..).zip([10, 10, 200, 10, 320, 320, 320, 10, 10]) {
+            let (now, signatures) = (slots(slot), vec![Signature::default(); 2_000]);
+            cluster.give(now, Input::Confirmed { after: Duration::from_millis(ms) });
+            cluster.give(now, Input::Landed { block_height: slot.into(), signatures });
+            slowed.push(u8::from(cluster.gulfstream.clients_per_slot() < 2_000));
+        }
+        assert_eq!(slowed, [0, 0, 0, 0, 1, 1, 1, 0, 0]);
+    }
+
+    #[test]
+    fn leftovers_stay_with_a_leader_whose_window_goes_on() {
+        let mut cluster = Cluster::new(&[1, 2]).check(Source::Client(None), &[], 1);
+        for slot in 0..4 {
+            assert_eq!(cluster.sent, []);
+            cluster.give(slots(slot), Input::Leading { slot: Some(Slot::new(slot.into())) });
+            cluster.give(slots(slot + 1), Input::Leading { slot: None });
+        }
+        assert_eq!(cluster.sent, [(2, 7, 1)]);
     }
 
     #[test]

@@ -11,6 +11,11 @@ pub trait Inbox: Send + Sync {
     /// Takes a shred, or drops it if too many wait.
     fn shred(&self, from: Pubkey, bytes: Bytes);
 
+    /// Takes shreds of a staked peer that arrived together. It may hash them on the calling thread.
+    fn shreds(&self, from: Pubkey, shreds: Vec<Bytes>) {
+        shreds.into_iter().for_each(|bytes| self.shred(from, bytes));
+    }
+
     /// An Alpenglow vote or certificate from an authenticated peer. By default it is dropped.
     fn vote(&self, _from: Pubkey, _bytes: Bytes) {}
 

@@ -3,6 +3,7 @@
 use super::{
     Closing, Dialer, Port, Protocol,
     guests::{Evicted, Guests, OverLimit, SharedBucket},
+    throttle::Throttle,
     transport::TRANSACTION_BYTES_MAX,
 };
 use crate::{
@@ -16,7 +17,7 @@ use quinn::{Connection, Incoming, RecvStream};
 use std::{
     pin::pin,
     sync::{Arc, Mutex},
-    time::{Duration, Instant},
+    time::Duration,
 };
 use sundog_gulfstream::Source;
 use sundog_platform::{clock::Clock, lock};
@@ -26,10 +27,8 @@ use sundog_types::Pubkey;
 const HANDSHAKE: Duration = Duration::from_secs(2);
 /// The most transactions of one peer that are handed to the node together.
 const TOGETHER_MAX: u32 = 64;
-/// How much of the time in which clients sent nothing they may make up for.
-const BURST: Duration = Duration::from_millis(100);
-/// The longest that a client is made to wait, however many others send: clients give up after two seconds.
-const WAIT_MAX: Duration = Duration::from_secs(1);
+/// The most shreds of one peer that are handed to the node together: two FEC sets.
+const SHREDS_TOGETHER_MAX: usize = 128;
 /// How often a connection's rate is adjusted to the stake.
 const RATE_EVERY: Duration = Duration::from_secs(1);
 
@@ -41,8 +40,7 @@ pub struct Acceptor {
     stake_of: Arc<PeerStakeOf>,
     dialer: Arc<Dialer>,
     guests: Mutex<Guests<Connection>>,
-    /// Until when the transactions that clients have sent use up their time.
-    booked: Mutex<Instant>,
+    clients: Throttle,
 }
 
 impl Acceptor {
@@ -54,15 +52,7 @@ impl Acceptor {
             Protocol::Tpu => OverLimit::Refuse,
         };
         let guests = Mutex::new(Guests::new(port.limits, over_limit));
-        Arc::new(Self {
-            port,
-            clock: Clock::start(),
-            inbox,
-            stake_of,
-            dialer,
-            guests,
-            booked: Mutex::new(Instant::now()),
-        })
+        Arc::new(Self { port, clock: Clock::start(), inbox, stake_of, dialer, guests, clients: Throttle::new() })
     }
 
     /// Accepts until the endpoint is closed.
@@ -149,11 +139,8 @@ impl Acceptor {
         let mut since = self.clock.now();
         let is_votes = self.port.protocol == Protocol::Votes;
         let kind = if is_votes { TrafficKind::AlpenglowQuicIn } else { TrafficKind::TurbineQuicIn };
-        while let Ok(datagram) = connection.read_datagram().await {
-            // Copied, because the datagram is a slice of a receive buffer fifty times as large, which it would keep in
-            // memory.
-            let bytes = Bytes::copy_from_slice(&datagram);
-            self.port.traffic.count(kind, bytes.len());
+        let mut admitted = Vec::new();
+        while let Ok(first) = connection.read_datagram().await {
             let now = self.clock.now();
             let is_due = now.since(since) >= RATE_EVERY;
             // A validator often connects before gossip has told us who it is, and must not lose its first blocks.
@@ -165,14 +152,24 @@ impl Acceptor {
                 since = now;
                 lock(&self.guests).sends(number, false);
             }
-            if !lock(bucket).take(now, rate) {
-                self.port.traffic.refuse(Refused::DatagramRate);
-                continue;
+            // Datagrams that have already arrived go to the node together, which wakes it once.
+            let more = std::iter::from_fn(|| connection.read_datagram().now_or_never()?.ok());
+            for datagram in std::iter::once(first).chain(more).take(SHREDS_TOGETHER_MAX) {
+                self.port.traffic.count(kind, datagram.len());
+                if lock(bucket).take(now, rate) {
+                    // The datagram is a slice of a receive buffer fifty times as large, which it would keep in memory.
+                    admitted.push(Bytes::copy_from_slice(&datagram));
+                } else {
+                    self.port.traffic.refuse(Refused::DatagramRate);
+                }
             }
             if is_votes {
-                self.inbox.vote(peer, bytes);
+                admitted.drain(..).for_each(|vote| self.inbox.vote(peer, vote));
+            } else if stake.stake == 0 {
+                // Anybody can send these, so they must pass the node's cheap checks before they are hashed.
+                admitted.drain(..).for_each(|shred| self.inbox.shred(peer, shred));
             } else {
-                self.inbox.shred(peer, bytes);
+                self.inbox.shreds(peer, std::mem::take(&mut admitted));
             }
         }
     }
@@ -197,36 +194,26 @@ impl Acceptor {
             }
             self.hand_in(peer, &mut packets);
             lock(&self.guests).sends(number, false);
-            if !(self.stake_of)(&peer).known
-                && let Some(wait) = self.book(read)
-            {
-                tokio::time::sleep(wait).await;
+            if !(self.stake_of)(&peer).known {
+                self.clients.pay(read, || self.inbox.client_interval()).await;
             }
         }
-    }
-
-    /// Books time for a client's transactions. Returns how long its connection is not read, which makes it wait.
-    fn book(&self, transactions: u32) -> Option<Duration> {
-        let (now, mut booked) = (Instant::now(), lock(&self.booked));
-        *booked = (now.max(*booked) + self.inbox.client_interval() * transactions).min(now + WAIT_MAX);
-        booked.checked_duration_since(now + BURST)
     }
 
     /// Reads a stream to its end. Transactions that were read before do not wait for it. False if the peer breaks the
     /// protocol.
     async fn read_in(&self, mut stream: RecvStream, peer: Pubkey, packets: &mut Vec<Bytes>) -> bool {
-        let mut reading = pin!(tokio::time::timeout(HANDSHAKE, stream.read_to_end(TRANSACTION_BYTES_MAX)));
+        let mut reading = pin!(read_transaction(&mut stream));
         let read = match reading.as_mut().now_or_never() {
-            Some(read) => read,
+            Some(read) => Ok(read),
             None => {
                 self.hand_in(peer, packets);
-                reading.await
+                tokio::time::timeout(HANDSHAKE, reading).await
             }
         };
         match read {
-            Ok(Ok(bytes)) if bytes.is_empty() => return false,
+            Ok(Ok(bytes)) if bytes.is_empty() || bytes.len() > TRANSACTION_BYTES_MAX => return false,
             Ok(Ok(bytes)) => packets.push(Bytes::from(bytes)),
-            Ok(Err(quinn::ReadToEndError::TooLong)) => return false,
             Ok(Err(_)) | Err(_) => self.port.traffic.refuse(Refused::Stream),
         }
         true
@@ -245,4 +232,17 @@ impl Acceptor {
         };
         self.inbox.transactions(source, packets);
     }
+}
+
+/// Reads a stream to its end, or until it is too long for a transaction. Reading in order is cheaper than the library's
+/// `read_to_end`, which sorts the chunks although there is usually just one.
+async fn read_transaction(stream: &mut RecvStream) -> Result<Vec<u8>, quinn::ReadError> {
+    let mut bytes = Vec::new();
+    while bytes.len() <= TRANSACTION_BYTES_MAX
+        && let Some(chunk) = stream.read_chunk(TRANSACTION_BYTES_MAX + 1, true).await?
+    {
+        bytes.reserve_exact(chunk.bytes.len());
+        bytes.extend_from_slice(&chunk.bytes);
+    }
+    Ok(bytes)
 }

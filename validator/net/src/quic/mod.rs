@@ -13,6 +13,7 @@ mod dialer;
 mod guests;
 mod limits;
 mod links;
+mod throttle;
 mod transport;
 
 pub use acceptor::Acceptor;

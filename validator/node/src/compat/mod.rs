@@ -22,9 +22,16 @@ impl Node {
         if let Consensus::Alpenglow(running) = &self.consensus { &running.votor } else { &self.inactive.votor }
     }
 
+    /// Decides like the release that wrote version 3 recordings. A live node must never call this.
+    #[doc(hidden)]
+    pub fn replay_v3_recording(&mut self) {
+        self.gulfstream.replay_v3_recording();
+    }
+
     /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
     /// A live node must never call this.
     pub fn replay_v2_recording(&mut self) {
+        self.replay_v3_recording();
         if let Consensus::Tower(running) = &mut self.consensus {
             running.tower.replay_v2_recording();
             running.quirks = Quirks::V2_RECORDING;

@@ -188,6 +188,9 @@ impl WorkingBlock {
 
     /// Takes the bank out to freeze it.
     pub(super) fn end(&mut self, now: Now, pool: &mut Gulfstream) -> Box<Bank> {
+        if !self.left.is_empty() {
+            pool.note_full_block();
+        }
         pool.give_back(std::mem::take(&mut self.left));
         self.ended = now;
         self.bank.take().expect("a block ends between two batches")

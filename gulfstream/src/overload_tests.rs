@@ -1,0 +1,121 @@
+//! A leader on a slow machine, whose clients send more than it can execute. One transaction in ten pays less.
+
+use crate::{Effect, Gulfstream, GulfstreamConfig, Input, Source, VerifiedTransaction, samples};
+use std::{collections::VecDeque, time::Duration};
+use sundog_types::{Machine, Now, Pubkey, Slot};
+
+const SLOT: Duration = Duration::from_millis(400);
+/// The leader executes one batch in each step.
+const STEPS_PER_SLOT: u32 = 40;
+const BATCH: usize = 8;
+const PER_SLOT: usize = BATCH * STEPS_PER_SLOT as usize;
+const SLOTS: u64 = 20;
+
+struct Leader {
+    gulfstream: Gulfstream,
+    now: Now,
+    sent: u64,
+    /// What was sent, until its check is asked for.
+    unchecked: VecDeque<VerifiedTransaction>,
+    executed: usize,
+    longest_wait: Duration,
+}
+
+impl Leader {
+    fn new() -> Self {
+        let gulfstream = Gulfstream::new(GulfstreamConfig::default(), Pubkey::from([1; 32]), [3; 32]);
+        let (now, sent, unchecked, executed, longest_wait) = Default::default();
+        Self { gulfstream, now, sent, unchecked, executed, longest_wait }
+    }
+
+    fn give(&mut self, input: Input) {
+        let mut effects = Vec::new();
+        self.gulfstream.handle(self.now, input, &mut effects);
+        self.gulfstream.check_invariants();
+        for effect in effects {
+            if let Effect::Check { id, packets } = effect {
+                let results = self.unchecked.drain(..packets.len()).map(Ok).collect();
+                self.give(Input::Checked { id, results });
+            }
+        }
+    }
+
+    fn send(&mut self, count: usize) {
+        let mut packets = Vec::new();
+        for _ in 0..count {
+            self.sent += 1;
+            // The number also goes into the price, so that no two messages are the same.
+            let price = if self.sent.is_multiple_of(10) { self.sent } else { 1_000_000_000 - self.sent };
+            let transaction = samples::unsigned(self.sent, price);
+            packets.push(transaction.packet().clone());
+            self.unchecked.push_back(transaction);
+        }
+        self.give(Input::Packets { source: Source::Client(None), packets });
+    }
+
+    /// Leads slot after slot. `clients` says how many transactions arrive in each step.
+    fn lead(&mut self, clients: impl Fn(&Gulfstream) -> usize) {
+        for slot in 0..SLOTS {
+            self.give(Input::Leading { slot: Some(Slot::new(slot)) });
+            for _ in 0..STEPS_PER_SLOT {
+                self.now = self.now.after(SLOT / STEPS_PER_SLOT);
+                self.send(clients(&self.gulfstream));
+                for transaction in self.gulfstream.take(BATCH, usize::MAX) {
+                    self.executed += 1;
+                    self.note_wait(&transaction);
+                }
+            }
+            self.give(Input::Leading { slot: None });
+            self.give(Input::Confirmed { after: Duration::ZERO });
+        }
+        for transaction in self.gulfstream.take(usize::MAX, usize::MAX) {
+            self.note_wait(&transaction);
+        }
+    }
+
+    fn note_wait(&mut self, transaction: &VerifiedTransaction) {
+        let wait = self.now.since(transaction.held_since().expect("it was held"));
+        self.longest_wait = self.longest_wait.max(wait);
+    }
+}
+
+#[test]
+fn paced_clients_keep_a_slow_leader_busy_and_its_queue_short() {
+    let mut leader = Leader::new();
+    leader.lead(|gulfstream| gulfstream.clients_per_slot() as usize / STEPS_PER_SLOT as usize);
+    assert!(leader.executed >= PER_SLOT * SLOTS as usize * 99 / 100, "{}", leader.executed);
+    assert!(leader.longest_wait <= 3 * SLOT, "{:?}", leader.longest_wait);
+}
+
+/// RPC admits a transaction whenever one has landed, so the queue never drains.
+fn refill(gulfstream: &Gulfstream) -> usize {
+    PER_SLOT.saturating_sub(gulfstream.held())
+}
+
+#[test]
+fn a_standing_queue_does_not_starve_the_transactions_that_pay_less() {
+    let mut leader = Leader::new();
+    leader.lead(refill);
+    assert!(leader.longest_wait <= 3 * SLOT, "{:?}", leader.longest_wait);
+}
+
+#[test]
+fn older_recordings_replay_with_the_starvation_that_they_had() {
+    let mut leader = Leader::new();
+    leader.gulfstream.replay_v3_recording();
+    leader.lead(refill);
+    assert!(leader.longest_wait >= 8 * SLOT, "{:?}", leader.longest_wait);
+}
+
+#[test]
+fn in_blocks_that_run_out_of_compute_units_the_price_alone_decides() {
+    let mut leader = Leader::new();
+    leader.send(100);
+    for slot in 0..3 {
+        leader.give(Input::Leading { slot: Some(Slot::new(slot)) });
+        let taken = leader.gulfstream.take(10, usize::MAX);
+        assert!(taken.iter().all(|transaction| transaction.price().reward_lamports > 1_000_000));
+        leader.gulfstream.note_full_block();
+        leader.give(Input::Leading { slot: None });
+    }
+}

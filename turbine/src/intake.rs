@@ -11,7 +11,8 @@
 //! 6. the leader's signature, once for each FEC set
 //! 7. the signature of the tree parent, if the shred has one and the parent is known
 //!
-//! Only then may a shred evict another.
+//! Only then may a shred evict another. The Merkle paths of shreds from staked peers are usually hashed before they get
+//! here (`prehashed.rs`).
 
 use crate::{
     SendKind,
@@ -90,7 +91,7 @@ impl Turbine {
             return Err(DropReason::Seen.into());
         }
         self.gather.has_place(set)?;
-        let shred = Shred::raw(bytes).parse()?;
+        let shred = self.prehashed.parse(bytes)?;
         let share = self.spread.share(slot, how);
         Ok((Candidate { set, id: shred.id(), shred, how, share }, leader))
     }

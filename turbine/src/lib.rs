@@ -83,6 +83,8 @@ pub mod kernel;
 pub mod machine;
 pub mod metrics;
 pub mod ports;
+#[doc(hidden)]
+pub mod prehashed;
 pub mod recover;
 pub mod repair;
 mod set_id;

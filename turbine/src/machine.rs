@@ -10,6 +10,7 @@ use crate::{
     gather::timeline::How,
     metrics::{DropReason, Metrics},
     ports::{Effect, Input, Judged, RepairKind},
+    prehashed::Prehashed,
     repair::ancestry::Ancestry,
     repair::by_id::ById,
     repair::peers::RepairPeer,
@@ -26,7 +27,7 @@ use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_types::{
     Effects, FecSetIndex, Hash, Machine, Now, Pubkey, Signature, Slot,
-    shred::{SHREDS_PER_KIND, Shred, Signed},
+    shred::{Parsed, SHREDS_PER_KIND, Shred, Signed},
     sign::Sign,
 };
 
@@ -37,6 +38,7 @@ pub struct Turbine {
     pub(crate) signer: Arc<dyn Sign>,
     pub(crate) me: Pubkey,
     pub(crate) spread: Spread,
+    pub(crate) prehashed: Prehashed,
     pub(crate) checks: Checks,
     pub(crate) gather: Gather,
     pub(crate) repair: Repair,
@@ -71,6 +73,7 @@ impl Turbine {
             config,
             me,
             spread: Spread::new(me, config, Arc::default()),
+            prehashed: Prehashed::default(),
             checks: Checks::new(config.waiting_max),
             gather: Gather::new(config),
             repair: Repair::new(Arc::clone(&signer), config, draw()),
@@ -97,6 +100,12 @@ impl Turbine {
     /// Sets the shred versions, so that shreds of blocks from before a restart of the cluster are accepted, too.
     pub fn set_versions(&mut self, versions: Versions) {
         self.versions = versions;
+    }
+
+    /// Takes what [`crate::prehashed::prehash`] made of the next [`Input::Shred`]s. It changes no effect.
+    #[doc(hidden)]
+    pub fn expect(&mut self, shreds: Vec<Shred<Parsed>>) {
+        self.prehashed = Prehashed(shreds.into());
     }
 
     /// The counters since the start, and what is held and under way now.

@@ -113,13 +113,16 @@ impl RootedAccounts {
 
     /// Applies the changes of a new root. `seed` must not have been known before the root was.
     pub(crate) fn rooted(&self, seed: Seeded, changes: BTreeMap<Pubkey, Stored>) {
-        changes.iter().for_each(|(key, (account, _))| self.owners().follow(*key, account));
+        let mut owners = self.owners();
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
         cache.generation += 1;
         cache.seed = seed;
         for (key, stored) in &changes {
-            cache.old.swap_remove(key);
-            cache.insert(*key, live(stored), self.capacity);
+            let old = cache.old.swap_remove(key);
+            let before = cache.insert(*key, live(stored), self.capacity).or(old);
+            if before.is_none_or(|before| Owners::is_changed_by(before.as_ref().map(|before| &before.0), &stored.0)) {
+                owners.follow(*key, &stored.0);
+            }
         }
         Arc::make_mut(&mut cache.unwritten.accounts).extend(changes);
     }
@@ -179,15 +182,16 @@ impl RootedAccounts {
 }
 
 impl Cache {
-    fn insert(&mut self, key: Pubkey, value: Option<Stored>, capacity: usize) {
+    /// Returns what the young generation had for the key.
+    fn insert(&mut self, key: Pubkey, value: Option<Stored>, capacity: usize) -> Option<Option<Stored>> {
         self.young_bytes += size(&value);
-        if let Some(before) = self.young.insert(key, value) {
-            self.young_bytes -= size(&before);
-        }
+        let before = self.young.insert(key, value);
+        self.young_bytes -= before.as_ref().map_or(0, size);
         if self.young_bytes > capacity / 2 {
             self.old = std::mem::replace(&mut self.young, Kept::with_hasher(self.seed));
             self.young_bytes = 0;
         }
+        before
     }
 }
 

@@ -22,6 +22,14 @@ pub(crate) struct Owners {
 }
 
 impl Owners {
+    /// Whether a write matters to the index. Most keep the account's owner, or create a wallet.
+    pub(crate) fn is_changed_by(before: Option<&AccountSharedData>, after: &AccountSharedData) -> bool {
+        let program = |account: &AccountSharedData| {
+            Some(*account.owner()).filter(|owner| account.lamports() > 0 && !system_program::check_id(owner))
+        };
+        before.and_then(program) != program(after)
+    }
+
     /// Takes the newest state of an account.
     pub(crate) fn follow(&mut self, key: Pubkey, account: &AccountSharedData) {
         if let Some(before) = self.owner_of.remove(&key)

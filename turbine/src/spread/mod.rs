@@ -104,7 +104,7 @@ impl Spread {
     }
 
     fn known(&self, slot: Slot) -> Option<&Known> {
-        let (_, known) = self.epochs.range(..=slot).next_back()?;
+        let (_, known) = self.epochs.iter().rfind(|(first, _)| **first <= slot)?;
         (slot < known.info.end()).then_some(known)
     }
 

@@ -21,6 +21,9 @@ pub const LISTS_MAX: usize = 16;
 /// Registries and stakes kept in the form that trees need. Full: the oldest is dropped.
 pub const SOURCES_MAX: usize = 8;
 
+/// Drawing the tree of so few nodes costs less than caching it.
+const UNCACHED_NODES_MAX: usize = 5;
+
 /// The addresses at which each peer takes shreds.
 pub(crate) type Contacts = BTreeMap<Pubkey, Route>;
 /// Stakes by node identity, in lamports.
@@ -144,6 +147,9 @@ impl TreeCache {
 
     /// Works with the order of a tree, which is drawn only as far as needed.
     pub(crate) fn with_order<T>(&self, nodes: &ClusterNodes, tree: &TreeOf, work: impl FnOnce(&mut Order) -> T) -> T {
+        if nodes.nodes().len() <= UNCACHED_NODES_MAX {
+            return work(&mut nodes.draw(&tree.leader, &tree.shred, tree.rng));
+        }
         let mut kept = self.kept();
         let kept = &mut *kept;
         let key = (nodes.digest(), tree.shred, tree.leader, tree.rng == TreeRng::ChaCha8);

@@ -77,7 +77,11 @@ use sundog_gossip::Gossip;
 use sundog_gulfstream::Gulfstream;
 use sundog_ledger::Ledger;
 use sundog_turbine::Turbine;
-use sundog_types::{Effects, Machine, Now, Pubkey, Slot, machine::earliest};
+use sundog_types::{
+    Effects, Machine, Now, Pubkey, Slot,
+    machine::earliest,
+    shred::{Parsed, Shred},
+};
 
 /// How often the node does the work that no input triggers.
 const MAINTAIN_EVERY: Duration = Duration::from_millis(500);
@@ -198,6 +202,12 @@ impl Node {
     #[must_use]
     pub fn client_interval(&self) -> Duration {
         self.consensus.slot_time() / u32::try_from(self.gulfstream.clients_per_slot()).unwrap_or(u32::MAX)
+    }
+
+    /// Takes the shreds of the next inputs with their Merkle roots, which spares this thread the hashing.
+    #[doc(hidden)]
+    pub fn expect_shreds(&mut self, shreds: Vec<Shred<Parsed>>) {
+        self.turbine.expect(shreds);
     }
 
     /// Writes what a later start profits from. The node must not be given another input.

@@ -93,6 +93,7 @@ impl Driver<'_> {
             }
             round.now = shell.clock.now();
             round.conduct = shell.faults.conduct().filter(|new| **new != *saboteur.conduct()).as_deref().cloned();
+            driven.node.expect_shreds(ends.prehashed());
             recording.step(&mut driven, &mut round, &mut effects);
         }
     }

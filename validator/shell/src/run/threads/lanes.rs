@@ -18,8 +18,11 @@ use sundog_gulfstream::Source;
 use sundog_net::inbox::Inbox;
 use sundog_node::Input;
 use sundog_platform::lock;
-use sundog_turbine::{Sender, sync};
-use sundog_types::Pubkey;
+use sundog_turbine::{Sender, prehashed, sync};
+use sundog_types::{
+    Pubkey,
+    shred::{Parsed, Shred},
+};
 use tokio::sync::Semaphore;
 
 sundog_types::reasons! {
@@ -82,6 +85,10 @@ const KEPT_PLACES: usize = 1_024;
 #[derive(Default)]
 struct Queues {
     lanes: [VecDeque<Input>; Lane::COUNT],
+    /// Some of the shreds in their lane, in the same order, with their Merkle roots.
+    prehashed: VecDeque<Shred<Parsed>>,
+    /// The same for the shreds that the node took last.
+    prehashed_taken: Vec<Shred<Parsed>>,
     /// Whether the node sleeps until something arrives.
     node_sleeps: bool,
     /// Whether it has taken transactions since it last woke, so that it sleeps for [`GATHER`] at most.
@@ -92,6 +99,19 @@ struct Queues {
     is_closed: bool,
     /// Whether the node has ended and takes no more inputs.
     node_gone: bool,
+}
+
+impl Queues {
+    fn take_prehashed(&mut self, inputs: &[Input]) {
+        for input in inputs {
+            let Input::Shred { bytes, .. } = input else { continue };
+            let shred = self.prehashed.pop_front_if(|shred| prehashed::is_parsed_from(shred, bytes));
+            self.prehashed_taken.extend(shred);
+        }
+        if self.prehashed.is_empty() {
+            self.prehashed.shrink_to(KEPT_PLACES);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -112,6 +132,10 @@ impl Shared {
     /// Adds an input to a lane that has room, and wakes the node if it sleeps.
     fn push(&self, mut queues: MutexGuard<'_, Queues>, lane: Lane, input: Input) {
         queues.lanes[lane as usize].push_back(input);
+        self.wake(queues, lane);
+    }
+
+    fn wake(&self, mut queues: MutexGuard<'_, Queues>, lane: Lane) {
         let wake = !(queues.gathers && lane == Lane::Transactions) && std::mem::take(&mut queues.node_sleeps);
         drop(queues);
         if wake {
@@ -206,6 +230,25 @@ impl Inbox for Lanes {
         self.offer(Lane::Shreds, Input::Shred { from: Sender::Peer(from), bytes });
     }
 
+    fn shreds(&self, from: Pubkey, mut shreds: Vec<Bytes>) {
+        let shared = self.shared();
+        let mut hashed = prehashed::prehash(&shreds);
+        let mut queues = lock(&shared.queues);
+        if queues.node_gone {
+            return;
+        }
+        let lane = &mut queues.lanes[Lane::Shreds as usize];
+        let room = Lane::Shreds.capacity().saturating_sub(lane.len());
+        if shreds.len() > room {
+            shared.dropped[Lane::Shreds as usize].fetch_add((shreds.len() - room) as u64, Ordering::Relaxed);
+            shreds.truncate(room);
+            hashed.clear();
+        }
+        lane.extend(shreds.into_iter().map(|bytes| Input::Shred { from: Sender::Peer(from), bytes }));
+        queues.prehashed.extend(hashed);
+        shared.wake(queues, Lane::Shreds);
+    }
+
     fn vote(&self, from: Pubkey, bytes: Bytes) {
         self.offer(Lane::Votes, Input::Vote { from, bytes });
     }
@@ -258,6 +301,7 @@ impl Ends {
     /// nobody can send any more.
     pub fn take(&self, timeout: Duration, taken: &mut Vec<Input>) -> bool {
         let mut queues = lock(&self.shared.queues);
+        queues.prehashed_taken.clear();
         self.take_ready(&mut queues, taken);
         if !taken.is_empty() {
             return true;
@@ -274,6 +318,11 @@ impl Ends {
         !(taken.is_empty() && queues.is_closed)
     }
 
+    /// The shreds among the inputs last taken whose Merkle roots are known.
+    pub(crate) fn prehashed(&self) -> Vec<Shred<Parsed>> {
+        std::mem::take(&mut lock(&self.shared.queues).prehashed_taken)
+    }
+
     fn take_ready(&self, queues: &mut Queues, taken: &mut Vec<Input>) {
         for lane in Lane::ALL.iter().copied() {
             let waiting = &mut queues.lanes[lane as usize];
@@ -283,6 +332,9 @@ impl Ends {
                 waiting.shrink_to(KEPT_PLACES);
             }
             queues.gathers |= lane == Lane::Transactions && taken.len() > before;
+            if lane == Lane::Shreds {
+                queues.take_prehashed(&taken[before..]);
+            }
             if lane == Lane::Sync {
                 let units = |input: &Input| if let Input::Sync(input) = input { sync_units(input) } else { 0 };
                 self.sync_room.add_permits(taken[before..].iter().map(|input| units(input) as usize).sum());
@@ -297,9 +349,29 @@ impl Ends {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sundog_types::Slot;
 
     fn transactions() -> Input {
         Input::Transactions { source: Source::Vote, packets: Vec::new() }
+    }
+
+    #[test]
+    fn merkle_roots_leave_with_their_shreds_and_a_full_lane_keeps_none() {
+        let leader = sundog_types::sign::Identity::new(solana_keypair::Keypair::new());
+        let mut shredder = sundog_turbine::Shredder::new(Slot::new(5), Slot::new(4), 1, Default::default()).unwrap();
+        let set = shredder.shred(&[1; 5_000], 0, false, &leader).unwrap().swap_remove(0);
+        let (lanes, ends) = Lanes::new();
+        let (from, junk) = (Pubkey::default(), Bytes::from_static(b"not a shred"));
+        let shreds = || set.data.iter().take(10).map(|shred| shred.payload().clone()).collect();
+        lanes.shreds(from, vec![junk.clone(); Lane::Shreds.share() - 3]);
+        lanes.shreds(from, shreds());
+        for expected in [3, 7, 0] {
+            assert!(ends.take(Duration::ZERO, &mut Vec::new()));
+            assert_eq!(ends.prehashed().len(), expected);
+        }
+        lanes.shreds(from, vec![junk; Lane::Shreds.capacity() - 1]);
+        lanes.shreds(from, shreds());
+        assert_eq!((lanes.dropped(Lane::Shreds), lock(&lanes.shared().queues).prehashed.len()), (9, 0));
     }
 
     #[test]

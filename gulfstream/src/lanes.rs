@@ -108,6 +108,11 @@ impl Lanes {
         Some(Effect::Check { id: self.last_id, packets })
     }
 
+    /// How many packets are being checked or wait for that, not counting the queue of votes.
+    pub(crate) fn len(&self) -> usize {
+        self.submitted.len() + self.transactions.len() + self.out.values().map(Vec::len).sum::<usize>()
+    }
+
     /// When the packet arrived that has waited longest for its check, not counting the queue of votes.
     pub(crate) fn oldest(&self) -> Option<Now> {
         let queued = [&self.submitted, &self.transactions].map(|lane| lane.front().map(|(arrival, _)| arrival));

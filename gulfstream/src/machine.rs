@@ -115,7 +115,14 @@ impl Gulfstream {
     pub fn clients_per_slot(&self) -> u64 {
         let oldest = earliest(self.lanes.oldest(), self.leading.and(self.buffer.oldest()));
         let is_behind = oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX);
-        if is_behind || self.pace.is_ahead_of_followers(self.now) { pace::AT_LEAST } else { self.pace.per_slot() }
+        if is_behind || self.pace.is_ahead_of_followers(self.now) {
+            return pace::AT_LEAST;
+        }
+        if self.leading.is_none() {
+            return self.pace.per_slot_for_others();
+        }
+        let queued = (self.lanes.len() + self.buffer.len()) as u64;
+        if queued > self.pace.queue_max() { pace::AT_LEAST } else { self.pace.per_slot() }
     }
 
     /// Transactions and votes that wait for this node to lead.

@@ -84,7 +84,17 @@ fn paced_clients_keep_a_slow_leader_busy_and_its_queue_short() {
     let mut leader = Leader::new();
     leader.lead(|gulfstream| gulfstream.clients_per_slot() as usize / STEPS_PER_SLOT as usize);
     assert!(leader.executed >= PER_SLOT * SLOTS as usize * 99 / 100, "{}", leader.executed);
-    assert!(leader.longest_wait <= 3 * SLOT, "{:?}", leader.longest_wait);
+    assert!(leader.longest_wait <= 3 * SLOT / 2, "{:?}", leader.longest_wait);
+}
+
+#[test]
+fn a_node_that_does_not_lead_reads_little_more_than_the_cluster_confirms() {
+    let mut node = Leader::new();
+    node.give(Input::Confirmed { after: Duration::ZERO });
+    node.give(Input::Landed { block_height: 1, signatures: vec![Default::default(); 1_000] });
+    assert_eq!(node.gulfstream.clients_per_slot(), 1_250);
+    node.give(Input::Leading { slot: Some(Slot::new(2)) });
+    assert!(node.gulfstream.clients_per_slot() >= 3_000);
 }
 
 /// RPC admits a transaction whenever one has landed, so the queue never drains.

@@ -10,6 +10,10 @@ use sundog_types::Now;
 
 /// Transactions per slot that a cluster with time to spare reads, however empty its blocks were.
 const AT_FIRST: u64 = 3_072;
+/// The same for a node that does not lead.
+const AT_FIRST_FOR_OTHERS: u64 = 768;
+/// A leader's queue may always hold this many transactions: a few batches.
+const QUEUE_MIN: u64 = 256;
 /// Transactions per slot that are always read. This must be far below what the slowest machine executes.
 pub(crate) const AT_LEAST: u64 = 64;
 /// The delay of confirmations at which the pace holds steady, in percent of a slot. Followers are then always busy, and
@@ -126,6 +130,16 @@ impl Pace {
             if self.is_delay_growing { lowered(confirmed.min(self.previous)) } else { lowered(confirmed) }
         };
         pace.max(AT_LEAST)
+    }
+
+    /// The pace of a node that does not lead. It cannot see the queue that it adds to, so it stays near the confirmed rate.
+    pub(crate) fn per_slot_for_others(&self) -> u64 {
+        self.per_slot().min(AT_FIRST_FOR_OTHERS.max(self.confirmed_per_slot() * 5 / 4))
+    }
+
+    /// How many transactions may wait for the leader: a quarter of a slot's work.
+    pub(crate) fn queue_max(&self) -> u64 {
+        QUEUE_MIN.max(self.confirmed_per_slot() / 4)
     }
 
     /// Transactions confirmed in a slot's time. Counting per block would overrate a cluster whose blocks come late.

@@ -6,6 +6,7 @@ use crate::{
     transaction::{DecodeError, append_transaction, decode_transaction, encoded_length},
 };
 use serde::Serialize;
+use solana_message::VersionedMessage;
 use solana_transaction::versioned::VersionedTransaction;
 
 /// The bytes of an entry before its transactions: the number of hashes, the hash and a count.
@@ -72,35 +73,72 @@ pub fn encode_batch(entries: &[Entry]) -> Vec<u8> {
 /// # Errors
 /// When the bytes are not a batch, or when a transaction in it does not decode.
 pub fn decode_batch(bytes: &[u8]) -> Result<Vec<Entry>, EntryError> {
-    if bytes.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut reader = Reader::new(bytes);
-    let count = reader.u64().map_err(|_| EntryError::Cut(0))?;
-    (0..count).map(|entry| decode_entry(&mut reader, entry)).collect()
+    decode_batch_with_wire(bytes).map(|(entries, _)| entries)
 }
 
-fn decode_entry(reader: &mut Reader<'_>, entry: u64) -> Result<Entry, EntryError> {
+/// The bytes that a transaction was decoded from.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct WireTransaction<'a> {
+    pub bytes: &'a [u8],
+    /// The signed part of them.
+    pub message: &'a [u8],
+}
+
+impl WireTransaction<'_> {
+    /// The hash by which a bank recognizes a repeated transaction.
+    #[must_use]
+    pub fn message_hash(&self) -> Hash {
+        VersionedMessage::hash_raw_message(self.message)
+    }
+}
+
+/// Like [`decode_batch`], and also returns the bytes of every transaction in order, so that none is encoded again to be
+/// measured, verified or hashed.
+///
+/// # Errors
+/// As [`decode_batch`].
+#[doc(hidden)]
+pub fn decode_batch_with_wire(bytes: &[u8]) -> Result<(Vec<Entry>, Vec<WireTransaction<'_>>), EntryError> {
+    let (mut entries, mut wire) = (Vec::new(), Vec::new());
+    let mut reader = Reader::new(bytes);
+    let count = if bytes.is_empty() { 0 } else { reader.u64().map_err(|_| EntryError::Cut(0))? };
+    for entry in 0..count {
+        entries.push(decode_entry(&mut reader, entry, &mut wire)?);
+    }
+    Ok((entries, wire))
+}
+
+fn decode_entry<'a>(
+    reader: &mut Reader<'a>,
+    entry: u64,
+    wire: &mut Vec<WireTransaction<'a>>,
+) -> Result<Entry, EntryError> {
     let cut = |_: ReadError| EntryError::Cut(entry);
     let (num_hashes, hash) = (reader.u64().map_err(cut)?, reader.hash().map_err(cut)?);
     let count = reader.u64().map_err(cut)?;
-    let transactions = (0..count).map(|transaction| {
+    // The sender claims the count, so no more memory is reserved than the batch itself has.
+    let reserved = count.min((reader.rest().len() / size_of::<VersionedTransaction>()) as u64);
+    let mut transactions = Vec::with_capacity(reserved as usize);
+    for transaction in 0..count {
         let decoded = decode_transaction(reader.rest());
         let decoded = decoded.map_err(|source| EntryError::Transaction(entry, transaction, source))?;
-        reader.bytes(decoded.length).map_err(cut)?;
-        Ok(decoded.transaction)
-    });
-    Ok(Entry { num_hashes, hash, transactions: transactions.collect::<Result<_, _>>()? })
+        let bytes = reader.bytes(decoded.length).map_err(cut)?;
+        wire.push(WireTransaction { bytes, message: decoded.message_bytes(bytes) });
+        transactions.push(decoded.transaction);
+    }
+    Ok(Entry { num_hashes, hash, transactions })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Pubkey, Signature};
+    use crate::{Pubkey, Signature, transaction::encode_transaction};
     use proptest::{collection::vec, prelude::*};
     use rand::{Rng as _, SeedableRng as _};
     use rand_chacha::ChaCha8Rng;
-    use solana_message::{Message, MessageHeader, VersionedMessage, compiled_instruction::CompiledInstruction, v0};
+    use solana_message::{Message, MessageHeader, compiled_instruction::CompiledInstruction, v0};
 
     fn message() -> impl Strategy<Value = VersionedMessage> {
         let keys = vec(any::<[u8; 32]>().prop_map(Pubkey::from), 0..140);
@@ -157,6 +195,16 @@ mod tests {
         fn a_batch_decodes_to_what_was_encoded(entries in entries()) {
             let bytes = encode_batch(&entries);
             prop_assert_eq!(decode_batch(&bytes), Ok(entries));
+        }
+
+        #[test]
+        fn the_wire_bytes_of_each_transaction_are_its_encoding(entries in entries()) {
+            let bytes = encode_batch(&entries);
+            let (_, wire) = decode_batch_with_wire(&bytes).expect("it was just encoded");
+            let found: Vec<_> = wire.iter().map(|wire| (wire.bytes.to_vec(), wire.message_hash())).collect();
+            let transactions = entries.iter().flat_map(|entry| &entry.transactions);
+            let encoded = transactions.map(|each| (encode_transaction(each), each.message.hash()));
+            prop_assert_eq!(found, encoded.collect::<Vec<_>>());
         }
 
         #[test]

@@ -158,16 +158,27 @@ impl Verifier {
     /// The index of the first transaction that is not signed by all its signers. `None` if all are.
     #[must_use]
     pub fn first_unsigned(&self, transactions: &[VersionedTransaction]) -> Option<usize> {
+        let messages: Vec<Vec<u8>> = transactions.iter().map(|transaction| transaction.message.serialize()).collect();
+        self.first_unsigned_with(transactions, &messages.iter().map(Vec::as_slice).collect::<Vec<_>>())
+    }
+
+    /// Like [`Self::first_unsigned`], for a caller that has the bytes of each message.
+    ///
+    /// # Panics
+    /// If there is not one message for each transaction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first_unsigned_with(&self, transactions: &[VersionedTransaction], messages: &[&[u8]]) -> Option<usize> {
+        assert_eq!(transactions.len(), messages.len(), "every transaction has a message");
         let missing = transactions.iter().position(|transaction| {
             let signers = usize::from(transaction.message.header().num_required_signatures);
             transaction.signatures.len() != signers || transaction.message.static_account_keys().len() < signers
         });
         // Transactions after that one do not matter.
         let transactions = &transactions[..missing.unwrap_or(transactions.len())];
-        let messages: Vec<Vec<u8>> = transactions.iter().map(|transaction| transaction.message.serialize()).collect();
         let mut checks = Vec::with_capacity(transactions.len());
         let mut places = Vec::with_capacity(transactions.len());
-        for (place, (transaction, message)) in transactions.iter().zip(&messages).enumerate() {
+        for (place, (transaction, message)) in transactions.iter().zip(messages).enumerate() {
             let signed = transaction.signatures.iter().zip(transaction.message.static_account_keys());
             checks.extend(signed.map(|(signature, signer)| Check { signer, message, signature }));
             places.resize(checks.len(), place);

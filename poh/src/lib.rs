@@ -50,7 +50,7 @@ mod recorder;
 mod verify;
 
 pub use chain::{Chain, Step};
-pub use mixin::mixin;
+pub use mixin::{mixin, mixin_of};
 pub use ports::{RecorderEffect, RecorderInput, Refusal};
 pub use recorder::{HASHES_PER_CALL_MAX, MIXINS_PER_RECORD_MAX, Metrics, Recorder, RecorderConfig, TICKS_PER_CALL_MAX};
 pub use verify::{

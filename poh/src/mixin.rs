@@ -14,16 +14,30 @@ const NODE: [u8; 1] = [1];
 /// there is none.
 #[must_use]
 pub fn mixin(transactions: &[VersionedTransaction]) -> Hash {
-    mixins(&[transactions]).pop().expect("one for one")
+    mixin_of(&transactions.iter().collect::<Vec<_>>())
+}
+
+/// Like [`mixin`], for transactions that do not lie side by side.
+#[doc(hidden)]
+#[must_use]
+pub fn mixin_of(transactions: &[&VersionedTransaction]) -> Hash {
+    let signatures = transactions.iter().flat_map(|transaction| &transaction.signatures);
+    let signatures: Vec<&[u8]> = signatures.map(AsRef::as_ref).collect();
+    roots(vec![signatures.len()], signatures).pop().expect("one for one")
 }
 
 /// The mixins of several entries, whose trees are built side by side.
 pub(crate) fn mixins(entries: &[&[VersionedTransaction]]) -> Vec<Hash> {
     let signatures =
         |entry: &&[VersionedTransaction]| entry.iter().map(|transaction| transaction.signatures.len()).sum();
-    let mut widths: Vec<usize> = entries.iter().map(signatures).collect();
+    let widths = entries.iter().map(signatures).collect();
     let signatures = entries.iter().flat_map(|entry| entry.iter()).flat_map(|transaction| &transaction.signatures);
-    let mut level = digests(&LEAF, signatures.map(AsRef::as_ref).collect());
+    roots(widths, signatures.map(AsRef::as_ref).collect())
+}
+
+/// The roots of trees over consecutive signatures, each with as many as `widths` says.
+fn roots(mut widths: Vec<usize>, signatures: Vec<&[u8]>) -> Vec<Hash> {
+    let mut level = digests(&LEAF, signatures);
     while widths.iter().any(|width| *width > 1) {
         level = narrower(&level, &mut widths);
     }

@@ -12,9 +12,9 @@ use sundog_types::{Pubkey, header::LatticeSum};
 pub(crate) type Change<'a> = (&'a Pubkey, Option<AccountSharedData>, &'a AccountSharedData);
 
 /// The number of changes from which it is worth hashing on several threads.
-const PARALLEL_FROM: usize = 64;
+const PARALLEL_FROM: usize = 256;
 /// How many accounts [`Paged`] hashes at once.
-const PAGE: usize = 256;
+const PAGE: usize = 4 * PARALLEL_FROM;
 
 /// The sum over all accounts that have lamports.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -19,6 +19,7 @@
 //! What would be slow, and how it is made fast:
 //!
 //! - Plain transfers do not need the SVM. `svm::fast_transfer` executes them, with the same outcome.
+//! - The SVM reads a transaction through `svm::view`, which borrows it, and gets many transactions in each call.
 //! - An account that a bank did not change may be in any of the unrooted banks below. `layers` finds it with an index
 //!   over all of them. The status cache finds signatures in a similar way, with `runs`.
 //! - Freezing a bank hashes what the block changed, sixteen accounts at a time: `kernel`.
@@ -67,4 +68,4 @@ pub use status_cache::Status;
 #[doc(inline)]
 pub use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
 pub use svm::Quote;
-pub use transaction::{verify_signatures, verify_signatures_under};
+pub use transaction::{verify_messages, verify_signatures, verify_signatures_under};

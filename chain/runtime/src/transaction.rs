@@ -44,11 +44,7 @@ pub(crate) fn pick(
 /// # Errors
 /// If a signature is invalid or missing.
 pub fn verify_signatures(transactions: &[VersionedTransaction], verifier: &Verifier) -> Result<(), usize> {
-    let bad = |(at, some): (usize, &[VersionedTransaction])| {
-        verifier.first_unsigned(some).map(|index| at * VERIFIED_TOGETHER + index)
-    };
-    let chunks = transactions.par_chunks(VERIFIED_TOGETHER).enumerate();
-    chunks.find_map_first(bad).map_or(Ok(()), Err)
+    verify_signatures_under(None, transactions, verifier)
 }
 
 /// Like [`verify_signatures`], on a chain whose genesis may name a cheat authority that can sign for other accounts.
@@ -60,8 +56,23 @@ pub fn verify_signatures_under(
     transactions: &[VersionedTransaction],
     verifier: &Verifier,
 ) -> Result<(), usize> {
+    let messages: Vec<Vec<u8>> = transactions.iter().map(|transaction| transaction.message.serialize()).collect();
+    verify_messages(authority, transactions, &messages.iter().map(Vec::as_slice).collect::<Vec<_>>(), verifier)
+}
+
+/// Like [`verify_signatures_under`], for a caller that has the bytes of each message.
+///
+/// # Errors
+/// As [`verify_signatures_under`].
+#[doc(hidden)]
+pub fn verify_messages(
+    authority: Option<Pubkey>,
+    transactions: &[VersionedTransaction],
+    messages: &[&[u8]],
+    verifier: &Verifier,
+) -> Result<(), usize> {
     let mut start = 0;
-    while let Err(index) = verify_signatures(&transactions[start..], verifier) {
+    while let Some(index) = first_unsigned(&transactions[start..], &messages[start..], verifier) {
         start += index;
         if !authority.is_some_and(|authority| impersonation::is_authorized(&authority, &transactions[start], verifier))
         {
@@ -70,4 +81,14 @@ pub fn verify_signatures_under(
         start += 1;
     }
     Ok(())
+}
+
+fn first_unsigned(transactions: &[VersionedTransaction], messages: &[&[u8]], verifier: &Verifier) -> Option<usize> {
+    if transactions.len() < 2 * VERIFIED_TOGETHER {
+        return verifier.first_unsigned_with(transactions, messages);
+    }
+    transactions.par_chunks(VERIFIED_TOGETHER).enumerate().find_map_first(|(chunk, some)| {
+        let start = chunk * VERIFIED_TOGETHER;
+        Some(start + verifier.first_unsigned_with(some, &messages[start..][..some.len()])?)
+    })
 }

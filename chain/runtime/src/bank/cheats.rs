@@ -4,11 +4,14 @@ use super::{
     clock_offset::{self, ClockOffset},
     state::BankState,
 };
-use crate::{genesis::ChainSettings, svm::Svm};
+use crate::{
+    genesis::ChainSettings,
+    svm::{Svm, TransactionView},
+};
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable, stake};
-use solana_transaction::{sanitized::SanitizedTransaction, versioned::VersionedTransaction};
+use solana_transaction::versioned::VersionedTransaction;
 use std::{
     collections::{BTreeSet, VecDeque},
     sync::Arc,
@@ -155,10 +158,10 @@ impl CheatState {
 
     /// Whether a transaction calls the cheat program to no effect. An unfrozen bank checks against its parent's
     /// accounts, because nodes split a block into different batches.
-    pub(super) fn rejects(&self, tx: &SanitizedTransaction, view: CheatView<'_>, is_frozen: bool) -> bool {
+    pub(super) fn rejects(&self, tx: &TransactionView<'_>, view: CheatView<'_>, is_frozen: bool) -> bool {
         let Some(authority) = &self.authority else { return false };
         let message = tx.message();
-        if !message.program_instructions_iter().any(|(program, _)| *program == PROGRAM) {
+        if !tx.programs().any(|program| *program == PROGRAM) {
             return false;
         }
         let Some(payload) = payload(authority, message.static_account_keys(), message.instructions()) else {

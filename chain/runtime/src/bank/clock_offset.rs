@@ -6,12 +6,11 @@
 use super::state::{BankState, encode};
 use crate::{
     stakes::StakeHistory,
-    svm::{Source, Svm},
+    svm::{Source, Svm, TransactionView},
 };
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_clock::Clock;
 use solana_sdk_ids::{address_lookup_table, bpf_loader_upgradeable, compute_budget, system_program, sysvar, vote};
-use solana_transaction::sanitized::SanitizedTransaction;
 use std::sync::Arc;
 use sundog_cheats::{
     TIMELINE, Timeline,
@@ -53,14 +52,13 @@ pub(super) enum ClockView {
 }
 
 impl ClockView {
-    pub(super) fn of(tx: &SanitizedTransaction, is_paused: bool) -> Self {
-        let programs = || tx.message().program_instructions_iter().map(|(program, _)| program);
+    pub(super) fn of(tx: &TransactionView<'_>, is_paused: bool) -> Self {
         let records_slot = |key: &Pubkey| [bpf_loader_upgradeable::ID, address_lookup_table::ID].contains(key);
-        if programs().any(vote::check_id)
-            && programs().all(|id| [vote::ID, system_program::ID, compute_budget::ID].contains(id))
+        if tx.programs().any(vote::check_id)
+            && tx.programs().all(|id| [vote::ID, system_program::ID, compute_budget::ID].contains(id))
         {
             Self::Ledger
-        } else if is_paused && tx.message().account_keys().iter().any(records_slot) {
+        } else if is_paused && tx.keys().any(records_slot) {
             Self::Running
         } else {
             Self::Shown

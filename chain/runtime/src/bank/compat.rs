@@ -51,7 +51,7 @@ impl Bank {
     /// # Errors
     /// If it is malformed.
     pub fn cost_before(&self, transaction: &VersionedTransaction) -> Result<Cost, TransactionError> {
-        Ok(cost::before(&self.prepare(transaction.clone())?, &self.state.features))
+        Ok(cost::before(&self.prepare(transaction)?, &self.state.features))
     }
 
     /// Whether the chain runs Alpenglow instead of Tower BFT.

@@ -12,7 +12,7 @@ use crate::{
     blockhash_queue::PROCESSING_AGE_MAX,
     layers::Seeded,
     rules::gates,
-    svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, cost},
+    svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, TransactionView, cost},
     transaction,
 };
 use indexmap::IndexSet;
@@ -25,10 +25,7 @@ use solana_message::{
 };
 use solana_nonce::{state::DurableNonce, versions::Versions as NonceVersions};
 use solana_sdk_ids::{address_lookup_table, system_program, sysvar};
-use solana_transaction::{
-    sanitized::SanitizedTransaction,
-    versioned::{VersionedTransaction, sanitized::SanitizedVersionedTransaction},
-};
+use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::{AddressLoaderError, TransactionError};
 use std::borrow::Cow;
 use sundog_types::{
@@ -36,10 +33,6 @@ use sundog_types::{
     executed::{ExecutedTransaction, StatusMeta},
 };
 
-/// The most accounts that a transaction may use.
-const ACCOUNT_LOCKS_MAX: usize = 128;
-/// The same limit before the gate increase_tx_account_lock_limit.
-const ACCOUNT_LOCKS_BEFORE: usize = 64;
 /// The most instructions in a transaction, with the gate static_instruction_limit.
 const INSTRUCTIONS_MAX: usize = 64;
 /// The most accounts of an instruction, with the gate limit_instruction_accounts.
@@ -117,7 +110,7 @@ pub struct Simulation {
 }
 
 /// A transaction's message hash, zeros if it failed before it was hashed, and what the checks said.
-type Prepared = (Hash, Result<Ready, TransactionError>);
+type Prepared<'a> = (Hash, Result<Ready<'a>, TransactionError>);
 
 impl Bank {
     /// Loads and executes transactions with the same result as in order, one after another. The bank does not change.
@@ -126,62 +119,79 @@ impl Bank {
     /// Commit the result before executing anything that should see it.
     #[must_use]
     pub fn execute<'a>(&self, transactions: impl Into<Cow<'a, [VersionedTransaction]>>) -> Executed {
-        self.execute_with(transactions.into().into_owned(), ExecuteOptions { after: false, fast: true })
+        self.execute_with(transactions.into().into_owned(), &[], ExecuteOptions::BLOCK)
     }
 
-    pub(super) fn execute_with(&self, transactions: Vec<VersionedTransaction>, options: ExecuteOptions) -> Executed {
-        let prepare = |transaction| self.make_ready(transaction, options);
-        let prepared: Vec<Prepared> = if rayon::current_num_threads() == 1 || transactions.len() < 2 * LIGHT_CHUNK_MIN {
-            transactions.iter().map(prepare).collect()
+    /// Like [`Self::execute`], for a caller that has hashed each message from its wire bytes.
+    ///
+    /// # Panics
+    /// If there is not one hash for each transaction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn execute_hashed(&self, transactions: Vec<VersionedTransaction>, message_hashes: &[Hash]) -> Executed {
+        assert_eq!(transactions.len(), message_hashes.len(), "every transaction has a message hash");
+        self.execute_with(transactions, message_hashes, ExecuteOptions::BLOCK)
+    }
+
+    /// `known_hashes` is empty if the messages are not hashed yet.
+    pub(super) fn execute_with(
+        &self,
+        transactions: Vec<VersionedTransaction>,
+        known_hashes: &[Hash],
+        options: ExecuteOptions,
+    ) -> Executed {
+        let count = transactions.len();
+        let prepare = |index: usize| self.make_ready(&transactions[index], known_hashes.get(index), options);
+        let prepared: Vec<Prepared<'_>> = if count < 2 * LIGHT_CHUNK_MIN || rayon::current_num_threads() == 1 {
+            (0..count).map(prepare).collect()
         } else {
-            transactions.par_iter().with_min_len(LIGHT_CHUNK_MIN).map(prepare).collect()
+            (0..count).into_par_iter().with_min_len(LIGHT_CHUNK_MIN).map(prepare).collect()
         };
-        let mut seen =
-            IndexSet::with_capacity_and_hasher(prepared.len(), Seeded::new(&self.state.position.parent_hash));
-        let mut ready = Vec::with_capacity(prepared.len());
-        let mut known = Vec::with_capacity(prepared.len());
+        let mut seen = IndexSet::with_capacity_and_hasher(count, Seeded::new(&self.state.position.parent_hash));
+        let (mut ready, mut hashes) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        let mut refused = Vec::new();
         for (index, (message_hash, checked)) in prepared.into_iter().enumerate() {
             // A transaction that failed before it was hashed is refused each time, with its own error.
             let is_new = message_hash == Hash::default() || seen.insert(message_hash);
-            let checked = if is_new { checked } else { Err(TransactionError::AlreadyProcessed) };
-            // Transactions that passed the checks get their real result below.
-            let error = checked.map(|checked| ready.push((index, checked))).err();
-            known.push((message_hash, Err(error.unwrap_or(TransactionError::CommitCancelled))));
+            match if is_new { checked } else { Err(TransactionError::AlreadyProcessed) } {
+                Ok(checked) => ready.push((index, checked)),
+                Err(error) => refused.push((index, Err(error))),
+            }
+            hashes.push(message_hash);
         }
-        for (index, result) in groups::run(self, &transactions, ready, options) {
-            known[index].1 = result;
+        let results = groups::run(self, &transactions, &hashes, ready, options);
+        let mut items = Vec::with_capacity(count);
+        for (transaction, message_hash) in transactions.into_iter().zip(hashes) {
+            items.push(Item { transaction, message_hash, result: Err(TransactionError::CommitCancelled) });
         }
-        let item = |(transaction, (message_hash, result))| Item { transaction, message_hash, result };
-        let items = transactions.into_iter().zip(known).map(item).collect();
+        for (index, result) in results.into_iter().chain([refused]).flatten() {
+            items[index].result = result;
+        }
         Executed { slot: self.state.position.slot, generation: self.generation, items }
     }
 
-    fn make_ready(&self, transaction: &VersionedTransaction, options: ExecuteOptions) -> Prepared {
+    fn make_ready<'a>(
+        &self,
+        transaction: &'a VersionedTransaction,
+        known_hash: Option<&Hash>,
+        options: ExecuteOptions,
+    ) -> Prepared<'a> {
+        let hash = || known_hash.copied().unwrap_or_else(|| transaction.message.hash());
         let may_bypass = options.fast && self.state.parameters.settings.allows_fast_transfers();
         let fast = may_bypass.then(|| FastTransfer::read(transaction, &self.state.features)).flatten();
         if let Some(fast) = fast {
-            let message_hash = transaction.message.hash();
+            let message_hash = hash();
             if let Some(price) = self.recent_price(transaction.message.recent_blockhash(), &message_hash) {
                 return (message_hash, Ok(Ready::Fast(fast, self.state.features.is_free(price))));
             }
         }
-        match self.prepare(transaction.clone()) {
+        match self.prepare(transaction) {
             Ok(tx) => {
-                let (hash, checked) = (*tx.message_hash(), self.check(&tx));
-                (hash, checked.map(|checked| Ready::Svm(Box::new((tx, checked)))))
+                let message_hash = hash();
+                (message_hash, self.check(&tx, &message_hash).map(|checked| Ready::Svm(tx, checked)))
             }
             Err(error) => (Hash::default(), Err(error)),
         }
-    }
-
-    /// Prepares a transaction for the SVM after it turned out not to be plain.
-    pub(super) fn ready_for_svm(
-        &self,
-        transaction: &VersionedTransaction,
-    ) -> Result<(SanitizedTransaction, Checked), TransactionError> {
-        let tx = self.prepare(transaction.clone())?;
-        let checked = self.check(&tx)?;
-        Ok((tx, checked))
     }
 
     /// The lamports per signature of a recent blockhash, unless a transaction with this message hash has landed on it.
@@ -199,11 +209,14 @@ impl Bank {
             || age.is_none() && self.instant.as_ref().is_some_and(|history| history.has_landed(message))
     }
 
-    /// Sanitises a transaction and resolves its address lookup tables.
+    /// Sanitizes a transaction and resolves its address lookup tables.
     ///
     /// # Errors
     /// If it is malformed, uses too many accounts, or a lookup fails.
-    pub(super) fn prepare(&self, transaction: VersionedTransaction) -> Result<SanitizedTransaction, TransactionError> {
+    pub(super) fn prepare<'a>(
+        &self,
+        transaction: &'a VersionedTransaction,
+    ) -> Result<TransactionView<'a>, TransactionError> {
         let active = |gate| self.state.features.has(gate);
         let message = &transaction.message;
         let is_wide = |called: &CompiledInstruction| called.accounts.len() > INSTRUCTION_ACCOUNTS_MAX;
@@ -212,28 +225,19 @@ impl Bank {
         {
             return Err(TransactionError::SanitizeFailure);
         }
-        if matches!(message, VersionedMessage::V1(_)) && !active(&gates::enable_tx_v1::ID) {
+        if matches!(message, VersionedMessage::V1(_)) && !self.state.features.accepts_v1 {
             return Err(TransactionError::UnsupportedVersion);
         }
-        let hash = message.hash();
-        let is_vote = cost::is_costed_as_vote(&transaction);
-        let sanitized = SanitizedVersionedTransaction::try_from(transaction);
-        let sanitized = sanitized.map_err(|_| TransactionError::SanitizeFailure)?;
-        let reserved = &self.state.features.reserved.active;
-        let sanitized = SanitizedTransaction::try_new(sanitized, hash, is_vote, self, reserved)?;
-        let has_more_locks = active(&gates::increase_tx_account_lock_limit::ID);
-        let locks_max = if has_more_locks { ACCOUNT_LOCKS_MAX } else { ACCOUNT_LOCKS_BEFORE };
-        SanitizedTransaction::validate_account_locks(sanitized.message(), locks_max)?;
-        Ok(sanitized)
+        TransactionView::new(transaction, self, &self.state.features)
     }
 
     /// Checks its budget and age, and that it has not landed yet.
-    fn check(&self, tx: &SanitizedTransaction) -> Result<Checked, TransactionError> {
+    pub(super) fn check(&self, tx: &TransactionView<'_>, message_hash: &Hash) -> Result<Checked, TransactionError> {
         let price = || self.price(tx).ok_or(TransactionError::BlockhashNotFound);
         let checked = svm::check(tx, &self.state.features, self.state.parameters.settings.compute_unit_limit, price)?;
         let blockhash = tx.message().recent_blockhash();
         let age = self.queue.age(blockhash).filter(|age| *age <= PROCESSING_AGE_MAX);
-        let is_new = !self.has_landed(blockhash, tx.message_hash(), age);
+        let is_new = !self.has_landed(blockhash, message_hash, age);
         if !is_new {
             return Err(TransactionError::AlreadyProcessed);
         }
@@ -245,7 +249,7 @@ impl Bank {
 
     /// The lamports per signature that apply to a transaction, if its blockhash or nonce is usable, and the nonce's
     /// account in that case.
-    fn price(&self, tx: &SanitizedTransaction) -> Option<(Option<Pubkey>, u64)> {
+    fn price(&self, tx: &TransactionView<'_>) -> Option<(Option<Pubkey>, u64)> {
         let blockhash = tx.message().recent_blockhash();
         if self.is_recent(blockhash) {
             return Some((None, self.queue.lamports_per_signature(blockhash)?));
@@ -262,7 +266,7 @@ impl Bank {
     /// The nonce account whose stored nonce replaces the blockhash, and its lamports per signature
     /// (protocol/transactions.md#age). Whether its authority has signed is checked when the transaction is executed:
     /// one before it in the same batch may change the authority.
-    fn nonce(&self, tx: &SanitizedTransaction) -> Option<(Pubkey, u64)> {
+    fn nonce(&self, tx: &TransactionView<'_>) -> Option<(Pubkey, u64)> {
         let address = self.state.features.engine.durable_nonce(tx)?;
         let blockhash = tx.message().recent_blockhash();
         if *blockhash == *DurableNonce::from_blockhash(&self.queue.last()).as_hash() {
@@ -298,6 +302,7 @@ impl Bank {
         let age = self.queue.age(transaction.message.recent_blockhash());
         self.state.committing = Some(self.own_statuses.count());
         self.own_statuses.insert(message_hash, age, transaction.signatures[0], meta.status.clone());
+        assert_eq!(outcome.writes.len(), outcome.before.len(), "every write has a previous state");
         if outcome.fast {
             self.cost_tracker.commit(&outcome.cost, &self.state.limits, outcome.writes.iter().map(|(key, _)| key));
             for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
@@ -307,7 +312,9 @@ impl Bank {
             self.cost_tracker.commit(&outcome.cost, &self.state.limits, outcome.locked.iter());
             let protected = self.protected();
             self.cheats.spread_detachment(&mut self.state, protected, &outcome.writes);
-            outcome.writes.into_iter().for_each(|(key, account)| self.state.store(key, account));
+            for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
+                self.state.replace(key, account, before.into());
+            }
         }
         self.state.committing = None;
         if meta.status.is_ok() {
@@ -345,8 +352,8 @@ impl Bank {
             return tracker.add(&fast.cost_max(transaction), limits, keys[..fast.written].iter());
         }
         // One that cannot be prepared is refused when it is executed, and costs nothing.
-        let Ok(tx) = self.prepare(transaction.clone()) else { return Ok(()) };
-        tracker.add(&cost::before(&tx, &self.state.features), limits, svm::written(&tx))
+        let Ok(tx) = self.prepare(transaction) else { return Ok(()) };
+        tracker.add(&cost::before(&tx, &self.state.features), limits, tx.written())
     }
 
     /// Executes a transaction and discards the result. Signatures are not checked. If `blockhash` is given, it replaces
@@ -356,7 +363,7 @@ impl Bank {
         if let Some(blockhash) = blockhash {
             transaction.message.set_recent_blockhash(blockhash);
         }
-        let mut executed = self.execute_with(vec![transaction], ExecuteOptions { after: true, fast: true });
+        let mut executed = self.execute_with(vec![transaction], &[], ExecuteOptions::SIMULATION);
         match executed.items.remove(0).result {
             Ok(outcome) => {
                 Simulation { outcome: Ok(outcome.meta), loaded_bytes: outcome.loaded_bytes, accounts: outcome.after }
@@ -369,7 +376,8 @@ impl Bank {
     /// nonce.
     #[must_use]
     pub fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
-        let tx = self.around(message).ok()?;
+        let transaction = unsigned(message);
+        let tx = self.prepare(&transaction).ok()?;
         let quote = svm::quote(&tx, &self.state.features).ok()?;
         let (_, price) = self.price(&tx)?;
         Some(if self.state.features.is_free(price) { 0 } else { quote.base_fee.saturating_add(quote.priority_fee) })
@@ -380,14 +388,14 @@ impl Bank {
     /// # Errors
     /// If the message or its compute budget instructions are malformed.
     pub fn quote(&self, message: &VersionedMessage) -> Result<Quote, TransactionError> {
-        svm::quote(&self.around(message)?, &self.state.features)
+        svm::quote(&self.prepare(&unsigned(message))?, &self.state.features)
     }
+}
 
-    /// Prepares an unsigned transaction around a message.
-    fn around(&self, message: &VersionedMessage) -> Result<SanitizedTransaction, TransactionError> {
-        let signers = usize::from(message.header().num_required_signatures);
-        self.prepare(VersionedTransaction { signatures: vec![Signature::default(); signers], message: message.clone() })
-    }
+/// A transaction with this message and blank signatures.
+fn unsigned(message: &VersionedMessage) -> VersionedTransaction {
+    let signers = usize::from(message.header().num_required_signatures);
+    VersionedTransaction { signatures: vec![Signature::default(); signers], message: message.clone() }
 }
 
 impl AddressLoader for &Bank {

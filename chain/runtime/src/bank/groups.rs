@@ -4,24 +4,30 @@
 //! that do not can run on different threads. Within a group the order is kept, so the result is the same as running all
 //! of them in order on one thread.
 //!
-//! Within a group, plain transfers are executed directly. The transactions between two of them go to the SVM together.
+//! Within a group, plain transfers are executed directly, and the other transactions wait to go to the SVM together,
+//! since each call of it costs as much as a few transactions. A transfer overtakes those that wait unless they share an
+//! account with it.
 
-use super::{Bank, clock_offset::ClockView, gates::upcoming_gates};
+use super::{Bank, clock_offset::ClockView, gates::upcoming_gates, svm_queue::SvmQueue};
 use crate::{
-    layers::{Accounts, Seeded},
-    svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm},
+    accounts::Stored,
+    layers::Seeded,
+    svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm, TransactionView},
 };
 use indexmap::IndexMap;
 use rayon::prelude::*;
 use solana_account::{AccountSharedData, ReadableAccount};
-use solana_transaction::{sanitized::SanitizedTransaction, versioned::VersionedTransaction};
+use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
-use std::sync::OnceLock;
-use sundog_types::Pubkey;
+use std::{cell::RefCell, ops::Range, sync::OnceLock};
+use sundog_types::{Hash, Pubkey};
 
-/// The fewest transactions for which starting a thread is worthwhile.
-const CHUNK_MIN: usize = 8;
-/// The same for work that takes about a microsecond each: plain transfers, and the checks before execution.
+/// The least work for which waking a thread is worthwhile, about a millisecond, in requested compute units: eight
+/// instructions with the default limit.
+const CHUNK_UNITS_MIN: u64 = 1_600_000;
+/// What a transaction in the SVM counts as, however few units it requests.
+const SVM_UNITS_MIN: u64 = CHUNK_UNITS_MIN / 64;
+/// The smallest chunk of work that takes about a microsecond each: plain transfers, and the checks before execution.
 pub(super) const LIGHT_CHUNK_MIN: usize = 256;
 
 /// Options for executing transactions.
@@ -31,18 +37,35 @@ pub(super) struct ExecuteOptions {
     pub(super) after: bool,
     /// Whether plain transfers bypass the SVM. The outcome is the same.
     pub(super) fast: bool,
+    /// The least work that gets a thread of its own, in requested compute units.
+    pub(super) chunk_units_min: u64,
+}
+
+impl ExecuteOptions {
+    pub(super) const BLOCK: Self = Self { after: false, fast: true, chunk_units_min: CHUNK_UNITS_MIN };
+    pub(super) const SIMULATION: Self = Self { after: true, ..Self::BLOCK };
 }
 
 /// A transaction that passed its checks.
-pub(super) enum Ready {
+pub(super) enum Ready<'a> {
     /// It looks like a plain transfer. The flag says that its blockhash waives the fee.
     Fast(FastTransfer, bool),
     /// It needs the SVM.
-    Svm(Box<(SanitizedTransaction, Checked)>),
+    Svm(TransactionView<'a>, Checked),
+}
+
+impl Ready<'_> {
+    /// An estimate of its work, in compute units.
+    fn units(&self) -> u64 {
+        match self {
+            Self::Fast(..) => CHUNK_UNITS_MIN / LIGHT_CHUNK_MIN as u64,
+            Self::Svm(_, checked) => SVM_UNITS_MIN.max(checked.units().into()),
+        }
+    }
 }
 
 /// Prepared transactions, each with its index in the batch.
-type Ordered = Vec<(usize, Ready)>;
+type Ordered<'a> = Vec<(usize, Ready<'a>)>;
 /// Outcomes, each with the transaction's index in the batch.
 type Results = Vec<(usize, Result<Outcome, TransactionError>)>;
 
@@ -50,45 +73,48 @@ type Results = Vec<(usize, Result<Outcome, TransactionError>)>;
 struct Batch<'a> {
     bank: &'a Bank,
     transactions: &'a [VersionedTransaction],
+    message_hashes: &'a [Hash],
+    options: ExecuteOptions,
     transfers: Option<FastPath>,
     /// Created when the SVM is first needed.
     environment: OnceLock<Environment<'a>>,
 }
 
 /// A group that is being executed.
-struct Group<'a> {
-    batch: &'a Batch<'a>,
-    /// What its transactions have written so far.
-    written: Accounts,
-    /// Transactions that the SVM executes next.
-    waiting: Vec<(usize, (SanitizedTransaction, Checked))>,
+struct Group<'a, 'b> {
+    batch: &'b Batch<'a>,
+    /// The present state of the accounts that its transactions have read or written, so that the bank is asked only once
+    /// for each. `None` where there is no account.
+    accounts: RefCell<IndexMap<Pubkey, Option<Stored>, Seeded>>,
     results: Results,
     /// How often the SVM was called, and whether a program was deployed.
     flushes: usize,
     deployed: bool,
 }
 
-/// Executes those of `transactions` that are ready.
-pub(super) fn run(
-    bank: &Bank,
-    transactions: &[VersionedTransaction],
-    ready: Ordered,
+/// Executes those of `transactions` that are ready, and returns the results of each chunk.
+pub(super) fn run<'a>(
+    bank: &'a Bank,
+    transactions: &'a [VersionedTransaction],
+    message_hashes: &'a [Hash],
+    ready: Ordered<'a>,
     options: ExecuteOptions,
-) -> Results {
+) -> Vec<Results> {
     let read = |key: &Pubkey| bank.state.account(key);
-    let fast = ready.iter().filter(|(_, ready)| matches!(ready, Ready::Fast(..))).count();
+    let has_transfers = ready.iter().any(|(_, ready)| matches!(ready, Ready::Fast(..)));
     let minimum = bank.state.parameters.rent.minimum_balance(0);
-    let transfers = (fast > 0).then(|| FastPath::new(&read, minimum, options.after)).flatten();
-    let batch = Batch { bank, transactions, transfers, environment: OnceLock::new() };
-    let threads = rayon::current_num_threads();
-    if threads == 1 || (ready.len() - fast < 2 * CHUNK_MIN && fast < 2 * LIGHT_CHUNK_MIN) {
-        return batch.run(ready);
+    let transfers = has_transfers.then(|| FastPath::new(&read, minimum, options.after)).flatten();
+    let batch = Batch { bank, transactions, message_hashes, options, transfers, environment: OnceLock::new() };
+    let units: u64 = ready.iter().map(|(_, ready)| ready.units()).sum();
+    let threads = (units / options.chunk_units_min).min(rayon::current_num_threads() as u64);
+    if threads <= 1 {
+        return vec![batch.run(ready)];
     }
-    let chunks = chunks(transactions, ready, threads, Seeded::new(&bank.state.position.parent_hash));
-    chunks.into_par_iter().flat_map_iter(|chunk| batch.run(chunk)).collect()
+    let chunks = chunks(transactions, ready, units.div_ceil(threads), Seeded::new(&bank.state.position.parent_hash));
+    chunks.into_par_iter().map(|chunk| batch.run(chunk)).collect()
 }
 
-fn environment(bank: &Bank) -> Environment<'_> {
+fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {
     let blockhash = bank.queue.last();
     Environment {
         features: &bank.state.features,
@@ -97,23 +123,25 @@ fn environment(bank: &Bank) -> Environment<'_> {
         epoch_total_stake: bank.state.epoch_stake(None),
         rent: &bank.state.parameters.rent,
         settings: bank.state.parameters.settings,
+        lists_accounts: options.after,
     }
 }
 
 impl<'a> Batch<'a> {
-    fn run(&'a self, ready: Ordered) -> Results {
+    fn run(&self, ready: Ordered<'a>) -> Results {
         let indexes: Vec<usize> = ready.iter().map(|(index, _)| *index).collect();
         let mut group = Group::new(self, ready.len());
+        let mut queue = SvmQueue::default();
         for (index, ready) in ready {
             // If the SVM were called again, it would find the changed program in what this group wrote and cache it for
             // all banks, whether or not the batch is committed.
             if group.deployed {
                 break;
             }
-            group.take(index, ready);
+            group.take(index, ready, &mut queue);
         }
         if !group.deployed {
-            group.flush();
+            group.flush(&mut queue);
         }
         let is_whole = group.results.len() == indexes.len();
         if is_whole && (!group.deployed || group.flushes == 1) {
@@ -122,90 +150,105 @@ impl<'a> Batch<'a> {
         // The SVM must not run changed programs before the next block, but it remembers which ones were changed only
         // within a single call. So it gets the whole group at once.
         let mut group = Group::new(self, indexes.len());
+        queue.clear();
         for index in indexes {
-            group.postpone(index);
+            group.postpone(index, &mut queue);
         }
-        group.flush();
+        group.flush(&mut queue);
         group.results
     }
 }
 
-impl<'a> Group<'a> {
-    fn new(batch: &'a Batch<'a>, length: usize) -> Self {
-        let written = Accounts::with_hasher(Seeded::new(&batch.bank.state.position.parent_hash));
-        Self { batch, written, waiting: Vec::new(), results: Vec::with_capacity(length), flushes: 0, deployed: false }
+impl<'a, 'b> Group<'a, 'b> {
+    fn new(batch: &'b Batch<'a>, length: usize) -> Self {
+        let seed = Seeded::new(&batch.bank.state.position.parent_hash);
+        let accounts = RefCell::new(IndexMap::with_capacity_and_hasher(3 * length + 4, seed));
+        Self { batch, accounts, results: Vec::with_capacity(length), flushes: 0, deployed: false }
     }
 
-    fn take(&mut self, index: usize, ready: Ready) {
+    fn take(&mut self, index: usize, ready: Ready<'a>, queue: &mut SvmQueue<'a>) {
         let (fast, is_free) = match ready {
-            Ready::Svm(ready) => return self.waiting.push((index, *ready)),
+            Ready::Svm(tx, checked) => return queue.push(index, tx, checked),
             Ready::Fast(fast, is_free) => (fast, is_free),
         };
-        self.flush();
         let transaction = &self.batch.transactions[index];
+        // Its other accounts are reserved, so no transaction writes them.
+        if transaction.message.static_account_keys()[..fast.written].iter().any(|key| queue.may_use(key)) {
+            self.flush(queue);
+        }
         let read = |key: &Pubkey| self.account(key).map(|(account, _)| account);
         let transfers = self.batch.transfers.as_ref();
         match transfers.and_then(|transfers| transfers.execute(transaction, fast, is_free, &read)) {
             Some(outcome) => self.done(index, Ok(outcome)),
-            None => self.postpone(index),
+            None => self.postpone(index, queue),
         }
     }
 
-    /// Leaves a transaction to the SVM.
-    fn postpone(&mut self, index: usize) {
-        match self.batch.bank.ready_for_svm(&self.batch.transactions[index]) {
-            Ok(ready) => self.waiting.push((index, ready)),
+    /// Leaves a transaction to the SVM, although it may look plain.
+    fn postpone(&mut self, index: usize, queue: &mut SvmQueue<'a>) {
+        let Batch { bank, transactions, message_hashes, .. } = *self.batch;
+        let check = |tx| bank.check(&tx, &message_hashes[index]).map(|checked| (tx, checked));
+        match bank.prepare(&transactions[index]).and_then(check) {
+            Ok((tx, checked)) => queue.push(index, tx, checked),
             Err(error) => self.results.push((index, Err(error))),
         }
     }
 
     /// Makes the SVM execute the waiting transactions.
-    fn flush(&mut self) {
-        if self.waiting.is_empty() {
+    fn flush(&mut self, queue: &mut SvmQueue<'a>) {
+        if queue.transactions.is_empty() {
             return;
         }
         self.flushes += 1;
-        let (indexes, (transactions, checks)): (Vec<usize>, (Vec<SanitizedTransaction>, Vec<Checked>)) =
-            self.waiting.drain(..).unzip();
         let bank = self.batch.bank;
         let is_paused = bank.cheats.clock.is_paused();
         if bank.cheats.clock.slots_ahead == 0 && !is_paused {
-            return self.execute(&bank.svm, &indexes, &transactions, &checks);
+            self.execute(&bank.svm, queue, 0..queue.transactions.len());
+            return queue.clear();
         }
         let mut start = 0;
-        for run in transactions.chunk_by(|a, b| ClockView::of(a, is_paused) == ClockView::of(b, is_paused)) {
+        for run in queue.transactions.chunk_by(|a, b| ClockView::of(a, is_paused) == ClockView::of(b, is_paused)) {
             // A program that an earlier run changed must not come from the shared cache, nor get into it.
             let own =
                 bank.cheats.clock.svm_for(&bank.state, &bank.svm, ClockView::of(&run[0], is_paused), self.deployed);
-            let range = start..start + run.len();
-            start = range.end;
-            self.execute(own.as_ref().unwrap_or(&bank.svm), &indexes[range.clone()], run, &checks[range]);
+            self.execute(own.as_ref().unwrap_or(&bank.svm), queue, start..start + run.len());
+            start += run.len();
         }
+        queue.clear();
     }
 
-    fn execute(&mut self, svm: &Svm, indexes: &[usize], transactions: &[SanitizedTransaction], checks: &[Checked]) {
-        let environment = self.batch.environment.get_or_init(|| environment(self.batch.bank));
+    fn execute(&mut self, svm: &Svm, queue: &SvmQueue<'a>, range: Range<usize>) {
+        let environment = self.batch.environment.get_or_init(|| environment(self.batch.bank, self.batch.options));
+        let (transactions, checks) = (&queue.transactions[range.clone()], &queue.checks[range.clone()]);
         let results = svm.execute(&*self, environment, transactions, checks);
-        for (index, result) in indexes.iter().zip(results) {
+        for (index, result) in queue.indexes[range].iter().zip(results) {
             self.done(*index, result);
         }
     }
 
-    fn done(&mut self, index: usize, result: Result<Outcome, TransactionError>) {
-        if let Ok(outcome) = &result {
-            self.written.extend(outcome.writes.iter().cloned());
+    fn done(&mut self, index: usize, mut result: Result<Outcome, TransactionError>) {
+        if let Ok(outcome) = &mut result {
+            outcome.before = outcome.writes.iter().map(|(key, account)| self.replace(key, account)).collect();
             self.deployed |= !outcome.programs.is_empty();
         }
         self.results.push((index, result));
     }
+
+    /// Writes an account for the rest of the group, and returns its previous state.
+    fn replace(&mut self, key: &Pubkey, account: &AccountSharedData) -> Option<AccountSharedData> {
+        let state = &self.batch.bank.state;
+        let written = (account.lamports() > 0).then(|| (account.clone(), state.position.slot));
+        match self.accounts.get_mut().insert(*key, written) {
+            Some(before) => before.map(|(account, _)| account),
+            None => state.account(key),
+        }
+    }
 }
 
-impl Source for Group<'_> {
-    fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)> {
-        match self.written.get(key) {
-            Some(account) => (account.lamports() > 0).then(|| (account.clone(), self.batch.bank.state.position.slot)),
-            None => Source::account(&self.batch.bank.state, key),
-        }
+impl Source for Group<'_, '_> {
+    fn account(&self, key: &Pubkey) -> Option<Stored> {
+        let from_bank = || Source::account(&self.batch.bank.state, key);
+        self.accounts.borrow_mut().entry(*key).or_insert_with(from_bank).clone()
     }
 
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
@@ -213,21 +256,32 @@ impl Source for Group<'_> {
     }
 }
 
-/// Groups transactions that must stay in order, and distributes the groups over at most `threads` chunks.
-fn chunks(transactions: &[VersionedTransaction], ready: Ordered, threads: usize, seed: Seeded) -> Vec<Ordered> {
+/// Groups transactions that must stay in order, and fills chunks with groups until each has `chunk_units` of work.
+fn chunks<'a>(
+    transactions: &[VersionedTransaction],
+    ready: Ordered<'a>,
+    chunk_units: u64,
+    seed: Seeded,
+) -> Vec<Ordered<'a>> {
     let groups = groups(transactions, &ready, seed);
-    let size = ready.len().div_ceil(threads).max(CHUNK_MIN);
-    // A group's number is the index of its first transaction, so the groups are in the order of these.
-    let mut of_group: Vec<Ordered> = groups.iter().map(|_| Ordered::new()).collect();
-    for (item, group) in ready.into_iter().zip(groups) {
-        of_group[group].push(item);
+    let mut group_units = vec![0; ready.len()];
+    for ((_, ready), group) in ready.iter().zip(&groups) {
+        group_units[*group] += ready.units();
     }
-    let mut chunks = vec![Ordered::new()];
-    for group in of_group.into_iter().filter(|group| !group.is_empty()) {
-        if chunks.last().is_some_and(|chunk| chunk.len() >= size) {
-            chunks.push(Ordered::new());
+    let mut chunks = Vec::new();
+    let mut chunk_of_group = vec![0; ready.len()];
+    let mut filled = chunk_units;
+    for (position, (item, group)) in ready.into_iter().zip(groups).enumerate() {
+        // A group's number is the position of its first transaction.
+        if position == group {
+            if filled >= chunk_units {
+                chunks.push(Ordered::new());
+                filled = 0;
+            }
+            filled += group_units[group];
+            chunk_of_group[group] = chunks.len() - 1;
         }
-        chunks.last_mut().expect("there is one").extend(group);
+        chunks[chunk_of_group[group]].push(item);
     }
     chunks
 }
@@ -240,7 +294,7 @@ struct Users {
 }
 
 /// For each transaction, the number of its group: the index of the group's first transaction.
-fn groups(transactions: &[VersionedTransaction], ready: &Ordered, seed: Seeded) -> Vec<usize> {
+fn groups(transactions: &[VersionedTransaction], ready: &Ordered<'_>, seed: Seeded) -> Vec<usize> {
     let mut leader: Vec<usize> = (0..ready.len()).collect();
     let mut users = IndexMap::<Pubkey, Users, Seeded>::with_capacity_and_hasher(2 * ready.len(), seed);
     for (position, (index, ready)) in ready.iter().enumerate() {
@@ -264,11 +318,7 @@ fn groups(transactions: &[VersionedTransaction], ready: &Ordered, seed: Seeded) 
                 let keys = transactions[*index].message.static_account_keys();
                 keys[..fast.written].iter().for_each(|key| uses(key, true));
             }
-            Ready::Svm(ready) => {
-                let message = ready.0.message();
-                let keys = message.account_keys();
-                keys.iter().enumerate().for_each(|(index, key)| uses(key, message.is_writable(index)));
-            }
+            Ready::Svm(tx, _) => tx.keys().enumerate().for_each(|(index, key)| uses(key, tx.writes(index))),
         }
     }
     (0..ready.len()).map(|position| find(&mut leader, position)).collect()

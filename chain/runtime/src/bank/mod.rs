@@ -31,6 +31,7 @@ mod reads;
 mod saved;
 pub mod snapshot;
 mod state;
+mod svm_queue;
 mod sysvars;
 mod time_source;
 mod upgrades;

@@ -290,10 +290,10 @@ impl Bank {
     pub fn visit_owned(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
         let mut if_owned = |key: &Pubkey, account: &AccountSharedData| account.owner() != owner || visit(key, account);
         // In this order, so that nothing is missed if the root moves in between.
-        let changed = self.since_root().into_iter().filter(|(_, (account, _))| account.owner() == owner);
+        let changed = self.wanted_since_root(&|account| account.owner() == owner);
         let rooted = self.state.rooted_accounts.owners().accounts_of(owner);
         let Some(mut keys) = rooted else { return self.visit(&mut if_owned) };
-        keys.extend(changed.map(|(key, _)| key));
+        keys.extend(changed.into_keys());
         let _all = keys.iter().all(|key| self.account(key).is_none_or(|account| if_owned(key, &account)));
     }
 

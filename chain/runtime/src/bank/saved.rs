@@ -178,9 +178,19 @@ impl Bank {
 
     /// Accounts that changed since the root, on this fork.
     pub(super) fn since_root(&self) -> BTreeMap<Pubkey, accounts::Stored> {
+        self.wanted_since_root(&|_| true)
+    }
+
+    /// The newest wanted state of each account since the root. The account may have changed again after that.
+    pub(super) fn wanted_since_root(
+        &self,
+        wanted: &dyn Fn(&AccountSharedData) -> bool,
+    ) -> BTreeMap<Pubkey, accounts::Stored> {
         let mut changes = BTreeMap::new();
         let mut take = |bank: &Self| {
-            for (key, account) in bank.state.changed.accounts.iter().filter(|_| !bank.is_rooted()) {
+            for (key, account) in
+                bank.state.changed.accounts.iter().filter(|(_, account)| wanted(account) && !bank.is_rooted())
+            {
                 changes.entry(*key).or_insert_with(|| (account.clone(), bank.state.position.slot));
             }
             bank.parent().filter(|_| !bank.is_rooted())

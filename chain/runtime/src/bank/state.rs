@@ -142,12 +142,22 @@ impl BankState {
 
     /// Stores an account in this block.
     pub(super) fn store(&mut self, key: Pubkey, account: AccountSharedData) {
+        self.replace(key, account, OnceLock::new());
+    }
+
+    /// Like [`Self::store`]. `before` is the account's previous state if that is known, which saves a lookup at the freeze.
+    pub(super) fn replace(
+        &mut self,
+        key: Pubkey,
+        account: AccountSharedData,
+        before: OnceLock<Option<AccountSharedData>>,
+    ) {
         if detached::is_staking_program(account.owner()) && self.is_detached(&key) {
             self.stakes.follow(&key, &AccountSharedData::default());
         } else {
             self.stakes.follow(&key, &account);
         }
-        self.put(key, account, OnceLock::new());
+        self.put(key, account, before);
     }
 
     /// Like [`Self::store`], for an account that is not, and was not, a stake or vote account. `before` is its state

@@ -5,9 +5,13 @@ use crate::{
     genesis::Inflation,
     svm::{self, Engine},
 };
-use agave_reserved_account_keys::ReservedAccountKeys;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_types::Pubkey;
+
+/// The most accounts that a transaction may use.
+const ACCOUNT_LOCKS_MAX: usize = 128;
+/// The same limit before the gate increase_tx_account_lock_limit.
+const ACCOUNT_LOCKS_BEFORE: usize = 64;
 
 /// The active gates, each with its activation slot.
 pub(crate) type Active = BTreeMap<Pubkey, u64>;
@@ -18,11 +22,14 @@ pub(crate) struct Features {
     pub(crate) active: Active,
     /// The SVM of these rules, set up for these gates.
     pub(crate) engine: Arc<dyn Engine>,
-    pub(crate) reserved: ReservedAccountKeys,
     /// The active reserved keys in ascending order, for faster lookups.
     reserved_keys: Vec<Pubkey>,
     /// Whether each loaded account counts with a base size (SIMD-0186). Every transfer asks, so it is looked up once.
     pub(crate) counts_account_overhead: bool,
+    /// The most accounts that a transaction may use.
+    pub(crate) account_locks_max: usize,
+    /// Whether version 1 transactions are valid.
+    pub(crate) accepts_v1: bool,
 }
 
 impl Features {
@@ -42,10 +49,11 @@ impl Features {
         let engine = svm::engine(rules, &active);
         let mut reserved_keys = engine.reserved();
         reserved_keys.sort_unstable();
-        let mut reserved = ReservedAccountKeys::default();
-        reserved.active = reserved_keys.iter().copied().collect();
         let counts_account_overhead = active.contains_key(&gates::formalize_loaded_transaction_data_size::ID);
-        Self { rules, active, engine, reserved, reserved_keys, counts_account_overhead }
+        let has_more_locks = active.contains_key(&gates::increase_tx_account_lock_limit::ID);
+        let account_locks_max = if has_more_locks { ACCOUNT_LOCKS_MAX } else { ACCOUNT_LOCKS_BEFORE };
+        let accepts_v1 = active.contains_key(&gates::enable_tx_v1::ID);
+        Self { rules, active, engine, reserved_keys, counts_account_overhead, account_locks_max, accepts_v1 }
     }
 
     /// The slot in which a gate became active.

@@ -1,13 +1,14 @@
 //! The parts of a transaction's cost that depend on feature gates (protocol/epochs.md#costs).
 
-use super::fees;
+use super::{TransactionView, fees};
 use crate::rules::{Features, gates};
 use solana_message::VersionedMessage;
 use solana_sdk_ids::{system_program, vote};
+use solana_svm_transaction::svm_message::SVMStaticMessage as _;
 use solana_system_interface::{
     MAX_PERMITTED_ACCOUNTS_DATA_ALLOCATIONS_PER_TRANSACTION, MAX_PERMITTED_DATA_LENGTH, instruction::SystemInstruction,
 };
-use solana_transaction::{sanitized::SanitizedTransaction, versioned::VersionedTransaction};
+use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::cost::Cost;
 
 const SECP256K1_SIGNATURE: u64 = 6_690;
@@ -33,17 +34,16 @@ pub(crate) fn of_votes(features: &Features) -> Option<Cost> {
 }
 
 /// The cost of an executed transaction: what its programs used, and the bytes of accounts that it loaded.
-pub(super) fn after(transaction: &SanitizedTransaction, features: &Features, units: u64, loaded: u32) -> Cost {
-    if transaction.is_simple_vote_transaction()
+pub(super) fn after(transaction: &TransactionView<'_>, features: &Features, units: u64, loaded: u32) -> Cost {
+    if transaction.is_costed_as_vote()
         && let Some(vote) = of_votes(features)
     {
         return vote;
     }
-    let message = transaction.message();
     let counts = fees::signatures(transaction, features);
     let is_strict = counts.num_ed25519_signatures > 0 && features.has(&gates::ed25519_precompile_verify_strict::ID);
     let signers = counts.num_transaction_signatures as usize;
-    let mut cost = Cost::of(signers, message.instructions(), message.num_write_locks(), units, loaded);
+    let mut cost = Cost::of(signers, transaction.instructions(), transaction.num_write_locks(), units, loaded);
     cost.signatures += counts.num_secp256k1_signatures * SECP256K1_SIGNATURE
         + counts.num_ed25519_signatures * if is_strict { ED25519_SIGNATURE_STRICT } else { ED25519_SIGNATURE }
         + counts.num_secp256r1_signatures * SECP256R1_SIGNATURE;
@@ -52,7 +52,7 @@ pub(super) fn after(transaction: &SanitizedTransaction, features: &Features, uni
 }
 
 /// The most that a transaction can cost, as far as it sets limits itself.
-pub(crate) fn before(transaction: &SanitizedTransaction, features: &Features) -> Cost {
+pub(crate) fn before(transaction: &TransactionView<'_>, features: &Features) -> Cost {
     // With malformed limits it is refused, and costs nothing more.
     let budget = fees::budget(transaction, features);
     let (units, loaded) = budget.map_or((0, 0), |budget| (budget.units.into(), budget.loaded_bytes));
@@ -61,8 +61,8 @@ pub(crate) fn before(transaction: &SanitizedTransaction, features: &Features) ->
 
 /// Bytes that the transaction's own instructions ask the system program for. If one of these must fail, so does the
 /// transaction, and nothing is allocated.
-fn allocated(transaction: &SanitizedTransaction, features: &Features) -> u64 {
-    let instructions = transaction.message().program_instructions_iter();
+fn allocated(transaction: &TransactionView<'_>, features: &Features) -> u64 {
+    let instructions = transaction.program_instructions_iter();
     let mut sum = 0;
     for (_, instruction) in instructions.filter(|(program, _)| system_program::check_id(program)) {
         let data = &instruction.data[..instruction.data.len().min(SYSTEM_INSTRUCTION_BYTES_MAX)];

@@ -1,6 +1,6 @@
 //! What the bank needs from an SVM, in types that belong to neither release.
 
-use super::{Checked, Environment, forks::Forks};
+use super::{Checked, Environment, TransactionView, forks::Forks};
 use crate::{
     precompiles,
     rules::{Features, gates},
@@ -10,7 +10,6 @@ use solana_fee_structure::FeeDetails;
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_precompile_error::PrecompileError;
 use solana_sdk_ids as ids;
-use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
 use std::{
     any::Any,
@@ -30,7 +29,7 @@ pub(crate) trait Engine: Send + Sync {
     /// Applies the compute budget instructions of a sanitized legacy or version 0 message.
     fn budget(&self, keys: &[Pubkey], instructions: &[CompiledInstruction]) -> Result<Budget, TransactionError>;
     /// The nonce account that a transaction uses in place of a recent blockhash.
-    fn durable_nonce(&self, tx: &SanitizedTransaction) -> Option<Pubkey>;
+    fn durable_nonce(&self, tx: &TransactionView<'_>) -> Option<Pubkey>;
     /// Loads and verifies a program as its first call would. The error is the loader's message.
     fn load(&self, elf: &[u8]) -> Result<(), String>;
     /// Whether the upgradeable loader would deploy a program.
@@ -53,13 +52,13 @@ pub(crate) trait Processor: Send + Sync {
         &self,
         source: &dyn Source,
         environment: &Environment<'_>,
-        transactions: &[SanitizedTransaction],
+        transactions: &[TransactionView<'_>],
         checks: &[Checked],
     ) -> Vec<Result<Processed, TransactionError>>;
 }
 
 /// The source from which the SVM reads accounts and stakes: a bank.
-pub(crate) trait Source: Sync {
+pub(crate) trait Source {
     fn account(&self, key: &Pubkey) -> Option<(AccountSharedData, u64)>;
     /// Stake of a vote account in this epoch, or of all vote accounts together for `None`.
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64;

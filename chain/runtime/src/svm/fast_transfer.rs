@@ -131,8 +131,8 @@ fn distinct(keys: &[Pubkey], written: usize) -> bool {
     last.iter().all(programs) && first.iter().chain(last).enumerate().all(once)
 }
 
-/// The accounts that a transaction will change, their previous state, and how many bytes they count.
-type Loaded = (Vec<(Pubkey, AccountSharedData)>, Vec<Option<AccountSharedData>>, u32);
+/// The accounts that a transaction will change, and how many bytes they count.
+type Loaded = (Vec<(Pubkey, AccountSharedData)>, u32);
 
 /// What all plain transfers of a bank share.
 pub(crate) struct FastPath {
@@ -166,7 +166,7 @@ impl FastPath {
     ) -> Option<Outcome> {
         let keys = transaction.message.static_account_keys();
         let (written, programs) = keys.split_at(fast.written);
-        let (mut accounts, replaced, loaded_bytes) = self.load(written, fast, read)?;
+        let (mut accounts, loaded_bytes) = self.load(written, fast, read)?;
         let sizes = programs.iter().map(|key| fast.account_bytes + self.program(key).data().len() as u32);
         let loaded_bytes = loaded_bytes + sizes.sum::<u32>();
         let (base_fee, priority_fee) = if is_free {
@@ -207,7 +207,6 @@ impl FastPath {
             meta,
             executed: true,
             fast: true,
-            before: replaced,
             priority_fee,
             loaded_bytes,
             cost,
@@ -217,19 +216,17 @@ impl FastPath {
         })
     }
 
-    /// Loads the accounts to change, their previous state, and their size. Returns `None` if any of them is special.
+    /// Loads the accounts to change, and their size. Returns `None` if any of them is special.
     fn load(
         &self,
         keys: &[Pubkey],
         fast: FastTransfer,
         read: &dyn Fn(&Pubkey) -> Option<AccountSharedData>,
     ) -> Option<Loaded> {
-        let (mut accounts, mut replaced) = (Vec::with_capacity(keys.len()), Vec::with_capacity(keys.len()));
+        let mut accounts = Vec::with_capacity(keys.len());
         let mut bytes = 0;
         for (index, key) in keys.iter().enumerate() {
-            let found = read(key);
-            replaced.push(found.clone());
-            let mut account = match found {
+            let mut account = match read(key) {
                 Some(account) => {
                     let usual = system_program::check_id(account.owner())
                         && account.data().is_empty()
@@ -245,7 +242,7 @@ impl FastPath {
             account.set_rent_epoch(EXEMPT);
             accounts.push((*key, account));
         }
-        Some((accounts, replaced, bytes))
+        Some((accounts, bytes))
     }
 
     fn lamports(&self, accounts: &[(Pubkey, AccountSharedData)], programs: &[Pubkey]) -> Vec<u64> {

@@ -1,11 +1,10 @@
 //! The limits and fees of a transaction, and the checks before it is executed.
 
-use super::engine::Budget;
+use super::{TransactionView, engine::Budget};
 use crate::rules::{Features, gates};
 use solana_fee::{SignatureCounts, calculate_signature_fee};
 use solana_fee_structure::FeeDetails;
-use solana_message::SanitizedMessage;
-use solana_transaction::sanitized::SanitizedTransaction;
+use solana_message::VersionedMessage;
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, cost::LAMPORTS_PER_SIGNATURE, transaction::Requested};
 
@@ -15,6 +14,13 @@ pub(crate) struct Checked {
     pub(super) nonce: Option<Pubkey>,
     pub(super) budget: Budget,
     pub(super) fees: FeeDetails,
+}
+
+impl Checked {
+    /// The most compute units that the transaction may use.
+    pub(crate) const fn units(&self) -> u32 {
+        self.budget.units
+    }
 }
 
 /// What a transaction requests and pays.
@@ -33,10 +39,10 @@ pub struct Quote {
     pub priority_fee: u64,
 }
 
-pub(super) fn budget(tx: &SanitizedTransaction, features: &Features) -> Result<Budget, TransactionError> {
+pub(super) fn budget(tx: &TransactionView<'_>, features: &Features) -> Result<Budget, TransactionError> {
     match tx.message() {
-        SanitizedMessage::V1(message) => {
-            let requested = Requested::of(&message.message.config);
+        VersionedMessage::V1(message) => {
+            let requested = Requested::of(&message.config);
             let Requested { units, priority_fee, heap_bytes, loaded_bytes, .. } = requested;
             Ok(Budget { units, unit_price: requested.unit_price(), priority_fee, heap_bytes, loaded_bytes })
         }
@@ -45,7 +51,7 @@ pub(super) fn budget(tx: &SanitizedTransaction, features: &Features) -> Result<B
 }
 
 /// The signatures that a transaction pays for: its own, and those that it has precompiles check.
-pub(super) fn signatures(tx: &SanitizedTransaction, features: &Features) -> SignatureCounts {
+pub(super) fn signatures(tx: &TransactionView<'_>, features: &Features) -> SignatureCounts {
     let mut counts = SignatureCounts::from(tx);
     if counts.num_secp256r1_signatures > 0 && !features.has(&gates::enable_secp256r1_precompile::ID) {
         counts.num_secp256r1_signatures = 0;
@@ -53,12 +59,12 @@ pub(super) fn signatures(tx: &SanitizedTransaction, features: &Features) -> Sign
     counts
 }
 
-fn fees(tx: &SanitizedTransaction, budget: &Budget, features: &Features) -> FeeDetails {
+fn fees(tx: &TransactionView<'_>, budget: &Budget, features: &Features) -> FeeDetails {
     FeeDetails::new(calculate_signature_fee(signatures(tx, features), LAMPORTS_PER_SIGNATURE), budget.priority_fee)
 }
 
 /// What a transaction requests and pays, assuming that its blockhash is not free of charge.
-pub(crate) fn quote(tx: &SanitizedTransaction, features: &Features) -> Result<Quote, TransactionError> {
+pub(crate) fn quote(tx: &TransactionView<'_>, features: &Features) -> Result<Quote, TransactionError> {
     let budget = budget(tx, features)?;
     let fees = fees(tx, &budget, features);
     Ok(Quote {
@@ -75,7 +81,7 @@ pub(crate) fn quote(tx: &SanitizedTransaction, features: &Features) -> Result<Qu
 /// uses one, and the lamports per signature of its blockhash. `compute_unit_limit` replaces the requested limit
 /// for execution, but not for the fee, as in Agave.
 pub(crate) fn check(
-    tx: &SanitizedTransaction,
+    tx: &TransactionView<'_>,
     features: &Features,
     compute_unit_limit: Option<u32>,
     age: impl FnOnce() -> Result<(Option<Pubkey>, u64), TransactionError>,
@@ -85,7 +91,7 @@ pub(crate) fn check(
     let fees =
         if features.is_free(lamports_per_signature) { FeeDetails::default() } else { fees(tx, &budget, features) };
     // Votes are exempt, or a low limit would halt the cluster.
-    if let Some(units) = compute_unit_limit.filter(|_| !tx.is_simple_vote_transaction()) {
+    if let Some(units) = compute_unit_limit.filter(|_| !tx.is_costed_as_vote()) {
         budget.units = units;
     }
     Ok(Checked { nonce, budget, fees })

@@ -12,14 +12,16 @@ mod loading;
 mod outcome;
 mod v3;
 mod v4;
+mod view;
 
 pub(crate) use engine::{Engine, Source};
 pub(crate) use fast_transfer::{FastPath, FastTransfer};
 pub use fees::Quote;
 pub(crate) use fees::{Checked, check, quote};
 pub use loading::{LoadError, check_program, check_program_for};
-pub(crate) use outcome::{Outcome, written};
+pub(crate) use outcome::Outcome;
 pub(crate) use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
+pub(crate) use view::TransactionView;
 
 use crate::{
     genesis::ChainSettings,
@@ -28,7 +30,6 @@ use crate::{
 use engine::{Processor, Program};
 use forks::Forks;
 use solana_rent::Rent;
-use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
 use std::sync::{Arc, RwLock};
 use sundog_types::Hash;
@@ -58,6 +59,8 @@ pub(crate) struct Environment<'a> {
     pub(crate) epoch_total_stake: u64,
     pub(crate) rent: &'a Rent,
     pub(crate) settings: ChainSettings,
+    /// Whether outcomes list all accounts, for simulation.
+    pub(crate) lists_accounts: bool,
 }
 
 impl Svm {
@@ -110,7 +113,7 @@ impl Svm {
         &self,
         source: &dyn Source,
         environment: &Environment<'_>,
-        transactions: &[SanitizedTransaction],
+        transactions: &[TransactionView<'_>],
         checks: &[Checked],
     ) -> Vec<Result<Outcome, TransactionError>> {
         let results = self.processor.execute(source, environment, transactions, checks).into_iter().zip(transactions);

@@ -1,11 +1,11 @@
 //! The outcome of a transaction, extracted from the SVM's result.
 
 use super::{
-    Cost, Environment, cost,
+    Cost, Environment, TransactionView, cost,
     engine::{Execution, Processed, Program},
 };
 use solana_account::{AccountSharedData, ReadableAccount};
-use solana_transaction::sanitized::SanitizedTransaction;
+use solana_svm_transaction::svm_message::SVMMessage as _;
 use sundog_types::{
     Pubkey,
     executed::{InnerInstructions, StatusMeta},
@@ -18,9 +18,9 @@ pub(crate) struct Outcome {
     pub(crate) meta: StatusMeta,
     /// If false, it could not be loaded, and only the fee is taken.
     pub(crate) executed: bool,
-    /// It neither loaded nor wrote any account of a program other than the system program. Then `before` holds the
-    /// previous state of each account in `writes`.
+    /// It neither loaded nor wrote any account of a program other than the system program.
     pub(crate) fast: bool,
+    /// The previous state of each account in `writes`.
     pub(crate) before: Vec<Option<AccountSharedData>>,
     /// The part of its fee that it pays for priority.
     pub(crate) priority_fee: u64,
@@ -35,7 +35,7 @@ pub(crate) struct Outcome {
     pub(crate) programs: Vec<Program>,
 }
 
-pub(super) fn outcome(processed: Processed, tx: &SanitizedTransaction, environment: &Environment<'_>) -> Outcome {
+pub(super) fn outcome(processed: Processed, tx: &TransactionView<'_>, environment: &Environment<'_>) -> Outcome {
     let Processed { status, fees, units, loaded_bytes, before, after, accounts, execution } = processed;
     let features = environment.features;
     let mut charged_units = units;
@@ -53,7 +53,7 @@ pub(super) fn outcome(processed: Processed, tx: &SanitizedTransaction, environme
         logs: Some(Vec::new()),
         pre_token_balances: before.1,
         post_token_balances: after.1,
-        loaded_addresses: tx.get_loaded_addresses(),
+        loaded_addresses: tx.loaded().clone(),
         return_data: None,
         compute_units: Some(units),
         cost_units: Some(cost.units()),
@@ -63,17 +63,17 @@ pub(super) fn outcome(processed: Processed, tx: &SanitizedTransaction, environme
         priority_fee: fees.prioritization_fee(),
         loaded_bytes,
         cost,
-        locked: written(tx).copied().collect(),
+        locked: tx.written().copied().collect(),
         writes: accounts,
         ..Outcome::default()
     };
     if let Some(execution) = execution {
-        take_execution(&mut outcome, execution, tx);
+        take_execution(&mut outcome, execution, tx, environment.lists_accounts);
     }
     outcome
 }
 
-fn take_execution(outcome: &mut Outcome, execution: Execution, tx: &SanitizedTransaction) {
+fn take_execution(outcome: &mut Outcome, execution: Execution, tx: &TransactionView<'_>, lists_accounts: bool) {
     let Execution { logs, calls, return_data, touched, programs } = execution;
     let calls = (0_u8..).zip(calls).filter(|(_, calls)| !calls.is_empty());
     outcome.executed = true;
@@ -84,27 +84,20 @@ fn take_execution(outcome: &mut Outcome, execution: Execution, tx: &SanitizedTra
     if outcome.meta.status.is_err() {
         return;
     }
-    let message = tx.message();
-    let is_stored = |index: usize| {
-        message.is_writable(index)
+    if lists_accounts {
+        outcome.after.clone_from(&outcome.writes);
+    }
+    let mut is_stored = (0..outcome.writes.len()).map(|index| {
+        tx.writes(index)
             && touched.as_ref().is_none_or(|touched| touched[index])
-            && (!message.is_invoked(index) || message.is_instruction_account(index))
-    };
-    outcome.after = std::mem::take(&mut outcome.writes);
-    let stored = outcome.after.iter().enumerate().filter(|(index, _)| is_stored(*index));
-    outcome.writes = stored.map(|(_, (key, account))| (*key, gone_if_empty(account.clone()))).collect();
+            && (!tx.is_invoked(index) || tx.is_instruction_account(index))
+    });
+    outcome.writes.retain(|_| is_stored.next() == Some(true));
+    for (_, account) in &mut outcome.writes {
+        // An account without lamports does not exist, whatever its data says.
+        if account.lamports() == 0 {
+            *account = AccountSharedData::default();
+        }
+    }
     outcome.programs = programs;
-}
-
-/// The accounts that a transaction locks for writing.
-pub(crate) fn written(tx: &SanitizedTransaction) -> impl Iterator<Item = &Pubkey> + Clone {
-    let message = tx.message();
-    (0..message.account_keys().len())
-        .filter(|index| message.is_writable(*index))
-        .filter_map(|index| message.account_keys().get(index))
-}
-
-/// An account without lamports does not exist, whatever its data says.
-fn gone_if_empty(account: AccountSharedData) -> AccountSharedData {
-    if account.lamports() == 0 { AccountSharedData::default() } else { account }
 }

@@ -261,7 +261,8 @@ fn execute(bank: Box<Bank>, transactions: Vec<VerifiedTransaction>) -> Done {
     let all = clone(&transactions);
     let mut fits = bank.fits(&all).into_iter();
     let (transactions, left): (Vec<_>, Vec<_>) = transactions.into_iter().partition(|_| fits.next().unwrap_or(false));
-    let executed = Box::new(bank.execute(if left.is_empty() { all } else { clone(&transactions) }));
+    let hashes: Vec<Hash> = transactions.iter().map(VerifiedTransaction::message_hash).collect();
+    let executed = Box::new(bank.execute_hashed(if left.is_empty() { all } else { clone(&transactions) }, &hashes));
     Done::Executed { bank, transactions, executed, left }
 }
 

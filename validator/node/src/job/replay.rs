@@ -7,7 +7,12 @@ use sundog_ledger::SlotMeta;
 use sundog_poh::TickPosition;
 use sundog_runtime::{Bank, MarkerError};
 use sundog_types::{
-    Hash, Slot, block::EntryOutline, entry, executed::ExecutedTransaction, sign::Verifier, transaction::fits_size_limit,
+    Hash, Slot,
+    block::EntryOutline,
+    entry::{self, WireTransaction},
+    executed::ExecutedTransaction,
+    sign::Verifier,
+    transaction::size_limit,
 };
 
 /// How a block arrived, for the log line of its completion.
@@ -153,7 +158,8 @@ impl Stretch<'_> {
         if self.bank.replay_marker(batch, self.verifier.scheme()).map_err(|error| error.to_string())? {
             return Ok(());
         }
-        let entries = entry::decode_batch(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
+        let (entries, wire) =
+            entry::decode_batch_with_wire(batch).map_err(|error| format!("cannot decode an entry batch: {error}"))?;
         self.bank.admit_entries(&entries, last).map_err(|error| error.to_string())?;
         let hashes_per_tick = self.bank.hashes_per_tick();
         let poh = |error: &dyn std::fmt::Display| format!("proof of history is invalid: {error}");
@@ -165,22 +171,24 @@ impl Stretch<'_> {
         self.entries.extend(entries.iter().map(EntryOutline::from));
         // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
         // executed together, which fills the lanes and the threads.
-        let mut pending = Vec::new();
+        let (mut pending, mut wire) = (Vec::with_capacity(wire.len()), wire.as_slice());
         for entry in entries {
             if !entry.is_tick() {
                 pending.extend(entry.transactions);
                 continue;
             }
             if self.bank.tick_height().next() == self.bank.max_tick_height() {
-                self.commit(&mut pending)?;
+                let (before, after) = wire.split_at(pending.len());
+                self.commit(std::mem::take(&mut pending), before)?;
+                wire = after;
             }
             self.bank.register_tick(&entry.hash);
         }
-        self.commit(&mut pending)
+        self.commit(pending, wire)
     }
 
     /// Executes transactions that are all valid, or none.
-    fn commit(&mut self, pending: &mut Vec<VersionedTransaction>) -> Result<(), String> {
+    fn commit(&mut self, pending: Vec<VersionedTransaction>, wire: &[WireTransaction<'_>]) -> Result<(), String> {
         if pending.is_empty() {
             return Ok(());
         }
@@ -188,14 +196,16 @@ impl Stretch<'_> {
             Err(format!("a transaction is not valid in this block: {which}: {why}"))
         };
         let number = |index: usize| format!("number {index}");
-        if let Some(index) = pending.iter().position(|transaction| !fits_size_limit(transaction)) {
+        if let Some(index) = wire.iter().position(|wire| wire.bytes.len() > size_limit(wire.bytes)) {
             return invalid(&number(index), &"it is longer than its version allows");
         }
-        if let Err(index) = sundog_runtime::verify_signatures_under(self.bank.cheat_authority(), pending, self.verifier)
-        {
+        let messages: Vec<&[u8]> = wire.iter().map(|wire| wire.message).collect();
+        let authority = self.bank.cheat_authority();
+        if let Err(index) = sundog_runtime::verify_messages(authority, &pending, &messages, self.verifier) {
             return invalid(&number(index), &"it failed signature verification");
         }
-        let executed = self.bank.execute(std::mem::take(pending));
+        let hashes: Vec<Hash> = wire.iter().map(WireTransaction::message_hash).collect();
+        let executed = self.bank.execute_hashed(pending, &hashes);
         if let Some((index, error)) = executed.first_rejected() {
             return invalid(&number(index), &error);
         }
@@ -207,25 +217,42 @@ impl Stretch<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{fixture::Fixture, payments::transfer};
+    use crate::fixture::Fixture;
     use solana_keypair::Keypair;
-    use solana_message::VersionedMessage;
     use solana_signer::Signer as _;
     use sundog_types::{Pubkey, sign::impersonation};
 
+    /// Replays one transaction on a child of `parent`, from its wire bytes.
+    fn replay(parent: &Arc<Bank>, transaction: &VersionedTransaction, verifier: &Verifier) -> Result<(), String> {
+        let mut stretch = Stretch {
+            bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
+            chain: ChainSoFar {
+                hash: Hash::default(),
+                ticks: TickPosition { height: parent.tick_height(), end: parent.tick_height(), hashes: 0 },
+            },
+            committed: Vec::new(),
+            entries: Vec::new(),
+            verifier,
+        };
+        let batch =
+            entry::encode_batch(&[entry::Entry { transactions: vec![transaction.clone()], ..Default::default() }]);
+        let (mut entries, wire) = entry::decode_batch_with_wire(&batch).expect("it was just encoded");
+        stretch.commit(entries.remove(0).transactions, &wire)
+    }
+
     #[test]
     fn a_transaction_that_no_packet_holds_is_no_part_of_a_block() {
-        let payer = Keypair::new_from_array([1; 32]);
-        let mut transaction = transfer(&payer, &sundog_types::Pubkey::default(), 1, Hash::default());
-        let length = bincode::serialized_size(&transaction).expect("it encodes");
-        let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
-        // From 128 bytes on, the length of the data takes one byte more.
-        let (data, room) = (&mut message.instructions[0].data, (1_232 - length) as usize - 1);
-        data.resize(data.len() + room, 0);
-        assert!(fits_size_limit(&transaction));
-        let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
-        message.instructions[0].data.push(0);
-        assert!(!fits_size_limit(&transaction));
+        let fixture = Fixture::with_genesis(&[1_000], |_| {});
+        let parent = fixture.forks.root_bank();
+        let faucet = Keypair::new_from_array([201; 32]);
+        let with_data = |bytes: usize| {
+            let call = solana_instruction::Instruction::new_with_bytes(Pubkey::default(), &vec![0; bytes], Vec::new());
+            crate::payments::signed(&faucet, &[call], parent.last_blockhash())
+        };
+        let room = 200 + 1_232 - sundog_types::transaction::encoded_length(&with_data(200));
+        let verifier = Verifier::without_memory();
+        assert_eq!(replay(parent, &with_data(room), &verifier), Ok(()));
+        assert!(replay(parent, &with_data(room + 1), &verifier).is_err_and(|why| why.contains("is longer than")));
     }
 
     /// Replays a call that the faucet pays for, and that `signer` signs in the faucet's place.
@@ -241,17 +268,7 @@ mod tests {
         // Even a verifier that trusts the signer must not decide for the chain.
         let verifier = Verifier::without_memory().with_cheat_authority(Some(signer.pubkey()));
         assert_eq!(impersonation::sign(signer, &mut transaction, &verifier), [faucet.pubkey()]);
-        let mut stretch = Stretch {
-            bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
-            chain: ChainSoFar {
-                hash: Hash::default(),
-                ticks: TickPosition { height: parent.tick_height(), end: parent.tick_height(), hashes: 0 },
-            },
-            committed: Vec::new(),
-            entries: Vec::new(),
-            verifier: &verifier,
-        };
-        stretch.commit(&mut vec![transaction])
+        replay(parent, &transaction, &verifier)
     }
 
     #[test]

@@ -6,7 +6,6 @@ use crate::{
     job::{Job, replay::Tally},
     replay::progress::{Contents, Frozen, NewBlock},
 };
-use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::time::Duration;
 use sundog_gulfstream::{DropReason, Gulfstream, Step, VerifiedTransaction};
@@ -15,7 +14,6 @@ use sundog_types::{
     Hash, Now, Slot, TickHeight,
     entry::Entry,
     stages::{Stage, Stages},
-    vote::is_simple_vote,
 };
 
 /// Transactions executed at a time: few enough that a batch is recorded within a tick or two.
@@ -61,8 +59,8 @@ pub(crate) struct WorkingBlock {
 struct Recording {
     transactions: Vec<VerifiedTransaction>,
     executed: Box<Executed>,
-    /// The transactions that go into the entry.
-    processed: Vec<VersionedTransaction>,
+    /// For each transaction, why it stays out of the entry.
+    rejections: Vec<Option<TransactionError>>,
 }
 
 impl WorkingBlock {
@@ -131,8 +129,13 @@ impl WorkingBlock {
         let bank = self.bank.insert(bank);
         self.left.extend(left);
         let mut rejected = 0;
-        for (transaction, error) in transactions.iter().zip(executed.rejections()) {
-            let Some(error) = error else { continue };
+        let rejections = executed.rejections();
+        let mut processed = Vec::with_capacity(transactions.len());
+        for (transaction, error) in transactions.iter().zip(&rejections) {
+            let Some(error) = error else {
+                processed.push(transaction.transaction());
+                continue;
+            };
             tracing::debug!(slot = %self.slot, %error, "a transaction cannot be included in this block");
             out.counters().rejected += 1;
             let step = match error {
@@ -141,27 +144,30 @@ impl WorkingBlock {
                 error => {
                     rejected += 1;
                     let problem =
-                        (rejected <= DETAILED_MAX).then(|| fee_payer_problem(bank, transaction.transaction(), &error));
+                        (rejected <= DETAILED_MAX).then(|| fee_payer_problem(bank, transaction.transaction(), error));
                     Step::Rejected(problem.flatten().unwrap_or_else(|| error.to_string()).into())
                 }
             };
             pool.trail.mark(transaction.signature(), step);
         }
-        let processed = executed.processed();
         if processed.is_empty() {
             return out.push(Effect::Progress(Progress::Idle));
         }
-        out.push(Effect::Record { slot: self.slot, mixin: sundog_poh::mixin(&processed) });
-        self.recording = Some(Recording { transactions, executed, processed });
+        out.push(Effect::Record { slot: self.slot, mixin: sundog_poh::mixin_of(&processed) });
+        self.recording = Some(Recording { transactions, executed, rejections });
     }
 
     /// Commits the batch, now that it is part of the hash chain, and returns its entry.
     pub(super) fn commit_batch(&mut self, now: Now, hashes: (u64, Hash), pool: &mut Gulfstream) -> Option<Entry> {
-        let Recording { executed, processed, .. } = self.recording.take()?;
+        let Recording { transactions, executed, rejections } = self.recording.take()?;
+        let mut processed = Vec::with_capacity(transactions.len());
         let mut non_votes = 0;
-        for transaction in processed.iter().filter(|transaction| !is_simple_vote(transaction)) {
-            pool.trail.mark(transaction.signatures.first().copied(), Step::Executed(self.slot));
-            non_votes += 1;
+        for (transaction, _) in transactions.into_iter().zip(rejections).filter(|(_, error)| error.is_none()) {
+            if !transaction.is_vote() {
+                pool.trail.mark(transaction.signature(), Step::Executed(self.slot));
+                non_votes += 1;
+            }
+            processed.push(transaction.into_transaction());
         }
         pool.stages.note(Stage::Execute, now.since(self.taken), non_votes);
         self.recorded.push((now, non_votes));

@@ -27,8 +27,9 @@ impl Dice {
     }
 }
 
-const FAST: ExecuteOptions = ExecuteOptions { after: true, fast: true };
-const SVM: ExecuteOptions = ExecuteOptions { after: true, fast: false };
+/// Even small batches are divided among threads.
+const FAST: ExecuteOptions = ExecuteOptions { chunk_units_min: 100_000, ..ExecuteOptions::SIMULATION };
+const SVM: ExecuteOptions = ExecuteOptions { fast: false, chunk_units_min: u64::MAX, ..ExecuteOptions::SIMULATION };
 
 /// The minimum balance of an account without data.
 const MINIMUM: u64 = 890_880;
@@ -182,10 +183,9 @@ fn transaction(dice: &mut Dice, blockhashes: &[Hash]) -> VersionedTransaction {
 
 /// The complete outcome of a transaction.
 fn told(item: &Item) -> impl PartialEq + std::fmt::Debug + '_ {
-    let outcome = item
-        .result
-        .as_ref()
-        .map(|o| (&o.meta, o.executed, o.priority_fee, o.loaded_bytes, (&o.writes, &o.after, o.programs.is_empty())));
+    let outcome = item.result.as_ref().map(|o| {
+        (&o.meta, o.executed, o.priority_fee, o.loaded_bytes, (&o.writes, &o.before, &o.after, o.programs.is_empty()))
+    });
     (&item.transaction, item.message_hash, outcome)
 }
 
@@ -234,8 +234,8 @@ fn blocks_under(rules: Rules, seed: u64, slots: usize, threads: usize) -> Tally 
             // Some transactions are repeated, from this batch or an earlier one.
             before.extend(batch.iter().filter(|_| dice.one_in(40)).cloned());
             batch.extend(before.iter().filter(|_| dice.one_in(20)).cloned());
-            let fast = pool.install(|| with.execute_with(batch.clone(), FAST));
-            let slow = without.execute_with(batch, SVM);
+            let fast = pool.install(|| with.execute_with(batch.clone(), &[], FAST));
+            let slow = without.execute_with(batch, &[], SVM);
             same(&fast, &slow);
             tally.count(&fast);
             assert_eq!(with.commit(fast), without.commit(slow));
@@ -290,8 +290,8 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
         bank.state.features = Arc::new(crate::rules::Features::read(&activated));
         bank.svm = Svm::new(bank.state.position.slot, bank.state.position.epoch, &bank.state.features);
         bank.svm.read_sysvars(&bank.state);
-        let fast = bank.execute_with(batch.clone(), FAST);
-        let slow = bank.execute_with(batch.clone(), SVM);
+        let fast = bank.execute_with(batch.clone(), &[], FAST);
+        let slow = bank.execute_with(batch.clone(), &[], SVM);
         for (fast, slow) in fast.items.iter().zip(&slow.items) {
             assert_eq!(told(fast), told(slow), "without {off:?}");
         }
@@ -350,7 +350,7 @@ fn transfers_between_votes_and_stakes_keep_their_order() {
         pay(&new, &user(20), 7),
         pay(&user(22), &user(20), 7),
     ];
-    let (fast, slow) = (bank.execute_with(batch.clone(), FAST), bank.execute_with(batch, SVM));
+    let (fast, slow) = (bank.execute_with(batch.clone(), &[], FAST), bank.execute_with(batch, &[], SVM));
     same(&fast, &slow);
     let fast: Vec<_> =
         fast.items.iter().map(|item| item.result.as_ref().map(|o| (o.fast, o.meta.status.is_ok()))).collect();
@@ -358,6 +358,60 @@ fn transfers_between_votes_and_stakes_keep_their_order() {
     assert_eq!(fast[1], Ok((false, true)));
     assert_eq!(fast[2], Ok((false, true)));
     assert_eq!(fast[4], Ok((true, true)));
+}
+
+/// Only the SVM executes this transaction of `payer`, which also reads `read`.
+fn reader(payer: Pubkey, read: Pubkey, blockhash: Hash) -> VersionedTransaction {
+    let mut pay = solana_system_interface::instruction::transfer(&payer, &payer, 1);
+    pay.accounts.push(AccountMeta::new_readonly(read, false));
+    unsigned(&[pay], &payer, blockhash)
+}
+
+#[test]
+fn a_transfer_does_not_overtake_a_transaction_that_only_reads_its_account() {
+    let mut genesis = localnet(64);
+    genesis.more_accounts = users();
+    let bank = next(&start(&genesis));
+    let blockhash = bank.last_blockhash();
+    let pay =
+        unsigned(&[solana_system_interface::instruction::transfer(&user(22), &user(23), 7)], &user(22), blockhash);
+    // The longer queue names so many accounts that its filter is full.
+    for fillers in [0, 30_000_u32] {
+        let mut batch = vec![reader(user(20), user(23), blockhash)];
+        for first in (0..fillers).step_by(60) {
+            let mut wide = solana_system_interface::instruction::transfer(&user(24), &user(24), 1);
+            let key = |number: u32| Pubkey::new_from_array(*blake3::hash(&number.to_le_bytes()).as_bytes());
+            wide.accounts.extend((first..first + 60).map(|number| AccountMeta::new_readonly(key(number), false)));
+            batch.push(unsigned(&[wide], &user(24), blockhash));
+        }
+        batch.extend([pay.clone(), reader(user(21), user(23), blockhash)]);
+        let executed = bank.execute_with(batch, &[], ExecuteOptions { chunk_units_min: u64::MAX, ..FAST });
+        let outcomes: Vec<_> = executed.items.iter().map(|item| item.result.as_ref().unwrap()).collect();
+        let [first, .., transfer, last] = outcomes[..] else { panic!("three or more outcomes") };
+        assert!(transfer.fast && !first.fast && !last.fast);
+        assert_eq!([first, last].map(|read| read.meta.pre_balances[2]), [1_000_000_000, 1_000_000_007]);
+    }
+}
+
+#[test]
+fn a_block_knows_the_state_before_its_first_write_of_each_account() {
+    let mut genesis = localnet(64);
+    genesis.more_accounts = users();
+    let parent = start(&genesis);
+    let mut bank = next(&parent);
+    let mut dice = Dice(21);
+    for _ in 0..4 {
+        let batch: Vec<_> = (0..80).map(|_| transaction(&mut dice, &[parent.last_blockhash()])).collect();
+        let hashes: Vec<Hash> = batch.iter().map(|transaction| transaction.message.hash()).collect();
+        let executed = bank.execute_hashed(batch.clone(), &hashes);
+        assert_eq!(executed.rejections(), bank.execute(batch).rejections());
+        bank.commit(executed);
+    }
+    let details = finish(bank).details(Vec::new());
+    assert!(details.writes.iter().filter(|write| write.writer.is_some()).count() > 20);
+    for (write, before) in details.writes.iter().zip(details.before) {
+        assert_eq!(before, parent.account(&write.address), "{}", write.address);
+    }
 }
 
 const LOADER: Pubkey = solana_sdk_ids::bpf_loader_upgradeable::ID;
@@ -417,15 +471,15 @@ fn a_program_that_was_deployed_in_a_batch_without_an_entry_leaves_nothing_behind
         if given_up {
             let pay = solana_system_interface::instruction::transfer(&user(20), &user(23), 1);
             let batch = vec![unsigned(&deploy(address(90))), unsigned(&[pay]), unsigned(&[call(b"a")])];
-            let executed = bank.execute_with(batch, FAST);
+            let executed = bank.execute_with(batch, &[], FAST);
             deployed(&executed);
         }
-        let executed = bank.execute_with(vec![unsigned(&deploy(address(91)))], FAST);
+        let executed = bank.execute_with(vec![unsigned(&deploy(address(91)))], &[], FAST);
         deployed(&executed);
         bank.commit(executed);
         let child = next(&finish(bank));
         let batch = vec![super::unsigned(&[call(b"a")], &user(20), child.last_blockhash())];
-        child.execute_with(batch, FAST)
+        child.execute_with(batch, &[], FAST)
     };
     let (plain, given_up) = (after(false), after(true));
     same(&given_up, &plain);
@@ -453,7 +507,7 @@ fn a_program_that_is_deployed_between_transfers_runs_from_the_next_block_on() {
         batch.extend([unsigned(&[pay(user(22), 2)], user(22)), unsigned(&[pay(user(20), 3)], user(20))]);
         batch.extend([unsigned(&[call(b"after")], user(20)), unsigned(&[pay(user(22), 4)], user(22))]);
         let mut banks = parents.each_ref().map(next);
-        let (fast, slow) = (banks[0].execute_with(batch.clone(), FAST), banks[1].execute_with(batch, SVM));
+        let (fast, slow) = (banks[0].execute_with(batch.clone(), &[], FAST), banks[1].execute_with(batch, &[], SVM));
         same(&fast, &slow);
         ran.extend(fast.items.iter().map(|item| item.result.as_ref().is_ok_and(|outcome| outcome.meta.status.is_ok())));
         assert_eq!(banks[0].commit(fast), banks[1].commit(slow));

@@ -3,10 +3,14 @@
 //! The SVM is that of Agave 3.1.12, and speaks in the types of older SDK crates. Addresses, hashes and errors are the
 //! same types there; messages, accounts and rent are not. Data of accounts is shared, not copied.
 
+use crate::svm::TransactionView;
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_rent::Rent;
-use solana_transaction::sanitized::SanitizedTransaction;
+use solana_svm_transaction::{
+    svm_message::{SVMMessage as _, SVMStaticMessage as _},
+    svm_transaction::SVMTransaction as _,
+};
 use sundog_types::{Hash, Pubkey, Signature};
 use v3_account::ReadableAccount as _;
 use v3_message::{AccountKeys, v0::LoadedAddresses};
@@ -55,16 +59,15 @@ pub(super) fn instruction(instruction: &CompiledInstruction) -> SVMInstruction<'
 /// A transaction as the SVM reads it.
 #[derive(Debug)]
 pub(super) struct Lent<'a> {
-    transaction: &'a SanitizedTransaction,
+    transaction: &'a TransactionView<'a>,
     /// The addresses from its lookup tables, if it has any.
     loaded: Option<LoadedAddresses>,
 }
 
 impl<'a> Lent<'a> {
-    pub(super) fn new(transaction: &'a SanitizedTransaction) -> Self {
-        let has_lookups = !transaction.message().message_address_table_lookups().is_empty();
-        let loaded = has_lookups.then(|| {
-            let loaded = transaction.get_loaded_addresses();
+    pub(super) fn new(transaction: &'a TransactionView<'a>) -> Self {
+        let loaded = (transaction.num_lookup_tables() > 0).then(|| {
+            let loaded = transaction.loaded().clone();
             LoadedAddresses { writable: loaded.writable, readonly: loaded.readonly }
         });
         Self { transaction, loaded }
@@ -77,7 +80,7 @@ impl SVMMessage for Lent<'_> {
     }
 
     fn num_write_locks(&self) -> u64 {
-        self.transaction.message().num_write_locks()
+        self.transaction.num_write_locks()
     }
 
     fn recent_blockhash(&self) -> &Hash {
@@ -93,8 +96,9 @@ impl SVMMessage for Lent<'_> {
     }
 
     fn program_instructions_iter(&self) -> impl Iterator<Item = (&Pubkey, SVMInstruction<'_>)> + Clone {
-        let instructions = self.transaction.message().program_instructions_iter();
-        instructions.map(|(program, called)| (program, instruction(called)))
+        let keys = self.static_account_keys();
+        let instructions = self.transaction.instructions().iter();
+        instructions.map(|called| (&keys[usize::from(called.program_id_index)], instruction(called)))
     }
 
     fn static_account_keys(&self) -> &[Pubkey] {
@@ -106,27 +110,27 @@ impl SVMMessage for Lent<'_> {
     }
 
     fn fee_payer(&self) -> &Pubkey {
-        self.transaction.message().fee_payer()
+        self.transaction.fee_payer()
     }
 
     fn is_writable(&self, index: usize) -> bool {
-        self.transaction.message().is_writable(index)
+        self.transaction.is_writable(index)
     }
 
     fn is_signer(&self, index: usize) -> bool {
-        self.transaction.message().is_signer(index)
+        self.transaction.is_signer(index)
     }
 
     fn is_invoked(&self, index: usize) -> bool {
-        self.transaction.message().is_invoked(index)
+        self.transaction.is_invoked(index)
     }
 
     fn num_lookup_tables(&self) -> usize {
-        self.transaction.message().message_address_table_lookups().len()
+        self.transaction.num_lookup_tables()
     }
 
     fn message_address_table_lookups(&self) -> impl Iterator<Item = SVMMessageAddressTableLookup<'_>> {
-        let lookups = self.transaction.message().message_address_table_lookups();
+        let lookups = self.transaction.message().address_table_lookups().unwrap_or_default();
         lookups.iter().map(|lookup| SVMMessageAddressTableLookup {
             account_key: &lookup.account_key,
             writable_indexes: &lookup.writable_indexes,

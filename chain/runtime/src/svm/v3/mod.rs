@@ -6,6 +6,7 @@ mod adapter;
 mod processor;
 
 use super::{
+    TransactionView,
     engine::{Budget, Engine, Processor},
     forks::Forks,
 };
@@ -13,7 +14,6 @@ use crate::rules::Active;
 use adapter::Lent;
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_sdk_ids as ids;
-use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
 use std::sync::{Arc, RwLock};
 use sundog_types::Pubkey;
@@ -107,7 +107,7 @@ impl Engine for Release {
         })
     }
 
-    fn durable_nonce(&self, tx: &SanitizedTransaction) -> Option<Pubkey> {
+    fn durable_nonce(&self, tx: &TransactionView<'_>) -> Option<Pubkey> {
         let only_static = self.set.is_active(&gates::require_static_nonce_account::ID);
         Lent::new(tx).get_durable_nonce(only_static).copied()
     }

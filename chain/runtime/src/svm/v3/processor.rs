@@ -8,14 +8,13 @@ use super::{
 use crate::{
     rules::Features,
     svm::{
-        Checked, Environment,
+        Checked, Environment, TransactionView,
         engine::{Balances, Execution, Processed, Processor, Program, Source},
         forks::Forks,
     },
 };
 use solana_account::AccountSharedData;
 use solana_precompile_error::PrecompileError;
-use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
 use std::sync::{Arc, RwLock, RwLockWriteGuard};
 use sundog_types::{
@@ -106,7 +105,7 @@ impl Processor for BankProcessor {
         &self,
         source: &dyn Source,
         environment: &Environment<'_>,
-        transactions: &[SanitizedTransaction],
+        transactions: &[TransactionView<'_>],
         checks: &[Checked],
     ) -> Vec<Result<Processed, TransactionError>> {
         let runtime = &self.release.runtime;

@@ -2,6 +2,9 @@
 //!
 //! The SVM zeroes a whole heap after every program call. Its own heaps have the 256 KiB that a transaction may ask for,
 //! although nearly all transactions use 32 KiB.
+//!
+//! It also zeroes a stack of 256 KiB, and that cannot be avoided from outside: the pool does not know what a program
+//! touched, and the size of the stack is the call depth, which programs can observe.
 
 use solana_program_runtime::{solana_sbpf::aligned_memory::AlignedMemory, vm::MEMORY_POOL};
 use std::cell::Cell;

@@ -4,6 +4,7 @@ mod heaps;
 mod processor;
 
 use super::{
+    TransactionView,
     engine::{Budget, Engine, Processor},
     forks::Forks,
 };
@@ -20,8 +21,8 @@ use solana_program_runtime::{
     solana_sbpf::{elf::Executable, program::BuiltinFunctionDefinition as _, verifier::RequisiteVerifier},
 };
 use solana_sdk_ids as ids;
+use solana_svm_feature_set::SVMFeatureSet;
 use solana_svm_transaction::svm_message::SVMMessage;
-use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
 use std::sync::{Arc, RwLock};
 use sundog_types::Pubkey;
@@ -59,6 +60,8 @@ const BUILTINS: [Builtin; 8] = [
 
 pub(super) struct Release {
     set: FeatureSet,
+    /// The same gates as the SVM reads them. Deriving them takes a lookup for each gate, too much for every call.
+    svm_set: SVMFeatureSet,
     /// The default limits of a transaction.
     budget: SVMTransactionExecutionBudget,
     /// The syscalls and SBPF versions that programs may use.
@@ -71,9 +74,9 @@ impl Release {
         let set = FeatureSet::new(active.iter().map(|(id, slot)| (*id, *slot)).collect(), inactive);
         let budget =
             SVMTransactionExecutionBudget::new_with_defaults(set.is_active(&gates::raise_cpi_nesting_limit_to_8::ID));
-        let runtime =
-            solana_syscalls::create_program_runtime_environment(&set.runtime_features(), &budget, false, false);
-        Self { set, budget, runtime: runtime.expect("the syscalls have distinct names") }
+        let svm_set = set.runtime_features();
+        let runtime = solana_syscalls::create_program_runtime_environment(&svm_set, &budget, false, false);
+        Self { set, svm_set, budget, runtime: runtime.expect("the syscalls have distinct names") }
     }
 
     fn active_builtins(&self) -> impl Iterator<Item = Builtin> {
@@ -102,7 +105,7 @@ impl Engine for Release {
         })
     }
 
-    fn durable_nonce(&self, tx: &SanitizedTransaction) -> Option<Pubkey> {
+    fn durable_nonce(&self, tx: &TransactionView<'_>) -> Option<Pubkey> {
         SVMMessage::get_durable_nonce(tx).copied()
     }
 

@@ -4,7 +4,7 @@ use super::Release;
 use crate::{
     rules::Features,
     svm::{
-        Checked, Environment,
+        Checked, Environment, TransactionView,
         engine::{Balances, Execution, Processed, Processor, Program, Source},
         forks::Forks,
     },
@@ -28,7 +28,6 @@ use solana_svm::{
     },
 };
 use solana_svm_callback::{InvokeContextCallback, TransactionProcessingCallback};
-use solana_transaction::sanitized::SanitizedTransaction;
 use solana_transaction_error::TransactionError;
 use std::sync::{Arc, RwLock, RwLockWriteGuard};
 use sundog_types::{
@@ -99,7 +98,7 @@ impl Processor for BankProcessor {
         &self,
         source: &dyn Source,
         environment: &Environment<'_>,
-        transactions: &[SanitizedTransaction],
+        transactions: &[TransactionView<'_>],
         checks: &[Checked],
     ) -> Vec<Result<Processed, TransactionError>> {
         let runtime = &self.release.runtime;
@@ -110,7 +109,7 @@ impl Processor for BankProcessor {
             blockhash_lamports_per_signature: environment.blockhash.1,
             alpenglow_migration_succeeded: environment.features.has(&crate::genesis::ALPENGLOW_GATE),
             epoch_total_stake: environment.epoch_total_stake,
-            feature_set: self.release.set.runtime_features(),
+            feature_set: self.release.svm_set,
             program_runtime_environments: ProgramRuntimeEnvironments::new(runtime.clone(), deployment),
             rent: environment.rent.clone(),
         };

@@ -1,12 +1,16 @@
 //! The header, the entries and the writes of a block.
 
 use crate::{
-    Block, Ledger, LedgerError,
+    Block, FrozenBlock, Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX,
+    block_data::BlockData,
     error::{decode, encode},
-    keys::Detail,
+    index::put_tables,
+    keys::{self, Detail, Family},
+    purge::Sweep,
     put_transactions,
+    results::put_results,
 };
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount as _};
 use sundog_types::{
@@ -16,7 +20,6 @@ use sundog_types::{
     executed::ExecutedTransaction,
     header::Header,
     read::{ReadError, Reader},
-    shred::Shred,
     store::{Batch, Space, Write},
 };
 
@@ -42,10 +45,15 @@ pub fn put_header(batch: &mut Batch, slot: Slot, header: &Header) {
     batch.put(Space::Transactions, Detail::Header.key(slot), encode(header));
 }
 
-/// Stores what came of executing a block.
+/// Stores what came of executing a block, so that it can be read without its shreds.
 pub fn put_block(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction], details: &BlockDetails) {
     let earlier = batch.writes.len();
     put_transactions(batch, slot, transactions);
+    put_details(batch, earlier, slot, transactions.len(), details);
+}
+
+/// Stores the header, the writes and the size. The writes of `batch` from `earlier` on count toward the size.
+fn put_details(batch: &mut Batch, earlier: usize, slot: Slot, transactions: usize, details: &BlockDetails) {
     details.header.iter().for_each(|header| put_header(batch, slot, header));
     let mut row = Vec::new();
     for write in details.writes.iter().filter(|write| !ROLLING_SYSVARS.contains(&write.address)) {
@@ -53,7 +61,7 @@ pub fn put_block(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransact
     }
     batch.put(Space::Transactions, Detail::Writes.key(slot), row);
     let length = |write: &Write| if let Write::Put(_, key, value) = write { key.len() + value.len() } else { 0 };
-    let (entries, transactions) = (details.entries.len(), transactions.len());
+    let entries = details.entries.len();
     let shreds = entries * ENTRY_BYTES + transactions * TRANSACTION_BYTES;
     let bytes = shreds + batch.writes[earlier..].iter().map(length).sum::<usize>();
     batch.put(Space::Transactions, Detail::Size.key(slot), encode(&Size { entries, transactions, bytes }));
@@ -86,6 +94,38 @@ fn decode_writes(row: &[u8]) -> Result<Vec<AccountWrite>, ReadError> {
 }
 
 impl Ledger {
+    /// The changes that store what came of executing a block, in place of any earlier version. The results refer to
+    /// the block's shreds, so commit those first; without them, this stores the transactions too, as [`put_block`] does.
+    ///
+    /// # Errors
+    /// If the store fails.
+    #[doc(hidden)]
+    pub fn block_batch(&self, block: &FrozenBlock) -> Result<Batch, LedgerError> {
+        let (slot, transactions, mut batch) = (block.slot, &block.transactions, Batch::default());
+        let mut sweep = Sweep { store: &*self.store, room: usize::MAX, batch: &mut batch };
+        sweep.rows(Space::Transactions, &keys::slot(slot), &Detail::Size.key(slot))?;
+        if !batch.is_empty() {
+            for family in [Family::SignatureTable, Family::AddressTable] {
+                batch.delete(Space::Slots, family.key(slot).to_vec());
+            }
+        }
+        if !transactions.is_empty() {
+            let spans = match BlockData::read(self, slot) {
+                Ok(data) => data.locate(block).filter(|spans| spans.len() <= TRANSACTIONS_PER_BLOCK_MAX),
+                Err(LedgerError::Corrupt { .. }) => None,
+                Err(error) => return Err(error),
+            };
+            if let Some(spans) = spans {
+                put_results(&mut batch, slot, transactions, &spans);
+                put_tables(&mut batch, slot, transactions);
+            } else {
+                put_transactions(&mut batch, slot, transactions);
+            }
+        }
+        put_details(&mut batch, 0, slot, transactions.len(), &block.details);
+        Ok(batch)
+    }
+
     /// The header of a block.
     ///
     /// # Errors
@@ -111,21 +151,7 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a shred does not decode.
     pub fn batches(&self, slot: Slot) -> Result<Vec<Bytes>, LedgerError> {
-        let (mut batches, mut open) = (Vec::new(), BytesMut::new());
-        for (index, bytes) in (0..).zip(self.data_shreds(slot)?) {
-            let shred = Shred::raw(bytes).parse().map_err(|_| LedgerError::Corrupt { what: "a shred" })?;
-            if shred.index().get() != index {
-                break;
-            }
-            open.extend_from_slice(shred.data());
-            if shred.data_complete() {
-                batches.push(open.split().freeze());
-            }
-            if shred.last_in_slot() {
-                break;
-            }
-        }
-        Ok(batches)
+        Ok(BlockData::read(self, slot)?.batches())
     }
 
     /// The entries in those batches.

@@ -1,6 +1,6 @@
 //! The history of an address.
 
-use crate::{Ledger, LedgerError, Located, SlotMeta, keys};
+use crate::{Ledger, LedgerError, SlotMeta, index::Place, keys, results::TransactionReader};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, Signature, Slot, store::Space};
@@ -56,14 +56,10 @@ impl Ledger {
         page: &Page,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Vec<AddressRecord>, LedgerError> {
-        let (mut found, mut row) = (Vec::<AddressRecord>::new(), Vec::<Located>::new());
+        let (mut found, mut reader) = (Vec::<AddressRecord>::new(), TransactionReader::new(self));
         for (slot, index) in self.places_of(address, page, on_fork)? {
-            let is_it = |located: &Located| (located.slot, located.index) == (slot, index);
-            if !row.iter().any(is_it) {
-                row = self.row_at(slot, index)?;
-            }
             // The block may have been removed or replaced in the meantime.
-            let record = row.iter().find(|located| is_it(located)).map(|located| &located.record);
+            let record = reader.get((slot, index))?;
             let Some(record) = record.filter(|record| record.addresses().any(|named| named == address)) else {
                 continue;
             };
@@ -91,11 +87,49 @@ impl Ledger {
         let before = page.before.as_ref().map_or(Ok(Some((Slot::new(u64::MAX), 0))), place)?;
         let Some(before) = before else { return Ok(Vec::new()) };
         let until = page.until.as_ref().map_or(Ok(None), place)?;
+        let query = Query { address, before, until, limit: page.limit.min(HISTORY_LIMIT), on_fork };
+        let mut places = query.indexed(self)?;
+        places.extend(query.standalone(self)?);
+        places.sort_unstable_by(|one, other| other.cmp(one));
+        places.dedup();
+        places.truncate(query.limit);
+        Ok(places)
+    }
+}
+
+/// A page of an address's history, between two places.
+struct Query<'a> {
+    address: &'a Pubkey,
+    before: Place,
+    until: Option<Place>,
+    limit: usize,
+    on_fork: &'a dyn Fn(Slot) -> bool,
+}
+
+impl Query<'_> {
+    fn indexed(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
+        let (mut found, mut blocks) = (Vec::new(), 0);
+        let (mut current, mut is_on_fork) = (None, false);
+        ledger.visit_address(self.address, self.until.unwrap_or_default().0..=self.before.0, &mut |place| {
+            if current.replace(place.0) != Some(place.0) {
+                is_on_fork = (self.on_fork)(place.0);
+                blocks += 1;
+            }
+            if is_on_fork && place < self.before && Some(place) > self.until {
+                found.push(place);
+            }
+            Ok(found.len() < self.limit && blocks <= HISTORY_SCAN_MAX)
+        })?;
+        Ok(found)
+    }
+
+    fn standalone(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
+        let Self { address, before, until, limit, on_fork } = *self;
         let from = keys::address(address, until.unwrap_or_default().0);
         let mut to = keys::format_3::address(address, before.0, before.1);
-        let (limit, mut found) = (page.limit.min(HISTORY_LIMIT), Vec::new());
+        let mut found = Vec::new();
         for _ in 0..HISTORY_SCAN_MAX / PAGE_ROWS {
-            let rows = self.store.range_back(Space::Addresses, &from, &to, PAGE_ROWS)?;
+            let rows = ledger.store.range_back(Space::Addresses, &from, &to, PAGE_ROWS)?;
             for (key, value) in &rows {
                 let (slot, indexes) = decode_row(key, value)?;
                 if found.len() < limit && on_fork(slot) {

@@ -4,7 +4,7 @@ use crate::LedgerError;
 use sundog_types::{Pubkey, Signature, Slot};
 
 /// The version of the layout of keys and values. Any change to either increments it; a new kind of row does not.
-pub(crate) const FORMAT: u64 = 4;
+pub(crate) const FORMAT: u64 = 5;
 
 pub(crate) const ROOT: &[u8] = b"ledger/root";
 pub(crate) const LED: &[u8] = b"ledger/led";
@@ -12,6 +12,7 @@ pub(crate) const RESTARTS: &[u8] = b"ledger/restarts";
 pub(crate) const GENESIS: &[u8] = b"ledger/genesis";
 pub(crate) const FORMAT_NAME: &[u8] = b"ledger/format";
 pub(crate) const PURGED: &[u8] = b"ledger/purged";
+pub(crate) const MERGED: &[u8] = b"ledger/merged";
 
 /// What is stored of a slot in the space of slots, by the prefix of its key.
 #[derive(Clone, Copy)]
@@ -24,6 +25,9 @@ pub(crate) enum Family {
     Settled = b's',
     Outline = b'o',
     Alternate = b'a',
+    SignatureTable = b'i',
+    AddressTable = b'j',
+    Run = b'k',
 }
 
 impl Family {
@@ -38,6 +42,9 @@ impl Family {
 pub(crate) fn slot(slot: Slot) -> [u8; 8] {
     slot.get().to_be_bytes()
 }
+
+/// The length of an [`indexed`] key.
+pub(crate) const INDEXED_BYTES: usize = 12;
 
 /// A numbered item of a slot: the index of a shred or of an FEC set, or a transaction's number.
 pub(crate) fn indexed(slot: Slot, index: u32) -> [u8; 12] {
@@ -60,6 +67,24 @@ impl Detail {
     pub(crate) fn key(self, of: Slot) -> Vec<u8> {
         [&slot(of)[..], &[u8::MAX, self as u8]].concat()
     }
+}
+
+/// A row of a block's results. It sorts among the block's details.
+pub(crate) fn results(slot: Slot, row: u32) -> [u8; 14] {
+    let mut key = [0; 14];
+    key[..8].copy_from_slice(&slot.get().to_be_bytes());
+    key[8..10].copy_from_slice(&[u8::MAX, b'r']);
+    key[10..].copy_from_slice(&row.to_be_bytes());
+    key
+}
+
+/// A bucket of the run that starts at `first`. The leading ones keep runs apart from the rows of standalone
+/// transactions.
+pub(crate) fn bucket(bucket: u16, first: Slot) -> [u8; 18] {
+    let mut key = [u8::MAX; 18];
+    key[8..10].copy_from_slice(&bucket.to_be_bytes());
+    key[10..].copy_from_slice(&first.get().to_be_bytes());
+    key
 }
 
 /// The length of a key in the index of signatures.

@@ -12,9 +12,10 @@
 //! ```
 //!
 //! Writing is a function from values to changes in a [`Batch`](sundog_types::store::Batch), so that the caller can put
-//! several of them, and the accounts of `runtime`, into one atomic batch. No write reads first: batches wait in a
-//! queue, so a read may find something older than what is queued. That is why a root is a mark of its own beside a
-//! slot's metadata, never a change to it.
+//! several of them, and the accounts of `runtime`, into one atomic batch. These writes never read first: batches wait
+//! in a queue, so a read may find something older than what is queued. That is why a root is a mark of its own beside a
+//! slot's metadata, never a change to it. Only the consumer of that queue reads, to find a block's transactions in its
+//! shreds and to merge the indexes.
 //!
 //! | space | key (integers big-endian, so that ranges are in order) | value |
 //! |---|---|---|
@@ -26,13 +27,22 @@
 //! | `Slots` | `d`, slot | the proof that its leader signed two versions of it |
 //! | `Slots` | `o`, slot | under Alpenglow, what the block's id is computed from |
 //! | `Slots` | `a`, slot, block id | the same for another version of the slot; with an index, its data shreds |
-//! | `Transactions` | slot, index | up to eight of [`ExecutedTransaction`](sundog_types::executed::ExecutedTransaction) |
+//! | `Slots` | `i` or `j`, slot | the block's index by signature or by address, until it is merged into a run |
+//! | `Slots` | `k`, slot | the buckets of the run that ends at this slot |
+//! | `Transactions` | slot, 255, `r`, row | up to 32 results, each with the place of its transaction in the shreds |
 //! | `Transactions` | slot, 255, `h` | the block's [`Header`](sundog_types::header::Header) |
 //! | `Transactions` | slot, 255, `s` | how much the block has of everything |
 //! | `Transactions` | slot, 255, `w` | the accounts that it wrote, without the zeros at their ends |
+//! | `Signatures`, `Addresses` | 255 eight times, bucket, slot | one bucket of the run that starts at this slot |
+//! | `Singles` | a name | root, last led slot, genesis hash, format, purge and merge progress, coordinated restarts |
+//!
+//! [`put_transactions`] stores a block that needs no shreds, as format 4 did for every block:
+//!
+//! | space | key | value |
+//! |---|---|---|
+//! | `Transactions` | slot, index | up to eight of [`ExecutedTransaction`](sundog_types::executed::ExecutedTransaction) |
 //! | `Signatures` | a part of the signature, slot, index | nothing |
 //! | `Addresses` | address, slot | the indexes of the transactions that name it |
-//! | `Singles` | a name | root, last led slot, genesis hash, format, purge progress, coordinated restarts |
 //!
 //! Code shreds are not stored: data shreds answer every repair request and rebuild every block, and an empty block
 //! takes half the space without them.
@@ -45,10 +55,12 @@
 //! # What this crate does not know
 //! Files, which database stores the keys, whether a block is valid, what a fork is.
 
+mod block_data;
 mod details;
 mod error;
 mod frozen;
 mod history;
+mod index;
 mod keys;
 mod memory;
 mod meta;
@@ -57,8 +69,12 @@ mod packed_set;
 mod purge;
 mod read;
 mod restarts;
+mod results;
 mod single;
+mod standalone;
 mod stretch;
+#[cfg(test)]
+mod tests;
 mod transactions;
 mod versions;
 mod write;
@@ -72,8 +88,9 @@ pub use meta::SlotMeta;
 pub use read::{Block, Ledger};
 pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;
+pub use standalone::put_transactions;
 pub use stretch::{RootedBlock, Stretch};
 pub use sundog_types::executed::{Reward, RewardKind};
-pub use transactions::{Located, TRANSACTIONS_PER_BLOCK_MAX, put_transactions};
+pub use transactions::{Located, TRANSACTIONS_PER_BLOCK_MAX};
 pub use versions::{put_alternate, put_outline};
 pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};

@@ -13,98 +13,126 @@
 use crate::LedgerError;
 use bytes::Bytes;
 use sundog_types::shred::{
-    SHREDS_PER_KIND, View,
-    bare::{CodeHalf, code_half, write_proofs},
-    variant::{DATA_SHRED_SIZE, Kind},
+    SHREDS_PER_KIND, Shred, Signed, View,
+    bare::{CodeHalf, write_proofs},
+    variant::{DATA_SHRED_SIZE, Kind, PROOF_ENTRIES},
 };
 
-/// A shorter run of zeros costs less as plain bytes than the start of a new piece does.
-const RUN_MIN: usize = 5;
+/// Zeros are found a word at a time. A run that covers no whole word stays as plain bytes.
+const WORD: usize = 8;
 const AS_IT_IS: u8 = 0;
 const DIFFERENCE: u8 = 1;
+const CORRUPT: LedgerError = LedgerError::Corrupt { what: "an FEC set" };
+
+type Payload = [u8; DATA_SHRED_SIZE];
+pub(crate) type Unpack = fn(&[u8]) -> Result<Vec<Bytes>, LedgerError>;
 
 /// The set in its stored form. `None` if these are not all data shreds of a set of 32 data and 32 code shreds, in
 /// order, with proofs from one tree.
-pub(crate) fn pack(shreds: &[View<'_>]) -> Option<Vec<u8>> {
+pub(crate) fn pack(shreds: &[&Shred<Signed>]) -> Option<Vec<u8>> {
     let half = code_half(shreds)?;
-    let mut packed = Vec::with_capacity(4 << 10);
+    let mut packed = Vec::with_capacity(shreds.iter().map(|shred| shred.data().len() + 64).sum());
     packed.extend(half);
-    let mut before = vec![0; DATA_SHRED_SIZE];
+    let mut before: Payload = [0; DATA_SHRED_SIZE];
     for shred in shreds {
-        let mut bare = shred.bytes().to_vec();
+        let mut bare: Payload = shred.payload()[..].try_into().ok()?;
         bare[shred.variant().proof_range()].fill(0);
-        let difference: Vec<u8> = bare.iter().zip(&before).map(|(one, other)| one ^ other).collect();
-        let [as_it_is, difference] = [without_zeros(&bare), without_zeros(&difference)];
-        let (mode, pieces) =
-            if as_it_is.len() <= difference.len() { (AS_IT_IS, as_it_is) } else { (DIFFERENCE, difference) };
+        xor(&mut before, &bare);
+        let (mode, bytes) =
+            if zero_words(&bare) >= zero_words(&before) { (AS_IT_IS, &bare) } else { (DIFFERENCE, &before) };
         packed.push(mode);
-        packed.extend(pieces);
+        append_without_zeros(&mut packed, bytes);
         before = bare;
     }
     Some(packed)
 }
 
+/// The one node that the proofs cannot be rebuilt without. Each proof was followed to its root when the shred was
+/// verified, and proofs that lead to one root belong to one tree, so nothing is hashed again.
+fn code_half(shreds: &[&Shred<Signed>]) -> Option<CodeHalf> {
+    let first = shreds.first()?;
+    let is_standard = first.kind() == Kind::Data && first.variant().proof_entries() == usize::from(PROOF_ENTRIES);
+    let of_set = |shred: &Shred<Signed>| (shred.variant(), shred.slot(), shred.fec_set_index(), shred.merkle_root());
+    let in_order =
+        (0..).zip(shreds).all(|(place, shred)| of_set(shred) == of_set(first) && shred.leaf_index() == place);
+    first.proof().last_chunk().copied().filter(|_| shreds.len() == SHREDS_PER_KIND && is_standard && in_order)
+}
+
 /// The shreds as they were received.
 pub(crate) fn unpack(packed: &[u8]) -> Result<Vec<Bytes>, LedgerError> {
-    try_unpack(packed)
-        .map(|shreds| shreds.into_iter().map(Bytes::from).collect())
-        .ok_or(LedgerError::Corrupt { what: "an FEC set" })
+    let (half, bare) = try_unpack(packed).ok_or(CORRUPT)?;
+    let mut shreds: Vec<Vec<u8>> = bare.chunks(DATA_SHRED_SIZE).map(<[u8]>::to_vec).collect();
+    if !write_proofs(&mut shreds, half) {
+        return Err(CORRUPT);
+    }
+    Ok(shreds.into_iter().map(Bytes::from).collect())
 }
 
-fn try_unpack(packed: &[u8]) -> Option<Vec<Vec<u8>>> {
+/// The shreds with zeros for their proofs, which saves hashing the set when only its data is needed.
+pub(crate) fn unpack_without_proofs(packed: &[u8]) -> Result<Vec<Bytes>, LedgerError> {
+    let bare = Bytes::from(try_unpack(packed).ok_or(CORRUPT)?.1);
+    Ok(bare.chunks(DATA_SHRED_SIZE).map(|shred| bare.slice_ref(shred)).collect())
+}
+
+/// The top of the code half, and the shreds one after the other.
+fn try_unpack(packed: &[u8]) -> Option<(&CodeHalf, Vec<u8>)> {
     let (half, mut rest): (&CodeHalf, &[u8]) = packed.split_first_chunk()?;
-    let mut shreds: Vec<Vec<u8>> = Vec::with_capacity(SHREDS_PER_KIND);
-    for _ in 0..SHREDS_PER_KIND {
+    let mut shreds = vec![0; SHREDS_PER_KIND * DATA_SHRED_SIZE];
+    let mut before: &Payload = &[0; DATA_SHRED_SIZE];
+    for shred in shreds.as_chunks_mut().0 {
         let (mode, pieces) = rest.split_first()?;
-        let (mut shred, after) = with_zeros(pieces)?;
+        rest = read_pieces(pieces, shred)?;
         match *mode {
             AS_IT_IS => {}
-            DIFFERENCE => {
-                let before = shreds.last().map_or(&[][..], Vec::as_slice);
-                shred.iter_mut().zip(before).for_each(|(one, other)| *one ^= other);
-            }
+            DIFFERENCE => xor(shred, before),
             _ => return None,
         }
-        // The next shred is a difference from this one without its proof.
-        shreds.push(shred);
-        rest = after;
+        View::read(shred).ok().filter(|view| view.kind() == Kind::Data)?;
+        before = shred;
     }
-    let is_data = |shred: &Vec<u8>| View::read(shred).is_ok_and(|view| view.variant().kind() == Kind::Data);
-    (rest.is_empty() && shreds.iter().all(is_data) && write_proofs(&mut shreds, half)).then_some(shreds)
+    rest.is_empty().then_some((half, shreds))
 }
 
-fn without_zeros(shred: &[u8]) -> Vec<u8> {
-    let mut pieces = Vec::new();
-    let mut rest = shred;
+fn xor(target: &mut Payload, other: &Payload) {
+    for (one, other) in target.iter_mut().zip(other) {
+        *one ^= other;
+    }
+}
+
+fn zero_words(shred: &Payload) -> usize {
+    shred.as_chunks::<WORD>().0.iter().filter(|word| **word == [0; WORD]).count()
+}
+
+fn append_without_zeros(pieces: &mut Vec<u8>, shred: &Payload) {
+    let mut rest = &shred[..];
     while !rest.is_empty() {
-        let words = 16 * rest.as_chunks::<16>().0.iter().take_while(|word| **word == [0; 16]).count();
+        let words = WORD * rest.as_chunks::<WORD>().0.iter().take_while(|word| **word == [0; WORD]).count();
         let zeros = words + rest[words..].iter().take_while(|byte| **byte == 0).count();
         let after = &rest[zeros..];
-        let run = after.windows(RUN_MIN).position(|some| some.iter().all(|byte| *byte == 0));
-        let bytes = run.unwrap_or(after.len());
+        let run = after.as_chunks::<WORD>().0.iter().position(|word| *word == [0; WORD]);
+        let until_run = &after[..run.map_or(after.len(), |word| word * WORD)];
+        let bytes = until_run.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         for number in [zeros, bytes] {
             pieces.extend(u16::try_from(number).expect("a shred fits a datagram").to_le_bytes());
         }
-        pieces.extend(&after[..bytes]);
+        pieces.extend_from_slice(&after[..bytes]);
         rest = &after[bytes..];
     }
-    pieces
 }
 
-/// Reads one shred, and returns it with the bytes that follow it.
-fn with_zeros(mut pieces: &[u8]) -> Option<(Vec<u8>, &[u8])> {
-    let mut shred = Vec::with_capacity(DATA_SHRED_SIZE);
-    while shred.len() < DATA_SHRED_SIZE {
+/// Reads one shred into a buffer of zeros, and returns the bytes that follow it.
+fn read_pieces<'a>(mut pieces: &'a [u8], shred: &mut Payload) -> Option<&'a [u8]> {
+    let mut at = 0;
+    while at < DATA_SHRED_SIZE {
         let (numbers, rest): (&[u8; 4], &[u8]) = pieces.split_first_chunk()?;
         let [zeros, bytes] =
             [[numbers[0], numbers[1]], [numbers[2], numbers[3]]].map(|n| usize::from(u16::from_le_bytes(n)));
-        if zeros + bytes == 0 || shred.len() + zeros + bytes > DATA_SHRED_SIZE {
+        if zeros + bytes == 0 {
             return None;
         }
-        shred.resize(shred.len() + zeros, 0);
-        let (bytes, rest) = rest.split_at_checked(bytes)?;
-        shred.extend(bytes);
-        pieces = rest;
+        let (piece, rest) = rest.split_at_checked(bytes)?;
+        shred.get_mut(at + zeros..at + zeros + bytes)?.copy_from_slice(piece);
+        (at, pieces) = (at + zeros + bytes, rest);
     }
-    Some((shred, pieces))
+    Some(pieces)
 }

@@ -3,7 +3,7 @@
 use crate::{
     Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX,
     keys::{self, Family},
-    transactions::forget_indexes,
+    standalone::forget_indexes,
 };
 use sundog_types::{
     Slot,
@@ -22,22 +22,27 @@ impl Ledger {
     /// If the store fails.
     pub fn purge(&self, below: Slot, limit: usize) -> Result<Batch, LedgerError> {
         let mut batch = Batch::default();
-        // If the mark does not decode, the scan starts at slot 0, which only costs time.
-        let from = Slot::new(self.number(keys::PURGED, "a purge mark").ok().flatten().unwrap_or(0));
+        let from = self.purged_below();
         if from >= below {
             return Ok(batch);
         }
         let mut sweep = Sweep { store: &*self.store, room: limit, batch: &mut batch };
         // Shreds go first, since they are the bulk; the metadata that says what is stored goes last.
         sweep.blocks(&keys::slot(from), &keys::slot(below))?;
-        use Family::{Alternate, Duplicate, Meta, Outline, Rooted, Settled, Timeline};
-        for family in [Alternate, Outline, Timeline, Duplicate, Settled, Meta, Rooted] {
+        sweep.runs(below)?;
+        use Family::{AddressTable, Alternate, Duplicate, Meta, Outline, Rooted, Settled, SignatureTable, Timeline};
+        for family in [SignatureTable, AddressTable, Alternate, Outline, Timeline, Duplicate, Settled, Meta, Rooted] {
             sweep.rows(Space::Slots, &family.key(from), &family.key(below))?;
         }
         if sweep.room > 0 {
             batch.put(Space::Singles, keys::PURGED, keys::slot(below).to_vec());
         }
         Ok(batch)
+    }
+
+    /// Nothing is stored below this slot. If the mark does not decode, scans start at slot 0, which only costs time.
+    pub(crate) fn purged_below(&self) -> Slot {
+        Slot::new(self.number(keys::PURGED, "a purge mark").ok().flatten().unwrap_or(0))
     }
 
     /// The changes that remove a block that lost to another version: shreds, transactions, metadata and timeline. The
@@ -57,7 +62,8 @@ impl Ledger {
         }
         let room = 2 * MAX_SHREDS_PER_SLOT as usize + TRANSACTIONS_PER_BLOCK_MAX;
         Sweep { store: &*self.store, room, batch: &mut batch }.blocks(&first, &last)?;
-        for family in [Family::Outline, Family::Timeline, Family::Settled, Family::Meta] {
+        use Family::{AddressTable, Meta, Outline, Settled, SignatureTable, Timeline};
+        for family in [SignatureTable, AddressTable, Outline, Timeline, Settled, Meta] {
             batch.delete(Space::Slots, family.key(slot).to_vec());
         }
         Ok(batch)
@@ -76,9 +82,9 @@ pub(crate) struct Sweep<'a> {
 impl Sweep<'_> {
     /// Removes the rows from key `first` up to, but not including, `last`.
     pub(crate) fn rows(&mut self, space: Space, first: &[u8], last: &[u8]) -> Result<(), LedgerError> {
-        for (key, value) in self.store.range(space, first, last, self.room)? {
-            if space == Space::Transactions {
-                forget_indexes(self.batch, &key, &value);
+        for key in self.store.keys(space, first, last, self.room)? {
+            if space == Space::Transactions && key.len() == keys::INDEXED_BYTES {
+                forget_indexes(self.batch, &key, &self.store.get(space, &key)?.unwrap_or_default());
             }
             self.batch.delete(space, key);
             self.room -= 1;

@@ -63,6 +63,8 @@ impl Ledger {
         match self.number(keys::FORMAT_NAME, "its format")?.unwrap_or(0) {
             keys::FORMAT => Ok(()),
             3 => self.leave_format_3(),
+            // Its rows are read as they are, but earlier versions must not open the ledger again.
+            4 => self.mark_format(Batch::default()),
             stored => Err(LedgerError::OtherFormat { stored, wanted: keys::FORMAT }),
         }
     }
@@ -76,6 +78,10 @@ impl Ledger {
             &above,
             &[0xff; 13],
         )?;
+        self.mark_format(batch)
+    }
+
+    fn mark_format(&self, mut batch: Batch) -> Result<(), LedgerError> {
         batch.put(Space::Singles, keys::FORMAT_NAME, keys::FORMAT.to_be_bytes().to_vec());
         Ok(self.store.commit(&batch, true)?)
     }
@@ -259,12 +265,20 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a shred does not decode.
     pub fn data_shreds(&self, slot: Slot) -> Result<Vec<Bytes>, LedgerError> {
+        self.data_shreds_with(slot, packed_set::unpack)
+    }
+
+    pub(crate) fn data_shreds_with(
+        &self,
+        slot: Slot,
+        unpack_set: packed_set::Unpack,
+    ) -> Result<Vec<Bytes>, LedgerError> {
         let (from, to) = (keys::slot(slot), keys::slot(slot.saturating_add(1)));
         let rows = |space| self.store.range(space, &from, &to, MAX_SHREDS_PER_SLOT as usize);
         let mut by_index = BTreeMap::new();
         for (key, set) in rows(Space::FecSets)? {
             let (_, first) = keys::index_at_end(&key, 12)?;
-            by_index.extend((first..).zip(packed_set::unpack(&set)?));
+            by_index.extend((first..).zip(unpack_set(&set)?));
         }
         for (key, shred) in rows(Space::DataShreds)? {
             by_index.insert(keys::index_at_end(&key, 12)?.1, packed::unpack(&shred)?);
@@ -281,8 +295,8 @@ impl Ledger {
         let mut from = first;
         while slots.len() < limit {
             let end = keys::slot(Slot::new(u64::MAX));
-            let next = |space| match self.store.range(space, &keys::slot(from), &end, 1)?.first() {
-                Some((key, _)) => Ok(Some(keys::index_at_end(key, 12)?.0)),
+            let next = |space| match self.store.keys(space, &keys::slot(from), &end, 1)?.first() {
+                Some(key) => Ok(Some(keys::index_at_end(key, 12)?.0)),
                 None => Ok::<_, LedgerError>(None),
             };
             let found = [next(Space::FecSets)?, next(Space::DataShreds)?];
@@ -299,7 +313,6 @@ impl Ledger {
     /// If the store fails or something does not decode.
     pub fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
         let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else { return Ok(None) };
-        let transactions = self.transactions(slot)?;
-        Ok(Some(Block { slot, meta, transactions }))
+        Ok(self.joined_transactions(slot)?.map(|transactions| Block { slot, meta, transactions }))
     }
 }

@@ -54,7 +54,8 @@ impl Ledger {
         let mut batch = Batch::default();
         let mut sweep = Sweep { store: &*self.store, room: limit, batch: &mut batch };
         sweep.blocks(&keys::slot(slot.next()), &[0xff; 13])?;
-        for family in [Family::Alternate, Family::Outline, Family::Timeline, Family::Duplicate, Family::Meta] {
+        use Family::{AddressTable, Alternate, Duplicate, Meta, Outline, SignatureTable, Timeline};
+        for family in [SignatureTable, AddressTable, Alternate, Outline, Timeline, Duplicate, Meta] {
             sweep.rows(Space::Slots, &family.key(slot.next()), &family.key(Slot::new(u64::MAX)))?;
         }
         Ok(batch)

@@ -1,25 +1,10 @@
-//! Executed transactions, and their indexes by signature and by address.
-//!
-//! The database's work grows with the number of rows, and it merges indexes again and again. So several transactions
-//! share a row, an address has one row for a block, and the indexes hold nothing but positions.
-//!
-//! Blocks that were written in format 3 are read as they are. They have a row for each transaction in all three spaces,
-//! and the length of a key tells its format.
+//! Reads of executed transactions, by signature and by position.
 
-use crate::{Ledger, LedgerError, keys};
-use bytes::Bytes;
-use sundog_types::{
-    Pubkey, Signature, Slot,
-    executed::ExecutedTransaction,
-    store::{Batch, Space},
-};
+use crate::{Ledger, LedgerError, results::TransactionReader};
+use sundog_types::{Signature, Slot, executed::ExecutedTransaction};
 
 /// The most transactions read from one block: three times what fits into a block's compute limit.
 pub const TRANSACTIONS_PER_BLOCK_MAX: usize = 1 << 17;
-/// Transactions in a row. To read one of them, all are decoded.
-const ROW_TRANSACTIONS: usize = 8;
-/// The most blocks in which a signature is looked up. Every fork may hold it, but there are few forks.
-const FORKS_PER_SIGNATURE_MAX: usize = 64;
 
 /// A transaction and its location.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,95 +17,33 @@ pub struct Located {
     pub record: ExecutedTransaction,
 }
 
-/// Stores all executed transactions of a block.
-pub fn put_transactions(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction]) {
-    let mut row = Vec::new();
-    for (first, some) in (0..).step_by(ROW_TRANSACTIONS).zip(transactions.chunks(ROW_TRANSACTIONS)) {
-        row.clear();
-        some.iter().for_each(|each| bincode::serialize_into(&mut row, each).expect("what is in memory always encodes"));
-        batch.put(Space::Transactions, keys::indexed(slot, first).to_vec(), row.clone());
-    }
-    // Readers stop at this gap, should a longer version of the block have left rows behind it.
-    if transactions.len().is_multiple_of(ROW_TRANSACTIONS) {
-        batch.delete(Space::Transactions, keys::indexed(slot, transactions.len() as u32).to_vec());
-    }
-    // Sorted, because the database inserts neighbours faster.
-    let numbered = || transactions.iter().zip(0_u32..);
-    let mut signatures: Vec<_> =
-        numbered().map(|(each, index)| keys::signature(&each.signature(), slot, index)).collect();
-    signatures.sort_unstable();
-    let signatures = Bytes::from(signatures.into_flattened());
-    for key in signatures.chunks(keys::SIGNATURE_BYTES) {
-        batch.put(Space::Signatures, signatures.slice_ref(key), Bytes::new());
-    }
-    let mut named: Vec<(&Pubkey, u32)> =
-        numbered().flat_map(|(each, index)| each.addresses().map(move |address| (address, index))).collect();
-    named.sort_by_key(|(address, _)| *address);
-    for same in named.chunk_by(|one, other| one.0 == other.0) {
-        let indexes: Vec<u8> = same.iter().flat_map(|(_, index)| index.to_be_bytes()).collect();
-        batch.put(Space::Addresses, keys::address(same[0].0, slot).to_vec(), indexes);
-    }
-}
-
-/// Removes the index rows that point into a row of transactions.
-pub(crate) fn forget_indexes(batch: &mut Batch, key: &[u8], value: &[u8]) {
-    let row = decode_row(key, value).unwrap_or_default();
-    for Located { slot, index, record } in &row {
-        batch.delete(Space::Signatures, keys::signature(&record.signature(), *slot, *index).to_vec());
-        record.addresses().for_each(|address| batch.delete(Space::Addresses, keys::address(address, *slot).to_vec()));
-    }
-    // A row with one transaction may be of format 3.
-    if let [Located { slot, index, record }] = &row[..] {
-        batch.delete(Space::Signatures, keys::format_3::signature(&record.signature(), *slot));
-        for address in record.addresses() {
-            batch.delete(Space::Addresses, keys::format_3::address(address, *slot, *index));
-        }
-    }
-}
-
-fn decode_row(key: &[u8], mut value: &[u8]) -> Result<Vec<Located>, LedgerError> {
-    use bincode::Options as _;
-    let (slot, first) = keys::index_at_end(key, 12)?;
-    let options = bincode::options().with_fixint_encoding().with_limit(value.len() as u64);
-    let mut row = Vec::new();
-    while row.is_empty() || !value.is_empty() {
-        let record =
-            options.deserialize_from(&mut value).map_err(|_| LedgerError::Corrupt { what: "a transaction" })?;
-        row.push(Located { slot, index: first.saturating_add(row.len() as u32), record });
-    }
-    Ok(row)
-}
-
 impl Ledger {
     /// Where a signature is: slot and position in the block, newest slot first.
     ///
     /// # Errors
     /// If the store fails or something does not decode.
     pub fn positions(&self, signature: &Signature) -> Result<Vec<(Slot, u32)>, LedgerError> {
-        Ok(self.located(signature)?.iter().map(|found| (found.slot, found.index)).collect())
+        Ok(self.located(signature, &|_| false)?.iter().map(|found| (found.slot, found.index)).collect())
     }
 
-    /// A transaction in each block that has it, newest first.
-    fn located(&self, signature: &Signature) -> Result<Vec<Located>, LedgerError> {
-        let ends = [Slot::ZERO, Slot::new(u64::MAX)];
-        let mut places = Vec::new();
-        for [from, to] in [
-            ends.map(|slot| keys::signature(signature, slot, 0).to_vec()),
-            ends.map(|slot| keys::format_3::signature(signature, slot)),
-        ] {
-            let rows = self.store.range_back(Space::Signatures, &from, &to, FORKS_PER_SIGNATURE_MAX)?;
-            for (key, value) in rows.iter().filter(|(key, _)| key.len() == from.len()) {
-                // In both formats, key and value together end with slot and position.
-                let row = [&key[..], value].concat();
-                places.push(keys::index_at_end(&row, row.len())?);
+    /// A transaction in each block that has it, newest first. Blocks older than one that `is_enough` may be left out.
+    fn located(&self, signature: &Signature, is_enough: &dyn Fn(Slot) -> bool) -> Result<Vec<Located>, LedgerError> {
+        let (mut reader, mut found) = (TransactionReader::new(self), Vec::<Located>::new());
+        let mut check = |(slot, index)| {
+            if found.iter().any(|known| (known.slot, known.index) == (slot, index)) {
+                return Ok(true);
             }
+            // The indexes have only a part of the signature.
+            let record = reader.get((slot, index))?.filter(|record| record.signature() == *signature);
+            let Some(record) = record else { return Ok(true) };
+            found.push(Located { slot, index, record });
+            Ok(!is_enough(slot))
+        };
+        self.visit_signature(signature, &mut check)?;
+        for place in self.standalone_places(signature)? {
+            check(place)?;
         }
-        let mut found = Vec::new();
-        for (slot, index) in places {
-            // The index has only a part of the signature.
-            let record = self.transaction_at(slot, index)?.filter(|record| record.signature() == *signature);
-            found.extend(record.map(|record| Located { slot, index, record }));
-        }
+        found.sort_by_key(|located| std::cmp::Reverse((located.slot, located.index)));
         Ok(found)
     }
 
@@ -133,7 +56,7 @@ impl Ledger {
         signature: &Signature,
         on_fork: &dyn Fn(Slot) -> bool,
     ) -> Result<Option<Located>, LedgerError> {
-        Ok(self.located(signature)?.into_iter().find(|found| on_fork(found.slot)))
+        Ok(self.located(signature, on_fork)?.into_iter().find(|found| on_fork(found.slot)))
     }
 
     /// A transaction, from the rooted block that contains it, or else from the newest block that does.
@@ -142,7 +65,7 @@ impl Ledger {
     /// If the store fails or something does not decode.
     pub fn transaction(&self, signature: &Signature) -> Result<Option<Located>, LedgerError> {
         let mut newest = None;
-        for found in self.located(signature)? {
+        for found in self.located(signature, &|_| false)? {
             if self.is_rooted(found.slot)? {
                 return Ok(Some(found));
             }
@@ -156,20 +79,7 @@ impl Ledger {
     /// # Errors
     /// If the store fails or the value does not decode.
     pub fn transaction_at(&self, slot: Slot, index: u32) -> Result<Option<ExecutedTransaction>, LedgerError> {
-        Ok(self.row_at(slot, index)?.into_iter().find(|found| found.index == index).map(|found| found.record))
-    }
-
-    /// The transactions of the row that holds a position; none if no row does.
-    pub(crate) fn row_at(&self, slot: Slot, index: u32) -> Result<Vec<Located>, LedgerError> {
-        for first in [index - index % ROW_TRANSACTIONS as u32, index] {
-            let key = keys::indexed(slot, first);
-            let Some(value) = self.store.get(Space::Transactions, &key)? else { continue };
-            let row = decode_row(&key, &value)?;
-            if row.iter().any(|found| found.index == index) {
-                return Ok(row);
-            }
-        }
-        Ok(Vec::new())
+        TransactionReader::new(self).get((slot, index))
     }
 
     /// The transactions of a block in order.
@@ -177,14 +87,6 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a value does not decode.
     pub fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
-        let (from, to) = (keys::slot(slot), keys::Detail::Header.key(slot));
-        let mut transactions = Vec::new();
-        for (key, value) in self.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX)? {
-            if key[..] != keys::indexed(slot, transactions.len() as u32) {
-                break;
-            }
-            transactions.extend(decode_row(&key, &value)?.into_iter().map(|found| found.record));
-        }
-        Ok(transactions)
+        Ok(self.joined_transactions(slot)?.unwrap_or_default())
     }
 }

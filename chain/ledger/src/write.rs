@@ -9,7 +9,7 @@ use crate::{
 use bytes::Bytes;
 use sundog_types::{
     Hash, Slot,
-    shred::{Kind, Shred, Signed, View},
+    shred::{Kind, Shred, Signed},
     store::{Batch, Space},
 };
 
@@ -23,8 +23,7 @@ pub fn put_shreds(batch: &mut Batch, shreds: &[Shred<Signed>]) {
     let set = |shred: &Shred<Signed>| (shred.slot(), shred.fec_set_index());
     for some in data.chunk_by(|one, other| set(one) == set(other)) {
         let (slot, index) = set(some[0]);
-        let views: Vec<View<'_>> = some.iter().map(|shred| shred.view()).collect();
-        if let Some(packed) = packed_set::pack(&views) {
+        if let Some(packed) = packed_set::pack(some) {
             for shred in some {
                 batch.delete(Space::DataShreds, keys::indexed(slot, shred.index().get()).to_vec());
             }

@@ -95,6 +95,15 @@ pub trait Store: Send + Sync {
     fn range_back(&self, space: Space, from: &[u8], to: &[u8], limit: usize)
     -> Result<Vec<(Bytes, Bytes)>, StoreError>;
 
+    /// The keys that [`Self::range`] would return. A store may find them without reading the values.
+    ///
+    /// # Errors
+    /// If the storage below fails.
+    #[doc(hidden)]
+    fn keys(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<Bytes>, StoreError> {
+        Ok(self.range(space, from, to, limit)?.into_iter().map(|(key, _)| key).collect())
+    }
+
     /// Calls `each` with every key and value of a space in ascending order of keys, until it returns `false`.
     ///
     /// # Errors

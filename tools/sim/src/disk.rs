@@ -2,8 +2,9 @@
 
 use super::{World, event::Event};
 use rand::Rng as _;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 use sundog_faults::Fault;
+use sundog_ledger::{FrozenBlock, Ledger, MemoryStore};
 use sundog_node::{Effect, Input};
 use sundog_types::{
     Now,
@@ -31,6 +32,16 @@ impl Disk {
     }
 }
 
+/// The changes that store a block, and now and then those that merge the indexes, as a real node's threads make them.
+fn block_batch(store: &Arc<MemoryStore>, block: &FrozenBlock) -> Batch {
+    let ledger = Ledger::new(Arc::<MemoryStore>::clone(store));
+    let mut batch = ledger.block_batch(block).expect("memory does not fail");
+    if block.meta.block_height.is_multiple_of(32) {
+        batch.writes.extend(ledger.merge_indexes().expect("memory does not fail").writes);
+    }
+    batch
+}
+
 impl World {
     /// Carries out a write. Returns whether the node is still there.
     pub(super) fn write(&mut self, number: usize, effect: Effect) -> bool {
@@ -41,7 +52,7 @@ impl World {
         }
         let (batch, durable, tower) = match effect {
             Effect::Write { batch, durable } => (batch, durable, None),
-            Effect::WriteTransactions(block) => (sundog_node::transactions_batch(&block), None, None),
+            Effect::WriteTransactions(block) => (block_batch(&self.hosts[number].store, &block), None, None),
             Effect::SaveTower { id, bytes } => (Batch::default(), Some(id), Some(bytes)),
             _ => return true,
         };

@@ -98,6 +98,7 @@ impl Effect {
 }
 
 /// The changes that [`Effect::WriteTransactions`] asks for. They take milliseconds to make, too long for the node itself.
+/// A writer that can read the ledger makes far fewer with `Ledger::block_batch`.
 #[must_use]
 pub fn transactions_batch(block: &FrozenBlock) -> Batch {
     let mut batch = Batch::default();

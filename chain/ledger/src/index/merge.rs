@@ -1,0 +1,120 @@
+//! Runs: the merged tables of consecutive rooted blocks.
+//!
+//! Nothing is stored for a slot once the root has passed it. So runs never overlap, and merging does not race with the
+//! node's writes.
+
+use super::{
+    Index, POSITION_BITS, bucket,
+    table::{self, Table},
+};
+use crate::{
+    Ledger, LedgerError,
+    error::{decode, encode},
+    keys::{self, Family},
+    purge::Sweep,
+};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sundog_types::{
+    Slot,
+    store::{Batch, Space},
+};
+
+/// A run ends with this many blocks that have transactions, or with the block that reaches this many transactions.
+/// Longer runs are cheaper to write and to search, but leave more recent tables to search.
+const RUN_BLOCKS: usize = 256;
+const RUN_TRANSACTIONS: usize = 32_768;
+/// Keeps a place within 64 bits however far a chain has warped.
+const RUN_SLOTS_MAX: u64 = 1 << (u64::BITS - POSITION_BITS);
+
+/// The rows of a run, stored under its last slot so that they are purged with that slot.
+#[derive(Serialize, Deserialize)]
+struct Run {
+    first: Slot,
+    /// For each index, the buckets that have a row.
+    buckets: [Vec<u16>; 2],
+}
+
+impl Ledger {
+    /// The changes that merge the index tables of rooted blocks into one run. Empty if too few blocks have been rooted
+    /// since the last run. Lookups give the same results before and after. Commit the batch before the next call.
+    ///
+    /// # Errors
+    /// If the store fails or a table does not decode.
+    #[doc(hidden)]
+    pub fn merge_indexes(&self) -> Result<Batch, LedgerError> {
+        let mut batch = Batch::default();
+        let Some((first, last)) = self.next_run()? else { return Ok(batch) };
+        let mut run = Run { first, buckets: Default::default() };
+        let mut merged = Vec::new();
+        for (index, buckets) in Index::ALL.into_iter().zip(&mut run.buckets) {
+            let mut postings = Vec::new();
+            for (key, row) in self.recent_tables(index, first, last)? {
+                let distance = keys::slot_at_end(&key, 9)?.get() - first.get();
+                Table::parse(&row)?.append_to(&mut postings, distance << POSITION_BITS)?;
+                merged.push(key);
+            }
+            postings.sort_unstable();
+            for same in postings.chunk_by(|one, other| bucket(one.fingerprint()) == bucket(other.fingerprint())) {
+                let bucket = bucket(same[0].fingerprint());
+                batch.put(index.space(), keys::bucket(bucket, first).to_vec(), table::encode(same));
+                buckets.push(bucket);
+            }
+        }
+        batch.put(Space::Slots, Family::Run.key(last).to_vec(), encode(&run));
+        batch.put(Space::Singles, keys::MERGED, keys::slot(last.next()).to_vec());
+        for key in merged {
+            batch.delete(Space::Slots, key);
+        }
+        Ok(batch)
+    }
+
+    /// The first and the last slot of the next run, if it is full.
+    fn next_run(&self) -> Result<Option<(Slot, Slot)>, LedgerError> {
+        let Some(root) = self.root()? else { return Ok(None) };
+        let (mut run, mut transactions) = (None, 0);
+        for (blocks, (key, row)) in (1..).zip(self.recent_tables(Index::Signatures, self.first_recent()?, root)?) {
+            let slot = keys::slot_at_end(&key, 9)?;
+            let first = run.map_or(slot, |(first, _)| first);
+            if slot.get() - first.get() >= RUN_SLOTS_MAX {
+                return Ok(run);
+            }
+            run = Some((first, slot));
+            transactions += Table::parse(&row)?.fingerprints();
+            if blocks == RUN_BLOCKS || transactions >= RUN_TRANSACTIONS {
+                return Ok(run);
+            }
+        }
+        Ok(None)
+    }
+
+    fn recent_tables(&self, index: Index, first: Slot, last: Slot) -> Result<Vec<(Bytes, Bytes)>, LedgerError> {
+        let (from, to) = (index.recent().key(first), index.recent().key(last.saturating_add(1)));
+        Ok(self.store.range(Space::Slots, &from, &to, RUN_BLOCKS)?)
+    }
+}
+
+impl Sweep<'_> {
+    /// Removes the runs that end below a slot. A run goes whole, even if it has more rows than there is room for.
+    pub(crate) fn runs(&mut self, below: Slot) -> Result<(), LedgerError> {
+        // The scan starts at slot 0, because a run may be committed after a purge has passed its slots.
+        let (from, to) = (Family::Run.key(Slot::ZERO), Family::Run.key(below));
+        for key in self.store.keys(Space::Slots, &from, &to, self.room)? {
+            if self.room == 0 {
+                break;
+            }
+            let row = self.store.get(Space::Slots, &key)?.unwrap_or_default();
+            if let Ok(run) = decode::<Run>(&row, "an index") {
+                for (index, buckets) in Index::ALL.into_iter().zip(run.buckets) {
+                    self.room = self.room.saturating_sub(buckets.len());
+                    for bucket in buckets {
+                        self.batch.delete(index.space(), keys::bucket(bucket, run.first).to_vec());
+                    }
+                }
+            }
+            self.batch.delete(Space::Slots, key);
+            self.room = self.room.saturating_sub(1);
+        }
+        Ok(())
+    }
+}

@@ -4,6 +4,7 @@
 //!
 //! ```text
 //!   store, ledger_files   the ledger in fjall, and the checks that find damage in its files
+//!   segments              append-only files for the ledger's shreds and results
 //!   tower_file            the tower, replaced atomically before each vote
 //!   snapshots             archives and state-sync parts
 //!   files, keypair, text  small files, read the way people save them
@@ -25,6 +26,7 @@ pub mod ledger_files;
 pub mod log_file;
 pub mod queued;
 pub mod rooted;
+mod segments;
 pub mod snapshots;
 pub mod store;
 pub mod text;

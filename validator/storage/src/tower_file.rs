@@ -4,12 +4,15 @@ use crate::durability::Durability;
 use std::{
     fs::{self, File},
     io::{self, Write as _},
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
 };
 use sundog_types::Pubkey;
 
 /// A tower has a few kilobytes. Alpenglow's vote history grows while nothing is finalized, but never to this size.
 const BYTES_MAX: u64 = 32 << 20;
+/// A write within one page is not cut short when the process dies.
+const PAGE_BYTES: usize = 4_096;
 
 /// Where a node's tower is kept: `tower-1_9-<identity>.bin` in the ledger directory (protocol/votes.md#casting).
 #[derive(Clone, Debug)]
@@ -70,7 +73,7 @@ impl TowerFile {
     }
 
     /// Replaces the file durably: writes a new one beside it, syncs that, renames it over the old one, and syncs the
-    /// directory.
+    /// directory. With [`Durability::ProcessCrash`], a small file that keeps its length is overwritten instead.
     ///
     /// # Errors
     /// If any of these steps fails. The file then holds either the old content or the new one, whole.
@@ -88,7 +91,27 @@ impl TowerFile {
         if self.path.exists() { fs::rename(&self.path, self.path.with_extension("lost")) } else { Ok(()) }
     }
 
+    /// Waits until the file, if it exists, is on disk, even if saving does not wait for that.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    #[doc(hidden)]
+    pub fn sync(&self) -> io::Result<()> {
+        match File::open(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            file => file?.sync_all(),
+        }
+    }
+
     fn replace(&self, bytes: &[u8]) -> io::Result<()> {
+        // A rename over a file makes ext4 write the new one to disk at once, which is most of the cost of a vote.
+        if self.durability == Durability::ProcessCrash
+            && bytes.len() <= PAGE_BYTES
+            && let Ok(file) = File::options().write(true).open(&self.path)
+            && file.metadata()?.len() == bytes.len() as u64
+        {
+            return file.write_all_at(bytes, 0);
+        }
         let new = self.path.with_extension("bin.new");
         let mut file = File::create(&new)?;
         file.write_all(bytes)?;
@@ -111,6 +134,26 @@ mod tests {
         file.save(b"first, and longer").expect("saved");
         file.save(b"second").expect("saved");
         assert_eq!(file.load().expect("loaded"), Some(b"second".to_vec()));
+    }
+
+    #[test]
+    fn a_tower_is_overwritten_only_if_that_is_as_safe_as_its_durability_asks() {
+        use std::os::unix::fs::MetadataExt as _;
+        let directory = tempfile::tempdir().expect("a directory");
+        let file = TowerFile::new(directory.path(), &Pubkey::new_from_array([1; 32]));
+        let inode = || file.path.metadata().expect("it exists").ino();
+        for (durability, before, after, in_place) in [
+            (Durability::ProcessCrash, 2_319, 2_319, true),
+            (Durability::ProcessCrash, 2_319, 2_307, false),
+            (Durability::ProcessCrash, PAGE_BYTES + 1, PAGE_BYTES + 1, false),
+            (Durability::PowerCut, 2_319, 2_319, false),
+        ] {
+            let file = file.clone().with_durability(durability);
+            file.save(&vec![1; before]).expect("saved");
+            let first = inode();
+            file.save(&vec![2; after]).expect("saved");
+            assert_eq!((file.load().expect("loaded"), inode() == first), (Some(vec![2; after]), in_place));
+        }
     }
 
     #[test]

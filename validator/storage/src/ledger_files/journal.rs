@@ -4,7 +4,11 @@
 //! end with their checksum. The database cuts a journal off at the first place that it does not understand. That is
 //! right for what a power cut tore, but if a disk damaged the middle, everything behind it is lost.
 
-use super::seal::{self, Row};
+use super::{
+    Problem,
+    seal::{self, Row},
+};
+use crate::segments::{Item, Journaled, Pointer, threshold};
 use std::{fs, io, path::Path};
 use sundog_types::{
     read::{ReadError, Reader},
@@ -40,12 +44,22 @@ pub struct Journal {
 
 impl Journal {
     pub fn read(path: &Path) -> io::Result<Self> {
-        Ok(Self::of(&fs::read(path)?))
+        Ok(Self::of(&fs::read(path)?, &mut |_| true))
     }
 
-    fn of(bytes: &[u8]) -> Self {
+    /// Like [`Self::read`], but a batch is whole only with its values.
+    pub(super) fn read_with_values(path: &Path, values: &mut Journaled<'_>) -> Result<Self, Problem> {
+        let mut taken = Ok(true);
+        let journal = Self::of(&fs::read(path).map_err(Problem::at(path))?, &mut |batch| {
+            taken = values.take(batch.seals.first().map_or(0, |row| row.batch), &batch.items);
+            matches!(taken, Ok(true))
+        });
+        taken.map(|_| journal)
+    }
+
+    fn of(bytes: &[u8], has_values: &mut dyn FnMut(&Batch<'_>) -> bool) -> Self {
         let mut journal = Self::default();
-        while let Some(batch) = batch(&bytes[journal.whole..]) {
+        while let Some(batch) = batch(&bytes[journal.whole..]).filter(|batch| has_values(batch)) {
             journal.whole += batch.length;
             journal.sequence = Some(batch.sequence);
             batch.seals.iter().for_each(|row| journal.take(row));
@@ -80,24 +94,27 @@ fn holds_batch(bytes: &[u8]) -> bool {
 }
 
 /// A batch that is whole.
-struct Batch {
+#[derive(Default)]
+struct Batch<'a> {
     length: usize,
     sequence: u64,
     seals: Vec<Row>,
+    /// Its changes in the spaces that have segments.
+    items: Vec<Item<'a>>,
 }
 
 /// The batch that the bytes begin with; `None` if it is not whole.
-fn batch(bytes: &[u8]) -> Option<Batch> {
+fn batch(bytes: &[u8]) -> Option<Batch<'_>> {
     let mut rest = Reader::new(bytes);
     if rest.u8().ok()? != START {
         return None;
     }
     let (items, sequence) = (rest.u32().ok()?, rest.u64().ok()?);
     let first = rest.rest();
-    let mut seals = Vec::new();
+    let mut batch = Batch { sequence, ..Batch::default() };
     for _ in 0..items {
         match rest.u8().ok()? {
-            ITEM => seals.extend(seal_in_item(&mut rest).ok()?),
+            ITEM => read_item(&mut rest, &mut batch).ok()?,
             CLEAR => {
                 rest.u64().ok()?;
             }
@@ -106,16 +123,23 @@ fn batch(bytes: &[u8]) -> Option<Batch> {
     }
     let items = &first[..first.len() - rest.rest().len()];
     let is_whole = rest.u8() == Ok(END) && rest.u64() == Ok(xxh3_64(items)) && rest.array() == Ok(*MAGIC);
-    is_whole.then(|| Batch { length: bytes.len() - rest.rest().len(), sequence, seals })
+    is_whole.then(|| Batch { length: bytes.len() - rest.rest().len(), ..batch })
 }
 
-/// Skips an item, whose tag was read before, and returns its seal if it is one.
-fn seal_in_item(rest: &mut Reader<'_>) -> Result<Option<Row>, ReadError> {
-    // Kind of value, compression, space; the value's length before it was compressed is not needed.
-    rest.bytes(1 + 1 + 8)?;
+/// Reads an item, whose tag was read before, and notes it if it is a seal or may concern a segment.
+fn read_item<'a>(rest: &mut Reader<'a>, batch: &mut Batch<'a>) -> Result<(), ReadError> {
+    // The kind of value, its compression, and its length before compression are not needed.
+    rest.bytes(1 + 1)?;
+    // Keyspace 0 is the database's own.
+    let space = Space::ALL.get((rest.u64()? as usize).wrapping_sub(1));
     let key = rest.u16()?;
     rest.bytes(4)?;
     let value = rest.u32()?;
     let (key, value) = (rest.bytes(key.into())?, rest.bytes(value as usize)?);
-    Ok((key == seal::KEY).then(|| Row::decode(value)).flatten())
+    if key == seal::KEY {
+        batch.seals.extend(Row::decode(value));
+    } else if let Some(space) = space.filter(|space| threshold(**space).is_some()) {
+        batch.items.push((*space, key, Pointer::decode(*space, value)));
+    }
+    Ok(())
 }

@@ -10,6 +10,7 @@ pub mod renew;
 pub mod seal;
 pub mod tables;
 
+use crate::segments::{Journaled, Survey};
 use journal::Journal;
 use seal::{Numbers, Synced};
 use std::{
@@ -77,7 +78,7 @@ pub enum Problem {
 
 impl Problem {
     /// What a failure to read a path means: a path that does not exist is missing.
-    fn at(path: &Path) -> impl FnOnce(io::Error) -> Self + '_ {
+    pub(crate) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self + '_ {
         move |source| match source.kind() {
             io::ErrorKind::NotFound => Damage::Missing(path.into()).into(),
             _ => Self::Io { path: path.into(), source },
@@ -106,14 +107,20 @@ pub struct Found {
 /// # Errors
 /// If something that was written is lost, or cannot be read.
 pub fn look(ledger: &Path) -> Result<Found, Problem> {
-    let journals = journals(ledger)?;
+    Ok(look_with_segments(ledger)?.0)
+}
+
+/// Like [`look`]. The values that only the tables point to are left to the survey, once the database is open.
+pub(crate) fn look_with_segments(ledger: &Path) -> Result<(Found, Survey<'_>), Problem> {
+    let synced = Synced::read(ledger);
+    let mut values = Journaled::new(ledger, synced.batch)?;
+    let journals = journals(ledger, &mut values)?;
     let keyspaces = keyspaces(ledger)?;
     let mut written = journals.iter().any(|file| !file.holds.is_blank());
     for (number, path) in &keyspaces {
         written |= *number > 0 && tables::has_some(path)?;
     }
     let version = ledger.join(VERSION_FILE);
-    let synced = Synced::read(ledger);
     if !written {
         if synced.batch > 0 {
             return Err(Damage::Older(synced.batch).into());
@@ -121,7 +128,7 @@ pub fn look(ledger: &Path) -> Result<Found, Problem> {
         if !version.exists() {
             clear(&journals, ledger)?;
         }
-        return Ok(Found::default());
+        return Ok((Found::default(), values.finish()?));
     }
     if read(&version)? != VERSION {
         return Err(Damage::Changed(version).into());
@@ -133,10 +140,11 @@ pub fn look(ledger: &Path) -> Result<Found, Problem> {
     let mut room = TABLE_BYTES_MAX;
     // The last spaces are small, and everything depends on them.
     keyspaces.iter().rev().try_for_each(|(_, path)| tables::check(path, &mut room))?;
+    let survey = values.finish()?;
     journals.last().map_or(Ok(()), cut_torn_end)?;
     let sequence = journals.iter().rev().find_map(|file| file.holds.sequence);
     let journal = journals.last().map_or(0, |file| file.number);
-    Ok(Found { written, needed: needed(&journals), sequence, synced, journal })
+    Ok((Found { written, needed: needed(&journals), sequence, synced, journal }, survey))
 }
 
 /// Locks a directory as the database does, so that nobody opens it in the meantime. `None` if somebody has it open.
@@ -222,14 +230,14 @@ struct JournalFile {
 }
 
 /// The journals, oldest first.
-fn journals(ledger: &Path) -> Result<Vec<JournalFile>, Problem> {
+fn journals(ledger: &Path, values: &mut Journaled<'_>) -> Result<Vec<JournalFile>, Problem> {
     let mut journals = Vec::new();
     for name in entries(ledger)? {
         let path = ledger.join(&name);
         if path.extension().is_some_and(|end| end.eq_ignore_ascii_case(JOURNAL)) {
             let number = name.strip_suffix(".jnl").and_then(|number| number.parse().ok());
             let Some(number) = number.filter(|_| path.is_file()) else { return Err(Problem::Stranger(path)) };
-            let holds = Journal::read(&path).map_err(Problem::at(&path))?;
+            let holds = Journal::read_with_values(&path, values)?;
             journals.push(JournalFile { number, path, holds });
         }
     }
@@ -267,7 +275,7 @@ fn keyspaces(ledger: &Path) -> Result<Vec<(u64, PathBuf)>, Problem> {
 
 /// The names in a directory; none if it does not exist. No file here has a name that is not text, so such a name is an
 /// error.
-fn entries(directory: &Path) -> Result<Vec<String>, Problem> {
+pub(crate) fn entries(directory: &Path) -> Result<Vec<String>, Problem> {
     let failed = |source| Problem::Io { path: directory.into(), source };
     let mut names = Vec::new();
     match fs::read_dir(directory) {

@@ -1,7 +1,11 @@
 //! Replaces a damaged ledger. The node fetches everything from its peers again. Its tower file, which holds its
 //! promises, stays where it is.
 
-use super::{JOURNAL, KEYSPACES, Problem, VERSION_FILE, entries, hold, look, seal::SYNCED_FILE};
+use super::{JOURNAL, KEYSPACES, LOCK_FILE, Problem, VERSION_FILE, entries, hold, look, seal::SYNCED_FILE};
+use crate::{
+    segments,
+    store::{FjallStore, OpenError},
+};
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -67,7 +71,17 @@ fn copy_ledger(other: &Path, to: &Path) -> Result<Vec<String>, RenewError> {
     for name in &names {
         copy(&other.join(name), &to.join(name))?;
     }
-    Ok(names)
+    // Only the database knows which segments it needs.
+    match FjallStore::open(to) {
+        Ok(store) => drop(store),
+        Err(OpenError::Damaged { damage, .. }) => {
+            return Err(RenewError::Other { path: other.into(), problem: damage.into() });
+        }
+        Err(error) => return Err(failed(to)(io::Error::other(error))),
+    }
+    let lock = to.join(LOCK_FILE);
+    fs::remove_file(&lock).map_err(failed(&lock))?;
+    files(to).map_err(|problem| RenewError::Other { path: other.into(), problem })
 }
 
 /// Whether a directory has any of a database's files, damaged or not.
@@ -109,7 +123,7 @@ fn held(ledger: &Path) -> Result<fs::File, RenewError> {
 /// The database's files and directories.
 fn files(ledger: &Path) -> Result<Vec<String>, Problem> {
     let is_ours = |name: &String| {
-        [VERSION_FILE, KEYSPACES, SYNCED_FILE].contains(&name.as_str())
+        [VERSION_FILE, KEYSPACES, SYNCED_FILE, segments::DIRECTORY].contains(&name.as_str())
             || Path::new(name).extension().is_some_and(|end| end == JOURNAL)
     };
     Ok(entries(ledger)?.into_iter().filter(is_ours).collect())

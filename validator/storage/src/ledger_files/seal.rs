@@ -91,11 +91,19 @@ impl Row {
 /// The rows of the next batch when the spaces stand at `now`, and where they stand after it. `sequence` is the lowest
 /// sequence number that the database may give the batch.
 pub fn next(now: &SpaceProgress, batch: &Batch, sequence: u64) -> (Vec<Row>, SpaceProgress) {
+    next_changing(now, batch.writes.iter().map(|(Write::Put(space, ..) | Write::Delete(space, _))| *space), sequence)
+}
+
+/// Like [`next`], for a batch that changes these spaces.
+pub(crate) fn next_changing(
+    now: &SpaceProgress,
+    changed: impl Iterator<Item = Space>,
+    sequence: u64,
+) -> (Vec<Row>, SpaceProgress) {
     let singles = Space::Singles as usize;
     let number = now.newest() + 1;
-    let changed = batch.writes.iter().map(|(Write::Put(space, ..) | Write::Delete(space, _))| *space as usize);
     let mut after = *now;
-    for space in changed.chain([singles]) {
+    for space in changed.map(|space| space as usize).chain([singles]) {
         after.batches[space] = number;
         after.reached[space] = sequence;
     }

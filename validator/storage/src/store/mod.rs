@@ -4,8 +4,13 @@
 //! it is there whole or not at all. A batch that need not be durable is handed to the operating system at once: it
 //! survives the death of the process, but not that of the machine.
 //!
-//! Every level is compressed. Single shreds are padded, and what the shreds of an FEC set have in common (proofs,
-//! roots, the signature) is kept once in a block that is large enough. The ledger packs whole sets itself.
+//! Shreds, results and other large values are not in the database but in append-only segments (`crate::segments`), so
+//! they are compressed once and never compacted. Rows that an earlier version wrote are read as they are.
+
+mod error;
+mod rows;
+
+pub use error::OpenError;
 
 use crate::{
     durability::Durability,
@@ -13,16 +18,20 @@ use crate::{
         self, Damage, Found, KEYSPACES, Problem, VERSION_FILE,
         seal::{self, Row, SpaceProgress, Synced},
     },
+    segments::{self, Pointer, Segments, Survey},
 };
 use bytes::Bytes;
+use error::{advice, remedy, unread, why};
 use fjall::{
     AbstractTree as _, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
     compaction::Leveled,
     config::{BlockSizePolicy, CompressionPolicy},
 };
+use rows::{Change, Rows};
 use std::{
     fs::File,
-    io::{self, Seek as _, Write as _},
+    io,
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, OnceLock,
@@ -31,7 +40,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_platform::lock;
-use sundog_types::store::{Batch, Space, Store, StoreError, Visit, Write};
+use sundog_types::store::{Batch, Space, Store, StoreError, Visit};
 
 /// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
 const CACHE_BYTES: u64 = 4 << 20;
@@ -42,12 +51,9 @@ const OPEN_FILES: usize = 128;
 /// One thread writes memory out and merges tables. With two, fjall 3.1 reserves the first for writing out, and that one
 /// puts every merge back into the queue, again and again while the second is busy with one, which wastes a whole core.
 const WORKERS: usize = 1;
-/// What a space with large values collects in memory before it is written out.
-const LARGE_MEMTABLE_BYTES: u64 = 4 << 20;
-/// The same for spaces that grow little while nobody sends transactions. Smaller tables mean less memory and more
-/// merging.
-const MIDDLE_MEMTABLE_BYTES: u64 = 2 << 20;
-/// The same for the others.
+/// What the accounts collect in memory before they are written out. Smaller tables mean less memory and more merging.
+const ACCOUNTS_MEMTABLE_BYTES: u64 = 2 << 20;
+/// The same for the other spaces.
 const SMALL_MEMTABLE_BYTES: u64 = 512 << 10;
 /// What a space may collect if it fills faster than in [`COLLECT`]. The few megabytes that suit a node at rest would be
 /// merged with all older tables several times a second.
@@ -56,89 +62,13 @@ const COLLECT: Duration = Duration::from_secs(10);
 /// The size of tables. Every new table overlaps the last one, if only by its seal, so that one is written again with
 /// each merge.
 const TABLE_BYTES: u64 = 8 << 20;
-/// Bytes that are compressed together: a dozen single shreds, or a set.
-const SHRED_BLOCK_BYTES: u32 = 16 << 10;
-/// The same for the other spaces.
+/// Bytes of a table that are read together.
 const BLOCK_BYTES: u32 = 4 << 10;
 
 /// How often a directory that is in use is tried, and how long apart: a process that was just killed releases it within
 /// moments.
 const TRIES: u32 = 3;
 const TRY_EVERY: Duration = Duration::from_millis(100);
-
-/// Why a ledger directory cannot be opened.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// Another process has it open.
-    #[error("the ledger directory {0} is in use by another process; stop that process, or use another directory")]
-    InUse(PathBuf),
-    /// It cannot be read or written, or is not a ledger directory.
-    #[error("the ledger directory {path} cannot be opened ({}); {}", why(.cause), advice(.cause, .path))]
-    Failed {
-        /// The directory.
-        path: PathBuf,
-        /// What the database says.
-        cause: fjall::Error,
-    },
-    /// A part of it is lost. Nothing was changed.
-    #[error("the ledger in {path} is damaged: {damage}; {}", remedy(.path))]
-    Damaged {
-        /// The directory.
-        path: PathBuf,
-        /// What is wrong.
-        damage: Damage,
-    },
-    /// It contains something that the database would fail on.
-    #[error("{0} is among the ledger's files but does not belong to the ledger; move it elsewhere")]
-    Stranger(PathBuf),
-}
-
-impl OpenError {
-    fn new(path: &Path, problem: Problem) -> Self {
-        let path = path.to_owned();
-        match problem {
-            Problem::Damage(damage) => Self::Damaged { path, damage },
-            Problem::Stranger(stranger) => Self::Stranger(stranger),
-            Problem::Io { path: file, source } => {
-                let told = io::Error::new(source.kind(), format!("{}: {source}", file.display()));
-                Self::Failed { path, cause: fjall::Error::Io(told) }
-            }
-        }
-    }
-}
-
-fn why(cause: &fjall::Error) -> String {
-    match cause {
-        fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => error.to_string(),
-        cause => cause.to_string(),
-    }
-}
-
-/// What to do about it. A ledger that cannot be read for lack of a permission must not be thrown away.
-fn advice(cause: &fjall::Error, path: &Path) -> String {
-    use io::ErrorKind::{
-        AlreadyExists, NotADirectory, PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull,
-    };
-    let (fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error))) = cause else {
-        return remedy(path);
-    };
-    let advice = match error.kind() {
-        PermissionDenied | ReadOnlyFilesystem => "give the current user access to it and everything in it",
-        StorageFull | QuotaExceeded => "free some space on its disk, and restart",
-        NotADirectory | AlreadyExists => "specify a directory",
-        _ => "check its disk, and restart",
-    };
-    advice.to_owned()
-}
-
-/// How to restore a damaged ledger.
-fn remedy(path: &Path) -> String {
-    format!(
-        "`sundog ledger renew {}` moves it aside; on restart, the node fetches everything from its peers, and keeps \
-         its identity and its tower",
-        path.display()
-    )
-}
 
 /// Called with the reason why a ledger cannot be read any more.
 type Alarm = Box<dyn Fn(&str) + Send + Sync>;
@@ -149,6 +79,7 @@ pub struct FjallStore {
     database: Database,
     /// In the order of [`Space::ALL`].
     keyspaces: Vec<Keyspace>,
+    segments: Segments,
     progress: Mutex<SpaceProgress>,
     /// Whether busy spaces may collect more. A directory keeps the options that it was made with, and with those of
     /// ledger format 3, fjall itself asks for a table at the small sizes.
@@ -159,6 +90,8 @@ pub struct FjallStore {
     journal: AtomicU64,
     /// The file that says up to which batch everything is on disk.
     synced: File,
+    /// Whether that file is sure to be on disk, with whatever batch.
+    has_synced_file: AtomicBool,
     durability: Durability,
     alarm: OnceLock<Alarm>,
     has_failed: AtomicBool,
@@ -199,13 +132,13 @@ impl FjallStore {
             }
             tries += 1;
         };
-        let found = ledger_files::look(path).map_err(wrong)?;
+        let (found, survey) = ledger_files::look_with_segments(path).map_err(wrong)?;
         drop(held);
         let database = Self::database(path).map_err(|cause| match cause {
             fjall::Error::Locked => OpenError::InUse(path.to_owned()),
             cause => OpenError::Failed { path: path.to_owned(), cause },
         })?;
-        let store = Self::with(path, database, &found).map_err(wrong)?;
+        let store = Self::with(path, database, &found, survey).map_err(wrong)?;
         Ok(Self { durability, ..store })
     }
 
@@ -218,7 +151,7 @@ impl FjallStore {
             .open()
     }
 
-    fn with(path: &Path, database: Database, found: &Found) -> Result<Self, Problem> {
+    fn with(path: &Path, database: Database, found: &Found, mut survey: Survey<'_>) -> Result<Self, Problem> {
         let mut keyspaces = Vec::with_capacity(Space::ALL.len());
         for space in Space::ALL {
             if found.written && !database.keyspace_exists(space.name()) {
@@ -227,6 +160,7 @@ impl FjallStore {
             keyspaces.push(database.keyspace(space.name(), || options(space)).map_err(|cause| unread(path, cause))?);
         }
         let progress = Mutex::new(progress(&keyspaces, found).map_err(|cause| unread(path, cause))??);
+        check_pointers(path, &keyspaces, &mut survey)?;
         let file = path.join(seal::SYNCED_FILE);
         let synced = File::options().write(true).create(true).truncate(false).open(&file);
         let synced = synced.map_err(|source| Problem::Io { path: file, source })?;
@@ -236,10 +170,12 @@ impl FjallStore {
             path: path.to_owned(),
             database,
             keyspaces,
+            segments: Segments::new(&survey),
             progress,
             written_out: Mutex::new([Instant::now(); Space::COUNT]),
             journal: AtomicU64::new(found.journal),
             synced,
+            has_synced_file: AtomicBool::new(found.synced.batch > 0),
             durability: Durability::PowerCut,
             alarm: OnceLock::new(),
             has_failed: AtomicBool::new(false),
@@ -275,7 +211,10 @@ impl FjallStore {
     /// # Errors
     /// If the disk fails.
     pub fn sync(&self) -> io::Result<()> {
-        let on_disk = lock(&self.progress).synced();
+        let progress = lock(&self.progress);
+        let (on_disk, unused) = (progress.synced(), self.segments.unused());
+        drop(progress);
+        self.segments.sync()?;
         for journal in ledger_files::journal_paths(&self.path)? {
             match File::open(&journal) {
                 Ok(file) => file.sync_all()?,
@@ -284,16 +223,21 @@ impl FjallStore {
                 Err(error) => return Err(error),
             }
         }
-        self.record_synced(&on_disk)?;
+        self.record_synced(&on_disk, &unused)?;
         let _no_commits = lock(&self.progress);
         self.write_out_full(true).map_err(io::Error::other)
     }
 
-    /// Records what is on disk.
-    fn record_synced(&self, on_disk: &Synced) -> io::Result<()> {
-        let mut file = &self.synced;
-        file.rewind()?;
-        file.write_all(&on_disk.encode())
+    /// Records what is on disk, and deletes the segments that were unused by then.
+    fn record_synced(&self, on_disk: &Synced, unused: &[u32]) -> io::Result<()> {
+        self.synced.write_all_at(&on_disk.encode(), 0)?;
+        // A start checks the values of all batches after the recorded one. So it needs some record, and one that is
+        // newer than every batch that points into a deleted segment.
+        if !unused.is_empty() || (on_disk.batch > 0 && !self.has_synced_file.load(Ordering::Relaxed)) {
+            self.synced.sync_all()?;
+            self.has_synced_file.store(true, Ordering::Relaxed);
+        }
+        unused.iter().try_for_each(|segment| self.segments.remove(*segment))
     }
 
     /// The number of the newest journal. The database starts a new one now and then, and does not report it.
@@ -309,7 +253,7 @@ impl FjallStore {
     /// although its file is sparse.
     #[must_use]
     pub fn disk_bytes(&self) -> u64 {
-        self.database.disk_space().unwrap_or(0)
+        self.database.disk_space().map_or(0, |bytes| bytes + self.segments.disk_bytes())
     }
 
     fn keyspace(&self, space: Space) -> &Keyspace {
@@ -320,29 +264,45 @@ impl FjallStore {
         let waits = durable && self.durability == Durability::PowerCut;
         let mode = if waits { PersistMode::SyncAll } else { PersistMode::Buffer };
         let mut progress = lock(&self.progress);
-        if batch.is_empty() {
+        let rows = Rows::separate(batch, &self.keyspaces, &self.segments)?;
+        if waits {
+            self.segments.sync()?;
+        }
+        if rows.changes.is_empty() {
             self.database.persist(mode)?;
         } else {
+            let journal = self.newest_journal();
+            if journal > progress.journal {
+                // The database has asked for every space to be written out, so that it can delete the old journal. Done
+                // here, no table can hold a pointer that is newer than the segments on disk.
+                Space::ALL.into_iter().try_for_each(|space| self.write_out(space))?;
+            }
+            let changed = rows.changes.iter().map(|change| change.space);
+            let (seals, after) = seal::next_changing(&progress, changed, self.database.seqno());
             let mut changes = self.database.batch().durability(Some(mode));
-            for write in &batch.writes {
-                match write {
-                    Write::Put(space, key, value) => changes.insert(self.keyspace(*space), &key[..], &value[..]),
-                    Write::Delete(space, key) => changes.remove(self.keyspace(*space), &key[..]),
+            for Change { space, key, value } in &rows.changes {
+                match value {
+                    Some(value) => changes.insert(self.keyspace(*space), *key, &value[..]),
+                    None => changes.remove(self.keyspace(*space), *key),
                 }
             }
-            let (seals, mut after) = seal::next(&progress, batch, self.database.seqno());
-            after.journal = self.newest_journal();
             for row in seals {
                 changes.insert(&self.keyspaces[row.space], seal::KEY, row.encode());
             }
             changes.commit()?;
-            *progress = after;
+            *progress = SpaceProgress { journal, ..after };
+            self.segments.release(&rows.released);
             self.write_out_full(self.durability == Durability::PowerCut)?;
         }
         if waits {
-            self.record_synced(&progress.synced())?;
+            self.record_synced(&progress.synced(), &self.segments.unused())?;
         }
         Ok(())
+    }
+
+    fn write_out(&self, space: Space) -> fjall::Result<()> {
+        self.segments.sync()?;
+        self.keyspace(space).rotate_memtable().map(drop)
     }
 
     /// Has the worker write out what is full in memory. fjall asks for it with each commit until it is done; if commits
@@ -353,13 +313,12 @@ impl FjallStore {
     /// postponed, while memory allows, until [`Self::sync`] has just seen the disk respond.
     fn write_out_full(&self, may_wait: bool) -> fjall::Result<()> {
         for (space, last) in Space::ALL.into_iter().zip(&mut *lock(&self.written_out)) {
-            let keyspace = self.keyspace(space);
-            let size = keyspace.tree.active_memtable().size();
+            let size = self.keyspace(space).tree.active_memtable().size();
             let may_collect =
                 self.may_collect && size <= BUSY_MEMTABLE_BYTES && (last.elapsed() < COLLECT || !may_wait);
             if size > memtable_bytes(space) && !may_collect {
                 *last = Instant::now();
-                keyspace.rotate_memtable()?;
+                self.write_out(space)?;
             }
         }
         Ok(())
@@ -367,7 +326,10 @@ impl FjallStore {
 
     /// What cannot be read must not be taken for something that does not exist.
     fn unreadable(&self, cause: &fjall::Error) -> StoreError {
-        let (why, advice) = (why(cause), advice(cause, &self.path));
+        self.fail(why(cause), &advice(cause, &self.path))
+    }
+
+    fn fail(&self, why: String, advice: &str) -> StoreError {
         if let Some(alarm) = self.alarm.get() {
             self.has_failed.store(true, Ordering::Release);
             alarm(&format!("the ledger in {} cannot be read ({why}); {advice}", self.path.display()));
@@ -384,13 +346,53 @@ impl FjallStore {
         (from < to).then(|| self.keyspace(space).range(from..to)).into_iter().flatten()
     }
 
-    fn read(&self, rows: impl Iterator<Item = fjall::Guard>) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
-        let read = |row: fjall::Guard| {
-            let (key, value) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
-            Ok((Bytes::copy_from_slice(&key), Bytes::copy_from_slice(&value)))
-        };
-        rows.map(read).collect()
+    fn row(&self, space: Space, key: &[u8]) -> Result<Option<fjall::Slice>, StoreError> {
+        self.keyspace(space).get(key).map_err(|cause| self.unreadable(&cause))
     }
+
+    /// The value that a row holds or points to. `None` if the row was removed after it was read, and its segment too.
+    fn value(&self, space: Space, key: &[u8], mut row: fjall::Slice) -> Result<Option<Bytes>, StoreError> {
+        while let Some(pointer) = Pointer::decode(space, &row) {
+            let problem = match self.segments.read(pointer) {
+                Ok(value) => return Ok(Some(value)),
+                Err(problem) => problem,
+            };
+            match (self.row(space, key)?, problem) {
+                (None, _) => return Ok(None),
+                (Some(newer), _) if newer != row => row = newer,
+                (_, Problem::Io { source, .. }) => return Err(self.unreadable(&source.into())),
+                (_, damage) => return Err(self.fail(damage.to_string(), &remedy(&self.path))),
+            }
+        }
+        Ok(Some(Bytes::copy_from_slice(&row)))
+    }
+
+    fn read(
+        &self,
+        space: Space,
+        rows: &mut dyn Iterator<Item = fjall::Guard>,
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+        let mut pairs = Vec::new();
+        while pairs.len() < limit
+            && let Some(row) = rows.next()
+        {
+            let (key, row) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
+            pairs.extend(self.value(space, &key, row)?.map(|value| (Bytes::copy_from_slice(&key), value)));
+        }
+        Ok(pairs)
+    }
+}
+
+/// Follows every pointer of the database.
+fn check_pointers(path: &Path, keyspaces: &[Keyspace], survey: &mut Survey<'_>) -> Result<(), Problem> {
+    for space in Space::ALL.into_iter().filter(|space| segments::threshold(*space).is_some()) {
+        for row in keyspaces[space as usize].iter() {
+            let row = row.value().map_err(|cause| unread(path, cause))?;
+            Pointer::decode(space, &row).map_or(Ok(()), |pointer| survey.check(pointer))?;
+        }
+    }
+    Ok(())
 }
 
 /// Where the spaces stand, if they are from the same moment and nothing is lost before or after what the journals hold.
@@ -407,7 +409,7 @@ fn progress(keyspaces: &[Keyspace], found: &Found) -> fjall::Result<Result<Space
         reached[space] = sealed.unwrap_or(0);
     }
     let Some(batches) = seal::agreed(&rows).filter(|_| whole && !ahead) else { return Ok(Err(Damage::Mixed.into())) };
-    let progress = SpaceProgress { batches, reached, journal: 0 };
+    let progress = SpaceProgress { batches, reached, journal: found.journal };
     Ok(match found.synced.batch.checked_sub(progress.newest()) {
         None | Some(0) => Ok(progress),
         Some(lost) => Err(Damage::Older(lost).into()),
@@ -424,43 +426,27 @@ const _: () = {
 };
 
 fn memtable_bytes(space: Space) -> u64 {
-    match space {
-        Space::FecSets | Space::Transactions => LARGE_MEMTABLE_BYTES,
-        Space::DataShreds | Space::Accounts => MIDDLE_MEMTABLE_BYTES,
-        Space::Slots | Space::Signatures | Space::Addresses | Space::Singles => SMALL_MEMTABLE_BYTES,
-    }
+    if space == Space::Accounts { ACCOUNTS_MEMTABLE_BYTES } else { SMALL_MEMTABLE_BYTES }
 }
 
 fn options(space: Space) -> KeyspaceCreateOptions {
-    let block = match space {
-        Space::FecSets | Space::DataShreds => SHRED_BLOCK_BYTES,
-        _ => BLOCK_BYTES,
-    };
+    // The indexes are mostly hashes.
+    let is_index = matches!(space, Space::Signatures | Space::Addresses);
+    let compression = if is_index { CompressionType::None } else { CompressionType::Lz4 };
     KeyspaceCreateOptions::default()
         .max_memtable_size(BUSY_MEMTABLE_BYTES)
         .compaction_strategy(Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES)))
-        .data_block_size_policy(BlockSizePolicy::all(block))
-        .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
-}
-
-/// What a failure of the database means while a directory is opened.
-fn unread(path: &Path, cause: fjall::Error) -> Problem {
-    match cause {
-        fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source)) => {
-            Problem::Io { path: path.into(), source }
-        }
-        cause => Damage::Unreadable(cause.to_string()).into(),
-    }
+        .data_block_size_policy(BlockSizePolicy::all(BLOCK_BYTES))
+        .data_block_compression_policy(CompressionPolicy::all(compression))
 }
 
 impl Store for FjallStore {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let value = self.keyspace(space).get(key).map_err(|cause| self.unreadable(&cause))?;
-        Ok(value.map(|value| Bytes::copy_from_slice(&value)))
+        self.row(space, key)?.map_or(Ok(None), |row| self.value(space, key, row))
     }
 
     fn range(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
-        self.read(self.within(space, from, to).take(limit))
+        self.read(space, &mut self.within(space, from, to), limit)
     }
 
     fn range_back(
@@ -470,13 +456,25 @@ impl Store for FjallStore {
         to: &[u8],
         limit: usize,
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
-        self.read(self.within(space, from, to).rev().take(limit))
+        self.read(space, &mut self.within(space, from, to).rev(), limit)
+    }
+
+    fn keys(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<Bytes>, StoreError> {
+        let mut keys = Vec::new();
+        for row in self.within(space, from, to).take(limit) {
+            keys.push(Bytes::copy_from_slice(&row.key().map_err(|cause| self.unreadable(&cause))?));
+        }
+        Ok(keys)
     }
 
     fn scan(&self, space: Space, each: &mut Visit<'_>) -> Result<(), StoreError> {
         for row in self.within(space, &[], &seal::KEY) {
-            let (key, value) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
-            if !each(&key, &value) {
+            let (key, row) = row.into_inner().map_err(|cause| self.unreadable(&cause))?;
+            let goes_on = match Pointer::decode(space, &row) {
+                Some(_) => self.value(space, &key, row)?.is_none_or(|value| each(&key, &value)),
+                None => each(&key, &row),
+            };
+            if !goes_on {
                 break;
             }
         }
@@ -490,6 +488,8 @@ impl Store for FjallStore {
 
 #[cfg(test)]
 mod damage;
+#[cfg(test)]
+mod segment_tests;
 
 #[cfg(test)]
 mod tests {
@@ -556,19 +556,6 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_told_to_give_up_a_ledger_for_want_of_a_permission_or_of_room() {
-        let told = |kind| {
-            let source = io::Error::from(kind);
-            OpenError::new(Path::new("here"), Problem::Io { path: "here/0.jnl".into(), source }).to_string()
-        };
-        let denied = told(io::ErrorKind::PermissionDenied);
-        assert!(denied.contains("here/0.jnl") && denied.contains("give the current user access"), "{denied}");
-        let full = told(io::ErrorKind::StorageFull);
-        assert!(full.contains("free some space"), "{full}");
-        assert!([denied, full].iter().all(|told| !told.contains("renew") && !told.contains("remove")));
-    }
-
-    #[test]
     fn an_empty_durable_batch_only_syncs() {
         let directory = tempfile::tempdir().unwrap();
         let store = open(directory.path());
@@ -583,46 +570,13 @@ mod tests {
         let mut written = 0;
         for number in 0..3_000_u32 {
             let mut batch = Batch::default();
-            batch.put(Space::Slots, number.to_be_bytes().to_vec(), vec![1; 16_000]);
+            batch.put(Space::Singles, number.to_be_bytes().to_vec(), vec![1; 16_000]);
             store.commit(&batch, false).unwrap();
-            let size = store.keyspace(Space::Slots).tree.active_memtable().size();
+            let size = store.keyspace(Space::Singles).tree.active_memtable().size();
             assert!(size <= BUSY_MEMTABLE_BYTES, "{size} bytes after commit {number}");
             written += usize::from(size == 0);
         }
         assert!(written >= 5, "48 MB fill the memtable of a busy space several times: {written}");
-    }
-
-    #[test]
-    fn shreds_of_idle_slots_take_little_room_and_purging_gives_it_back() {
-        let directory = tempfile::tempdir().unwrap();
-        let store = open(directory.path());
-        let shred = |slot: u64, index: u8| {
-            // A quarter does not compress: header, signature, root, proof.
-            let seed = slot.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::from(index);
-            let noise = (0u64..300).map(|at| (seed.wrapping_mul(at * 2 + 1) >> 37) as u8);
-            noise.chain(std::iter::repeat_n(0, 903)).collect::<Vec<u8>>()
-        };
-        let key = |slot: u64, index: u8| [&slot.to_be_bytes()[..], &[0, 0, 0, index]].concat();
-        let slots = |range: std::ops::Range<u64>, keep: bool| {
-            for slot in range {
-                let mut batch = Batch::default();
-                for index in 0..32 {
-                    match keep {
-                        true => batch.put(Space::DataShreds, key(slot, index), shred(slot, index)),
-                        false => batch.delete(Space::DataShreds, key(slot, index)),
-                    }
-                }
-                store.commit(&batch, false).unwrap();
-            }
-        };
-        slots(0..1_500, true);
-        slots(0..1_400, false);
-        let space = store.keyspace(Space::DataShreds);
-        space.rotate_memtable_and_wait().unwrap();
-        space.major_compact().unwrap();
-        let raw = 100 * 32 * 1_203;
-        assert!(space.disk_space() < raw / 2, "{} of {raw}", space.disk_space());
-        assert_eq!(store.range(Space::DataShreds, &[], &[0xff; 12], usize::MAX).unwrap().len(), 100 * 32);
     }
 
     proptest! {
@@ -646,7 +600,7 @@ mod tests {
                 let mut batch = Batch::default();
                 for (space, key, value) in writes {
                     match value {
-                        Some(value) => batch.put(Space::ALL[*space], vec![*key], vec![*value; 3]),
+                        Some(value) => batch.put(Space::ALL[*space], vec![*key], vec![*value; 2 * usize::from(*value)]),
                         None => batch.delete(Space::ALL[*space], vec![*key]),
                     }
                 }
@@ -656,6 +610,7 @@ mod tests {
             prop_assert_eq!(everything(&disk), everything(&memory));
             for space in Space::ALL {
                 prop_assert_eq!(disk.range(space, &from, &to, limit).unwrap(), memory.range(space, &from, &to, limit).unwrap());
+                prop_assert_eq!(disk.keys(space, &from, &to, limit).unwrap(), memory.keys(space, &from, &to, limit).unwrap());
                 prop_assert_eq!(
                     disk.range_back(space, &from, &to, limit).unwrap(),
                     memory.range_back(space, &from, &to, limit).unwrap()

@@ -7,10 +7,11 @@ use std::{
     time::Duration,
 };
 use sundog_faults::Fault;
-use sundog_node::{Input, transactions_batch};
+use sundog_ledger::Ledger;
+use sundog_node::Input;
 use sundog_rpc::subscriptions::FrozenBlock;
 use sundog_storage::{latency::Disk, queued::Ticket, store::FjallStore, tower_file::TowerFile};
-use sundog_types::store::{Batch, Store as _};
+use sundog_types::store::{Batch, Space, Store as _, Write};
 
 /// Writes that may wait. When the disk does not keep up, the node's thread waits here: a slow node is better than one
 /// that forgets.
@@ -18,6 +19,13 @@ const WRITES_MAX: usize = 8_192;
 
 /// How often the ledger is synced to disk if nothing waits for that. A power cut may cost this much.
 const SYNC_EVERY: Duration = Duration::from_secs(1);
+/// The tower file is synced with every so many of those syncs. It is overwritten in place, so each costs a whole page.
+const TOWER_SYNC_EVERY: u64 = 5;
+/// Queued writes that nobody waits for are committed together, up to about this many changes.
+const GROUP_MAX: usize = 1_024;
+/// The index thread looks for work after this many blocks or transactions.
+const MERGE_AFTER_BLOCKS: usize = 32;
+const MERGE_AFTER_TRANSACTIONS: usize = 4_096;
 
 /// A write.
 pub enum Order {
@@ -46,49 +54,54 @@ pub fn start(
     // Only one thread waits for the disk: the storage thread, or, if promises need not be on disk, one that nobody
     // waits for.
     let disk = if store.is_left_to_system() {
-        let store = Arc::downgrade(&store);
-        std::thread::Builder::new().name("disk".into()).spawn(move || keep_synced(&store, &disk))?;
+        let (store, tower) = (Arc::downgrade(&store), tower.clone());
+        std::thread::Builder::new().name("disk".into()).spawn(move || keep_synced(&store, &tower, &disk))?;
         Disk::default()
     } else {
         disk
     };
+    let (wake_index, woken) = bounded(1);
+    let indexed = Arc::clone(&store);
+    let index = std::thread::Builder::new().name("index".into()).spawn(move || keep_merged(&indexed, &woken))?;
     let thread = std::thread::Builder::new().name("storage".into()).spawn(move || {
-        if let Err(error) = run(&store, &tower, &disk, &shell, &orders) {
+        let writer = Writer { store, disk, group: Batch::default(), wake_index, unmerged: (0, 0) };
+        if let Err(error) = run(writer, &tower, &shell, &orders) {
             tracing::error!(%error, "a write failed");
             watch.fail(&format!("a write failed ({error}); check the ledger directory's disk, and restart the node"));
         }
+        drop(orders);
+        // A clean stop must not leave a commit under way.
+        let _ = index.join();
     })?;
     Ok((sender, thread))
 }
 
 /// After a failed write, nothing more is written or answered: the node never tells others what is not durable.
-fn run(
-    store: &FjallStore,
-    tower: &TowerFile,
-    disk: &Disk,
-    shell: &Shell,
-    orders: &Receiver<Order>,
-) -> anyhow::Result<()> {
+fn run(mut writer: Writer, tower: &TowerFile, shell: &Shell, orders: &Receiver<Order>) -> anyhow::Result<()> {
     for order in orders {
         if let Some(conduct) = shell.faults.conduct() {
+            writer.commit(false)?;
             anyhow::ensure!(!conduct.has(&Fault::FullDisk), std::io::Error::from(std::io::ErrorKind::StorageFull));
             if matches!(order, Order::Ledger { durable: Some(_), .. } | Order::Tower { .. }) {
-                disk.wait(|| std::thread::sleep(conduct.disk_delay()));
+                writer.disk.wait(|| std::thread::sleep(conduct.disk_delay()));
             }
         }
         let done = match order {
             Order::Ledger { batch, durable } => {
-                disk.wait(|| store.commit(&batch, durable.is_some()))?;
+                writer.group.writes.extend(batch.writes);
+                if durable.is_some() || orders.is_empty() || writer.group.writes.len() >= GROUP_MAX {
+                    writer.commit(durable.is_some())?;
+                }
                 durable
             }
             Order::Transactions { block, ticket } => {
-                let batch = transactions_batch(&block);
-                disk.wait(|| store.commit(&batch, false))?;
+                writer.write_block(&block)?;
                 drop(ticket);
                 None
             }
             Order::Tower { id, bytes } => {
-                disk.wait(|| tower.save(&bytes))?;
+                writer.commit(false)?;
+                writer.disk.wait(|| tower.save(&bytes))?;
                 Some(id)
             }
         };
@@ -96,16 +109,74 @@ fn run(
             let _ = shell.lanes.answer(Input::Durable { id });
         }
     }
-    Ok(store.commit(&Batch::default(), true)?)
+    writer.commit(true)
+}
+
+struct Writer {
+    store: Arc<FjallStore>,
+    disk: Disk,
+    /// Changes that wait for the next commit, because more orders are queued.
+    group: Batch,
+    wake_index: Sender<()>,
+    /// Blocks and transactions written since the index thread was woken.
+    unmerged: (usize, usize),
+}
+
+impl Writer {
+    fn commit(&mut self, durable: bool) -> anyhow::Result<()> {
+        let batch = std::mem::take(&mut self.group);
+        if durable || !batch.is_empty() {
+            self.disk.wait(|| self.store.commit(&batch, durable))?;
+        }
+        Ok(())
+    }
+
+    fn write_block(&mut self, block: &FrozenBlock) -> anyhow::Result<()> {
+        // The block's shreds and any earlier results are read back, and neither is in the space of slots.
+        if self.group.writes.iter().any(|(Write::Put(space, ..) | Write::Delete(space, _))| *space != Space::Slots) {
+            self.commit(false)?;
+        }
+        let ledger = Ledger::new(Arc::<FjallStore>::clone(&self.store));
+        self.group.writes.extend(ledger.block_batch(block)?.writes);
+        self.commit(false)?;
+        self.unmerged = (self.unmerged.0 + 1, self.unmerged.1 + block.transactions.len());
+        if self.unmerged.0 >= MERGE_AFTER_BLOCKS || self.unmerged.1 >= MERGE_AFTER_TRANSACTIONS {
+            self.unmerged = (0, 0);
+            let _ = self.wake_index.try_send(());
+        }
+        Ok(())
+    }
+}
+
+/// Merges the indexes of rooted blocks, which takes milliseconds that no vote should wait for. Lookups work without it,
+/// only more slowly, so a failure does not end the node.
+fn keep_merged(store: &Arc<FjallStore>, woken: &Receiver<()>) {
+    let ledger = Ledger::new(Arc::<FjallStore>::clone(store));
+    let merge = || loop {
+        let batch = ledger.merge_indexes()?;
+        if batch.is_empty() {
+            return anyhow::Ok(());
+        }
+        store.commit(&batch, false)?;
+    };
+    let mut failed = false;
+    for () in woken {
+        let merged = merge();
+        if let (Err(error), false) = (&merged, failed) {
+            tracing::warn!(%error, "cannot merge the ledger's indexes; lookups by signature and address will slow down");
+        }
+        failed = merged.is_err();
+    }
 }
 
 /// Syncs the ledger to disk again and again, until it is closed.
-fn keep_synced(store: &Weak<FjallStore>, disk: &Disk) {
+fn keep_synced(store: &Weak<FjallStore>, tower: &TowerFile, disk: &Disk) {
     let mut failed = false;
-    loop {
+    for round in 1_u64.. {
         std::thread::sleep(SYNC_EVERY);
         let Some(store) = store.upgrade() else { return };
-        match disk.wait(|| store.sync()) {
+        let sync_tower = || if round.is_multiple_of(TOWER_SYNC_EVERY) { tower.sync() } else { Ok(()) };
+        match disk.wait(|| store.sync().and_then(|()| sync_tower())) {
             Ok(()) => failed = false,
             Err(error) if !failed => {
                 tracing::warn!(%error, "cannot sync the ledger to disk; a power failure would lose unsynced data");

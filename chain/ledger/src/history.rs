@@ -1,6 +1,11 @@
 //! The history of an address.
 
-use crate::{Ledger, LedgerError, SlotMeta, index::Place, keys, results::TransactionReader};
+use crate::{
+    Ledger, LedgerError, SlotMeta,
+    index::{Indexes, Place},
+    keys,
+    results::TransactionReader,
+};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, Signature, Slot, store::Space};
@@ -110,16 +115,20 @@ impl Query<'_> {
     fn indexed(&self, ledger: &Ledger) -> Result<Vec<Place>, LedgerError> {
         let (mut found, mut blocks) = (Vec::new(), 0);
         let (mut current, mut is_on_fork) = (None, false);
-        ledger.visit_address(self.address, self.until.unwrap_or_default().0..=self.before.0, &mut |place| {
-            if current.replace(place.0) != Some(place.0) {
-                is_on_fork = (self.on_fork)(place.0);
-                blocks += 1;
-            }
-            if is_on_fork && place < self.before && Some(place) > self.until {
-                found.push(place);
-            }
-            Ok(found.len() < self.limit && blocks <= HISTORY_SCAN_MAX)
-        })?;
+        Indexes { ledger }.visit_address(
+            self.address,
+            self.until.unwrap_or_default().0..=self.before.0,
+            &mut |place| {
+                if current.replace(place.0) != Some(place.0) {
+                    is_on_fork = (self.on_fork)(place.0);
+                    blocks += 1;
+                }
+                if is_on_fork && place < self.before && Some(place) > self.until {
+                    found.push(place);
+                }
+                Ok(found.len() < self.limit && blocks <= HISTORY_SCAN_MAX)
+            },
+        )?;
         Ok(found)
     }
 

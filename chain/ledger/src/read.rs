@@ -6,6 +6,7 @@ use crate::{
     keys::{self, Family},
     packed, packed_set,
     purge::Sweep,
+    results::block_transactions,
 };
 use bytes::Bytes;
 use std::{collections::BTreeMap, fmt, sync::Arc};
@@ -313,6 +314,6 @@ impl Ledger {
     /// If the store fails or something does not decode.
     pub fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
         let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else { return Ok(None) };
-        Ok(self.joined_transactions(slot)?.map(|transactions| Block { slot, meta, transactions }))
+        Ok(block_transactions(self, slot)?.map(|transactions| Block { slot, meta, transactions }))
     }
 }

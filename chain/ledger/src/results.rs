@@ -13,6 +13,7 @@ use crate::{
     error::decode,
     index::{Place, signature_fingerprint},
     keys, packed_set,
+    standalone::Standalone,
 };
 use bytes::Bytes;
 use sundog_types::{
@@ -80,23 +81,21 @@ impl<'a> Stored<'a> {
     }
 }
 
-impl Ledger {
-    /// The transactions of a block in order, or `None` if its shreds are gone.
-    pub(crate) fn joined_transactions(&self, slot: Slot) -> Result<Option<Vec<ExecutedTransaction>>, LedgerError> {
-        let (from, to) = (keys::results(slot, 0), keys::results(slot, u32::MAX));
-        let rows = self.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX / ROW_RESULTS)?;
-        if rows.first().is_none_or(|(key, _)| key[..] != from) {
-            return self.standalone_transactions(slot).map(Some);
-        }
-        let (data, mut transactions) = (BlockData::read(self, slot)?, Vec::new());
-        for (_, row) in &rows {
-            for stored in Stored::all(row)? {
-                let Some(executed) = stored.join(data.get(stored.span).unwrap_or_default())? else { return Ok(None) };
-                transactions.push(executed);
-            }
-        }
-        Ok(Some(transactions))
+/// The transactions of a block in order, or `None` if its shreds are gone.
+pub(crate) fn block_transactions(ledger: &Ledger, slot: Slot) -> Result<Option<Vec<ExecutedTransaction>>, LedgerError> {
+    let (from, to) = (keys::results(slot, 0), keys::results(slot, u32::MAX));
+    let rows = ledger.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX / ROW_RESULTS)?;
+    if rows.first().is_none_or(|(key, _)| key[..] != from) {
+        return Standalone { store: &*ledger.store }.transactions(slot).map(Some);
     }
+    let (data, mut transactions) = (BlockData::read(ledger, slot)?, Vec::new());
+    for (_, row) in &rows {
+        for stored in Stored::all(row)? {
+            let Some(executed) = stored.join(data.get(stored.span).unwrap_or_default())? else { return Ok(None) };
+            transactions.push(executed);
+        }
+    }
+    Ok(Some(transactions))
 }
 
 /// Reads single transactions. Neighbors are cheap, because the last rows stay unpacked.
@@ -117,7 +116,7 @@ impl<'a> TransactionReader<'a> {
         let Some(row) = self.ledger.store.get(Space::Transactions, &key)? else {
             let is_it = |located: &&Located| (located.slot, located.index) == (slot, index);
             if !self.standalone.iter().any(|located| is_it(&located)) {
-                self.standalone = self.ledger.row_at(slot, index)?;
+                self.standalone = Standalone { store: &*self.ledger.store }.row_at(slot, index)?;
             }
             return Ok(self.standalone.iter().find(is_it).map(|located| located.record.clone()));
         };

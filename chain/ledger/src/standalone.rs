@@ -3,12 +3,12 @@
 //! Ledgers of format 4 have only these. A node now uses this layout only for a block whose shreds it does not hold.
 //! Format 3 has a row for each transaction in all three spaces, and the length of a key tells its format.
 
-use crate::{Ledger, LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX, index::Place, keys, results::ROW_RESULTS};
+use crate::{LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX, index::Place, keys, results::ROW_RESULTS};
 use bytes::Bytes;
 use sundog_types::{
     Pubkey, Signature, Slot,
     executed::ExecutedTransaction,
-    store::{Batch, Space},
+    store::{Batch, Space, Store},
 };
 
 /// Transactions in a row. To read one of them, all are decoded.
@@ -79,9 +79,14 @@ fn decode_row(key: &[u8], mut value: &[u8]) -> Result<Vec<Located>, LedgerError>
     Ok(row)
 }
 
-impl Ledger {
+/// Reads standalone transactions.
+pub(crate) struct Standalone<'a> {
+    pub(crate) store: &'a dyn Store,
+}
+
+impl Standalone<'_> {
     /// The places that may hold a signature.
-    pub(crate) fn standalone_places(&self, signature: &Signature) -> Result<Vec<Place>, LedgerError> {
+    pub(crate) fn places(&self, signature: &Signature) -> Result<Vec<Place>, LedgerError> {
         let ends = [Slot::ZERO, Slot::new(u64::MAX)];
         let mut places = Vec::new();
         for [from, to] in [
@@ -111,7 +116,7 @@ impl Ledger {
         Ok(Vec::new())
     }
 
-    pub(crate) fn standalone_transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
+    pub(crate) fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
         let (from, to) = (keys::slot(slot), keys::Detail::Header.key(slot));
         let mut transactions = Vec::new();
         for (key, value) in self.store.range(Space::Transactions, &from, &to, TRANSACTIONS_PER_BLOCK_MAX)? {

@@ -1,7 +1,12 @@
 //! Reads of executed transactions, by signature and by position.
 
-use crate::{Ledger, LedgerError, results::TransactionReader};
-use sundog_types::{Signature, Slot, executed::ExecutedTransaction};
+use crate::{
+    Ledger, LedgerError,
+    index::Indexes,
+    results::{TransactionReader, block_transactions},
+    standalone::Standalone,
+};
+use sundog_types::{Signature, Slot, executed::ExecutedTransaction, store::Batch};
 
 /// The most transactions read from one block: three times what fits into a block's compute limit.
 pub const TRANSACTIONS_PER_BLOCK_MAX: usize = 1 << 17;
@@ -39,8 +44,8 @@ impl Ledger {
             found.push(Located { slot, index, record });
             Ok(!is_enough(slot))
         };
-        self.visit_signature(signature, &mut check)?;
-        for place in self.standalone_places(signature)? {
+        Indexes { ledger: self }.visit_signature(signature, &mut check)?;
+        for place in (Standalone { store: &*self.store }).places(signature)? {
             check(place)?;
         }
         found.sort_by_key(|located| std::cmp::Reverse((located.slot, located.index)));
@@ -87,6 +92,16 @@ impl Ledger {
     /// # Errors
     /// If the store fails or a value does not decode.
     pub fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
-        Ok(self.joined_transactions(slot)?.unwrap_or_default())
+        Ok(block_transactions(self, slot)?.unwrap_or_default())
+    }
+
+    /// The changes that merge the index tables of rooted blocks into one run. Empty if too few blocks have been rooted
+    /// since the last run. Lookups give the same results before and after. Commit the batch before the next call.
+    ///
+    /// # Errors
+    /// If the store fails or a table does not decode.
+    #[doc(hidden)]
+    pub fn merge_indexes(&self) -> Result<Batch, LedgerError> {
+        Indexes { ledger: self }.merge()
     }
 }

@@ -4,11 +4,11 @@
 //! node's writes.
 
 use super::{
-    Index, POSITION_BITS, bucket,
+    Index, Indexes, POSITION_BITS, bucket,
     table::{self, Table},
 };
 use crate::{
-    Ledger, LedgerError,
+    LedgerError,
     error::{decode, encode},
     keys::{self, Family},
     purge::Sweep,
@@ -35,14 +35,9 @@ struct Run {
     buckets: [Vec<u16>; 2],
 }
 
-impl Ledger {
-    /// The changes that merge the index tables of rooted blocks into one run. Empty if too few blocks have been rooted
-    /// since the last run. Lookups give the same results before and after. Commit the batch before the next call.
-    ///
-    /// # Errors
-    /// If the store fails or a table does not decode.
-    #[doc(hidden)]
-    pub fn merge_indexes(&self) -> Result<Batch, LedgerError> {
+impl Indexes<'_> {
+    /// See [`crate::Ledger::merge_indexes`].
+    pub(crate) fn merge(&self) -> Result<Batch, LedgerError> {
         let mut batch = Batch::default();
         let Some((first, last)) = self.next_run()? else { return Ok(batch) };
         let mut run = Run { first, buckets: Default::default() };
@@ -71,7 +66,7 @@ impl Ledger {
 
     /// The first and the last slot of the next run, if it is full.
     fn next_run(&self) -> Result<Option<(Slot, Slot)>, LedgerError> {
-        let Some(root) = self.root()? else { return Ok(None) };
+        let Some(root) = self.ledger.root()? else { return Ok(None) };
         let (mut run, mut transactions) = (None, 0);
         for (blocks, (key, row)) in (1..).zip(self.recent_tables(Index::Signatures, self.first_recent()?, root)?) {
             let slot = keys::slot_at_end(&key, 9)?;
@@ -90,7 +85,7 @@ impl Ledger {
 
     fn recent_tables(&self, index: Index, first: Slot, last: Slot) -> Result<Vec<(Bytes, Bytes)>, LedgerError> {
         let (from, to) = (index.recent().key(first), index.recent().key(last.saturating_add(1)));
-        Ok(self.store.range(Space::Slots, &from, &to, RUN_BLOCKS)?)
+        Ok(self.ledger.store.range(Space::Slots, &from, &to, RUN_BLOCKS)?)
     }
 }
 

@@ -120,11 +120,17 @@ fn address_postings(transactions: &[ExecutedTransaction]) -> Vec<Posting> {
     postings
 }
 
-impl Ledger {
+/// Both indexes of a ledger.
+#[derive(Clone, Copy)]
+pub(crate) struct Indexes<'a> {
+    pub(crate) ledger: &'a Ledger,
+}
+
+impl Indexes<'_> {
     /// Visits the places that may hold a signature, newest first.
     pub(crate) fn visit_signature(&self, signature: &Signature, visit: &mut Visit<'_>) -> Result<(), LedgerError> {
         let slots = Slot::ZERO..=Slot::new(u64::MAX);
-        Lookup { ledger: self, fingerprint: signature_fingerprint(signature), slots, last: None, visit }
+        Lookup { indexes: *self, fingerprint: signature_fingerprint(signature), slots, last: None, visit }
             .run(Index::Signatures)
     }
 
@@ -136,21 +142,21 @@ impl Ledger {
         visit: &mut Visit<'_>,
     ) -> Result<(), LedgerError> {
         let fingerprint = address_fingerprints(&[address.as_ref()])[0];
-        Lookup { ledger: self, fingerprint, slots, last: None, visit }.run(Index::Addresses)
+        Lookup { indexes: *self, fingerprint, slots, last: None, visit }.run(Index::Addresses)
     }
 
     /// The lowest slot that can have a table of its own. Starting there spares a scan over removed rows.
     fn first_recent(&self) -> Result<Slot, LedgerError> {
         // Unlike a point read, a range never sees a batch before the ranges that follow it do.
-        let rows = self.store.range(Space::Singles, keys::MERGED, &[keys::MERGED, &[0]].concat(), 1)?;
+        let rows = self.ledger.store.range(Space::Singles, keys::MERGED, &[keys::MERGED, &[0]].concat(), 1)?;
         let merged = rows.first().map_or(Ok(0), |(_, mark)| keys::number(mark, "an index mark"))?;
-        Ok(Slot::new(merged).max(self.purged_below()))
+        Ok(Slot::new(merged).max(self.ledger.purged_below()))
     }
 }
 
 /// One search through an index.
 struct Lookup<'a, 'b> {
-    ledger: &'a Ledger,
+    indexes: Indexes<'a>,
     fingerprint: u64,
     slots: RangeInclusive<Slot>,
     /// The place that was visited last.
@@ -161,7 +167,7 @@ struct Lookup<'a, 'b> {
 impl Lookup<'_, '_> {
     /// Recent tables come first, so a block that is merged meanwhile is seen twice and never missed.
     fn run(mut self, index: Index) -> Result<(), LedgerError> {
-        let (first, end) = (self.ledger.first_recent()?, self.slots.end().saturating_add(1));
+        let (first, end) = (self.indexes.first_recent()?, self.slots.end().saturating_add(1));
         if self.search(Space::Slots, &index.recent().key(first), &index.recent().key(end))? {
             let bucket = bucket(self.fingerprint);
             self.search(index.space(), &keys::bucket(bucket, Slot::ZERO), &keys::bucket(bucket, end))?;
@@ -173,7 +179,7 @@ impl Lookup<'_, '_> {
     fn search(&mut self, space: Space, from: &[u8], to: &[u8]) -> Result<bool, LedgerError> {
         let mut to = to.to_vec();
         loop {
-            let rows = self.ledger.store.range_back(space, from, &to, PAGE_ROWS)?;
+            let rows = self.indexes.ledger.store.range_back(space, from, &to, PAGE_ROWS)?;
             // Rows of standalone transactions share the space, and have longer keys.
             for (key, row) in rows.iter().filter(|(key, _)| key.len() == from.len()) {
                 if !self.search_row(keys::slot_at_end(key, key.len())?, row)? {

@@ -13,7 +13,7 @@ use crate::{
     VerifiedTransaction,
 };
 use bytes::Bytes;
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 use sundog_types::machine::earliest;
 use sundog_types::stages::{Stage, Stages};
 use sundog_types::transaction::size_limit;
@@ -43,6 +43,8 @@ pub struct Gulfstream {
     buffer: Buffer,
     ballots: Ballots,
     submissions: Submissions,
+    /// See [`Self::set_forward_only`].
+    forward_only: BTreeSet<Signature>,
     pace: Pace,
     horizon: Horizon,
     outbox: Outbox,
@@ -73,6 +75,7 @@ impl Gulfstream {
             buffer: Buffer::new(config.slot),
             ballots: Ballots::new(),
             submissions: Submissions::new(config.slot),
+            forward_only: BTreeSet::new(),
             pace: Pace::new(config.slot),
             horizon: Horizon::new(me, config.slot),
             outbox: Outbox::default(),
@@ -92,10 +95,22 @@ impl Gulfstream {
         self
     }
 
-    /// Takes transactions strictly by price, like the releases that wrote recordings up to version 3.
+    /// Takes transactions strictly by price and ignores resends, like the releases that wrote recordings up to version 3.
     #[doc(hidden)]
     pub fn replay_v3_recording(&mut self) {
         self.buffer.is_strictly_by_price = true;
+        self.submissions.ignores_resends = true;
+    }
+
+    /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for this node's own
+    /// blocks. The caller bounds their number.
+    #[doc(hidden)]
+    pub fn set_forward_only(&mut self, signature: Signature, is_set: bool) {
+        if is_set {
+            self.forward_only.insert(signature);
+        } else {
+            self.forward_only.remove(&signature);
+        }
     }
 
     /// The machine's counters.
@@ -193,6 +208,10 @@ impl Gulfstream {
         let signature = signature_of(&packet).filter(|_| packet.len() <= size_limit(&packet));
         let Some(signature) = signature else { return self.lose(None, DropReason::Malformed) };
         self.trail.mark(signature, Step::Submitted);
+        // A client that limits retries does its own, and Agave forwards each of them.
+        if self.submissions.takes_resend(&signature) && self.submissions.forget(&signature) {
+            self.lose(signature, DropReason::Duplicate);
+        }
         if let Err(why) = self.submissions.keep(signature, last_valid, retries_max) {
             return self.lose(signature, why);
         }
@@ -264,7 +283,7 @@ impl Gulfstream {
         if !self.submissions.sent_first(now, &transaction) {
             return;
         }
-        if self.leading.is_some() {
+        if self.leading.is_some() && !self.forward_only.contains(&transaction.signature()) {
             return self.hold(now, transaction);
         }
         self.send_own(now, transaction);
@@ -275,7 +294,7 @@ impl Gulfstream {
     fn send_own(&mut self, now: Now, mut transaction: VerifiedTransaction) {
         let sent = self.outbox.put(&self.horizon, LeaderPort::Client, transaction.packet());
         transaction.forwarded = sent > 0;
-        if self.leading.is_some() || self.horizon.is_next() {
+        if (self.leading.is_some() || self.horizon.is_next()) && !self.forward_only.contains(&transaction.signature()) {
             if !self.buffer.holds(transaction.packet()) {
                 self.hold(now, transaction);
             }
@@ -801,6 +820,28 @@ mod tests {
         cluster.give(T0, Input::Leaders(Arc::new(leaders)));
         cluster.wait(slots(1));
         assert_eq!((cluster.sent.as_slice(), cluster.gulfstream.poll_timeout()), (&[(2, 8, 1)][..], None));
+    }
+
+    #[test]
+    fn a_clients_resend_is_forwarded_once_the_node_has_stopped_retrying() {
+        for (retries_max, copies) in [(Some(0), 2), (Some(1), 1), (None, 1)] {
+            let mut cluster = Cluster::new(&[2]);
+            cluster.submit(samples::transfer(Sample::default()), retries_max);
+            cluster.submit(samples::transfer(Sample::default()), retries_max);
+            assert_eq!((cluster.sent.len(), cluster.gulfstream.backlog().waiting), (copies, 1));
+        }
+    }
+
+    #[test]
+    fn a_leader_does_not_hold_a_forward_only_transaction_until_that_ends() {
+        let mut cluster = Cluster::new(&[1, 2, 1, 2]);
+        let signature = signature_of(&samples::transfer(Sample::default())).expect("it is signed");
+        cluster.give(T0, Input::Leading { slot: Some(Slot::ZERO) });
+        cluster.gulfstream.set_forward_only(signature, true);
+        let mut cluster = cluster.check(None, &[(2, 8, 1)], 0);
+        cluster.gulfstream.set_forward_only(signature, false);
+        cluster.wait(slots(RETRY_SLOTS));
+        assert_eq!(cluster.gulfstream.held(), 1);
     }
 
     #[test]

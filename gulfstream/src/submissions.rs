@@ -45,6 +45,8 @@ pub(crate) struct Submissions {
     delay_percent: u64,
     /// How many may still be sent again in the current slot, and when that slot began.
     budget: (u64, Now),
+    /// Set only to replay an old recording.
+    pub(crate) ignores_resends: bool,
 }
 
 impl Submissions {
@@ -58,6 +60,7 @@ impl Submissions {
             landings,
             delay_percent: 0,
             budget: (REPEATS_PER_SLOT_MIN, Now { mono_us: 0, unix_ms: 0 }),
+            ignores_resends: false,
         }
     }
 
@@ -121,6 +124,12 @@ impl Submissions {
         let transaction = waiting.transaction.clone();
         self.schedule(&signature, again.then(|| now.after(self.slot * RETRY_SLOTS)));
         transaction
+    }
+
+    /// Whether a transaction was sent and has no retries left, so that a client's resend replaces it.
+    pub(crate) fn takes_resend(&self, signature: &Signature) -> bool {
+        let is_spent = |waiting: &Waiting| waiting.transaction.is_some() && waiting.due.is_none();
+        !self.ignores_resends && self.waiting.get(signature).is_some_and(is_spent)
     }
 
     /// Removes a transaction, and returns whether it was there.

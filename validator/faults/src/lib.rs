@@ -16,6 +16,7 @@
 //! # What this crate does not know
 //! How a fault is brought about.
 
+mod diversion;
 mod fault;
 #[doc(hidden)]
 pub mod hard_fork;
@@ -28,6 +29,8 @@ mod rules;
 mod timers;
 mod verb;
 
+#[doc(hidden)]
+pub use diversion::{Diversion, DiversionStep};
 pub use fault::{Conduct, Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, Withheld};
 pub use link::{End, Link, LinkOrder};
 pub use network::{Endpoint, Network};

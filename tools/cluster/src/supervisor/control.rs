@@ -9,7 +9,7 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::Duration,
 };
-use sundog_faults::{Act, LinkOrder, Order, Verb};
+use sundog_faults::{Act, Diversion, LinkOrder, Order, Verb};
 use sundog_net::page::{Outcome, Remote};
 
 /// Maximum length of a request line: ours are short, so a longer one comes from another program.
@@ -59,6 +59,8 @@ pub enum Request {
     Heal,
     /// Set what happens to the traffic on a link.
     Link(LinkOrder),
+    /// Have a node lose or delay one transaction, for the gateway.
+    Divert { node: usize, diversion: Diversion },
     /// Add a node without stake.
     Add,
     /// Save the state of all nodes.
@@ -74,6 +76,7 @@ impl Request {
     pub fn order(&self) -> anyhow::Result<Option<Order>> {
         let verb = match self.clone() {
             Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } => return Ok(None),
+            Self::Divert { .. } => return Ok(None),
             Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
             Self::Kill { node } => Verb::Act(node, Act::Kill),
             Self::Stop { node } => Verb::Act(node, Act::Stop),

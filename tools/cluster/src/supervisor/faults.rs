@@ -3,7 +3,7 @@
 use super::{node_process::signal, nodes::Localnet};
 use anyhow::bail;
 use std::time::{Duration, Instant};
-use sundog_faults::{Endpoint, Fault, LinkOrder, Network, Verb};
+use sundog_faults::{Diversion, Endpoint, Fault, LinkOrder, Network, Verb};
 use sundog_net::{client::Client, scrape};
 use sundog_platform::kernel::process::Signal;
 
@@ -145,6 +145,20 @@ impl Localnet<'_> {
         let awake: Vec<usize> = (0..self.running.len()).filter(|node| !self.paused(*node)).collect();
         awake.iter().for_each(|node| self.send_rules(*node));
         awake.iter().try_for_each(|node| self.wait_for_rules(*node))
+    }
+
+    /// Gives a node a diversion, and waits until it has it.
+    pub fn divert(&mut self, node: usize, diversion: Diversion) -> anyhow::Result<String> {
+        self.needs_faults().and(self.exists(node))?;
+        let takes_orders = !self.is_agave(node) && !self.paused(node);
+        let Some(process) = self.running[node].process.as_mut().filter(|_| takes_orders) else {
+            bail!("node {node} is down, is paused or runs Agave, so it cannot divert a transaction");
+        };
+        process.tell(&(serde_json::to_string(&diversion)? + "\n"));
+        // A node reads its lines in order, so the number of the next rules acknowledges the diversion.
+        self.order += 1;
+        self.send_rules(node);
+        self.wait_for_rules(node).map(|()| format!("node {node} has the order"))
     }
 
     /// Tells all nodes the addresses of one that has just started, if there are faults that depend on them.

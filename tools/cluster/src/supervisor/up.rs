@@ -192,6 +192,7 @@ impl Session<'_> {
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
             (None, Request::Save { name }) => localnet.save(name),
             (None, Request::Restore { name }) => localnet.restore(name),
+            (None, Request::Divert { node, diversion }) => localnet.divert(*node, *diversion),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
             (Some(order), _) => localnet.obey(&order, self.ledgers),

@@ -32,11 +32,13 @@ use late::{Exit, Late};
 use std::{
     net::SocketAddr,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
+use sundog_faults::Diversion;
+use sundog_platform::lock;
 use sundog_types::Pubkey;
 use table::Table;
 use tokio::sync::{mpsc, watch};
@@ -61,6 +63,9 @@ sundog_types::reasons! {
     }
 }
 
+/// Diversions that wait for the node's thread. Further ones are refused.
+const DIVERSIONS_MAX: usize = 4_096;
+
 /// A node's fault point. All clones share it.
 #[derive(Clone, Default)]
 pub struct Faults(Option<Arc<Point>>);
@@ -68,6 +73,7 @@ pub struct Faults(Option<Arc<Point>>);
 struct Point {
     table: ArcSwap<Table>,
     conduct: ArcSwap<Conduct>,
+    diversions: Mutex<Vec<Diversion>>,
     changed: watch::Sender<u64>,
     late: mpsc::Sender<Late>,
     done: [AtomicU64; Done::COUNT],
@@ -108,6 +114,7 @@ impl Faults {
         Ok(Self(Some(Arc::new(Point {
             table: ArcSwap::from_pointee(table),
             conduct,
+            diversions: Mutex::default(),
             changed,
             late,
             done: Default::default(),
@@ -138,6 +145,23 @@ impl Faults {
     #[must_use]
     pub fn conduct(&self) -> Option<Arc<Conduct>> {
         self.0.as_ref().map(|point| point.conduct.load_full())
+    }
+
+    /// Queues a diversion for the node's thread.
+    fn divert(&self, diversion: Diversion) -> Result<(), RulesError> {
+        let mut diversions = lock(&self.0.as_ref().ok_or(RulesError::Off)?.diversions);
+        if diversions.len() >= DIVERSIONS_MAX {
+            return Err(RulesError::TooMany { what: "waiting diversions", most: DIVERSIONS_MAX });
+        }
+        diversions.push(diversion);
+        Ok(())
+    }
+
+    /// The diversions that were ordered since the last call, oldest first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn take_diversions(&self) -> Vec<Diversion> {
+        self.0.as_ref().map(|point| std::mem::take(&mut *lock(&point.diversions))).unwrap_or_default()
     }
 
     /// How often something was done.

@@ -2,6 +2,7 @@
 
 use super::{Faults, LINE_BYTES_MAX, Rules};
 use std::io::{self, BufRead, Read as _};
+use sundog_faults::Diversion;
 
 /// Follows the orders of a reader until it ends. An invalid line is logged and changes nothing. After a line that is
 /// too long, no further orders are followed, but this still waits for the reader's end.
@@ -22,6 +23,12 @@ pub fn follow(faults: &Faults, mut orders: impl BufRead) -> io::Result<()> {
         }
         let line = String::from_utf8_lossy(&line);
         if line.trim().is_empty() {
+            continue;
+        }
+        if let Some(diversion) = Diversion::read(&line) {
+            if let Err(error) = faults.divert(diversion) {
+                tracing::error!("a transaction was not diverted: {error}");
+            }
             continue;
         }
         match Rules::read(line.trim_end()).and_then(|rules| faults.set(&rules)) {
@@ -46,5 +53,13 @@ mod tests {
         follow(&faults, text.as_bytes()).expect("read");
         assert_eq!(faults.order(), Some(2), "nothing after an endless line is an order");
         follow(&Faults::off(), line(4).as_bytes()).expect("read");
+    }
+
+    #[tokio::test]
+    async fn diversions_queue_up_to_a_limit_and_are_taken_once() {
+        let faults = Faults::on(&Rules::default()).expect("good rules");
+        let line = format!("{{\"signature\":{:?},\"step\":\"lose\"}}\n", [7; 64]);
+        follow(&faults, line.repeat(crate::faults::DIVERSIONS_MAX + 1).as_bytes()).expect("read");
+        assert_eq!([(); 2].map(|()| faults.take_diversions().len()), [crate::faults::DIVERSIONS_MAX, 0]);
     }
 }

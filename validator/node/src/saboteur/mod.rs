@@ -1,6 +1,7 @@
 //! Makes a node misbehave, by changing what goes into it and what comes out. It stands between the node and whoever
 //! drives it, so a fault is the same code on a localnet and in the simulator.
 
+mod diversions;
 mod flood;
 mod lag;
 mod lie;
@@ -11,9 +12,10 @@ pub use lie::Lie;
 
 use crate::{Done, Effect, Input, Job, Node, Replay, ShredJob, Socket, Start};
 use bytes::Bytes;
+use diversions::Diversions;
 use flood::Flooder;
 use lag::Lag;
-use sundog_faults::{Conduct, Fault, Withheld};
+use sundog_faults::{Conduct, Diversion, Fault, Withheld};
 use sundog_turbine::{FecSet, Route, sync};
 use sundog_types::{
     Effects, HardForks, Machine as _, Now, Pubkey, Slot,
@@ -35,6 +37,7 @@ pub struct Saboteur {
     /// The own block whose batch was shredded last, and the lie in it. A lie begins with a block and lasts to its end.
     block: (Slot, Option<Lie>),
     deceived: BoundedMap<Slot, Vec<Pubkey>>,
+    diversions: Diversions,
     flooder: Flooder,
     lag: Lag,
     /// Packets that were sent while some are cut short.
@@ -43,8 +46,9 @@ pub struct Saboteur {
 
 impl Default for Saboteur {
     fn default() -> Self {
-        let (conduct, members, block, flooder, lag, packets) = Default::default();
-        Self { conduct, members, block, deceived: BoundedMap::new(DECEIVED_MAX, Evict::Lowest), flooder, lag, packets }
+        let (conduct, members, block, diversions, flooder, lag, packets) = Default::default();
+        let deceived = BoundedMap::new(DECEIVED_MAX, Evict::Lowest);
+        Self { conduct, members, block, deceived, diversions, flooder, lag, packets }
     }
 }
 
@@ -72,6 +76,12 @@ impl Saboteur {
         self.conduct = conduct;
     }
 
+    /// Loses or delays one transaction. The next [`Self::handle_timeout`] sends what this order delivers.
+    #[doc(hidden)]
+    pub fn divert(&mut self, node: &mut Node, diversion: Diversion) {
+        self.diversions.obey(diversion, &mut node.gulfstream);
+    }
+
     /// Gives the node an input.
     pub fn handle(&mut self, node: &mut Node, now: Now, mut input: Input, out: &mut Effects<Effect>) {
         match &mut input {
@@ -81,6 +91,7 @@ impl Saboteur {
             }
             Input::Done(done) => self.block.1.iter().for_each(|lie| lie.spoil(done)),
             Input::Shred { bytes, .. } => self.flooder.see(bytes),
+            Input::Submit { packet, .. } => self.diversions.note_send(packet, &mut node.gulfstream),
             Input::Sync(sync::Input::Frame { link, .. }) if self.refuses_sync() => {
                 return out.push(Effect::Sync(sync::Effect::Close { link: *link }));
             }
@@ -103,6 +114,7 @@ impl Saboteur {
             node.handle_timeout(now, out);
         }
         self.tamper(node, from, out);
+        self.diversions.deliver(out);
         if self.flooder.due.is_some_and(|due| now.reached(due)) {
             self.flooder.burst(node, now, &peers(node, &self.members), out);
         }
@@ -139,6 +151,10 @@ impl Saboteur {
                 Effect::SendShred { shred: bytes, .. }
                 | Effect::SendUdp { bytes, .. }
                 | Effect::SendVote { bytes, .. } => self.truncate(bytes),
+                Effect::SendTransactions { to, address, transactions } => {
+                    self.diversions.intercept(*to, *address, transactions);
+                    return transactions.is_empty();
+                }
                 _ => {}
             }
             false

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use solana_keypair::Keypair;
 use std::{net::SocketAddr, sync::Arc};
-use sundog_faults::Conduct;
+use sundog_faults::{Conduct, Diversion};
 use sundog_gulfstream::Source;
 use sundog_node::{
     Boot, Done, Effect, Event, GossipSettings, Input, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter,
@@ -54,6 +54,8 @@ pub enum Record {
     },
     /// The recording has reached its limit.
     Full,
+    /// It applies from the next round on.
+    Diversion(Diversion),
 }
 
 /// Defines [`Start`] and its two conversions from the fields that it shares with [`Boot`].

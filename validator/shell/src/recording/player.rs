@@ -101,6 +101,10 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
         effects.drain(..).try_for_each(|effect| player.carry_out(effect))?;
         let (now, conduct, inputs) = match next(&mut file)? {
             Some(Record::Round { now, conduct, inputs }) => (now, conduct, inputs),
+            Some(Record::Diversion(diversion)) => {
+                driven.saboteur.divert(&mut driven.node, diversion);
+                continue;
+            }
             Some(Record::Full) => break Ending::Full,
             Some(_) => bail!("it is damaged"),
             None => break Ending::End,

@@ -14,6 +14,7 @@ use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
+use sundog_faults::Diversion;
 use sundog_node::{Boot, Done, Effect, Input, Job};
 use sundog_types::{Now, store::Space};
 
@@ -84,6 +85,12 @@ impl Writer {
     pub fn number(&mut self, job: Job) -> Job {
         self.jobs += 1;
         if self.file.is_some() { Job::Numbered(self.jobs, Box::new(job)) } else { job }
+    }
+
+    /// Diverts a transaction from the next round on, and records that.
+    pub(crate) fn divert(&mut self, driven: &mut Driven, diversion: Diversion) {
+        self.write(&Record::Diversion(diversion));
+        driven.saboteur.divert(&mut driven.node, diversion);
     }
 
     /// Takes a node through a round, and records it. There are no `effects` before.

@@ -94,6 +94,9 @@ impl Driver<'_> {
             round.now = shell.clock.now();
             round.conduct = shell.faults.conduct().filter(|new| **new != *saboteur.conduct()).as_deref().cloned();
             driven.node.expect_shreds(ends.prehashed());
+            for diversion in shell.faults.take_diversions() {
+                recording.divert(&mut driven, diversion);
+            }
             recording.step(&mut driven, &mut round, &mut effects);
         }
     }

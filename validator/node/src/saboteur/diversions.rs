@@ -1,0 +1,206 @@
+//! Loses or delays single transactions on their way from this node's RPC to the leaders.
+//!
+//! This node may be a leader itself, which a provider's RPC node never is. So Gulf Stream is told to only forward a
+//! diverted transaction, and not to keep it for this node's own blocks.
+
+use crate::Effect;
+use bytes::Bytes;
+use std::net::SocketAddr;
+use sundog_faults::{Diversion, DiversionStep};
+use sundog_gulfstream::{Gulfstream, signature_of};
+use sundog_types::{Effects, Now, Pubkey, Signature, bounded::Recent};
+
+/// Transactions that are diverted at once. When it is full, the oldest diversion ends and its delayed copies are lost.
+const DIVERTED_MAX: usize = 4_096;
+/// Delayed copies of one transaction, each for a different leader. Further ones are lost.
+const COPIES_MAX: usize = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fate {
+    Lost,
+    Delayed,
+}
+
+/// One diverted transaction.
+#[derive(Default)]
+struct Route {
+    /// What happens to new copies. `None` once they get through again.
+    fate: Option<Fate>,
+    /// Sends that were announced and have not reached the node yet.
+    announced: u32,
+    delayed: Vec<(Pubkey, SocketAddr, Bytes)>,
+}
+
+pub(super) struct Diversions {
+    routes: Recent<Signature, Route>,
+    /// Delayed copies whose time has come. They leave in the same round.
+    due: Vec<Effect>,
+}
+
+impl Default for Diversions {
+    fn default() -> Self {
+        Self { routes: Recent::new(DIVERTED_MAX), due: Vec::new() }
+    }
+}
+
+impl Diversions {
+    /// Carries out an order.
+    pub(super) fn obey(&mut self, Diversion { signature, step }: Diversion, gulfstream: &mut Gulfstream) {
+        let mut route = self.routes.remove(&signature).unwrap_or_default();
+        match step {
+            DiversionStep::Lose | DiversionStep::Delay => {
+                route.fate = Some(if step == DiversionStep::Lose { Fate::Lost } else { Fate::Delayed });
+                route.announced = route.announced.saturating_add(1);
+            }
+            DiversionStep::Deliver => {
+                for (to, address, packet) in route.delayed.drain(..) {
+                    self.due.push(Effect::SendTransactions { to, address, transactions: vec![packet] });
+                }
+                // The loss of a later send goes on.
+                route.fate.take_if(|fate| *fate == Fate::Delayed);
+            }
+            DiversionStep::Cancel => {
+                route.fate = None;
+                route.announced = route.announced.saturating_sub(1);
+            }
+        }
+        self.store(signature, route, gulfstream);
+    }
+
+    /// Notes that RPC accepted a transaction. A send that no order announced gets through.
+    pub(super) fn note_send(&mut self, packet: &[u8], gulfstream: &mut Gulfstream) {
+        if self.routes.is_empty() {
+            return;
+        }
+        let Some(signature) = signature_of(packet) else { return };
+        let Some(mut route) = self.routes.remove(&signature) else { return };
+        match route.announced.checked_sub(1) {
+            Some(left) => route.announced = left,
+            None => route.fate = None,
+        }
+        self.store(signature, route, gulfstream);
+    }
+
+    fn store(&mut self, signature: Signature, route: Route, gulfstream: &mut Gulfstream) {
+        gulfstream.set_forward_only(signature, route.fate.is_some());
+        if route.fate.is_none() && route.delayed.is_empty() {
+            return;
+        }
+        // Only the order of the notes matters here, not their time.
+        if let Some((evicted, _)) = self.routes.note(Now::default(), signature, route) {
+            gulfstream.set_forward_only(evicted, false);
+        }
+    }
+
+    /// Takes the diverted transactions out of a batch for a leader.
+    pub(super) fn intercept(&mut self, to: Pubkey, address: SocketAddr, packets: &mut Vec<Bytes>) {
+        if self.routes.is_empty() {
+            return;
+        }
+        packets.retain(|packet| {
+            let Some((_, route)) = signature_of(packet).and_then(|signature| self.routes.get_mut(&signature)) else {
+                return true;
+            };
+            let is_first_for_leader = route.delayed.iter().all(|(leader, ..)| *leader != to);
+            if route.fate == Some(Fate::Delayed) && is_first_for_leader && route.delayed.len() < COPIES_MAX {
+                route.delayed.push((to, address, packet.clone()));
+            }
+            route.fate.is_none()
+        });
+    }
+
+    /// Sends the delayed copies whose time has come.
+    pub(super) fn deliver(&mut self, out: &mut Effects<Effect>) {
+        out.append(&mut self.due);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DiversionStep::*, *};
+    use sundog_gulfstream::GulfstreamConfig;
+
+    struct Sender {
+        diversions: Diversions,
+        gulfstream: Gulfstream,
+    }
+
+    fn packet(number: usize) -> Bytes {
+        [&[1][..], &(number as u64).to_le_bytes(), &[9; 120]].concat().into()
+    }
+
+    impl Sender {
+        fn new() -> Self {
+            let gulfstream = Gulfstream::new(GulfstreamConfig::default(), Pubkey::default(), [0; 32]);
+            Self { diversions: Diversions::default(), gulfstream }
+        }
+
+        fn order(&mut self, number: usize, step: DiversionStep) {
+            let signature = signature_of(&packet(number)).expect("it is long enough");
+            self.diversions.obey(Diversion { signature, step }, &mut self.gulfstream);
+        }
+
+        fn send(&mut self, number: usize) {
+            self.diversions.note_send(&packet(number), &mut self.gulfstream);
+        }
+
+        /// Whether a copy for this leader gets through.
+        fn forwards(&mut self, number: usize, leader: u8) -> bool {
+            let mut packets = vec![packet(number)];
+            self.diversions.intercept([leader; 32].into(), ([127, 0, 0, 1], 1).into(), &mut packets);
+            !packets.is_empty()
+        }
+
+        fn delivered(&mut self) -> usize {
+            let mut out = Vec::new();
+            self.diversions.deliver(&mut out);
+            out.len()
+        }
+    }
+
+    #[test]
+    fn a_lost_transaction_stays_lost_until_the_client_sends_it_without_a_fault() {
+        let mut sender = Sender::new();
+        // Both orders can arrive before the first send does.
+        sender.order(1, Lose);
+        sender.order(1, Lose);
+        for _ in 0..2 {
+            sender.send(1);
+            assert_eq!([sender.forwards(1, 2), sender.forwards(1, 3), sender.forwards(2, 2)], [false, false, true]);
+        }
+        sender.send(1);
+        assert!(sender.forwards(1, 2) && sender.diversions.routes.is_empty());
+    }
+
+    #[test]
+    fn delayed_copies_arrive_once_even_if_a_later_send_is_lost() {
+        let mut sender = Sender::new();
+        sender.order(1, Delay);
+        sender.send(1);
+        assert_eq!([2, 3, 2].map(|leader| sender.forwards(1, leader)), [false; 3]);
+        sender.order(1, Lose);
+        sender.send(1);
+        assert_eq!((sender.forwards(1, 4), sender.delivered()), (false, 0));
+        sender.order(1, Deliver);
+        assert_eq!((sender.delivered(), sender.delivered(), sender.forwards(1, 2)), (2, 0, false));
+    }
+
+    #[test]
+    fn a_refused_send_leaves_no_fault_for_the_next_one() {
+        let mut sender = Sender::new();
+        sender.order(1, Lose);
+        sender.order(1, Cancel);
+        sender.send(1);
+        assert!(sender.forwards(1, 2) && sender.diversions.routes.is_empty());
+    }
+
+    #[test]
+    fn diversions_and_their_copies_are_bounded() {
+        let mut sender = Sender::new();
+        (0..=DIVERTED_MAX).for_each(|number| sender.order(number, Delay));
+        assert!(sender.forwards(0, 2));
+        assert!((0..=COPIES_MAX as u8).all(|leader| !sender.forwards(1, leader)));
+        sender.order(1, Deliver);
+        assert_eq!((sender.delivered(), sender.forwards(1, 2)), (COPIES_MAX, true));
+    }
+}

@@ -4,7 +4,7 @@ use crate::fault::SEND;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use std::collections::BTreeSet;
-use sundog_types::{Pubkey, transaction};
+use sundog_types::{Pubkey, Signature, transaction};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The longest encoded transaction that is decoded. Base58 takes quadratic time.
@@ -43,8 +43,10 @@ pub struct Transaction {
     pub signature: String,
     /// A hash of its payer and instructions, without the compute budget. Signing again does not change it.
     pub intent: u64,
-    /// The accounts that it writes, signers first. Those in lookup tables are left out.
+    /// The accounts that it writes, signers first.
     pub writes: Vec<String>,
+    /// The lookup tables and indexes of further writes, until the gateway has resolved them.
+    pub lookups: Vec<(String, Vec<u8>)>,
 }
 
 impl Transaction {
@@ -70,7 +72,18 @@ impl Transaction {
                 writes.push(key.to_string());
             }
         }
-        Some(Self { signature: decoded.signatures.first()?.to_string(), intent: xxh3_64(intent.as_bytes()), writes })
+        let mut lookups = Vec::new();
+        for lookup in message.address_table_lookups().unwrap_or_default() {
+            lookups.push((lookup.account_key.to_string(), lookup.writable_indexes.clone()));
+        }
+        let mut signature = *decoded.signatures.first()?;
+        if signature == Signature::default() {
+            // With `skipSigVerify` the node signs. Until then, unsigned transactions need different names.
+            let mut name = [0; 64];
+            name[..8].copy_from_slice(&xxh3_64(bytes).to_le_bytes());
+            signature = name.into();
+        }
+        Some(Self { signature: signature.to_string(), intent: xxh3_64(intent.as_bytes()), writes, lookups })
     }
 }
 

@@ -16,11 +16,11 @@ pub enum Kind {
     LostResponse,
     /// A lagging node serves the request.
     Stale,
-    /// A transaction is accepted and reaches no leader.
+    /// A node accepts a transaction, and every copy that it forwards is lost.
     Drop,
     /// HTTP 502. The request has no effect.
     BadGateway,
-    /// A transaction is accepted and reaches a leader late.
+    /// A node accepts a transaction, and every copy that it forwards arrives late.
     Delay,
     /// Competing transactions fill the blocks for the accounts that a transaction writes.
     Congestion,

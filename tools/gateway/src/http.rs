@@ -7,7 +7,9 @@ use crate::{
     journal::{Exchange, Outcome, Traffic},
     landing,
     server::Shared,
-    setup, websocket,
+    setup,
+    tables::Tables,
+    websocket,
 };
 use axum::{
     Extension,
@@ -19,6 +21,7 @@ use axum::{
 use hyper::body::Body as _;
 use serde_json::{Value, json};
 use std::{io, sync::Arc, time::Duration};
+use sundog_faults::DiversionStep;
 use sundog_net::places::Seat;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -119,10 +122,12 @@ impl Relay {
         }
         if let Some(fault) = fault
             && let Ok(permit) = Arc::clone(&shared.held).try_acquire_owned()
-            && let Some(response) = self.inject(&fault, call, transaction, permit).await
         {
-            self.exchange.fault = Some(fault);
-            return response;
+            self.exchange.fault = Some(fault.clone());
+            if let Some(response) = self.inject(&fault, call, transaction, permit).await {
+                return response;
+            }
+            self.exchange.fault = None;
         }
         let sees_forks = call.commitment() == Commitment::Processed && call.method.starts_with("get");
         let forked = shared.leaders.forked_node().filter(|_| sees_forks && !shared.setup.confirms_airdrop(call));
@@ -151,17 +156,21 @@ impl Relay {
             Kind::RateLimit => return Some(self.refuse(StatusCode::TOO_MANY_REQUESTS)),
             Kind::BadGateway => return Some(self.refuse(StatusCode::BAD_GATEWAY)),
             Kind::Stale => return self.read_stale(call, length).await,
-            Kind::Drop | Kind::Delay | Kind::Fork => return self.divert(fault, call, transaction?, permit).await,
+            Kind::Drop | Kind::Delay => return self.divert(fault, call, transaction?.signature, permit).await,
+            Kind::Fork => return self.send_to_fork(call, transaction?.signature, length).await,
             Kind::Slow | Kind::LostResponse => {}
             Kind::Disconnect => shared.sockets.disconnect(shared.clock.deadline(length)).then_some(())?,
             Kind::Skip => {
-                let node = shared.blocking(move |shared| shared.leaders.skip(&shared.pool, length)).await??;
+                let node = shared.blocking(move |shared| shared.leaders.skip(shared, length)).await??;
                 self.exchange.detail = Some(format!("node-{node}"));
             }
             Kind::Congestion => {
-                let accounts = transaction?.writes;
-                let account = shared.blocking(move |shared| landing::congest(shared, &accounts, length)).await??;
-                self.exchange.detail = Some(account);
+                let mut transaction = transaction?;
+                let congest = move |shared: &Arc<Shared>| {
+                    Tables::default().resolve(&shared.pool, &mut transaction);
+                    landing::congest(shared, &transaction.writes, length)
+                };
+                self.exchange.detail = Some(shared.blocking(congest).await??);
             }
         }
         let response = self.forward(shared.pool.primary).await;
@@ -169,7 +178,7 @@ impl Relay {
             shared.clock.reach(shared.clock.deadline(length)).await;
         }
         if fault.kind == Kind::LostResponse {
-            self.exchange.outcome = Outcome::Lost;
+            self.exchange.unseen = Some(std::mem::replace(&mut self.exchange.outcome, Outcome::Lost));
             let cut = futures_util::stream::iter([Err::<Bytes, _>(io::Error::other("the response is lost"))]);
             return Some(Body::from_stream(cut).into_response());
         }
@@ -189,29 +198,41 @@ impl Relay {
         Some(self.forward(node).await)
     }
 
-    /// Accepts a transaction as a node would, and then loses it, delays it or sends it to a minority fork.
+    /// Has the primary node accept a transaction, and lose or delay every copy that it forwards.
     async fn divert(
         &mut self,
         fault: &Fault,
         call: &Call,
-        transaction: Transaction,
+        signature: String,
         permit: OwnedSemaphorePermit,
     ) -> Option<Response> {
-        let (shared, length, sent) = (Arc::clone(&self.shared), fault.length, call.clone());
-        let params = shared.blocking(move |shared| landing::preflight(&shared.pool, &sent)).await??;
-        if fault.kind == Kind::Delay {
-            let due = shared.clock.deadline(length);
+        let is_delay = fault.kind == Kind::Delay;
+        let shared = Arc::clone(&self.shared);
+        order_diversion(&shared, &signature, if is_delay { DiversionStep::Delay } else { DiversionStep::Lose }).await?;
+        if is_delay {
+            // This starts first, because with `--confirm-sends` the node's response waits for the transaction.
+            let (shared, signature, due) =
+                (Arc::clone(&shared), signature.clone(), shared.clock.deadline(fault.length));
             tokio::spawn(async move {
                 shared.clock.reach(due).await;
-                shared.blocking(move |shared| landing::submit(&shared.pool, shared.pool.primary, &params)).await;
+                order_diversion(&shared, &signature, DiversionStep::Deliver).await;
                 drop(permit);
             });
-        } else if fault.kind == Kind::Fork {
-            let signature = transaction.signature.clone();
-            let fork = move |shared: &Arc<Shared>| landing::fork(shared, params, &signature, length);
-            self.exchange.detail = Some(shared.blocking(fork).await??);
         }
-        let body = Bytes::from(json!({"jsonrpc": "2.0", "result": transaction.signature, "id": call.id}).to_string());
+        let response = self.forward(shared.pool.primary).await;
+        if self.exchange.replies(std::slice::from_ref(call))[0]["result"] != signature.as_str() {
+            order_diversion(&shared, &signature, DiversionStep::Cancel).await;
+            self.exchange.fault = None;
+        }
+        Some(response)
+    }
+
+    /// Sends a transaction to a leader whose block the cluster abandons.
+    async fn send_to_fork(&mut self, call: &Call, signature: String, blocks: u32) -> Option<Response> {
+        let body = Bytes::from(json!({"jsonrpc": "2.0", "result": signature, "id": call.id}).to_string());
+        let call = call.clone();
+        let fork = move |shared: &Arc<Shared>| landing::fork(shared, &call, &signature, blocks);
+        self.exchange.detail = Some(self.shared.blocking(fork).await??);
         self.exchange.outcome = Outcome::Body(body.clone());
         Some(with_cors(([(header::CONTENT_TYPE, "application/json; charset=utf-8")], body).into_response()))
     }
@@ -242,6 +263,11 @@ impl Relay {
         self.exchange.outcome = Outcome::Body(body.clone());
         Response::from_parts(head, Body::from(body))
     }
+}
+
+async fn order_diversion(shared: &Arc<Shared>, signature: &str, step: DiversionStep) -> Option<()> {
+    let signature = signature.to_owned();
+    shared.blocking(move |shared| landing::divert(shared, &signature, step)).await?
 }
 
 /// An HTTP error, as a provider's load balancer sends it.

@@ -13,7 +13,8 @@
 //!
 //! # Invariants
 //! - Every result that an app receives came from a node, except the signature of a transaction that it sent itself.
-//! - Without a fault, a request goes to the primary node, so staleness always has a fault as its cause.
+//! - Without a fault, an HTTP request goes to the primary node and no notification is ahead of that node, so staleness
+//!   always has a fault as its cause.
 //! - Cheats, airdrops and their confirmations meet no fault.
 //! - Every fault ends, and none cuts off a third of the stake.
 //!
@@ -31,6 +32,7 @@ mod pool;
 mod profile;
 mod server;
 mod setup;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod websocket;

@@ -27,7 +27,7 @@ use tokio::{runtime::Runtime, sync::Semaphore};
 const CONNECTIONS_MAX: usize = 1_024;
 /// How long an HTTP connection may be silent.
 const SILENCE: Duration = Duration::from_secs(60);
-/// Requests and transactions that faults may hold back at once. Further ones meet no fault.
+/// Requests and transactions that faults may delay at once. Further ones meet no fault.
 pub(crate) const HELD_MAX: usize = 1_024;
 /// Threads that wait for the cluster. Further waits queue.
 const BLOCKING_THREADS_MAX: usize = 64;
@@ -78,6 +78,7 @@ pub(crate) struct Shared {
     pub is_calm: bool,
     pub numbering: Mutex<Numbering>,
     pub pool: Pool,
+    pub control: Box<dyn Control>,
     pub clock: Arc<Clock>,
     pub journal: Journal,
     pub setup: Setup,
@@ -137,10 +138,11 @@ impl Gateway {
             journal: Journal::start(output)?,
             setup: Setup::default(),
             sockets: Sockets::default(),
-            leaders: Leaders::new(control, &pool),
+            leaders: Leaders::new(&pool),
             market: Market::default(),
             held: Arc::new(Semaphore::new(HELD_MAX)),
             pool,
+            control,
         });
         for listener in &listeners.listeners {
             let listener = listener.try_clone()?;
@@ -155,7 +157,7 @@ impl Gateway {
 
     /// Whether this cluster has a leader whose blocks can be abandoned without halting it.
     pub fn can_fork(&self) -> bool {
-        self.shared.leaders.can_fork()
+        self.shared.leaders.minority().is_some()
     }
 
     /// Ends all faults, lets transactions in flight land, and compares the traffic with the chain.

@@ -1,6 +1,11 @@
 //! The gateway in front of mock nodes on loopback.
 
-use crate::{Control, Fact, Gateway, Listeners, Node, Output, Plan, server::HELD_MAX};
+use crate::{
+    Control, Fact, Gateway, Listeners, Node, Output, Plan, Transaction,
+    call::Call,
+    server::HELD_MAX,
+    tables::{TABLES_MAX, Tables},
+};
 use axum::{Router, body::Bytes};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -16,13 +21,17 @@ use std::{
     },
     time::Duration,
 };
+use sundog_faults::{Diversion, DiversionStep};
 use sundog_net::{capped::Capped, client::Client};
 use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 use tokio::runtime::Runtime;
 
-struct NoControl;
+/// What the nodes were told, in order: each diversion, and `None` for each transaction.
+type Log = Arc<Mutex<Vec<Option<DiversionStep>>>>;
 
-impl Control for NoControl {
+struct MockControl(Log);
+
+impl Control for MockControl {
     fn order(&self, line: &str) -> anyhow::Result<()> {
         anyhow::bail!("unexpected order: {line}")
     }
@@ -30,36 +39,43 @@ impl Control for NoControl {
     fn undo(&self, line: &str) -> anyhow::Result<()> {
         self.order(line)
     }
+
+    fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()> {
+        assert_eq!(node, 0, "the primary node accepts the transaction");
+        self.0.lock().expect("not poisoned").push(Some(diversion.step));
+        Ok(())
+    }
 }
 
 /// A primary and a lagging node. A balance is the node's number, and a block passes with every look at the clock.
 struct Rig {
     gateway: Gateway,
     url: String,
-    sent: Arc<Mutex<Vec<String>>>,
+    log: Log,
     _nodes: Runtime,
 }
 
 impl Rig {
     fn new(faults: &[&str]) -> Self {
-        let (runtime, sent) = (Runtime::new().expect("a runtime"), Arc::<Mutex<Vec<String>>>::default());
+        let (runtime, log) = (Runtime::new().expect("a runtime"), Log::default());
         let height = Arc::new(AtomicU64::new(0));
         let mut nodes = Vec::new();
         for (number, lag) in [0, 9].into_iter().enumerate() {
-            let (sent, height) = (Arc::clone(&sent), Arc::clone(&height));
+            let (log, height) = (Arc::clone(&log), Arc::clone(&height));
             let respond = move |body: Bytes| async move {
                 let call: Value = serde_json::from_slice(&body).unwrap_or_default();
                 let result = match call["method"].as_str().unwrap_or_default() {
                     "getEpochInfo" => json!({"absoluteSlot": 1, "blockHeight": height.fetch_add(1, Ordering::Relaxed)}),
                     "getSlot" => json!(1),
+                    "getAccountInfo" => json!({"value": {"data": {"parsed": {"info": {"addresses": ["A", "B"]}}}}}),
                     "requestAirdrop" => json!("AIRDROP"),
                     "getSignatureStatuses" => json!({"value": [{"slot": 1, "confirmationStatus": "confirmed"}]}),
-                    "simulateTransaction" if call["params"][1]["minContextSlot"] == 99 => {
-                        json!({"value": {"err": "no"}})
+                    "sendTransaction" if call["params"][1]["minContextSlot"] == 99 => {
+                        return json!({"id": call["id"], "error": {"code": -32016, "message": "no"}}).to_string();
                     }
                     "sendTransaction" => {
-                        sent.lock().expect("not poisoned").push(call["params"][0].to_string());
-                        json!("FROM-NODE")
+                        log.lock().expect("not poisoned").push(None);
+                        json!(Call::parse_all(&body)[0].transaction().map(|transaction| transaction.signature))
                     }
                     _ => json!({"context": {"slot": 1}, "value": {"node": number}}),
                 };
@@ -75,8 +91,9 @@ impl Rig {
         let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), 0, None).expect("free ports");
         let url = listeners.rpc_url();
         let plan = Plan::Exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect());
-        let gateway = Gateway::start(listeners, nodes, Box::new(NoControl), plan, Output::Record).expect("it starts");
-        Self { gateway, url, sent, _nodes: runtime }
+        let control = Box::new(MockControl(Arc::clone(&log)));
+        let gateway = Gateway::start(listeners, nodes, control, plan, Output::Record).expect("it starts");
+        Self { gateway, url, log, _nodes: runtime }
     }
 
     fn call(&self, method: &str, params: &Value) -> Option<Value> {
@@ -93,8 +110,8 @@ impl Rig {
         response
     }
 
-    fn sent(&self) -> usize {
-        self.sent.lock().expect("not poisoned").len()
+    fn take_log(&self) -> Vec<Option<DiversionStep>> {
+        std::mem::take(&mut self.log.lock().expect("not poisoned"))
     }
 }
 
@@ -134,13 +151,16 @@ fn each_read_meets_its_own_fault_and_no_other() {
 fn transactions_are_dropped_delayed_or_sent_without_a_response() {
     let rig = Rig::new(&["drop@sendTransaction:1", "lost-response@sendTransaction:2", "delay-3@sendTransaction:3"]);
     let (dropped, signature) = transaction(1, None);
-    assert_eq!((rig.call("sendTransaction", &dropped), rig.sent()), (Some(signature.into()), 0));
-    assert_eq!((rig.call("sendTransaction", &dropped), rig.sent()), (Some("FROM-NODE".into()), 1));
-    assert_eq!((rig.call("sendTransaction", &transaction(2, None).0), rig.sent()), (None, 2));
+    for expected in [vec![Some(DiversionStep::Lose), None], vec![None]] {
+        assert_eq!((rig.call("sendTransaction", &dropped), rig.take_log()), (Some(signature.clone().into()), expected));
+    }
+    assert_eq!((rig.call("sendTransaction", &transaction(2, None).0), rig.take_log()), (None, vec![None]));
     let ((delayed, signature), clock) = (transaction(3, Some(5)), &rig.gateway.shared.clock);
     let due = clock.deadline(3);
     assert_eq!(rig.call("sendTransaction", &delayed), Some(signature.into()));
-    assert!(clock.wait_until(1_000, || rig.sent() == 3) && clock.height() >= due);
+    assert!(
+        clock.wait_until(1_000, || rig.take_log().contains(&Some(DiversionStep::Deliver))) && clock.height() >= due
+    );
 
     let mut intents = Vec::new();
     for (_, fact) in rig.gateway.finish().facts() {
@@ -153,12 +173,34 @@ fn transactions_are_dropped_delayed_or_sent_without_a_response() {
 }
 
 #[test]
-fn a_transaction_that_fails_preflight_is_not_accepted_by_a_fault() {
+fn a_transaction_that_the_node_refuses_meets_no_fault() {
     let rig = Rig::new(&["drop@sendTransaction:1"]);
     let (mut params, _) = transaction(1, None);
     params[1]["minContextSlot"] = 99.into();
-    assert_eq!(rig.call("sendTransaction", &params), Some("FROM-NODE".into()));
+    assert_eq!(rig.call("sendTransaction", &params), None);
+    assert_eq!(rig.take_log(), [Some(DiversionStep::Lose), Some(DiversionStep::Cancel)]);
     assert_eq!(rig.gateway.finish().faults(), []);
+}
+
+#[test]
+fn writes_through_any_number_of_lookup_tables_are_resolved() {
+    let (rig, mut tables) = (Rig::new(&[]), Tables::default());
+    let lookups = (0..=TABLES_MAX).map(|table| (table.to_string(), vec![1, 200])).collect();
+    let mut transaction = Transaction { signature: String::new(), intent: 0, writes: Vec::new(), lookups };
+    tables.resolve(&rig.gateway.shared.pool, &mut transaction);
+    assert_eq!(transaction.writes, vec!["B"; TABLES_MAX + 1]);
+}
+
+#[test]
+fn unsigned_transactions_count_as_different_ones() {
+    let name = |blockhash| {
+        let encoded = transaction(blockhash, None).0[0].as_str().expect("text").to_owned();
+        let mut bytes = BASE64_STANDARD.decode(encoded).expect("base64");
+        bytes[1..65].fill(0);
+        let params = vec![bs58::encode(bytes).into_string().into()];
+        Call { id: Value::Null, method: "sendTransaction".into(), params }.transaction().expect("valid").signature
+    };
+    assert!(name(1) == name(1) && name(1) != name(2));
 }
 
 #[test]

@@ -45,8 +45,8 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::Stale if detail.is_empty() => format!("that node was {length} slots behind"),
         Kind::Stale => format!("that node was {length} slots behind; a current one said {detail}"),
         Kind::Disconnect => format!("nothing was delivered for {length} blocks"),
-        Kind::Drop => "this send reached no leader".to_owned(),
-        Kind::Delay => format!("this send reached a leader {length} blocks later"),
+        Kind::Drop => "this send and the node's retries reached no leader".to_owned(),
+        Kind::Delay => format!("the node forwarded it, and it took {length} blocks to reach a leader"),
         Kind::Congestion => {
             format!("competing bids used all compute units of account {} for up to {length} blocks", short(detail))
         }
@@ -54,9 +54,11 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::Fork => format!("the cluster abandoned that block, {detail}"),
     };
     let Some(Fact::Sent { transaction, .. }) = event.facts.first() else { return what };
+    let was_lost = matches!(fault.kind, Kind::Drop | Kind::RateLimit | Kind::BadGateway);
+    let subject = if was_lost { "another send of it" } else { "the transaction" };
     match record.landed.get(&transaction.signature) {
-        Some(landing) if landing.succeeded => format!("{what}; the transaction landed in slot {}", landing.slot),
-        Some(landing) => format!("{what}; the transaction failed in slot {}", landing.slot),
+        Some(landing) if landing.succeeded => format!("{what}; {subject} landed in slot {}", landing.slot),
+        Some(landing) => format!("{what}; {subject} failed in slot {}", landing.slot),
         None => format!("{what}; the transaction did not land"),
     }
 }

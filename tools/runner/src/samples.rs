@@ -3,7 +3,12 @@
 use sundog_gateway::{Commitment, Event, Fact, Landing, Record, Stamp, Transaction};
 
 pub fn sent(signature: &str, is_acknowledged: bool) -> Fact {
-    let transaction = Transaction { signature: signature.to_owned(), intent: 1, writes: vec!["shop".to_owned()] };
+    let transaction = Transaction {
+        signature: signature.to_owned(),
+        intent: 1,
+        writes: vec!["shop".to_owned()],
+        lookups: Vec::new(),
+    };
     Fact::Sent { transaction, is_acknowledged }
 }
 

@@ -79,6 +79,8 @@ impl History<'_> {
 struct Account<'a> {
     reads: Vec<(&'a Event, u64, Commitment)>,
     notified: Vec<u64>,
+    /// The last read or notification.
+    last_seen: Option<(&'a Event, u64, Commitment)>,
     /// From each dropped subscription to the next subscription, if there was one.
     gaps: Vec<(Stamp, Option<Stamp>)>,
 }
@@ -172,9 +174,15 @@ impl<'a> Analysis<'a> {
     fn note_account(&mut self, event: &'a Event, fact: &'a Fact) {
         match fact {
             Fact::Read { address, slot, commitment } => {
-                self.accounts.entry(address).or_default().reads.push((event, *slot, *commitment));
+                let account = self.accounts.entry(address).or_default();
+                account.reads.push((event, *slot, *commitment));
+                account.last_seen = Some((event, *slot, *commitment));
             }
-            Fact::Notified { address, slot } => self.accounts.entry(address).or_default().notified.push(*slot),
+            Fact::Notified { address, slot, commitment } => {
+                let account = self.accounts.entry(address).or_default();
+                account.notified.push(*slot);
+                account.last_seen = Some((event, *slot, *commitment));
+            }
             Fact::Unsubscribed { address } => self.accounts.entry(address).or_default().gaps.push((event.began, None)),
             Fact::Subscribed { address } => {
                 for (_, end) in &mut self.accounts.entry(address).or_default().gaps {
@@ -250,13 +258,13 @@ impl<'a> Analysis<'a> {
             return Some((Mistake::RolledBack, detail, history.first_send.began));
         }
         for (address, account) in self.written(history) {
-            if let Some((event, slot, Commitment::Processed)) = account.reads.last()
+            if let Some((event, slot, Commitment::Processed)) = &account.last_seen
                 && is_abandoned(slot)
                 && event.began > history.first_send.began
                 && history.landing.is_none_or(|landing| landing.slot > *slot)
             {
                 let detail = format!(
-                    "{} was last read in slot {slot}, which was abandoned, after {} was sent; {fate}",
+                    "{} was last seen in slot {slot}, which was abandoned, after {} was sent; {fate}",
                     short(address),
                     history.name()
                 );
@@ -359,6 +367,9 @@ mod tests {
         check(&[sent("a", true), told("a", 13, Processed), asked("a")], &[], &[]);
         check(&[sent("a", true), told("a", 12, Processed)], &[("a", 12)], &[]);
         check(&[sent("a", true), read(13, Processed)], &[("a", 12)], &[]);
+        let notified = |slot| Fact::Notified { address: "shop".into(), slot, commitment: Processed };
+        check(&[sent("a", true), notified(13)], &[], &[RolledBack]);
+        check(&[sent("a", true), notified(13), notified(14)], &[], &[]);
     }
 
     #[test]
@@ -368,7 +379,11 @@ mod tests {
         check(&gap, &[("a", 2)], &[MissedNotification]);
         check(&gap, &[("a", 4)], &[]);
         check(&[&gap[..], &[read(3, Confirmed)]].concat(), &[("a", 2)], &[]);
-        check(&[&gap[..], &[Fact::Notified { address: address(), slot: 2 }]].concat(), &[("a", 2)], &[]);
+        check(
+            &[&gap[..], &[Fact::Notified { address: address(), slot: 2, commitment: Confirmed }]].concat(),
+            &[("a", 2)],
+            &[],
+        );
     }
 
     #[test]

@@ -16,6 +16,7 @@ use std::{
     thread::JoinHandle,
     time::{Duration, Instant},
 };
+use sundog_faults::Diversion;
 use sundog_gateway::{Control, Gateway, Listeners, Node, Output, Plan, Profile};
 use sundog_net::client::Client;
 use sundog_terminal::invocation::meant;
@@ -34,6 +35,10 @@ impl Control for ControlChannel {
 
     fn undo(&self, line: &str) -> anyhow::Result<()> {
         control::ask(&self.0, &Request::Undo { line: line.to_owned() }).map(drop)
+    }
+
+    fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()> {
+        control::ask(&self.0, &Request::Divert { node, diversion }).map(drop)
     }
 }
 

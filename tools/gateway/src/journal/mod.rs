@@ -7,6 +7,7 @@ use crate::{
     call::Call,
     clock::{Clock, POLL_INTERVAL},
     pool::Pool,
+    tables::Tables,
 };
 use axum::body::Bytes;
 use reader::Reader;
@@ -53,7 +54,7 @@ pub enum Fact {
     /// It subscribed to an account or to the logs that mention it.
     Subscribed { address: String },
     /// It was notified of an account's change in a slot.
-    Notified { address: String, slot: u64 },
+    Notified { address: String, slot: u64, commitment: Commitment },
     /// The gateway dropped its subscription.
     Unsubscribed { address: String },
 }
@@ -127,6 +128,8 @@ pub(crate) struct Exchange {
     pub outcome: Outcome,
     /// What the primary node responded to the same request, if a lagging node served it.
     pub fresh: Option<Outcome>,
+    /// What the node responded, if the app did not get it.
+    pub unseen: Option<Outcome>,
     pub node: Option<usize>,
     pub fault: Option<Fault>,
     pub detail: Option<String>,
@@ -140,6 +143,7 @@ impl Exchange {
             request,
             outcome: Outcome::Lost,
             fresh: None,
+            unseen: None,
             node: None,
             fault: None,
             detail: None,
@@ -233,6 +237,12 @@ pub(crate) fn conclude(journal: &Journal, pool: &Pool, clock: &Clock, ended: Sta
     let mut record = received.blocking_recv().unwrap_or_default();
     record.ended = ended;
     record.events.sort_by_key(|event| event.began);
+    let mut tables = Tables::default();
+    for fact in record.events.iter_mut().flat_map(|event| &mut event.facts) {
+        if let Fact::Sent { transaction, .. } = fact {
+            tables.resolve(pool, transaction);
+        }
+    }
     let (height, deadline) = (clock.height() + SETTLE_BLOCKS, Instant::now() + SETTLE_WAIT);
     while look_up_landings(&mut record, pool).is_some() && has_in_flight(&record) {
         if clock.height() >= height || Instant::now() >= deadline {
@@ -278,7 +288,9 @@ fn look_up_forks(record: &mut Record, pool: &Pool) -> Option<()> {
     let confirmed = pool.client(pool.primary).slot("confirmed").ok()?;
     let mut seen = BTreeSet::new();
     for (_, fact) in record.facts() {
-        if let Fact::Told { slot, commitment, .. } | Fact::Read { slot, commitment, .. } = fact
+        if let Fact::Told { slot, commitment, .. }
+        | Fact::Read { slot, commitment, .. }
+        | Fact::Notified { slot, commitment, .. } = fact
             && *commitment == Commitment::Processed
             && *slot < confirmed
         {

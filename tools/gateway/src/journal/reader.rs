@@ -70,7 +70,7 @@ impl Reader {
         let subject = event.subject.clone()?;
         (event.method, event.response) = (shorten(message["method"].as_str()?), summarize_result(result));
         if call.method != "signatureSubscribe" {
-            event.facts.push(Fact::Notified { address: subject, slot });
+            event.facts.push(Fact::Notified { address: subject, slot, commitment });
         } else if result["value"].is_object() {
             event.facts.push(Fact::Told { signature: subject, slot, commitment });
         }
@@ -107,7 +107,12 @@ fn http_events(mut exchange: Exchange) -> Vec<Event> {
         (event.node, event.fault) = (exchange.node, exchange.fault.take());
         event.response = summarize(&exchange.outcome, &reply);
         event.detail = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json())).or(exchange.detail.take());
-        if let Some(transaction) = call.transaction() {
+        if let Some(mut transaction) = call.transaction() {
+            // With `skipSigVerify`, the node may have replaced the signature.
+            let unseen = exchange.unseen.take().map(|unseen| unseen.json());
+            if let Some(accepted) = unseen.as_ref().unwrap_or(&reply)["result"].as_str() {
+                accepted.clone_into(&mut transaction.signature);
+            }
             event.subject = Some(transaction.signature.clone());
             event.facts.push(Fact::Sent { transaction, is_acknowledged: reply["result"].is_string() });
         } else {
@@ -211,7 +216,7 @@ mod tests {
         let told = Fact::Told { signature: "S".into(), slot: 7, commitment: Commitment::Confirmed };
         assert_eq!(
             frame(&mut reader, false, &notification),
-            [Fact::Notified { address: address.clone(), slot: 7 }, told]
+            [Fact::Notified { address: address.clone(), slot: 7, commitment: Commitment::Confirmed }, told]
         );
         assert_eq!(reader.dropped(1, Stamp::default()).facts, [Fact::Unsubscribed { address }]);
         assert_eq!(frame(&mut reader, false, &notification), []);

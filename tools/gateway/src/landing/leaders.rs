@@ -1,7 +1,7 @@
 //! Makes a leader miss its window, or build a block that the cluster abandons.
 
-use super::{Control, submit};
-use crate::{pool::Pool, server::Shared};
+use super::submit;
+use crate::{call::Call, pool::Pool, server::Shared};
 use serde_json::{Value, json};
 use std::sync::{
     Arc,
@@ -20,7 +20,6 @@ const PROCESS_WAIT_BLOCKS: u32 = 24;
 const MUTE_SLOTS: u32 = 250;
 
 pub(crate) struct Leaders {
-    control: Box<dyn Control>,
     /// A client that sees ledger slots, which time travel does not change.
     ledger: Client,
     /// A validator without which the others still confirm blocks.
@@ -32,7 +31,7 @@ pub(crate) struct Leaders {
 }
 
 impl Leaders {
-    pub fn new(control: Box<dyn Control>, pool: &Pool) -> Self {
+    pub fn new(pool: &Pool) -> Self {
         let total: u128 = pool.nodes.iter().map(|node| u128::from(node.stake)).sum();
         let is_dispensable = |index: &usize| {
             let node = &pool.nodes[*index];
@@ -42,11 +41,12 @@ impl Leaders {
         let distance = |node: &usize| (5 * u128::from(pool.nodes[*node].stake)).abs_diff(total);
         let minority = (0..pool.nodes.len()).filter(is_dispensable).min_by_key(distance);
         let ledger = Client::new(&pool.nodes[pool.primary].rpc);
-        Self { control, ledger, minority, is_busy: AtomicBool::new(false), is_forked: AtomicBool::new(false) }
+        Self { ledger, minority, is_busy: AtomicBool::new(false), is_forked: AtomicBool::new(false) }
     }
 
-    pub const fn can_fork(&self) -> bool {
-        self.minority.is_some()
+    /// The node whose blocks a fork abandons, if the stakes allow one.
+    pub const fn minority(&self) -> Option<usize> {
+        self.minority
     }
 
     /// The node that is on a minority fork now.
@@ -61,21 +61,23 @@ impl Leaders {
     }
 
     /// Makes the next leader skip its slots for a while. Returns its node.
-    pub fn skip(&self, pool: &Pool, slots: u32) -> Option<usize> {
+    pub fn skip(&self, Shared { pool, control, .. }: &Shared, slots: u32) -> Option<usize> {
         if self.is_busy.load(Ordering::Relaxed) {
             return None;
         }
         let leader = self.leader_in(ORDER_SLOTS)?;
         let node = pool.nodes.iter().position(|node| node.identity == leader && node.takes_faults)?;
-        self.control.order(&format!("skip {node} --for {slots}slots")).ok()?;
+        control.order(&format!("skip {node} --for {slots}slots")).ok()?;
         Some(node)
     }
 }
 
 /// Has the minority leader process a transaction in a block that nobody else receives, and keeps it on that fork for
-/// this many blocks. Returns where it was processed, in words, or `None` if the leader had no window in time.
-pub(crate) fn fork(shared: &Arc<Shared>, params: Value, signature: &str, blocks: u32) -> Option<String> {
+/// this many blocks. Returns where it was processed, in words, or `None` if the transaction fails preflight or the
+/// leader had no window in time.
+pub(crate) fn fork(shared: &Arc<Shared>, call: &Call, signature: &str, blocks: u32) -> Option<String> {
     let node = shared.leaders.minority?;
+    let params = preflight(&shared.pool, call)?;
     if shared.leaders.is_busy.swap(true, Ordering::Relaxed) {
         return None;
     }
@@ -83,6 +85,27 @@ pub(crate) fn fork(shared: &Arc<Shared>, params: Value, signature: &str, blocks:
     let slot = fork.begin(params, signature)?;
     tokio::task::spawn_blocking(move || fork.shared.clock.wait_until(blocks, || false).then_some(fork));
     Some(format!("slot {slot} of node-{node}"))
+}
+
+/// Checks a `sendTransaction` call as a node would, without sending it. Returns the parameters that send it later, or
+/// `None` if the node would refuse it, so that the app gets the node's own error.
+fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
+    if call.option("skipPreflight") != true {
+        let config = json!({
+            "encoding": call.option("encoding"),
+            "commitment": call.commitment().name(),
+            "minContextSlot": call.option("minContextSlot"),
+            "sigVerify": call.option("skipSigVerify") != true,
+        });
+        let simulated = pool.client(pool.primary).call("simulateTransaction", &json!([call.param(0), config])).ok()?;
+        if !simulated["value"]["err"].is_null() {
+            return None;
+        }
+    }
+    let mut config = call.param(1).as_object().cloned().unwrap_or_default();
+    config.insert("skipPreflight".to_owned(), true.into());
+    config.remove("minContextSlot");
+    Some(json!([call.param(0), config]))
 }
 
 /// A fork of one leader. Dropping it brings the leader back.
@@ -97,14 +120,14 @@ impl Fork {
     }
 
     fn begin(&self, mut params: Value, signature: &str) -> Option<u64> {
-        let (Shared { pool, clock, leaders, .. }, node) = (&*self.shared, self.node);
+        let (Shared { pool, clock, control, leaders, .. }, node) = (&*self.shared, self.node);
         let [withhold, partition] = self.orders();
         let leads_in = |slots| leaders.leader_in(slots).as_ref() == Some(&pool.nodes[node].identity);
         clock.wait_until(WINDOW_WAIT_BLOCKS, || leads_in(ORDER_SLOTS + WINDOW_SLOTS)).then_some(())?;
         // Under Alpenglow, a leader that is cut off cannot start its window, so at first it only stops sending.
-        leaders.control.order(&withhold).ok()?;
+        control.order(&withhold).ok()?;
         let mute = format!("link {node} all --one-way --block --protocol transactions --for {MUTE_SLOTS}slots");
-        leaders.control.order(&mute).ok()?;
+        control.order(&mute).ok()?;
         // A node keeps a transaction only if it is one of the next leaders.
         clock.wait_until(WINDOW_WAIT_BLOCKS, || leads_in(WINDOW_SLOTS)).then_some(())?;
         params[1]["maxRetries"] = 0.into();
@@ -115,7 +138,7 @@ impl Fork {
             slot.is_some()
         });
         let slot = slot?;
-        leaders.control.order(&partition).ok()?;
+        control.order(&partition).ok()?;
         leaders.is_forked.store(true, Ordering::Relaxed);
         Some(slot)
     }
@@ -127,7 +150,7 @@ impl Drop for Fork {
         leaders.is_forked.store(false, Ordering::Relaxed);
         for order in self.orders().iter().rev() {
             // This fails only if the cluster has ended.
-            let _ = leaders.control.undo(order);
+            let _ = self.shared.control.undo(order);
         }
         leaders.is_busy.store(false, Ordering::Relaxed);
     }

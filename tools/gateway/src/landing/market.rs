@@ -18,8 +18,11 @@ use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 /// What a bid pays per compute unit, in micro-lamports. Leaders rank by the whole fee, so at a lower price the base fee
 /// would decide, and paying the reported price would not be enough.
 const PRICE: u64 = 2_000_000;
-/// Bids that wait for a block, so that every leader holds one that has not landed.
-const BACKLOG: usize = 12;
+/// Bids that wait for a block. One block without a bid lets a cheap transaction in, so every leader must hold enough of
+/// them to outlast a stall of the gateway on a busy machine.
+const BACKLOG_MAX: u64 = 40;
+/// The backlog shrinks to this as the congestion nears its end.
+const BACKLOG_MIN: u64 = 8;
 /// The most accounts that a bid writes. Each one lowers its rank.
 const ACCOUNTS_MAX: usize = 4;
 /// The longest wait for the bidder's funds or its first bid, in blocks.
@@ -138,7 +141,8 @@ impl Bidder {
         let latest =
             pool.client(pool.primary).call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
         let blockhash = latest["value"]["blockhash"].as_str()?.parse().ok()?;
-        while self.waiting.len() < BACKLOG {
+        let blocks_left = self.shared.market.end_height().saturating_sub(self.shared.clock.height());
+        while (self.waiting.len() as u64) < blocks_left.clamp(BACKLOG_MIN, BACKLOG_MAX) {
             self.bids += 1;
             let bid = BASE64_STANDARD.encode(bid(&self.key, &self.keys, self.units, self.bids, blockhash));
             let params = json!([bid, {"encoding": "base64", "skipPreflight": true}]);

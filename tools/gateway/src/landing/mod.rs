@@ -6,8 +6,9 @@ mod market;
 pub(crate) use leaders::{Leaders, fork};
 pub(crate) use market::{Market, congest};
 
-use crate::{call::Call, fault::SEND, pool::Pool};
-use serde_json::{Value, json};
+use crate::{fault::SEND, pool::Pool, server::Shared};
+use serde_json::Value;
+use sundog_faults::{Diversion, DiversionStep};
 
 /// Gives orders to the cluster, in the words of `sundog localnet`.
 pub trait Control: Send + Sync {
@@ -15,27 +16,14 @@ pub trait Control: Send + Sync {
     fn order(&self, line: &str) -> anyhow::Result<()>;
     /// Ends what an order began.
     fn undo(&self, line: &str) -> anyhow::Result<()>;
+    /// Has a node lose or delay the copies of a transaction that it forwards. Returns once the node has the order.
+    fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()>;
 }
 
-/// Checks a `sendTransaction` call as a node would, without sending it. Returns the parameters that send it later, or
-/// `None` if the node would refuse it, so that the app gets the node's own error.
-pub(crate) fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
-    if call.option("skipPreflight") != true {
-        let config = json!({
-            "encoding": call.option("encoding"),
-            "commitment": call.commitment().name(),
-            "minContextSlot": call.option("minContextSlot"),
-            "sigVerify": call.option("skipSigVerify") != true,
-        });
-        let simulated = pool.client(pool.primary).call("simulateTransaction", &json!([call.param(0), config])).ok()?;
-        if !simulated["value"]["err"].is_null() {
-            return None;
-        }
-    }
-    let mut config = call.param(1).as_object().cloned().unwrap_or_default();
-    config.insert("skipPreflight".to_owned(), true.into());
-    config.remove("minContextSlot");
-    Some(json!([call.param(0), config]))
+/// Gives the primary node an order about one transaction. `None` if it cannot take it.
+pub(crate) fn divert(shared: &Shared, signature: &str, step: DiversionStep) -> Option<()> {
+    let diversion = Diversion { signature: signature.parse().ok()?, step };
+    shared.control.divert(shared.pool.primary, diversion).ok()
 }
 
 /// Sends a transaction through a node. Returns its signature if the node accepted it.

@@ -1,4 +1,9 @@
-//! Relays WebSockets to the primary node, and drops them.
+//! Relays WebSockets to a node, and drops them.
+//!
+//! As on a provider, one node serves a WebSocket for its whole life. If the plan has forks, that is the node which
+//! forks, so `processed` subscriptions report the abandoned block, and the others stall until the node is back.
+
+mod lead;
 
 use crate::{
     Kind,
@@ -16,6 +21,7 @@ use axum::{
 use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
+use lead::LeadLimit;
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
@@ -33,6 +39,8 @@ use tokio_tungstenite::{
 
 /// The read buffer of each side, in bytes.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
+
+type NodeSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 /// The open WebSockets.
 #[derive(Default)]
@@ -55,11 +63,9 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, seat: Arc<Seat>, mut request: R
     };
     let reopen_height = *shared.sockets.reopen_height.borrow();
     shared.clock.reach(reopen_height).await;
-    let url = shared.pool.nodes[shared.pool.primary].websocket.as_str();
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).write_buffer_size(0);
-    let Ok((node, _)) = tokio_tungstenite::connect_async_with_config(url, Some(config), true).await else {
-        return refusal(StatusCode::BAD_GATEWAY);
-    };
+    let Some((number, node)) = connect(&shared, config).await else { return refusal(StatusCode::BAD_GATEWAY) };
+    let lead = (number != shared.pool.primary).then(LeadLimit::default);
     let (upgraded, mut dropped) = (hyper::upgrade::on(&mut request), shared.sockets.reopen_height.subscribe());
     tokio::spawn(async move {
         let Ok(upgraded) = upgraded.await else { return };
@@ -68,7 +74,7 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, seat: Arc<Seat>, mut request: R
         let config = config.max_message_size(Some(REQUEST_BYTES_MAX)).max_frame_size(Some(REQUEST_BYTES_MAX));
         let app = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
         let socket = shared.sockets.opened.fetch_add(1, Ordering::Relaxed);
-        let mut relay = SocketRelay { shared: Arc::clone(&shared), socket, app, node };
+        let mut relay = SocketRelay { shared: Arc::clone(&shared), socket, app, node, lead };
         let is_dropped = tokio::select! {
             biased;
             _ = dropped.changed() => true,
@@ -82,12 +88,26 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, seat: Arc<Seat>, mut request: R
     response
 }
 
+/// Opens the other end of a new WebSocket. Returns its node too.
+async fn connect(shared: &Shared, config: WebSocketConfig) -> Option<(usize, NodeSocket)> {
+    let forking = shared.leaders.minority().filter(|_| shared.plan.kinds().contains(&Kind::Fork));
+    for number in forking.into_iter().chain([shared.pool.primary]) {
+        let url = shared.pool.nodes[number].websocket.as_str();
+        if let Ok((socket, _)) = tokio_tungstenite::connect_async_with_config(url, Some(config), true).await {
+            return Some((number, socket));
+        }
+    }
+    None
+}
+
 /// Both ends of one WebSocket. A message is read only after the one before was written, so nothing queues here.
 struct SocketRelay {
     shared: Arc<Shared>,
     socket: u64,
     app: WebSocketStream<TokioIo<Upgraded>>,
-    node: WebSocketStream<MaybeTlsStream<TcpStream>>,
+    node: NodeSocket,
+    /// `None` if the node is the primary one.
+    lead: Option<LeadLimit>,
 }
 
 impl SocketRelay {
@@ -117,6 +137,9 @@ impl SocketRelay {
         let (shared, text) = (Arc::clone(&self.shared), message.clone().into_data());
         let calls = if shared.is_calm { Vec::new() } else { Call::parse_all(&text) };
         let subscription = calls.first().filter(|call| call.method.ends_with("Subscribe"));
+        if let Some((lead, call)) = self.lead.as_mut().zip(subscription) {
+            lead.note_subscribe(call);
+        }
         let fault = subscription.and_then(|call| shared.fault_for(call, None));
         let fault = fault.filter(|fault| fault.kind == Kind::Disconnect);
         let outage = fault.as_ref().map(|fault| fault.length);
@@ -134,6 +157,9 @@ impl SocketRelay {
 
     async fn relay_response(&mut self, message: Message) -> Option<()> {
         let text: Bytes = message.clone().into_data();
+        if let Some(lead) = &mut self.lead {
+            lead.admit(&self.shared, &text).await;
+        }
         let at = self.shared.clock.stamp();
         // The app may exit as soon as it has the message, so the journal comes first.
         if text.len() <= RECORDED_BYTES_MAX {

@@ -1,0 +1,37 @@
+//! Finds the accounts that a transaction writes through address lookup tables.
+
+use crate::{Transaction, pool::Pool};
+use serde_json::json;
+use sundog_types::bounded::{BoundedMap, Evict};
+
+/// Tables that are remembered. A forgotten one is fetched again.
+pub(crate) const TABLES_MAX: usize = 256;
+
+/// Tables as the primary node has them. Tables only grow, so a later copy resolves earlier transactions.
+pub(crate) struct Tables(BoundedMap<String, Vec<String>>);
+
+impl Default for Tables {
+    fn default() -> Self {
+        Self(BoundedMap::new(TABLES_MAX, Evict::Lowest))
+    }
+}
+
+impl Tables {
+    /// Adds a transaction's looked-up accounts to its writes. Those of a closed table are left out. This blocks.
+    pub fn resolve(&mut self, pool: &Pool, transaction: &mut Transaction) {
+        for (table, indexes) in std::mem::take(&mut transaction.lookups) {
+            let addresses = self.0.remove(&table).or_else(|| fetch(pool, &table)).unwrap_or_default();
+            for index in indexes {
+                transaction.writes.extend(addresses.get(usize::from(index)).cloned());
+            }
+            self.0.insert(table, addresses);
+        }
+    }
+}
+
+fn fetch(pool: &Pool, table: &str) -> Option<Vec<String>> {
+    let params = json!([table, {"commitment": "confirmed", "encoding": "jsonParsed"}]);
+    let account = pool.client(pool.primary).call("getAccountInfo", &params).ok()?;
+    let addresses = account["value"]["data"]["parsed"]["info"]["addresses"].as_array()?;
+    Some(addresses.iter().filter_map(|address| address.as_str().map(str::to_owned)).collect())
+}

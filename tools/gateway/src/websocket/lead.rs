@@ -1,0 +1,90 @@
+//! Keeps a WebSocket's node from running ahead of the primary node.
+//!
+//! An app that is notified of a slot by one node and then reads from another would get stale data. That is the job of
+//! the `stale` fault, and must not happen by chance.
+
+use crate::{Commitment, call::Call, server::Shared};
+use serde_json::Value;
+use std::sync::Arc;
+use sundog_types::bounded::{BoundedMap, Evict};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Subscriptions of one WebSocket whose commitment is remembered. A forgotten one counts as `processed`.
+const SUBSCRIPTIONS_MAX: usize = 1_024;
+/// The longest wait for the primary node, in blocks.
+const WAIT_BLOCKS: u32 = 8;
+
+pub(super) struct LeadLimit {
+    /// Subscribe calls without a response, by a hash of their id.
+    requested: BoundedMap<u64, Commitment>,
+    subscriptions: BoundedMap<u64, Commitment>,
+    /// The slot that the primary node is known to have reached at each commitment.
+    reached: [u64; 3],
+}
+
+impl Default for LeadLimit {
+    fn default() -> Self {
+        let empty = || BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest);
+        Self { requested: empty(), subscriptions: empty(), reached: [0; 3] }
+    }
+}
+
+fn key(id: &Value) -> u64 {
+    xxh3_64(id.to_string().as_bytes())
+}
+
+impl LeadLimit {
+    pub fn note_subscribe(&mut self, call: &Call) {
+        self.requested.insert(key(&call.id), call.commitment());
+    }
+
+    /// Waits until the primary node has the slot that a message from the WebSocket's node is about.
+    pub async fn admit(&mut self, shared: &Arc<Shared>, text: &[u8]) {
+        let Some((commitment, slot)) = self.subject(text) else { return };
+        let reached = &mut self.reached[commitment as usize];
+        if slot <= *reached {
+            return;
+        }
+        *reached = slot;
+        let wait = move |shared: &Arc<Shared>| {
+            let primary = shared.pool.client(shared.pool.primary);
+            shared.clock.wait_until(WAIT_BLOCKS, || primary.slot(commitment.name()).ok().is_none_or(|at| at >= slot))
+        };
+        shared.blocking(wait).await;
+    }
+
+    /// The commitment and slot of the state that a message reports, if any.
+    fn subject(&mut self, text: &[u8]) -> Option<(Commitment, u64)> {
+        let message: Value = serde_json::from_slice(text).ok()?;
+        if let Some(commitment) = message.get("id").and_then(|id| self.requested.remove(&key(id))) {
+            self.subscriptions.insert(message["result"].as_u64()?, commitment);
+        }
+        let (params, result) = (&message["params"], &message["params"]["result"]);
+        let slot = result["context"]["slot"].as_u64().filter(|_| result["value"] != "receivedSignature")?;
+        let commitment = self.subscriptions.get(&params["subscription"].as_u64()?).copied();
+        Some((commitment.unwrap_or(Commitment::Processed), slot))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_notification_has_the_commitment_of_its_subscription_unless_that_was_forgotten() {
+        let mut limit = LeadLimit::default();
+        for id in 0..=SUBSCRIPTIONS_MAX {
+            let params = vec!["S".into(), json!({"commitment": "confirmed"})];
+            limit.note_subscribe(&Call { id: id.into(), method: "signatureSubscribe".to_owned(), params });
+            assert_eq!(limit.subject(json!({"id": id, "result": id}).to_string().as_bytes()), None);
+        }
+        let mut subject = |subscription: usize, value: Value| {
+            let result = json!({"context": {"slot": 7}, "value": value});
+            limit.subject(json!({"params": {"subscription": subscription, "result": result}}).to_string().as_bytes())
+        };
+        assert_eq!(subject(1, json!({"err": null})), Some((Commitment::Confirmed, 7)));
+        assert_eq!(subject(0, json!({"err": null})), Some((Commitment::Processed, 7)));
+        assert_eq!(subject(1, "receivedSignature".into()), None);
+    }
+}

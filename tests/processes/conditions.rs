@@ -1,9 +1,16 @@
 //! `sundog test` from end to end. The app is this test binary, so nothing else needs to be installed.
 
-use crate::program::{program, run};
-use serde_json::json;
+use crate::program::{program, run, until};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use solana_transaction::Transaction;
 use std::process::Command;
 use sundog_net::client::Client;
+use sundog_platform::kernel::process::{Signal, is_running, signal};
+use sundog_storage::files::{read_keypair, write_keypair};
+use sundog_types::transaction::encode_transaction;
 
 const NAME: &str = "conditions::a_failure_under_conditions_is_reduced_reported_and_repeated";
 const IS_APP: &str = "CONDITIONS_TEST_IS_APP";
@@ -58,4 +65,78 @@ fn tests_that_fail_without_faults_exit_with_code_2() {
         run(&["test", "--validators", "1", "--fast", "--", "sh", "-c", "echo broken; exit 7"].map(str::to_owned));
     assert_eq!(ended.status.code(), Some(2), "{}", ended.stderr);
     assert!(ended.stdout.contains("exit code 7\n  | broken") && !ended.stdout.contains("seed 0"), "{}", ended.stdout);
+}
+
+/// An app whose first two transactions are dropped, and whose third is delayed by 40 blocks.
+fn diverted_app() {
+    let client = Client::new(&std::env::var("SOLANA_RPC_URL").expect("the runner sets it"));
+    let landed = |signature: &Value| {
+        let status = client.call("getSignatureStatuses", &json!([[signature]])).expect("a status")["value"][0].take();
+        status["slot"].as_u64().filter(|_| status["confirmationStatus"] != "processed")
+    };
+    let payer = Keypair::new();
+    let airdrop = client.call("requestAirdrop", &json!([payer.pubkey().to_string(), 10_u64 << 30])).expect("funds");
+    until("the airdrop lands", || landed(&airdrop).is_some());
+    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).expect("a blockhash");
+    let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok()).expect("a hash");
+    let send = |lamports, retries: Option<u64>| {
+        let transfer = [solana_system_interface::instruction::transfer(&payer.pubkey(), &payer.pubkey(), lamports)];
+        let signed = Transaction::new_signed_with_payer(&transfer, Some(&payer.pubkey()), &[&payer], blockhash);
+        let config = json!({"encoding": "base64", "skipPreflight": true, "maxRetries": retries});
+        let encoded = BASE64_STANDARD.encode(encode_transaction(&signed.into()));
+        client.call("sendTransaction", &json!([encoded, config])).expect("it is accepted")
+    };
+
+    let (retried, sent_once, delayed) = (send(1, None), send(2, Some(0)), send(3, None));
+    until("the delayed transaction lands", || landed(&delayed).is_some());
+    // The gateway's clock can be a few blocks behind.
+    assert!(landed(&delayed) > landed(&airdrop).map(|slot| slot + 20));
+    assert_eq!([landed(&retried), landed(&sent_once)], [None, None], "the node's own retries are lost too");
+    until("the app's resends land", || landed(&send(1, None)).and(landed(&send(2, Some(0)))).is_some());
+}
+
+#[test]
+fn a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_dropped_one() {
+    if std::env::var_os(IS_APP).is_some() {
+        return diverted_app();
+    }
+    let name = "conditions::a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_dropped_one";
+    let faults = "drop@sendTransaction:1,drop@sendTransaction:2,delay-40@sendTransaction:3";
+    let mut test = Command::new(program());
+    test.args(["test", "--validators", "2", "--inject", faults, "--"]).arg(std::env::current_exe().expect("a file"));
+    let output = test.args(["--exact", name]).env(IS_APP, "1").output().expect("it starts");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+}
+
+#[test]
+fn an_anchor_workspace_gets_its_wallet_and_ctrl_c_leaves_no_process_or_directory() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (root, temporary) = (directory.path(), directory.path().join("tmp"));
+    std::fs::create_dir(&temporary).expect("a directory");
+    let wallet = Keypair::new();
+    write_keypair(&root.join("wallet.json"), &wallet, false).expect("written");
+    std::fs::write(root.join("Anchor.toml"), "[provider]\nwallet = 'wallet.json'").expect("written");
+    let script = r#"trap 'touch cleaned; exit' INT
+        sleep 9999 & echo "$! $ANCHOR_PROVIDER_URL $ANCHOR_WALLET" >part; mv part started; wait"#;
+    let mut test = Command::new(program());
+    test.args(["test", "--validators", "1", "--fast", "--", "sh", "-c", script]).current_dir(root);
+    let mut runner = test.env("TMPDIR", &temporary).env_remove("ANCHOR_WALLET").spawn().expect("it starts");
+    until("the app starts", || root.join("started").exists());
+
+    let started = std::fs::read_to_string(root.join("started")).expect("written");
+    let [sleeper, url, path] = started.trim().splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{started}") };
+    let params = json!([wallet.pubkey().to_string(), {"commitment": "confirmed"}]);
+    let balance = Client::new(url).call("getBalance", &params);
+    let localnet = std::fs::read_dir(&temporary).expect("a directory").flatten().next().expect("a localnet").path();
+    let cluster: Value =
+        serde_json::from_slice(&std::fs::read(localnet.join("cluster.json")).expect("a file")).expect("JSON");
+    signal(runner.id(), Signal::INT).expect("it runs");
+
+    assert_eq!(runner.wait().expect("it ends").code(), Some(130));
+    assert!(balance.expect("a balance")["value"].as_u64() > Some(0));
+    assert_eq!(read_keypair(&root.join(path)).expect("the wallet").pubkey(), wallet.pubkey());
+    for pid in [sleeper.parse().expect("a process id"), cluster["nodes"][0]["pid"].as_u64().expect("it ran") as u32] {
+        until("the process ends", || !is_running(pid));
+    }
+    assert!(!localnet.exists() && root.join("cleaned").exists());
 }

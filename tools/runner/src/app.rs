@@ -3,7 +3,7 @@
 use anyhow::{Context as _, bail};
 use std::{
     fs::File,
-    io::{Read as _, Seek as _, SeekFrom},
+    io::{Read as _, Seek as _, SeekFrom, Write as _},
     os::unix::process::CommandExt as _,
     path::Path,
     process::{Child, Command, ExitStatus, Stdio},
@@ -15,6 +15,9 @@ use sundog_terminal::invocation::meant;
 /// How much of the end of the app's output is kept.
 const OUTPUT_BYTES_MAX: u64 = 16 * 1024;
 
+/// How long an interrupted app may take to clean up before it is killed.
+const CLEANUP_WAIT: Duration = Duration::from_secs(5);
+
 /// How the app ended.
 pub(crate) struct Ending {
     /// Why it failed. `None` if it passed.
@@ -25,14 +28,22 @@ pub(crate) struct Ending {
 
 /// A process group that is killed when this is dropped, or when this process dies in any way.
 ///
-/// Its leader is a shell that waits for the end of a pipe.
+/// Its leader is a shell that reads a pipe: a line interrupts the group, and the end kills it.
 struct Group(Child);
 
 impl Group {
     fn start() -> std::io::Result<Self> {
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", "read -r _; kill -s KILL 0"]).process_group(0);
+        shell.args(["-c", "trap '' INT; while read -r _; do kill -s INT 0; done; kill -s KILL 0"]).process_group(0);
         shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Self)
+    }
+
+    /// Does what Ctrl-C does in a terminal.
+    fn interrupt(&mut self) {
+        if let Some(pipe) = &mut self.0.stdin {
+            // If this fails, the group is killed a little later anyway.
+            let _ = pipe.write_all(b"\n");
+        }
     }
 }
 
@@ -52,7 +63,7 @@ pub(crate) fn run(
 ) -> anyhow::Result<Ending> {
     let (program, arguments) = words.split_first().context("there is no command")?;
     let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
-    let group = Group::start().context("cannot start /bin/sh")?;
+    let mut group = Group::start().context("cannot start /bin/sh")?;
     let mut command = Command::new(program);
     command.args(arguments).envs(environment.iter().cloned()).current_dir(meant(Path::new(".")));
     command.process_group(i32::try_from(group.0.id())?);
@@ -60,10 +71,12 @@ pub(crate) fn run(
     let mut child = command.spawn().with_context(|| format!("cannot run `{program}`; check the command after `--`"))?;
 
     let deadline = Instant::now() + limit;
-    let mut status = None;
-    while status.is_none() && Instant::now() < deadline && !interrupt.is_asked() {
-        std::thread::sleep(Duration::from_millis(10));
-        status = child.try_wait()?;
+    let status = wait(&mut child, || Instant::now() >= deadline || interrupt.is_asked())?;
+    if status.is_none() {
+        // Only the test runner can stop what it started in other groups, such as a browser or a dev server.
+        group.interrupt();
+        let deadline = Instant::now() + CLEANUP_WAIT;
+        wait(&mut child, || Instant::now() >= deadline)?;
     }
     drop(group);
     // It may have left the group.
@@ -77,6 +90,17 @@ pub(crate) fn run(
         Some(status) => failure_of(status),
     };
     Ok(Ending { failure, output: tail(&mut log)? })
+}
+
+/// Waits for a process to exit. `None` if `gives_up` says so first.
+fn wait(child: &mut Child, gives_up: impl Fn() -> bool) -> std::io::Result<Option<ExitStatus>> {
+    while !gives_up() {
+        std::thread::sleep(Duration::from_millis(10));
+        if let Some(status) = child.try_wait()? {
+            return Ok(Some(status));
+        }
+    }
+    Ok(None)
 }
 
 fn failure_of(status: ExitStatus) -> Option<String> {

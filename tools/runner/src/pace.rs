@@ -2,8 +2,9 @@
 //! faults that no seed explains.
 
 use serde_json::json;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use sundog_cluster::{Cluster, Interrupt};
+use sundog_gateway::{Fault, Kind};
 use sundog_net::client::Client;
 use sundog_terminal::tell;
 
@@ -39,29 +40,74 @@ impl Pace {
     }
 
     fn note(&mut self, blocks: u64) -> bool {
-        let Some(slot_ms) = self.slot_ms.filter(|ms| blocks < BLOCKS_MIN && *ms < LONGEST_SLOT_MS) else {
-            self.is_settled = true;
-            return true;
-        };
+        let is_accepted = blocks >= BLOCKS_MIN || !self.slow_down();
+        self.is_settled |= is_accepted;
+        is_accepted
+    }
+
+    /// Whether a failed run must be repeated with longer slots, because the machine became too busy during it: the
+    /// cluster made fewer than half of the blocks that its faults allowed.
+    pub fn rejects(&mut self, Progress { blocks, time }: Progress, faults: &[Fault]) -> bool {
+        let Some(slot_ms) = self.slot_ms else { return false };
+        let mut expected = time.as_millis() as u64 / slot_ms;
+        for fault in faults.iter().filter(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork)) {
+            expected = expected.saturating_sub(fault.length.into());
+        }
+        expected >= WATCHED_SLOTS && 2 * blocks < expected && self.slow_down()
+    }
+
+    /// Doubles the slot time, if it can grow.
+    fn slow_down(&mut self) -> bool {
+        let Some(slot_ms) = self.slot_ms.filter(|ms| *ms < LONGEST_SLOT_MS) else { return false };
         tell(format_args!("this machine does not keep up with {slot_ms} ms slots; trying {} ms", 2 * slot_ms));
         self.slot_ms = Some(2 * slot_ms);
         self.is_settled = 2 * slot_ms >= LONGEST_SLOT_MS;
-        false
+        true
     }
+}
+
+/// How many blocks were confirmed in some time.
+#[derive(Clone, Copy)]
+pub(crate) struct Progress {
+    blocks: u64,
+    time: Duration,
+}
+
+/// Measures a cluster's progress from now on.
+pub(crate) struct Meter {
+    client: Client,
+    started: Instant,
+    first_height: Option<u64>,
+}
+
+impl Meter {
+    pub fn start(cluster: &Cluster) -> Self {
+        let client = Client::new(&cluster.nodes[0].rpc);
+        Self { first_height: height(&client), started: Instant::now(), client }
+    }
+
+    /// A node that does not respond has made no progress.
+    pub fn read(&self) -> Progress {
+        let time = self.started.elapsed();
+        let heights = height(&self.client).zip(self.first_height);
+        Progress { blocks: heights.map_or(0, |(last, first)| last.saturating_sub(first)), time }
+    }
+}
+
+fn height(client: &Client) -> Option<u64> {
+    client.call_as("getBlockHeight", &json!([{"commitment": "confirmed"}])).ok()
 }
 
 /// How many blocks are confirmed in the time of [`WATCHED_SLOTS`].
 fn count_blocks(cluster: &Cluster, slot_ms: u64, interrupt: &Interrupt) -> u64 {
-    let client = Client::new(&cluster.nodes[0].rpc);
-    let height = || client.call_as::<u64>("getBlockHeight", &json!([{"commitment": "confirmed"}])).ok();
-    let first = height();
+    let meter = Meter::start(cluster);
     for _ in 0..WATCHED_SLOTS {
         if interrupt.is_asked() {
             return WATCHED_SLOTS;
         }
         std::thread::sleep(Duration::from_millis(slot_ms));
     }
-    height().zip(first).map_or(0, |(last, first)| last.saturating_sub(first))
+    meter.read().blocks
 }
 
 #[cfg(test)]
@@ -76,5 +122,16 @@ mod tests {
         let mut starved = Pace::new(false);
         assert_eq!([0; 4].map(|blocks| starved.note(blocks)), [false, false, false, true]);
         assert_eq!(Pace::new(true).flag(), None);
+    }
+
+    #[test]
+    fn a_run_is_rejected_if_it_lacks_blocks_that_no_fault_explains() {
+        let in_100_slots = |blocks| Progress { blocks, time: Duration::from_millis(100 * SHORTEST_SLOT_MS) };
+        let skip = ["skip-48@sendTransaction:1".parse().expect("a fault")];
+        let mut pace = Pace::new(false);
+        assert!(!pace.rejects(in_100_slots(50), &[]) && !pace.rejects(in_100_slots(30), &skip));
+        assert!(pace.rejects(in_100_slots(30), &[]));
+        assert_eq!(pace.flag().as_deref(), Some("--slot-ms=100"));
+        assert!(!Pace::new(true).rejects(in_100_slots(0), &[]));
     }
 }

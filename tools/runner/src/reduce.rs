@@ -1,7 +1,7 @@
 //! Finds the fewest faults that still fail. A run takes seconds, so likely causes are tried before a search.
 
 use crate::trial::Trial;
-use sundog_gateway::{Fault, Kind};
+use sundog_gateway::{Fault, Kind, Trigger};
 
 /// How many single faults are tried before the search.
 const SUSPECTS_MAX: usize = 4;
@@ -52,6 +52,7 @@ pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Redu
 /// The likeliest single causes, best first: faults on a transaction that has a warning, and then the latest fault of
 /// each kind, because a test usually ends at its first failure.
 fn suspects(trial: &Trial) -> Vec<Fault> {
+    let faults = trial.record.faults();
     let mut suspects: Vec<Fault> = Vec::new();
     let mut events: Vec<_> = trial.record.events.iter().filter(|event| event.fault.is_some()).rev().collect();
     events.sort_by_key(|event| {
@@ -65,10 +66,23 @@ fn suspects(trial: &Trial) -> Vec<Fault> {
     });
     for fault in events.into_iter().filter_map(|event| event.fault.as_ref()) {
         if suspects.len() < SUSPECTS_MAX && suspects.iter().all(|suspect| suspect.kind != fault.kind) {
-            suspects.push(fault.clone());
+            suspects.push(without_retries(fault, &faults));
         }
     }
     suspects
+}
+
+/// Moves a fault to where its request is when no earlier call was refused. A fault on a retry cannot happen alone.
+fn without_retries(fault: &Fault, all: &[Fault]) -> Fault {
+    let mut moved = fault.clone();
+    for earlier in all.iter().rev() {
+        let is_refusal = matches!(earlier.kind, Kind::RateLimit | Kind::BadGateway);
+        let retry = Trigger { nth: earlier.trigger.nth.saturating_add(1), ..earlier.trigger.clone() };
+        if is_refusal && retry == moved.trigger {
+            moved.trigger.nth -= 1;
+        }
+    }
+    moved
 }
 
 impl Reducer<'_, '_> {
@@ -148,6 +162,13 @@ mod tests {
     #[test]
     fn the_last_fault_is_tried_first() {
         assert_eq!(reduced(&drops([32]), 99).1, 3);
+    }
+
+    #[test]
+    fn a_fault_on_a_retry_is_tried_on_the_first_attempt() {
+        let faults = ["rate-limit@getSlot:1.2", "bad-gateway@getSlot:1.3", "stale-9@getSlot:1.4"];
+        let faults: Vec<Fault> = faults.iter().map(|fault| fault.parse().expect("a fault")).collect();
+        assert_eq!(suspects(&trial(&faults, true))[0].to_string(), "stale-9@getSlot:1.2");
     }
 
     #[test]

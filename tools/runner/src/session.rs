@@ -83,7 +83,7 @@ impl<'a> Session<'a> {
     }
 
     /// Runs the app once, and prints one line about it.
-    fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
+    fn trial(&mut self, name: &str, plan: &Plan) -> anyhow::Result<Trial> {
         let is_terminal = std::io::stdout().is_terminal();
         if is_terminal {
             let _ = write!(std::io::stdout(), "{name:<8} running…\r").and_then(|()| std::io::stdout().flush());
@@ -103,7 +103,7 @@ impl<'a> Session<'a> {
 
     /// The single run of `--inject`.
     fn repeat(&mut self) -> anyhow::Result<u8> {
-        let trial = self.trial("inject", Plan::Exactly(self.args.inject.clone()))?;
+        let trial = self.trial("inject", &Plan::Exactly(self.args.inject.clone()))?;
         let happened = trial.record.faults();
         let missing: Vec<Fault> = self.args.inject.iter().filter(|fault| !happened.contains(fault)).cloned().collect();
         let mut lines = explain(&trial.record);
@@ -121,7 +121,7 @@ impl<'a> Session<'a> {
     }
 
     fn search(&mut self) -> anyhow::Result<u8> {
-        let calm = self.trial("calm", Plan::CALM)?;
+        let calm = self.trial("calm", &Plan::CALM)?;
         print_details(&calm, &warning_lines(&calm));
         self.keep(Run::of("calm", &calm, Vec::new()))?;
         if calm.failure.is_some() {
@@ -142,7 +142,7 @@ impl<'a> Session<'a> {
         let seeds = self.args.shard.map_or(self.args.seeds.clone(), |shard| shard.of(&self.args.seeds));
         for seed in seeds {
             let name = format!("seed {seed}");
-            let trial = self.trial(&name, Plan::of_seed(&self.profile, seed))?;
+            let trial = self.trial(&name, &Plan::of_seed(&self.profile, seed))?;
             let has_failed = trial.failure.is_some();
             self.keep(Run::of(&name, &trial, Vec::new()))?;
             if has_failed {
@@ -164,7 +164,7 @@ impl<'a> Session<'a> {
         let budget = Duration::from_secs(self.args.reduce_seconds);
         let mut rerun = |faults: &[Fault]| {
             let has_time = started.elapsed() < budget;
-            has_time.then(|| self.trial("  rerun", Plan::Exactly(faults.to_vec()))).transpose()
+            has_time.then(|| self.trial("  rerun", &Plan::Exactly(faults.to_vec()))).transpose()
         };
         let reduction = reduce(trial, &mut rerun)?;
         let mut lines = vec![headline(seed, first, &reduction)];

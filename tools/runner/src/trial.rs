@@ -2,7 +2,7 @@
 
 use crate::{
     TestArgs, app,
-    pace::Pace,
+    pace::{Meter, Pace, Progress},
     warnings::{self, Warning},
 };
 use std::{
@@ -43,8 +43,17 @@ impl<'a> Trials<'a> {
         Ok(Self { args, interrupt, anchor, pace: Pace::new(args.localnet.sets_slots) })
     }
 
-    /// Runs the app once.
-    pub fn run(&mut self, plan: Plan) -> anyhow::Result<Trial> {
+    /// Runs the app. A failure on a starved cluster says nothing about the app, so that run is repeated.
+    pub fn run(&mut self, plan: &Plan) -> anyhow::Result<Trial> {
+        loop {
+            let (trial, progress) = self.run_once(plan.clone())?;
+            if trial.failure.is_none() || !self.pace.rejects(progress, &trial.record.faults()) {
+                return Ok(trial);
+            }
+        }
+    }
+
+    fn run_once(&mut self, plan: Plan) -> anyhow::Result<(Trial, Progress)> {
         let (args, started) = (self.args, Instant::now());
         let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), args.rpc_port.unwrap_or(0), None)?;
         let mut environment = vec![
@@ -58,8 +67,9 @@ impl<'a> Trials<'a> {
         let localnet = self.start_localnet()?;
         let gateway = start_gateway(&localnet.layout, listeners, plan, Output::Record)?;
 
+        let meter = Meter::start(&Cluster::read(&localnet.layout.cluster())?);
         let ending = app::run(&args.command, &environment, Duration::from_secs(args.timeout), self.interrupt)?;
-        let can_fork = gateway.can_fork();
+        let (progress, can_fork) = (meter.read(), gateway.can_fork());
         let record = gateway.finish();
         // A failure must not be blamed on the app if a node crashed under it.
         for node in Cluster::read(&localnet.layout.cluster())?.nodes {
@@ -72,7 +82,8 @@ impl<'a> Trials<'a> {
         let warnings = warnings::find(&record);
         let denied = (args.deny_warnings && !warnings.is_empty()).then(|| "warnings are denied".to_owned());
         let failure = ending.failure.or(denied);
-        Ok(Trial { failure, record, warnings, output: ending.output, duration: started.elapsed(), can_fork })
+        let trial = Trial { failure, record, warnings, output: ending.output, duration: started.elapsed(), can_fork };
+        Ok((trial, progress))
     }
 
     fn start_localnet(&mut self) -> anyhow::Result<OwnLocalnet> {

@@ -35,6 +35,12 @@ describe('under production conditions', { concurrency: 2 }, () => {
     });
   }
 
+  test('a `processed` subscription reports the abandoned block', async () => {
+    const { code, said } = await inject('fork-24@sendTransaction:1', 'trust-processed/naive-websocket.mjs');
+    assert.equal(code, 1, said);
+    assert.match(said, /received 0 SOL instead of 1[^]*the cluster abandoned that block/);
+  });
+
   test('a block is abandoned under Alpenglow too', async () => {
     const { code, said } = await inject('fork-24@sendTransaction:1', 'trust-processed/naive.mjs', '--alpenglow');
     assert.equal(code, 1, said);

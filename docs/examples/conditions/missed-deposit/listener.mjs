@@ -18,12 +18,15 @@ export function listen({ shop, deposits, abortSignal }) {
   return new Promise((subscribed) => {
     (async () => {
       while (!abortSignal.aborted) {
+        // kit gives a new subscriber the result of an earlier attempt, even a failure, until that attempt is aborted.
+        const attempt = new AbortController();
         try {
           const logs = subscriptions.logsNotifications({ mentions: [shop] }, { commitment: 'confirmed' });
-          const notifications = await logs.subscribe({ abortSignal });
+          const notifications = await logs.subscribe({ abortSignal: AbortSignal.any([abortSignal, attempt.signal]) });
           subscribed();
           for await (const { value } of notifications) deposits.add(value.signature);
         } catch {
+          attempt.abort();
           await sleep(POLL_MS);
         }
       }

@@ -46,7 +46,7 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::Stale => format!("that node was {length} slots behind; a current one said {detail}"),
         Kind::Disconnect => format!("nothing was delivered for {length} blocks"),
         Kind::Drop => "this send and the node's retries reached no leader".to_owned(),
-        Kind::Delay => format!("the node forwarded it, and it took {length} blocks to reach a leader"),
+        Kind::Delay => format!("this send was held up for {length} blocks on its way to the leaders"),
         Kind::Congestion => {
             format!("competing bids used all compute units of account {} for up to {length} blocks", short(detail))
         }

@@ -165,14 +165,7 @@ impl Scheme {
                 |(key, signature): &(&Key, &Signature)| Signature::of_checksum(checksum(key, message)) == **signature;
             return signed.iter().map(holds).collect();
         }
-        let prepared = PreparedHashedMessage::new(message);
-        let points: Vec<Option<SignatureAffine>> = signed.iter().map(|(_, signature)| signature.point()).collect();
-        let all: Option<Vec<SignatureAffine>> = points.iter().copied().collect();
-        if signed.len() >= BATCH_MIN && all.is_some_and(|all| batch_holds(&prepared, signed, &all)) {
-            return vec![true; signed.len()];
-        }
-        let holds = |key: &Key, point| key.point.verify_signature_prepared(&point, &prepared).is_ok();
-        signed.iter().zip(points).map(|((key, _), point)| point.is_some_and(|point| holds(key, point))).collect()
+        holds_each_prepared(&PreparedHashedMessage::new(message), signed)
     }
 
     /// Compresses a verified signature.
@@ -199,6 +192,16 @@ impl Scheme {
         let point = SignatureAffineUnchecked::try_from(bls::SignatureCompressed(*compressed)).ok()?;
         SignatureProjective::aggregate([point].iter()).ok().map(Signature::of_point)
     }
+}
+
+pub(super) fn holds_each_prepared(prepared: &PreparedHashedMessage, signed: &[(&Key, &Signature)]) -> Vec<bool> {
+    let points: Vec<Option<SignatureAffine>> = signed.iter().map(|(_, signature)| signature.point()).collect();
+    let all: Option<Vec<SignatureAffine>> = points.iter().copied().collect();
+    if signed.len() >= BATCH_MIN && all.is_some_and(|all| batch_holds(prepared, signed, &all)) {
+        return vec![true; signed.len()];
+    }
+    let holds = |key: &Key, point| key.point.verify_signature_prepared(&point, prepared).is_ok();
+    signed.iter().zip(points).map(|((key, _), point)| point.is_some_and(|point| holds(key, point))).collect()
 }
 
 fn sum_of(keys: &[&Key]) -> Option<PopVerified<PubkeyProjective>> {

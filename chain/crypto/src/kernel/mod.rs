@@ -4,6 +4,8 @@
 //! choice, so that one machine can show what a lesser one would do.
 
 pub mod bls;
+#[doc(hidden)]
+pub mod bls_cache;
 mod cpu;
 pub mod ed25519;
 pub mod sha256;

@@ -5,6 +5,7 @@ use crate::{
     Pubkey, Signature,
     kernel::{
         bls::Scheme,
+        bls_cache::BlsCache,
         ed25519::{Check, Kernel, LANES, Table},
         sha256,
     },
@@ -46,7 +47,7 @@ pub struct Verifier {
     memory: Memory,
     /// `None` without memory, and where keys cannot have tables.
     frequent: Option<Frequent>,
-    scheme: Scheme,
+    bls: BlsCache,
     cheat_authority: Option<Pubkey>,
 }
 
@@ -82,7 +83,7 @@ impl Verifier {
             shards: (0..shards).map(|_| Mutex::new(shard())).collect(),
             memory,
             frequent,
-            scheme: Scheme::Bls,
+            bls: BlsCache::new(Scheme::Bls),
             cheat_authority: None,
         }
     }
@@ -90,7 +91,7 @@ impl Verifier {
     /// This verifier, for a cluster that signs Alpenglow's votes in another way.
     #[must_use]
     pub fn with_scheme(self, scheme: Scheme) -> Self {
-        Self { scheme, ..self }
+        Self { bls: BlsCache::new(scheme), ..self }
     }
 
     /// This verifier, for a chain whose genesis names this key as its cheat authority.
@@ -108,7 +109,14 @@ impl Verifier {
     /// How Alpenglow's votes are signed.
     #[must_use]
     pub const fn scheme(&self) -> Scheme {
-        self.scheme
+        self.bls.scheme()
+    }
+
+    /// Signs and verifies Alpenglow's votes, and remembers the valid ones.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn bls(&self) -> &BlsCache {
+        &self.bls
     }
 
     /// A verifier without a cache: for signatures that are seldom checked, and as a baseline for measurements.

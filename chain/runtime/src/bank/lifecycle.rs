@@ -37,7 +37,7 @@ use std::{
 };
 use sundog_types::{
     HardForks, Hash, Pubkey, Slot,
-    alpenglow::{BlockRef, Footer, Marker, Scheme},
+    alpenglow::{BlockRef, BlsCache, Footer, Marker, Scheme},
     block::{AccountWrite, BlockDetails, EntryOutline},
     entry::Entry,
     header::Header,
@@ -218,9 +218,15 @@ impl Bank {
     /// # Errors
     /// If the marker is invalid or out of place.
     pub fn replay_marker(&mut self, batch: &[u8], scheme: Scheme) -> Result<bool, MarkerError> {
+        self.replay_marker_cached(batch, &BlsCache::new(scheme))
+    }
+
+    /// As [`Self::replay_marker`], with the votes that a node already knows.
+    #[doc(hidden)]
+    pub fn replay_marker_cached(&mut self, batch: &[u8], bls: &BlsCache) -> Result<bool, MarkerError> {
         let Some(markers) = self.consensus.markers_mut() else { return Ok(false) };
         let Some(marker) = Marker::decode(batch)? else { return Ok(false) };
-        if let Some(footer) = markers.replay(&self.state, &self.ranks, marker, scheme)? {
+        if let Some(footer) = markers.replay(&self.state, &self.ranks, marker, bls)? {
             self.apply_footer(footer)?;
         }
         Ok(true)

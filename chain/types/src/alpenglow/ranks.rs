@@ -1,6 +1,6 @@
 //! The validators of an epoch in the order that certificates use, and the checks on certificates.
 
-use super::{Certificate, Key, Scheme, Signature, Signers, Vote};
+use super::{BlsCache, Certificate, Key, Scheme, Signature, Signers, Vote};
 use crate::{Pubkey, StakeThreshold};
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -104,11 +104,22 @@ impl Ranks {
         scheme: Scheme,
         shred_version: u16,
     ) -> Result<(), CertificateError> {
+        self.verify_cached(certificate, &BlsCache::new(scheme), shred_version)
+    }
+
+    /// As [`Self::verify`], with the votes that a node already knows.
+    #[doc(hidden)]
+    pub fn verify_cached(
+        &self,
+        certificate: &Certificate,
+        bls: &BlsCache,
+        shred_version: u16,
+    ) -> Result<(), CertificateError> {
         let Certificate { claim, signature, signers } = certificate;
         if !self.reaches(self.stake_of(signers.all()), claim.percent()) {
             return Err(CertificateError::Stake);
         }
-        self.verify_votes(claim.votes(), (signers, signature), scheme, shred_version)
+        self.verify_votes_cached(claim.votes(), (signers, signature), bls, shred_version)
     }
 
     /// Checks that some ranks cast a vote, or its fallback, whatever their stake.
@@ -122,6 +133,18 @@ impl Ranks {
         scheme: Scheme,
         shred_version: u16,
     ) -> Result<(), CertificateError> {
+        self.verify_votes_cached(votes, signed, &BlsCache::new(scheme), shred_version)
+    }
+
+    /// As [`Self::verify_votes`], with the votes that a node already knows.
+    #[doc(hidden)]
+    pub fn verify_votes_cached(
+        &self,
+        votes: (Vote, Option<Vote>),
+        signed: (&Signers, &Signature),
+        bls: &BlsCache,
+        shred_version: u16,
+    ) -> Result<(), CertificateError> {
         let (plain, fallback) = votes;
         let (signers, signature) = signed;
         if signers.length() > self.members.len() || signers.fallback().is_some() && fallback.is_none() {
@@ -132,6 +155,6 @@ impl Ranks {
         let fallback = fallback.map(|vote| vote.payload(shred_version)).unwrap_or_default();
         let groups =
             [(&plain[..], keys(signers.plain())), (&fallback[..], keys(signers.fallback().unwrap_or_default()))];
-        if scheme.holds(&groups, signature) { Ok(()) } else { Err(CertificateError::Signature) }
+        if bls.holds(&groups, signature) { Ok(()) } else { Err(CertificateError::Signature) }
     }
 }

@@ -229,9 +229,9 @@ impl Job {
                 job.run(&bytes)
             }
             Self::ShredMarker { batch, marker } => batch.run(&marker.encode()),
-            Self::CheckBallots(check) => Done::Ballots(check.run(verifier.scheme())),
+            Self::CheckBallots(check) => Done::Ballots(check.run(verifier.bls())),
             Self::SignVote { vote, key, shred_version } => {
-                Done::Signed { vote, signature: Box::new(verifier.scheme().sign(&key, &vote.payload(shred_version))) }
+                Done::Signed { vote, signature: Box::new(verifier.bls().sign(&key, &vote.payload(shred_version))) }
             }
             Self::Numbered(number, job) => Done::Numbered(number, Box::new(job.run(verifier))),
             Self::Load { load, ledger, unwritten } => {

@@ -155,7 +155,7 @@ struct Stretch<'a> {
 
 impl Stretch<'_> {
     fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
-        if self.bank.replay_marker(batch, self.verifier.scheme()).map_err(|error| error.to_string())? {
+        if self.bank.replay_marker_cached(batch, self.verifier.bls()).map_err(|error| error.to_string())? {
             return Ok(());
         }
         let (entries, wire) =

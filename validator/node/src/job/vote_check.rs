@@ -6,7 +6,7 @@ use std::{
 };
 use sundog_types::{
     Pubkey,
-    alpenglow::{Message, Ranks, Scheme, Signature, Vote},
+    alpenglow::{BlsCache, Message, Ranks, Signature, Vote},
 };
 
 /// Messages to verify, each with its sender and the validators of its slot.
@@ -17,7 +17,7 @@ pub struct VoteCheck {
 
 impl VoteCheck {
     /// Each message with whether it is valid, votes first. A certificate is left out if an earlier one proves the same.
-    pub(crate) fn run(self, scheme: Scheme) -> Vec<(Pubkey, Message, bool)> {
+    pub(crate) fn run(self, bls: &BlsCache) -> Vec<(Pubkey, Message, bool)> {
         let mut alike = BTreeMap::<Vote, (&Ranks, Vec<(Pubkey, &Signature)>)>::new();
         for (from, message, ranks) in &self.messages {
             if let Message::Vote(vote, signature) = message {
@@ -28,7 +28,7 @@ impl VoteCheck {
         for (vote, (ranks, senders)) in alike {
             let key = |from| &ranks.of_node(from).and_then(|rank| ranks.get(rank)).expect("a voter has a rank").key;
             let signed: Vec<_> = senders.iter().map(|(from, signature)| (key(from), *signature)).collect();
-            let verdicts = senders.iter().zip(scheme.holds_each(&vote.payload(self.shred_version), &signed));
+            let verdicts = senders.iter().zip(bls.holds_each(&vote.payload(self.shred_version), &signed));
             checked.extend(verdicts.map(|((from, signature), holds)| (*from, Message::Vote(vote, **signature), holds)));
         }
         let mut proven = BTreeSet::new();
@@ -38,7 +38,7 @@ impl VoteCheck {
             if proven.contains(&certificate.claim) || liars.contains(from) {
                 continue;
             }
-            let holds = ranks.verify(certificate, scheme, self.shred_version).is_ok();
+            let holds = ranks.verify_cached(certificate, bls, self.shred_version).is_ok();
             if holds {
                 proven.insert(certificate.claim);
             } else {

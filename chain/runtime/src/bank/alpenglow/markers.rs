@@ -13,8 +13,8 @@ use std::{ops::RangeInclusive, sync::Arc};
 use sundog_types::{
     HardForks, Pubkey, Slot,
     alpenglow::{
-        Aggregate, BlockRef, CertificateError, DecodeError, Footer, Marker, REWARD_DELAY_SLOTS, Ranks, Scheme, Signers,
-        Vote,
+        Aggregate, BlockRef, BlsCache, CertificateError, DecodeError, Footer, Marker, REWARD_DELAY_SLOTS, Ranks,
+        Signers, Vote,
     },
     entry::Entry,
 };
@@ -60,7 +60,7 @@ impl Markers {
         state: &BankState,
         ranks: &RankCache,
         marker: Marker,
-        scheme: Scheme,
+        bls: &BlsCache,
     ) -> Result<Option<Box<Footer>>, MarkerError> {
         match (marker, &*self) {
             (Marker::Header(parent), Self { parent: None, .. }) if parent.slot.get() == state.position.parent_slot => {
@@ -69,7 +69,7 @@ impl Markers {
             }
             (Marker::Header(_), Self { parent: None, .. }) => Err(MarkerError::Parent),
             (Marker::Footer(footer), Self { parent: Some(_), footer: None }) => {
-                verify_certificates(state, ranks, &footer, scheme)?;
+                verify_certificates(state, ranks, &footer, bls)?;
                 Ok(Some(footer))
             }
             _ => Err(MarkerError::Order),
@@ -164,18 +164,18 @@ fn verify_certificates(
     state: &BankState,
     cache: &RankCache,
     footer: &Footer,
-    scheme: Scheme,
+    bls: &BlsCache,
 ) -> Result<(), MarkerError> {
     let version = shred_version_at(state, Slot::new(state.position.slot));
     if let Some(finality) = &footer.finality {
         let ranks = ranks_at(state, cache, finality.block.slot)?;
-        let certificates = finality.certificates(scheme).ok_or(CertificateError::Signature)?;
-        certificates.iter().try_for_each(|certificate| ranks.verify(certificate, scheme, version))?;
+        let certificates = finality.certificates(bls.scheme()).ok_or(CertificateError::Signature)?;
+        certificates.iter().try_for_each(|certificate| ranks.verify_cached(certificate, bls, version))?;
     }
     for (vote, votes) in reward_proofs(footer) {
         let ranks = ranks_at(state, cache, vote.slot())?;
-        let signature = scheme.decompress(&votes.signature).ok_or(CertificateError::Signature)?;
-        ranks.verify_votes((vote, None), (&votes.signers, &signature), scheme, version)?;
+        let signature = bls.scheme().decompress(&votes.signature).ok_or(CertificateError::Signature)?;
+        ranks.verify_votes_cached((vote, None), (&votes.signers, &signature), bls, version)?;
     }
     Ok(())
 }

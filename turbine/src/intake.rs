@@ -15,12 +15,13 @@
 //! here (`prehashed.rs`).
 
 use crate::{
-    SendKind,
+    FecSet, SendKind,
     gather::block::Status,
     gather::set::Set,
     gather::timeline::How,
     machine::Turbine,
     metrics::{DropReason, TreePlace},
+    padding,
     ports::{DeadReason, Effect, Judged},
     recover::RecoverError,
     set_id::SetId,
@@ -127,7 +128,8 @@ impl Turbine {
         let rule = || self.spread.gates(slot).is_some_and(|gates| gates.has(Gate::RetransmitterSignature));
         let applies =
             matches!(how, How::Turbine { .. }) && shred.resigned() && rule() && self.spread.is_staked(slot, &self.me);
-        let Some(parent) = applies.then(|| self.spread.parent_of(now, shred.id())).flatten() else {
+        let Some(parent) = (applies && !self.is_direct()).then(|| self.spread.parent_of(now, shred.id())).flatten()
+        else {
             return self.insert_shred(now, shred, how, out);
         };
         let (set, id, share) = (SetId::of(shred.view()), shred.id(), self.spread.share(slot, how));
@@ -148,7 +150,7 @@ impl Turbine {
 
     /// Gathers a shred and passes it on.
     pub(crate) fn insert_shred(&mut self, now: Now, shred: Shred<Signed>, how: How, out: &mut Vec<Effect>) {
-        let shred = if matches!(how, How::Own | How::Stored) { shred } else { self.resign(shred) };
+        let shred = if matches!(how, How::Own | How::Stored) || self.is_direct() { shred } else { self.resign(shred) };
         let (slot, set) = (shred.slot(), SetId::of(shred.view()));
         let taken = self.gather.insert(now, &shred, how, out);
         if let Err(why) = taken {
@@ -160,7 +162,7 @@ impl Turbine {
                 return;
             }
         }
-        let depth = self.retransmit(now, &shred, how, out);
+        let depth = if self.is_direct() { 0 } else { self.retransmit(now, &shred, how, out) };
         let Ok(keep) = taken else { return };
         let leader = self.spread.leader(slot).unwrap_or_default();
         self.arrivals.note(now, leader, &shred, how.in_layer(depth));
@@ -186,11 +188,11 @@ impl Turbine {
 
     /// Has a set decoded as soon as enough of it is here.
     fn decode(&mut self, set: SetId, out: &mut Vec<Effect>) {
-        if self.gather.gathered(set).is_some_and(Set::is_recoverable) {
+        if self.gather.gathered(set).is_some_and(|set| set.is_recoverable(self.is_instant)) {
             self.decoding.want(set);
         }
         while let Some(set) = self.decoding.next() {
-            if let Some(shreds) = self.gather.gathered(set).and_then(Set::recoverable) {
+            if let Some(shreds) = self.gather.gathered(set).and_then(|set| set.recoverable(self.is_instant)) {
                 out.push(Effect::Recover(self.decoding.start(set, shreds)));
             }
         }
@@ -206,7 +208,7 @@ impl Turbine {
         out: &mut Vec<Effect>,
     ) {
         let Some((set, root)) = self.decoding.finish(id) else { return };
-        let awaits = |gathered: &Set| gathered.root() == root && gathered.is_recoverable();
+        let awaits = |gathered: &Set| gathered.root() == root && gathered.is_recoverable(self.is_instant);
         if !self.gather.gathered(set).is_some_and(awaits) {
             self.metrics.decoded_too_late += 1;
         } else if outcome.is_err() {
@@ -285,11 +287,35 @@ impl Turbine {
         }
     }
 
+    /// Whether leaders send their shreds to every node, so that nobody retransmits (protocol/poh.md#instant-slots).
+    fn is_direct(&self) -> bool {
+        self.is_instant && self.spread.is_small()
+    }
+
+    /// Broadcasts and gathers a set of this node's own block.
+    pub(crate) fn own(&mut self, now: Now, set: FecSet, out: &mut Vec<Effect>) {
+        let mut code = set.code.len();
+        if self.is_direct() {
+            for shred in padding::needed(&set) {
+                self.send(shred, SendKind::Broadcast, self.spread.all_peers(), out);
+            }
+            code = 0;
+        }
+        for shred in set.data.into_iter().chain(set.code.into_iter().take(code)) {
+            self.insert_shred(now, shred, How::Own, out);
+        }
+    }
+
     /// Sends shreds of this node's own block once more. Shreds of other leaders are ignored.
     pub(crate) fn own_again(&mut self, now: Now, shreds: Vec<Bytes>, out: &mut Vec<Effect>) {
         let signed = |bytes| Shred::raw(bytes).parse().ok()?.trust_own_ledger().ok();
         for shred in shreds.into_iter().filter_map(signed) {
-            if self.spread.leader(shred.slot()) == Some(self.me) {
+            if self.spread.leader(shred.slot()) != Some(self.me) {
+                continue;
+            }
+            if self.is_direct() {
+                self.send(&shred, SendKind::Broadcast, self.spread.all_peers(), out);
+            } else {
                 self.retransmit(now, &shred, How::Own, out);
             }
         }

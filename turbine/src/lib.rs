@@ -82,6 +82,7 @@ mod intake;
 pub mod kernel;
 pub mod machine;
 pub mod metrics;
+mod padding;
 pub mod ports;
 #[doc(hidden)]
 pub mod prehashed;

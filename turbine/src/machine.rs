@@ -55,6 +55,7 @@ pub struct Turbine {
     /// Shreds to store, collected while one input is handled.
     pub(crate) keep: Vec<Shred<Signed>>,
     pub(crate) metrics: Metrics,
+    pub(crate) is_instant: bool,
 }
 
 impl Turbine {
@@ -89,7 +90,15 @@ impl Turbine {
             resigned: None,
             keep: Vec::new(),
             metrics: Metrics::default(),
+            is_instant: false,
         }
+    }
+
+    /// Sets whether the chain has instant slots. Its nodes write the padding of FEC sets themselves, and in a small
+    /// cluster they get the other shreds straight from the leader.
+    #[doc(hidden)]
+    pub const fn set_instant_slots(&mut self, is_instant: bool) {
+        self.is_instant = is_instant;
     }
 
     /// Shares the trees of a node that is about to start with others that see the same cluster.
@@ -304,9 +313,7 @@ impl Machine for Turbine {
             Input::RepairResponse { from, bytes } => judged = self.response(now, from, &bytes, out),
             Input::RepairRequest { from, bytes } => judged = self.request(now, from, &bytes, out),
             Input::Verified { id, valid } => self.verified(now, id, &valid, out),
-            Input::Own { set } => {
-                set.data.into_iter().chain(set.code).for_each(|shred| self.insert_shred(now, shred, How::Own, out));
-            }
+            Input::Own { set } => self.own(now, set, out),
             Input::OwnAgain { shreds } => self.own_again(now, shreds, out),
             Input::Stored { shreds } => self.stored(now, shreds, out),
             Input::Epoch(info) => self.spread.set_epoch(info),

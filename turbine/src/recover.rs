@@ -37,14 +37,14 @@ const FEW: usize = 4;
 
 /// The Reed-Solomon code for 32 data and 32 code shards.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Codec(Kernel);
+pub struct Codec(pub(crate) Kernel);
 
 /// An FEC set to decode: a job for the pool that takes some 100 microseconds. Comes from [`crate::Effect::Recover`].
 #[derive(Clone, Debug)]
 pub struct RecoverJob {
     /// To be returned with the answer.
     pub id: u64,
-    /// At least 32 shreds of the set.
+    /// At least 32 shreds of the set, or fewer if its padding makes up for the rest.
     pub shreds: Vec<Shred<Signed>>,
 }
 
@@ -54,12 +54,15 @@ impl RecoverJob {
     /// # Errors
     /// See [`RecoverError`].
     pub fn run(self) -> (u64, Result<Vec<Shred<Signed>>, RecoverError>) {
+        if self.shreds.len() < SHREDS_PER_KIND {
+            return (self.id, crate::padding::restore(&self.shreds));
+        }
         (self.id, Codec::new().recover(&self.shreds))
     }
 }
 
 /// What the shreds of a set have in common.
-struct SetHeader {
+pub(crate) struct SetHeader {
     verified: VerifiedRoot,
     /// Headers of the set's first data shred.
     header: CommonHeader,
@@ -143,9 +146,13 @@ impl Codec {
 
 impl SetHeader {
     fn of(shreds: &[Shred<Signed>]) -> Result<Self, RecoverError> {
-        let first = shreds.first().ok_or(RecoverError::TooFew(0))?;
         let code = shreds.iter().find(|shred| shred.kind() == Kind::Code);
         let code = code.ok_or(RecoverError::NoCode)?;
+        Self::with_first_code(shreds, code.index().get() - u32::from(code.position()))
+    }
+
+    pub(crate) fn with_first_code(shreds: &[Shred<Signed>], first_code: u32) -> Result<Self, RecoverError> {
+        let first = shreds.first().ok_or(RecoverError::TooFew(0))?;
         let (verified, resigned) = (first.verified_root(), first.resigned());
         for shred in shreds {
             // A leader can sign one root twice, so signatures may differ.
@@ -173,14 +180,14 @@ impl SetHeader {
                 version: first.version(),
                 fec_set_index: first.fec_set_index(),
             },
-            first_code: code.index().get() - u32::from(code.position()),
+            first_code,
             chain: first.chained_merkle_root().to_bytes(),
             retransmitter: first.retransmitter_signature().map(|s| s.as_ref().to_vec()).unwrap_or_default(),
         })
     }
 
     /// A shred that is complete except for signature and proof, split off the buffer.
-    fn rebuild(&self, place: usize, shard: &[u8], buffer: &mut BytesMut) -> BytesMut {
+    pub(crate) fn rebuild(&self, place: usize, shard: &[u8], buffer: &mut BytesMut) -> BytesMut {
         let data = self.header.variant;
         let variant = if place < SHREDS_PER_KIND { data } else { data.other_kind() };
         let mut payload = buffer.split_to(variant.size());

@@ -150,12 +150,15 @@ impl Set {
     }
 
     /// The shreds to decode it from, if it lacks data shreds and there are enough.
-    pub(crate) fn recoverable(&self) -> Option<Vec<Shred<Signed>>> {
-        self.is_recoverable().then(|| self.held().cloned().collect())
+    pub(crate) fn recoverable(&self, infers_padding: bool) -> Option<Vec<Shred<Signed>>> {
+        self.is_recoverable(infers_padding).then(|| self.held().cloned().collect())
     }
 
     /// Whether it lacks data shreds and has enough shreds to be decoded.
-    pub(crate) fn is_recoverable(&self) -> bool {
+    pub(crate) fn is_recoverable(&self, infers_padding: bool) -> bool {
+        if infers_padding && !self.has_all_data() && !self.has_bad_code && crate::padding::suffice(self.held()) {
+            return true;
+        }
         let enough = || self.held().count() >= SHREDS_PER_KIND;
         !self.has_all_data() && self.lacks() == 0 && enough()
     }

@@ -43,6 +43,8 @@ pub const EPOCHS_MAX: usize = 8;
 pub(crate) const SPREAD_BYTES_MAX: usize = RETRANSMITTED_BYTES_MAX + (64 << 20);
 /// How old a tree's list of nodes may be while the registry changes.
 const NODES_LIFE: Duration = Duration::from_secs(1);
+/// The most nodes of a cluster in which a leader can afford to send every shred to everybody.
+const SMALL_CLUSTER: usize = 8;
 
 #[derive(Debug)]
 struct Known {
@@ -126,6 +128,20 @@ impl Spread {
 
     pub(crate) fn is_staked(&self, slot: Slot, node: &Pubkey) -> bool {
         self.known(slot).and_then(|known| known.stakes.get(node)).is_some_and(|stake| *stake > 0)
+    }
+
+    /// Whether the cluster can do without trees. One that was given a fanout is meant to use them.
+    pub(crate) fn is_small(&self) -> bool {
+        self.config.fanout.is_none() && self.contacts.len() <= SMALL_CLUSTER
+    }
+
+    /// Every other node, as a receiver of this node's own shreds.
+    pub(crate) fn all_peers(&self) -> Vec<Receiver> {
+        let mut receivers = Vec::new();
+        for (&to, route) in self.contacts.iter().filter(|(node, _)| **node != self.me) {
+            receivers.push(Receiver { to, addresses: route.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4), layer: 0 });
+        }
+        receivers
     }
 
     /// The node to which this node, as leader, sends a shred. `None`: there is no other node.

@@ -5,7 +5,7 @@
 use super::{
     SHREDS_PER_KIND, Shred, Signed, VerifiedRoot, View,
     merkle::{self, Tree},
-    variant::{PROOF_ENTRIES, SIGNATURE_SIZE},
+    variant::{PROOF_ENTRIES, PROOF_ENTRY_SIZE, SIGNATURE_SIZE},
 };
 use crate::{
     Hash, Signature,
@@ -45,9 +45,9 @@ pub enum SealError {
 /// If it is not a whole set of well-formed shreds, which only a bug can cause.
 pub fn sign(shreds: Vec<BytesMut>, signer: &dyn Sign) -> Result<Vec<Shred<Signed>>, SealError> {
     let parts = shreds.into_iter().map(Part::Fresh).collect::<Vec<_>>();
-    let tree = tree_over(&parts)?;
+    let tree = tree_over(&parts, SHREDS_PER_SET)?;
     let signature = signer.sign(SignRole::ShredRoot, tree.root().as_ref());
-    fill(parts, &tree, &signature)
+    fill(parts, &tree, &[], (tree.root(), signature))
 }
 
 /// Completes another leader's set, given in leaf order, and returns the new shreds.
@@ -55,11 +55,34 @@ pub fn sign(shreds: Vec<BytesMut>, signer: &dyn Sign) -> Result<Vec<Shred<Signed
 /// # Errors
 /// If the set does not hash to the root that the leader signed, or if a new shred is malformed.
 pub fn adopt(parts: Vec<Part<'_>>, verified: &VerifiedRoot) -> Result<Vec<Shred<Signed>>, SealError> {
-    let tree = tree_over(&parts)?;
-    if tree.root() != verified.root() {
-        return Err(SealError::Root { signed: verified.root(), found: tree.root() });
+    let tree = tree_over(&parts, SHREDS_PER_SET)?;
+    adopt_under(parts, &tree, &[], verified)
+}
+
+/// Completes the data shreds of another leader's set without its coding shreds. `sibling` is one of its data shreds,
+/// whose proof ends with the hash over all coding shreds.
+///
+/// # Errors
+/// As for [`adopt`].
+#[doc(hidden)]
+pub fn adopt_data(parts: Vec<Part<'_>>, sibling: &Shred<Signed>) -> Result<Vec<Shred<Signed>>, SealError> {
+    let tree = tree_over(&parts, SHREDS_PER_KIND)?;
+    let code_half = sibling.proof().last_chunk::<PROOF_ENTRY_SIZE>();
+    adopt_under(parts, &tree, code_half.ok_or(SealError::Misplaced(sibling.leaf_index()))?, &sibling.verified_root())
+}
+
+/// `above` is the proof from the top of `tree` to the signed root. It is empty if the tree covers the whole set.
+fn adopt_under(
+    parts: Vec<Part<'_>>,
+    tree: &Tree,
+    above: &[u8],
+    verified: &VerifiedRoot,
+) -> Result<Vec<Shred<Signed>>, SealError> {
+    let root = merkle::climb(tree.root().as_ref(), 0, above).unwrap_or(tree.root());
+    if root != verified.root() {
+        return Err(SealError::Root { signed: verified.root(), found: root });
     }
-    let shreds = fill(parts, &tree, &verified.signature())?;
+    let shreds = fill(parts, tree, above, (root, verified.signature()))?;
     let elsewhere =
         |shred: &Shred<Signed>| shred.slot() != verified.slot() || shred.fec_set_index() != verified.fec_set_index();
     match shreds.iter().find(|shred| elsewhere(shred)) {
@@ -68,11 +91,11 @@ pub fn adopt(parts: Vec<Part<'_>>, verified: &VerifiedRoot) -> Result<Vec<Shred<
     }
 }
 
-fn tree_over(parts: &[Part<'_>]) -> Result<Tree, SealError> {
-    if parts.len() != SHREDS_PER_SET {
+fn tree_over(parts: &[Part<'_>], leaves: usize) -> Result<Tree, SealError> {
+    if parts.len() != leaves {
         return Err(SealError::Incomplete(parts.len()));
     }
-    let mut views = Vec::with_capacity(SHREDS_PER_SET);
+    let mut views = Vec::with_capacity(leaves);
     for (index, part) in parts.iter().enumerate() {
         let view = match part {
             Part::Known(shred) => shred.view(),
@@ -87,7 +110,12 @@ fn tree_over(parts: &[Part<'_>]) -> Result<Tree, SealError> {
     Ok(Tree::new(merkle::leaves(&views)))
 }
 
-fn fill(parts: Vec<Part<'_>>, tree: &Tree, signature: &Signature) -> Result<Vec<Shred<Signed>>, SealError> {
+fn fill(
+    parts: Vec<Part<'_>>,
+    tree: &Tree,
+    above: &[u8],
+    (root, signature): (Hash, Signature),
+) -> Result<Vec<Shred<Signed>>, SealError> {
     let mut sealed = Vec::with_capacity(parts.len());
     for (index, part) in parts.into_iter().enumerate() {
         let Part::Fresh(mut bytes) = part else {
@@ -96,9 +124,12 @@ fn fill(parts: Vec<Part<'_>>, tree: &Tree, signature: &Signature) -> Result<Vec<
         let view = View::read(&bytes).map_err(|_| SealError::Misplaced(index))?;
         let proof = view.variant().proof_range();
         bytes[..SIGNATURE_SIZE].copy_from_slice(signature.as_ref());
-        tree.write_proof(index, &mut bytes[proof]);
+        let below = proof.len() - above.len();
+        let (lower, upper) = bytes[proof].split_at_mut(below);
+        tree.write_proof(index, lower);
+        upper.copy_from_slice(above);
         let shred = Shred::raw(bytes.freeze()).parse().map_err(|_| SealError::Misplaced(index))?;
-        sealed.push(shred.sign_off(tree.root()));
+        sealed.push(shred.sign_off(root));
     }
     Ok(sealed)
 }

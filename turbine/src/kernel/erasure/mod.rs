@@ -126,7 +126,11 @@ mod tests {
     /// A set encoded by the library, data first.
     fn set(rng: &mut ChaCha8Rng, length: usize) -> Vec<Vec<u8>> {
         let mut shards = vec![vec![0; length]; 2 * COUNT];
-        shards[..COUNT].iter_mut().for_each(|shard| shard.fill_with(|| rng.r#gen()));
+        for shard in &mut shards[..COUNT] {
+            // Some shards end in padding, or are nothing else.
+            let used = [0, rng.gen_range(0..length), length, length][rng.gen_range(0..4)];
+            shard[..used].fill_with(|| rng.r#gen());
+        }
         ReedSolomon::new(COUNT, COUNT).expect("32 and 32").encode(&mut shards).expect("one length");
         shards
     }

@@ -14,7 +14,7 @@ pub(super) fn run(known: &[u8; COUNT], wanted: &[u8], shards: &mut Shards<'_, '_
         return;
     }
     if known.iter().chain(wanted).map(|place| usize::from(*place)).eq(0..2 * COUNT) {
-        return CODE.encode_sep(&shards.from, shards.into).expect("the caller checked counts and lengths");
+        return encode(shards);
     }
     let mut set: Vec<Option<Vec<u8>>> = vec![None; 2 * COUNT];
     for (place, shard) in known.iter().zip(shards.from) {
@@ -25,5 +25,17 @@ pub(super) fn run(known: &[u8; COUNT], wanted: &[u8], shards: &mut Shards<'_, '_
     restored.expect("any 32 shards determine the others");
     for (place, shard) in wanted.iter().zip(shards.into.iter_mut()) {
         shard.copy_from_slice(set[usize::from(*place)].as_ref().expect("it was restored"));
+    }
+}
+
+/// Adds up the parity shard by shard. Zeros add nothing, and the padding of a small set is nearly all zeros.
+fn encode(shards: &mut Shards<'_, '_>) {
+    for code in shards.into.iter_mut() {
+        code.fill(0);
+    }
+    for (place, data) in shards.from.iter().enumerate() {
+        let Some(last) = data.iter().rposition(|byte| *byte != 0) else { continue };
+        let mut code: Vec<&mut [u8]> = shards.into.iter_mut().map(|code| &mut code[..=last]).collect();
+        CODE.encode_single_sep(place, &data[..=last], &mut code).expect("the caller checked counts and lengths");
     }
 }

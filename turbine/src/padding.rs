@@ -1,0 +1,181 @@
+//! FEC sets that are mostly padding (protocol/poh.md#instant-slots).
+//!
+//! A leader fills a set's data shreds in order, so all that follow a short one are empty. A receiver can write those
+//! itself. They count as known shards of the erasure code, and the signed Merkle root shows whether they are right.
+
+use crate::{
+    FecSet,
+    recover::{Codec, RecoverError, SetHeader},
+};
+use bytes::BytesMut;
+use sundog_types::{
+    ShredIndex,
+    shred::{
+        CommonHeader, DataHeader, Kind, SHREDS_PER_KIND, Shred, Signed,
+        seal::{self, Part, SHREDS_PER_SET},
+        variant::{DATA_HEADERS, DATA_SHRED_SIZE},
+        wire::{DATA_COMPLETE, LAST_IN_SLOT},
+    },
+};
+
+const LAST: usize = SHREDS_PER_KIND - 1;
+
+fn is_short(shred: &Shred<Signed>) -> bool {
+    shred.kind() == Kind::Data && shred.data().len() < shred.variant().capacity()
+}
+
+/// The shreds that a receiver needs, with spares. The data goes up to one shred beyond the first short one, so that
+/// either marks where the padding begins. Half as many coding shreds follow. A set without padding is sent whole.
+pub(crate) fn needed(set: &FecSet) -> impl Iterator<Item = &Shred<Signed>> {
+    let (data, code) = match set.data.iter().position(is_short) {
+        Some(short) if short + 1 < LAST => (short + 2, (short + 2).div_ceil(2)),
+        _ => (SHREDS_PER_KIND, SHREDS_PER_KIND),
+    };
+    set.data.iter().take(data).chain(set.code.iter().take(code))
+}
+
+/// Whether these shreds of one set, in leaf order, make 32 together with the padding that they imply.
+pub(crate) fn suffice<'a>(shreds: impl Iterator<Item = &'a Shred<Signed>>) -> bool {
+    let mut known = 0;
+    let mut has_padding = false;
+    for shred in shreds {
+        if !has_padding && is_short(shred) {
+            has_padding = true;
+            known += SHREDS_PER_KIND - shred.leaf_index();
+        } else if !has_padding || shred.kind() == Kind::Code {
+            known += 1;
+        }
+    }
+    known >= SHREDS_PER_KIND
+}
+
+/// Returns the missing data shreds of a set of which fewer than 32 shreds are here.
+pub(crate) fn restore(shreds: &[Shred<Signed>]) -> Result<Vec<Shred<Signed>>, RecoverError> {
+    let short = shreds.iter().filter(|shred| is_short(shred)).min_by_key(|shred| shred.leaf_index());
+    let short = short.ok_or(RecoverError::TooFew(shreds.len()))?;
+    if short.resigned() {
+        return restore_with(shreds, short, LAST_IN_SLOT);
+    }
+    // A padded set ends its batch, unless the resigned set of the same batch follows it.
+    restore_with(shreds, short, DATA_COMPLETE).or_else(|_| restore_with(shreds, short, 0))
+}
+
+/// The same, given the flags that the last data shred has besides its reference tick.
+fn restore_with(shreds: &[Shred<Signed>], short: &Shred<Signed>, end: u8) -> Result<Vec<Shred<Signed>>, RecoverError> {
+    let set = SetHeader::with_first_code(shreds, short.fec_set_index().get())?;
+    let mut known = [const { None::<&Shred<Signed>> }; SHREDS_PER_SET];
+    for shred in shreds {
+        *known.get_mut(shred.leaf_index()).ok_or(RecoverError::Config)? = Some(shred);
+    }
+    let range = short.variant().shard_range();
+    let mut padding = Vec::new();
+    let mut lost = Vec::new();
+    for place in (0..SHREDS_PER_KIND).filter(|place| known[*place].is_none()) {
+        if place > short.leaf_index() {
+            padding.push((place, empty_shred(short, place, if place == LAST { end } else { 0 })));
+        } else {
+            lost.push((place, vec![0; range.len()]));
+        }
+    }
+    let padding: Vec<(usize, &[u8])> = padding.iter().map(|(place, bytes)| (*place, &bytes[range.clone()])).collect();
+    if !lost.is_empty() {
+        let received = known.iter().flatten().map(|shred| (shred.leaf_index(), shred.erasure_shard()));
+        let from: Vec<_> = padding.iter().copied().chain(received).take(SHREDS_PER_KIND).collect();
+        if from.len() < SHREDS_PER_KIND {
+            return Err(RecoverError::TooFew(shreds.len()));
+        }
+        let mut into: Vec<_> = lost.iter_mut().map(|(place, shard)| (*place, &mut shard[..])).collect();
+        Codec::new().0.restore(&from, &mut into);
+    }
+    let mut buffer = BytesMut::zeroed((lost.len() + padding.len()) * DATA_SHRED_SIZE);
+    let mut shards = lost.iter().map(|(_, shard)| &shard[..]).chain(padding.iter().map(|(_, shard)| *shard));
+    let mut parts = Vec::with_capacity(SHREDS_PER_KIND);
+    for (place, shred) in known[..SHREDS_PER_KIND].iter().enumerate() {
+        parts.push(match shred {
+            Some(shred) => Part::Known(shred),
+            None => Part::Fresh(set.rebuild(place, shards.next().expect("one for each"), &mut buffer)),
+        });
+    }
+    seal::adopt_data(parts, short).map_err(RecoverError::NotOfTree)
+}
+
+/// The headers and the body of an empty data shred in the set of `sibling`.
+fn empty_shred(sibling: &Shred<Signed>, place: usize, flags: u8) -> Vec<u8> {
+    let mut bytes = vec![0; DATA_SHRED_SIZE];
+    let fec_set_index = sibling.fec_set_index();
+    let index = ShredIndex::new(fec_set_index.get() + place as u32);
+    CommonHeader { variant: sibling.variant(), slot: sibling.slot(), index, version: sibling.version(), fec_set_index }
+        .write(&mut bytes);
+    let flags = flags | sibling.reference_tick();
+    let parent = sibling.parent().expect("parsing checks the parent of a data shred");
+    let parent_offset = u16::try_from(sibling.slot().get() - parent.get()).expect("it comes from such a field");
+    DataHeader { parent_offset, flags, end: DATA_HEADERS as u16 }.write(&mut bytes);
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Shredder, shredder::set_capacity};
+    use solana_keypair::Keypair;
+    use sundog_types::{Hash, Slot, sign::Identity};
+
+    fn leader() -> Identity {
+        Identity::new(Keypair::new_from_array([1; 32]))
+    }
+
+    fn sets(bytes: usize, last_in_slot: bool) -> Vec<FecSet> {
+        let batch: Vec<u8> = (0..bytes).map(|at| (at % 251) as u8).collect();
+        let shredder = Shredder::new(Slot::new(9), Slot::new(6), 7, Hash::new_from_array([5; 32])).unwrap();
+        let at = ShredIndex::new(64);
+        shredder.continue_at(at, at).shred(&batch, 3, last_in_slot, &leader()).unwrap()
+    }
+
+    #[track_caller]
+    fn assert_restores(set: &FecSet, received: &[Shred<Signed>]) {
+        assert!(suffice(received.iter()));
+        let mut data = restore(received).unwrap();
+        data.extend(received.iter().filter(|shred| shred.kind() == Kind::Data).cloned());
+        data.sort_by_key(|shred| shred.leaf_index());
+        assert!(data.iter().map(Shred::payload).eq(set.data.iter().map(Shred::payload)));
+    }
+
+    #[test]
+    fn a_padded_set_is_restored_byte_for_byte_whichever_shred_is_lost() {
+        for last_in_slot in [false, true] {
+            let full = set_capacity(last_in_slot) / SHREDS_PER_KIND;
+            for bytes in [0, 1, full - 1, full, full + 1, 5 * full, set_capacity(last_in_slot) + 100] {
+                for set in sets(bytes, last_in_slot).iter().filter(|set| set.data.iter().any(is_short)) {
+                    let sent: Vec<_> = needed(set).cloned().collect();
+                    assert!(sent.len() <= 11, "{bytes} bytes take {} shreds", sent.len());
+                    assert_restores(set, &sent);
+                    for lost in 0..sent.len() {
+                        assert_restores(set, &[&sent[..lost], &sent[lost + 1..]].concat());
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_full_set_is_sent_whole_and_too_few_shreds_restore_nothing() {
+        assert_eq!(needed(&sets(set_capacity(false), false)[0]).count(), SHREDS_PER_SET);
+        let set = &sets(3_000, false)[0];
+        let without_an_end = [&set.data[..3], &set.code[..3]].concat();
+        let two_lost = [&set.data[2..5], &set.code[..1]].concat();
+        for received in [without_an_end, two_lost] {
+            assert!(!suffice(received.iter()));
+            assert_eq!(restore(&received).err(), Some(RecoverError::TooFew(received.len())));
+        }
+    }
+
+    #[test]
+    fn data_that_a_leader_puts_after_a_short_shred_is_never_taken_for_padding() {
+        let set = &sets(10, false)[0];
+        let mut shreds: Vec<_> =
+            set.data.iter().chain(&set.code).map(|each| BytesMut::from(&each.payload()[..])).collect();
+        shreds[20][DATA_HEADERS] = 1;
+        let signed = seal::sign(shreds, &leader()).unwrap();
+        assert!(matches!(restore(&signed[..2]), Err(RecoverError::NotOfTree(_))));
+    }
+}

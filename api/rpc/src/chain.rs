@@ -116,6 +116,10 @@ pub enum AirdropRefusal {
     Busy(#[from] SubmitRefusal),
 }
 
+/// A short wait that takes no thread.
+#[doc(hidden)]
+pub type Delay = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
+
 /// The node, as the RPC sees it.
 ///
 /// Every method answers from what the node has published, and must not wait for the node.
@@ -157,6 +161,12 @@ pub trait Chain: Send + Sync {
     /// The commitment of the data that a read at `requested` gets. Signature statuses do not follow it.
     fn served(&self, requested: Commitment) -> Commitment {
         if self.reads_latest() { requested.min(Commitment::Confirmed) } else { requested }
+    }
+
+    /// Completes when a status request for this transaction is to be answered. `None`: at once.
+    #[doc(hidden)]
+    fn status_delay(&self, _signature: &Signature) -> Option<Delay> {
+        None
     }
 
     /// Tells the node that preflight refused a transaction, so that it can explain that later.

@@ -2,7 +2,7 @@
 
 use crate::{
     budget::{Charge, Purse},
-    chain::Chain,
+    chain::{Chain, Delay},
     error::RpcError,
     methods::{
         self, METHODS, Method,
@@ -68,6 +68,17 @@ impl Work {
         let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else { return false };
         let imports = || self.is_local && fork::needs_source(chain, method, params.as_ref());
         chain.cheater().is_some() && (call.is_cheat() || methods::may_wait(chain, method) || imports())
+    }
+
+    /// What the next call waits for, if it asks for the status of a single transaction that is about to be confirmed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn delay(&self, chain: &dyn Chain) -> Option<Delay> {
+        let Call::Method { method, params: Some(params), .. } = self.calls.as_slice().first()? else { return None };
+        match (method.as_str(), params.get(0)?.as_array()?.as_slice()) {
+            ("getSignatureStatuses", [Value::String(signature)]) => chain.status_delay(&signature.parse().ok()?),
+            _ => None,
+        }
     }
 
     /// The reply, with the answers written so far.

@@ -22,7 +22,7 @@ use std::{
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
-use sundog_rpc::{Budget, Caller, Chain, Reply, Rpc, Text, Work, request::CHEAT_BODY_BYTES_MAX, rest};
+use sundog_rpc::{Budget, Caller, Chain, Reply, Rpc, Text, Work, chain::Delay, request::CHEAT_BODY_BYTES_MAX, rest};
 use tokio::sync::Semaphore;
 
 /// The longest request body, in bytes.
@@ -124,6 +124,10 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
                 let length = [(header::CONTENT_LENGTH, reply.body.len())];
                 return (status, json, length, later, streamed(reply.body)).into_response();
             }
+            Ok(Stage::Delayed(work, delay)) => {
+                delay.await;
+                stage = Stage::Begun(work);
+            }
             Ok(next) => stage = next,
             Err(refusal) => return refusal,
         }
@@ -147,6 +151,8 @@ enum Stage {
     Begun(Work),
     /// Its next call waits for the cluster, so it must not take a turn.
     Waits(Work),
+    /// Its next call has a better answer in a moment.
+    Delayed(Work, Delay),
     Answered(Reply),
 }
 
@@ -164,9 +170,12 @@ impl Stage {
                 rpc.step(chain, &mut work);
                 return Self::Begun(work);
             }
-            Self::Answered(_) => return self,
+            Self::Delayed(..) | Self::Answered(_) => return self,
         };
         while !work.will_wait(chain) {
+            if let Some(delay) = work.delay(chain) {
+                return Self::Delayed(work, delay);
+            }
             if !rpc.step(chain, &mut work) {
                 return Self::Answered(work.finish());
             }

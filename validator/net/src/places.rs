@@ -16,12 +16,15 @@ use tokio::{
 const ASK_WAIT: Duration = Duration::from_millis(50);
 /// How many connections are asked to leave for one newcomer.
 const ASKED_MAX: usize = 20;
+/// How long a server without clients lets the node's events pile up.
+const NAP: Duration = Duration::from_millis(50);
 
 /// The places of a server.
 pub struct Places {
     capacity: usize,
     state: Mutex<State>,
     freed: Notify,
+    taken: Notify,
     is_closing: watch::Sender<bool>,
 }
 
@@ -70,6 +73,7 @@ impl Places {
             capacity,
             state: Mutex::default(),
             freed: Notify::new(),
+            taken: Notify::new(),
             is_closing: watch::Sender::new(false),
         })
     }
@@ -84,6 +88,7 @@ impl Places {
         let (number, leave) = (state.number(), Arc::<Notify>::default());
         state.seats.insert(number, Taken { held: 0, idle_since: None, leave: Arc::clone(&leave) });
         state.sort_in(number);
+        self.taken.notify_waiters();
         Some(Seat { places: Arc::clone(self), number, leave })
     }
 
@@ -106,6 +111,16 @@ impl Places {
     /// Asks every connection to leave, now and from now on, because the server is shutting down.
     pub fn close(&self) {
         self.is_closing.send_replace(true);
+    }
+
+    /// Waits a moment if the server has no connection, and only until it gets one. A task that follows the node for
+    /// the server's clients then takes its events in batches, and no single event wakes a thread.
+    #[doc(hidden)]
+    pub async fn nap_while_empty(&self) {
+        let taken = self.taken.notified();
+        if lock(&self.state).seats.is_empty() {
+            let _ = timeout(NAP, taken).await;
+        }
     }
 
     /// Waits until no place is taken.

@@ -3,7 +3,7 @@
 use crate::{
     capped::Capped,
     host,
-    places::{Held, Seat},
+    places::{Held, Places, Seat},
 };
 use axum::{
     Extension, Router,
@@ -189,14 +189,17 @@ pub async fn serve(
         sundog_platform::kernel::priority::give_way();
         notify(subscriptions, &received, &owner);
     })?;
-    tokio::spawn(listen(feed.subscribe(), Arc::clone(&sockets)));
+    tokio::spawn(listen(feed.subscribe(), Arc::clone(&sockets), listener.places()));
     let router = Router::new().fallback(upgrade).with_state(sockets);
     host::serve(listener, |_, seat| router.clone().layer(Extension(Arc::clone(seat)))).await
 }
 
 /// Passes the node's news on to the subscriptions.
-async fn listen(mut news: broadcast::Receiver<impl Clone + Into<Notice>>, sockets: Arc<Sockets>) {
+async fn listen(mut news: broadcast::Receiver<impl Clone + Into<Notice>>, sockets: Arc<Sockets>, places: Arc<Places>) {
     loop {
+        if news.is_empty() {
+            places.nap_while_empty().await;
+        }
         let events = match news.recv().await.map(Into::into) {
             Ok(Notice::Events(events)) => events,
             Ok(Notice::HangUp) => {

@@ -194,6 +194,9 @@ impl Subscriptions {
     }
 
     fn tell(&mut self, now: Now, event: &ChainEvent, out: &mut Effects<SubscriptionEffect>) {
+        if self.metrics.subscriptions == 0 {
+            return self.follow(event);
+        }
         // A block that travels in time is announced before the node builds on it.
         let written =
             if let ChainEvent::Frozen(block) = event { Timeline::written_by(&block.details.writes) } else { None };
@@ -228,6 +231,19 @@ impl Subscriptions {
             | ChainEvent::Completed(_)
             | ChainEvent::Dead { .. }
             | ChainEvent::Confirmed(_) => {}
+        }
+    }
+
+    /// Keeps track of the blocks while nobody listens, so that a new subscriber hears only what is new.
+    fn follow(&mut self, event: &ChainEvent) {
+        match event {
+            ChainEvent::Frozen(block) => self.news.keep(block.with(Vec::new())),
+            ChainEvent::Moved => {
+                for commitment in Commitment::ALL {
+                    self.news.advance(commitment, self.chain.bank(commitment).ledger_slot());
+                }
+            }
+            _ => {}
         }
     }
 

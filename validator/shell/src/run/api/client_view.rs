@@ -6,19 +6,20 @@
 use crate::run::api::{
     chain::{BankFacts, NodeChain},
     cheats::bank_at,
+    in_flight::InFlight,
     landing::ClientLanding,
     pacing::Pacer,
 };
 use solana_transaction::versioned::VersionedTransaction;
-use std::{ops::RangeInclusive, sync::Arc};
+use std::{ops::RangeInclusive, sync::Arc, time::Instant};
 use sundog_cheats::{Cheat, Timeline};
 use sundog_ledger::{AddressRecord, Block, Located};
 use sundog_light::prove::Evidence;
 use sundog_rpc::{
     BankView, Chain, Commitment, History,
     chain::{
-        AddressWindow, AirdropRefusal, Health, Heights, NodeFacts, PerformanceSample, SignatureStatus, Simulation,
-        Submission, SubmitRefusal,
+        AddressWindow, AirdropRefusal, Delay, Health, Heights, NodeFacts, PerformanceSample, SignatureStatus,
+        Simulation, Submission, SubmitRefusal,
     },
     cheater::{CheatError, Cheater, Landing},
     fork_source::ForkSource,
@@ -31,16 +32,23 @@ pub(crate) struct ClientView {
     ledger: Arc<NodeChain>,
     landing: ClientLanding,
     pacer: Arc<Pacer>,
+    in_flight: InFlight,
 }
 
 impl ClientView {
     pub(crate) fn new(ledger: Arc<NodeChain>, pacer: Arc<Pacer>) -> Self {
-        Self { landing: ClientLanding::new(Arc::clone(&ledger)), ledger, pacer }
+        Self { landing: ClientLanding::new(Arc::clone(&ledger)), ledger, pacer, in_flight: InFlight::default() }
     }
 
     /// Whether confirmations are reported at slot ends. Ending a slot takes a cheat, and so the authority's key.
     fn paces(&self) -> bool {
         self.ledger.cheater().is_some() && self.ledger.view().confirmed.cheats().settings().paces_confirmations
+    }
+
+    fn note_sent(&self, signature: Signature) {
+        if self.ledger.view().confirmed.is_instant() {
+            self.in_flight.add(signature, Instant::now());
+        }
     }
 
     /// The number of a block, unless clients can no longer reach it.
@@ -113,6 +121,19 @@ impl Chain for ClientView {
         Some(SignatureStatus { slot: self.number(status.slot)?, ..status })
     }
 
+    fn status_delay(&self, signature: &Signature) -> Option<Delay> {
+        let signature = self.landing.resolve(signature);
+        let deadline = self.in_flight.deadline(&signature, Instant::now())?;
+        let chain = Arc::clone(&self.ledger);
+        let is_confirmed = move |chain: &NodeChain| chain.view().confirmed.signature_status(&signature).is_some();
+        if is_confirmed(&chain) {
+            return None;
+        }
+        Some(Box::pin(async move {
+            let _ = tokio::time::timeout_at(deadline.into(), chain.new_view.until(|| is_confirmed(&chain))).await;
+        }))
+    }
+
     fn performance_samples(&self, limit: usize) -> Vec<PerformanceSample> {
         let timeline = self.timeline();
         let samples = self.ledger.performance_samples(limit).into_iter();
@@ -147,7 +168,10 @@ impl Chain for ClientView {
         if self.paces() && self.ledger.signature_status(&submission.signature, false).is_none() {
             self.pacer.hold(submission.signature);
         }
-        self.ledger.submit(submission)
+        let signature = submission.signature;
+        self.ledger.submit(submission)?;
+        self.note_sent(signature);
+        Ok(())
     }
 
     fn airdrop(&self, to: &Pubkey, lamports: u64, blockhash: Option<Hash>) -> Result<Signature, AirdropRefusal> {
@@ -155,6 +179,7 @@ impl Chain for ClientView {
         if self.paces() {
             self.pacer.hold(signature);
         }
+        self.note_sent(signature);
         Ok(signature)
     }
 }

@@ -8,6 +8,7 @@ pub mod evidence;
 pub mod feed;
 pub mod history;
 pub(crate) mod imports;
+mod in_flight;
 pub(crate) mod landing;
 pub(crate) mod network_reset;
 pub(crate) mod new_view;

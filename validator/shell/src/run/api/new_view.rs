@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 use sundog_platform::lock;
+use tokio::sync::Notify;
 
 /// The longest wait, so that a call notices its deadline when the node publishes nothing.
 const WAIT_MAX: Duration = Duration::from_millis(100);
@@ -14,6 +15,7 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 pub(crate) struct NewView {
     generation: Mutex<u64>,
     changed: Condvar,
+    tasks: Notify,
 }
 
 impl NewView {
@@ -26,8 +28,20 @@ impl NewView {
         drop(self.changed.wait_timeout_while(lock(&self.generation), WAIT_MAX, |generation| *generation == seen));
     }
 
+    /// Waits without a thread until a view satisfies a condition.
+    pub(crate) async fn until(&self, is_done: impl Fn() -> bool) {
+        loop {
+            let changed = self.tasks.notified();
+            if is_done() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
     pub(crate) fn notify(&self) {
         *lock(&self.generation) += 1;
         self.changed.notify_all();
+        self.tasks.notify_waiters();
     }
 }

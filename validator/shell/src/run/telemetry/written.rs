@@ -4,6 +4,7 @@ use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use solana_account::{AccountSharedData, ReadableAccount as _};
+use solana_sdk_ids::sysvar;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -130,6 +131,10 @@ impl Recent {
 impl Block {
     fn of(bank: &Bank) -> Self {
         let mut changed: Vec<(&Pubkey, &AccountSharedData)> = bank.changed_accounts().collect();
+        if bank.is_instant() {
+            // These follow from the earlier blocks, and hashing their 150 KB in every racing slot would slow a test down.
+            changed.retain(|(address, _)| ![sysvar::slot_history::ID, sysvar::slot_hashes::ID].contains(address));
+        }
         changed.sort_unstable_by_key(|(address, _)| **address);
         let short = |(address, account): &(&Pubkey, &AccountSharedData)| Short {
             address: **address,

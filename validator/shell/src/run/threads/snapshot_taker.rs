@@ -37,6 +37,24 @@ struct Waiting {
     draft: Option<Draft>,
 }
 
+/// Notices that the slots of an instant chain race. A test is then waiting, and the interval passes within a second.
+#[derive(Default)]
+struct Race {
+    tip: u64,
+    /// Looks since the last one at which a snapshot was allowed.
+    looks: u64,
+}
+
+impl Race {
+    /// Whether to take no snapshot at this look. None is put off for longer than the interval lasts at the usual pace.
+    fn defers(&mut self, tip: u64, interval: u64) -> bool {
+        let is_racing = tip.saturating_sub(std::mem::replace(&mut self.tip, tip)) > 2 * u64::from(LOOK_EVERY_SLOTS);
+        let defers = is_racing && self.looks * u64::from(LOOK_EVERY_SLOTS) < interval;
+        self.looks = if defers { self.looks + 1 } else { 0 };
+        defers
+    }
+}
+
 /// Takes snapshots.
 pub struct Taker {
     directory: PathBuf,
@@ -48,12 +66,13 @@ pub struct Taker {
     /// How many parts it had.
     parts: usize,
     waiting: Option<Waiting>,
+    race: Race,
 }
 
 impl Taker {
     /// Takes a snapshot every `interval` slots into a directory.
     pub fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
-        Self { directory, interval, shell, blocks, last: None, parts: 0, waiting: None }
+        Self { directory, interval, shell, blocks, last: None, parts: 0, waiting: None, race: Race::default() }
     }
 
     /// Runs until the runtime ends. With an interval of 0 it does nothing.
@@ -74,6 +93,7 @@ impl Taker {
         if self.last.is_none() {
             self.begin(view.finalized.slot());
         }
+        let is_deferred = view.processed.is_instant() && self.race.defers(view.processed.slot().get(), self.interval);
         let looked = match self.waiting.take() {
             Some(waiting) if has_in_chain(&view.finalized, &waiting) => self.settle(&waiting),
             Some(waiting)
@@ -86,6 +106,7 @@ impl Taker {
                 self.last = Some(view.finalized.slot().get().min(lost.name.slot));
                 Ok(())
             }
+            None if is_deferred => Ok(()),
             None => self.due(view).map_or(Ok(()), |bank| self.take(&bank)),
         };
         if let Err(error) = looked.and_then(|()| self.certify(&view.finalized)) {
@@ -192,4 +213,16 @@ fn slot_time(view: &View) -> Duration {
 /// Whether a snapshot is of the bank's own block, or of one of its last 512 ancestors.
 fn has_in_chain(bank: &Bank, snapshot: &Waiting) -> bool {
     bank.hash() == snapshot.bank_hash || bank.slot_hashes().contains(&(snapshot.name.slot, snapshot.bank_hash))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn racing_slots_put_off_a_snapshot_for_at_most_the_usual_length_of_the_interval() {
+        let mut race = Race::default();
+        let deferred = [4, 8, 108, 208, 308, 408, 412].map(|tip| race.defers(tip, 8));
+        assert_eq!(deferred, [false, false, true, true, false, true, false]);
+    }
 }

@@ -1,5 +1,6 @@
 //! Prepares a localnet's directory for a start, whatever an earlier start has left in it.
 
+mod blank_ledgers;
 pub(crate) mod cluster;
 pub(crate) mod layout;
 pub(crate) mod saves;
@@ -235,7 +236,11 @@ fn create(
     chain_settings::store(settings, &mut brought);
     plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
     plan.fit_stakes(args, &brought, notify);
-    make_genesis(layout, plan, brought)
+    make_genesis(layout, plan, brought)?;
+    if settings.instant {
+        blank_ledgers::provide(layout, plan.stakes.len());
+    }
+    Ok(())
 }
 
 /// Removes what a localnet has created, and nothing else. If this is cut short, the next start finishes it.

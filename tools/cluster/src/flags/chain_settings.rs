@@ -161,9 +161,15 @@ pub fn store(settings: ChainSettings, brought: &mut Brought) {
 
 /// The hashes per tick of a chain whose leaders make a slot's ticks at once. `None` for other chains.
 pub fn instant_hashes_per_tick(brought: &Brought) -> Option<u64> {
-    const HASHES_PER_TICK: u64 = 16;
+    const HASHES_PER_TICK: u64 = 32;
     let settings = ChainSettings::decode(brought.accounts.get(&ChainSettings::ADDRESS))?;
     settings.instant.then_some(HASHES_PER_TICK)
+}
+
+/// The ticks per slot of such a chain. The usual 64 would be two thirds of a block with one transaction.
+pub fn instant_ticks_per_slot(brought: &Brought) -> Option<u64> {
+    const TICKS_PER_SLOT: u64 = 8;
+    instant_hashes_per_tick(brought).and(Some(TICKS_PER_SLOT))
 }
 
 /// Refuses cheatcodes on a chain that cannot have them.

@@ -195,6 +195,8 @@ impl GenesisPlan {
             stake.map(|(address, _)| *address).unwrap_or_default()
         };
         let mut again = self.at(genesis.creation_time, stakes);
+        // Earlier releases gave instant chains 64 ticks.
+        self.set_ticks(&mut again, genesis.ticks_per_slot());
         if !asked {
             again.hashes_per_tick = genesis.poh_config.hashes_per_tick;
         }
@@ -220,7 +222,8 @@ impl GenesisPlan {
         };
         let mut genesis =
             LocalnetGenesis::new(creation_time, self.faucet, self.founders.iter().map(validator).collect());
-        genesis.tick_duration = self.slot / u32::try_from(genesis.ticks_per_slot).expect("64 ticks");
+        let ticks = chain_settings::instant_ticks_per_slot(&self.brought).unwrap_or(genesis.ticks_per_slot);
+        self.set_ticks(&mut genesis, ticks);
         genesis.slots_per_epoch = self.slots_per_epoch;
         genesis.leaders_ahead = Some(leaders_ahead(self.slots_per_epoch, self.slot));
         genesis.hashes_per_tick = self.hashes_per_tick;
@@ -232,6 +235,11 @@ impl GenesisPlan {
         genesis.first_slot = self.brought.first_slot;
         genesis.faucet_lamports = self.brought.faucet_lamports.unwrap_or(genesis.faucet_lamports);
         genesis
+    }
+
+    fn set_ticks(&self, genesis: &mut LocalnetGenesis, ticks_per_slot: u64) {
+        genesis.ticks_per_slot = ticks_per_slot;
+        genesis.tick_duration = self.slot / u32::try_from(ticks_per_slot).unwrap_or(u32::MAX).max(1);
     }
 }
 

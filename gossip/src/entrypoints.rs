@@ -21,6 +21,8 @@ const ASK_FIRST: Duration = Duration::from_millis(200);
 const ASK_EAGER: u32 = 25;
 /// and then less and less often, down to this (the reference's figure).
 const ASK_LAST: Duration = Duration::from_millis(7_500);
+/// How often an entrypoint is asked during a fast start: it may not have bound its port yet.
+const ASK_FAST: Duration = Duration::from_millis(15);
 
 /// An entrypoint is asked again when its node was silent for this long: a node publishes every 7.5 s, and values may
 /// get lost.
@@ -106,6 +108,14 @@ impl Entrypoints {
             missed_every: ASK_LAST,
             missed: None,
             silent_since: Some(now),
+        }
+    }
+
+    /// Brings the next request to each silent entrypoint forward.
+    pub(crate) fn hurry(&mut self, now: Now) {
+        for entrypoint in &mut self.entrypoints {
+            entrypoint.next = entrypoint.next.min(now.after(ASK_FAST));
+            entrypoint.asked = 0;
         }
     }
 

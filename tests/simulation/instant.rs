@@ -3,6 +3,7 @@
 use super::*;
 use sundog_gulfstream::Source;
 use sundog_scenario::{Protocol, Scenario};
+use sundog_turbine::SendKind;
 use sundog_types::{alpenglow::Scheme, payments, transaction::encode_transaction};
 use sundog_validator::{
     node::{Input, View},
@@ -92,6 +93,59 @@ fn without_a_supermajority_nothing_is_hurried_and_with_it_the_payment_is_finaliz
         );
         assert_eq!(world.violation(), None);
     }
+}
+
+#[test]
+fn small_blocks_travel_without_padding_and_need_no_repair_while_a_node_is_down() {
+    for mut world in both(4) {
+        world.kill(2);
+        let sent = |world: &World| -> u64 {
+            (0..2).map(|host| SendKind::ALL.iter().map(|kind| view(world, host).turbine.sent[*kind]).sum::<u64>()).sum()
+        };
+        let repaired = |world: &World| [0, 1].map(|host| view(world, host).turbine.repaired);
+        let height = |world: &World| view(world, 0).confirmed.block_height();
+        let before = (sent(&world), repaired(&world), height(&world));
+        for _ in 0..20 {
+            let balance = pay(&mut world, 0);
+            assert!(world.run_until(PATIENCE, |world| view(world, 0).confirmed.balance(&PAYEE) == balance));
+        }
+        // One padded FEC set for two peers would be 128 shreds.
+        let per_block = (sent(&world) - before.0) / (height(&world) - before.2);
+        assert!(per_block < 48, "{per_block} shreds for each block");
+        assert_eq!(repaired(&world), before.1);
+    }
+}
+
+#[test]
+fn a_cluster_that_restarts_together_goes_on_within_two_slots_wherever_it_stopped() {
+    for mut world in both(5) {
+        let slot = world.config.slot;
+        for round in 0..6 {
+            run_for(&mut world, slot * (6 + round) + slot / 3);
+            let stopped = view(&world, 0).processed.slot();
+            (0..3).for_each(|host| world.kill(host));
+            run_for(&mut world, slot * 10);
+            (0..3).for_each(|host| world.start(host));
+            let goes_on = |world: &World| (0..3).all(|host| view(world, host).confirmed.slot() > stopped);
+            assert!(world.run_until(slot * 2, goes_on), "round {round}, stopped at {stopped}");
+        }
+        assert_eq!(world.violation(), None);
+    }
+}
+
+#[test]
+fn gossip_carries_few_of_the_votes_of_racing_slots() {
+    let [mut world, _] = both(6);
+    let slot = world.config.slot;
+    let counts = |world: &World| {
+        let gossiped = view(world, 1).gossip.copies.first[sundog_gossip::wire::value::Kind::Vote];
+        (view(world, 0).counters.votes + view(world, 2).counters.votes, gossiped)
+    };
+    let before = counts(&world);
+    let balance = pay(&mut world, 0);
+    assert!(world.run_until(slot * 5, |world| view(world, 1).finalized.balance(&PAYEE) == balance));
+    let (cast, gossiped) = (counts(&world).0 - before.0, counts(&world).1 - before.1);
+    assert!(gossiped > 0 && gossiped * 4 < cast, "{gossiped} of {cast}");
 }
 
 #[cfg_attr(feature = "full", test)]

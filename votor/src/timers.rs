@@ -27,11 +27,19 @@ pub(crate) struct Timers {
     opened_to: Slot,
     margin: Duration,
     finalized_at: Now,
+    /// Slots before this one time out by this time at the latest.
+    early: Option<(Slot, Now)>,
 }
 
 impl Timers {
     pub(crate) const fn new(now: Now) -> Self {
-        Self { deadlines: BTreeMap::new(), opened_to: Slot::ZERO, margin: TIMEOUT_MARGIN, finalized_at: now }
+        Self {
+            deadlines: BTreeMap::new(),
+            opened_to: Slot::ZERO,
+            margin: TIMEOUT_MARGIN,
+            finalized_at: now,
+            early: None,
+        }
     }
 
     /// Sets the deadlines from `first` to the end of its window, unless that window or a later one has had them.
@@ -46,6 +54,16 @@ impl Timers {
         }
         for (slot, place) in each(window).zip(1..).filter(|(slot, _)| *slot >= first) {
             self.deadlines.insert(slot, now.after(self.margin + slot_time * place));
+        }
+        if let Some((end, at)) = self.early {
+            self.expire_early(end, at);
+        }
+    }
+
+    pub(crate) fn expire_early(&mut self, end: Slot, at: Now) {
+        self.early = Some((end, at));
+        for (_, deadline) in self.deadlines.range_mut(..end) {
+            *deadline = at.min(*deadline);
         }
     }
 

@@ -52,6 +52,12 @@ const WAITING_LASTS: Duration = Duration::from_secs(5);
 /// How often silent nodes are looked for.
 const EXPIRE_EVERY: Duration = Duration::from_secs(1);
 
+/// The time between rounds during a fast start.
+const FAST_ROUND_EVERY: Duration = Duration::from_millis(5);
+
+/// The longest fast start. Staked nodes that are still missing then are not waited for.
+const FAST_START_MAX: Duration = Duration::from_millis(400);
+
 /// Learns which nodes exist and what they publish, and publishes our own values.
 pub struct Gossip {
     pub(crate) config: GossipConfig,
@@ -77,6 +83,7 @@ pub struct Gossip {
     pub(crate) metrics: Metrics,
     pub(crate) intake: Intake,
     started: Now,
+    is_starting_fast: bool,
     due: Due,
     /// Our contact info, if nobody keeps our values according to the roster.
     pub(crate) untracked: Option<CrdsValue>,
@@ -127,6 +134,7 @@ impl Gossip {
             metrics: Metrics::default(),
             intake: Intake::new(config.packet_limits),
             started: now,
+            is_starting_fast: false,
             due: Due { round: now, refresh: now, pull: now, expire: now, push: None },
             untracked: None,
             config,
@@ -151,6 +159,13 @@ impl Gossip {
         // Votes go directly to each validator, so one that is missing here gets none of ours.
         gossip.entrypoints.missed_every = Duration::from_secs(1);
         Ok(gossip)
+    }
+
+    /// Prepares for a cluster that starts all at once while a test suite waits. Rounds run more often until every
+    /// staked node is known. No peers are reported before that, so that no node misses the first block.
+    #[doc(hidden)]
+    pub const fn set_fast_start(&mut self, is_fast: bool) {
+        self.is_starting_fast = is_fast;
     }
 
     /// Where a node takes Alpenglow's messages.
@@ -213,7 +228,13 @@ impl Gossip {
 
     fn round(&mut self, now: Now, out: &mut Effects<Effect>) {
         self.prompt.note(now, now.since(self.due.round));
-        self.due.round = now.after(self.config.round_every);
+        self.is_starting_fast = self.is_starting_fast
+            && now.since(self.started) < FAST_START_MAX
+            && self.gate.staked().any(|node| *node != self.me && self.table.contact(node).is_none());
+        self.due.round = now.after(if self.is_starting_fast { FAST_ROUND_EVERY } else { self.config.round_every });
+        if self.is_starting_fast {
+            self.entrypoints.hurry(now);
+        }
         let refresh = now.reached(self.due.refresh);
         if refresh || now.reached(self.due.expire) {
             self.republish_after_clock_change(now, out);
@@ -242,6 +263,7 @@ impl Gossip {
         self.flush_push(now, out);
         self.send_prunes(now, out);
         if self.config.roster.is_none()
+            && !self.is_starting_fast
             && let Some(peers) = self.registry.refresh(now, &self.table, self.shred_version)
         {
             out.push(Effect::Peers(peers));

@@ -1,6 +1,7 @@
 //! In a large cluster, nodes without stake may publish less (protocol/gossip.md#table).
 
 use crate::{table::Stakes, wire::value::CrdsData};
+use sundog_types::Pubkey;
 
 /// Decides which values are accepted from nodes without stake (protocol/gossip.md#table).
 #[derive(Clone)]
@@ -21,6 +22,11 @@ impl StakeGate {
     pub fn new(stakes: Stakes) -> Self {
         let closed = stakes.values().filter(|stake| **stake >= STAKE_MIN).count() >= LARGE_CLUSTER;
         Self { stakes, closed }
+    }
+
+    /// The nodes that have stake.
+    pub(crate) fn staked(&self) -> impl Iterator<Item = &Pubkey> {
+        self.stakes.iter().filter(|(_, stake)| **stake > 0).map(|(node, _)| node)
     }
 
     /// Whether such a value is accepted.

@@ -227,6 +227,7 @@ impl Boot {
             inactive: &INACTIVE,
             config,
         };
+        node.set_shortcuts(root.is_instant());
         let mut effects = Vec::new();
         node.start(&mut effects);
         Ok((node, effects))
@@ -268,6 +269,7 @@ impl Boot {
             first_slot: Slot::new(self.genesis.first_slot),
             genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
             started,
+            takes_shortcuts: false,
             health_distance_slots: self.health_distance_slots,
         }
     }

@@ -1,8 +1,11 @@
 //! The peers in gossip, and whether enough of their stake is online for the chain to run.
 
-use crate::{ports::Event, waiting::Wait};
-use std::sync::Arc;
+use crate::{config::Config, ports::Event, waiting::Wait};
+use std::{sync::Arc, time::Duration};
 use sundog_types::{Now, Pubkey, Slot, health::Leaderless, peer::Peer, stakes::EpochStakes};
+
+/// Nodes that start within this time of each other were started together.
+const TOGETHER: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(crate) struct Cluster {
@@ -16,6 +19,9 @@ pub(crate) struct Cluster {
     pub(crate) wait: Option<Wait>,
     /// Set while the leader schedule has run out.
     pub(crate) leaderless: Option<Leaderless>,
+    /// The block height from which all validators of an instant chain have restarted together. It is 0 on a new
+    /// chain.
+    pub(crate) resumed_at: Option<u64>,
 }
 
 impl Cluster {
@@ -33,6 +39,16 @@ impl Cluster {
         let online: u128 = online.map(|(_, stake)| u128::from(stake)).sum();
         self.saw_supermajority = online * 3 > u128::from(stakes.total()) * 2;
         self.saw_supermajority
+    }
+
+    /// Whether this node has only just started, and so has a supermajority with every other staked node in gossip.
+    pub(crate) fn has_just_started(&self, now: Now, config: &Config) -> bool {
+        if now.since(config.started) >= TOGETHER || !self.saw_supermajority || self.wait.is_some() {
+            return false;
+        }
+        let is_new =
+            |peer: &Peer| Duration::from_millis(config.started.unix_ms.abs_diff(peer.outset_us / 1_000)) < TOGETHER;
+        self.peers.iter().filter(|peer| peer.stake > 0).all(is_new)
     }
 
     /// Ends the wait after a hard fork if enough of the stake is online, and otherwise reports on it now and then.

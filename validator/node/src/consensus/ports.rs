@@ -26,6 +26,8 @@ pub(crate) enum Input<'a> {
     Start,
     /// The chain's clock starts on the root: at boot, and again once enough stake is online.
     StartClock,
+    /// All validators of an instant chain have just restarted, so no block is coming for the slots that were open.
+    Resumed,
     /// A rooted bank has fixed the stakes of an epoch.
     Epoch(&'a Bank, Epoch),
     /// Turbine can now verify the shreds of that epoch.

@@ -37,6 +37,7 @@ macro_rules! producer_view {
             forks: $node.replayer.forks(),
             root: $node.roots.local,
             confirmed: $node.roots.confirmed,
+            resumed_at: $node.cluster.resumed_at,
             vote_only_above: $node.consensus.vote_only_above($node.roots.local),
         }
     };
@@ -237,6 +238,13 @@ impl Node {
         self.consensus.tip(chain_view!(self))
     }
 
+    /// Tells all parts whether to take the shortcuts of an instant chain.
+    pub(crate) const fn set_shortcuts(&mut self, are_taken: bool) {
+        self.config.takes_shortcuts = are_taken;
+        self.gossip.set_fast_start(are_taken);
+        self.turbine.set_instant_slots(are_taken);
+    }
+
     /// Tells all parts of the root that the node starts from.
     pub(crate) fn start(&mut self, out: &mut Effects<Effect>) {
         self.add_epochs(&Arc::clone(self.slots().root_bank()));
@@ -249,6 +257,7 @@ impl Node {
 
     /// Carries out everything that the current input has caused.
     pub(crate) fn finish(&mut self, out: &mut Effects<Effect>) {
+        self.check_resumed();
         for phase in Phase::ALL {
             self.consensus(consensus::Input::Phase(phase));
             self.drain();
@@ -263,6 +272,26 @@ impl Node {
         self.storage.write_transactions(self.replayer.forks(), &mut self.out);
         self.publish();
         out.append(&mut self.out);
+    }
+
+    /// Notices that all validators of an instant chain have restarted together, as they do for a restore.
+    fn check_resumed(&mut self) {
+        let may_resume = self.cluster.resumed_at.is_none()
+            && self.config.takes_shortcuts
+            && self.cluster.has_just_started(self.now, &self.config)
+            && !self.ledger_replay.is_running();
+        if !may_resume {
+            return;
+        }
+        // The last blocks of the ledger may not have reached consensus yet.
+        self.drain();
+        let tip = self.tip();
+        if tip == self.config.first_slot {
+            self.cluster.resumed_at = Some(0);
+        } else {
+            self.cluster.resumed_at = self.slots().get(tip).map(|frozen| frozen.bank.block_height());
+            self.consensus(consensus::Input::Resumed);
+        }
     }
 
     /// Adds our block to the forks. The producer stays busy until consensus has said what to build on next.

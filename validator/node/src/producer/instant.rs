@@ -9,14 +9,22 @@ use sundog_gulfstream::Gulfstream;
 use sundog_runtime::Bank;
 use sundog_types::{Now, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
-/// Empty blocks end early only this long after the last transaction. A test that sends one transaction after the
-/// other then has the CPU to itself.
+/// Empty blocks end early only after a pause, so that a test that sends one transaction after the other has the CPU to
+/// itself. The pause is this long, plus [`PAUSE_CONFIRMATIONS`] times what the last confirmation took, because a
+/// machine that confirms slowly also runs the test slowly.
 const PAUSE: Duration = Duration::from_millis(25);
+const PAUSE_CONFIRMATIONS: u32 = 3;
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// After a restart of the cluster, this many blocks end early: one to vote for, one with those votes, and one whose
+/// Clock sysvar shows their timestamps.
+const RESUME_BLOCKS: u64 = 3;
 
 #[derive(Default)]
 pub(super) struct InstantSlots {
     /// The newest block that awaits finality, and when it was frozen.
     busy: Option<(Slot, Now)>,
+    /// The pause after that block, once it is confirmed.
+    pause: Option<Duration>,
     /// Our last block that was told to end.
     ended: Option<Slot>,
 }
@@ -31,21 +39,40 @@ impl InstantSlots {
         };
         if bank.is_instant() && awaits_finality {
             self.busy = Some((bank.slot(), now));
+            self.pause = None;
+        }
+    }
+
+    pub(super) fn note_confirmed(&mut self, view: &ProducerView<'_>) {
+        let is_unset = view.config.takes_shortcuts && self.pause.is_none();
+        if let Some((_, frozen)) = self.busy.filter(|(slot, _)| is_unset && *slot <= view.confirmed) {
+            self.pause = Some(PAUSE_MAX.min(PAUSE + view.now.since(frozen) * PAUSE_CONFIRMATIONS));
         }
     }
 
     /// When our block is to end early, unless more transactions arrive.
     pub(super) fn early_end(&self, block: &WorkingBlock, view: &ProducerView<'_>, pool: &Gulfstream) -> Option<Now> {
         let may_end = view.forks.root_bank().is_instant() && block.is_idle() && self.ended != Some(block.slot);
-        if !may_end || block.parent > view.confirmed || pool.held() > 0 {
+        if !may_end || pool.held() > 0 {
             return None;
+        }
+        let parent = &view.forks.get(block.parent)?.bank;
+        let since_resume =
+            view.resumed_at.filter(|height| *height > 0).and_then(|at| parent.block_height().checked_sub(at));
+        // The votes for the last block before a restart are gone, and only a new block brings new ones.
+        if block.parent > view.confirmed && since_resume != Some(0) {
+            return None;
+        }
+        if since_resume.is_some_and(|blocks| blocks < RESUME_BLOCKS) {
+            return Some(view.now);
         }
         // A localnet is ready once its first block is confirmed.
         if block.has_user_transactions() || block.parent == view.config.first_slot {
             return Some(view.now);
         }
         // One more block is finalized, because a new program or lookup table can be used only from the next slot on.
-        self.busy.filter(|(slot, _)| *slot >= view.forks.root()).map(|(_, frozen)| frozen.after(PAUSE))
+        let (_, frozen) = self.busy.filter(|(slot, _)| *slot >= view.forks.root())?;
+        Some(frozen.after(self.pause.unwrap_or(PAUSE)))
     }
 
     /// Whether the block is to end now. Returns true once for each block.

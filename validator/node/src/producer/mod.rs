@@ -147,6 +147,7 @@ impl BlockProducer {
             Input::Refused => self.refused(view.now, pool, out),
             Input::Seal { footer, tick } => self.end(view.now, |bank| Job::Seal { bank, footer, tick }, pool, out),
             Input::EndEarlyIfDue => {
+                self.instant.note_confirmed(view);
                 if let Some(block) = &self.block
                     && self.instant.try_end(block, view, pool)
                 {

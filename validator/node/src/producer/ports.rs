@@ -21,6 +21,8 @@ pub(crate) struct ProducerView<'a> {
     /// The root of this node's consensus, which events report.
     pub(crate) root: Slot,
     pub(crate) confirmed: Slot,
+    /// The block height from which the whole cluster has restarted.
+    pub(crate) resumed_at: Option<u64>,
     /// A block above this slot takes only votes.
     pub(crate) vote_only_above: Slot,
 }

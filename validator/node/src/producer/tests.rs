@@ -33,7 +33,15 @@ impl Bench {
     fn step(&mut self, input: Input) -> Vec<Job> {
         let Fixture { now, config, forks, .. } = &self.fixture;
         let root = forks.root();
-        let view = ProducerView { now: *now, config, forks, root, confirmed: root, vote_only_above: Slot::new(400) };
+        let view = ProducerView {
+            now: *now,
+            config,
+            forks,
+            root,
+            confirmed: root,
+            resumed_at: None,
+            vote_only_above: Slot::new(400),
+        };
         let out = Outbox::of(|out| self.producer.handle(input, &view, &mut self.pool, out));
         self.producer.check_invariants();
         let mut jobs = Vec::new();

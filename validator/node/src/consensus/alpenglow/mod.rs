@@ -32,6 +32,9 @@ use sundog_types::{
 use sundog_votor::{EpochRanks, HistoryError, Input as I, window_of};
 use transport::{DropReason, Transport, nearest_ranks};
 
+/// After a whole cluster has restarted, the window that was open is skipped this soon. Its leader may not lead it again.
+const RESUME_TIMEOUT: Duration = Duration::from_millis(50);
+
 /// Votor, with blocks that are paced by the leader's own clock.
 pub(crate) struct Alpenglow {
     pub(crate) votor: Votor,
@@ -77,6 +80,10 @@ impl Alpenglow {
                 if let Some(hard_fork) = self.startup.pending_hard_fork {
                     self.feed(now, I::AbstainThrough(hard_fork), out);
                 }
+            }
+            Input::Resumed => {
+                let open = window_of(chain.forks.highest().next());
+                self.votor.expire_early(open.end, now.after(RESUME_TIMEOUT));
             }
             Input::Epoch(bank, epoch) => self.add_epoch(bank, epoch, chain, out),
             Input::FirstBatch(slot, batch) => self.blocks.first_batch(now, slot, batch),
@@ -133,7 +140,7 @@ impl Alpenglow {
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
         earliest(
-            earliest(self.votor.poll_timeout(), self.blocks.due),
+            earliest(earliest(self.votor.poll_timeout(), self.transport.poll_timeout()), self.blocks.due),
             self.leader.poll_timeout(self.clock.tick(chain), chain),
         )
     }
@@ -225,6 +232,7 @@ impl Alpenglow {
             E::Save { id, bytes } => out.push(Effect::Save { id, bytes }),
             E::Send(message) => self.transport.broadcast(&message, &self.votor, chain, out),
             E::Voted(vote) => {
+                self.transport.voted();
                 self.note_vote(chain.config.identity, vote, chain);
                 out.counters().votes += 1;
                 out.event(Event::Ballot { voter: chain.config.identity, vote, mine: true });

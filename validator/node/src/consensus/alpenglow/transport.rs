@@ -10,10 +10,10 @@ use crate::{
     ports::{Effect, Event},
 };
 use bytes::Bytes;
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Now, Pubkey, Slot,
-    alpenglow::{Message, Ranks},
+    alpenglow::{FAST_FINALIZE_PERCENT, Message, Ranks, Vote},
 };
 use sundog_votor::{Input, Refusal, Votor};
 
@@ -27,6 +27,11 @@ const FOLLOWERS_MAX: usize = 64;
 const GREETING_MAX: usize = 24;
 /// Validators of the next epoch get messages from this many slots before it.
 const AHEAD_SLOTS: u64 = 64;
+/// On an instant chain, messages that fast finalization does not need wait this long. Most are stale by then.
+const DEFERRAL: Duration = Duration::from_millis(5);
+
+/// A message with its sender, and the validators of its slot.
+type Waiting = (Pubkey, Message, Arc<Ranks>);
 
 sundog_types::reasons! {
     /// Why a vote or a certificate was not counted. Some mirror a [`Refusal`].
@@ -63,6 +68,8 @@ pub(super) struct Transport {
     has_waiting: bool,
     /// One batch is verified at a time, so that a busy pool makes the next one larger.
     is_verifying: bool,
+    /// When the deferred messages are verified.
+    deferred_until: Option<Now>,
     /// Each with its address and its start time.
     recipients: BTreeMap<Pubkey, (SocketAddr, u64)>,
 }
@@ -115,7 +122,8 @@ impl Transport {
 
     /// Verifies the waiting messages that still matter.
     pub(super) fn verify_waiting(&mut self, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
-        if self.is_verifying || !std::mem::take(&mut self.has_waiting) {
+        let is_due = self.deferred_until.is_some_and(|until| chain.now.reached(until));
+        if self.is_verifying || !(std::mem::take(&mut self.has_waiting) || is_due) {
             return;
         }
         let mut messages = Vec::new();
@@ -127,10 +135,36 @@ impl Transport {
                 }
             }
         }
+        if chain.config.takes_shortcuts {
+            self.defer(&mut messages, votor, chain.now);
+        }
         if !messages.is_empty() {
             self.is_verifying = true;
             out.run(Job::CheckBallots(VoteCheck { messages, shred_version: chain.config.shred_version }));
         }
+    }
+
+    /// Keeps only the votes that decide a slot soonest, and puts the other messages back until they are due. A pairing
+    /// takes a core for a millisecond, and the nodes of an instant chain share a few cores with the test that waits.
+    fn defer(&mut self, messages: &mut Vec<Waiting>, votor: &Votor, now: Now) {
+        let urgent = take_urgent(messages, votor);
+        if urgent.is_empty() && self.deferred_until.take_if(|until| now.reached(*until)).is_some() {
+            return;
+        }
+        let rest = std::mem::replace(messages, urgent);
+        self.deferred_until = (!rest.is_empty()).then(|| self.deferred_until.unwrap_or(now.after(DEFERRAL)));
+        for (from, message, _) in rest {
+            self.senders.entry(from).or_default().waiting.push(message);
+        }
+    }
+
+    /// Our own vote has been counted, so deferred ones may now complete a certificate.
+    pub(super) const fn voted(&mut self) {
+        self.has_waiting |= self.deferred_until.is_some();
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Now> {
+        self.deferred_until.filter(|_| !self.is_verifying)
     }
 
     /// Passes valid messages to Votor, and bans the senders of the others.
@@ -190,6 +224,38 @@ impl Transport {
         self.recipients = recipients;
         self.senders.retain(|node, _| is_ranked(node));
     }
+}
+
+/// Takes out the fewest notarize votes that finalize a block on the fast path, and all skip and fallback votes.
+fn take_urgent(messages: &mut Vec<Waiting>, votor: &Votor) -> Vec<Waiting> {
+    let stake_of = |(from, _, ranks): &Waiting| ranks.stake_of(ranks.of_node(from).into_iter());
+    let open_vote = |(_, message, _): &Waiting| match message {
+        Message::Vote(vote, _) if vote.slot() > votor.finalized().slot => Some(*vote),
+        _ => None,
+    };
+    // For each vote: the stake that is counted or taken, and that together with all that waits.
+    let mut stakes = BTreeMap::<Vote, (u64, u64)>::new();
+    for waiting in messages.iter() {
+        let Some(vote) = open_vote(waiting) else { continue };
+        let counted = votor.stake_for(vote);
+        stakes.entry(vote).or_insert((counted, counted)).1 += stake_of(waiting);
+    }
+    messages.sort_by_cached_key(|waiting| Reverse(stake_of(waiting)));
+    let is_urgent = |waiting: &mut Waiting| match open_vote(waiting) {
+        None | Some(Vote::Finalize(_)) => false,
+        Some(vote @ Vote::Notarize(_)) => {
+            let (taken, possible) = stakes.get_mut(&vote).expect("it was just added");
+            let is_enough = |stake| waiting.2.reaches(stake, FAST_FINALIZE_PERCENT);
+            let is_needed = is_enough(*possible) && !is_enough(*taken);
+            *taken += stake_of(waiting);
+            is_needed
+        }
+        Some(_) => true,
+    };
+    let mut urgent: Vec<Waiting> = messages.extract_if(.., is_urgent).collect();
+    // With the largest stake last, the count is likely to leap over the slow path, which would cost a finalize vote.
+    urgent.reverse();
+    urgent
 }
 
 /// The validators of a slot, or those of the root if that slot's are unknown.

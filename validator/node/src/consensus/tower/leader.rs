@@ -32,14 +32,27 @@ impl TowerBft {
         self.try_lead(chain, out);
     }
 
+    /// Starts the timeline again, and hurries through the slots that were lost when the whole cluster stopped.
+    pub(super) fn resume(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        let parent = self.tip(chain);
+        self.timeline.resumed_from = Some(parent);
+        self.build_on(parent, chain, out);
+    }
+
     /// Begins our block if its time has come, or skips the slot if something is in the way.
     pub(super) fn try_lead(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let Some(slot) = self.timeline.due_slot(chain, out) else { return };
+        let is_early = self.timeline.resumed_from.take() == Some(self.tip(chain));
         if Some(slot) > chain.producer.last_begun() {
             let obstacle = chain.producer.obstacle(slot, chain.turbine).map(str::to_owned);
             match obstacle.or_else(|| Some(self.leader_obstacle(slot, chain)?.hold().to_string())) {
                 Some(why) => tracing::info!(%slot, "skipped our leader slot: this node {why}"),
-                None => return self.timeline.begin(slot, chain, out),
+                None => {
+                    if is_early {
+                        self.timeline.finish_slot(slot.saturating_sub(1), out);
+                    }
+                    return self.timeline.begin(slot, chain, out);
+                }
             }
         }
         let parent = self.tip(chain);

@@ -81,6 +81,7 @@ impl TowerBft {
                 }
             }
             Input::StartClock => self.build_on(chain.forks.root(), chain, out),
+            Input::Resumed => self.resume(chain, out),
             Input::Epoch(bank, epoch) => {
                 let Some(stakes) = bank.epoch_stakes(epoch) else { return };
                 let first = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
@@ -117,14 +118,17 @@ impl TowerBft {
             }
             Input::Cast(OurVote::Tower(vote)) => {
                 self.first_vote.cast.get_or_insert(vote.slot);
-                let transaction = voting::cast(&vote, self.clock_slot(now, chain), chain, out);
+                let transaction = self.voting.cast(&vote, self.clock_slot(now, chain), chain, out);
                 self.observed.count(&transaction, chain, out);
             }
             Input::Saved(id) => self.feed(now, I::Saved { id }, out),
             Input::Record { id, slot, mixin } => self.timeline.record(id, slot, mixin, out),
             Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
             Input::OurBlock(progress) => self.our_block(progress, chain, out),
-            Input::Timeout => self.drive(|tower, effects| tower.handle_timeout(now, effects), out),
+            Input::Timeout => {
+                self.voting.publish_if_due(chain, out);
+                self.drive(|tower, effects| tower.handle_timeout(now, effects), out);
+            }
             Input::LeaderTimeout => self.try_lead(chain, out),
             Input::Maintain => self.maintain(chain, out),
             Input::Phase(Phase::Received)
@@ -139,7 +143,7 @@ impl TowerBft {
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        earliest(self.tower.poll_timeout(), self.timeline.poll_timeout(chain))
+        earliest(earliest(self.tower.poll_timeout(), self.voting.poll_timeout()), self.timeline.poll_timeout(chain))
     }
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {

@@ -11,12 +11,12 @@ use crate::{
 };
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 use sundog_gulfstream::Source;
 use sundog_runtime::{Bank, VoteAccount};
 use sundog_tower::{Abstain, VoterState};
 use sundog_types::{
-    Pubkey, Slot, StakeThreshold,
+    Now, Pubkey, Slot, StakeThreshold,
     vote::{VoteOnWire, tower_sync_transaction},
 };
 
@@ -24,16 +24,20 @@ use sundog_types::{
 const LEADER_OFFSETS: [u64; 2] = [0, 2];
 /// The most other nodes that get a vote directly on an instant chain. The rest learn of it from gossip.
 const INSTANT_RECIPIENTS_MAX: usize = 64;
+/// When every node gets our votes directly, gossip only makes up for lost ones. It carries the newest vote this often.
+const GOSSIP_EVERY: Duration = Duration::from_millis(200);
 /// A vote this far behind the cluster's is not sent: it would be worthless by the time a leader had it, and a node
 /// that catches up would send one for every block. Its lockout applies all the same.
 const STALE_VOTE_SLOTS: u64 = 256;
 
-/// Why this node last failed to vote.
+/// Why this node last failed to vote, and which vote gossip has yet to get.
 #[derive(Default)]
 pub(super) struct Voting {
     /// The authorized voter whose key is missing.
     pub(super) missing_voter: Option<Pubkey>,
     pub(super) abstained: Option<(Slot, Abstain)>,
+    unpublished: Option<(Slot, VersionedTransaction)>,
+    publish_at: Now,
 }
 
 impl Voting {
@@ -60,6 +64,41 @@ impl Voting {
                 None
             }
         }
+    }
+
+    /// Signs a vote, and sends it to gossip and to the leaders from the slot `clock` on.
+    pub(super) fn cast(
+        &mut self,
+        ours: &TowerVote,
+        clock: Slot,
+        chain: &ChainView<'_>,
+        out: &mut Out,
+    ) -> VersionedTransaction {
+        let transaction = tower_sync_transaction(&ours.vote, ours.blockhash, &chain.config.key, &ours.key);
+        out.event(ours.event());
+        out.counters().votes += 1;
+        self.unpublished = Some((ours.slot, transaction.clone()));
+        self.publish_if_due(chain, out);
+        if let Some(bytes) = offer_to_leader(&transaction, out) {
+            for to in recipients(clock, chain) {
+                out.external(Effect::SendUdp { socket: Socket::TpuVote, to, bytes: bytes.clone() });
+            }
+        }
+        transaction
+    }
+
+    pub(super) fn publish_if_due(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        let Some((slot, transaction)) = self.unpublished.take_if(|_| chain.now.reached(self.publish_at)) else {
+            return;
+        };
+        out.gossip(sundog_gossip::Input::PublishVote { transaction, slot });
+        if chain.config.takes_shortcuts && chain.cluster.peers.len() <= INSTANT_RECIPIENTS_MAX {
+            self.publish_at = chain.now.after(GOSSIP_EVERY);
+        }
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Now> {
+        self.unpublished.as_ref().map(|_| self.publish_at)
     }
 
     /// Counts an abstention, and logs what to do if an earlier run is the reason.
@@ -91,20 +130,6 @@ impl Voting {
 /// An old vote that is sent again with a new blockhash is not stale: its fork may win only once it has landed.
 pub(super) fn is_stale(blockhash_of: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
     votes.reached_by(StakeThreshold::OverOneThird, chain.forks) > Some(blockhash_of.saturating_add(STALE_VOTE_SLOTS))
-}
-
-/// Signs a vote, and sends it to gossip and to the leaders from the slot `clock` on.
-pub(super) fn cast(ours: &TowerVote, clock: Slot, chain: &ChainView<'_>, out: &mut Out) -> VersionedTransaction {
-    let transaction = tower_sync_transaction(&ours.vote, ours.blockhash, &chain.config.key, &ours.key);
-    out.event(ours.event());
-    out.counters().votes += 1;
-    out.gossip(sundog_gossip::Input::PublishVote { transaction: transaction.clone(), slot: ours.slot });
-    if let Some(bytes) = offer_to_leader(&transaction, out) {
-        for to in recipients(clock, chain) {
-            out.external(Effect::SendUdp { socket: Socket::TpuVote, to, bytes: bytes.clone() });
-        }
-    }
-    transaction
 }
 
 /// Gives a vote to Gulf Stream, for a block of ours. Returns its bytes.

@@ -26,6 +26,7 @@ impl Node {
     #[doc(hidden)]
     pub fn replay_v3_recording(&mut self) {
         self.gulfstream.replay_v3_recording();
+        self.set_shortcuts(false);
     }
 
     /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.

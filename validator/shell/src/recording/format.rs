@@ -23,7 +23,8 @@ use sundog_types::{
 };
 
 pub const MAGIC: &[u8; 16] = b"sundog inputs 4\n";
-/// Version 3 has the same layout, but an overloaded leader took transactions in another order.
+/// Version 3 has the same layout, but an overloaded leader took transactions in another order, and the nodes of an
+/// instant chain took no shortcuts.
 pub const MAGIC_V3: &[u8; 16] = b"sundog inputs 3\n";
 /// Version 2 has the same layout, but its node voted and led differently after some faults.
 pub const MAGIC_V2: &[u8; 16] = b"sundog inputs 2\n";

@@ -38,11 +38,20 @@ const BLOCKING_THREADS_MAX: usize = 2 * http::CALLS_MAX + 1;
 
 /// Starts the threads that serve readers.
 pub fn runtime() -> io::Result<Runtime> {
+    runtime_for(false)
+}
+
+/// The same for one chain. On an instant chain a test waits for every response, so they keep the node's priority.
+pub(crate) fn runtime_for(is_instant: bool) -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(1)
         .max_blocking_threads(BLOCKING_THREADS_MAX)
         .thread_name("readers")
-        .on_thread_start(priority::give_way)
+        .on_thread_start(move || {
+            if !is_instant {
+                priority::give_way();
+            }
+        })
         .enable_all()
         .build()
 }

@@ -48,7 +48,10 @@ use sundog_platform::{clock::Clock, signals::Signals};
 use sundog_poh::Recorder;
 use sundog_storage::{files, known_peers::KnownPeers, snapshots, store::FjallStore, tower_file::TowerFile};
 use sundog_types::sign::Verifier;
-use tokio::{runtime::Handle, sync::mpsc};
+use tokio::{
+    runtime::{Handle, Runtime},
+    sync::mpsc,
+};
 
 /// How long it may take to tell peers that the process ends, for each of the two QUIC ports.
 const GOODBYE: Duration = Duration::from_millis(200);
@@ -67,14 +70,17 @@ pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()>
     crate::log_to_stderr("info,quinn=warn,fjall=warn,lsm_tree=warn,solana=warn");
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     runtime.spawn(give_memory_back());
-    let readers = readers::runtime()?;
-    let why = runtime.block_on(live(settings, supervision, readers.handle()));
-    readers.shutdown_timeout(ENDING);
+    let mut readers = None;
+    let why = runtime.block_on(live(settings, supervision, &mut readers));
+    if let Some(readers) = readers {
+        readers.shutdown_timeout(ENDING);
+    }
     runtime.shutdown_timeout(ENDING);
     why
 }
 
-async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) -> anyhow::Result<()> {
+/// `readers` gets the runtime that serves RPC clients, which must be shut down outside of any other.
+async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Option<Runtime>) -> anyhow::Result<()> {
     let faults = faults_of(settings, supervision)?;
     let supervisor = supervision.listen(&faults)?;
     let startup = Startup::open(settings)?;
@@ -96,6 +102,7 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &Handle) 
     let role = if startup.voter.is_some() { "voting" } else { "following" };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
 
+    let readers = readers.insert(readers::runtime_for(node.slots().root_bank().is_instant())?).handle();
     let (lanes, ends) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };

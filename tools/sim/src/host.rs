@@ -183,7 +183,13 @@ impl Host {
             self.clock.poh_since = *since;
         }
         if let Some(recorder) = &mut self.recorder {
-            recorder.handle(self.clock.poh_time(self.clock.read(now)), input, &mut answers);
+            let paced = self.clock.poh_time(self.clock.read(now));
+            let finishes = matches!(input, RecorderInput::Finish { .. });
+            recorder.handle(paced, input, &mut answers);
+            // The ticks of a timeout reach the node at once, and would overtake these. A real recorder has one queue.
+            while finishes && recorder.poll_timeout().is_some_and(|due| paced.reached(due)) {
+                recorder.handle_timeout(paced, &mut answers);
+            }
         }
         answers.into_iter().map(Input::Poh).collect()
     }

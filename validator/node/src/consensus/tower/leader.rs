@@ -3,7 +3,7 @@
 //! A block that was begun is finished, even if the tower would build on another by then: that costs only the rest of
 //! its slot, and the block may still win. It is abandoned only when its parent has left the forks.
 
-use super::TowerBft;
+use super::{TowerBft, leader_rules::ROTATION_SLOTS};
 use crate::{
     consensus::{
         chain_view::ChainView,
@@ -32,10 +32,14 @@ impl TowerBft {
         self.try_lead(chain, out);
     }
 
-    /// Starts the timeline again, and hurries through the slots that were lost when the whole cluster stopped.
+    /// Starts the timeline again, and has one leader go at once: the first after the one that was interrupted. If
+    /// several hurried, they would fork.
     pub(super) fn resume(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let parent = self.tip(chain);
-        self.timeline.resumed_from = Some(parent);
+        let mut leaders = (1..=ROTATION_SLOTS).filter_map(|ahead| chain.leaders.leader(parent.saturating_add(ahead)));
+        let interrupted = leaders.next();
+        let first = leaders.find(|leader| Some(*leader) != interrupted).or(interrupted);
+        self.timeline.resumed_from = (first == Some(chain.config.identity)).then_some(parent);
         self.build_on(parent, chain, out);
     }
 

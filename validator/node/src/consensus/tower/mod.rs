@@ -125,10 +125,7 @@ impl TowerBft {
             Input::Record { id, slot, mixin } => self.timeline.record(id, slot, mixin, out),
             Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
             Input::OurBlock(progress) => self.our_block(progress, chain, out),
-            Input::Timeout => {
-                self.voting.publish_if_due(chain, out);
-                self.drive(|tower, effects| tower.handle_timeout(now, effects), out);
-            }
+            Input::Timeout => self.timeout(chain, out),
             Input::LeaderTimeout => self.try_lead(chain, out),
             Input::Maintain => self.maintain(chain, out),
             Input::Phase(Phase::Received)
@@ -176,6 +173,11 @@ impl TowerBft {
 
     pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {
         Report::Tower(Box::new(TowerReport::new(&self.tower, self.voting.abstained, chain.forks, chain.confirmed)))
+    }
+
+    fn timeout(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        self.voting.publish_if_due(chain, out);
+        self.drive(|tower, effects| tower.handle_timeout(chain.now, effects), out);
     }
 
     fn feed(&mut self, now: Now, input: sundog_tower::Input, out: &mut Out) {

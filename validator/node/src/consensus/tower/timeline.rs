@@ -34,8 +34,8 @@ const TICKS_MAX: usize = 64 * (MISSING_SLOTS_MAX + 4 * LEADER_WINDOW_SLOTS) as u
 const _: () = assert!(MISSING_SLOTS_MAX < 65_535);
 /// The most leader slots in a row that are passed over because they already have shreds. The next reset looks further.
 const TAKEN_SLOTS_MAX: usize = 64;
-/// After a whole cluster has restarted, its leaders wait this many times less for each other.
-const RESUME_SPEEDUP: u32 = 16;
+/// After a whole cluster has restarted, the leader that goes first gives the others this long to find their peers.
+const RESUME_WAIT: Duration = Duration::from_millis(50);
 
 /// The parent of our next block, and its timeline.
 #[derive(Clone, Copy)]
@@ -72,7 +72,7 @@ pub(crate) struct Timeline {
     ticks: VecDeque<Tick>,
     /// Our block that the recorder's chain runs through, so that the next block may use the ticks that follow.
     carried: Option<Slot>,
-    /// The block that the whole cluster has restarted from, until our first slot is due.
+    /// The block that the whole cluster has restarted from, if we are to go first, until our first slot is due.
     pub(super) resumed_from: Option<Slot>,
 }
 
@@ -271,7 +271,7 @@ impl Timeline {
         let begins = |slot| lap.at.after(self.slot_time.saturating_mul(missing(slot)));
         let start = begins(slot).max(begins(first).after(self.slot_time * halves / 2));
         if self.resumed_from == Some(lap.slot) {
-            let start = lap.at.after(start.since(lap.at) / RESUME_SPEEDUP);
+            let start = lap.at.after(start.since(lap.at).min(RESUME_WAIT));
             return Some(Plan { slot, since: lap.at, wake: start, start });
         }
         // One slot, and a tenth of the missing ones: the recorder makes late ticks twenty times as fast as they fall due.

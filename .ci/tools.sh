@@ -2,8 +2,6 @@
 
 # The build is the one that users get. This wrapper only adds lints to it.
 export CARGO_INCREMENTAL=0 RUSTC_WORKSPACE_WRAPPER="$PWD/.ci/rustc"
-# Most tests that start processes wait for them, so four run at a time even on two cores.
-export RUST_TEST_THREADS=4
 
 step() {
     printf '\n=== %s (%d s)\n' "$*" "$SECONDS"

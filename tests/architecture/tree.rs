@@ -223,7 +223,17 @@ fn read_files() -> Vec<File> {
         let relative = path.strip_prefix(root()).expect("below the root").to_string_lossy().replace('\\', "/");
         File::new(&relative, &text)
     };
-    let mut files: Vec<File> = paths.iter().map(load).collect();
+    // Parsing is most of these tests' time, and all of them wait for it.
+    let mut files = Vec::new();
+    std::thread::scope(|scope| {
+        let mut parsers = Vec::new();
+        for part in paths.chunks(paths.len().div_ceil(4)) {
+            parsers.push(scope.spawn(move || part.iter().map(load).collect::<Vec<File>>()));
+        }
+        for parser in parsers {
+            files.extend(parser.join().expect("every file parses"));
+        }
+    });
     mark_test_modules(&mut files);
     files
 }

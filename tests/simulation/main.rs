@@ -45,6 +45,7 @@ pub mod whole;
 mod windows;
 
 use std::time::Duration;
+use sundog_alloc as _;
 use sundog_types::{Pubkey, Slot};
 use sundog_validator::sim::{World, WorldConfig};
 

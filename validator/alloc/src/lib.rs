@@ -5,7 +5,7 @@
 //! crate is not optimized, so the declaration lives here.
 //!
 //! # Invariants
-//! - Only the binary links this crate, which leaves tests free to install another allocator.
+//! - No library links this crate, which leaves each test free to choose its allocator.
 //!
 //! # What this crate does not know
 //! How memory is allocated.

@@ -14,8 +14,6 @@ const ORDER_SLOTS: u64 = 6;
 const WINDOW_SLOTS: u64 = 4;
 /// The longest wait for a leader's window, in blocks. The transaction's blockhash must outlive it.
 const WINDOW_WAIT_BLOCKS: u32 = 100;
-/// The longest wait for the leader to process the transaction, in blocks.
-const PROCESS_WAIT_BLOCKS: u32 = 24;
 /// How long a forked leader forwards no transactions, in slots: until the diverted one has expired.
 const MUTE_SLOTS: u32 = 250;
 
@@ -128,13 +126,15 @@ impl Fork {
         control.order(&withhold).ok()?;
         let mute = format!("link {node} all --one-way --block --protocol transactions --for {MUTE_SLOTS}slots");
         control.order(&mute).ok()?;
-        // A node keeps a transaction only if it is one of the next leaders.
-        clock.wait_until(WINDOW_WAIT_BLOCKS, || leads_in(WINDOW_SLOTS)).then_some(())?;
         params[1]["maxRetries"] = 0.into();
-        submit(pool, node, &params)?;
         let mut slot = None;
-        clock.wait_until(PROCESS_WAIT_BLOCKS, || {
+        clock.wait_until(WINDOW_WAIT_BLOCKS, || {
             slot = pool.statuses(node, &[signature.to_owned()]).and_then(|found| found.first()?["slot"].as_u64());
+            // A node keeps a transaction only if it is one of the next leaders. On a busy machine one attempt can come
+            // too late, so they go on until the transaction is processed, if necessary in a later window.
+            if slot.is_none() && leads_in(WINDOW_SLOTS) {
+                submit(pool, node, &params);
+            }
             slot.is_some()
         });
         let slot = slot?;

@@ -34,6 +34,8 @@ pub(crate) struct Buffer {
     /// Those that our last block passed over, the oldest last. Some may have left the buffer since.
     overdue: Vec<Rank>,
     is_turn_of_overdue: bool,
+    /// Whether our latest block took any transaction. One that took none has passed over none.
+    has_taken: bool,
     /// Whether our latest block ran out of compute units.
     pub(crate) is_block_full: bool,
     pub(crate) is_strictly_by_price: bool,
@@ -51,6 +53,7 @@ impl Buffer {
             arrivals_before_block: 0,
             overdue: Vec::new(),
             is_turn_of_overdue: false,
+            has_taken: false,
             is_block_full: false,
             is_strictly_by_price: false,
         }
@@ -96,18 +99,24 @@ impl Buffer {
             return None;
         }
         self.is_turn_of_overdue = !self.is_turn_of_overdue;
+        self.has_taken = true;
         self.remove(*rank)
     }
 
     pub(crate) fn begin_block(&mut self) {
         self.arrivals_before_block = self.arrivals;
         self.is_block_full = false;
+        self.is_turn_of_overdue = false;
+        self.has_taken = false;
     }
 
     /// Marks the transactions as overdue that were here for the whole block, and were never taken.
     pub(crate) fn end_block(&mut self) {
         if self.is_block_full || self.is_strictly_by_price {
             return self.overdue.clear();
+        }
+        if !self.has_taken {
+            return;
         }
         let passed_over = self.ranked.keys().filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);
         self.overdue = passed_over.copied().collect();

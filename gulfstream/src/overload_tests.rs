@@ -129,3 +129,15 @@ fn in_blocks_that_run_out_of_compute_units_the_price_alone_decides() {
         leader.give(Input::Leading { slot: None });
     }
 }
+
+#[test]
+fn a_block_that_took_nothing_does_not_let_cheap_transactions_jump_the_queue() {
+    let mut leader = Leader::new();
+    leader.send(100);
+    leader.give(Input::Leading { slot: Some(Slot::new(0)) });
+    leader.give(Input::Leading { slot: None });
+    leader.give(Input::Leading { slot: Some(Slot::new(1)) });
+    let taken = leader.gulfstream.take(40, usize::MAX);
+    assert_eq!(taken.len(), 40);
+    assert!(taken.iter().all(|transaction| transaction.price().reward_lamports > 1_000_000));
+}

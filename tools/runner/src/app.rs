@@ -3,6 +3,7 @@
 use anyhow::{Context as _, bail};
 use std::{
     fs::File,
+    hash::{BuildHasher as _, RandomState},
     io::{Read as _, Seek as _, SeekFrom, Write as _},
     os::unix::process::CommandExt as _,
     path::Path,
@@ -18,6 +19,20 @@ const OUTPUT_BYTES_MAX: u64 = 16 * 1024;
 /// How long an interrupted app may take to clean up before it is killed.
 const CLEANUP_WAIT: Duration = Duration::from_secs(5);
 
+/// Marks the processes of one run, so that those which start a group of their own are found too.
+const MARKER: &str = "_SUNDOG_RUN";
+
+/// The script of a group's leader. Its argument is the run's marker. Without `/proc`, it kills only the group.
+const GUARD: &str = r#"
+    trap '' INT
+    while read -r _; do kill -s INT 0; done
+    for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do
+        process=${file%/environ}
+        kill -s KILL "${process#/proc/}"
+    done
+    kill -s KILL 0
+"#;
+
 /// How the app ended.
 pub(crate) struct Ending {
     /// Why it failed. `None` if it passed.
@@ -32,9 +47,9 @@ pub(crate) struct Ending {
 struct Group(Child);
 
 impl Group {
-    fn start() -> std::io::Result<Self> {
+    fn start(run_id: &str) -> std::io::Result<Self> {
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", "trap '' INT; while read -r _; do kill -s INT 0; done; kill -s KILL 0"]).process_group(0);
+        shell.args(["-c", GUARD, "sh", &format!("{MARKER}={run_id}")]).process_group(0);
         shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Self)
     }
 
@@ -63,17 +78,18 @@ pub(crate) fn run(
 ) -> anyhow::Result<Ending> {
     let (program, arguments) = words.split_first().context("there is no command")?;
     let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
-    let mut group = Group::start().context("cannot start /bin/sh")?;
+    let run_id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
+    let mut group = Group::start(&run_id).context("cannot start /bin/sh")?;
     let mut command = Command::new(program);
     command.args(arguments).envs(environment.iter().cloned()).current_dir(meant(Path::new(".")));
-    command.process_group(i32::try_from(group.0.id())?);
+    command.env(MARKER, run_id).process_group(i32::try_from(group.0.id())?);
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
     let mut child = command.spawn().with_context(|| format!("cannot run `{program}`; check the command after `--`"))?;
 
     let deadline = Instant::now() + limit;
     let status = wait(&mut child, || Instant::now() >= deadline || interrupt.is_asked())?;
     if status.is_none() {
-        // Only the test runner can stop what it started in other groups, such as a browser or a dev server.
+        // The test runner gets a chance to stop its browser or dev server in good order.
         group.interrupt();
         let deadline = Instant::now() + CLEANUP_WAIT;
         wait(&mut child, || Instant::now() >= deadline)?;
@@ -138,10 +154,21 @@ mod tests {
 
     #[test]
     fn a_process_that_the_app_left_behind_is_killed() {
+        assert_is_killed("sleep 9999 &");
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_daemon_that_left_the_process_group_is_killed() {
+        // The substitution ends when the daemon closes its output, which it does in its new session.
+        assert_is_killed("started=$(setsid sh -c 'exec >&-; while :; do sleep 1; done' &)");
+    }
+
+    fn assert_is_killed(start: &str) {
         let directory = tempfile::tempdir().expect("a directory");
         let pipe = directory.path().join("pipe");
         assert!(Command::new("mkfifo").arg(&pipe).status().expect("it runs").success());
-        let script = format!("exec 3>'{}'; sleep 9999 &", pipe.display());
+        let script = format!("exec 3>'{}'; {start}", pipe.display());
         // The pipe ends only when the last process that holds it has.
         let reader = std::thread::spawn(move || std::fs::read(pipe).expect("a pipe"));
         assert_eq!(shell(&script, Duration::from_secs(600)).failure, None);

@@ -117,27 +117,39 @@ fn older_recordings_replay_with_the_starvation_that_they_had() {
     assert!(leader.longest_wait >= 8 * SLOT, "{:?}", leader.longest_wait);
 }
 
+/// A leader whose first block has ended with 100 transactions in its buffer.
+fn with_leftovers() -> Leader {
+    let mut leader = Leader::new();
+    leader.give(Input::Leading { slot: Some(Slot::ZERO) });
+    leader.send(100);
+    leader.give(Input::Leading { slot: None });
+    leader
+}
+
+/// Leads a slot that takes this many transactions, and counts the cheap ones among them.
+fn cheap_taken(leader: &mut Leader, slot: u64, count: usize, is_full: bool) -> usize {
+    leader.give(Input::Leading { slot: Some(Slot::new(slot)) });
+    let taken = leader.gulfstream.take(count, usize::MAX);
+    assert_eq!(taken.len(), count);
+    if is_full {
+        leader.gulfstream.note_full_block();
+    }
+    leader.give(Input::Leading { slot: None });
+    taken.iter().filter(|transaction| transaction.price().reward_lamports < 1_000_000).count()
+}
+
 #[test]
 fn in_blocks_that_run_out_of_compute_units_the_price_alone_decides() {
-    let mut leader = Leader::new();
-    leader.send(100);
-    for slot in 0..3 {
-        leader.give(Input::Leading { slot: Some(Slot::new(slot)) });
-        let taken = leader.gulfstream.take(10, usize::MAX);
-        assert!(taken.iter().all(|transaction| transaction.price().reward_lamports > 1_000_000));
-        leader.gulfstream.note_full_block();
-        leader.give(Input::Leading { slot: None });
+    for is_full in [true, false] {
+        let mut leader = with_leftovers();
+        assert_eq!(cheap_taken(&mut leader, 1, 20, is_full), 0);
+        assert_eq!(cheap_taken(&mut leader, 2, 20, is_full) == 0, is_full);
     }
 }
 
 #[test]
 fn a_block_that_took_nothing_does_not_let_cheap_transactions_jump_the_queue() {
-    let mut leader = Leader::new();
-    leader.send(100);
-    leader.give(Input::Leading { slot: Some(Slot::new(0)) });
-    leader.give(Input::Leading { slot: None });
-    leader.give(Input::Leading { slot: Some(Slot::new(1)) });
-    let taken = leader.gulfstream.take(40, usize::MAX);
-    assert_eq!(taken.len(), 40);
-    assert!(taken.iter().all(|transaction| transaction.price().reward_lamports > 1_000_000));
+    let mut leader = with_leftovers();
+    cheap_taken(&mut leader, 1, 0, false);
+    assert_eq!(cheap_taken(&mut leader, 2, 40, false), 0);
 }

@@ -26,6 +26,7 @@ impl Node {
     #[doc(hidden)]
     pub fn replay_v3_recording(&mut self) {
         self.gulfstream.replay_v3_recording();
+        self.producer.quirks = Quirks::V3_RECORDING;
         self.set_shortcuts(false);
     }
 

@@ -1,4 +1,4 @@
-//! The ways in which the release that wrote version 2 recordings decided differently. A live node has none of them.
+//! The ways in which the releases that wrote version 2 and 3 recordings decided differently. A live node has none of them.
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Quirks {
@@ -8,9 +8,21 @@ pub(crate) struct Quirks {
     pub(crate) leads_without_voting: bool,
     /// Gulf Stream is not told when the block to build on changes.
     pub(crate) keeps_overtaken_transactions: bool,
+    /// Transactions wait for the next block if a rejected one had reserved their compute units.
+    pub(crate) defers_displaced_transactions: bool,
 }
 
 impl Quirks {
-    pub(super) const V2_RECORDING: Self =
-        Self { never_gives_up: true, leads_without_voting: true, keeps_overtaken_transactions: true };
+    pub(super) const V3_RECORDING: Self = Self {
+        never_gives_up: false,
+        leads_without_voting: false,
+        keeps_overtaken_transactions: false,
+        defers_displaced_transactions: true,
+    };
+    pub(super) const V2_RECORDING: Self = Self {
+        never_gives_up: true,
+        leads_without_voting: true,
+        keeps_overtaken_transactions: true,
+        ..Self::V3_RECORDING
+    };
 }

@@ -14,6 +14,7 @@ pub(crate) mod ports;
 mod tests;
 
 use crate::{
+    compat::quirks::Quirks,
     job::Job,
     ports::Event,
     replay::{progress::Frozen, slots::SLOTS_MAX},
@@ -53,6 +54,7 @@ pub(crate) struct BlockProducer {
     instant: InstantSlots,
     /// Set by fault injection.
     pub(crate) is_disabled: bool,
+    pub(crate) quirks: Quirks,
 }
 
 impl BlockProducer {
@@ -68,6 +70,7 @@ impl BlockProducer {
             broadcast: Broadcast::default(),
             instant: InstantSlots::default(),
             is_disabled: false,
+            quirks: Quirks::default(),
         }
     }
 
@@ -224,7 +227,12 @@ impl BlockProducer {
         }
     }
 
-    fn executed(&mut self, batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
+    fn executed(&mut self, mut batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
+        // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
+        // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
+        if batch.executed.first_rejected().is_some() && !self.quirks.defers_displaced_transactions {
+            pool.give_back(std::mem::take(&mut batch.left));
+        }
         match &mut self.block {
             Some(block) if block.slot == batch.bank.slot() => block.record_batch(batch, pool, out),
             // The block was abandoned in the meantime, and another may take its transactions.

@@ -6,8 +6,8 @@ use crate::{
     fixture::{Fixture, empty_block},
     outbox::{Outbox, Routed},
 };
-use sundog_gulfstream::GulfstreamConfig;
-use sundog_types::{TickHeight, sign::Verifier};
+use sundog_gulfstream::{GulfstreamConfig, Source, check_packets};
+use sundog_types::{Machine as _, TickHeight, payments, sign::Verifier, transaction::encode_transaction};
 
 /// Runs the producer's jobs at once, and keeps its other effects.
 struct Bench {
@@ -125,6 +125,36 @@ fn a_block_whose_parent_is_pruned_is_abandoned_and_its_late_batch_stays_out_of_t
         bench.producer.block().and_then(|block| block.bank.as_ref()).map(|bank| bank.slot()),
         Some(Slot::new(5))
     );
+}
+
+/// Answers a batch of two transfers, of which only the first fits, and returns whether the second is tried again in the
+/// same block.
+fn is_retried_after(is_first_valid: bool) -> bool {
+    use sundog_gulfstream::{Effect as PoolEffect, Input as PoolInput};
+    let mut bench = Bench::new();
+    let bank = bench.producer.block.as_mut().and_then(|block| block.bank.take()).expect("it is idle");
+    let blockhash = if is_first_valid { bank.last_blockhash() } else { Hash::default() };
+    let (payer, recipient) = &bench.fixture.keys[0];
+    let transfer = |lamports| payments::transfer(payer, &solana_signer::Signer::pubkey(recipient), lamports, blockhash);
+    let packets = vec![encode_transaction(&transfer(1)).into(), encode_transaction(&transfer(2)).into()];
+    let (now, pool, mut effects) = (bench.fixture.now, &mut bench.pool, Vec::new());
+    pool.handle(now, PoolInput::Leading { slot: Some(bank.slot()) }, &mut effects);
+    pool.handle(now, PoolInput::Packets { source: Source::Client(None), packets }, &mut effects);
+    let Some(PoolEffect::Check { id, packets }) = effects.pop() else { panic!("the packets are checked") };
+    let results = check_packets(&packets, &Verifier::without_memory());
+    pool.handle(now, PoolInput::Checked { id, results }, &mut effects);
+    let mut transactions = pool.take(2, usize::MAX);
+    let left = transactions.split_off(1);
+    assert_eq!(left.len(), 1);
+    let executed = Box::new(bank.execute(vec![transactions[0].transaction().clone()]));
+    let jobs = bench.step(Input::Executed(Box::new(ExecutedBatch { bank, transactions, executed, left })));
+    bench.pool.held() == 1 || matches!(jobs[..], [Job::Execute { .. }])
+}
+
+#[test]
+fn a_transaction_that_a_rejected_one_displaced_does_not_wait_for_the_next_block() {
+    assert!(is_retried_after(false));
+    assert!(!is_retried_after(true), "the block is really full");
 }
 
 #[test]

@@ -2,7 +2,8 @@
 //!
 //! An element is 2,048 bytes of BLAKE3 output: 32 blocks that differ only in their number. With one lane per account
 //! rather than per output block, nothing has to be reordered: each lane keeps its own sum until the end. This works for
-//! accounts with little data, which are most of those that a block changes. The library computes the others.
+//! wallets, token accounts and others with little data, which are most of those that a block changes. The library
+//! computes the rest.
 
 #![allow(unsafe_code)]
 
@@ -20,8 +21,10 @@ use sundog_types::kernel::Cpu;
 const BLOCK: usize = 64;
 /// Bytes of an account that are hashed in addition to its data: lamports, executable, owner, address.
 const BESIDE_DATA: usize = 8 + 1 + 32 + 32;
-/// The most data that an account may have to be hashed in a lane, since lanes take two blocks.
-const DATA_MAX: usize = 2 * BLOCK - BESIDE_DATA;
+/// The fewest and the most input blocks of an account in a lane. A token account has four, and a stake account five.
+const BLOCKS_MIN: usize = BESIDE_DATA.div_ceil(BLOCK);
+const BLOCKS_MAX: usize = 5;
+const DATA_MAX: usize = BLOCKS_MAX * BLOCK - BESIDE_DATA;
 /// Words of an element.
 const WORDS: usize = LtHash::NUM_ELEMENTS / 2;
 
@@ -60,21 +63,21 @@ fn hashed(key: &Pubkey, account: &AccountSharedData, mut take: impl FnMut(&[u8])
     take(key.as_ref());
 }
 
-/// An account that waits for its lane: two blocks, and how many of their bytes are used.
-type Waiting = ([u8; 2 * BLOCK], usize);
+/// An account that waits for its lane: its blocks, and how many of their bytes are used.
+type Waiting = ([u8; BLOCKS_MAX * BLOCK], usize);
 
-/// The two blocks of every lane, word by word, and the length of each lane's second block.
+/// The blocks of every lane, word by word, and the length of each lane's last block.
 #[cfg(target_arch = "x86_64")]
 struct Staged<const LANES: usize> {
-    words: [[u32; LANES]; 32],
+    blocks: Vec<[[u32; LANES]; 16]>,
     lengths: [u32; LANES],
 }
 
 /// The per-lane sums of the elements that are added, or of those that are subtracted.
 #[derive(Clone, Default)]
 struct Lanes {
-    /// Accounts that wait until every lane has one.
-    waiting: Vec<Waiting>,
+    /// Accounts that wait until every lane has one, by their number of blocks.
+    waiting: [Vec<Waiting>; BLOCKS_MAX - BLOCKS_MIN + 1],
     /// The words of the sum, each with its value for every lane. Empty until the first use.
     sums: Vec<u32>,
 }
@@ -105,21 +108,22 @@ impl Sum {
             total.mix_in(&LtHash::with(&hasher));
             return;
         }
-        let (mut bytes, mut length) = ([0; 2 * BLOCK], 0);
+        let (mut bytes, mut length) = ([0; BLOCKS_MAX * BLOCK], 0);
         hashed(key, account, |part| {
             bytes[length..length + part.len()].copy_from_slice(part);
             length += part.len();
         });
-        lanes.waiting.push((bytes, length));
-        if lanes.waiting.len() == self.kernel.lanes {
-            lanes.run();
+        let waiting = &mut lanes.waiting[length.div_ceil(BLOCK) - BLOCKS_MIN];
+        waiting.push((bytes, length));
+        if waiting.len() == self.kernel.lanes {
+            add_all(waiting, &mut lanes.sums);
         }
     }
 
     /// The total.
     pub(crate) fn finish(self) -> LtHash {
         let [plus, minus] = self.halves.map(|(mut total, lanes)| {
-            for (bytes, length) in &lanes.waiting {
+            for (bytes, length) in lanes.waiting.iter().flatten() {
                 let mut hasher = blake3::Hasher::new();
                 hasher.update(&bytes[..*length]);
                 total.mix_in(&LtHash::with(&hasher));
@@ -140,28 +144,28 @@ impl Sum {
     }
 }
 
-impl Lanes {
-    /// Adds the elements of the waiting accounts, one for every lane.
-    fn run(&mut self) {
-        self.sums.resize(WORDS * self.waiting.len(), 0);
-        #[cfg(target_arch = "x86_64")]
-        // SAFETY: so many accounts only wait where the processor has the features.
-        unsafe {
-            match self.waiting.len() {
-                16 => x86::add_wide(&staged(&self.waiting), self.sums.as_chunks_mut().0),
-                _ => x86::add_half(&staged(&self.waiting), self.sums.as_chunks_mut().0),
-            }
+/// Adds the elements of the waiting accounts, one for every lane, to the sums of the lanes.
+fn add_all(waiting: &mut Vec<Waiting>, sums: &mut Vec<u32>) {
+    sums.resize(WORDS * waiting.len(), 0);
+    #[cfg(target_arch = "x86_64")]
+    // SAFETY: so many accounts only wait where the processor has the features.
+    unsafe {
+        match waiting.len() {
+            16 => x86::add_wide(&staged(waiting), sums.as_chunks_mut().0),
+            _ => x86::add_half(&staged(waiting), sums.as_chunks_mut().0),
         }
-        self.waiting.clear();
     }
+    waiting.clear();
 }
 
 #[cfg(target_arch = "x86_64")]
 fn staged<const LANES: usize>(waiting: &[Waiting]) -> Staged<LANES> {
-    let mut staged = Staged { words: [[0; LANES]; 32], lengths: [0; LANES] };
+    let blocks = waiting[0].1.div_ceil(BLOCK);
+    let mut staged = Staged { blocks: vec![[[0; LANES]; 16]; blocks], lengths: [0; LANES] };
     for (lane, (bytes, length)) in waiting.iter().enumerate() {
-        staged.lengths[lane] = (length - BLOCK) as u32;
-        for (words, bytes) in staged.words.iter_mut().zip(bytes.as_chunks::<4>().0) {
+        assert_eq!(length.div_ceil(BLOCK), blocks, "all lanes have as many blocks");
+        staged.lengths[lane] = (length - (blocks - 1) * BLOCK) as u32;
+        for (words, bytes) in staged.blocks.as_flattened_mut().iter_mut().zip(bytes.as_chunks::<4>().0) {
             words[lane] = u32::from_le_bytes(*bytes);
         }
     }
@@ -178,7 +182,7 @@ mod tests {
     fn account() -> impl Strategy<Value = Account> {
         let data = prop_oneof![
             Just(Vec::new()),
-            prop::collection::vec(any::<u8>(), 0..60),
+            prop::collection::vec(any::<u8>(), 0..DATA_MAX + 10),
             prop::collection::vec(any::<u8>(), 0..3_000)
         ];
         let fields = (1..=u64::MAX, data, any::<bool>(), any::<[u8; 32]>(), any::<[u8; 32]>());
@@ -218,7 +222,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(48))]
         #[test]
         fn every_kernel_sums_what_the_library_sums(
-            accounts in prop::collection::vec((any::<bool>(), account()), 0..120),
+            accounts in prop::collection::vec((any::<bool>(), account()), 0..400),
         ) {
             let expected = oracle(&accounts);
             for kernel in Kernel::available() {
@@ -236,7 +240,7 @@ mod tests {
                 let account = solana_account::Account { lamports: 7, data, owner, executable: byte > 9, rent_epoch: 0 };
                 (Pubkey::new_from_array([!byte; 32]), account.into())
             };
-            let accounts: Vec<(bool, Account)> = (0..33).map(|byte| (byte % 3 == 0, account(byte))).collect();
+            let accounts: Vec<(bool, Account)> = (0..50).map(|byte| (byte % 3 == 0, account(byte))).collect();
             for kernel in Kernel::available() {
                 assert_eq!(sum(kernel, &accounts), oracle(&accounts), "{kernel:?}, {length} bytes");
             }

@@ -1,4 +1,4 @@
-//! BLAKE3 over a vector of lanes, each with its own two blocks (BLAKE3 paper, sections 2.2 to 2.6).
+//! BLAKE3 over a vector of lanes, each with its own blocks of one chunk (BLAKE3 paper, sections 2.2 to 2.6).
 
 use super::Staged;
 
@@ -88,15 +88,20 @@ fn rounds<W: Words<LANES>, const LANES: usize>(
 /// Adds the element of every lane to the sum of that lane: word `w` of output block `b` is place `16 b + w`.
 #[inline(always)]
 pub(super) fn add_elements<W: Words<LANES>, const LANES: usize>(staged: &Staged<LANES>, sums: &mut [[u32; LANES]]) {
-    let block = |from: usize| std::array::from_fn(|word| W::from_lanes(staged.words[from + word]));
-    let (first, second): ([W; 16], [W; 16]) = (block(0), block(16));
-    let length = W::from_lanes(staged.lengths);
-    let v = rounds(&IV.map(W::splat), &first, [W::splat(0), W::splat(64), W::splat(CHUNK_START)]);
-    let chain: [W; 8] = std::array::from_fn(|word| v[word].xor(v[word + 8]));
+    let (last, earlier) = staged.blocks.split_last().expect("an account has several blocks");
+    let (mut chain, mut flags) = (IV.map(W::splat), CHUNK_START);
+    for block in earlier {
+        let v = rounds(&chain, &block.map(W::from_lanes), [W::splat(0), W::splat(64), W::splat(flags)]);
+        for word in 0..8 {
+            chain[word] = v[word].xor(v[word + 8]);
+        }
+        flags = 0;
+    }
+    let (last, length) = (last.map(W::from_lanes), W::from_lanes(staged.lengths));
     let mut add = |place: usize, word: W| sums[place] = W::from_lanes(sums[place]).add_halves(word).into_lanes();
     for output in 0..OUTPUTS {
         let number = W::splat(output as u32);
-        let v = rounds(&chain, &second, [number, length, W::splat(CHUNK_END | ROOT)]);
+        let v = rounds(&chain, &last, [number, length, W::splat(CHUNK_END | ROOT)]);
         for word in 0..8 {
             add(16 * output + word, v[word].xor(v[word + 8]));
             add(16 * output + word + 8, v[word + 8].xor(chain[word]));

@@ -19,7 +19,7 @@
 //!
 //! | space | key (integers big-endian, so that ranges are in order) | value |
 //! |---|---|---|
-//! | `FecSets` | slot, index of an FEC set | its data shreds without proofs, each as its difference from the last |
+//! | `FecSets` | slot, index of an FEC set | its data shreds without proofs and padding |
 //! | `DataShreds` | slot, index | a shred of an incomplete set, without its longest run of zeros |
 //! | `Slots` | `m`, slot | [`SlotMeta`] |
 //! | `Slots` | `r`, slot | nothing: the slot is rooted |

@@ -1,9 +1,10 @@
 //! The data shreds of a whole FEC set in compact form.
 //!
 //! The shreds of a set share the leader's signature, the chained root, most of their headers, and, in a block with few
-//! transactions, zeros. So each shred is stored as its difference from the one before it, or as it is if that is
-//! shorter, in both cases without runs of zeros. Merkle proofs are left out, except for the one node that is not a hash
-//! over data shreds. An empty block takes a thirtieth of the size of its shreds that way, a full one nine tenths.
+//! transactions, zeros. So a shred that is mostly padding is stored as its difference from the one before it, or as it
+//! is if that is shorter, in both cases without runs of zeros. A fuller shred is only copied, which is cheap for the
+//! node thread and leaves its transactions compressible. Merkle proofs are left out, except for the one node that is
+//! not a hash over data shreds. An empty block takes a thirtieth of the size of its shreds that way.
 //!
 //! ```text
 //!   top of the code half: 20 bytes | shred: 0 as it is, 1 as a difference; pieces | 31 more
@@ -20,6 +21,8 @@ use sundog_types::shred::{
 
 /// Zeros are found a word at a time. A run that covers no whole word stays as plain bytes.
 const WORD: usize = 8;
+/// About what a stored shred takes besides its data.
+const SHRED_OVERHEAD: usize = 200;
 const AS_IT_IS: u8 = 0;
 const DIFFERENCE: u8 = 1;
 const CORRUPT: LedgerError = LedgerError::Corrupt { what: "an FEC set" };
@@ -31,12 +34,20 @@ pub(crate) type Unpack = fn(&[u8]) -> Result<Vec<Bytes>, LedgerError>;
 /// order, with proofs from one tree.
 pub(crate) fn pack(shreds: &[&Shred<Signed>]) -> Option<Vec<u8>> {
     let half = code_half(shreds)?;
-    let mut packed = Vec::with_capacity(shreds.iter().map(|shred| shred.data().len() + 64).sum());
+    let mut packed = Vec::with_capacity(shreds.iter().map(|shred| shred.data().len() + SHRED_OVERHEAD).sum());
     packed.extend(half);
     let mut before: Payload = [0; DATA_SHRED_SIZE];
     for shred in shreds {
         let mut bare: Payload = shred.payload()[..].try_into().ok()?;
-        bare[shred.variant().proof_range()].fill(0);
+        let proof = shred.variant().proof_range();
+        bare[proof.clone()].fill(0);
+        if shred.data().len() > DATA_SHRED_SIZE / 2 {
+            packed.push(AS_IT_IS);
+            append_piece(&mut packed, 0, &bare[..proof.start]);
+            append_piece(&mut packed, proof.len(), &bare[proof.end..]);
+            before = bare;
+            continue;
+        }
         xor(&mut before, &bare);
         let (mode, bytes) =
             if zero_words(&bare) >= zero_words(&before) { (AS_IT_IS, &bare) } else { (DIFFERENCE, &before) };
@@ -112,12 +123,16 @@ fn append_without_zeros(pieces: &mut Vec<u8>, shred: &Payload) {
         let run = after.as_chunks::<WORD>().0.iter().position(|word| *word == [0; WORD]);
         let until_run = &after[..run.map_or(after.len(), |word| word * WORD)];
         let bytes = until_run.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        for number in [zeros, bytes] {
-            pieces.extend(u16::try_from(number).expect("a shred fits a datagram").to_le_bytes());
-        }
-        pieces.extend_from_slice(&after[..bytes]);
+        append_piece(pieces, zeros, &after[..bytes]);
         rest = &after[bytes..];
     }
+}
+
+fn append_piece(pieces: &mut Vec<u8>, zeros: usize, bytes: &[u8]) {
+    for number in [zeros, bytes.len()] {
+        pieces.extend(u16::try_from(number).expect("a shred fits a datagram").to_le_bytes());
+    }
+    pieces.extend_from_slice(bytes);
 }
 
 /// Reads one shred into a buffer of zeros, and returns the bytes that follow it.

@@ -132,6 +132,21 @@ fn a_set_that_came_in_pieces_before_it_was_whole_is_read_as_one() {
     }
 }
 
+#[test]
+fn full_shreds_are_stored_verbatim_so_that_they_compress() {
+    let mut checked = 0;
+    for set in whole_sets() {
+        let mut batch = Batch::default();
+        put_shreds(&mut batch, &set);
+        let Some(Write::Put(Space::FecSets, _, row)) = batch.writes.last() else { panic!("the set is one row") };
+        for data in set.iter().map(|shred| shred.data()).filter(|data| data.len() > 800) {
+            assert!(row.windows(data.len()).any(|stored| stored == data));
+            checked += 1;
+        }
+    }
+    assert!(checked > 32, "{checked}");
+}
+
 /// Another signature makes another version of every shred; their proofs still fit.
 fn version(set: &[Shred<Signed>], signature: u8) -> Vec<Shred<Signed>> {
     let signed = |shred: &Shred<Signed>| {

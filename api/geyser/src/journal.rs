@@ -1,7 +1,13 @@
 //! What has happened to recent slots, in order.
 
 use solana_account::ReadableAccount as _;
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 use sundog_rpc::{ChainEvent, Commitment, subscriptions::FrozenBlock};
 use sundog_types::{
     Hash, Slot,
@@ -14,6 +20,9 @@ pub(crate) const EVENTS_MAX: usize = 4_096;
 /// Blocks that stay in memory, and about how many bytes. Older ones are read from the ledger.
 pub(crate) const BLOCKS_MAX: usize = 64;
 const BYTES_MAX: usize = 64 << 20;
+/// Transactions that stay in memory until the first stream opens. Most nodes never serve one, and under load the results
+/// of many blocks would be most of their memory.
+pub(crate) const UNREAD_TRANSACTIONS_MAX: usize = 1_024;
 /// About what a transaction takes in memory, and a write without its data.
 const TRANSACTION_BYTES: usize = 1_000;
 const WRITE_BYTES: usize = 200;
@@ -62,6 +71,7 @@ pub struct Journal {
     versions: BoundedMap<Slot, Version>,
     /// With their bytes, the oldest first.
     blocks: VecDeque<(Arc<FrozenBlock>, usize)>,
+    has_had_stream: AtomicBool,
 }
 
 impl Journal {
@@ -69,7 +79,21 @@ impl Journal {
     #[must_use]
     pub const fn new(root: Slot) -> Self {
         let versions = BoundedMap::new(EVENTS_MAX, Evict::Lowest);
-        Self { events: VecDeque::new(), first: 0, forgotten: [root; 3], versions, blocks: VecDeque::new() }
+        let has_had_stream = AtomicBool::new(false);
+        Self {
+            events: VecDeque::new(),
+            first: 0,
+            forgotten: [root; 3],
+            versions,
+            blocks: VecDeque::new(),
+            has_had_stream,
+        }
+    }
+
+    /// Returns the position at which a new stream starts.
+    pub(crate) fn open_stream(&self) -> u64 {
+        self.has_had_stream.store(true, Ordering::Relaxed);
+        self.end()
     }
 
     /// Takes an event of the node, and says whether streams have something new.
@@ -143,11 +167,17 @@ impl Journal {
             self.create(slot, parent);
         }
         self.blocks.push_back((Arc::clone(block), estimated_bytes(block)));
-        let bytes = |journal: &Self| journal.blocks.iter().map(|(_, bytes)| bytes).sum::<usize>();
-        while self.blocks.len() > BLOCKS_MAX || self.blocks.len() > 1 && bytes(self) > BYTES_MAX {
+        while self.blocks.len() > 1 && self.holds_too_much() {
             self.blocks.pop_front();
         }
         self.reach(slot, Commitment::Processed, block.meta.bank_hash);
+    }
+
+    fn holds_too_much(&self) -> bool {
+        let bytes: usize = self.blocks.iter().map(|(_, bytes)| bytes).sum();
+        let transactions: usize = self.blocks.iter().map(|(block, _)| block.transactions.len()).sum();
+        let is_unread = !self.has_had_stream.load(Ordering::Relaxed);
+        self.blocks.len() > BLOCKS_MAX || bytes > BYTES_MAX || is_unread && transactions > UNREAD_TRANSACTIONS_MAX
     }
 
     /// Brings a block to a level, and before it its ancestors: the node does not name each.

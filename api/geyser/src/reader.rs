@@ -50,7 +50,7 @@ pub(crate) struct Reader {
 
 impl Reader {
     pub(crate) fn new(journal: watch::Receiver<Journal>, source: Arc<dyn Source>) -> Self {
-        let position = Some(journal.borrow().end());
+        let position = Some(journal.borrow().open_stream());
         Self {
             journal,
             source,

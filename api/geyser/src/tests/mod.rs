@@ -5,7 +5,7 @@ mod limits;
 use crate::{
     Journal, Source,
     filters::{FILTERS_MAX, Filters},
-    journal::{BLOCKS_MAX, EVENTS_MAX},
+    journal::{BLOCKS_MAX, EVENTS_MAX, UNREAD_TRANSACTIONS_MAX},
     reader::Reader,
     server::{Calls, STREAMS_MAX},
     updates,
@@ -255,6 +255,25 @@ fn memory_holds_only_so_many_blocks_and_bytes() {
     let details = Arc::new(BlockDetails { writes: vec![write(1, vec![0; 10 << 20], None)], ..BlockDetails::default() });
     (101..=110).for_each(|slot| node.freeze(FrozenBlock { details: Arc::clone(&details), ..block(slot, slot - 1) }));
     assert_eq!(held(), 6);
+}
+
+#[test]
+fn busy_blocks_stay_in_memory_only_once_a_stream_has_opened() {
+    let node = Node::new();
+    let payer = solana_keypair::Keypair::new_from_array([1; 32]);
+    let transaction = sundog_types::payments::transfer(&payer, &key(2), 1, Hash::default());
+    let transactions =
+        vec![ExecutedTransaction { transaction, meta: StatusMeta::default() }; UNREAD_TRANSACTIONS_MAX / 2];
+    let held_after = |slots: std::ops::RangeInclusive<u64>| {
+        for slot in slots {
+            node.freeze(FrozenBlock { transactions: transactions.clone(), ..block(slot, slot - 1) });
+        }
+        (1..=10).filter(|slot| node.journal.borrow().block(&block(*slot, slot - 1).meta.bank_hash).is_some()).count()
+    };
+    assert_eq!(held_after(1..=5), 2);
+    let mut reader = node.subscribe(Commitment::Processed, Some(1));
+    assert_eq!(held_after(6..=10), 7);
+    assert_eq!(slots(&read(&mut reader).expect("the ledger has the older ones"), 'b'), Vec::from_iter(1..=10));
 }
 
 #[tokio::test]

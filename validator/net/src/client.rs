@@ -1,8 +1,10 @@
 //! A small JSON-RPC client: what the command line asks of running nodes.
 
+use crate::resolver::DirectResolver;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::time::Duration;
+use ureq::unversioned::transport::DefaultConnector;
 
 /// The longest answer, in bytes: a hundred accounts can have several megabytes each.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;
@@ -83,7 +85,8 @@ impl Client {
     #[must_use]
     pub fn patient(url: &str, patience: Duration) -> Self {
         let config = ureq::Agent::config_builder().timeout_global(Some(patience)).http_status_as_error(false).build();
-        Self { agent: config.into(), url: url.to_owned(), wants_ledger_view: true }
+        let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), DirectResolver::default());
+        Self { agent, url: url.to_owned(), wants_ledger_view: true }
     }
 
     /// The same client, with the responses that an app gets. Otherwise it sees ledger slots and strict commitments even

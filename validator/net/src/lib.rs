@@ -32,6 +32,7 @@ pub mod page;
 pub mod places;
 pub mod port_claim;
 pub mod quic;
+mod resolver;
 pub mod roots;
 pub mod scrape;
 pub mod served;

@@ -5,7 +5,7 @@ use crate::price::{Price, price};
 use bytes::Bytes;
 use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction, v0::MessageAddressTableLookup};
 use solana_transaction::versioned::VersionedTransaction;
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 use sundog_types::transaction::{DecodeError, DecodedTransaction, decode_whole_transaction, size_limit};
 use sundog_types::{Hash, Now, Pubkey, Signature};
 use sundog_types::{kernel::ed25519::Check, sign::Verifier, vote::is_simple_vote};
@@ -173,6 +173,11 @@ fn verified(packet: &Bytes, decoded: DecodedTransaction) -> VerifiedTransaction 
     }
 }
 
+/// A packet holds so few keys that comparing all pairs is faster than a set.
+fn are_distinct(keys: &[Pubkey]) -> bool {
+    (1..keys.len()).all(|index| !keys[..index].contains(&keys[index]))
+}
+
 /// The first rule about counts, indexes and locks that a transaction breaks.
 fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
     let message = &transaction.message;
@@ -198,7 +203,7 @@ fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
         (instructions.iter().all(is_sane), DropReason::Unsanitary),
         // Keys from lookup tables are not known here; the bank checks those.
         (keys.len() <= LOCKS_MAX, DropReason::TooManyLocks),
-        (keys.iter().collect::<BTreeSet<_>>().len() == keys.len(), DropReason::AccountTwice),
+        (are_distinct(keys), DropReason::AccountTwice),
         // Its own limits: the number of addresses, and the heap size.
         (!is_v1 || message.sanitize().is_ok(), DropReason::Unsanitary),
     ];

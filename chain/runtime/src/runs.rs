@@ -85,6 +85,11 @@ impl Run {
         Self::new(newer.newest, newer.blocks + older.blocks, entries)
     }
 
+    fn first_in_bucket(&self, print: u64) -> u64 {
+        let start = self.starts[(print >> self.shift) as usize];
+        self.entries.get(start as usize).copied().unwrap_or_default()
+    }
+
     /// The heights of the blocks that may have this fingerprint, newest first.
     fn heights(&self, print: u64) -> impl Iterator<Item = u64> {
         let index = (print >> self.shift) as usize;
@@ -124,6 +129,8 @@ impl Runs {
     /// until one returns a result.
     pub(crate) fn find<T>(&self, print: u64, from: u64, mut ask: impl FnMut(u64) -> Option<T>) -> Option<T> {
         let runs = self.0.iter().rev().take_while(|run| run.newest >= from);
+        // Most buckets are not in the CPU's cache. Read before any branch depends on them, they are fetched together.
+        std::hint::black_box(runs.clone().fold(0, |all, run| all ^ run.first_in_bucket(print)));
         runs.flat_map(|run| run.heights(print)).take_while(|height| *height >= from).find_map(&mut ask)
     }
 

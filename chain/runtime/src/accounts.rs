@@ -117,13 +117,15 @@ impl RootedAccounts {
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
         cache.generation += 1;
         cache.seed = seed;
+        let mut new_owners = Vec::new();
         for (key, stored) in &changes {
             let old = cache.old.swap_remove(key);
             let before = cache.insert(*key, live(stored), self.capacity).or(old);
             if before.is_none_or(|before| Owners::is_changed_by(before.as_ref().map(|before| &before.0), &stored.0)) {
-                owners.follow(*key, &stored.0);
+                new_owners.push((*key, stored.0.clone()));
             }
         }
+        owners.defer(new_owners);
         Arc::make_mut(&mut cache.unwritten.accounts).extend(changes);
     }
 

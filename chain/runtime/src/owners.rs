@@ -19,6 +19,8 @@ pub(crate) struct Owners {
     accounts_of: BTreeMap<Pubkey, BTreeSet<Pubkey>>,
     owner_of: BTreeMap<Pubkey, Pubkey>,
     unlisted: BTreeSet<Pubkey>,
+    /// The newest root's changes, which the node thread leaves to a worker or the next reader.
+    deferred: Vec<(Pubkey, AccountSharedData)>,
 }
 
 impl Owners {
@@ -28,6 +30,19 @@ impl Owners {
             Some(*account.owner()).filter(|owner| account.lamports() > 0 && !system_program::check_id(owner))
         };
         before.and_then(program) != program(after)
+    }
+
+    /// Queues the changes of a root. Those of the previous root are applied now, if nobody has done so.
+    pub(crate) fn defer(&mut self, changes: Vec<(Pubkey, AccountSharedData)>) {
+        self.catch_up();
+        self.deferred = changes;
+    }
+
+    /// Applies the queued changes.
+    pub(crate) fn catch_up(&mut self) {
+        for (key, account) in std::mem::take(&mut self.deferred) {
+            self.follow(key, &account);
+        }
     }
 
     /// Takes the newest state of an account.
@@ -55,7 +70,8 @@ impl Owners {
     }
 
     /// The accounts of a program. `None` if they are not listed.
-    pub(crate) fn accounts_of(&self, owner: &Pubkey) -> Option<BTreeSet<Pubkey>> {
+    pub(crate) fn accounts_of(&mut self, owner: &Pubkey) -> Option<BTreeSet<Pubkey>> {
+        self.catch_up();
         self.lists(owner).then(|| self.accounts_of.get(owner).cloned().unwrap_or_default())
     }
 }
@@ -92,5 +108,15 @@ mod tests {
         (0..2 * LISTED_MAX).for_each(|number| owners.follow(key(number), &owned_by(3 + number / 64)));
         assert!(owners.owner_of.len() <= LISTED_MAX && owners.unlisted.len() == UNLISTED_MAX + 1);
         assert_eq!(owners.accounts_of(&key(1)), None);
+    }
+
+    #[test]
+    fn only_one_root_is_deferred_and_a_reader_sees_it() {
+        let mut owners = Owners::default();
+        owners.defer(vec![(key(8), owned_by(1)), (key(9), owned_by(1))]);
+        assert!(owners.owner_of.is_empty());
+        owners.defer(vec![(key(9), owned_by(2))]);
+        assert_eq!((owners.owner_of.len(), owners.deferred.len()), (2, 1));
+        assert_eq!([1, 2].map(|owner| owners.accounts_of(&key(owner))), [Some([key(8)].into()), Some([key(9)].into())]);
     }
 }

@@ -14,6 +14,7 @@ use super::{
     gates::{activate_gates, add_native_programs},
     instant::InstantHistory,
     parameters::{Parameters, Position, folded},
+    prepared::Prepared,
     state::BankState,
     sysvars, warp,
 };
@@ -103,7 +104,7 @@ impl Bank {
     /// The same as for [`Self::from_genesis`].
     pub fn genesis_block(config: &GenesisConfig, accounts: Arc<RootedAccounts>) -> Result<Arc<Self>, BankError> {
         let mut bank = Self::from_genesis(config, accounts)?;
-        for (_, hash) in config.slot_zero_ticks() {
+        for (_, hash) in config.ticks_after(bank.state.parameters.genesis_hash) {
             bank.register_tick(&hash);
         }
         bank.freeze();
@@ -142,6 +143,8 @@ impl Bank {
             cheats: CheatState::default(),
             cost_tracker: CostTracker::default(),
             fees: Fees::default(),
+            details: Prepared::default(),
+            root_changes: Prepared::default(),
             state,
         }
     }
@@ -357,12 +360,26 @@ impl Bank {
     /// The details of this frozen bank's block, which has these entries.
     #[must_use]
     pub fn details(&self, entries: Vec<EntryOutline>) -> BlockDetails {
+        BlockDetails { header: Some(self.header()), entries, ..self.details.take_or_else(|| self.writes()) }
+    }
+
+    /// Does most of the work of the next call of [`Self::details`], which is then cheap for another thread.
+    ///
+    /// # Panics
+    /// If the bank is not frozen.
+    #[doc(hidden)]
+    pub fn prepare_details(&self) {
+        assert!(self.is_frozen(), "slot {} is not frozen", self.slot());
+        self.details.set(self.writes());
+    }
+
+    fn writes(&self) -> BlockDetails {
         let changes = self.changed_accounts().zip(&self.state.origins).map(|((address, account), origin)| {
             let write = AccountWrite { address: *address, account: account.clone(), writer: origin.writer };
             (write, origin.before.get().cloned().flatten())
         });
         let (writes, before) = changes.unzip();
-        BlockDetails { header: Some(self.header()), entries, writes, before }
+        BlockDetails { writes, before, ..BlockDetails::default() }
     }
 
     /// Sets the slots at which the cluster was restarted, which changes the hash of the blocks that reach them. If this

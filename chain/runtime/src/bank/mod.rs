@@ -27,6 +27,7 @@ mod groups;
 mod instant;
 mod lifecycle;
 mod parameters;
+mod prepared;
 mod reads;
 mod saved;
 pub mod snapshot;
@@ -46,13 +47,18 @@ pub use lifecycle::BankError;
 pub use saved::RestoreError;
 
 use crate::{
+    accounts::Stored,
     blockhash_queue::BlockhashQueue,
     lattice::Lattice,
     status_cache::{BlockStatuses, StatusCache},
     svm::Svm,
 };
-use std::sync::{Arc, OnceLock, RwLock, atomic::AtomicBool};
-use sundog_types::Hash;
+use prepared::Prepared;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock, RwLock, atomic::AtomicBool},
+};
+use sundog_types::{Hash, Pubkey, block::BlockDetails};
 
 /// The state of one fork at one slot.
 ///
@@ -83,6 +89,10 @@ pub struct Bank {
     cheats: CheatState,
     cost_tracker: cost_tracker::CostTracker,
     fees: Fees,
+    /// See [`Self::prepare_details`].
+    details: Prepared<BlockDetails>,
+    /// See [`Self::prepare_squash`].
+    root_changes: Prepared<BTreeMap<Pubkey, Stored>>,
 }
 
 impl Drop for Bank {

@@ -202,11 +202,23 @@ impl Bank {
         changes
     }
 
+    /// Does the part of [`Self::squash`] that no other bank can notice, and brings the owner index up to the last root.
+    ///
+    /// # Panics
+    /// If the bank is not frozen.
+    #[doc(hidden)]
+    pub fn prepare_squash(&self) {
+        assert!(self.is_frozen(), "slot {} is not frozen", self.slot());
+        self.state.rooted_accounts.owners().catch_up();
+        self.root_changes.set(self.since_root());
+    }
+
     /// Detaches this bank from its parents. It and its children then read what they do not have themselves from the
     /// rooted accounts. Banks on other forks are useless after that.
     pub fn squash(&self) {
         if !self.rooted.load(Ordering::Acquire) {
-            self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), self.since_root());
+            let changes = self.root_changes.take_or_else(|| self.since_root());
+            self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), changes);
             self.rooted.store(true, Ordering::Release);
         }
         let parent = self.parent.write().expect("no panic while the parent is locked").take();

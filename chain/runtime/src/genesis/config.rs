@@ -221,8 +221,12 @@ impl GenesisConfig {
     /// continues from the genesis hash. Without hashes per tick, they add none (protocol/poh.md#slot-0).
     #[must_use]
     pub fn slot_zero_ticks(&self) -> Vec<(u64, Hash)> {
+        self.ticks_after(self.hash())
+    }
+
+    /// The same for a caller that has the genesis hash, which takes milliseconds to compute.
+    pub(crate) fn ticks_after(&self, mut hash: Hash) -> Vec<(u64, Hash)> {
         let hashes = self.hashes_per_tick().unwrap_or(0);
-        let mut hash = self.hash();
         let mut tick = || {
             for _ in 0..hashes {
                 hash = Hash::new_from_array(Sha256::digest(hash.as_ref()).into());

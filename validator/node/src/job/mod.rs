@@ -217,6 +217,7 @@ impl Job {
             Self::Execute { bank, transactions } => execute(bank, transactions),
             Self::Freeze(mut bank) => {
                 bank.freeze();
+                bank.prepare_details();
                 Done::Frozen(bank)
             }
             Self::Seal { mut bank, footer, tick } => {
@@ -240,6 +241,7 @@ impl Job {
             Self::CheckRange(check) => Done::Sync(sync::Input::Checked(Box::new(check.run()))),
             Self::Root { bank, write } => {
                 let batch = write.then(|| bank.root_batch());
+                bank.prepare_squash();
                 Done::Rooted { bank, batch }
             }
         }

@@ -139,6 +139,7 @@ impl Replay {
                 return Err(MarkerError::Order.to_string());
             }
             stretch.bank.freeze();
+            stretch.bank.prepare_details();
         }
         Ok(stretch)
     }

@@ -17,7 +17,10 @@ use crate::{
     compat::quirks::Quirks,
     job::Job,
     ports::Event,
-    replay::{progress::Frozen, slots::SLOTS_MAX},
+    replay::{
+        progress::{Contents, Frozen},
+        slots::SLOTS_MAX,
+    },
 };
 use block::{ENTRY_BYTES_MAX, WorkingBlock};
 use broadcast::{Broadcast, Position};
@@ -199,7 +202,8 @@ impl BlockProducer {
         let leader = view.config.identity;
         let frozen = view.forks.get(parent).expect("consensus builds on a frozen block");
         self.begun = Some(slot);
-        self.block = Some(WorkingBlock::new(view.now, Box::new(Bank::child(&frozen.bank, slot, leader))));
+        let block = self.block.insert(WorkingBlock::new(view.now, Box::new(Bank::child(&frozen.bank, slot, leader))));
+        block.contents = Contents::after(frozen);
         self.broadcast.open(Position { slot, parent, chained: frozen.block_id }, view.config.ticks_per_slot);
         out.event(Event::BankCreated { slot, parent, root: view.root });
         out.event(Event::SlotStarted { slot, leader, mine: true });

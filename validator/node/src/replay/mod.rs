@@ -18,7 +18,7 @@ use crate::{
     storage::Ids,
 };
 use bytes::Bytes;
-use progress::{Arrival, Frozen, NewBlock, Replaying, Stage};
+use progress::{Arrival, Contents, Frozen, NewBlock, Replaying, Stage};
 use slots::{Block, Slots};
 use std::sync::Arc;
 use sundog_ledger::{FrozenBlock, Ledger, SlotMeta};
@@ -164,6 +164,8 @@ impl Replayer {
         let child = parent.zip(view.leaders.leader(slot)).map(|(parent, leader)| Start::Child { parent, leader });
         let Some(job) = self.forks.update(slot, |block| block.next_job(slot, child)).flatten() else { return };
         if let Start::Child { parent, .. } = &job.start {
+            let contents = Contents::after(self.forks.get(parent.slot()).expect("the job starts from it"));
+            self.forks.update(slot, |block| block.contents = contents);
             out.event(Event::BankCreated { slot, parent: parent.slot(), root: view.root });
         }
         out.run(Job::Replay(Box::new(job)));
@@ -203,7 +205,8 @@ impl Replayer {
     }
 
     fn insert(&mut self, block: NewBlock, view: &ReplayView<'_>, out: &mut Out) {
-        let NewBlock { frozen, contents, tally, ended } = block;
+        let NewBlock { frozen, mut contents, tally, ended } = block;
+        contents.transactions.shrink_to_fit();
         let Frozen { bank, transactions, .. } = frozen.clone();
         let slot = bank.slot();
         let parent = bank.parent_slot();

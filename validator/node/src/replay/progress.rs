@@ -24,6 +24,14 @@ pub(crate) struct Contents {
     pub(crate) entries: Vec<EntryOutline>,
 }
 
+impl Contents {
+    /// Reserves room for a block like its parent, because a growing list is copied on the node thread.
+    pub(crate) fn after(parent: &Frozen) -> Self {
+        let expected = usize::try_from(parent.transactions).expect("they were in memory");
+        Self { transactions: Vec::with_capacity(expected + expected / 4), entries: Vec::new() }
+    }
+}
+
 /// A block that replay or block production has finished, and that is not in the forks yet.
 pub(crate) struct NewBlock {
     pub(crate) frozen: Frozen,

@@ -426,3 +426,27 @@ fn the_accounts_of_a_program_are_the_same_by_their_list_and_by_reading_all() {
     }
     check(&Bank::restore(Arc::new(RootedAccounts::new(store))).unwrap());
 }
+
+#[test]
+fn work_that_is_done_ahead_changes_no_result_and_no_other_fork() {
+    let root = start(&localnet(8_192));
+    root.squash();
+    let account = |lamports| solana_account::AccountSharedData::new(lamports, 0, &address(60));
+    let with = |parent: &Arc<Bank>, number: u8| {
+        let mut child = next(parent);
+        child.state.store(address(number), account(number.into()));
+        finish(child)
+    };
+    let (parent, other_fork) = (with(&root, 100), with(&root, 102));
+    let bank = with(&parent, 101);
+
+    let details = bank.details(Vec::new());
+    bank.prepare_details();
+    assert_eq!([bank.details(Vec::new()), bank.details(Vec::new())], [details.clone(), details]);
+
+    bank.prepare_squash();
+    assert_eq!([&root, &other_fork].map(|bank| bank.account(&address(100))), [None, None]);
+    bank.squash();
+    let rooted = |number| bank.rooted_accounts().get(&address(number)).map(|(account, _)| account);
+    assert_eq!([100, 101, 102].map(rooted), [Some(account(100)), Some(account(101)), None]);
+}

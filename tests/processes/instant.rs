@@ -6,7 +6,8 @@ use super::{
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
-use std::time::SystemTime;
+use std::time::{Duration, Instant, SystemTime};
+use sundog_net::client::Client;
 use sundog_types::{payments, transaction::encode_transaction};
 
 fn unix_seconds() -> u64 {
@@ -48,4 +49,43 @@ pub fn a_blockhash_and_a_status_outlive_hundreds_of_hurried_slots_and_the_clock_
 
     let refused = run(&localnet.arguments(&["--reset", "--instant", "--clock", "solana"]));
     assert!(!refused.status.success() && refused.stderr.contains("--clock"), "{}", refused.stderr);
+}
+
+#[test]
+fn a_status_request_waits_for_a_new_transaction_but_not_forever() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(directory.path(), &["--instant"]);
+    localnet.wait_until_ready();
+    // Node 0 has half of the stake, so it cannot confirm alone.
+    localnet.ask(&["kill", "1"]);
+    localnet.ask(&["kill", "2"]);
+    let latest = call(&localnet, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
+    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+    let payment = payments::transfer(&faucet(&localnet), &address(7).parse().expect("base58"), SOL, blockhash);
+    let config = json!({"encoding": "base64", "skipPreflight": true});
+    let params = json!([BASE64_STANDARD.encode(encode_transaction(&payment)), config]);
+
+    let app = Client::new(localnet.cluster()["nodes"][0]["rpc"].as_str().expect("an address")).as_app();
+    let before_sending = Instant::now();
+    let signature = app.call("sendTransaction", &params).expect("it is accepted");
+    let status = app.call("getSignatureStatuses", &json!([[signature]])).expect("a response");
+    assert!(before_sending.elapsed() >= Duration::from_millis(50));
+    assert_ne!(status["value"][0]["confirmationStatus"], "confirmed");
+    localnet.down();
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_workers_setting_also_sizes_the_pool_for_parallel_execution() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start_with(directory.path(), &["--instant"], &[("SUNDOG_WORKERS", "3".as_ref())]);
+    localnet.wait_until_ready();
+    let tasks = format!("/proc/{}/task", localnet.cluster()["nodes"][0]["pid"]);
+    let count = |prefix: &str| {
+        let threads = std::fs::read_dir(&tasks).expect("it runs").flatten();
+        let names = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("comm")).ok());
+        names.filter(|name| name.starts_with(prefix)).count()
+    };
+    until("both pools have three threads", || [count("work-"), count("shares-")] == [3, 3]);
+    localnet.down();
 }

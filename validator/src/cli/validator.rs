@@ -54,6 +54,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     }
     let settings = settings.validate()?;
     sundog_platform::kernel::memory::share_arenas();
+    sundog_platform::kernel::memory::keep_freed_blocks();
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
     if let Some(log) = &args.log {
         LogFile::new(log).take_stderr()?;

@@ -85,6 +85,21 @@ pub fn share_arenas() {
     }
 }
 
+/// Makes glibc keep some megabytes of freed memory until [`trim`]. By default it unmaps large blocks at once, and a
+/// starting node, which copies programs several times, then spends its time on page faults. Does nothing with other C
+/// libraries.
+#[doc(hidden)]
+pub fn keep_freed_blocks() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    {
+        // SAFETY: each call takes two numbers, and only sets when memory is mapped and unmapped from now on.
+        unsafe {
+            libc::mallopt(libc::M_MMAP_THRESHOLD, 16 << 20);
+            libc::mallopt(libc::M_TRIM_THRESHOLD, 32 << 20);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -109,6 +124,7 @@ mod tests {
     #[test]
     fn what_is_allocated_stays_as_it_is() {
         share_arenas();
+        keep_freed_blocks();
         let blocks: Vec<Vec<u8>> = (0..4_000_usize).map(|number| vec![number as u8; 10 + number]).collect();
         let mut kept: Vec<Vec<u8>> = Vec::new();
         for (number, block) in blocks.into_iter().enumerate() {

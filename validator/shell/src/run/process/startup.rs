@@ -46,9 +46,10 @@ impl<'a> Startup<'a> {
         let voter = voter_of(settings, &identity)?;
         let (store, disk) = store_of(settings, ledger_path)?;
         let restart = restart_order(settings)?;
-        let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), genesis.hash())?;
+        let hash = genesis.hash();
+        let shred_version = restart.shred_version(&Ledger::new(Arc::<FjallStore>::clone(&store)), hash)?;
         let rules = sundog_runtime::Rules::of(&genesis);
-        let chain = Chain { genesis: genesis.hash(), shred_version, rules, restarting: restart.wait_at.is_some() };
+        let chain = Chain { genesis: hash, shred_version, rules, restarting: restart.wait_at.is_some() };
         joining::check_expected(settings, chain.genesis, chain.shred_version)?;
         Ok(Self { settings, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
     }

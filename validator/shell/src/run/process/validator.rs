@@ -27,7 +27,7 @@ use crate::{
             recorder,
             snapshot_taker::Taker,
             storage_thread,
-            workers::Workers,
+            workers::{self, Workers},
         },
     },
 };
@@ -68,7 +68,10 @@ const GIVEN_BACK_EVERY: Duration = Duration::from_secs(20);
 /// If something that it needs is not available, or it must end for its own safety.
 pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()> {
     crate::log_to_stderr("info,quinn=warn,fjall=warn,lsm_tree=warn,solana=warn");
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    workers::start_shared_pool(settings.workers.unwrap_or(0))?;
+    // Two network threads keep waking each other, which only pays if the machine has cores to spare.
+    let network_threads = if std::thread::available_parallelism()?.get() > 2 { 2 } else { 1 };
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(network_threads).enable_all().build()?;
     runtime.spawn(give_memory_back());
     let mut readers = None;
     let why = runtime.block_on(live(settings, supervision, &mut readers));

@@ -89,18 +89,25 @@ impl Queue {
     }
 }
 
+/// Starts rayon's pool with `threads` threads, or one per core if that is 0, and returns that number. Call it before
+/// anything uses a bank: that would start a pool of the default size, which cannot be changed.
+pub(crate) fn start_shared_pool(threads: usize) -> std::io::Result<usize> {
+    let threads = match threads {
+        0 => std::thread::available_parallelism()?.get(),
+        threads => threads,
+    };
+    // Fails if there is a pool already, which then serves as well.
+    let _ = rayon::ThreadPoolBuilder::new()
+        .num_threads(threads)
+        .thread_name(|number| format!("shares-{number}"))
+        .build_global();
+    Ok(threads)
+}
+
 impl Workers {
     /// Starts `threads` of them, or as many as there are processors if that is 0. They end when this is dropped.
     pub fn start(threads: usize, shell: &Shell, watch: impl Fn() -> Watch) -> std::io::Result<Self> {
-        let threads = match threads {
-            0 => std::thread::available_parallelism()?.get(),
-            threads => threads,
-        };
-        // Fails if there is a pool already, which then serves as well.
-        let _ = rayon::ThreadPoolBuilder::new()
-            .num_threads(threads)
-            .thread_name(|number| format!("shares-{number}"))
-            .build_global();
+        let threads = start_shared_pool(threads)?;
         let queue = Arc::<Queue>::default();
         for number in 0..threads {
             let (queue, lanes, watch) = (Arc::clone(&queue), shell.lanes.clone(), watch());

@@ -16,9 +16,19 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(25);
 #[derive(Clone, Copy, Default)]
 struct Tip {
     slot: u64,
+    /// The blocks seen so far. A restore or hard fork lowers the chain's height, which must not revive a past fault.
     height: u64,
+    chain_height: u64,
     /// Set when the app has ended, so that nothing is held back any longer.
     is_released: bool,
+}
+
+impl Tip {
+    const fn move_to(&mut self, slot: u64, chain_height: u64) {
+        self.height = self.height.saturating_add(chain_height.saturating_sub(self.chain_height));
+        self.slot = slot;
+        self.chain_height = chain_height;
+    }
 }
 
 pub(crate) struct Clock {
@@ -45,7 +55,7 @@ impl Clock {
     fn poll(&self, node: &Client) {
         let Ok(info) = node.call("getEpochInfo", &json!([{"commitment": "confirmed"}])) else { return };
         if let (Some(slot), Some(height)) = (info["absoluteSlot"].as_u64(), info["blockHeight"].as_u64()) {
-            self.tip.send_modify(|tip| (tip.slot, tip.height) = (slot, height));
+            self.tip.send_modify(|tip| tip.move_to(slot, height));
         }
     }
 
@@ -87,5 +97,19 @@ impl Clock {
             std::thread::sleep(POLL_INTERVAL);
         }
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_clock_keeps_counting_when_the_chain_is_rolled_back() {
+        let mut tip = Tip::default();
+        for (chain_height, expected) in [(900, 900), (100, 900), (103, 903)] {
+            tip.move_to(chain_height, chain_height);
+            assert_eq!(tip.height, expected);
+        }
     }
 }

@@ -30,6 +30,7 @@ pub mod partitions;
 mod program;
 pub mod readers;
 mod released;
+pub mod remembered;
 mod restart;
 mod resumed;
 mod rules;

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use sundog_net::client::Client;
 
 /// A directory where scripts run a localnet; none is left behind.
-struct Scripted(PathBuf);
+pub struct Scripted(pub PathBuf);
 
 impl Scripted {
-    fn localnet(&self, arguments: &[&str]) -> Ended {
+    pub fn localnet(&self, arguments: &[&str]) -> Ended {
         let dir = self.0.to_str().expect("UTF-8");
         run(&[&["localnet", "--dir", dir], arguments].concat().into_iter().map(str::to_owned).collect::<Vec<_>>())
     }

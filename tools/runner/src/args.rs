@@ -14,7 +14,8 @@ const OWN_FLAGS: [&str; 2] = ["rpc-port", "conditions"];
 /// Flags of `sundog localnet` that every run has anyway.
 const IMPLIED_FLAGS: [&str; 4] = ["faults", "quiet", "no-tui", "reset"];
 /// Flags of `sundog localnet` that make no sense for a temporary cluster.
-const REFUSED_FLAGS: [&str; 7] = ["dir", "wait", "awaited", "seconds", "websocket-port", "bind-address", "record"];
+const REFUSED_FLAGS: [&str; 8] =
+    ["dir", "forget", "wait", "awaited", "seconds", "websocket-port", "bind-address", "record"];
 const SLOT_FLAGS: [&str; 4] = ["slot-ms", "fast", "ticks-per-slot", "like"];
 const URL_FLAGS: [&str; 2] = ["url", "fork"];
 

@@ -2,6 +2,7 @@
 
 mod blank_ledgers;
 pub(crate) mod cluster;
+pub(crate) mod gateway;
 pub(crate) mod layout;
 pub(crate) mod saves;
 pub(crate) mod search;
@@ -117,6 +118,11 @@ impl Found {
 /// Whether the directory has a localnet that the next start would continue.
 pub fn continues(layout: &Layout) -> bool {
     Found::look(layout).plan().is_some()
+}
+
+/// The plan of the localnet that the next start would continue.
+pub fn kept_plan(layout: &Layout) -> Option<Plan> {
+    Found::look(layout).plan().cloned()
 }
 
 /// The plan that the arguments ask for in a directory, and what its genesis gets beside that if a new one is to be made,

@@ -1,41 +1,67 @@
 //! The URLs at which apps and people reach a localnet.
 
-use crate::Cluster;
+use super::gateway::GatewayInfo;
+use crate::{Cluster, Layout, supervisor::control};
+use std::io::IsTerminal as _;
 
 /// Solana Explorer runs in the browser, so it can query a node on this machine. A query may contain `:` and `/`.
 const EXPLORER: &str = "https://explorer.solana.com/?cluster=custom&customUrl=";
 
-/// Each service's name and URL, on node 0. Empty until that node has bound its ports.
-pub fn of(cluster: &Cluster) -> Vec<(&'static str, String)> {
-    let Some(node) = cluster.nodes.first().filter(|node| !node.rpc.is_empty()) else { return Vec::new() };
-    let mut urls = vec![
-        ("RPC", node.rpc.clone()),
-        ("WebSocket", node.websocket.clone()),
-        ("gRPC", node.grpc.clone()),
-        ("Dashboard", cluster.page.clone()),
-        ("Explorer", format!("{EXPLORER}{}", node.rpc)),
-    ];
-    urls.retain(|(_, url)| !url.is_empty());
-    urls
+/// Where apps connect: the gateway if there is one, or else node 0.
+pub struct Urls {
+    pub rpc: String,
+    websocket: String,
+    /// Empty if node 0 runs Agave. The gateway has no gRPC, so a remark may follow the URL.
+    grpc: String,
 }
 
-/// The same as indented lines.
-pub fn lines(cluster: &Cluster) -> Vec<String> {
-    of(cluster).iter().map(|(name, url)| format!("  {name:<9}  {url}")).collect()
-}
+impl Urls {
+    pub fn new(cluster: &Cluster, gateway: Option<&GatewayInfo>) -> Self {
+        let node = cluster.nodes.first().cloned().unwrap_or_default();
+        let Some(gateway) = gateway else { return Self { rpc: node.rpc, websocket: node.websocket, grpc: node.grpc } };
+        let grpc = if node.grpc.is_empty() { node.grpc } else { format!("{} (no conditions)", node.grpc) };
+        Self { rpc: gateway.rpc.clone(), websocket: gateway.websocket.clone(), grpc }
+    }
 
-/// What the live view's title does not already show. The Explorer link has no label, so that it fits in 80 columns.
-pub fn for_live_view(cluster: &Cluster) -> Vec<String> {
-    let (mut streams, mut explorer) = (Vec::new(), Vec::new());
-    for (name, url) in of(cluster) {
-        match name {
-            "WebSocket" | "gRPC" => streams.push(format!("{name} {url}")),
-            "Explorer" => explorer.push(url),
-            _ => {}
+    /// The URLs of the localnet that is running in a directory.
+    pub fn read(layout: &Layout, cluster: &Cluster) -> Self {
+        Self::new(cluster, GatewayInfo::read(layout).as_ref())
+    }
+
+    /// The banner's indented lines.
+    pub fn lines(&self, dashboard: &str) -> Vec<String> {
+        let explorer = self.explorer();
+        let urls = [
+            ("RPC", self.rpc.as_str()),
+            ("WebSocket", &self.websocket),
+            ("gRPC", &self.grpc),
+            ("Dashboard", dashboard),
+            ("Explorer", &explorer),
+        ];
+        urls.iter().filter(|(_, url)| !url.is_empty()).map(|(name, url)| format!("  {name:<9}  {url}")).collect()
+    }
+
+    /// What the live view's title does not already show. The Explorer link has no label, so that it fits in 80 columns.
+    pub fn for_live_view(&self) -> Vec<String> {
+        let mut streams = format!("WebSocket {}", self.websocket);
+        if !self.grpc.is_empty() {
+            streams += &format!("   gRPC {}", self.grpc);
         }
+        vec![streams, self.explorer()]
     }
-    if !streams.is_empty() {
-        explorer.insert(0, streams.join("   "));
+
+    fn explorer(&self) -> String {
+        format!("{EXPLORER}{}", self.rpc)
     }
-    explorer
+}
+
+/// The dashboard's link for standard output. Only a terminal gets the token for its buttons, because logs are shared.
+pub fn dashboard(layout: &Layout, cluster: &Cluster) -> String {
+    if cluster.page.is_empty() {
+        return String::new();
+    }
+    match control::recorded_page(layout) {
+        Ok(page) if std::io::stdout().is_terminal() => page.link(),
+        _ => format!("{} (read-only; `sundog localnet dashboard` enables its buttons)", cluster.page),
+    }
 }

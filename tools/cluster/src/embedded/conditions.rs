@@ -2,18 +2,21 @@
 
 use crate::{
     Cluster, Layout, LocalnetArgs,
+    directory::gateway::GatewayInfo,
     genesis::workspace::{self, Fixtures, Workspace},
     supervisor::{
         control::{self, Request},
+        lagging::LaggingNode,
+        nodes::Localnet,
+        ports::Ports,
         terminal::Terminal,
     },
 };
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, ensure};
 use std::{
     net::Ipv4Addr,
     path::Path,
     sync::mpsc::{Receiver, SyncSender, sync_channel},
-    thread::JoinHandle,
     time::{Duration, Instant},
 };
 use sundog_faults::Diversion;
@@ -50,11 +53,7 @@ pub fn start_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: 
     for _ in unstaked..lags.len() {
         control.order("add")?;
     }
-    let mut nodes = Vec::new();
-    for node in Cluster::read(&layout.cluster())?.nodes {
-        let (identity, rpc, websocket, stake) = (node.identity, node.rpc, node.websocket, node.stake);
-        nodes.push(Node { identity, rpc, websocket, stake, lag: 0, takes_faults: node.client.is_none() });
-    }
+    let mut nodes = pool(&Cluster::read(&layout.cluster())?);
     let deadline = Instant::now() + CATCH_UP_WAIT;
     for ((number, node), lag) in nodes.iter_mut().enumerate().filter(|(_, node)| node.stake == 0).zip(lags) {
         while Client::new(&node.rpc).call("getHealth", &serde_json::json!([])).is_err() {
@@ -68,6 +67,16 @@ pub fn start_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: 
         control.order(&format!("lag {number} {}", node.lag))?;
     }
     Gateway::start(listeners, nodes, Box::new(control), plan, output)
+}
+
+/// The nodes as the gateway sees them, before any of them lags.
+fn pool(cluster: &Cluster) -> Vec<Node> {
+    let mut nodes = Vec::new();
+    for node in cluster.nodes.clone() {
+        let (identity, rpc, websocket, stake) = (node.identity, node.rpc, node.websocket, node.stake);
+        nodes.push(Node { identity, rpc, websocket, stake, lag: 0, takes_faults: node.client.is_none() });
+    }
+    nodes
 }
 
 /// What an Anchor workspace asks of its test cluster.
@@ -102,40 +111,77 @@ impl AnchorSetup {
 pub(crate) struct Conditions {
     /// What it starts with, once the nodes are ready.
     pending: Option<(Listeners, Plan, SyncSender<String>)>,
-    /// Starting gives orders to the localnet, so it cannot happen on the thread that carries them out.
-    starting: Option<JoinHandle<anyhow::Result<Gateway>>>,
     _gateway: Option<Gateway>,
     lines: Receiver<String>,
-    pub notice: String,
+    info: GatewayInfo,
+    /// The profile's lags, in slots.
+    lags: Vec<u8>,
+    lagging: Vec<LaggingNode>,
 }
 
 impl Conditions {
-    pub fn of(args: &LocalnetArgs) -> anyhow::Result<Option<Self>> {
-        let Some(name) = &args.conditions else { return Ok(None) };
+    /// Loads a profile, and binds the gateway's ports.
+    pub fn new(name: &str, args: &LocalnetArgs, ports: &mut Ports) -> anyhow::Result<Self> {
         let plan = Plan::of_profile(Profile::load(name, &meant(Path::new(name)))?);
+        let lags = plan.lags().into_iter().map(u8::try_from).collect::<Result<_, _>>()?;
+
         let ip = args.bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into());
-        let listeners = Listeners::bind(ip, args.rpc_port, args.websocket_port.filter(|port| *port != 0))?;
+        let port = if args.rpc_port == 0 { ports.gateway()? } else { args.rpc_port };
+        let listeners = Listeners::bind(ip, port, args.websocket_port.filter(|port| *port != 0))?;
         let (rpc, websocket) = (listeners.rpc_url(), listeners.websocket_url());
-        let notice =
-            format!("point your app at {rpc} and {websocket} for `{name}` conditions; a node's own URL bypasses them");
+        let info = GatewayInfo { rpc, websocket, conditions: name.to_owned(), ..GatewayInfo::default() };
+
         let (sender, lines) = sync_channel(LINES_MAX);
-        Ok(Some(Self { pending: Some((listeners, plan, sender)), starting: None, _gateway: None, lines, notice }))
+        Ok(Self { pending: Some((listeners, plan, sender)), _gateway: None, lines, info, lags, lagging: Vec::new() })
+    }
+
+    /// How many nodes the profile's stale reads need.
+    pub const fn nodes_needed(&self) -> usize {
+        self.lags.len()
+    }
+
+    /// Gives each of the profile's lags to one of these nodes. Returns the gateway's entry in `cluster.json`.
+    pub fn assign(&mut self, nodes: &[usize], slot_ms: u64) -> GatewayInfo {
+        for (node, slots) in nodes.iter().zip(&self.lags) {
+            self.lagging.push(LaggingNode::new(*node, *slots, Duration::from_millis(slot_ms)));
+        }
+        self.info.clone()
     }
 
     /// Starts the gateway if it has not started, and prints the faults that it injected.
-    pub fn poll(&mut self, layout: &Layout, terminal: &Terminal) -> anyhow::Result<()> {
+    pub fn poll(&mut self, localnet: &Localnet<'_>, terminal: &Terminal) -> anyhow::Result<()> {
         if let Some((listeners, plan, lines)) = self.pending.take() {
-            let layout = layout.clone();
-            let start = move || start_gateway(&layout, listeners, plan, Output::Lines(lines));
-            self.starting = Some(std::thread::Builder::new().name("gateway-start".into()).spawn(start)?);
-        }
-        if let Some(thread) = self.starting.take_if(|thread| thread.is_finished()) {
-            let started = thread.join().map_err(|_| anyhow!("its thread panicked")).flatten();
+            let mut nodes = pool(&localnet.cluster);
+            for lagging in &self.lagging {
+                nodes[lagging.node].lag = lagging.slots.into();
+            }
+            let control = Box::new(ControlChannel(localnet.layout.clone()));
+            let started = Gateway::start(listeners, nodes, control, plan, Output::Lines(lines));
             self._gateway = Some(started.context("the gateway did not start")?);
         }
         for line in self.lines.try_iter() {
             terminal.say(line);
         }
         Ok(())
+    }
+
+    /// Makes each node lag that has caught up. Returns whether `cluster.json` is now out of date.
+    pub fn keep_lags(&mut self, localnet: &mut Localnet<'_>, terminal: &Terminal) -> bool {
+        let Some(gateway) = &mut localnet.gateway else { return false };
+        let before = gateway.lags.clone();
+        for lagging in &mut self.lagging {
+            lagging.update(&localnet.cluster, &mut gateway.lags);
+        }
+        if gateway.lags == before {
+            return false;
+        }
+
+        for (node, slots) in gateway.lags.iter().filter(|(node, _)| !before.contains_key(node)) {
+            terminal.say(format_args!("node-{node} stays {slots} slots behind to serve stale reads"));
+        }
+        if let Err(error) = localnet.spread_rules() {
+            terminal.warn(&format!("{error:#}"));
+        }
+        true
     }
 }

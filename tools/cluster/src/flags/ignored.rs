@@ -1,7 +1,12 @@
 //! Finds the flags that a command cannot apply, so that none is ignored in silence.
 
+use super::{
+    chain_settings,
+    remembered::{self, RunSettings},
+};
 use crate::{
     Cluster, Layout, LocalnetArgs,
+    directory::urls::Urls,
     genesis::{accounts, plan::Plan},
     supervisor::control,
 };
@@ -9,13 +14,15 @@ use anyhow::Context as _;
 use clap::{ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
 use sha2::{Digest as _, Sha256};
 use solana_signer::Signer as _;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 use sundog_runtime::genesis::{ChainSettings, GenesisConfig};
 use sundog_storage::files;
 
-/// Flags that last until the localnet stops. `control.json` records them.
+/// Flags that a running localnet cannot change. `control.json` records them.
 const RUN_FLAGS: &[&str] =
     &["--bind-address", "--faults", "--conditions", "--record", "--fork", "--fork-cache", "--websocket-port"];
+/// The other flags that a stopped localnet can change without a new genesis.
+const RESUME_FLAGS: &[&str] = &["--rpc-port", "--fanout", "--limit-ledger-size", "--limit-blockstore-size", "--forget"];
 /// Flags whose effect cannot be read back from a genesis. `plan.json` records them.
 const GENESIS_FLAGS: &[&str] = &["--maybe-clone", "--clone-feature-set", "--config"];
 /// The flags that use `--url`.
@@ -31,6 +38,23 @@ const URL_FLAGS: &[&str] = &[
 
 /// Flags by name, each with a hash of its values. The values are not kept, because a URL may contain a key.
 pub type Flags = BTreeMap<String, String>;
+
+/// A short hash of a flag's values, which is the same however a URL or path is spelled.
+pub fn fingerprint(flag: &str, values: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut hasher = Sha256::new();
+    for value in values {
+        let value = value.as_ref();
+        hasher.update(match flag {
+            // A localnet in the background gets its URLs through the environment.
+            "--fork" => accounts::resolved(value).unwrap_or_else(|_| value.to_owned()),
+            "--fork-cache" => remembered::absolute(Path::new(value)),
+            "--conditions" => remembered::profile_name(value),
+            _ => value.to_owned(),
+        });
+        hasher.update([0]);
+    }
+    sundog_cheats::to_hex(&hasher.finalize()[..4])
+}
 
 /// The flags on the command line. It must be the first field of its struct, because clap consumes the values of each
 /// field that it parses.
@@ -54,15 +78,9 @@ impl FromArgMatches for Given {
             let id = arg.get_id().as_str();
             let Some(name) = arg.get_long() else { continue };
             if matches.value_source(id) == Some(ValueSource::CommandLine) {
-                let mut hasher = Sha256::new();
-                for value in matches.get_raw(id).into_iter().flatten() {
-                    let value = value.to_string_lossy();
-                    // A localnet in the background gets its URLs through the environment.
-                    let url = if name == "fork" { accounts::resolved(&value).ok() } else { None };
-                    hasher.update(url.as_deref().unwrap_or(&value));
-                    hasher.update([0]);
-                }
-                flags.insert(format!("--{name}"), sundog_cheats::to_hex(&hasher.finalize()[..4]));
+                let flag = format!("--{name}");
+                let values = matches.get_raw(id).into_iter().flatten().map(|value| value.to_string_lossy());
+                flags.insert(flag.clone(), fingerprint(&flag, values));
             }
         }
         Ok(Self(flags))
@@ -75,7 +93,7 @@ impl FromArgMatches for Given {
 }
 
 impl Given {
-    fn has(&self, flag: &str) -> bool {
+    pub fn has(&self, flag: &str) -> bool {
         self.0.contains_key(flag)
     }
 
@@ -98,8 +116,14 @@ impl Given {
     }
 
     /// What to record for a localnet that starts. The live view enables faults without the flag.
-    pub fn run_flags(&self, has_faults: bool) -> Flags {
+    pub fn run_flags(&self, run: &RunSettings, has_faults: bool) -> Flags {
         let mut flags = self.only(RUN_FLAGS);
+        let cache = run.fork.fork_cache.as_deref().map(remembered::absolute);
+        for (flag, value) in [("--fork", &run.fork.fork), ("--fork-cache", &cache), ("--conditions", &run.conditions)] {
+            if let Some(value) = value {
+                flags.insert(flag.to_owned(), fingerprint(flag, [value]));
+            }
+        }
         if has_faults {
             flags.entry("--faults".to_owned()).or_default();
         }
@@ -159,29 +183,53 @@ fn by_plan(args: &LocalnetArgs, kept: &Plan) -> anyhow::Result<Vec<String>> {
 }
 
 /// The flags that ask for something else than the localnet that is running.
-fn by_running(args: &LocalnetArgs, layout: &Layout, plan: &Plan) -> anyhow::Result<Vec<String>> {
+fn by_running(
+    args: &LocalnetArgs,
+    layout: &Layout,
+    plan: &Plan,
+    genesis: &GenesisConfig,
+) -> anyhow::Result<Vec<String>> {
     let mut flags = by_plan(args, plan)?;
-    flags.extend(by_genesis(args, layout, plan, &files::read_genesis(&layout.genesis())?)?);
+    flags.extend(by_genesis(args, layout, plan, genesis)?);
     let running = control::run_flags(layout)?;
     flags.extend(args.given.changed(RUN_FLAGS, &running));
     flags.retain(|flag| flag != "--faults" || !running.contains_key(flag));
-    let cluster = Cluster::read(&layout.cluster())?;
-    let has_port = cluster.nodes.first().is_some_and(|node| node.rpc.ends_with(&format!(":{}", args.rpc_port)));
+    if args.forget.iter().any(|flag| flag.is_set_in(plan)) {
+        flags.push("--forget".to_owned());
+    }
+    let urls = Urls::read(layout, &Cluster::read(&layout.cluster())?);
+    let has_port = urls.rpc.ends_with(&format!(":{}", args.rpc_port));
     if args.given.has("--rpc-port") && args.rpc_port != 0 && !has_port {
         flags.push("--rpc-port".to_owned());
     }
     Ok(flags)
 }
 
+/// Whether a flag can take effect only with a new genesis.
+fn needs_reset(flag: &str, genesis: &GenesisConfig) -> bool {
+    let has_cheatcodes = genesis.accounts.contains_key(&sundog_cheats::PROGRAM);
+    match flag {
+        "--fork" => !has_cheatcodes,
+        "--agave" => {
+            has_cheatcodes
+                || !ChainSettings::of(genesis).is_ok_and(|kept| chain_settings::check_agave_can_join(kept).is_ok())
+        }
+        _ => !RUN_FLAGS.contains(&flag) && !RESUME_FLAGS.contains(&flag),
+    }
+}
+
 /// Says which flags the running localnet lacks, and how to apply them. `None` if it has them all.
 fn unmet_by_running(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<Option<String>> {
     let text = std::fs::read(layout.plan()).context("cannot read plan.json")?;
     let plan: Plan = serde_json::from_slice(&text).context("cannot read plan.json")?;
-    let flags = by_running(args, layout, &plan)?;
+    let genesis = files::read_genesis(&layout.genesis())?;
+    let flags = by_running(args, layout, &plan, &genesis)?;
+    let erases = flags.iter().any(|flag| needs_reset(flag, &genesis));
+    let how = if erases { "--reset, which erases the ledger" } else { "these flags" };
     Ok((!flags.is_empty()).then(|| {
         format!(
             "the localnet was already running ({plan}); ignored: {}; to apply them, stop it with `sundog localnet \
-             stop`, and start it again with --reset",
+             stop`, and start it again with {how}",
             flags.join(", ")
         )
     }))
@@ -229,7 +277,8 @@ mod tests {
         let (_, brought) = directory::asked(&args, &layout, &Default::default(), &Console::default()).expect(line);
         directory::prepare(&args, &layout, brought, &|_| ()).expect(line);
         control::listen(&layout, control::token(), None).expect("a port");
-        control::record_run_flags(&layout, args.given.run_flags(args.faults)).expect("written");
+        let run = RunSettings::read(&args, &layout).expect(line);
+        control::record_run_flags(&layout, args.given.run_flags(&run, args.faults)).expect("written");
         let node = ClusterNode { rpc: "http://127.0.0.1:21300".to_owned(), ..ClusterNode::default() };
         files::write_json(&layout.cluster(), &Cluster { nodes: vec![node], ..Cluster::default() }).expect("written");
         directory
@@ -267,6 +316,19 @@ mod tests {
         assert!(warnings(&running, "--record 10 --faults --instant").contains("ignored: --instant, --record;"));
     }
 
+    #[test]
+    fn a_reset_is_advised_only_for_flags_that_need_a_new_genesis() {
+        let (plain, cheats) = (running("--faults"), running("--cheatcodes"));
+        for line in ["--conditions production", "--record", "--rpc-port 21500", "--fanout 2", "--forget faults"] {
+            assert!(warnings(&plain, line).ends_with("again with these flags"), "{line}");
+        }
+        for line in ["--conditions production --alpenglow", "--fork 127.0.0.1:9"] {
+            assert!(warnings(&plain, line).contains("again with --reset"), "{line}");
+        }
+        assert!(warnings(&cheats, "--fork 127.0.0.1:9").ends_with("again with these flags"));
+        assert_eq!(warnings(&cheats, "--forget faults"), "");
+    }
+
     /// A new flag must be compared with a running localnet too, or `--wait` would ignore it.
     #[test]
     fn every_flag_is_accounted_for() {
@@ -278,7 +340,8 @@ mod tests {
         let about_this_command = "dir reset seconds wait no-tui quiet";
         let command = LocalnetArgs::augment_args(Command::new("localnet"));
         for name in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long) {
-            let is_listed = [RUN_FLAGS, GENESIS_FLAGS, URL_FLAGS].concat().contains(&format!("--{name}").as_str());
+            let is_listed =
+                [RUN_FLAGS, RESUME_FLAGS, GENESIS_FLAGS, URL_FLAGS].concat().contains(&format!("--{name}").as_str());
             let is_known = compared.split(' ').chain(about_this_command.split(' ')).any(|known| known == name);
             assert!(is_listed || is_known, "--{name}: add it to RUN_FLAGS, or compare it in `by_plan` or `by_genesis`");
         }

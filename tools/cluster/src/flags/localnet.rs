@@ -1,6 +1,9 @@
 //! The flags that start a localnet.
 
-use super::{chain_settings, feature_choice, ignored, no_op, notation, test_validator::is_called_as_test_validator};
+use super::{
+    chain_settings, feature_choice, ignored, no_op, notation, remembered::KeptFlag,
+    test_validator::is_called_as_test_validator,
+};
 use crate::{
     commands::localnet::Verb,
     genesis::accounts::{self, AccountArgs},
@@ -14,8 +17,8 @@ use std::{net::IpAddr, path::PathBuf};
 #[command(version, subcommand_precedence_over_arg = true)]
 #[command(after_help = "\
 Without a command, the localnet runs in this terminal until Ctrl-C. An existing localnet in DIR resumes with its original
-settings and accounts. If a node exits, the others keep running. Scripts can use this command in place of
-`solana-test-validator`: it accepts the same flags, and reports the ones that have no effect.
+settings and accounts, and names any flag that it leaves out. If a node exits, the others keep running. Scripts can use
+this command in place of `solana-test-validator`: it accepts the same flags, and reports the ones that have no effect.
 
 Examples:
   sundog localnet                  (run in this terminal until Ctrl-C)
@@ -44,6 +47,9 @@ pub struct LocalnetArgs {
     /// Erase the ledger in DIR and start from genesis.
     #[arg(long, short)]
     pub(crate) reset: bool,
+    /// Turn off flags that a resume would keep, such as fork,conditions. The ledger stays.
+    #[arg(long, value_enum, value_name = "NAME", value_delimiter = ',')]
+    pub(crate) forget: Vec<KeptFlag>,
     /// JSON-RPC port, or 0 for free ports. Each further node adds 10. A node keeps its ports while the localnet runs,
     /// and the same DIR reuses them if they are still free.
     #[arg(long, value_name = "PORT", default_value_t = ports::RPC_PORT)]
@@ -136,6 +142,11 @@ impl LocalnetArgs {
     /// Whether this is `sundog localnet start`.
     pub(crate) const fn is_start_command(&self) -> bool {
         matches!(self.verb, Some(Verb::Start))
+    }
+
+    /// Whether an earlier start's value of this flag still applies.
+    pub(crate) fn keeps(&self, flag: KeptFlag) -> bool {
+        !self.forget.contains(&flag)
     }
 
     pub(crate) const fn wants_cheatcodes(&self) -> bool {

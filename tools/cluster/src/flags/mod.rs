@@ -6,4 +6,5 @@ pub(crate) mod ignored;
 pub(crate) mod localnet;
 pub(crate) mod no_op;
 pub(crate) mod notation;
+pub(crate) mod remembered;
 pub(crate) mod test_validator;

@@ -2,7 +2,13 @@
 
 use crate::{Layout, LocalnetArgs, flags::notation, supervisor::agave::Agave};
 use crate::{
-    flags::{chain_settings, feature_choice::FeatureChoice, ignored::Flags, test_validator},
+    flags::{
+        chain_settings,
+        feature_choice::FeatureChoice,
+        ignored::Flags,
+        remembered::{KeptFlag, Remembered},
+        test_validator,
+    },
     genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, outside_stake, pace},
 };
 use anyhow::{Context as _, anyhow, bail};
@@ -50,6 +56,9 @@ pub struct Plan {
     /// The flags that shaped the genesis, but cannot be read back from it.
     #[serde(default, skip_serializing_if = "Flags::is_empty")]
     pub genesis_flags: Flags,
+    /// The other flags of the last start. Earlier releases did not record them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remembered: Option<Remembered>,
     /// Whether the next start begins anew: no block was ever confirmed, or a reset was cut short.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub untried: bool,
@@ -114,11 +123,14 @@ impl Plan {
             slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
             inflation: args.inflation.or_else(|| kept.map(|kept| kept.inflation)).unwrap_or_default(),
             features,
-            fanout: args.fanout.or_else(|| kept.and_then(|kept| kept.fanout)),
-            limit_ledger_size: data_shreds.or_else(|| kept.and_then(|kept| kept.limit_ledger_size)),
+            fanout: args.fanout.or_else(|| kept?.fanout).filter(|_| args.keeps(KeptFlag::Fanout)),
+            limit_ledger_size: data_shreds
+                .or_else(|| kept?.limit_ledger_size)
+                .filter(|_| args.keeps(KeptFlag::LimitLedgerSize)),
             agave,
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
             genesis_flags: kept.map_or_else(|| args.given.genesis_flags(), |kept| kept.genesis_flags.clone()),
+            remembered: Some(Remembered::of(args, kept.and_then(|kept| kept.remembered.as_ref()))),
             untried: kept.is_none_or(|kept| kept.untried),
         })
     }

@@ -4,7 +4,14 @@ pub(crate) mod diagnosis;
 pub(crate) mod divergence;
 
 use self::divergence::Hashes;
-use super::{Cluster, ClusterNode, Layout, supervisor::agave};
+use super::{
+    Cluster, ClusterNode, Layout,
+    directory::{
+        gateway::GatewayInfo,
+        urls::{self, Urls},
+    },
+    supervisor::agave,
+};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -50,6 +57,12 @@ struct NodeStatus {
     health: String,
     /// The diagnosis of the whole cluster. Each node repeats it, because the output is a list of nodes.
     cluster: Option<Diagnosis>,
+    /// Where apps connect with `--conditions`. Each node repeats this too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gateway: Option<GatewayInfo>,
+    /// Whether the profile keeps it behind.
+    #[serde(skip)]
+    lags_on_purpose: bool,
     /// Whether its process is halted.
     paused: bool,
     /// Its group, counted from 0, while the network is partitioned.
@@ -127,7 +140,13 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let hashes: Vec<_> = nodes.iter().map(|node| (node.stake, &node.hashes)).collect();
     let parted = divergence::parted(&hashes);
     nodes.iter_mut().zip(parted).for_each(|(node, slot)| node.parted_at = slot);
-    nodes.iter_mut().for_each(|node| node.cluster.clone_from(&diagnosis));
+    let gateway = GatewayInfo::read(layout);
+    for (number, node) in nodes.iter_mut().enumerate() {
+        node.cluster.clone_from(&diagnosis);
+        node.gateway.clone_from(&gateway);
+        node.lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&number));
+        node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
+    }
     drop(spinner);
     if args.json {
         say_json(&nodes);
@@ -139,8 +158,10 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
                 end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
             ));
         }
-        if let Some(node) = cluster.nodes.first() {
-            say(format_args!("RPC: {}   dashboard: {}", node.rpc, cluster.page));
+        let (rpc, dashboard) = (Urls::new(&cluster, gateway.as_ref()).rpc, urls::dashboard(layout, &cluster));
+        say(called.reworded(&format!("RPC: {rpc}   dashboard: {dashboard}")));
+        if let Some(gateway) = &gateway {
+            say(gateway.summary());
         }
         if let Some(protocol) = diagnosis.as_ref().and_then(|diagnosis| diagnosis.protocol) {
             say(format_args!("consensus: {protocol}"));
@@ -178,6 +199,8 @@ impl NodeStatus {
             peers: client.and_then(|client| client.call("getClusterNodes", &json!([])).ok()).map(|nodes| peers(&nodes)),
             health,
             cluster: None,
+            gateway: None,
+            lags_on_purpose: false,
             paused,
             group: cluster.network.group_of(at),
             faults: cluster.network.faults.iter().filter(|fault| fault.node == at).map(NodeFault::to_string).collect(),
@@ -202,12 +225,17 @@ impl NodeStatus {
         has_halted && (self.health == "ok" || self.health.contains("behind"))
     }
 
+    fn is_behind_on_purpose(&self) -> bool {
+        self.lags_on_purpose && self.health.contains("behind")
+    }
+
     /// Its health in one word; details go below the table.
     fn condition(&self) -> &str {
         match (&self.catching_up, self.health.as_str()) {
             (Some(CatchingUp::Fetches { .. }), _) => "catching up",
             (Some(CatchingUp::Stranded { .. }), _) => "stranded",
             (None, _) if self.is_halted() => "halted",
+            (None, _) if self.is_behind_on_purpose() => "ok",
             (None, word) if !word.contains(' ') => word,
             (None, sentence) if sentence.contains("behind") => "behind",
             (None, _) => "unhealthy",
@@ -216,7 +244,8 @@ impl NodeStatus {
 
     /// The node's own words about its health, if they say more than the table.
     fn complaint(&self) -> Option<&str> {
-        (self.catching_up.is_none() && !self.is_halted() && self.health.contains(' ')).then_some(&self.health)
+        let is_explained = self.catching_up.is_some() || self.is_halted() || self.is_behind_on_purpose();
+        (!is_explained && self.health.contains(' ')).then_some(&self.health)
     }
 
     /// How to bring the node back, unless the diagnosis says so.
@@ -342,6 +371,8 @@ mod tests {
             rpc: String::new(),
             health: health.into(),
             cluster: None,
+            gateway: None,
+            lags_on_purpose: false,
             paused: health == "paused",
             group: None,
             faults: Vec::new(),

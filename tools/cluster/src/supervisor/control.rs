@@ -205,6 +205,11 @@ pub fn run_flags(layout: &Layout) -> anyhow::Result<Flags> {
 /// The page of the localnet that runs in this directory.
 pub fn page(layout: &Layout) -> anyhow::Result<Remote> {
     ask(layout, &Request::Hello)?;
+    recorded_page(layout)
+}
+
+/// The same without checking that the localnet responds.
+pub fn recorded_page(layout: &Layout) -> anyhow::Result<Remote> {
     let ControlFile { page, token, .. } = read(layout)?;
     let url = page.context("this localnet was started by a version without a dashboard; restart it")?;
     Ok(Remote::new(&format!("{url}#token={token}")))

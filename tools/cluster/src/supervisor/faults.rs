@@ -127,6 +127,11 @@ impl Localnet<'_> {
         Ok(())
     }
 
+    /// How many slots `--conditions` keeps a node behind at this moment.
+    pub fn profile_lag(&self, node: usize) -> Option<u8> {
+        self.gateway.as_ref()?.lags.get(&node).copied()
+    }
+
     /// The rules that a node has to follow at this moment, as one line.
     pub fn rules(&self, node: usize) -> String {
         let endpoints: Vec<Endpoint> = (self.cluster.nodes.iter().zip(&self.running))
@@ -135,7 +140,11 @@ impl Localnet<'_> {
                 addresses: running.addresses.clone(),
             })
             .collect();
-        let rules = self.cluster.network.rules(node, self.order, &endpoints);
+        let mut rules = self.cluster.network.rules(node, self.order, &endpoints);
+        // The user's own `lag` takes precedence while it lasts.
+        if let Some(slots) = self.profile_lag(node).filter(|_| rules.conduct.lag().is_none()) {
+            rules.conduct.faults.push(Fault::Lag { slots });
+        }
         serde_json::to_string(&rules).expect("rules serialise")
     }
 

@@ -1,7 +1,11 @@
 //! Gathers the notes of all nodes of a localnet, and serves the page that shows them and gives orders.
 
-use super::{airdrop_button::Airdrop, control};
-use crate::{Cluster, Layout, genesis::workspace};
+use super::{airdrop_button::Airdrop, control, lagging};
+use crate::{
+    Cluster, Layout,
+    directory::{gateway::GatewayInfo, urls::Urls},
+    genesis::workspace,
+};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::{
@@ -46,6 +50,7 @@ pub struct Hub {
 struct Gathered {
     journal: Journal,
     cluster: Cluster,
+    gateway: Option<GatewayInfo>,
     /// When a reader last asked.
     read: Option<Instant>,
 }
@@ -60,8 +65,12 @@ impl Hub {
         has_faults: bool,
     ) -> std::io::Result<Arc<Self>> {
         let about = About { title: "localnet".to_owned(), began: unix_ms(), members: Vec::new(), acts: true };
-        let gathered =
-            Mutex::new(Gathered { journal: Journal::new(about, NOTES_MAX), cluster: Cluster::default(), read: None });
+        let gathered = Mutex::new(Gathered {
+            journal: Journal::new(about, NOTES_MAX),
+            cluster: Cluster::default(),
+            gateway: None,
+            read: None,
+        });
         let hub = Arc::new(Self {
             layout: layout.clone(),
             called: called.clone(),
@@ -92,7 +101,8 @@ impl Hub {
     }
 
     /// Takes the localnet as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
-    pub fn show(self: &Arc<Self>, cluster: &Cluster) -> anyhow::Result<()> {
+    pub fn show(self: &Arc<Self>, cluster: &Cluster, gateway: Option<&GatewayInfo>) -> anyhow::Result<()> {
+        lock(&self.gathered).gateway = gateway.cloned();
         let Gathered { journal, cluster: known, .. } = &mut *lock(&self.gathered);
         if known == cluster {
             return Ok(());
@@ -107,7 +117,7 @@ impl Hub {
                 journal.event(unix_ms(), format!("{} was restarted", node.name));
             }
         }
-        journal.about.title = format!("localnet at {}", cluster.nodes[0].rpc);
+        journal.about.title = format!("localnet at {}", Urls::new(cluster, gateway).rpc);
         let down = (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].pid.is_none()).collect();
         journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
         known.clone_from(cluster);
@@ -187,8 +197,14 @@ impl Hub {
                 let usage = gauge.read(pid, &self.layout.dir.join(&node.ledger));
                 notes.extend(usage.map(What::Usage).map(note));
             }
-            let journal = &mut lock(&self.gathered).journal;
-            notes.into_iter().for_each(|note| journal.merge(note));
+            let Gathered { journal, gateway, .. } = &mut *lock(&self.gathered);
+            let lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&place));
+            for mut note in notes {
+                if lags_on_purpose && let What::State(state) = &mut note.what {
+                    lagging::excuse(state);
+                }
+                journal.merge(note);
+            }
         }
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod faults;
 pub(crate) mod hard_fork;
 pub(crate) mod hub;
 pub(crate) mod interrupt;
+pub(crate) mod lagging;
 pub(crate) mod node_process;
 pub(crate) mod nodes;
 pub(crate) mod orders;

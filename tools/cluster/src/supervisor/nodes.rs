@@ -8,7 +8,11 @@ use super::{
 };
 use crate::{
     Cluster, ClusterNode, Layout,
-    directory::{Claim, saves},
+    directory::{
+        Claim,
+        gateway::{ClusterFile, GatewayInfo},
+        saves,
+    },
     genesis::plan::Plan,
 };
 use anyhow::{Context as _, bail};
@@ -83,6 +87,8 @@ pub struct Localnet<'a> {
     pub order: u64,
     /// What other programs can read about it.
     pub cluster: Cluster,
+    /// The gateway of `--conditions`.
+    pub gateway: Option<GatewayInfo>,
     pub running: Vec<Running>,
     /// What happened by itself and was not reported yet.
     news: Vec<String>,
@@ -114,6 +120,7 @@ impl<'a> Localnet<'a> {
             bind,
             order,
             cluster,
+            gateway: None,
             running,
             news,
             interrupt,
@@ -296,7 +303,8 @@ impl<'a> Localnet<'a> {
 
     /// Writes `cluster.json`, which tells other programs about the localnet.
     pub fn write_cluster(&self) -> anyhow::Result<()> {
-        Ok(files::write_json(&self.layout.cluster(), &self.cluster)?)
+        let file = ClusterFile { cluster: &self.cluster, gateway: self.gateway.as_ref() };
+        Ok(files::write_json(&self.layout.cluster(), &file)?)
     }
 
     /// Fails if a node ended without being asked to.
@@ -320,11 +328,11 @@ impl<'a> Localnet<'a> {
         std::mem::take(&mut self.news)
     }
 
-    /// The nodes that should answer: those that run and are not paused, and those that failed.
+    /// The nodes that should answer: those that run and are neither paused nor kept behind, and those that failed.
     pub fn awaited(&self) -> Vec<usize> {
         let awaited = |node: &usize| {
             let running = &self.running[*node];
-            running.failed || running.process.is_some() && !self.paused(*node)
+            running.failed || running.process.is_some() && !self.paused(*node) && self.profile_lag(*node).is_none()
         };
         (0..self.running.len()).filter(awaited).collect()
     }
@@ -339,6 +347,10 @@ impl<'a> Localnet<'a> {
         self.running[node].process = None;
         (self.cluster.nodes[node].pid, self.cluster.nodes[node].ended) = (None, Some(why));
         self.cluster.network.paused.retain(|paused| *paused != node);
+        // Its lag returns once it has caught up.
+        if let Some(gateway) = &mut self.gateway {
+            gateway.lags.remove(&node);
+        }
     }
 
     /// Ends a node, cleanly or at once.

@@ -34,6 +34,7 @@ impl Localnet<'_> {
             (_, Verb::Act(node, Act::Kill | Act::Stop)) => {
                 format!("{done}; `sundog localnet restart {node}` brings it back")
             }
+            (_, Verb::Heal) if self.gateway.is_some() => format!("{done}; the gateway's profile still applies"),
             _ => done,
         })
     }

@@ -96,6 +96,12 @@ impl Ports {
             .context("no free port for the dashboard")
     }
 
+    /// Two free ports for a gateway, of which this is the first.
+    pub fn gateway(&mut self) -> anyhow::Result<u16> {
+        // No node has this number.
+        self.claimed(usize::MAX, 0)
+    }
+
     /// The port on which a node gossips.
     pub fn gossip(&mut self, node: usize) -> anyhow::Result<u16> {
         Ok(port(&self.of(node)?, "--gossip-port"))

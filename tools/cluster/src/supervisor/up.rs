@@ -13,8 +13,9 @@ use super::{
 use crate::{
     Cluster, Layout, Ledgers, LocalnetArgs,
     commands::stop,
-    directory::{self, Claim, urls},
+    directory::{self, Claim, gateway, urls::Urls},
     embedded::conditions::Conditions,
+    flags::remembered::RunSettings,
     genesis::accounts::Console,
 };
 use anyhow::bail;
@@ -41,14 +42,13 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         directory::forget(&left);
         is_live.then(live::leave);
     })?;
-    let conditions = Conditions::of(args)?;
-    let has_faults = args.faults || is_live || conditions.is_some();
-    let mut ports = Ports::new(if conditions.is_some() { 0 } else { args.rpc_port }, &layout.dir);
-    ports.websocket = args.websocket_port.filter(|port| *port != 0 && conditions.is_none());
+    let run = RunSettings::read(args, layout)?;
+    let has_faults = run.faults || is_live || run.conditions.is_some();
+    let (mut ports, mut conditions) = choose_ports(args, &run, layout)?;
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
     args.given.unused_url().into_iter().for_each(tell);
     // Wrong arguments are reported before anything is changed.
-    let fork = args.fork.open(layout, &|line| tell(called.reworded(line)))?;
+    let fork = run.fork.open(layout, &|line| tell(called.reworded(line)))?;
     let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
     let (asked, brought) = directory::asked(args, layout, &source, &Console { quiet, interrupt: interrupt.clone() })?;
     args.features.without_effect(asked.features.rules).for_each(tell);
@@ -60,14 +60,14 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let page = format!("http://{}", listener.local_addr()?);
     let hub = Hub::start(listener, token.clone(), layout, called, has_faults)?;
     let requests = control::listen(layout, token, Some(page.clone()))?;
-    control::record_run_flags(layout, args.given.run_flags(has_faults))?;
-    let terminal = match (quiet, is_live) {
-        (true, _) => Terminal::silent(called.clone()),
-        (_, true) => Terminal::live(called.clone(), Arc::clone(&hub)),
-        _ => Terminal::open(called.clone(), std::io::stdout()),
-    }?;
+    control::record_run_flags(layout, args.given.run_flags(&run, has_faults))?;
+    let terminal = open_terminal(called, &hub, quiet, is_live)?;
     let ran = directory::prepare(args, layout, brought, &|line| terminal.warn(line)).and_then(|plan| {
+        run.notices(args.quiet).iter().for_each(|line| terminal.warn(line));
+        let count = conditions.as_ref().map_or(0, Conditions::nodes_needed);
+        let lagging = gateway::provide_nodes(layout, plan.stakes.len(), count)?;
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
+        localnet.gateway = conditions.as_mut().map(|conditions| conditions.assign(&lagging, localnet.plan.slot_ms));
         (localnet.faults, localnet.bind, localnet.cluster.page) = (has_faults, args.bind_address, page);
         localnet.record_mib = args.record;
         localnet.fork_source = fork.map(|fork| fork.serve()).transpose()?;
@@ -99,6 +99,27 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     if interrupt.is_asked() { Ok(()) } else { ran }
 }
 
+/// The ports on the command line go to the gateway if there is one, and otherwise to the nodes.
+fn choose_ports(
+    args: &LocalnetArgs,
+    run: &RunSettings,
+    layout: &Layout,
+) -> anyhow::Result<(Ports, Option<Conditions>)> {
+    let profile = run.conditions.as_deref();
+    let mut ports = Ports::new(if profile.is_some() { 0 } else { args.rpc_port }, &layout.dir);
+    ports.websocket = args.websocket_port.filter(|port| *port != 0 && profile.is_none());
+    let conditions = profile.map(|name| Conditions::new(name, args, &mut ports)).transpose()?;
+    Ok((ports, conditions))
+}
+
+fn open_terminal(called: &Invocation, hub: &Arc<Hub>, quiet: bool, is_live: bool) -> std::io::Result<Terminal> {
+    match (quiet, is_live) {
+        (true, _) => Terminal::silent(called.clone()),
+        (_, true) => Terminal::live(called.clone(), Arc::clone(hub)),
+        _ => Terminal::open(called.clone(), std::io::stdout()),
+    }
+}
+
 /// Everything that a localnet takes orders from and reports to while it runs.
 struct Session<'a> {
     requests: Receiver<PendingRequest>,
@@ -121,8 +142,11 @@ impl Session<'_> {
     fn run_in_view(self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
         let (source, interrupt, over) =
             (Source::Page(control::page(localnet.layout)?), self.interrupt, Interrupt::default());
-        let file = localnet.layout.cluster();
-        let links = || Cluster::read(&file).map(|cluster| urls::for_live_view(&cluster)).unwrap_or_default();
+        let layout = localnet.layout;
+        let links = || match Cluster::read(&layout.cluster()) {
+            Ok(cluster) => Urls::read(layout, &cluster).for_live_view(),
+            Err(_) => Vec::new(),
+        };
         let show = || match live::show_with_links(source, "stop", &|| over.is_asked(), &links) {
             Ok(()) if over.is_asked() => {}
             Ok(()) => interrupt.ask(),
@@ -144,7 +168,6 @@ impl Session<'_> {
     }
 
     fn run(mut self, localnet: &mut Localnet<'_>) -> anyhow::Result<()> {
-        self.conditions.iter().for_each(|conditions| self.terminal.warn(&conditions.notice));
         self.terminal.waits_for("starting the validators");
         localnet.start(&(0..localnet.running.len()).collect::<Vec<_>>())?;
         localnet.write_cluster()?;
@@ -175,15 +198,16 @@ impl Session<'_> {
                 Err(RecvTimeoutError::Disconnected) => bail!("the control connection closed"),
             }
             self.look_after(localnet)?;
-            self.hub.show(&localnet.cluster)?;
+            self.hub.show(&localnet.cluster, localnet.gateway.as_ref())?;
             self.unwritten |= self.watch.ready && localnet.learn_addresses();
             self.watch.look(&localnet.cluster, &localnet.awaited(), self.terminal);
-            if let Some(conditions) = self.conditions.as_mut().filter(|_| self.watch.ready) {
-                conditions.poll(localnet.layout, self.terminal)?;
-            }
             if self.watch.confirmed {
                 localnet.tried();
                 self.advisories.check(&localnet.cluster).iter().for_each(|line| self.terminal.warn(line));
+            }
+            if let Some(conditions) = self.conditions.as_mut().filter(|_| self.watch.ready) {
+                conditions.poll(localnet, self.terminal)?;
+                self.unwritten |= conditions.keep_lags(localnet, self.terminal);
             }
         }
     }

@@ -1,7 +1,13 @@
 //! Watches a running localnet: says when it is ready, and prints a line per slot.
 
 use super::{clock_wait::ClockWait, terminal::Terminal};
-use crate::{Cluster, Layout, directory::urls};
+use crate::{
+    Cluster, Layout,
+    directory::{
+        gateway::GatewayInfo,
+        urls::{self, Urls},
+    },
+};
 use serde_json::json;
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
@@ -22,6 +28,7 @@ const SLOTS_MAX: u64 = 50;
 
 /// Follows a starting and running cluster, and prints a line per slot.
 pub struct Watch {
+    layout: Layout,
     started: Instant,
     /// The faucet's address.
     faucet: String,
@@ -52,14 +59,15 @@ impl Watch {
             clock,
             protocol: genesis.consensus(),
             reads_latest: settings.reads_latest,
-            ..Self::new(started, faucet, genesis.first_slot)
+            ..Self::new(layout, started, faucet, genesis.first_slot)
         })
     }
 
     /// A watch that has seen nothing yet.
-    fn new(started: Instant, faucet: String, first_slot: u64) -> Self {
+    fn new(layout: &Layout, started: Instant, faucet: String, first_slot: u64) -> Self {
         let (clock, asked, clients, printed) = Default::default();
         Self {
+            layout: layout.clone(),
             started,
             faucet,
             first_slot,
@@ -87,9 +95,10 @@ impl Watch {
 
     /// Asks the nodes that run, and says and returns whether all of them are ready.
     pub fn sees_ready(&mut self, cluster: &Cluster, terminal: &Terminal) -> bool {
-        let halted = &cluster.network.paused;
+        // A node that lags on purpose may never report itself healthy.
+        let lags = GatewayInfo::read(&self.layout).unwrap_or_default().lags;
         let awaited =
-            (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].pid.is_some() && !halted.contains(node));
+            (0..cluster.nodes.len()).filter(|node| cluster.awake(*node).is_some() && !lags.contains_key(node));
         self.look(cluster, &awaited.collect::<Vec<_>>(), terminal);
         self.ready
     }
@@ -114,23 +123,7 @@ impl Watch {
                 && clients.iter().all(|client| client.is_ready(&self.faucet))
                 && self.clock.as_mut().is_none_or(|clock| clock.is_over(&clients));
             if self.ready {
-                for node in &cluster.nodes {
-                    let (name, stake, identity, rpc) = (&node.name, node.stake, &node.identity, &node.rpc);
-                    let details =
-                        if terminal.is_read() { format!("  stake {stake:>5}  {identity}") } else { String::new() };
-                    terminal.say(format_args!("{name}{details}  rpc {rpc}"));
-                }
-                if self.reads_latest {
-                    terminal.say("--reads latest: RPC serves confirmed state at `finalized`");
-                }
-                terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
-                // The live view shows these all the time.
-                if terminal.is_read() {
-                    urls::lines(cluster).iter().for_each(|line| terminal.say(line));
-                }
-                if self.protocol.has_lockouts() {
-                    terminal.waits_for("waiting for the first root (32 votes deep)");
-                }
+                self.print_banner(cluster, seconds, terminal);
             }
             return;
         }
@@ -141,6 +134,37 @@ impl Watch {
         }
         if terminal.is_read() {
             self.print_slots(cluster, &clients, terminal);
+        }
+    }
+
+    fn print_banner(&self, cluster: &Cluster, seconds: f64, terminal: &Terminal) {
+        let gateway = GatewayInfo::read(&self.layout);
+        for node in &cluster.nodes {
+            let (name, stake, identity, rpc) = (&node.name, node.stake, &node.identity, &node.rpc);
+            // An app that copied a node's own URL would bypass the gateway.
+            match (terminal.is_read(), &gateway) {
+                (true, None) => terminal.say(format_args!("{name}  stake {stake:>5}  {identity}  rpc {rpc}")),
+                (true, Some(_)) => terminal.say(format_args!("{name}  stake {stake:>5}  {identity}")),
+                (false, None) => terminal.say(format_args!("{name}  rpc {rpc}")),
+                (false, Some(_)) => {}
+            }
+        }
+        if self.reads_latest {
+            terminal.say("--reads latest: RPC serves confirmed state at `finalized`");
+        }
+
+        terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
+        // The live view shows these all the time.
+        if terminal.is_read() {
+            for line in Urls::new(cluster, gateway.as_ref()).lines(&urls::dashboard(&self.layout, cluster)) {
+                terminal.say(line);
+            }
+        }
+        if let Some(gateway) = gateway {
+            terminal.say(gateway.summary());
+        }
+        if self.protocol.has_lockouts() {
+            terminal.waits_for("waiting for the first root (32 votes deep)");
         }
     }
 
@@ -186,7 +210,7 @@ mod tests {
 
     #[test]
     fn after_the_cluster_went_back_the_same_slots_are_told_again() {
-        let mut watch = Watch::new(Instant::now(), String::new(), 0);
+        let mut watch = Watch::new(&Layout::new("localnet".as_ref()), Instant::now(), String::new(), 0);
         watch.printed = Printed(Some(900));
         assert_eq!(watch.printed.next(120), None);
         watch.went_back();

@@ -4,6 +4,8 @@ use std::{env, ffi::OsString, process::Command};
 
 /// How a URL flag names an environment variable instead.
 pub const ENV_PREFIX: &str = "env:";
+/// How the names of the variables that [`pass_arguments`] sets begin.
+const PASSED_PREFIX: &str = "SUNDOG_URL_";
 /// The flags that take the URL of another cluster. Their short form is `-u`.
 const URL_FLAGS: [&str; 3] = ["--fork", "--url", "--rpc-url"];
 /// Short flags without a value, which may precede `u` in one word.
@@ -14,6 +16,12 @@ pub fn pass_arguments(command: &mut Command) {
     pass(command, env::args_os().skip(1));
 }
 
+/// Whether a URL flag names a variable that the user has set, which a later command may have too.
+pub fn is_users_variable(value: &str) -> bool {
+    let name = value.trim().strip_prefix(ENV_PREFIX);
+    name.is_some_and(|name| name.strip_prefix(PASSED_PREFIX).is_none_or(|index| index.parse::<usize>().is_err()))
+}
+
 fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
     let mut follows_flag = false;
     for (index, argument) in arguments.enumerate() {
@@ -22,7 +30,7 @@ fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
         follows_flag = !follows_flag && url == Some("");
         match url.filter(|url| !url.is_empty() && !url.starts_with(ENV_PREFIX)) {
             Some(url) => {
-                let name = format!("SUNDOG_URL_{index}");
+                let name = format!("{PASSED_PREFIX}{index}");
                 command.arg(format!("{}{ENV_PREFIX}{name}", &text[..text.len() - url.len()])).env(name, url);
             }
             None => {

@@ -6,7 +6,7 @@ mod losses;
 pub use compat::Survey;
 
 use super::{control, nodes::Localnet};
-use crate::{Cluster, Layout};
+use crate::{Cluster, Layout, directory::gateway};
 use anyhow::{Context as _, bail, ensure};
 use losses::Losses;
 use std::{
@@ -39,8 +39,9 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
     }
     say(called.reworded(&response));
     let cluster = Cluster::read(&layout.cluster())?;
-    let running = cluster.nodes.iter().filter(|node| node.pid.is_some());
-    let clients: Vec<Client> = running.map(|node| Client::new(&node.rpc)).collect();
+    let running = cluster.nodes.iter().enumerate();
+    let running = running.filter(|(number, node)| node.pid.is_some() && !gateway::owns_node(layout, *number));
+    let clients: Vec<Client> = running.map(|(_, node)| Client::new(&node.rpc)).collect();
     ensure!(!clients.is_empty(), "the nodes exited after the restart; see `sundog localnet logs 0`");
     let roots = || clients.iter().map(|client| client.slot("finalized").unwrap_or_default());
     let before = roots().max().unwrap_or_default();

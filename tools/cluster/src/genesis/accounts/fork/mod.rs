@@ -42,7 +42,7 @@ pub struct ForkArgs {
     /// Pin the fetched accounts in this file, so that later runs get the same data. Default: each run fetches again,
     /// and keeps a copy in DIR for offline runs.
     #[arg(long, value_name = "FILE", requires = "fork")]
-    fork_cache: Option<PathBuf>,
+    pub(crate) fork_cache: Option<PathBuf>,
 }
 
 impl ForkArgs {

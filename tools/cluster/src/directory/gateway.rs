@@ -1,0 +1,109 @@
+//! The gateway of `--conditions` in a localnet's directory: its entry in `cluster.json`, and its lagging nodes.
+
+use crate::{Cluster, Layout};
+use anyhow::Context as _;
+use serde::{Deserialize, Serialize};
+use solana_keypair::Keypair;
+use std::{collections::BTreeMap, fs};
+use sundog_storage::files;
+
+/// Marks a node's directory as the gateway's, so that it is not mistaken for a node that the user added.
+const MARKER: &str = "serves-stale-reads";
+/// A node's directory is renamed to this first, so that a kill cannot leave half of a node.
+const REMOVED: &str = "stale-node.removed";
+
+/// `gateway` in `cluster.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GatewayInfo {
+    pub rpc: String,
+    pub websocket: String,
+    /// The profile's name or file.
+    pub conditions: String,
+    /// How many slots the profile keeps a node behind, by the node's number. A node is absent while it catches up.
+    pub lags: BTreeMap<usize, u8>,
+}
+
+/// All of `cluster.json`. [`Cluster`] is a released type, so it cannot gain a field.
+#[derive(Serialize)]
+pub struct ClusterFile<'a> {
+    #[serde(flatten)]
+    pub cluster: &'a Cluster,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<&'a GatewayInfo>,
+}
+
+impl GatewayInfo {
+    /// The gateway of the running localnet, if it has one.
+    pub fn read(layout: &Layout) -> Option<Self> {
+        let file: serde_json::Value = serde_json::from_slice(&fs::read(layout.cluster()).ok()?).ok()?;
+        Self::deserialize(file.get("gateway")?).ok()
+    }
+
+    /// A line for the banner and for `status`.
+    pub fn summary(&self) -> String {
+        let mut line = format!("the RPC and WebSocket URLs have `{}` conditions", self.conditions);
+        let lags = Vec::from_iter(self.lags.iter().map(|(node, slots)| format!("node-{node} ({slots} slots behind)")));
+        if !lags.is_empty() {
+            line += &format!("; stale reads come from {}", lags.join(", "));
+        }
+        line
+    }
+}
+
+/// Whether a node was added to serve stale reads.
+pub fn owns_node(layout: &Layout, node: usize) -> bool {
+    layout.of_node(node, MARKER).exists()
+}
+
+/// Gives a stopped localnet `count` unstaked nodes for stale reads, and returns their numbers. Spare ones of an earlier
+/// run are removed, unless that would renumber a node that the user added later.
+pub fn provide_nodes(layout: &Layout, founders: usize, count: usize) -> anyhow::Result<Vec<usize>> {
+    let is_marked = |node: &usize| owns_node(layout, *node);
+    let has_identity = |node: &usize| layout.of_node(*node, "identity.json").exists();
+    let mut end = founders + (founders..).take_while(|node| has_identity(node) || is_marked(node)).count();
+    let mut nodes = Vec::from_iter((founders..end).filter(is_marked));
+
+    let removed = layout.dir.join(REMOVED);
+    let _ = fs::remove_dir_all(&removed);
+    while nodes.len() > count && nodes.pop_if(|last| *last + 1 == end).is_some() {
+        end -= 1;
+        fs::rename(layout.node(end), &removed)
+            .and_then(|()| fs::remove_dir_all(&removed))
+            .with_context(|| format!("cannot remove {}; check its permissions", layout.node(end).display()))?;
+    }
+
+    let nodes = Vec::from_iter(nodes.into_iter().chain(end..).take(count));
+    for node in nodes.iter().copied().filter(|node| !has_identity(node)) {
+        files::make_directory(&layout.node(node))?;
+        files::write_whole(&layout.of_node(node, MARKER), b"")?;
+        files::write_keypair(&layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
+    }
+    Ok(nodes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gateways_nodes_come_and_go_and_the_users_stay() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = Layout::new(directory.path());
+        let provide = |count| provide_nodes(&layout, 1, count).expect("written");
+        let existing = || Vec::from_iter((1..9).filter(|node| layout.of_node(*node, "identity.json").exists()));
+        let add = |node| {
+            fs::create_dir(layout.node(node)).expect("a new directory");
+            fs::write(layout.of_node(node, "identity.json"), "").expect("written");
+        };
+
+        add(1);
+        assert_eq!(provide(2), [2, 3]);
+        fs::remove_file(layout.of_node(3, "identity.json")).expect("as after a kill");
+        assert_eq!((provide(2), existing()), (vec![2, 3], vec![1, 2, 3]));
+        assert_eq!((provide(1), existing()), (vec![2], vec![1, 2]));
+
+        add(3);
+        assert_eq!(provide(2), [2, 4]);
+        assert_eq!((provide(0), existing()), (vec![], vec![1, 2, 3]));
+    }
+}

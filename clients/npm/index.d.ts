@@ -205,10 +205,10 @@ export class Localnet {
   /** All nodes, including stopped ones. */
   readonly nodes: LocalnetNode[];
 
-  /** Node 0's JSON-RPC URL. */
+  /** The JSON-RPC URL for apps: node 0's, or the gateway's with `--conditions`. */
   readonly rpcUrl: string;
 
-  /** Node 0's WebSocket URL. */
+  /** The WebSocket URL for apps: node 0's, or the gateway's with `--conditions`. */
   readonly wsUrl: string;
 
   /** The dashboard's URL. */

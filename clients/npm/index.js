@@ -131,11 +131,11 @@ class Localnet extends FaultCommands {
   }
 
   get rpcUrl() {
-    return this.nodes[0].rpc;
+    return (this.#cluster().gateway ?? this.nodes[0]).rpc;
   }
 
   get wsUrl() {
-    return this.nodes[0].websocket;
+    return (this.#cluster().gateway ?? this.nodes[0]).websocket;
   }
 
   get dashboardUrl() {
@@ -337,7 +337,12 @@ class Localnet extends FaultCommands {
 
   /**
    * What `cluster.json` says now: nodes come, go and move while the localnet runs.
-   * @returns {{ nodes: (LocalnetNode & { pid: number | null })[], page: string, network?: { paused: number[] } }}
+   * @returns {{
+   *   nodes: (LocalnetNode & { pid: number | null })[],
+   *   page: string,
+   *   network?: { paused: number[] },
+   *   gateway?: { rpc: string, websocket: string },
+   * }}
    */
   #cluster() {
     try {
@@ -349,10 +354,11 @@ class Localnet extends FaultCommands {
 
   /** @param {string} purpose */
   #runningNode(purpose) {
-    const { nodes, network } = this.#cluster();
+    const { nodes, network, gateway } = this.#cluster();
     const node = nodes.find(({ pid }, index) => pid && !network?.paused.includes(index));
     if (!node) throw new LocalnetError(`no node is running that could ${purpose}; restart or resume one`);
-    return node;
+    // The gateway responds once its lagging nodes have the change too, so it needs a cluster without faults.
+    return gateway && !network && nodes.every(({ pid }) => pid) ? { ...node, rpc: gateway.rpc } : node;
   }
 
   /**

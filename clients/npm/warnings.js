@@ -3,7 +3,7 @@
 const { reworded } = require('./wording.js');
 
 /** The binary's lines about flags that it accepts but does not apply. */
-const IGNORED_FLAGS = /^.*(?:; ignored: --| has no effect).*$/gm;
+const IGNORED_FLAGS = /^.*(?:; ignored: --| has no effect|resuming without --).*$/gm;
 
 /** @param {string} message */
 function warn(message) {

@@ -85,3 +85,15 @@ test('a start with a wrong option names that option', async () => {
   await assert.rejects(Localnet.start({ accounts: { [WALLET]: {} } }), /`accounts` has no lamports/);
   await assert.rejects(Localnet.start({ flags: ['--validators=99'] }), /--validators/);
 });
+
+test('with conditions, the URLs for apps are those of the gateway', async () => {
+  const localnet = await Localnet.start({ validators: 1, fast: true, flags: ['--conditions', 'production'] });
+  try {
+    const banner = await localnet.order('start');
+    assert.ok(banner.includes(localnet.rpcUrl) && banner.includes(localnet.wsUrl), banner);
+    assert.notEqual(localnet.rpcUrl, localnet.nodes[0].rpc);
+    assert.ok(await localnet.fund(WALLET));
+  } finally {
+    await localnet.stop();
+  }
+});

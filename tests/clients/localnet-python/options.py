@@ -90,3 +90,9 @@ class Options(unittest.TestCase):
             command = [sys.executable, "-m", "pytest", "--numprocesses=2"]
             done = subprocess.run(command, cwd=project, capture_output=True, text=True)
         self.assertTrue(done.returncode == 0 and "2 passed" in done.stdout, done.stdout + done.stderr)
+
+    def test_with_conditions_the_urls_for_apps_are_those_of_the_gateway(self):
+        with Localnet(validators=1, fast=True, flags=["--conditions", "production"]) as localnet:
+            gateway = json.loads(Path(localnet.directory, "cluster.json").read_bytes())["gateway"]
+            self.assertEqual((localnet.rpc_url, localnet.ws_url), (gateway["rpc"], gateway["websocket"]))
+            self.assertTrue(localnet.fund(WALLET))

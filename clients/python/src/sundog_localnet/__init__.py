@@ -40,7 +40,7 @@ ASK_EVERY_S = 0.05
 # How many of the program's last lines an error quotes.
 LAST_LINES = 20
 # The program's lines about flags that it accepts but does not apply.
-IGNORED_FLAGS = re.compile(r"^.*(?:; ignored: --| has no effect).*$", re.MULTILINE)
+IGNORED_FLAGS = re.compile(r"^.*(?:; ignored: --| has no effect|resuming without --).*$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -165,13 +165,13 @@ class Localnet(Cheatcodes, FaultCommands):
 
     @property
     def rpc_url(self) -> str:
-        """Node 0's JSON-RPC URL."""
-        return self.nodes[0].rpc
+        """The JSON-RPC URL for apps: node 0's, or the gateway's with `--conditions`."""
+        return self._app_url("rpc")
 
     @property
     def ws_url(self) -> str:
-        """Node 0's WebSocket URL."""
-        return self.nodes[0].websocket
+        """The WebSocket URL for apps: node 0's, or the gateway's with `--conditions`."""
+        return self._app_url("websocket")
 
     @property
     def dashboard_url(self) -> str:
@@ -276,12 +276,19 @@ class Localnet(Cheatcodes, FaultCommands):
         except FileNotFoundError:
             raise self._failed("the localnet is not running any more") from None
 
+    def _app_url(self, service: str) -> str:
+        cluster = self._cluster()
+        return str(cluster.get("gateway", cluster["nodes"][0])[service])
+
     def _running_node(self, purpose: str) -> Any:
         cluster = self._cluster()
         paused = cluster.get("network", {}).get("paused", [])
         running = [node for number, node in enumerate(cluster["nodes"]) if node["pid"] and number not in paused]
         if not running:
             raise LocalnetError(f"no node is running that could {purpose}; restart or resume one")
+        # The gateway responds once its lagging nodes have the change too, so it needs a cluster without faults.
+        if "gateway" in cluster and "network" not in cluster and running == cluster["nodes"]:
+            return {**running[0], "rpc": cluster["gateway"]["rpc"]}
         return running[0]
 
     def _cheat(self, name: str, *params: object) -> Any:

@@ -76,8 +76,10 @@ impl News {
         }
         fresh.reverse();
         if commitment == Commitment::Finalized {
-            // The ancestors of the next root are still needed.
-            self.forget_below(tip.min(self.root.unwrap_or(tip)));
+            // The ancestors of the next root are still needed. So are unreported blocks: a bank can be ahead of the
+            // events, and its ancestors are unknown until its own block arrives.
+            let reported = self.reported.iter().map(|slots| slots.last().copied().unwrap_or_default());
+            self.forget_below(reported.chain(self.root).fold(tip, Slot::min));
         }
         let whole = before == Some(fresh.first().map_or(tip, |block| block.meta.parent));
         Fresh { blocks: fresh, whole }
@@ -171,5 +173,19 @@ mod tests {
     #[test]
     fn a_block_that_is_its_own_parent_ends() {
         check(&mut news(&[(5, 5)]), Commitment::Processed, 5, &[5]);
+    }
+
+    #[test]
+    fn no_block_is_lost_while_the_banks_are_ahead_of_the_events() {
+        let mut news = news(&[(1, 0), (2, 1)]);
+        news.root(Slot::new(2));
+        for commitment in Commitment::ALL {
+            check(&mut news, commitment, 3, &[]);
+        }
+        news.keep(Arc::new(block(3, 2)));
+        for commitment in Commitment::ALL {
+            check(&mut news, commitment, 3, &[1, 2, 3]);
+        }
+        assert_eq!(news.blocks.len(), 2, "reported blocks below the root are dropped");
     }
 }

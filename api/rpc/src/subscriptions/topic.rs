@@ -205,9 +205,10 @@ impl Topic {
                 Notifications::all(wanted.map(|block| (block.slot, written.block(moment.chain, block, filter))))
             }
             Self::Logs { filter, commitment } if *commitment == moment.commitment => {
-                let transactions = moment.blocks.iter().flat_map(|block| &block.transactions);
-                let wanted = transactions.filter(|each| filter.wants(each));
-                Notifications::all(wanted.map(|each| (moment.bank.slot(), written.logs(each))))
+                let transactions =
+                    moment.blocks.iter().flat_map(|block| block.transactions.iter().map(|each| (block.slot, each)));
+                let wanted = transactions.filter(|(_, each)| filter.wants(each));
+                Notifications::all(wanted.map(|(slot, each)| (slot, written.logs(each))))
             }
             Self::Program { program, filters, view, commitment } if *commitment == moment.commitment => {
                 changed_accounts(moment, written, program, filters, *view)

@@ -270,6 +270,19 @@ fn logs_are_told_once_per_block_and_without_votes_unless_wanted() {
 }
 
 #[test]
+fn logs_have_the_slot_of_their_own_block_when_a_descendant_confirms_it() {
+    let mut world = World::new();
+    world.subscribe("logsSubscribe", json!(["all", { "commitment": "confirmed" }]));
+    for slot in [164, 165] {
+        world.event(ChainEvent::Frozen(Arc::new(frozen(slot, slot - 1))));
+    }
+    world.bank(Commitment::Confirmed, 165, |_| {});
+    let sent = world.event(ChainEvent::Moved);
+    let slots: Vec<_> = sent.iter().map(|(_, _, result)| result["context"]["slot"].clone()).collect();
+    assert_eq!(slots, [164, 165]);
+}
+
+#[test]
 fn a_ping_is_ignored_and_what_is_unknown_is_refused() {
     let mut world = World::new();
     assert!(world.say(r#"{"jsonrpc":"2.0","method":"ping"}"#).is_empty());

@@ -134,6 +134,11 @@ pub trait Chain: Send + Sync {
     fn leaders(&self) -> Arc<Leaders>;
     /// The newest frozen bank with at least this commitment.
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView>;
+    /// Whether the processed bank includes the confirmed one.
+    #[doc(hidden)]
+    fn builds_on_confirmed(&self) -> bool {
+        self.bank(Commitment::Processed).ledger_slot() >= self.bank(Commitment::Confirmed).ledger_slot()
+    }
     /// The stored blocks.
     fn history(&self) -> &dyn History;
     /// What proofs are made from, if the node makes any.
@@ -357,8 +362,8 @@ pub trait BankView: Send + Sync {
 
 /// The stored blocks, both rooted ones and those above the root.
 pub trait History: Send + Sync {
-    /// The commitment level of the block of `slot`; `None` if there is no block, or it is on a fork that this node has
-    /// left.
+    /// The commitment level of the block of `slot`; `None` if there is no block, or neither the confirmed nor the
+    /// processed bank includes it.
     fn commitment(&self, slot: Slot) -> Option<Commitment>;
     /// The block of `slot`.
     fn block(&self, slot: Slot) -> Option<Block>;
@@ -368,7 +373,7 @@ pub trait History: Send + Sync {
     fn reward_partitions(&self, _slot: Slot) -> Option<u64> {
         None
     }
-    /// The slots within `range` whose blocks have at least this commitment, ascending, at most `limit`.
+    /// The slots within `range` whose blocks the bank of this commitment includes, ascending, at most `limit`.
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot>;
     /// The first slot from which everything is still stored.
     fn first_available(&self) -> Slot;

@@ -143,6 +143,21 @@ impl View {
         self.backlog.takes(handed_in, blocks_left)
     }
 
+    /// The confirmed bank's slot and its ancestors above the finalized one, ascending.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn confirmed_fork(&self) -> &[Slot] {
+        &self.vote_view.confirmed_fork
+    }
+
+    /// Whether the processed bank includes the confirmed one. Lockouts can keep a node on a fork that has lost.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn builds_on_confirmed(&self) -> bool {
+        let confirmed = self.confirmed.slot();
+        confirmed == self.finalized.slot() || self.fork.binary_search(&confirmed).is_ok()
+    }
+
     /// The node's tower.
     #[must_use]
     pub fn tower(&self) -> TowerFacts {
@@ -196,7 +211,10 @@ impl View {
         let confirmed = self.confirmed.slot();
         let Some(voted) = self.cluster_voted.filter(|_| confirmed > Slot::ZERO) else { return Health::Unknown };
         let behind = voted.get().saturating_sub(confirmed.get());
-        if behind <= self.health_distance_slots { Health::Ok } else { Health::Behind(behind) }
+        if behind > self.health_distance_slots {
+            return Health::Behind(behind);
+        }
+        if self.vote_view.is_reconfirming { Health::Unknown } else { Health::Ok }
     }
 }
 

@@ -93,10 +93,15 @@ pub(super) fn get_stake_minimum_delegation(chain: &dyn Chain, mut params: Params
 pub(super) fn get_block_commitment(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(1, 1)?;
     let slot = Slot::new(params.take(0)?);
-    let voters = chain.bank(Commitment::Processed).vote_accounts();
+    let history = chain.history();
+    let reached = history.commitment(slot);
+
+    // Votes on one fork say nothing about a block of another.
+    let is_off_fork = reached == Some(Commitment::Confirmed)
+        && history.slots(slot.get()..=slot.get(), Commitment::Processed, 1).is_empty();
+    let voters = chain.bank(if is_off_fork { Commitment::Confirmed } else { Commitment::Processed }).vote_accounts();
     let total_stake = voters.iter().map(|vote| vote.stake).fold(0, u64::saturating_add);
-    let commitment =
-        chain.history().commitment(slot).map(|_| stake_by_depth(&voters, chain.timeline().ledger_slot_from(slot)));
+    let commitment = reached.map(|_| stake_by_depth(&voters, chain.timeline().ledger_slot_from(slot)));
     to_json(RpcBlockCommitment { commitment, total_stake })
 }
 

@@ -111,22 +111,24 @@ pub(crate) fn write_block(
 /// The block of a slot if it has reached the commitment, or why there is none.
 fn block_at(chain: &dyn Chain, slot: Slot, commitment: Commitment) -> Result<Block, RpcError> {
     let history = chain.history();
+    let finalized = chain.bank(Commitment::Finalized).slot();
     if history.commitment(slot).is_some_and(|reached| reached >= commitment)
         && let Some(block) = history.block(slot)
     {
         return Ok(block);
     }
-    Err(missing(chain, slot))
+    Err(missing(chain, slot, finalized))
 }
 
-/// Why there is no block in a slot.
-pub(super) fn missing(chain: &dyn Chain, slot: Slot) -> RpcError {
+/// Why there is no block in a slot. Read `finalized` before looking for the block, or one that is finalized in between
+/// would be reported as skipped.
+pub(super) fn missing(chain: &dyn Chain, slot: Slot, finalized: Slot) -> RpcError {
     let first = chain.history().first_available();
     if slot < first {
         let message = format!("Block {slot} cleaned up, does not exist on node. First available block: {first}");
         return RpcError::new(error::BLOCK_CLEANED_UP, message);
     }
-    if slot < chain.bank(Commitment::Finalized).slot() {
+    if slot < finalized {
         let message = format!("Slot {slot} was skipped, or missing due to ledger jump to recent snapshot");
         return RpcError::new(error::SLOT_SKIPPED, message);
     }
@@ -143,9 +145,9 @@ pub(super) fn get_block_time(chain: &dyn Chain, mut params: Params) -> Result<Va
     params.arity(1, 1)?;
     let slot = Slot::new(params.take(0)?);
     let history = chain.history();
+    let finalized = chain.bank(Commitment::Finalized).slot();
     // Above the root, Agave answers from any bank that it has, whatever its fork or commitment.
-    let is_live =
-        slot == Slot::ZERO || slot > chain.bank(Commitment::Finalized).slot() || history.commitment(slot).is_some();
+    let is_live = slot == Slot::ZERO || slot > finalized || history.commitment(slot).is_some();
     // A node that started from a snapshot has a bank for its root, but no block.
     let from_bank = || {
         let banks = [Commitment::Processed, Commitment::Confirmed, Commitment::Finalized].map(|each| chain.bank(each));
@@ -154,7 +156,7 @@ pub(super) fn get_block_time(chain: &dyn Chain, mut params: Params) -> Result<Va
     };
     match history.block_time(slot).filter(|_| is_live).or_else(from_bank) {
         Some(time) => Ok(json!(time)),
-        None => Err(missing(chain, slot)),
+        None => Err(missing(chain, slot, finalized)),
     }
 }
 

@@ -98,7 +98,7 @@ fn paid_for(
     let next = epoch.saturating_add(1);
     let (first, last) = (schedule.get_first_slot_in_epoch(next), schedule.get_last_slot_in_epoch(next));
     if first < chain.history().first_available().get() {
-        return Err(missing(chain, Slot::new(first)));
+        return Err(missing(chain, Slot::new(first), chain.bank(Commitment::Finalized).slot()));
     }
     // Stake accounts are paid in a tenth of an epoch's blocks at most, after the vote accounts.
     let blocks = usize::try_from(schedule.get_slots_in_epoch(next) / 10).unwrap_or(usize::MAX).saturating_add(2);

@@ -46,7 +46,7 @@ pub(super) fn get_headers(chain: &dyn Chain, mut params: Params, text: &mut Writ
     let after: Slot = params.take(0)?;
     let last: Slot = params.take(1)?;
     let evidence = evidence(chain)?;
-    if last > chain.bank(crate::Commitment::Processed).slot() {
+    if last > chain.bank(super::send::newest(chain)).slot() {
         return text.raw("null");
     }
     // A page with a gap at its start would look like another chain.

@@ -56,10 +56,9 @@ pub(super) fn preflight_bank(
     bank_at(chain, newest(chain), min_context_slot)
 }
 
-/// The commitment whose bank is the newest. A block can be confirmed before this node builds on it.
+/// The commitment of the newest bank that includes every confirmed block.
 pub(super) fn newest(chain: &dyn Chain) -> Commitment {
-    let [processed, confirmed] = [Commitment::Processed, Commitment::Confirmed].map(|level| chain.bank(level));
-    if confirmed.ledger_slot() > processed.ledger_slot() { Commitment::Confirmed } else { Commitment::Processed }
+    if chain.builds_on_confirmed() { Commitment::Processed } else { Commitment::Confirmed }
 }
 
 /// Turns `skipSigVerify` on in a call that does not name it, if that is the chain's default.

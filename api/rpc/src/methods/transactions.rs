@@ -46,7 +46,7 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
     let signatures = texts.iter().map(|text| parse_signature(text)).collect::<Result<Vec<_>, _>>()?;
     let is_asked = config.commitment.is_some() && !chain.node().follows_3_1();
     let at_least = if is_asked { Commitment::of(config.commitment) } else { Commitment::Processed };
-    bank_at(chain, at_least, config.min_context_slot)?;
+    let searched = bank_at(chain, at_least, config.min_context_slot)?.slot().get();
     let landing = chain.cheater().and_then(Cheater::landing);
     let statuses = signatures.iter().map(|signature| {
         let found = chain.signature_status(signature, config.search_transaction_history)?;
@@ -63,7 +63,10 @@ pub(super) fn get_signature_statuses(chain: &dyn Chain, mut params: Params, text
         })
     });
     let statuses: Vec<_> = statuses.collect();
-    write_with_context(chain, chain.bank(at_least).slot().get(), text, |text| text.json(&statuses))
+
+    // The slot of a later bank would claim that a transaction which has just landed is not in that bank.
+    let context = statuses.iter().flatten().map(|status| status.slot).fold(searched, u64::max);
+    write_with_context(chain, context, text, |text| text.json(&statuses))
 }
 
 /// `getTransaction`

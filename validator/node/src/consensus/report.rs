@@ -2,7 +2,7 @@
 
 use super::{alpenglow::report::AlpenglowReport, tower::report::TowerReport};
 use sundog_telemetry::Hold;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, Slot};
 
 /// A node's votes and forks at one moment.
 #[derive(Clone)]
@@ -11,6 +11,9 @@ pub struct VoteView {
     pub(crate) account: Option<Pubkey>,
     pub(crate) holds: Vec<Hold>,
     pub(crate) report: Report,
+    pub(crate) confirmed_fork: Vec<Slot>,
+    /// Whether the node may have confirmed a later block before it restarted.
+    pub(crate) is_reconfirming: bool,
 }
 
 #[derive(Clone)]

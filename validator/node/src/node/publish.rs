@@ -20,16 +20,19 @@ impl Node {
         let root = forks.root_bank();
         let at = |slot: Slot| Arc::clone(forks.get(slot).map_or(root, |frozen| &frozen.bank));
         let processed = at(self.consensus.tip(chain));
+        let confirmed = at(self.roots.confirmed);
         let vote_view = VoteView {
             identity: self.config.identity,
             account: self.config.vote_account(),
             holds: self.consensus.obstacles(chain).iter().map(Obstacle::hold).collect(),
             report: self.consensus.report(chain),
+            confirmed_fork: forks.chain_to(confirmed.slot()),
+            is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
         };
         let view = View {
             fork: Arc::new(forks.chain_to(processed.slot())),
             processed,
-            confirmed: at(self.roots.confirmed),
+            confirmed,
             finalized: Arc::clone(root),
             unwritten_roots: Arc::clone(&self.roots.unwritten),
             cluster_voted: self.consensus.votes().reached_by(StakeThreshold::OverTwoThirds, forks),

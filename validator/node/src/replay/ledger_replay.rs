@@ -7,7 +7,10 @@
 
 use super::slots::Slots;
 use crate::job::load::last_shred;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_types::{Now, Slot};
 
@@ -20,6 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) struct LedgerReplay {
     /// The blocks that are still to come, with their parents.
     pending: BTreeMap<Slot, Slot>,
+    /// The parents of all the earlier run's blocks. It never grows.
+    parents: BTreeSet<Slot>,
     /// When a block was last read or replayed. `None` once the wait is over.
     progress: Option<Now>,
 }
@@ -35,7 +40,17 @@ impl LedgerReplay {
                 pending.insert(slot, meta.parent);
             }
         }
-        Ok(Self { progress: (!pending.is_empty()).then_some(now), pending })
+        Ok(Self {
+            progress: (!pending.is_empty()).then_some(now),
+            parents: pending.values().copied().collect(),
+            pending,
+        })
+    }
+
+    /// Whether the earlier run had replayed a child of this block. Confirmed blocks form one chain, so a confirmed
+    /// block without such a child is at or after every block that the earlier run confirmed.
+    pub(crate) fn had_child_of(&self, slot: Slot) -> bool {
+        self.parents.contains(&slot)
     }
 
     pub(crate) const fn is_running(&self) -> bool {
@@ -85,7 +100,7 @@ mod tests {
 
     fn waiting_for(blocks: &[(u64, u64)]) -> LedgerReplay {
         let pending = blocks.iter().map(|(slot, parent)| (Slot::new(*slot), Slot::new(*parent))).collect();
-        LedgerReplay { pending, progress: Some(Now::default()) }
+        LedgerReplay { pending, parents: BTreeSet::new(), progress: Some(Now::default()) }
     }
 
     fn pending(replay: &LedgerReplay) -> Vec<u64> {

@@ -4,7 +4,10 @@
 
 use super::{address, cheater, optional_address};
 use crate::{
-    Chain, Commitment, RpcError, encoding::accounts::encode_account, methods::write_with_context, params::Params,
+    Chain, RpcError,
+    encoding::accounts::encode_account,
+    methods::{send::newest, write_with_context},
+    params::Params,
     text::Writer,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -83,7 +86,7 @@ pub(in crate::methods) fn export_snapshot(
         Some(page) => (optional_address(page.after)?, page.bytes),
         None => (None, usize::MAX),
     };
-    let bank = chain.bank(Commitment::Processed);
+    let bank = chain.bank(newest(chain));
     let entry = |address: &Pubkey, account: &AccountSharedData| {
         let parse = || encode_account(&*bank, (address, account), UiAccountEncoding::JsonParsed).ok();
         let parsed = (config.include_parsed_accounts == Some(true)).then(parse).flatten().map(|shown| shown.data);

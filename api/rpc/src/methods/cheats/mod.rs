@@ -18,7 +18,7 @@ mod time;
 pub(super) use export::export_snapshot;
 pub(super) use time::{pause_clock, resume_clock, time_travel};
 
-use super::with_context;
+use super::{send::newest, with_context};
 use crate::{Chain, Commitment, RpcError, cheater::Cheater, params::Params};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -182,7 +182,7 @@ pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Val
     let mut cheats = vec![Cheat::ResetAccount(address)];
     let includes_owned = params.config::<ResetConfig>(1)?.include_owned_accounts == Some(true);
     if includes_owned {
-        chain.bank(Commitment::Processed).accounts_of(&address, &mut |owned, account| {
+        chain.bank(newest(chain)).accounts_of(&address, &mut |owned, account| {
             cheats.extend((!cheater.is_protected(owned, account.owner())).then_some(Cheat::ResetAccount(*owned)));
             cheats.len() <= RESETS_MAX
         });

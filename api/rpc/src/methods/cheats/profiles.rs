@@ -2,7 +2,7 @@
 
 use super::{cheater, fork};
 use crate::{
-    BankView, Chain, Commitment, RpcError,
+    BankView, Chain, RpcError,
     cheater::Landing,
     encoding::{accounts::show_account, wire::decode_transaction},
     methods::{
@@ -50,7 +50,7 @@ pub(in crate::methods) fn profile_transaction(
     let as_simulation = json!([encoded, {"encoding": "base64", "commitment": "confirmed"}]);
     fork::prepare(chain, "simulateTransaction", Some(&as_simulation))?;
 
-    let bank = preflight_bank(chain, &transaction, Commitment::Processed, None)?;
+    let bank = preflight_bank(chain, &transaction, newest(chain), None)?;
     let (_, loaded) = sanitize(&*bank, &transaction)?;
     let refuse = |error| RpcError::internal("Internal error").with_data(json!(format!("Transaction error: {error}")));
     if !chain.is_signed(&transaction) {

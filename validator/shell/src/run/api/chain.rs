@@ -4,7 +4,7 @@ use crate::run::{
     api::{
         airdrops::{self, Airdrops},
         cheats::{Cheats, bank_at},
-        history::LedgerHistory,
+        history::{LedgerHistory, fork_at, winning_level},
         new_view::NewView,
     },
     peers::joining,
@@ -134,11 +134,10 @@ impl NodeChain {
         Self { genesis: has_cheatcodes.then(|| Arc::clone(genesis)), ..self }
     }
 
-    /// How clients number the blocks of the fork that this node is on.
+    /// How clients number the blocks. A fork that has lost may lack a confirmed time travel.
     pub(crate) fn client_timeline(&self) -> Arc<Timeline> {
         let view = self.view();
-        let newest = if view.confirmed.slot() > view.processed.slot() { &view.confirmed } else { &view.processed };
-        newest.cheats().timeline().cloned().unwrap_or_default()
+        bank_at(&view, winning_level(&view)).cheats().timeline().cloned().unwrap_or_default()
     }
 
     pub(crate) fn view(&self) -> Arc<View> {
@@ -173,6 +172,10 @@ impl Chain for NodeChain {
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView> {
         let bank = Arc::clone(bank_at(&self.view(), commitment));
         Arc::new(BankFacts { slot: bank.slot(), clock_slot: bank.slot(), bank })
+    }
+
+    fn builds_on_confirmed(&self) -> bool {
+        self.view().builds_on_confirmed()
     }
 
     fn history(&self) -> &dyn History {
@@ -226,7 +229,8 @@ impl Chain for NodeChain {
             }
             None => return None,
         };
-        let confirmations = view.fork.iter().filter(|above| **above > slot).count() as u64;
+        let confirmations =
+            fork_at(&view, commitment.min(winning_level(&view))).iter().filter(|above| **above > slot).count() as u64;
         Some(SignatureStatus { slot, status, commitment, confirmations })
     }
 

@@ -79,6 +79,10 @@ impl Chain for ClientView {
         Arc::new(BankFacts::numbered(bank_at(&self.ledger.view(), self.served(commitment))))
     }
 
+    fn builds_on_confirmed(&self) -> bool {
+        self.ledger.builds_on_confirmed()
+    }
+
     fn history(&self) -> &dyn History {
         self
     }

@@ -53,7 +53,7 @@ impl NodeChain {
 
 impl Blocks for NodeChain {
     fn slots_from(&self, first: Slot, limit: usize) -> Vec<Slot> {
-        self.history.slots(first.get()..=u64::MAX, Commitment::Processed, limit)
+        self.history.winning_slots(first, limit)
     }
 
     fn header(&self, slot: Slot) -> Option<Header> {

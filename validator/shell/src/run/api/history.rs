@@ -1,4 +1,6 @@
-//! What the RPC reads about the past: the ledger, as seen from the fork that the node is on.
+//! What the RPC reads about the past: the ledger, as seen from the confirmed bank and from the processed bank.
+//!
+//! The two can be on different forks. As in Agave, only the confirmed bank's ancestry decides what is confirmed.
 
 use arc_swap::ArcSwapOption;
 use std::{ops::RangeInclusive, sync::Arc};
@@ -24,22 +26,49 @@ impl LedgerHistory {
         &self.ledger
     }
 
-    fn on_fork(&self, slot: Slot) -> bool {
-        self.commitment(slot).is_some()
+    /// The slots from `first` on of the longest chain that includes every confirmed block.
+    pub(crate) fn winning_slots(&self, first: Slot, limit: usize) -> Vec<Slot> {
+        let Some(view) = self.view.load_full() else { return Vec::new() };
+        self.slots_in(&view, first.get()..=u64::MAX, winning_level(&view), limit)
+    }
+
+    fn commitment_in(&self, view: &View, slot: Slot) -> Option<Commitment> {
+        if slot <= view.finalized.slot() {
+            let unwritten = view.unwritten_roots.binary_search(&slot).is_ok();
+            return (unwritten || readable(self.ledger.is_rooted(slot))?).then_some(Commitment::Finalized);
+        }
+        let levels = [Commitment::Confirmed, Commitment::Processed];
+        levels.into_iter().find(|level| fork_at(view, *level).binary_search(&slot).is_ok())
+    }
+
+    fn slots_in(&self, view: &View, range: RangeInclusive<u64>, level: Commitment, limit: usize) -> Vec<Slot> {
+        let range = Slot::new(*range.start())..=Slot::new(*range.end());
+        let finalized = view.finalized.slot();
+        self.rooted.extend(&self.ledger, finalized, &view.unwritten_roots);
+        let mut found = self.rooted.list(&self.ledger, *range.start()..=finalized.min(*range.end()), limit);
+        found.extend(fork_at(view, level).iter().filter(|slot| range.contains(slot)));
+        found.truncate(limit);
+        found
+    }
+}
+
+/// The commitment of the newest bank that includes every confirmed block.
+pub(crate) fn winning_level(view: &View) -> Commitment {
+    if view.builds_on_confirmed() { Commitment::Processed } else { Commitment::Confirmed }
+}
+
+/// The slots from just above the finalized bank to the bank of this commitment.
+pub(crate) fn fork_at(view: &View, level: Commitment) -> &[Slot] {
+    match level {
+        Commitment::Processed => &view.fork,
+        Commitment::Confirmed => view.confirmed_fork(),
+        Commitment::Finalized => &[],
     }
 }
 
 impl History for LedgerHistory {
     fn commitment(&self, slot: Slot) -> Option<Commitment> {
-        let view = self.view.load_full()?;
-        if slot <= view.finalized.slot() {
-            let unwritten = view.unwritten_roots.binary_search(&slot).is_ok();
-            return (unwritten || readable(self.ledger.is_rooted(slot))?).then_some(Commitment::Finalized);
-        }
-        view.fork.binary_search(&slot).ok()?;
-        let confirmed = view.confirmed.slot();
-        let is_confirmed = slot <= confirmed && view.fork.binary_search(&confirmed).is_ok();
-        Some(if is_confirmed { Commitment::Confirmed } else { Commitment::Processed })
+        self.commitment_in(&*self.view.load_full()?, slot)
     }
 
     fn block(&self, slot: Slot) -> Option<Block> {
@@ -62,14 +91,7 @@ impl History for LedgerHistory {
 
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
         let Some(view) = self.view.load_full() else { return Vec::new() };
-        let range = Slot::new(*range.start())..=Slot::new(*range.end());
-        let finalized = view.finalized.slot();
-        self.rooted.extend(&self.ledger, finalized, &view.unwritten_roots);
-        let mut found = self.rooted.list(&self.ledger, *range.start()..=finalized.min(*range.end()), limit);
-        let above = view.fork.iter().filter(|slot| **slot > finalized && range.contains(slot));
-        found.extend(above.filter(|slot| self.commitment(**slot).is_some_and(|reached| reached >= at_least)));
-        found.truncate(limit);
-        found
+        self.slots_in(&view, range, at_least, limit)
     }
 
     fn first_available(&self) -> Slot {
@@ -79,12 +101,103 @@ impl History for LedgerHistory {
     }
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {
-        readable(self.written().transaction_on(signature, &|slot| self.on_fork(slot)))?
+        let view = self.view.load_full()?;
+        let ledger = self.written();
+        let find =
+            |level| readable(ledger.transaction_on(signature, &|slot| self.commitment_in(&view, slot) >= Some(level)))?;
+
+        // Both forks may hold the transaction, and then the confirmed copy counts.
+        let confirmed = if view.builds_on_confirmed() { None } else { find(Commitment::Confirmed) };
+        confirmed.or_else(|| find(Commitment::Processed))
     }
 
     fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord> {
+        let Some(view) = self.view.load_full() else { return Vec::new() };
         let page = Page { before: window.before, until: window.until, limit: window.limit };
-        let wanted = |slot: Slot| self.commitment(slot).is_some_and(|reached| reached >= window.at_least);
+        let wanted = |slot: Slot| self.commitment_in(&view, slot) >= Some(window.at_least);
         readable(self.written().signatures_for_address(address, &page, &wanted)).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{collections::BTreeSet, time::Duration};
+    use sundog_ledger::MemoryStore;
+    use sundog_sim::{Setup, World, WorldConfig};
+    use sundog_types::{alpenglow::Scheme, health::Health, payments};
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+    /// The node with the least stake.
+    const NODE: usize = 2;
+
+    fn view(world: &World) -> &Arc<View> {
+        world.hosts[NODE].view.as_ref().expect("a view")
+    }
+
+    fn history(world: &World, view: &Arc<View>) -> LedgerHistory {
+        LedgerHistory {
+            ledger: Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[NODE].store)),
+            view: Arc::new(ArcSwapOption::new(Some(Arc::clone(view)))),
+            rooted: Rooted::default(),
+            queued: Arc::default(),
+        }
+    }
+
+    fn confirm(world: &mut World, slot: u64) {
+        assert!(world.run_until(TIMEOUT, |world| view(world).confirmed.slot().get() >= slot));
+    }
+
+    #[test]
+    fn a_node_on_a_losing_fork_serves_the_confirmed_blocks_and_their_copy_of_a_transaction() {
+        let mut world = World::new(WorldConfig::default());
+        confirm(&mut world, 4);
+        let recipient = Pubkey::new_from_array([9; 32]);
+        let faucet = World::faucet(world.config.seed);
+        let transfer = payments::transfer(&faucet, &recipient, 1_000_000_000, view(&world).confirmed.last_blockhash());
+        let signature = transfer.signatures[0];
+
+        world.part(&[&[0, 1]]);
+        for host in [0, NODE] {
+            world.submit(host, vec![bincode::serialize(&transfer).expect("it encodes").into()]);
+        }
+        assert!(world.run_until(TIMEOUT, |world| view(world).processed.signature_status(&signature).is_some()));
+        world.run_until(Duration::from_secs(2), |_| false);
+        world.heal();
+        assert!(world.run_until(TIMEOUT, |world| view(world).confirmed.signature_status(&signature).is_some()));
+        let split = Arc::clone(view(&world));
+        assert!(!split.builds_on_confirmed());
+        let banks = std::iter::successors(Some(Arc::clone(&split.confirmed)), |bank| bank.parent());
+        let ancestors: BTreeSet<Slot> =
+            banks.map(|bank| bank.slot()).filter(|slot| *slot > split.finalized.slot()).collect();
+        // The simulated disk needs a moment for the newest block.
+        world.run_until(Duration::from_millis(200), |_| false);
+
+        let history = history(&world, &split);
+        let first = split.finalized.slot().next();
+        let listed = history.slots(first.get()..=u64::MAX, Commitment::Confirmed, 1_000);
+        assert_eq!(listed, Vec::from_iter(ancestors));
+        assert_eq!(history.winning_slots(first, 1_000), listed);
+        assert!(listed.iter().all(|slot| history.commitment(*slot) == Some(Commitment::Confirmed)));
+        assert_eq!(history.commitment(split.processed.slot()), Some(Commitment::Processed));
+
+        let (landed, _) = split.confirmed.signature_status(&signature).expect("it is confirmed");
+        assert_eq!(history.transaction(&signature).map(|found| found.slot.get()), Some(landed));
+        let window = AddressWindow { before: None, until: None, at_least: Commitment::Confirmed, limit: 9 };
+        let records = history.signatures_of(&recipient, &window);
+        assert_eq!(Vec::from_iter(records.iter().map(|record| record.slot.get())), [landed]);
+    }
+
+    #[test]
+    fn a_restarted_node_is_healthy_only_once_it_has_confirmed_its_blocks_again() {
+        for setup in [Setup::default(), Setup::alpenglow(Scheme::StandIn)] {
+            let mut world = World::with_setup(WorldConfig::default(), setup);
+            confirm(&mut world, 24);
+            let confirmed = view(&world).confirmed.slot();
+            world.kill(NODE);
+            world.start(NODE);
+            assert!(world.run_until(TIMEOUT, |world| view(world).health() == Health::Ok));
+            assert!(history(&world, view(&world)).commitment(confirmed) >= Some(Commitment::Confirmed));
+        }
     }
 }

@@ -50,7 +50,10 @@ pub async fn serve_within(listener: Capped, chain: Arc<NodeChain>, budget: Arc<B
 
 impl Source for NodeChain {
     fn next_block(&self, from: Slot, at_least: Commitment) -> Option<(Slot, Commitment, Hash)> {
-        let slot = self.history.slots(from.get()..=u64::MAX, at_least, 1).pop()?;
+        let slot = match at_least {
+            Commitment::Processed => self.history.winning_slots(from, 1).pop()?,
+            level => self.history.slots(from.get()..=u64::MAX, level, 1).pop()?,
+        };
         let meta = readable(self.history.written().slot_meta(slot)).flatten().unwrap_or_default();
         // A block that has just been removed is still the next one, so that the stream tells of the gap.
         Some((slot, self.history.commitment(slot).unwrap_or(at_least).max(at_least), meta.bank_hash))

@@ -81,7 +81,7 @@ impl Trace {
             let shred = shred_with(ledger, slot, signature)?;
             blocks.push(TracedBlock {
                 slot: slot.get(),
-                fate: fate(ledger, view, slot)?,
+                fate: fate(forks.standing(slot)?),
                 standing: forks.standing(slot)?,
                 app_slot: forks.app_slot(slot),
                 fork: forks.lost_fork(slot)?,
@@ -193,15 +193,13 @@ fn step(mark: &Mark) -> TracedStep {
     TracedStep { at: mark.unix_ms, words, peer: peer.map(Who::of), blame }
 }
 
-fn fate(ledger: &Ledger, view: &View, slot: Slot) -> Result<&'static str, LedgerError> {
-    let confirmed = view.confirmed.slot();
-    Ok(if slot <= view.finalized.slot() {
-        if view.unwritten_roots.contains(&slot) || ledger.is_rooted(slot)? { "finalized" } else { "abandoned" }
-    } else if slot <= confirmed && view.fork.contains(&confirmed) {
-        if view.fork.contains(&slot) { "confirmed" } else { "abandoned" }
-    } else {
-        "open"
-    })
+const fn fate(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Finalized => "finalized",
+        Standing::Confirmed => "confirmed",
+        Standing::RolledBack => "abandoned",
+        Standing::Processed | Standing::OtherFork => "open",
+    }
 }
 
 /// The data shred in which a signature begins.

@@ -20,7 +20,7 @@ use flume::Sender;
 use std::{sync::Arc, time::Duration};
 use sundog_faults::Fault;
 use sundog_net::{quic::Dialer, sync::SyncNet, udp::Outgoing};
-use sundog_node::{Effect, Job, Node};
+use sundog_node::{Effect, Event, Job, Node};
 use sundog_poh::RecorderInput;
 use sundog_turbine::sync;
 
@@ -64,6 +64,7 @@ impl Driver<'_> {
         // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most
         // urgent job.
         let mut checks: [Vec<Job>; 2] = Default::default();
+        let mut confirmations = Vec::new();
         let mut scribe = Scribe::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
         let mut round = Round { now: shell.clock.now(), ..Round::default() };
@@ -75,8 +76,13 @@ impl Driver<'_> {
                         checks[usize::from(job.can_wait())].push(recording.number(job));
                     }
                     Effect::Run(job) => self.carry_out(Effect::Run(recording.number(job))),
+                    Effect::Event(event @ Event::Confirmed { .. }) => confirmations.push(event),
                     effect => self.carry_out(effect),
                 }
+            }
+            // These follow the round's view, because a subscriber that hears of one asks for the block at once.
+            for event in confirmations.drain(..) {
+                feed.event(event);
             }
             for checks in &mut checks {
                 while !checks.is_empty() {

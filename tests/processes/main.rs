@@ -10,6 +10,7 @@ pub mod cheats;
 mod conditions;
 pub mod epochs;
 pub mod explain;
+pub mod exports;
 pub mod foreign_genesis;
 mod forking;
 pub mod gossip;

@@ -2,6 +2,8 @@
 
 use std::error::Error;
 
+const EXPORT: &str = "the export";
+
 /// Why an export stops.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
@@ -9,7 +11,7 @@ pub enum ExportError {
     #[error("{what} is not available: {why}; check that it is running and that the address is correct")]
     Unavailable { what: &'static str, why: String },
     /// Trying again would not help.
-    #[error("{what} returned an error: {why}")]
+    #[error("{what} {}: {why}", if *.what == EXPORT { "is incomplete" } else { "returned an error" })]
     Refused { what: &'static str, why: String },
     /// The destination cannot be read.
     #[error("invalid destination: {0}; use postgres://…, nats://… or ./DIRECTORY for Parquet files")]
@@ -19,9 +21,15 @@ pub enum ExportError {
     Gone(u64),
     /// The node's blocks do not continue those in the destination.
     #[error(
-        "the destination ends at slot {0} of a different chain from the node's; after a reset, export into a new one"
+        "the destination ends at slot {0} of a different chain from the node's; after a reset, a restore or a power \
+         cut, export into a new one"
     )]
     OtherChain(u64),
+}
+
+/// The destination lacks blocks that were asked for.
+pub(crate) const fn incomplete(why: String) -> ExportError {
+    ExportError::Refused { what: EXPORT, why }
 }
 
 /// An error with its causes.

@@ -10,7 +10,12 @@ use parquet::{
     basic::Compression,
     column::writer::ColumnWriter,
     data_type::ByteArray,
-    file::{properties::WriterProperties, writer::SerializedFileWriter},
+    file::{
+        properties::WriterProperties,
+        reader::{FileReader as _, SerializedFileReader},
+        writer::SerializedFileWriter,
+    },
+    record::RowAccessor as _,
     schema::parser::parse_message_type,
 };
 use std::{
@@ -43,7 +48,7 @@ pub(crate) fn open(directory: &Path) -> Result<Opened, ExportError> {
         if directory.is_file() {
             return Err(io::Error::other("it is a file; specify a directory"));
         }
-        fs::create_dir_all(directory)?;
+        create_durably(directory)?;
         let lock = File::create(directory.join(".lock"))?;
         lock.try_lock()
             .map_err(|_| io::Error::other("another export is writing there; stop it, or use another directory"))?;
@@ -53,16 +58,58 @@ pub(crate) fn open(directory: &Path) -> Result<Opened, ExportError> {
     open().map_err(|error| refused(directory, &error))
 }
 
-fn cursor(directory: &Path) -> io::Result<Option<Cursor>> {
-    let mut newest = None;
-    for entry in fs::read_dir(directory)? {
-        newest = newest.max(entry?.file_name().into_string().ok().filter(|name| name.starts_with(RANGE)));
+/// Creates a directory so that it survives a power cut.
+fn create_durably(directory: &Path) -> io::Result<()> {
+    let directory = std::path::absolute(directory)?;
+    let missing = directory.ancestors().take_while(|path| !path.exists()).count();
+    fs::create_dir_all(&directory)?;
+    // An existing one is flushed too, because an earlier run may have been killed just after a rename.
+    for path in directory.ancestors().take(missing + 1) {
+        File::open(path)?.sync_all()?;
     }
-    newest.map(|name| Ok(serde_json::from_slice(&fs::read(directory.join(name).join(CURSOR))?)?)).transpose()
+    Ok(())
+}
+
+/// The first slot, last slot and path of each range, in order. Other files, such as `.DS_Store`, are ignored.
+fn ranges(directory: &Path) -> io::Result<Vec<(u64, u64, PathBuf)>> {
+    let parse = |path: PathBuf| {
+        let (first, last) = path.file_name()?.to_str()?.strip_prefix(RANGE)?.split_once('-')?;
+        Some((first.parse().ok()?, last.parse().ok()?, path))
+    };
+    let mut ranges = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        ranges.extend(parse(entry?.path()));
+    }
+    ranges.sort_unstable();
+    Ok(ranges)
+}
+
+fn cursor(directory: &Path) -> io::Result<Option<Cursor>> {
+    let ranges = ranges(directory)?;
+    let mut end = None;
+    for (first, last, _) in &ranges {
+        if first > last || end.replace(last) >= Some(first) {
+            return Err(io::Error::other(format!("its ranges overlap at slot {first}; export into a new directory")));
+        }
+    }
+
+    let Some((.., newest)) = ranges.last() else { return Ok(None) };
+    let cursor = fs::read(newest.join(CURSOR)).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    cursor.map(Some).map_err(|error| {
+        io::Error::other(format!("cannot read {CURSOR} ({error}); remove {} to export it again", newest.display()))
+    })
 }
 
 #[yellowstone_grpc_proto::tonic::async_trait]
 impl Sink for Files {
+    async fn oldest(&mut self) -> Option<(u64, u64)> {
+        let (slot, _, path) = ranges(&self.directory).ok()?.into_iter().next()?;
+        let reader = SerializedFileReader::new(File::open(path.join("blocks.parquet")).ok()?).ok()?;
+        let row = reader.get_row_iter(None).ok()?.next()?.ok()?;
+        let column = row.get_column_iter().position(|(name, _)| name == "parent_slot")?;
+        Some((slot, row.get_long(column).ok()?.cast_unsigned()))
+    }
+
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
         self.held.extend(blocks);
         let is_full = self.held.iter().map(|block| block.bytes).sum::<usize>() >= HELD_BYTES_MAX;
@@ -147,5 +194,34 @@ mod tests {
         drop(files);
         assert_eq!(open(directory.path()).expect("it is free").1.map(|cursor| cursor.slot), Some(4));
         assert!(directory.path().join("slots-0000000000001-0000000000002/blocks.parquet").exists());
+    }
+
+    fn write_slots(directory: &Path, slots: &[u64]) {
+        let block = |&slot| Rows::new(SubscribeUpdateBlock { slot, parent_slot: slot - 2, ..Default::default() });
+        write_range(directory, &slots.iter().map(block).collect::<Vec<_>>()).expect("room");
+    }
+
+    #[tokio::test]
+    async fn ranges_are_ordered_by_number_and_other_files_are_ignored() {
+        let directory = tempfile::tempdir().expect("a directory");
+        for slot in [7, 9_999_999_999_999, 10_000_000_000_000] {
+            write_slots(directory.path(), &[slot]);
+        }
+        for name in [".DS_Store", "._slots-1-2", "slots-9-9.zip", "slots-old"] {
+            fs::write(directory.path().join(name), "").expect("room");
+        }
+        let (mut files, cursor) = open(directory.path()).expect("it opens");
+        assert_eq!(cursor.map(|cursor| cursor.slot), Some(10_000_000_000_000));
+        assert_eq!(files.oldest().await, Some((7, 5)));
+    }
+
+    #[test]
+    fn a_directory_that_repeats_slots_is_not_continued() {
+        for later in [[90, 95], [91, 40]] {
+            let directory = tempfile::tempdir().expect("a directory");
+            write_slots(directory.path(), &[5, 90]);
+            write_slots(directory.path(), &later);
+            assert!(open(directory.path()).is_err_and(|error| error.to_string().contains("overlap")));
+        }
     }
 }

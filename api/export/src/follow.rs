@@ -1,10 +1,10 @@
 //! Follows a node's finalized blocks into a destination, through the failures of both.
 
 use crate::{
-    Destination, ExportError,
-    error::explained,
+    Destination, ExportError, continuity,
+    error::{explained, incomplete},
     files, nats, postgres,
-    rows::Rows,
+    rows::{Rows, slot_before},
     sink::{Cursor, Opened, Sink},
 };
 use futures_util::{FutureExt as _, future::LocalBoxFuture, stream};
@@ -20,6 +20,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How long opening the destination may continue after a request to stop.
 const OPEN_GRACE: Duration = Duration::from_secs(5);
+/// How long a node may take to reach the end of a destination that needs no more blocks.
+const CATCH_UP_GRACE: Duration = Duration::from_secs(10);
 const TELL_EVERY: Duration = Duration::from_secs(10);
 /// Blocks that have arrived are written together, up to so many bytes.
 const BATCH_BYTES: usize = 16 << 20;
@@ -53,7 +55,8 @@ impl Export {
     /// Runs up to the last slot, or until `stop` is ready.
     ///
     /// # Errors
-    /// If the node or the destination cannot be reached at the start, or going on would leave a gap.
+    /// If the node or the destination cannot be reached at the start, or going on would leave a gap or repeat a
+    /// slot. Also if it is stopped before the last slot, or while it cannot continue the destination.
     #[must_use]
     pub fn run<'a>(&'a self, stop: LocalBoxFuture<'a, ()>) -> LocalBoxFuture<'a, Result<Exported, ExportError>> {
         Box::pin(async {
@@ -75,10 +78,11 @@ impl Export {
                 from: None,
                 done: Exported::default(),
                 told: None,
+                obstacle: None,
             };
             let ended = tokio::select! {
                 ended = run.persist() => ended,
-                () = stop => Ok(()),
+                () = stop => run.interrupted().await,
             };
             run.close().and(ended).map(|()| Exported { slot: run.cursor.map(|cursor| cursor.slot), ..run.done })
         })
@@ -113,10 +117,13 @@ struct Run<'a> {
     from: Option<u64>,
     done: Exported,
     told: Option<Instant>,
+    /// Set while the node is behind the destination, so that it may be on another chain.
+    obstacle: Option<String>,
 }
 
 impl Run<'_> {
     async fn persist(&mut self) -> Result<(), ExportError> {
+        self.check_start().await?;
         let mut last = String::new();
         loop {
             let why = match self.attempt().await {
@@ -134,6 +141,36 @@ impl Run<'_> {
         }
     }
 
+    /// A destination only grows at its end, so it can never get the slots before its oldest block.
+    async fn check_start(&mut self) -> Result<(), ExportError> {
+        let Export { from_slot, to_slot, .. } = *self.export;
+        let Some((wanted, next)) = from_slot.or(to_slot).zip(self.next()) else { return Ok(()) };
+        // Old rows may have been deleted, which must not stop an endless export from resuming.
+        if to_slot.is_some()
+            && let Some((slot, parent)) = within(DESTINATION, self.sink.as_mut().expect("it is open").oldest()).await?
+            && wanted.max(1) <= slot_before(slot, parent)
+        {
+            let why = format!("the destination starts at slot {slot}; export slot {wanted} into a new one");
+            return Err(incomplete(why));
+        }
+        if from_slot.is_some_and(|from| from != next) {
+            tracing::warn!(next, "the destination is not empty, so the export resumes instead of using --from-slot");
+        }
+        Ok(())
+    }
+
+    async fn interrupted(&self) -> Result<(), ExportError> {
+        if self.sink.is_none() {
+            let silent = |_| incomplete("the destination is not responding; run it again to resume".to_owned());
+            tokio::time::timeout(OPEN_GRACE, self.export.open()).await.map_err(silent)??;
+        }
+        match (&self.obstacle, self.export.to_slot) {
+            (Some(why), _) => Err(incomplete(why.clone())),
+            (None, Some(end)) => Err(incomplete(format!("it was stopped before slot {end}; run it again to resume"))),
+            (None, None) => Ok(()),
+        }
+    }
+
     fn close(&mut self) -> Result<(), ExportError> {
         self.sink.take().map_or(Ok(()), |mut sink| sink.flush())
     }
@@ -144,16 +181,47 @@ impl Run<'_> {
             (self.sink, self.cursor) = (Some(sink), cursor);
         }
         let mut updates = within(NODE, self.subscribe()).await??;
+        if let Some(last) = self.finished_at() {
+            return self.check_last_block(last, &mut updates).await;
+        }
+
         let end = self.export.to_slot.unwrap_or(u64::MAX);
-        while self.cursor.as_ref().is_none_or(|cursor| cursor.slot < end) {
+        loop {
             let mut blocks = self.arrived(&mut updates).await?;
-            let beyond = blocks.split_off(blocks.partition_point(|rows| rows.block.slot <= end));
+            let result = continuity::trim(&mut blocks, self.cursor.as_ref(), end);
             self.write(blocks).await?;
-            if !beyond.is_empty() {
-                break;
+            if let Some(result) = result {
+                return result;
             }
         }
-        Ok(())
+    }
+
+    /// The destination's last block, if no later one was asked for.
+    fn finished_at(&self) -> Option<&Cursor> {
+        self.cursor.as_ref().filter(|cursor| self.export.to_slot.is_some_and(|end| cursor.slot >= end))
+    }
+
+    /// After a reset or a restore, the node has the same genesis but other blocks in the exported slots.
+    async fn check_last_block(
+        &self,
+        last: &Cursor,
+        updates: &mut Streaming<proto::SubscribeUpdate>,
+    ) -> Result<(), ExportError> {
+        let compared = async {
+            loop {
+                match self.arrived(updates).await.map(|blocks| blocks.into_iter().next()) {
+                    Ok(None) => {}
+                    Ok(Some(first)) if !first.block.is_same_block(last) => {
+                        return Err(ExportError::OtherChain(last.slot));
+                    }
+                    // A node that has purged these slots has nothing that the destination could lack.
+                    Ok(Some(_)) | Err(ExportError::Gone(_)) => return Ok(()),
+                    Err(error) => return Err(error),
+                }
+            }
+        };
+        let Some(why) = &self.obstacle else { return compared.await };
+        tokio::time::timeout(CATCH_UP_GRACE, compared).await.map_err(|_| incomplete(why.clone()))?
     }
 
     async fn subscribe(&mut self) -> Result<Streaming<proto::SubscribeUpdate>, ExportError> {
@@ -177,14 +245,7 @@ impl Run<'_> {
             .map_err(|status| self.failed(&status))?
             .get_ref()
             .slot;
-        let from = self.next().or(self.export.from_slot).unwrap_or(kept.get_ref().first_available());
-        if from > newest.saturating_add(1) {
-            tracing::warn!(
-                from,
-                newest,
-                "waiting for the node to get there; if its chain was reset, export into a new destination"
-            );
-        }
+        let from = self.choose_start(kept.get_ref().first_available(), newest)?;
         let whole = proto::SubscribeRequestFilterBlocks { include_accounts: Some(true), ..Default::default() };
         let request = proto::SubscribeRequest {
             blocks: [("export".to_owned(), whole)].into(),
@@ -194,6 +255,26 @@ impl Run<'_> {
         };
         self.from = Some(from);
         Ok(client.subscribe(stream::iter([request])).await.map_err(|status| self.failed(&status))?.into_inner())
+    }
+
+    /// The slot to subscribe from, on a node that has the finalized blocks from `oldest` to `newest`.
+    fn choose_start(&mut self, oldest: u64, newest: u64) -> Result<u64, ExportError> {
+        if let Some(end) =
+            self.export.to_slot.filter(|end| self.cursor.is_none() && self.export.from_slot.is_none() && *end < oldest)
+        {
+            return Err(incomplete(format!(
+                "the node's oldest block is in slot {oldest}; export from a node that keeps slot {end}"
+            )));
+        }
+
+        let next = self.next().or(self.export.from_slot).unwrap_or(oldest);
+        self.obstacle = None;
+        if next > newest.saturating_add(1) {
+            let advice = "if its chain was reset or restored, export into a new destination";
+            tracing::warn!(from = next, newest, "waiting for the node to get there; {advice}");
+            self.obstacle = Some(format!("the node has not finalized slot {}; {advice}", next - 1));
+        }
+        Ok(self.finished_at().map_or(next, |last| last.slot))
     }
 
     /// Compares genesis hashes. A destination without one gets it with the first block that continues its cursor.
@@ -243,12 +324,9 @@ impl Run<'_> {
 
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
         let (mut cursor, mut done) = (self.cursor.clone(), self.done);
-        for Rows { block, parent, tables: [transactions, writes, _], .. } in &blocks {
-            if let Some(last) = cursor.replace(block.clone())
-                && (last.slot != parent.slot || last.blockhash != parent.blockhash)
-            {
-                return Err(ExportError::OtherChain(last.slot));
-            }
+        for Rows { block, tables: [transactions, writes, _], .. } in &blocks {
+            cursor = Some(block.clone());
+            self.obstacle = None;
             done.blocks += 1;
             done.transactions += transactions.len();
             done.account_writes += writes.len();

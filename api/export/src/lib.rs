@@ -11,12 +11,14 @@
 //! there.
 //!
 //! # Invariants
-//! - A block is written only if its parent is the cursor. A gap or another chain ends the export.
+//! - A block is written only if its parent is the cursor and its slot is higher. Anything else ends the export.
+//! - An export with a last slot succeeds only if the destination has the node's blocks up to that slot.
 //! - A block always gives the same rows, in the same order.
 //!
 //! # What this crate does not know
 //! Forks, and the node: it is a client like any other.
 
+mod continuity;
 mod destination;
 mod error;
 mod files;

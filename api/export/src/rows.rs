@@ -122,7 +122,8 @@ impl Rows {
         let (slot, bytes) = (block.slot, 3 * block.encoded_len());
         let transactions = block.transactions.into_iter().map(|info| transaction(slot, info)).collect();
         let accounts = block.accounts.iter().map(|info| account(slot, info)).collect();
-        let parent = Cursor { slot: block.parent_slot, blockhash: block.parent_blockhash, genesis_hash: None };
+        let before = slot_before(slot, block.parent_slot);
+        let parent = Cursor { slot: before, blockhash: block.parent_blockhash, genesis_hash: None };
         Self {
             block: Cursor { slot, blockhash: block.blockhash, genesis_hash: None },
             parent,
@@ -130,6 +131,12 @@ impl Rows {
             bytes,
         }
     }
+}
+
+/// The slot at which a destination must end to take this block. That is its parent's, except when a reset undoes a time
+/// travel: the parent's slot is then too high, so the block can only start a new destination.
+pub(crate) fn slot_before(slot: u64, parent_slot: u64) -> u64 {
+    parent_slot.min(slot.saturating_sub(1))
 }
 
 fn transaction(slot: u64, info: SubscribeUpdateTransactionInfo) -> Row {

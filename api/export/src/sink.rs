@@ -12,11 +12,20 @@ pub(crate) struct Cursor {
     pub(crate) genesis_hash: Option<String>,
 }
 
+impl Cursor {
+    pub(crate) fn is_same_block(&self, other: &Self) -> bool {
+        self.slot == other.slot && self.blockhash == other.blockhash
+    }
+}
+
 /// An open destination. After an error it is opened anew.
 #[yellowstone_grpc_proto::tonic::async_trait]
 pub(crate) trait Sink: Send {
     /// Takes the blocks that follow the cursor. There may be none.
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError>;
+
+    /// The slot and the parent slot of the oldest block, if the destination can tell.
+    async fn oldest(&mut self) -> Option<(u64, u64)>;
 
     /// Writes what it has held back.
     fn flush(&mut self) -> Result<(), ExportError> {

@@ -44,6 +44,8 @@ pub(crate) struct Reader {
     from: [Slot; 3],
     /// The slot after the last block that was sent.
     next: Option<Slot>,
+    /// The requested first slot, if a reset has since undone a time travel after it.
+    undone: Option<Slot>,
     /// The block behind the updates of the last step.
     pub(crate) last_block: Weak<FrozenBlock>,
 }
@@ -58,6 +60,7 @@ impl Reader {
             position,
             from: [Slot::ZERO; 3],
             next: None,
+            undone: None,
             last_block: Weak::new(),
         }
     }
@@ -67,7 +70,10 @@ impl Reader {
         let from = from.filter(|_| self.filters.slots.is_empty() && !self.filters.wants_content());
         self.filters = Arc::new(filters);
         if let Some(from) = from {
-            let from = self.source.timeline().ledger_slot_from(from);
+            let timeline = self.source.timeline();
+            let mut before_reset = (from.get()..timeline.first_slot().get()).map(Slot::new);
+            self.undone = before_reset.any(|slot| timeline.number(slot) != slot).then_some(from);
+            let from = timeline.ledger_slot_from(from);
             (self.position, self.from, self.next) = (None, [from; 3], Some(from));
         }
     }
@@ -108,6 +114,9 @@ impl Reader {
 
     /// The next block that the journal has forgotten. If there is none, the journal takes over.
     fn replay(&mut self) -> Result<Updates, Status> {
+        if let Some(number) = self.undone {
+            return Err(self.out_of_range(number));
+        }
         let (level, journal) = (self.filters.level, self.journal.borrow());
         let (from, first, forgotten) = (self.from[level as usize], journal.first(), journal.forgotten(level));
         drop(journal);
@@ -166,8 +175,11 @@ impl Reader {
     }
 
     fn too_old(&self, from: Slot) -> Status {
-        let timeline = self.source.timeline();
-        let [from, first] = [from, self.source.first_kept()].map(|slot| timeline.number(slot));
-        Status::out_of_range(format!("broadcast from {from} is not available, last available: {first}"))
+        self.out_of_range(self.source.timeline().number(from))
+    }
+
+    fn out_of_range(&self, number: Slot) -> Status {
+        let first = self.source.timeline().number(self.source.first_kept());
+        Status::out_of_range(format!("broadcast from {number} is not available, last available: {first}"))
     }
 }

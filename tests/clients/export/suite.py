@@ -346,6 +346,15 @@ def nats_resumes_exactly_after_a_permanent_error_and_a_purge(localnet, other, se
     assert published == expected
 
 
+def slots_before_a_destination_are_refused(localnet, postgres, server):
+    postgres.execute("DROP SCHEMA sundog CASCADE")
+    server.ask(lambda stream: stream.delete_stream("SUNDOG"))
+    for destination in (postgres, server):
+        for _ in range(2):
+            export(localnet, destination.url, RELEASED_SLOT, "--from-slot", str(RELEASED_SLOT - 4))
+        export(localnet, destination.url, RELEASED_SLOT, "--from-slot", "1", error="the destination starts at")
+
+
 def check_destinations(top, other):
     """Returns the number of checks that passed."""
     folder = top / "released"
@@ -360,7 +369,8 @@ def check_destinations(top, other):
     nats_resumes_exactly_after_a_permanent_error_and_a_purge(localnet, other, server)
     (folder / "small").mkdir()
     export(localnet, Nats(folder / "small", max_payload=65_536).url, RELEASED_SLOT, error="max_payload")
-    return 4
+    slots_before_a_destination_are_refused(localnet, postgres, server)
+    return 5
 
 
 def main():

@@ -152,6 +152,17 @@ async fn position(stream: &Stream, checkpoints: Option<&Stream>) -> Result<Optio
 
 #[yellowstone_grpc_proto::tonic::async_trait]
 impl Sink for Nats {
+    async fn oldest(&mut self) -> Option<(u64, u64)> {
+        let stream = self.connection.context.get_stream(STREAM).await.ok()?;
+        // Messages that were consumed or have expired still count as exported.
+        if stream.cached_info().state.first_sequence > 1 {
+            return None;
+        }
+        let message = stream.get_first_raw_message_by_subject("sundog.blocks", 1).await.ok()?;
+        let row: serde_json::Value = serde_json::from_slice(&message.payload).ok()?;
+        row["slot"].as_u64().zip(row["parent_slot"].as_u64())
+    }
+
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
         let Some((first, last)) = blocks.first().zip(blocks.last()) else { return Ok(()) };
         let start = Position { cursor: first.parent.clone(), ..self.position };

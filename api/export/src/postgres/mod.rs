@@ -73,6 +73,13 @@ pub(crate) async fn open(url: &str) -> Result<Opened, ExportError> {
 
 #[yellowstone_grpc_proto::tonic::async_trait]
 impl Sink for Postgres {
+    async fn oldest(&mut self) -> Option<(u64, u64)> {
+        let query = "SELECT slot, parent_slot FROM sundog.blocks ORDER BY slot LIMIT 1";
+        let row = self.client.query_one(query, &[]).await.ok()?;
+        let number = |column| row.try_get::<_, i64>(column).ok().map(i64::cast_unsigned);
+        number("slot").zip(number("parent_slot"))
+    }
+
     async fn write(&mut self, blocks: Vec<Rows>) -> Result<(), ExportError> {
         let Some(Rows { block: last, .. }) = blocks.last() else { return Ok(()) };
         let (transaction, slot) = (self.client.transaction().await?, last.slot as i64);

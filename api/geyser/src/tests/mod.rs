@@ -185,6 +185,20 @@ fn after_time_travel_streams_use_the_traveled_slots_even_before_the_node_builds_
 }
 
 #[test]
+fn a_stream_resumes_across_a_reset_only_if_no_slot_number_is_used_twice() {
+    let resume = |offset: u64, from| {
+        let jumps = serde_json::json!([{"slot": 3, "offset": offset}, {"slot": 6, "offset": 0}]);
+        let timeline = serde_json::json!({"paused_at": null, "first": 6, "jumps": jumps});
+        let node = Node::new();
+        node.grow(1..=8);
+        *node.timeline.lock().expect("no panic") = Arc::new(serde_json::from_value(timeline).expect("a timeline"));
+        read(&mut node.subscribe(Commitment::Processed, Some(from))).err().map(|status| status.code())
+    };
+    assert_eq!([resume(0, 2), resume(50, 6)], [None; 2]);
+    assert_eq!([resume(50, 2), resume(50, 4)], [Some(Code::OutOfRange); 2]);
+}
+
+#[test]
 fn from_any_slot_each_block_and_each_status_comes_once_and_in_order() {
     for (level, from) in
         Commitment::ALL.into_iter().flat_map(|level| [1, 700, 1_468, 1_469, 1_490, 1_510].map(|from| (level, from)))

@@ -17,10 +17,11 @@ pub const HISTORY_SCAN_MAX: usize = 16_384;
 /// Rows read at once.
 const PAGE_ROWS: usize = 64;
 
-/// The memo programs: the two versions that wallets show.
-const MEMO_PROGRAMS: [Pubkey; 2] = [
+/// Versions 1, 3 and 4 of the Memo program, as in Agave's `extract_memos.rs`.
+const MEMO_PROGRAMS: [Pubkey; 3] = [
     Pubkey::from_str_const("Memo1UhkJRfHyvLMcVucJwxXeuD728EqVDDwQDxFMNo"),
     Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr"),
+    Pubkey::from_str_const("Memo4c2pN8afCj432Lb7RMVKi9PbQnnW7ewFFaV3oAH"),
 ];
 
 /// Which part of an address's history to return.

@@ -365,6 +365,21 @@ fn a_transaction_on_two_forks_is_told_from_the_rooted_one() {
 }
 
 #[test]
+fn history_shows_the_memos_of_all_three_memo_programs() {
+    for program in [
+        "Memo1UhkJRfHyvLMcVucJwxXeuD728EqVDDwQDxFMNo",
+        "MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr",
+        "Memo4c2pN8afCj432Lb7RMVKi9PbQnnW7ewFFaV3oAH",
+    ] {
+        let (store, ledger) = fresh();
+        let block = [record(1, &[key(1), program.parse().unwrap()], b"hi")];
+        write(&store, |batch| put_transactions(batch, slot(1), &block));
+        let lines = ledger.signatures_for_address(&key(1), &Page { limit: 1, ..Page::default() }, &|_| true).unwrap();
+        assert_eq!(lines[0].memo.as_deref(), Some("[2] hi"), "{program}");
+    }
+}
+
+#[test]
 fn an_addresss_history_is_newest_first_page_by_page() {
     let (store, ledger) = fresh();
     let memo = "MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr".parse().unwrap();

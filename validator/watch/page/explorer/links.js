@@ -10,6 +10,8 @@ const KNOWN_ADDRESSES = new Map([
   ['TokenzQdBNbLqP5VEhdkAS6EPFLC1PHnBqCXEpPxuEb', 'Token-2022 Program'],
   ['ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL', 'Associated Token Program'],
   ['MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr', 'Memo Program'],
+  ['Memo1UhkJRfHyvLMcVucJwxXeuD728EqVDDwQDxFMNo', 'Memo Program v1'],
+  ['Memo4c2pN8afCj432Lb7RMVKi9PbQnnW7ewFFaV3oAH', 'Memo Program v4'],
   ['ComputeBudget111111111111111111111111111111', 'Compute Budget Program'],
   ['AddressLookupTab1e1111111111111111111111111', 'Address Lookup Table Program'],
   ['Stake11111111111111111111111111111111111111', 'Stake Program'],

@@ -11,6 +11,8 @@ use std::{
 use sundog_net::client::Client;
 use sundog_watch::{Cause, State};
 
+/// How long a start or restore waits for these nodes. They are meant to be behind, so they must not make it fail.
+pub const READY_WAIT: Duration = Duration::from_secs(10);
 /// A node has caught up within this many slots of the cluster.
 const CAUGHT_UP_SLOTS: u64 = 8;
 /// How much later than its lag a node may reach a slot before it counts as stuck.

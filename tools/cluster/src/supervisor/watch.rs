@@ -1,10 +1,10 @@
 //! Watches a running localnet: says when it is ready, and prints a line per slot.
 
-use super::{clock_wait::ClockWait, terminal::Terminal};
+use super::{clock_wait::ClockWait, lagging, terminal::Terminal};
 use crate::{
     Cluster, Layout,
     directory::{
-        gateway::GatewayInfo,
+        gateway::{self, GatewayInfo},
         urls::{self, Urls},
     },
 };
@@ -114,12 +114,16 @@ impl Watch {
         }
         // Until all were ready once, nodes that have ended count too.
         let runs = |node: &&usize| !self.ready || cluster.nodes[**node].pid.is_some();
-        let clients: Vec<Client> = awaited.iter().filter(runs).map(|node| self.clients[*node].clone()).collect();
+        let is_late = !self.ready && self.started.elapsed() > lagging::READY_WAIT;
+        let is_needed = |node: &&usize| !(is_late && gateway::owns_node(&self.layout, **node));
+        let clients: Vec<Client> =
+            awaited.iter().filter(runs).filter(is_needed).map(|node| self.clients[*node].clone()).collect();
         let seconds = self.started.elapsed().as_secs_f64();
         let began = |client: &Client, commitment| client.slot(commitment).is_ok_and(|slot| slot > self.first_slot);
         if !self.ready {
             self.confirmed |= clients.iter().any(|client| began(client, "confirmed"));
             self.ready = self.confirmed
+                && !clients.is_empty()
                 && clients.iter().all(|client| client.is_ready(&self.faucet))
                 && self.clock.as_mut().is_none_or(|clock| clock.is_over(&clients));
             if self.ready {

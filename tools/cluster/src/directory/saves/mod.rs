@@ -17,8 +17,9 @@ mod tests;
 pub use store::Store;
 
 use crate::{
+    directory::gateway,
     genesis::plan::Plan,
-    supervisor::{clock_wait::ClockWait, interrupt::Interrupt, nodes::Localnet},
+    supervisor::{clock_wait::ClockWait, interrupt::Interrupt, lagging, nodes::Localnet},
 };
 use anyhow::ensure;
 use disk::{Disk, Step};
@@ -137,7 +138,8 @@ impl Localnet<'_> {
             return Ok(());
         }
         let deadline = Instant::now() + READY_TIMEOUT;
-        let clients = self.clients();
+        let mut lagging_deadline = Some(Instant::now() + lagging::READY_WAIT);
+        let mut clients = self.clients();
         let mut clock =
             self.settings.clock_catches_up.then(|| ClockWait::new(Duration::from_millis(self.plan.slot_ms)));
         let is_ready = |client: &Client| {
@@ -151,6 +153,10 @@ impl Localnet<'_> {
                 "the ledgers were restored, but the cluster confirms no block; see `sundog localnet status`"
             );
             ensure!(!self.interrupt.is_asked(), "the ledgers were restored, and the localnet is stopping");
+            if lagging_deadline.take_if(|end| Instant::now() > *end).is_some() {
+                let needed = (0..self.running.len()).filter(|node| !gateway::owns_node(self.layout, *node));
+                clients = needed.map(|node| Client::patient(&self.cluster.nodes[node].rpc, ASK_TIMEOUT)).collect();
+            }
             std::thread::sleep(ASK_EVERY);
         }
         Ok(())

@@ -266,6 +266,6 @@ pub mod tests {
     fn a_plan_that_was_written_without_a_fanout_is_read() {
         let old = serde_json::json!({"stakes": [1_000, 600], "slot_ms": 100, "slots_per_epoch": 8_192});
         let kept: Plan = serde_json::from_value(old).expect("a plan");
-        assert_eq!(plan(&[], Some(&kept)), kept);
+        assert_eq!(plan(&[], Some(&kept)), Plan { remembered: Some(Remembered::default()), ..kept.clone() });
     }
 }

@@ -51,10 +51,11 @@ fn every_start_flag_is_classified_for_a_resume() {
         disable-instruction-profiling";
     let in_plan = "agave";
     let about_this_command = "dir reset forget seconds wait awaited no-tui quiet";
+    let refused = "rotor";
     let no_ops = crate::flags::no_op::WithoutEffect::augment_args(Command::new("localnet"));
 
     let mut known =
-        Vec::from_iter([in_genesis, in_plan, about_this_command].into_iter().flat_map(str::split_whitespace));
+        Vec::from_iter([in_genesis, in_plan, about_this_command, refused].into_iter().flat_map(str::split_whitespace));
     known.extend(no_ops.get_arguments().filter_map(clap::Arg::get_long));
     known.extend(KeptFlag::value_variants().iter().flat_map(|kept| kept.flags()).map(|flag| &flag[2..]));
     known.extend(NAMED.iter().filter_map(|line| line[2..].split(' ').next()));

@@ -12,6 +12,7 @@ const { LocalnetError } = require('./error.js');
 const { FaultCommands } = require('./faults.js');
 const { parse, stringify } = require('./json.js');
 const { startFlags } = require('./options.js');
+const { post } = require('./post.js');
 const { findProgram, run } = require('./program.js');
 const { base58, hex, integer } = require('./values.js');
 const { warnIgnored, warnUnknown } = require('./warnings.js');
@@ -376,14 +377,9 @@ class Localnet extends FaultCommands {
    * @param {unknown[]} params
    */
   async #request(url, method, params) {
-    const response = await fetch(url, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: stringify({ jsonrpc: '2.0', id: 1, method, params }),
-      signal: AbortSignal.timeout(this.#timeoutMs),
-    });
-    const text = await response.text();
-    if (!response.ok) throw new LocalnetError(`${method}: HTTP ${response.status} ${text.trim() || response.statusText}`);
+    const body = stringify({ jsonrpc: '2.0', id: 1, method, params });
+    const { status, statusText, text } = await post(url, body, this.#timeoutMs);
+    if (status !== 200) throw new LocalnetError(`${method}: HTTP ${status} ${text.trim() || statusText}`);
     const { result, error } = parse(text);
     if (!error) return result;
     // Time travel reports "Internal error", with the cause in `data`.

@@ -62,7 +62,7 @@ pub fn program_error(localnet: &Localnet, node: usize, program: &str) -> Value {
 }
 
 pub fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
-    let request = ureq::post(url(localnet, 0));
+    let request = ureq::post(url(localnet, 0)).config().proxy(None).build();
     let request = origin.into_iter().fold(request, |request, origin| request.header("origin", origin));
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
     request.send_json(body).expect("a response").body_mut().read_json().expect("JSON")

@@ -9,7 +9,7 @@ use solana_stake_interface::instruction::deactivate_stake;
 use solana_transaction::Transaction;
 use std::{
     fs,
-    io::{self, Write as _},
+    io::{self, BufRead as _, Write as _},
     net::TcpListener,
     process::{Command, Output},
     sync::Arc,
@@ -29,9 +29,13 @@ impl Project {
     }
 
     fn run(&self, arguments: &[&str]) -> Output {
+        self.command().args(arguments).output().expect("it starts")
+    }
+
+    fn command(&self) -> Command {
         let mut command = Command::new(self.0.path().join("solana-test-validator"));
         command.current_dir(self.0.path()).env("SSL_CERT_FILE", "ca.pem").env_remove("SSL_CERT_DIR");
-        command.args(arguments).output().expect("it starts")
+        command
     }
 }
 
@@ -96,5 +100,35 @@ fn cloning_trusts_the_certificates_in_ssl_cert_file() -> anyhow::Result<()> {
         let error = String::from_utf8(project.run(&["--rpc-port=0", "--url", &url, "--warp-slot"]).stderr)?;
         assert!(error.contains(expected) && !error.contains("SECRET"), "{error}");
     }
+    Ok(())
+}
+
+#[test]
+fn a_proxy_gets_the_requests_for_a_remote_source_and_none_for_the_localnet() -> anyhow::Result<()> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let proxy = format!("http://{}", listener.local_addr()?);
+    let (sender, requests) = std::sync::mpsc::sync_channel(64);
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let lines = io::BufReader::new(&stream).lines().map_while(Result::ok);
+            let _ = sender.try_send(lines.take_while(|line| !line.is_empty()).collect::<String>());
+            let _ = (&stream).write_all(b"HTTP/1.1 403 Forbidden\r\n\r\n");
+        }
+    });
+    let project = Project::new();
+    let run = |line: &str| {
+        let mut command = project.command();
+        command.env("ALL_PROXY", &proxy).env_remove("NO_PROXY").env_remove("no_proxy").args(line.split(' ')).output()
+    };
+
+    for line in ["--rpc-port=0 --validators=1 --fast --wait=120", "add", "status", "down"] {
+        let output = run(line)?;
+        assert!(output.status.success(), "{output:?}");
+    }
+    assert_eq!(requests.try_recv().ok(), None);
+
+    let refused = run("--reset --rpc-port=0 --url=http://source.invalid --clone-feature-set")?;
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("the proxy in ALL_PROXY"), "{refused:?}");
+    assert!(requests.try_recv()?.starts_with("CONNECT source.invalid:80"));
     Ok(())
 }

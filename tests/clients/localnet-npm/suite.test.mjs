@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
+import http from 'node:http';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Localnet, LocalnetError } from 'sundog-localnet';
@@ -100,6 +101,14 @@ for (const [how, end] of [
     await until('the localnet ends', STOPPED_MS, () => (runs(pid) || existsSync(directory) ? undefined : true));
   });
 }
+
+test('requests bypass `fetch` and the global agent, which may use a proxy', async (t) => {
+  const proxied = () => assert.fail('the request may have gone to a proxy');
+  t.mock.method(globalThis, 'fetch', proxied);
+  t.mock.method(http.globalAgent, 'addRequest', proxied);
+  const localnet = await Localnet.start({ validators: 1, instant: true });
+  await localnet.airdrop(ADDRESS, SOL).finally(() => localnet.stop());
+});
 
 test('a start that fails says why, in the words of the program', async () => {
   await assert.rejects(Localnet.start({ flags: ['--stakes', 'much'] }), /did not start[^]*`much` is not an amount of SOL/);

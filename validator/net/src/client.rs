@@ -1,6 +1,6 @@
 //! A small JSON-RPC client: what the command line asks of running nodes.
 
-use crate::resolver::DirectResolver;
+use crate::{proxy, resolver::DirectResolver};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -84,7 +84,8 @@ impl Client {
     /// A client that waits at most `patience` for an answer.
     #[must_use]
     pub fn patient(url: &str, patience: Duration) -> Self {
-        let config = ureq::Agent::config_builder().timeout_global(Some(patience)).http_status_as_error(false).build();
+        let config = ureq::Agent::config_builder().timeout_global(Some(patience)).http_status_as_error(false);
+        let config = config.proxy(proxy::for_url(url)).build();
         let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), DirectResolver::default());
         Self { agent, url: url.to_owned(), wants_ledger_view: true }
     }
@@ -158,7 +159,8 @@ impl Client {
     /// If the node does not answer.
     pub fn page(&self, url: &str) -> Result<(u16, String), CallError> {
         let unreachable = |e: ureq::Error| CallError::unreachable(url, &e);
-        let mut response = self.agent.get(url).call().map_err(unreachable)?;
+        let request = self.agent.get(url).config().proxy(proxy::for_url(url)).build();
+        let mut response = request.call().map_err(unreachable)?;
         let text = response.body_mut().read_to_string().map_err(unreachable)?;
         Ok((response.status().as_u16(), text))
     }

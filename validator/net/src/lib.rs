@@ -31,6 +31,8 @@ pub mod ip_echo;
 pub mod page;
 pub mod places;
 pub mod port_claim;
+#[doc(hidden)]
+pub mod proxy;
 pub mod quic;
 mod resolver;
 pub mod roots;

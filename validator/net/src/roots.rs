@@ -22,6 +22,7 @@ impl Roots {
         let [begin, end] = PATIENCE.map(Some);
         // A peer must not be able to send this node elsewhere.
         let config = ureq::Agent::config_builder().max_redirects(0).timeout_connect(begin).timeout_global(end);
+        let config = config.proxy(crate::proxy::for_url(url));
         Self { agent: config.build().into(), url: format!("{}/roots", url.trim_end_matches('/')) }
     }
 

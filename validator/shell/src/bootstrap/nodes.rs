@@ -93,6 +93,11 @@ impl Nodes {
         Err(FetchError::NoGenesis(why.join("; ")))
     }
 
+    fn request(&self, node: SocketAddr, path: &str) -> Result<ureq::http::Response<ureq::Body>, ureq::Error> {
+        let url = format!("http://{node}{path}");
+        self.agent.get(&url).config().proxy(sundog_net::proxy::for_url(&url)).build().call()
+    }
+
     fn genesis_of(&self, node: SocketAddr, expected: Option<&str>) -> Result<GenesisConfig, Useless> {
         let mut packed = Vec::new();
         let body = self.get(node, "/genesis.tar.bz2")?;
@@ -107,7 +112,7 @@ impl Nodes {
 
     /// The content at an address.
     fn get(&self, node: SocketAddr, path: &str) -> Result<impl Read + use<>, Useless> {
-        let response = self.agent.get(format!("http://{node}{path}")).call()?;
+        let response = self.request(node, path)?;
         match response.status().as_u16() {
             200 => Ok(response.into_body().into_reader()),
             status => Err(Useless::Status(status)),
@@ -116,7 +121,7 @@ impl Nodes {
 
     /// Where a node has its newest archive of a kind. `None` if it has none.
     fn newest(&self, node: SocketAddr, path: &str) -> Option<String> {
-        let response = self.agent.get(format!("http://{node}{path}")).call().ok()?;
+        let response = self.request(node, path).ok()?;
         let to = response.headers().get("location")?.to_str().ok()?;
         Some(format!("/{}", to.trim_start_matches('/')))
     }

@@ -140,6 +140,7 @@ impl Connection {
             .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .max_redirects(0)
+            .proxy(sundog_net::proxy::for_url(&endpoint.target()))
             .tls_config(TlsConfig::builder().root_certs(roots).build());
         Ok(Self { endpoint, agent: config.build().into() })
     }
@@ -252,6 +253,9 @@ impl<'a> Remote<'a> {
             ureq::Error::BodyExceedsLimit(_) => (Recovery::SmallerBatch, "; use another --url"),
             ureq::Error::Io(error) if dropped.contains(&error.kind()) => (Recovery::Retry(None), ""),
             _ if cause.contains("certificate") => (Recovery::Nothing, "; set SSL_CERT_FILE to trust a private CA"),
+            _ if self.agent.config().proxy().is_some() => {
+                (Recovery::Nothing, "; check --url and the proxy in ALL_PROXY, HTTPS_PROXY or HTTP_PROXY")
+            }
             _ => (Recovery::Nothing, "; check --url and the network"),
         };
         let message = format!("the request to {} failed ({cause}){remedy}", self.endpoint);

@@ -250,6 +250,29 @@ fn a_scan_brings_its_accounts_along_and_one_that_the_provider_refuses_is_local()
 }
 
 #[test]
+fn a_refused_scan_is_never_cached_and_other_errors_fail_the_call() {
+    let rig = Rig::new();
+    let (source, _) = rig.start_pinned(&rig.host).expect("a fork");
+    for refusal in [
+        error("200 OK", -32_602, "filter by mint or owner"),
+        error("400 Bad Request", -32_600, "not on the free plan"),
+        error("200 OK", -32_000, "Too many accounts requested"),
+        error("500 Error", -32_603, "use getProgramAccountsV2"),
+    ] {
+        rig.script("getProgramAccounts", refusal);
+        assert_eq!(source.scan(&whole_program()), Ok(Vec::new()));
+    }
+    for (failure, remedy) in
+        [(error("401 No", -32_600, "who?"), "API key"), (error("200 OK", -32_603, "oops"), "limits")]
+    {
+        rig.script("getProgramAccounts", failure);
+        assert!(source.scan(&whole_program()).is_err_and(|why| why.contains(remedy)), "{remedy}");
+    }
+    lock(&rig.cluster).scripted.clear();
+    assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
+}
+
+#[test]
 fn oversized_and_expensive_responses_are_refused_and_never_cached() {
     let rig = Rig::new();
     // Each block repeats one byte 128 Ki times, for 1 GiB in all.

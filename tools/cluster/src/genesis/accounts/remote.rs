@@ -34,8 +34,15 @@ const DELAY_MAX: Duration = Duration::from_secs(120);
 const TRANSIENT_CODES: [i64; 2] = [429, -32_005];
 /// JSON-RPC errors for parameters that the server rejects: Agave's, and QuickNode's for too many addresses.
 const PARAMETER_CODES: [i64; 2] = [-32_602, -32_615];
-/// JSON-RPC errors for a call that the server never serves: an unknown method, and a program that it does not index.
-const METHOD_CODES: [i64; 2] = [-32_601, -32_010];
+/// JSON-RPC errors for a call that the server never serves: one outside the user's plan, an unknown method, and a
+/// program that it does not index.
+const METHOD_CODES: [i64; 3] = [-32_600, METHOD_NOT_FOUND, -32_010];
+const METHOD_NOT_FOUND: i64 = -32_601;
+/// How providers refuse to scan a large program, in lowercase. They document no code for it.
+const LARGE_SCAN_PHRASES: [&str; 2] = ["too many accounts requested", "getprogramaccountsv2"];
+/// How Agave rejects a token scan for a mint or program that it does not have, in lowercase.
+const UNKNOWN_TOKEN_PHRASES: [&str; 4] =
+    ["could not find mint", "not a token mint", "mint could not be unpacked", "unrecognized token program"];
 
 /// How cloning reports to the user and waits.
 pub trait Progress {
@@ -90,13 +97,30 @@ impl Failure {
         self.status.is_none() && self.recovery == Recovery::Nothing
     }
 
-    pub fn rejects_parameters(&self) -> bool {
+    fn rejects_parameters(&self) -> bool {
         self.code.is_some_and(|code| PARAMETER_CODES.contains(&code))
     }
 
-    /// Whether the provider does not offer the call, as many do not for scans.
-    pub fn refuses_method(&self) -> bool {
-        matches!(self.status, Some(403 | 405 | 410)) || self.code.is_some_and(|code| METHOD_CODES.contains(&code))
+    /// Whether a token scan named a mint or program that the cluster does not have.
+    pub fn lacks_token(&self) -> bool {
+        self.rejects_parameters() && mentions(&self.reason, &UNKNOWN_TOKEN_PHRASES)
+    }
+
+    /// Whether the provider does not offer the scan that failed. A wrong API key is not such a refusal.
+    pub fn refuses_scan(&self) -> bool {
+        let Some(status) = self.status.filter(|status| *status != 401) else { return false };
+        matches!(status, 402 | 403 | 405 | 410)
+            || self.code.is_some_and(|code| status == 400 || METHOD_CODES.contains(&code))
+            || self.rejects_parameters()
+            || mentions(&self.reason, &LARGE_SCAN_PHRASES)
+    }
+
+    /// The server's message, or else its HTTP status.
+    pub fn reason(&self) -> String {
+        match self.status {
+            Some(status) if self.reason.is_empty() => format!("HTTP {status}"),
+            _ => self.reason.clone(),
+        }
     }
 
     /// The batch limit to try next, if the provider may have refused `sent` addresses as too many. It is the number
@@ -224,12 +248,16 @@ impl<'a> Remote<'a> {
 
     fn refusal(&self, status: StatusCode, error: &Value, delay: Option<Duration>) -> Failure {
         let is_transient = error["code"].as_i64().is_some_and(|code| TRANSIENT_CODES.contains(&code));
+        let is_large_scan = mentions(error["message"].as_str().unwrap_or_default(), &LARGE_SCAN_PHRASES);
+        let knows_method = error["code"].as_i64().is_some_and(|code| code != METHOD_NOT_FOUND);
         let (recovery, remedy) = match status.as_u16() {
+            _ if is_large_scan => (Recovery::Nothing, "; use another --url"),
             429 | 500..=599 => (Recovery::Retry(delay), ""),
             200 if is_transient => (Recovery::Retry(delay), ""),
             413 => (Recovery::SmallerBatch, "; use another --url"),
             401 | 403 => (Recovery::Nothing, "; check the API key or password in --url"),
             300..=399 => (Recovery::Nothing, "; use the URL that it redirects to"),
+            _ if knows_method => (Recovery::Nothing, "; check the provider's limits, or use another --url"),
             _ => (Recovery::Nothing, "; check that --url is a Solana JSON-RPC endpoint"),
         };
         let detail = match error["message"].as_str() {
@@ -266,6 +294,11 @@ impl<'a> Remote<'a> {
     pub fn quote(&self, text: &str) -> String {
         self.endpoint.redact(text).chars().filter(|c| !c.is_control()).take(MESSAGE_CHARS_MAX).collect()
     }
+}
+
+fn mentions(message: &str, phrases: &[&str]) -> bool {
+    let message = message.to_lowercase();
+    phrases.iter().any(|phrase| message.contains(phrase))
 }
 
 fn request(method: &str, params: &Value) -> String {

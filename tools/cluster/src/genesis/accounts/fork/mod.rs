@@ -6,6 +6,7 @@
 //! that call within 40 seconds, and never delays consensus.
 
 mod cache;
+mod refusals;
 mod source;
 mod survey;
 

@@ -3,6 +3,7 @@
 use super::{
     Deadline,
     cache::{Cache, Key, Line},
+    refusals::Refusals,
     reworded,
 };
 use crate::genesis::accounts::{
@@ -13,10 +14,7 @@ use anyhow::{anyhow, bail, ensure};
 use serde_json::{Map, Value, json};
 use solana_account::Account;
 use solana_address::Address;
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, Once},
-};
+use std::{collections::BTreeMap, sync::Mutex};
 use sundog_net::fork::{Fetched, Forked, Rule, Upstream};
 use sundog_platform::lock;
 use sundog_rpc::fork_source::Scan;
@@ -40,7 +38,7 @@ pub struct Source {
     batch_limit: Mutex<usize>,
     /// Whether each offline address includes the accounts that it owns.
     offline: Mutex<BTreeMap<Address, bool>>,
-    scan_warning: Once,
+    refusals: Mutex<Refusals>,
 }
 
 impl Source {
@@ -50,7 +48,7 @@ impl Source {
             cache: Mutex::new(cache),
             batch_limit: Mutex::new(BATCH_MAX),
             offline: Mutex::new(BTreeMap::new()),
-            scan_warning: Once::new(),
+            refusals: Mutex::new(Refusals::new()),
         }
     }
 
@@ -134,11 +132,10 @@ impl Source {
             Err(why) => match why.downcast_ref::<Failure>() {
                 Some(failure) if failure.recovery == Recovery::SmallerBatch => Err(too_large().to_string()),
                 // The source does not know a mint that was created here.
-                Some(failure) if failure.rejects_parameters() => Ok(Vec::new()),
-                Some(failure) if failure.refuses_method() => {
-                    let warning =
-                        format!("{} refuses a {method} call, so it finds only local accounts", remote.endpoint);
-                    self.scan_warning.call_once(|| tell(warning));
+                Some(failure) if failure.lacks_token() => Ok(Vec::new()),
+                // A refusal says nothing about the accounts, so it is not cached.
+                Some(failure) if failure.refuses_scan() => {
+                    lock(&self.refusals).warning(scan, &failure.reason()).into_iter().for_each(tell);
                     return lock(&self.cache).addresses(key);
                 }
                 _ if is_unreachable(&why) && lock(&self.cache).has(key) => return lock(&self.cache).addresses(key),

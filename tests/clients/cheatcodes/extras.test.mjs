@@ -1,4 +1,4 @@
-// What a recording of Surfpool 1.5.0 cannot show: agreement between nodes, old IDLs, and `getTransactionsForAddress`.
+// What a recording of Surfpool 1.5.0 cannot show: agreement between nodes, old IDLs, and newer methods.
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
@@ -6,7 +6,7 @@ import { SystemProgram, TransactionInstruction } from '@solana/web3.js';
 import { Localnet } from '../../../clients/npm/index.js';
 import { FINALIZED_MS, until } from '../cluster.mjs';
 import { IDL } from './inspection.mjs';
-import { MINT_DATA, SOL, TOKEN, addresses, associated, keypair } from './keys.mjs';
+import { MINT_DATA, SOL, TOKEN, TOKEN_2022, addresses, associated, keypair } from './keys.mjs';
 import { Transcript } from './transcript.mjs';
 
 describe('on three nodes', () => {
@@ -22,6 +22,30 @@ describe('on three nodes', () => {
     [first] = nodes;
   });
   after(() => localnet?.stop());
+
+  test('derived keys read the balance of a confidential account, and of no other account', async () => {
+    const [token, plain, missing] = addresses('confidential', 'not confidential', 'no account');
+    const { value: keys } = await call(first, 'surfnet_deriveConfidentialKeys', Buffer.alloc(64, 7).toString('base64'));
+    const data = Buffer.alloc(465);
+    data[108] = 1; // Initialized.
+    data.write('0205002701', 165, 'hex'); // A token account with extension 5, of 295 bytes.
+    // With a zero handle, the Ristretto base point encrypts 1 under any key. This is the pending balance's high part.
+    data.write('e2f2ae0a6abc4e71a884a961c500515f58e30b6aa582dd8db6a65945e08d2d76', 267, 'hex');
+    await call(first, 'surfnet_setAccount', token, { owner: TOKEN_2022, data: data.toString('hex') });
+    await call(first, 'surfnet_setAccount', plain, { owner: TOKEN_2022, data: data.toString('hex', 0, 165) });
+
+    const { value } = await call(first, 'surfnet_getConfidentialBalance', token, { elgamalSecretKey: keys.elgamalSecretKey });
+    assert.deepEqual(value, { available: null, pending: 65_536, pendingBalanceCreditCounter: 0 });
+    for (const [params, message] of [
+      [[token, keys], /aesKey does not decrypt/],
+      [[token, {}], /at least one of/],
+      [[plain, keys], /no confidential-transfer extension/],
+      [[TOKEN, keys], /not owned by/],
+      [[missing, keys], /not found/],
+    ]) {
+      assert.match((await first.request('surfnet_getConfidentialBalance', params)).error.message, message);
+    }
+  });
 
   test('every node decodes accounts with an IDL of Anchor 0.29', async () => {
     const [owner, counter] = addresses('old program', 'old counter');

@@ -6,6 +6,7 @@
 
 pub(super) mod address_history;
 pub(super) mod clone;
+pub(super) mod confidential;
 mod export;
 pub(crate) mod fork;
 pub(super) mod idls;

@@ -238,6 +238,7 @@ fn anchor_starts_a_link_named_surfpool_which_loads_the_workspace_and_ends_with_a
     // The shell stands in for Anchor, and runs the command line that Anchor does.
     std::os::unix::fs::symlink("/bin/sh", root.join("anchor")).expect("a link");
     let line = "exec surfpool start --port 0 --offline --block-production-mode transaction --log-level none --no-tui \
+        --genesis-hash 5eykt4UsFv8P8NJdTREpY1vzqKqZKvdpKuc147dw2N9d \
         --disable-instruction-profiling --max-profiles 1 --no-studio --legacy-anchor-compatibility \
         --anchor-test-config-path Anchor.toml";
     let mut command = Command::new(program());
@@ -260,6 +261,12 @@ fn anchor_starts_a_link_named_surfpool_which_loads_the_workspace_and_ends_with_a
     };
     assert_eq!(get(address(2))["value"]["executable"], true);
     assert_eq!(get(wallet.pubkey().to_string())["value"]["lamports"], 500_000_000 * SOL);
+    assert_eq!(client.call("getMinimumBalanceForRentExemption", &json!([0])).expect("a response"), 650_240);
+    let hash = |client: Client| client.call("getGenesisHash", &json!([])).expect("a response");
+    assert_eq!(hash(client.clone().as_app()), "5eykt4UsFv8P8NJdTREpY1vzqKqZKvdpKuc147dw2N9d");
+    assert_eq!(hash(client), cluster["genesis_hash"]);
+    let genesis = sundog_storage::files::read_genesis(&root.join(".anchor/sundog/genesis.bin")).expect("a genesis");
+    assert_eq!(genesis.slot_duration(), Duration::from_millis(250));
     child.kill().and_then(|()| child.wait()).expect("it is ours");
     let pids = cluster["nodes"].as_array().expect("nodes").iter().filter_map(|node| node["pid"].as_u64());
     until("its nodes end", || !pids.clone().any(|pid| sundog_platform::kernel::process::is_running(pid as u32)));

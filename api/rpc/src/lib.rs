@@ -36,6 +36,8 @@ pub mod decode;
 mod encoding;
 pub mod error;
 pub mod fork_source;
+#[doc(hidden)]
+pub mod genesis_alias;
 mod idls;
 mod methods;
 pub mod params;

@@ -98,7 +98,8 @@ pub(super) fn get_metrics_port(chain: &dyn Chain, mut params: Params) -> Result<
 /// `getGenesisHash`
 pub(super) fn get_genesis_hash(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    Ok(json!(chain.node().genesis_hash.to_string()))
+    let alias = crate::genesis_alias::of(chain);
+    Ok(json!(alias.as_ref().unwrap_or(&chain.node().genesis_hash).to_string()))
 }
 
 /// `getClusterNodes`

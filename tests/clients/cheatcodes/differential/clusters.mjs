@@ -20,6 +20,8 @@ export function startSurfpool(directory, mode) {
 export async function startSundog(program, mode) {
   const home = mkdtempSync(join(tmpdir(), 'sundog-differential-'));
   const flags = ['--offline', '--no-tui', '--log-level=none', '--port=0', `--slot-time=${SLOT_MS}`, `--block-production-mode=${mode}`];
+  // The stand-in's default is Surfpool 1.7's rent, and the build that it is compared with is 1.5.
+  flags.push('--lamports-per-byte=6960');
   const options = { cwd: home, env: { ...process.env, HOME: home }, stdio: ['ignore', 'ignore', 'inherit'] };
   const child = spawn(program, ['surfpool', 'start', ...flags], options);
   const closed = once(child, 'close');

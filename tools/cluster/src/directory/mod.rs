@@ -14,7 +14,7 @@ use super::{
     supervisor::{control, interrupt::Interrupt},
 };
 use crate::{
-    flags::{chain_settings, ignored, test_validator},
+    flags::{chain_settings, ignored, likeness, test_validator},
     genesis::accounts::{Brought, Progress, SourceFacts, wallet},
 };
 use anyhow::{Context as _, bail};
@@ -153,6 +153,7 @@ pub fn asked(
     let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), progress)?;
     brought.slots_per_epoch = source.slots_per_epoch().filter(|_| args.slots_per_epoch.is_none());
     brought.epoch_warmup = source.warmup && brought.slots_per_epoch.is_some();
+    brought.source = source.clone();
     brought.cheatcodes = args.wants_cheatcodes();
     if !args.accounts.has_mint() {
         brought.fund(wallet);
@@ -240,6 +241,7 @@ fn create(
         None => args.settings.with_reads(args.settings.for_localnet(), brought.cheatcodes),
     };
     chain_settings::store(settings, &mut brought);
+    likeness::apply(args, &plan.features, &mut brought, notify);
     plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
     plan.fit_stakes(args, &brought, notify);
     make_genesis(layout, plan, brought)?;

@@ -34,7 +34,7 @@ pub struct FeatureArgs {
     /// Default: 4.4, or the release of --agave.
     #[arg(long, value_name = "VERSION")]
     pub(crate) rules: Option<Rules>,
-    /// Also use this cluster's slot time and rent.
+    /// Also use this cluster's slot time and rent. To match mainnet's consensus, add --alpenglow.
     #[arg(long, value_enum, value_name = "CLUSTER")]
     like: Option<Like>,
     /// Activate a feature gate at genesis, by name or address. `sundog features` lists them. Can be repeated.
@@ -176,12 +176,24 @@ impl FeatureChoice {
         if self.like.is_some() { MAINNET_SLOT_MS } else { SLOT_MS }
     }
 
+    /// The rent that `--like` asks for.
+    pub(crate) fn lamports_per_byte(&self) -> Option<u64> {
+        self.like.and(Some(MAINNET_LAMPORTS_PER_BYTE))
+    }
+
+    /// A notice if the chain imitates a cluster that runs another consensus protocol.
+    pub(crate) fn consensus_notice(&self) -> Option<&'static str> {
+        let notice = "--like mainnet keeps Tower BFT, but mainnet now runs Alpenglow; to match it, create the chain with \
+            --alpenglow too";
+        (self.like.is_some() && !self.is_alpenglow()).then_some(notice)
+    }
+
     /// The rules and the deactivated gates of a genesis with this slot time. Flags win over a cloned feature set.
     pub fn for_genesis(&self, slot: Duration, brought: &Brought) -> (GenesisRules, BTreeSet<Address>) {
         let mut rules = GenesisRules::new(self.rules);
         rules.activated.extend(addresses(&self.activated));
+        rules.lamports_per_byte = brought.lamports_per_byte.or(self.lamports_per_byte());
         if self.like.is_some() {
-            rules.lamports_per_byte = Some(MAINNET_LAMPORTS_PER_BYTE);
             // The gates would cut a longer slot time that the user asked for.
             rules.activated.extend(slot_time_gates().filter(|(_, time)| slot <= *time).map(|(gate, _)| gate));
         }

@@ -19,8 +19,16 @@ use sundog_runtime::genesis::{ChainSettings, GenesisConfig};
 use sundog_storage::files;
 
 /// Flags that a running localnet cannot change. `control.json` records them.
-const RUN_FLAGS: &[&str] =
-    &["--bind-address", "--faults", "--conditions", "--record", "--fork", "--fork-cache", "--websocket-port"];
+const RUN_FLAGS: &[&str] = &[
+    "--bind-address",
+    "--faults",
+    "--conditions",
+    "--record",
+    "--fork",
+    "--fork-cache",
+    "--websocket-port",
+    "--tpu-quic-port",
+];
 /// The other flags that a stopped localnet can change without a new genesis.
 const RESUME_FLAGS: &[&str] = &["--rpc-port", "--fanout", "--limit-ledger-size", "--limit-blockstore-size", "--forget"];
 /// Flags whose effect cannot be read back from a genesis. `plan.json` records them.
@@ -156,6 +164,7 @@ pub fn by_genesis(
     let faucet = files::read_keypair(&layout.faucet())?.pubkey();
     let mut flags = args.accounts.unmet(genesis, &faucet)?;
     flags.extend(args.settings.unmet(ChainSettings::of(genesis)?));
+    flags.extend(args.likeness.unmet(genesis));
     flags.extend(args.given.changed(GENESIS_FLAGS, &plan.genesis_flags));
     if args.settings.cheatcodes && !genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
         flags.push("--cheatcodes".to_owned());
@@ -296,7 +305,8 @@ mod tests {
             --activate-feature enable_sha512_syscall|--deactivate-feature raise_account_cu_limit|--instant|--cheatcodes|\
             --clock solana|--compute-unit-limit 9|--airdrop KEY|--mint KEY|--faucet-sol 7|--warp-slot 9|--config a.yml|\
             --maybe-clone KEY -ul|--clone-feature-set -ul|--clone KEY -ul|--rpc-port 8899|--bind-address 0.0.0.0|--faults|\
-            --record|--fork localhost|--websocket-port 21400";
+            --record|--fork localhost|--websocket-port 21400|--tpu-quic-port 21500|--lamports-per-byte 5080|\
+            --genesis-hash KEY";
         for line in lines.replace("KEY", SOMEONE).split('|') {
             let (flag, said) = (line.split(' ').next().expect("a flag"), warnings(&running, line));
             assert!(said.contains(&format!("ignored: {flag};")), "{line}: {said}");
@@ -336,7 +346,8 @@ mod tests {
             limit-blockstore-size agave rules like alpenglow activate-feature deactivate-feature rpc-port bpf-program \
             upgradeable-program account account-dir snapshot airdrop airdrop-lamports mint faucet-sol url clock instant \
             cheatcodes compute-unit-limit log-messages-bytes-limit reads confirm-sends \
-            skip-signature-verification pace-confirmations disable-instruction-profiling";
+            skip-signature-verification pace-confirmations disable-instruction-profiling lamports-per-byte \
+            genesis-hash";
         let about_this_command = "dir reset seconds wait no-tui quiet";
         let command = LocalnetArgs::augment_args(Command::new("localnet"));
         for name in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long) {

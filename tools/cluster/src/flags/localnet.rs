@@ -57,6 +57,9 @@ pub struct LocalnetArgs {
     /// WebSocket port of node 0. Default: its JSON-RPC port + 1, where clients look for it.
     #[arg(long, value_name = "PORT", conflicts_with = "agave")]
     pub(crate) websocket_port: Option<u16>,
+    /// The UDP port on which node 0 takes transactions over QUIC, or 0 for a free one. `getClusterNodes` reports it.
+    #[arg(long, value_name = "PORT", conflicts_with = "agave")]
+    pub(crate) tpu_quic_port: Option<u16>,
     /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
     #[arg(long, value_name = "IP", value_parser = notation::host)]
     pub(crate) bind_address: Option<IpAddr>,
@@ -130,6 +133,8 @@ pub struct LocalnetArgs {
     pub(crate) settings: chain_settings::SettingsArgs,
     #[command(flatten)]
     pub(crate) fork: accounts::ForkArgs,
+    #[command(flatten)]
+    pub(crate) likeness: super::likeness::LikenessArgs,
     #[arg(skip = is_called_as_test_validator())]
     pub(crate) as_test_validator: bool,
     #[command(flatten)]

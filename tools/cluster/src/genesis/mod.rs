@@ -256,6 +256,7 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     let existing = || files::read_genesis(&args.out).ok().filter(|_| !args.force).map(|genesis| Rules::of(&genesis));
     let features = args.features.choice(args.features.rules.or_else(existing).unwrap_or_default(), None)?;
     args.features.without_effect(features.rules).for_each(tell);
+    features.consensus_notice().into_iter().for_each(tell);
     let slot = Duration::from_millis(args.slot_ms.unwrap_or(features.default_slot_ms()));
     let hashes_per_tick = match args.hashes_per_tick {
         Some(0) => None,

@@ -44,6 +44,8 @@ pub struct Ports {
     rpc: u16,
     /// Port of node 0's WebSocket, if it is not the one above.
     pub websocket: Option<u16>,
+    /// Port of node 0's TPU over QUIC, if one was chosen; 0 for any.
+    pub tpu_quic: Option<u16>,
     /// Where the search for free ports begins.
     start: u16,
     /// The claims of nodes whose ports are not all given by convention.
@@ -59,7 +61,7 @@ impl Ports {
         let path = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
         let mix = |mixed: u16, byte: &u8| mixed.wrapping_mul(257).wrapping_add(u16::from(*byte)).rotate_left(3);
         let start = path.as_os_str().as_encoded_bytes().iter().fold(0, mix);
-        Self { rpc, websocket: None, start, claims: BTreeMap::new(), ranges: BTreeMap::new() }
+        Self { rpc, websocket: None, tpu_quic: None, start, claims: BTreeMap::new(), ranges: BTreeMap::new() }
     }
 
     /// A node's ports, with the flags that set them. By convention node i serves JSON-RPC on 8899 + 10 i and gossips on
@@ -73,7 +75,15 @@ impl Ports {
         };
         let mut ports = Vec::with_capacity(BETWEEN_NODES.len() + TO_CLIENTS.len());
         for (place, flag) in (0..).zip(BETWEEN_NODES) {
-            let port = if self.rpc == RPC_PORT { above(GOSSIP_PORT, place)? } else { self.claimed(node, place)? };
+            let usual = if self.rpc == RPC_PORT { Some(above(GOSSIP_PORT, place)?) } else { None };
+            let wanted = match self.tpu_quic {
+                Some(chosen) if (node, flag) == (0, "--tpu-quic-port") => Some(chosen),
+                chosen => usual.filter(|usual| chosen != Some(*usual)),
+            };
+            let port = match wanted {
+                None | Some(0) => self.claimed(node, place)?,
+                Some(port) => port,
+            };
             ports.push((flag, port));
         }
         for (place, (flag, by)) in (ports.len() as u16..).zip(TO_CLIENTS) {
@@ -166,6 +176,14 @@ mod tests {
         assert_eq!(numbers(&mut ports, 0)[8..], [9_000, 9_010, 9_003, 9_004]);
         let second = numbers(&mut ports, 1);
         assert!(!second.contains(&9_010) && second.contains(&9_011), "{second:?}");
+    }
+
+    #[test]
+    fn a_chosen_tpu_port_displaces_the_port_that_would_have_had_its_number() {
+        let with = |port| numbers(&mut Ports { tpu_quic: Some(port), ..ports_of(RPC_PORT) }, 0);
+        let chosen = with(8_004);
+        assert!(chosen[3] == 8_004 && chosen[4] != 8_004, "{chosen:?}");
+        assert!(![0, 8_003].contains(&with(0)[3]));
     }
 
     fn numbers(ports: &mut Ports, node: usize) -> Vec<u16> {

@@ -45,6 +45,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let run = RunSettings::read(args, layout)?;
     let has_faults = run.faults || is_live || run.conditions.is_some();
     let (mut ports, mut conditions) = choose_ports(args, &run, layout)?;
+    ports.tpu_quic = args.tpu_quic_port;
     args.without_effect.lines().for_each(|line| tell(called.reworded(&line)));
     args.given.unused_url().into_iter().for_each(tell);
     // Wrong arguments are reported before anything is changed.

@@ -21,6 +21,8 @@ use sundog_runtime::{
 };
 use sundog_terminal::invocation::meant;
 
+/// Surfpool's default slot, in milliseconds.
+const SLOT_MS: u64 = 250;
 /// Our shortest slot, in milliseconds.
 const SLOT_MS_MIN: u64 = 20;
 /// The keypair that Surfpool funds unless it is given others.
@@ -35,10 +37,13 @@ pub struct Start {
     /// WebSocket port of node 0. Default: --port + 1.
     #[arg(long, short)]
     ws_port: Option<u16>,
+    /// The UDP port on which node 0 takes transactions over QUIC, or 0 for a free one.
+    #[arg(long, value_name = "PORT")]
+    tpu_quic_port: Option<u16>,
     /// The address to listen on.
     #[arg(long, short = 'o', env = "SURFPOOL_NETWORK_HOST")]
     host: Option<String>,
-    /// Slot duration, in milliseconds. Default: 400.
+    /// Slot duration, in milliseconds. Default: 250.
     #[arg(long, short = 't', value_name = "MS")]
     slot_time: Option<u64>,
     /// When a transaction is confirmed: at the end of the slot with `clock` (the default), or at once with `transaction`.
@@ -61,6 +66,12 @@ pub struct Start {
     /// A public cluster to fork instead.
     #[arg(long, short, value_parser = ["mainnet", "devnet", "testnet"], conflicts_with = "rpc_url")]
     network: Option<String>,
+    /// What `getGenesisHash` returns. Default: the forked cluster's hash, or a new one offline.
+    #[arg(long, value_name = "HASH")]
+    genesis_hash: Option<String>,
+    /// The rent-exempt minimum for each byte. Default: the forked cluster's, or 5,080. Surfpool 1.5 has 6,960.
+    #[arg(long, value_name = "LAMPORTS")]
+    lamports_per_byte: Option<u64>,
     /// Fund this address. Can be repeated.
     #[arg(long, short, value_name = "ADDRESS")]
     airdrop: Vec<String>,
@@ -167,7 +178,10 @@ impl Start {
         flags.push(format!("--rpc-port={}", self.port));
         flags.extend(self.ws_port.map(|port| format!("--websocket-port={port}")));
         flags.extend(self.host.iter().filter(|host| !host.is_empty()).map(|host| format!("--bind-address={host}")));
-        flags.extend(self.slot_time.map(|ms| format!("--slot-ms={}", ms.max(SLOT_MS_MIN))));
+        flags.extend(self.tpu_quic_port.map(|port| format!("--tpu-quic-port={port}")));
+        flags.push(format!("--slot-ms={}", self.slot_time.unwrap_or(SLOT_MS).max(SLOT_MS_MIN)));
+        flags.extend(self.genesis_hash.iter().map(|hash| format!("--genesis-hash={hash}")));
+        flags.extend(self.lamports_per_byte.map(|lamports| format!("--lamports-per-byte={lamports}")));
         let log_bytes = self.log_bytes_limit.map(|bytes| if bytes == 0 { u64::MAX } else { bytes });
         flags.extend(log_bytes.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));
         let switches = [

@@ -24,6 +24,7 @@ fn translated(root: &Path, line: &str) -> Result<(String, String), String> {
     let short = |text: String| text.replace(&format!("{}/", root.display()), "").replace("--upgradeable-program", "P");
     let flags = line.flags.join(" ").replace("--reset --cheatcodes --instant --confirm-sends --faults --dir=net ", "");
     let flags = flags.replace(" --slots-per-epoch=432000", "").replace(" --pace-confirmations", "");
+    let flags = flags.replace(" --slot-ms=250", "");
     Ok((short(flags.replace("--rpc-port=8899", "").trim().to_owned()), short(line.notices.join("\n"))))
 }
 
@@ -51,6 +52,10 @@ fn flags_with_a_counterpart_act() {
         (
             "-u http://127.0.0.1:1 -p 9000 -w 9100",
             "--rpc-port=9000 --websocket-port=9100 --fork=http://127.0.0.1:1".into(),
+        ),
+        (
+            &format!("--offline --tpu-quic-port 8004 --genesis-hash {WALLET}"),
+            format!("--tpu-quic-port=8004 --genesis-hash={WALLET}"),
         ),
         ("--network mainnet --daemon", "--wait --fork=mainnet-beta".to_owned()),
         ("--offline --log-bytes-limit 0", format!("--log-messages-bytes-limit={}", u64::MAX)),

@@ -12,12 +12,12 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use std::{
     cell::RefCell,
     collections::BTreeMap,
-    path::Path,
     sync::{Arc, Mutex},
 };
 use sundog_net::fork::{Rule, Upstream as _};
 use sundog_platform::lock;
 use sundog_rpc::fork_source::{Scan, Selection};
+use sundog_runtime::genesis::GenesisConfig;
 
 const SLOT: u64 = 400_000_000;
 const PROGRAM: Address = address(200);
@@ -97,6 +97,11 @@ impl Rig {
 
     fn script(&self, method: &'static str, response: Response) {
         lock(&self.cluster).scripted.insert(method, response);
+    }
+
+    fn set_rent(&self, rate: u64, years: f64) {
+        let sysvar = Account::new_data(1, &(rate, years, 50_u8), &solana_sdk_ids::sysvar::ID).expect("it encodes");
+        self.script("getAccountInfo", ("200 OK", json!({"result": {"value": encoded(&sysvar)}})));
     }
 
     fn start_with(&self, line: &[&str]) -> Result<(Source, SourceFacts), String> {
@@ -293,21 +298,28 @@ fn oversized_and_expensive_responses_are_refused_and_never_cached() {
     assert_eq!(rig.notices.take(), [""; 0]);
 }
 
-/// The first slot and its epoch in the genesis of a new fork.
-fn genesis_position(rig: &Rig, flags: &[&str], directory: &Path) -> (u64, u64) {
-    let line = [&["--fork", &rig.host, "--reset", "--instant"], flags].concat();
-    let (args, layout) = (parsed(&line).expect("valid flags"), Layout::new(directory));
+/// The genesis of a new fork.
+fn new_genesis(rig: &Rig, flags: &[&str], as_surfpool: bool) -> GenesisConfig {
+    let line = [&["--fork", &rig.host, "--reset", "--instant", "--validators=1"], flags].concat();
+    let (mut args, layout) = (parsed(&line).expect("valid flags"), Layout::new(rig.directory.path()));
+    args.likeness.as_surfpool = as_surfpool;
     let (_, start) = rig.start_with(&line).expect("a fork");
     let (_, brought) = directory::asked(&args, &layout, &start, &Console::default()).expect("valid flags");
-    directory::prepare(&args, &layout, brought, &|_| ()).expect("a genesis");
-    let genesis = sundog_storage::files::read_genesis(&layout.genesis()).expect("a genesis");
+    directory::prepare(&args, &layout, brought, &|line| rig.notices.borrow_mut().push(line.to_owned()))
+        .expect("a genesis");
+    sundog_storage::files::read_genesis(&layout.genesis()).expect("a genesis")
+}
+
+/// The first slot and its epoch in the genesis of a new fork.
+fn genesis_position(rig: &Rig, flags: &[&str]) -> (u64, u64) {
+    let genesis = new_genesis(rig, flags, false);
     (genesis.first_slot, genesis.epoch_schedule.get_epoch(genesis.first_slot))
 }
 
 #[test]
 fn a_fork_starts_at_its_sources_slot_and_epoch_unless_flags_or_absurd_values_prevent_it() {
     let rig = Rig::new();
-    let position = |flags: &[&str]| genesis_position(&rig, flags, rig.directory.path());
+    let position = |flags: &[&str]| genesis_position(&rig, flags);
     assert_eq!([position(&[]), position(&["--warp-slot"])], [(SLOT, 925); 2]);
     assert_eq!(position(&["--warp-slot", "64", "--slots-per-epoch", "32"]), (64, 2));
     rig.script("getEpochSchedule", ("200 OK", json!({"result": {"slotsPerEpoch": 432_000, "warmup": true}})));
@@ -316,6 +328,61 @@ fn a_fork_starts_at_its_sources_slot_and_epoch_unless_flags_or_absurd_values_pre
     let rig = Rig::new();
     lock(&rig.cluster).slot = u64::MAX;
     rig.script("getEpochSchedule", ("200 OK", json!({"result": {"slotsPerEpoch": 0}})));
-    assert_eq!(genesis_position(&rig, &[], rig.directory.path()), (0, 0));
+    assert_eq!(genesis_position(&rig, &[]), (0, 0));
     assert!(rig.notices.take().concat().contains("starts at slot 0"));
+}
+
+#[test]
+fn a_fork_has_its_sources_rent_unless_a_flag_or_an_absurd_value_prevents_it() {
+    let minimum = |rig: &Rig, flags: &[&str]| new_genesis(rig, flags, false).rent.minimum_balance(0);
+    let rig = Rig::new();
+    for (rate, years) in [(0, 1.0), (u64::MAX, 2.0), (5_080, f64::NAN)] {
+        rig.set_rent(rate, years);
+        assert_eq!(minimum(&rig, &[]), 890_880);
+        assert!(rig.notices.take().concat().contains("rent is unknown"));
+    }
+    rig.set_rent(1_000, 2.0);
+    assert_eq!(minimum(&rig, &[]), 256_000);
+    assert_eq!(rig.notices.take(), [""; 0]);
+    assert_eq!(minimum(&rig, &["--like=mainnet"]), 650_240);
+    assert_eq!(minimum(&rig, &["--like=mainnet", "--lamports-per-byte=10"]), 1_280);
+}
+
+#[test]
+fn a_pinned_cache_without_a_rent_learns_it_once_and_keeps_its_slot() {
+    let rig = Rig::new();
+    let released = json!({"source": {"genesisHash": address(0).to_string(), "slot": 7, "warmup": false}});
+    std::fs::write(rig.directory.path().join("pinned.jsonl"), format!("{released}\n")).expect("a file");
+    let start = |host| rig.start_pinned(host).map(|(_, start)| (start.first_slot(), start.lamports_per_byte()));
+    assert_eq!(start(UNREACHABLE), Ok((Some(7), None)));
+    for (rate, host) in [(5_080, rig.host.as_str()), (696, &rig.host), (696, UNREACHABLE)] {
+        rig.set_rent(rate, 1.0);
+        assert_eq!(start(host), Ok((Some(7), Some(5_080))));
+    }
+}
+
+#[test]
+fn a_fork_reports_its_sources_genesis_hash_only_as_surfpool_and_a_flag_overrides_it() {
+    let rig = Rig::new();
+    lock(&rig.cluster).genesis = 5;
+    let alias = |flags: &[&str], as_surfpool| {
+        let mut genesis = new_genesis(&rig, flags, as_surfpool);
+        genesis.accounts.remove(&sundog_rpc::genesis_alias::ADDRESS).map(|account| account.data)
+    };
+    assert_eq!([alias(&[], false), alias(&[], true)], [None, Some(vec![5; 32])]);
+    assert_eq!(alias(&["--genesis-hash", &address(6).to_string()], true), Some(vec![6; 32]));
+}
+
+#[test]
+fn a_chain_that_imitates_an_alpenglow_cluster_keeps_tower_bft_and_names_the_flag() {
+    let rig = Rig::new();
+    let notices = |flags: &[&str]| {
+        assert_eq!(new_genesis(&rig, flags, false).is_alpenglow(), flags.contains(&"--alpenglow"));
+        rig.notices.take().concat().matches("--alpenglow").count()
+    };
+    let lines: [&[&str]; 3] = [&[], &["--like=mainnet"], &["--like=mainnet", "--alpenglow"]];
+    for (certificate, expected) in [(Value::Null, [0, 1, 0]), (json!({"block": {}, "signature": {}}), [1, 1, 0])] {
+        rig.script("getAgGenesisCert", ("200 OK", json!({ "result": certificate })));
+        assert_eq!(lines.map(notices), expected);
+    }
 }

@@ -40,6 +40,7 @@ impl Remembered {
         let values = [
             ("--rpc-port", (args.rpc_port != RPC_PORT).then(|| args.rpc_port.to_string())),
             ("--websocket-port", args.websocket_port.map(|port| port.to_string())),
+            ("--tpu-quic-port", args.tpu_quic_port.map(|port| port.to_string())),
             ("--bind-address", args.bind_address.map(|address| address.to_string())),
             ("--record", args.record.map(|mib| mib.to_string())),
         ];

@@ -39,7 +39,8 @@ fn args(line: &str) -> LocalnetArgs {
 
 const KEPT: [&str; 5] =
     ["--fork http://127.0.0.1:9", "--conditions outage", "--faults", "--fanout 2", "--limit-ledger-size 9"];
-const NAMED: [&str; 4] = ["--rpc-port 21300", "--websocket-port 21400", "--bind-address 0.0.0.0", "--record 9"];
+const NAMED: [&str; 5] =
+    ["--rpc-port 21300", "--websocket-port 21400", "--tpu-quic-port 21500", "--bind-address 0.0.0.0", "--record 9"];
 
 #[test]
 fn every_start_flag_is_classified_for_a_resume() {
@@ -48,7 +49,7 @@ fn every_start_flag_is_classified_for_a_resume() {
         airdrop airdrop-lamports mint faucet-sol config url clone maybe-clone clone-upgradeable-program clone-with-data \
         deep-clone-address-lookup-table clone-feature-set warp-slot clock instant cheatcodes compute-unit-limit \
         log-messages-bytes-limit reads confirm-sends skip-signature-verification pace-confirmations \
-        disable-instruction-profiling";
+        disable-instruction-profiling lamports-per-byte genesis-hash";
     let in_plan = "agave";
     let about_this_command = "dir reset forget seconds wait awaited no-tui quiet";
     let refused = "rotor";

@@ -108,6 +108,10 @@ pub struct Brought {
     pub epoch_warmup: bool,
     /// Whether the faucet may cheat.
     pub cheatcodes: bool,
+    /// What a forked cluster said about itself.
+    pub(crate) source: SourceFacts,
+    /// The rent, if it is not the default.
+    pub(crate) lamports_per_byte: Option<u64>,
 }
 
 impl AccountArgs {

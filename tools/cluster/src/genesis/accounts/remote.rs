@@ -226,6 +226,11 @@ impl<'a> Remote<'a> {
         }
     }
 
+    /// Calls a method whose result is not worth a retry.
+    pub fn call_once(&self, method: &str, params: &Value) -> Result<Value, Failure> {
+        self.attempt(&request(method, params))
+    }
+
     fn attempt(&self, body: &str) -> Result<Value, Failure> {
         let mut request = self.agent.post(self.endpoint.target()).content_type("application/json");
         if let Some(credentials) = self.endpoint.credentials() {

@@ -277,10 +277,13 @@ impl Cache {
     /// Records the source, and accepts new entries from now on.
     pub fn start_writing(&mut self, live: SourceFacts) -> anyhow::Result<()> {
         self.open_to_append().with_context(|| self.unusable())?;
-        let is_recorded = self.is_pinned && self.source.as_ref().is_some_and(|known| known.genesis_hash.is_some());
-        if !is_recorded && live != SourceFacts::default() && self.source.as_ref() != Some(&live) {
-            self.append(&Line::Source { source: live.clone() }).with_context(|| self.unusable())?;
-            self.source = Some(live);
+        let source = match self.source.clone() {
+            Some(pinned) if self.is_pinned && pinned.genesis_hash.is_some() => pinned.completed_by(&live),
+            _ => live,
+        };
+        if source != SourceFacts::default() && self.source.as_ref() != Some(&source) {
+            self.append(&Line::Source { source: source.clone() }).with_context(|| self.unusable())?;
+            self.source = Some(source);
         }
         self.is_writable = true;
         Ok(())

@@ -97,6 +97,7 @@ impl Fork {
             cache.discard();
         }
         let recorded = cache.source();
+        let live = live.completed_by(&recorded);
         let takes_recorded = recorded.first_slot().is_some() && (cache.is_pinned() || live.first_slot().is_none());
         if let Some(why) = failure.filter(|_| live.first_slot().is_none() && !takes_recorded) {
             notify(&format!("the source's slot is unknown, so a new fork starts at slot 0: {}", reworded(&why)));
@@ -104,7 +105,7 @@ impl Fork {
         live.clock_notice().inspect(|line| notify(line));
         // A source that does not name its cluster must not add to the cache of a known one.
         let verified = (live.genesis_hash.is_some() || recorded.genesis_hash.is_none()).then(|| live.clone());
-        let start = if takes_recorded { recorded } else { live };
+        let start = if takes_recorded { recorded.completed_by(&live) } else { live };
         Ok(Self { connection: Some(connection), cache, start, verified })
     }
 

@@ -1,6 +1,7 @@
 //! Which cluster a fork's source is, and where it stands.
 
 use super::{Deadline, source::is_unreachable};
+use crate::flags::likeness::LAMPORTS_PER_BYTE;
 use crate::genesis::{
     accounts::{
         download::decode_remote,
@@ -9,7 +10,7 @@ use crate::genesis::{
     epoch_slots,
 };
 use anyhow::anyhow;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
@@ -30,6 +31,9 @@ pub struct SourceFacts {
     /// Whether its first epochs were shorter, as on testnet. That shifts the number of every later epoch.
     pub warmup: bool,
     unix_timestamp: Option<i64>,
+    lamports_per_byte: Option<u64>,
+    /// Whether it is known to run Alpenglow.
+    pub alpenglow: bool,
 }
 
 impl SourceFacts {
@@ -41,6 +45,22 @@ impl SourceFacts {
     /// The length of the source's epochs, if a localnet can have it.
     pub fn slots_per_epoch(&self) -> Option<u64> {
         epoch_slots(&self.slots_per_epoch?.to_string()).ok()
+    }
+
+    /// The source's rent, if a localnet can have it.
+    pub fn lamports_per_byte(&self) -> Option<u64> {
+        self.lamports_per_byte.filter(|lamports| LAMPORTS_PER_BYTE.contains(lamports))
+    }
+
+    pub fn genesis_hash(&self) -> Option<Hash> {
+        self.genesis_hash.as_ref()?.parse().ok()
+    }
+
+    /// Fills gaps from another survey of the same cluster. Older caches record neither rent nor consensus.
+    pub(super) fn completed_by(mut self, other: &Self) -> Self {
+        self.lamports_per_byte = self.lamports_per_byte().or(other.lamports_per_byte());
+        self.alpenglow |= other.alpenglow;
+        self
     }
 
     /// A warning if the source's accounts can hold times that this machine has not reached.
@@ -74,10 +94,12 @@ pub fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
     // Accounts come from `confirmed`, so they can name any slot up to this one.
     let slot = call("getSlot", json!([{"commitment": "confirmed"}])).as_u64();
     let config = json!({"encoding": "base64", "commitment": "confirmed"});
-    let clock =
-        call("getAccountInfo", json!([sysvar::clock::ID.to_string(), config])).get_mut("value").map(Value::take);
-    let clock = clock.and_then(|value| decode_remote(value).ok()).filter(|account| account.owner == sysvar::ID);
-    let clock: Option<Clock> = clock.and_then(|account| bincode::deserialize(&account.data).ok());
+    let clock: Option<Clock> = decode_sysvar(call("getAccountInfo", json!([sysvar::clock::ID.to_string(), config])));
+    let rent: Option<(u64, f64)> = decode_sysvar(call("getAccountInfo", json!([sysvar::rent::ID.to_string(), config])));
+    // A cluster with Tower BFT returns null or lacks the method, and neither is a failure.
+    let certificate = || remote.call_once("getAgGenesisCert", &json!([]));
+    let alpenglow = slot.is_some() && certificate().is_ok_and(|found| found.get("signature").is_some());
+
     let facts = SourceFacts {
         genesis_hash: hash.as_str().filter(|text| text.parse::<Hash>().is_ok()).map(str::to_owned),
         // After time travel, a source's Clock can be ahead of its ledger.
@@ -85,8 +107,16 @@ pub fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
         slots_per_epoch: schedule["slotsPerEpoch"].as_u64(),
         warmup: schedule["warmup"] == true,
         unix_timestamp: clock.map(|clock| clock.unix_timestamp),
+        lamports_per_byte: rent.map(|(rate, exemption_years)| (rate as f64 * exemption_years).round() as u64),
+        alpenglow,
     };
     let no_slot = || facts.first_slot().is_none().then(|| anyhow!("{} returned no valid slot", remote.endpoint));
     let failure = failure.or_else(no_slot);
     (facts, failure)
+}
+
+/// The sysvar in the result of `getAccountInfo`.
+fn decode_sysvar<T: DeserializeOwned>(mut result: Value) -> Option<T> {
+    let account = decode_remote(result.get_mut("value")?.take()).ok().filter(|account| account.owner == sysvar::ID)?;
+    bincode::deserialize(&account.data).ok()
 }

@@ -14,7 +14,7 @@ use super::{
     supervisor::{control, interrupt::Interrupt},
 };
 use crate::{
-    flags::{chain_settings, ignored, likeness, test_validator},
+    flags::{chain_settings, ignored, inflation, likeness, test_validator},
     genesis::accounts::{Brought, Progress, SourceFacts, wallet},
 };
 use anyhow::{Context as _, bail};
@@ -241,6 +241,7 @@ fn create(
         None => args.settings.with_reads(args.settings.for_localnet(), brought.cheatcodes),
     };
     chain_settings::store(settings, &mut brought);
+    brought.inflation = inflation::custom_rates(args, notify);
     likeness::apply(args, &plan.features, &mut brought, notify);
     plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
     plan.fit_stakes(args, &brought, notify);

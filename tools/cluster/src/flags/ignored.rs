@@ -164,6 +164,7 @@ pub fn by_genesis(
     let faucet = files::read_keypair(&layout.faucet())?.pubkey();
     let mut flags = args.accounts.unmet(genesis, &faucet)?;
     flags.extend(args.settings.unmet(ChainSettings::of(genesis)?));
+    flags.extend(super::inflation::unmet(args, plan.inflation, &genesis.inflation));
     flags.extend(args.likeness.unmet(genesis));
     flags.extend(args.given.changed(GENESIS_FLAGS, &plan.genesis_flags));
     if args.settings.cheatcodes && !genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
@@ -306,7 +307,7 @@ mod tests {
             --clock solana|--compute-unit-limit 9|--airdrop KEY|--mint KEY|--faucet-sol 7|--warp-slot 9|--config a.yml|\
             --maybe-clone KEY -ul|--clone-feature-set -ul|--clone KEY -ul|--rpc-port 8899|--bind-address 0.0.0.0|--faults|\
             --record|--fork localhost|--websocket-port 21400|--tpu-quic-port 21500|--lamports-per-byte 5080|\
-            --genesis-hash KEY";
+            --genesis-hash KEY|--inflation-fixed 0.1";
         for line in lines.replace("KEY", SOMEONE).split('|') {
             let (flag, said) = (line.split(' ').next().expect("a flag"), warnings(&running, line));
             assert!(said.contains(&format!("ignored: {flag};")), "{line}: {said}");
@@ -347,7 +348,7 @@ mod tests {
             upgradeable-program account account-dir snapshot airdrop airdrop-lamports mint faucet-sol url clock instant \
             cheatcodes compute-unit-limit log-messages-bytes-limit reads confirm-sends \
             skip-signature-verification pace-confirmations disable-instruction-profiling lamports-per-byte \
-            genesis-hash";
+            genesis-hash inflation-fixed";
         let about_this_command = "dir reset seconds wait no-tui quiet";
         let command = LocalnetArgs::augment_args(Command::new("localnet"));
         for name in command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(clap::Arg::get_long) {

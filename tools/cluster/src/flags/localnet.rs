@@ -76,9 +76,14 @@ pub struct LocalnetArgs {
     /// without a new root, or 128 slots if epochs are shorter. Default: 8,192.
     #[arg(long, value_parser = crate::genesis::epoch_slots)]
     pub(crate) slots_per_epoch: Option<u64>,
-    /// Inflation, paid to stakers and validators at the end of each epoch. Default: none.
+    /// Inflation, paid to stakers and validators at the end of each epoch. Default: none, or Agave's 8% under the
+    /// name `solana-test-validator`.
     #[arg(long, value_enum)]
     pub(crate) inflation: Option<crate::genesis::InflationKind>,
+    /// A constant yearly inflation rate instead, such as 0.08 for 8%.
+    #[arg(long, value_name = "RATE", value_parser = super::inflation::rate)]
+    #[arg(allow_negative_numbers = true, overrides_with = "inflation_fixed")]
+    pub(crate) inflation_fixed: Option<f64>,
     /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) fanout: Option<u16>,

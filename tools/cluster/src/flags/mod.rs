@@ -3,6 +3,7 @@
 pub(crate) mod chain_settings;
 pub(crate) mod feature_choice;
 pub(crate) mod ignored;
+pub(crate) mod inflation;
 pub(crate) mod likeness;
 pub(crate) mod localnet;
 pub(crate) mod no_op;

@@ -43,7 +43,6 @@ const FLAGS: &[Flag] = &[
     },
     flag("gossip-host", (1, 1), "localnet nodes discover each other automatically"),
     flag("gossip-port", (1, 1), PORTS),
-    flag("inflation-fixed", (1, 1), "use --inflation to set staking rewards: none, pico or full"),
     flag("log", (0, 0), "each node has its own log; `sundog localnet logs 0` prints it"),
     flag("rpc-bigtable-app-profile-id", (1, 1), BIGTABLE),
     flag("rpc-bigtable-instance", (1, 1), BIGTABLE),

@@ -95,7 +95,7 @@ pub enum InflationKind {
 }
 
 impl InflationKind {
-    fn rates(self) -> Inflation {
+    pub(crate) fn rates(self) -> Inflation {
         match self {
             Self::None => Inflation::default(),
             Self::Pico => Inflation::PICO,
@@ -227,7 +227,7 @@ impl GenesisPlan {
         genesis.slots_per_epoch = self.slots_per_epoch;
         genesis.leaders_ahead = Some(leaders_ahead(self.slots_per_epoch, self.slot));
         genesis.hashes_per_tick = self.hashes_per_tick;
-        genesis.inflation = self.inflation.rates();
+        genesis.inflation = self.brought.inflation.clone().unwrap_or_else(|| self.inflation.rates());
         genesis.brought.clone_from(&self.brought.accounts);
         if self.brought.cheatcodes {
             genesis.brought.extend(sundog_cheats::genesis_accounts(&self.faucet));

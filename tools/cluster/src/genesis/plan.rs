@@ -6,6 +6,7 @@ use crate::{
         chain_settings,
         feature_choice::FeatureChoice,
         ignored::Flags,
+        inflation,
         remembered::{KeptFlag, Remembered},
         test_validator,
     },
@@ -121,7 +122,10 @@ impl Plan {
             stake_scale,
             slot_ms: slot_ms.unwrap_or_else(|| kept.map_or(features.default_slot_ms(), |kept| kept.slot_ms)),
             slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
-            inflation: args.inflation.or_else(|| kept.map(|kept| kept.inflation)).unwrap_or_default(),
+            inflation: args
+                .inflation
+                .or_else(|| kept.map(|kept| kept.inflation))
+                .unwrap_or(inflation::default_kind(args)),
             features,
             fanout: args.fanout.or_else(|| kept?.fanout).filter(|_| args.keeps(KeptFlag::Fanout)),
             limit_ledger_size: data_shreds

@@ -101,6 +101,32 @@ fn the_test_validator_has_a_million_sol_of_stake() -> anyhow::Result<()> {
 }
 
 #[test]
+fn the_test_validator_has_agaves_inflation_unless_a_flag_or_its_ledger_has_another() -> anyhow::Result<()> {
+    let mut project = Project::with_fixtures(&[]);
+    project.start(&[])?;
+    project.as_test_validator = true;
+    for (line, rates, notice) in [
+        ("", [0.0, 0.0, 0.0], ""),
+        ("--inflation-fixed 0.5", [0.0, 0.0, 0.0], "ignored: --inflation-fixed;"),
+        ("--reset", [0.08, 0.015, 0.05], ""),
+        ("", [0.08, 0.015, 0.05], ""),
+        ("--reset --inflation-fixed 0.5", [0.5, 0.5, 0.0], ""),
+        ("--inflation-fixed 0.50", [0.5, 0.5, 0.0], ""),
+        ("--inflation none", [0.5, 0.5, 0.0], "ignored: --inflation;"),
+        ("--reset --inflation none --inflation-fixed 1", [0.0, 0.0, 0.0], "has no effect with --inflation"),
+    ] {
+        project.start(&Vec::from_iter(line.split_whitespace()))?;
+        let (inflation, said) = (project.genesis().inflation, project.notices.take());
+        assert_eq!([inflation.initial, inflation.terminal, inflation.foundation], rates, "{line}");
+        assert!(said.contains(notice) && said.is_empty() == notice.is_empty(), "{line}: {said}");
+    }
+    for rate in ["-1", "NaN", "inf", "8%", "1001"] {
+        assert!(parsed(&["--inflation-fixed", rate]).is_err_and(|why| why.contains("such as 0.08")), "{rate}");
+    }
+    Ok(())
+}
+
+#[test]
 fn a_lookup_table_from_a_file_is_backdated_and_recognised_on_the_next_start() -> anyhow::Result<()> {
     let project = Project::with_fixtures(&[(address(1), table(&[address(2)], 399_000_000, 0))]);
     project.start(&[])?;

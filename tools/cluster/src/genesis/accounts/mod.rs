@@ -34,7 +34,7 @@ use std::{
 };
 use sundog_runtime::{
     Rules,
-    genesis::{GenesisConfig, deployed_in_slot_zero},
+    genesis::{GenesisConfig, Inflation, deployed_in_slot_zero},
     rules::{Support, slot_time_gates},
 };
 use sundog_terminal::{invocation::meant, tell};
@@ -112,6 +112,8 @@ pub struct Brought {
     pub(crate) source: SourceFacts,
     /// The rent, if it is not the default.
     pub(crate) lamports_per_byte: Option<u64>,
+    /// Inflation rates that replace those of the plan.
+    pub(crate) inflation: Option<Inflation>,
 }
 
 impl AccountArgs {

@@ -1,6 +1,7 @@
-//! Warns about chain state that would otherwise surprise the user of a running localnet: delegations that will halt it,
-//! and a Clock sysvar in the past.
+//! Warns about chain state that would otherwise surprise the user of a running localnet: delegations that will halt it
+//! or take several epochs, and a Clock sysvar in the past.
 
+use super::slow_stake::SlowStake;
 use crate::{
     Cluster,
     genesis::{LAMPORTS_PER_SOL, accounts, outside_stake},
@@ -32,12 +33,20 @@ pub struct Advisories {
     turn: usize,
     last_slot: Option<u64>,
     stake_warned: bool,
+    slow_stake: SlowStake,
     watches_clock: bool,
 }
 
 impl Advisories {
     pub fn new(clock_catches_up: bool) -> Self {
-        Self { due: Instant::now(), turn: 0, last_slot: None, stake_warned: false, watches_clock: !clock_catches_up }
+        Self {
+            due: Instant::now(),
+            turn: 0,
+            last_slot: None,
+            stake_warned: false,
+            slow_stake: SlowStake::default(),
+            watches_clock: !clock_catches_up,
+        }
     }
 
     /// New warnings, if a check is due.
@@ -69,7 +78,8 @@ impl Advisories {
         let stakes = stakes.iter().filter_map(|keyed| accounts::decode(keyed["account"].clone()).ok());
         let delegations: Vec<_> = stakes.filter_map(|account| outside_stake::delegation(&account)).collect();
         let stake = self.stake_warning(&delegations, &voters(&votes, slot, cluster));
-        Some(stake.into_iter().chain(self.clock_notice(slot, lag)).collect())
+        let slow = self.slow_stake.notices(&delegations, &votes, clock.epoch);
+        Some(stake.into_iter().chain(slow).chain(self.clock_notice(slot, lag)).collect())
     }
 
     /// Looks at the stakes as they will be once all warm-ups and cool-downs have ended.

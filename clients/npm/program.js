@@ -6,25 +6,37 @@ const { resolve } = require('node:path');
 const { promisify } = require('node:util');
 const { LocalnetError } = require('./error.js');
 
-/** Only a platform package has this file. */
+/** Only a standalone package has this file. */
 const BUNDLED = resolve(__dirname, 'bin/sundog');
+/** The optional dependency that holds the portable package's binary. */
+const PLATFORM_PACKAGE = `sundog-localnet-${process.platform}-${process.arch}`;
 
 const run = promisify(execFile);
 
-/** The bundled binary comes before `PATH`, because its version matches this package. */
+/** The binary that was installed with this package, if any. */
+function packagedProgram() {
+  if (existsSync(BUNDLED)) return BUNDLED;
+  try {
+    return resolve(require.resolve(`${PLATFORM_PACKAGE}/package.json`), '../bin/sundog');
+  } catch {
+    return undefined;
+  }
+}
+
+/** The packaged binary comes before `PATH`, because its version matches this package. */
 async function findProgram() {
-  const named = process.env.SUNDOG_PROGRAM || (existsSync(BUNDLED) ? BUNDLED : 'sundog');
+  const named = process.env.SUNDOG_PROGRAM || packagedProgram() || 'sundog';
   const program = named.includes('/') ? resolve(named) : named;
   try {
     await run(program, ['--version']);
   } catch (error) {
     // npm cannot check the version of glibc, but the dynamic loader names the one that is missing.
     const said = /** @type {{ stderr?: string }} */ (error).stderr?.trim();
-    const install = 'install it from a checkout of Sundog with `cargo install --locked --path validator`';
+    const install = `install it as ${PLATFORM_PACKAGE} or from a checkout with \`cargo install --locked --path validator\``;
     const message = `the program ${named} cannot be run; ${install}, or name it in the variable SUNDOG_PROGRAM`;
     throw new LocalnetError(said ? `${message}\n${said}` : message, { cause: error });
   }
   return program;
 }
 
-module.exports = { run, findProgram };
+module.exports = { PLATFORM_PACKAGE, run, findProgram, packagedProgram };

@@ -18,11 +18,13 @@ import zipfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
+NPM_PORTABLE, NPM_BINARY = "npm/sundog-localnet-[0-9]*.tgz", "npm/sundog-localnet-[a-z]*.tgz"
+APPLE_SILICON, INTEL = 0x0100000C, 0x01000007
 PIP = ("venv/bin/python", "-m", "pip", "--quiet", "--disable-pip-version-check")
 
 
-def release(binary: Path | str, out: Path) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, str(ROOT / "deploy/release"), "--binary", str(binary), "--out", str(out)]
+def release(binary: Path | str, out: Path, *flags: str) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, str(ROOT / "deploy/release"), "--binary", str(binary), "--out", str(out), *flags]
     return subprocess.run(command, capture_output=True, text=True)
 
 
@@ -31,11 +33,11 @@ def first_test(readme: str) -> str:
     return re.findall(r"```\w+\n(.*?)```", readme.split("## In a test suite")[1], re.DOTALL)[0]
 
 
-def mach_o(version: tuple[int, int], library: str) -> bytes:
-    """The header and load commands of a program for Apple silicon."""
+def mach_o(version: tuple[int, int], library: str, cpu: int = APPLE_SILICON) -> bytes:
+    """The header and load commands of a program for macOS."""
     build_version = struct.pack("<6I", 0x32, 24, 1, version[0] << 16 | version[1] << 8, 0, 0)
     load_dylib = struct.pack("<6I64s", 0x0C, 88, 24, 0, 0, 0, library.encode())
-    return struct.pack("<8I", 0xFEEDFACF, 0x0100000C, 0, 2, 2, 112, 0, 0) + build_version + load_dylib
+    return struct.pack("<8I", 0xFEEDFACF, cpu, 0, 2, 2, 112, 0, 0) + build_version + load_dylib
 
 
 class InEmptyDirectory(unittest.TestCase):
@@ -95,6 +97,27 @@ class Install(InEmptyDirectory):
     def test_the_npm_package_passes_the_test_in_its_readme_and_installs_the_command(self) -> None:
         (self.project / "package.json").write_text("{}")
         self.run_as_user("npm", "install", "--save-dev", "--offline", "--ignore-scripts", self.package("*.tgz"))
+        self.check_npm_package()
+
+    def test_the_portable_npm_package_from_another_platform_installs_only_this_ones_binary(self) -> None:
+        (self.scratch / "sundog").write_bytes(mach_o((13, 0), "/usr/lib/libSystem.B.dylib", INTEL))
+        here = "-".join(self.package(NPM_BINARY).name.split("-")[2:4])
+        done = release(self.scratch / "sundog", self.scratch / "mac", "--only", "npm", "--npm-platforms", here)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        [portable] = self.scratch.glob(f"mac/{NPM_PORTABLE}")
+
+        binaries = [*self.scratch.glob(f"mac/{NPM_BINARY}"), self.package(NPM_BINARY)]
+        optional = {path.name.rsplit("-", 1)[0]: f"file:{path}" for path in binaries}
+        manifest = {"devDependencies": {"sundog-localnet": f"file:{portable}"}, "optionalDependencies": optional}
+        (self.project / "package.json").write_text(json.dumps(manifest))
+        self.run_as_user("npm", "install", "--offline", "--ignore-scripts", "--omit=optional")
+        self.assertIn("is missing; install it", self.run_as_user("sh", "-c", "! node_modules/.bin/sundog --version"))
+
+        self.run_as_user("npm", "ci", "--offline", "--ignore-scripts")
+        self.assertEqual(len(list(self.project.glob("node_modules/sundog-localnet-*"))), 1)
+        self.check_npm_package()
+
+    def check_npm_package(self) -> None:
         readme = (self.project / "node_modules/sundog-localnet/README.md").read_text()
         (self.project / "readme.test.mjs").write_text(first_test(readme))
         self.assertIn("# pass 1\n", self.run_as_user("node", "--test", "--test-reporter=tap", "readme.test.mjs"))
@@ -112,13 +135,15 @@ class Install(InEmptyDirectory):
             [notices] = [wheel.read(name) for name in wheel.namelist() if name.endswith("/THIRD-PARTY-NOTICES")]
         self.assertRegex(notices.decode(), r"\nquinn [\d.]+: MIT OR Apache-2.0")
         self.assertIn(b"Copyright (c) 2018 The quinn Developers", notices)
-        for pattern in ("*.tar.gz", "*.tgz"):
+        for pattern in ("*.tar.gz", "*.tgz", NPM_BINARY):
             command = ["tar", "-xzOf", self.package(pattern)]
             self.assertTrue(notices in subprocess.check_output(command), pattern)
 
     def test_every_package_has_its_checksum(self) -> None:
-        packages = map(self.package, ("*.tar.gz", "*.whl", "*.tgz"))
-        expected = [f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}" for path in packages]
+        packages = map(self.package, ("*.tar.gz", "*.whl", "*.tgz", NPM_PORTABLE, NPM_BINARY))
+        expected = [
+            f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(self.packages)}" for path in packages
+        ]
         self.assertEqual(self.package("*.sha256").read_text().splitlines(), expected)
 
     if sys.platform == "linux":
@@ -142,6 +167,11 @@ class Tags(InEmptyDirectory):
         with tarfile.open(next(self.project.glob("*.tgz"))) as package:
             manifest = json.load(package.extractfile("package/package.json") or self.fail("no manifest"))
         self.assertEqual((manifest["os"], manifest["cpu"], manifest.get("libc")), (["darwin"], ["arm64"], None))
+        with tarfile.open(next(self.project.glob(NPM_PORTABLE))) as package:
+            manifest = json.load(package.extractfile("package/package.json") or self.fail("no manifest"))
+        self.assertEqual((manifest["os"], manifest.get("cpu")), (["!win32"], None))
+        binaries = [f"sundog-localnet-{name}" for name in ("darwin-arm64", "linux-arm64", "linux-x64")]
+        self.assertEqual(list(manifest["optionalDependencies"]), binaries)
 
     def test_a_binary_that_cannot_be_tagged_is_refused(self) -> None:
         for image, cause in (

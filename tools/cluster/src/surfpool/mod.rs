@@ -60,8 +60,9 @@ fn directory(root: &Path, port: u16) -> PathBuf {
 }
 
 fn localnet_args(flags: &[String]) -> anyhow::Result<LocalnetArgs> {
-    let mut args: LocalnetArgs = invocation::parse(flags)
-        .map_err(|error| anyhow!("{}", error.to_string().lines().next().unwrap_or_default()))?;
+    let mut args: LocalnetArgs = invocation::parse(flags).map_err(|error| {
+        anyhow!("{}", error.to_string().trim_start_matches("error: ").lines().next().unwrap_or_default())
+    })?;
     args.likeness.as_surfpool = true;
     Ok(args)
 }

@@ -68,6 +68,7 @@ mod packed;
 mod packed_set;
 mod purge;
 mod read;
+mod recovery;
 mod restarts;
 mod results;
 mod single;
@@ -86,6 +87,8 @@ pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Page};
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;
 pub use read::{Block, Ledger};
+#[doc(hidden)]
+pub use recovery::{copy_shreds, slot_of_row};
 pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;
 pub use standalone::put_transactions;

@@ -1,6 +1,7 @@
-//! Small files: keypairs, genesis, facts for other programs.
+//! Small files: keypairs, genesis, facts for other programs. Each write is on disk when it returns.
 
 use crate::{
+    disk::{self, FileWriter},
     keypair::{self, NoKeypair},
     snapshots::unpack_genesis,
     text::Text,
@@ -8,7 +9,6 @@ use crate::{
 use serde::Serialize;
 use solana_keypair::Keypair;
 use std::{
-    ffi::OsString,
     fs,
     io::{self, ErrorKind, Read as _, Write as _},
     path::{Path, PathBuf},
@@ -132,11 +132,12 @@ pub fn read_keypair(path: &Path) -> Result<Keypair, FileError> {
 /// # Errors
 /// If the file exists and `overwrite` is not set, or cannot be written.
 pub fn write_keypair(path: &Path, keypair: &Keypair, overwrite: bool) -> Result<(), FileError> {
-    let text = serde_json::to_string(&keypair.to_bytes().to_vec()).expect("numbers serialise");
+    let (text, writer) = (keypair_json(keypair), FileWriter::DURABLE.private());
     if overwrite {
-        return replace(path, text.as_bytes(), Access::Private);
+        return replace(path, &text, writer);
     }
-    create(path, text.as_bytes(), Access::Private).map_err(|source| match source.kind() {
+    let created = writer.create(path, &|file| file.write_all(&text)).and_then(|()| disk::flush_name(path));
+    created.map_err(|source| match source.kind() {
         ErrorKind::AlreadyExists => FileError::Exists(path.into()),
         _ => FileError::Io { path: path.into(), source },
     })
@@ -147,54 +148,28 @@ pub fn write_keypair(path: &Path, keypair: &Keypair, overwrite: bool) -> Result<
 /// # Errors
 /// If it cannot be written.
 pub fn write_secret(path: &Path, facts: &impl Serialize) -> Result<(), FileError> {
-    replace(path, serde_json::to_string_pretty(facts).expect("facts serialise").as_bytes(), Access::Private)
+    replace(path, &pretty_json(facts), FileWriter::DURABLE.private())
 }
 
-/// Who may read a file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Access {
-    /// Only its owner.
-    Private,
-    /// Whoever could read the file that it replaces.
-    Unchanged,
+pub(crate) fn replace(path: &Path, bytes: &[u8], writer: FileWriter) -> Result<(), FileError> {
+    writer.replace(path, &|file| file.write_all(bytes)).map_err(io_error(path))
 }
 
-/// Writes a file that must not exist yet, and removes it again if the write fails.
-fn create(path: &Path, bytes: &[u8], access: Access) -> io::Result<()> {
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    if access == Access::Private {
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    }
-    options.open(path)?.write_all(bytes).inspect_err(|_| drop(fs::remove_file(path)))
+pub(crate) fn keypair_json(keypair: &Keypair) -> Vec<u8> {
+    serde_json::to_vec(&keypair.to_bytes().to_vec()).expect("numbers serialize")
 }
 
-/// The hidden file that becomes `path`. The next write removes one that a kill left behind.
-fn draft_of(path: &Path) -> PathBuf {
-    let mut name = OsString::from(".");
-    name.push(path.file_name().unwrap_or_default());
-    name.push(".draft");
-    path.with_file_name(name)
+pub(crate) fn pretty_json(facts: &impl Serialize) -> Vec<u8> {
+    let mut text = serde_json::to_vec_pretty(facts).expect("facts serialize");
+    text.push(b'\n');
+    text
 }
 
-/// Replaces a file atomically, so a kill or a full disk leaves the old content.
-fn replace(path: &Path, bytes: &[u8], access: Access) -> Result<(), FileError> {
-    let old = fs::metadata(path).ok();
-    // A rename would destroy a device or a pipe.
-    if old.as_ref().is_some_and(|old| !old.is_file()) {
-        return fs::write(path, bytes).map_err(io_error(path));
-    }
-    // A symbolic link keeps pointing to its file.
-    let target = fs::canonicalize(path).unwrap_or_else(|_| path.into());
-    let draft = draft_of(&target);
-    let _ = fs::remove_file(&draft);
-    create(&draft, bytes, access).map_err(io_error(path))?;
-    if let Some(old) = old.filter(|_| access == Access::Unchanged) {
-        // Some file systems have no permissions.
-        let _ = fs::set_permissions(&draft, old.permissions());
-    }
-    fs::rename(&draft, &target).inspect_err(|_| drop(fs::remove_file(&draft))).map_err(io_error(path))
+/// Whether this is a `.DS_Store` or an AppleDouble file (`._NAME`). macOS leaves them in folders, archives and shares.
+#[doc(hidden)]
+#[must_use]
+pub fn is_mac_metadata(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name == ".DS_Store" || name.as_encoded_bytes().starts_with(b"._"))
 }
 
 /// Reads a genesis, also from the archive in which clusters publish theirs.
@@ -226,7 +201,7 @@ pub fn read_genesis(path: &Path) -> Result<GenesisConfig, FileError> {
 /// # Errors
 /// If it cannot be written.
 pub fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
-    replace(path, bytes, Access::Unchanged)
+    replace(path, bytes, FileWriter::DURABLE)
 }
 
 /// Writes facts as JSON, to a file that is complete as soon as it appears.
@@ -234,9 +209,7 @@ pub fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
 /// # Errors
 /// If it cannot be written.
 pub fn write_json(path: &Path, facts: &impl Serialize) -> Result<(), FileError> {
-    let mut text = serde_json::to_vec_pretty(facts).expect("facts serialise");
-    text.push(b'\n');
-    write_whole(path, &text)
+    write_whole(path, &pretty_json(facts))
 }
 
 /// Makes a directory and its parents.
@@ -244,12 +217,13 @@ pub fn write_json(path: &Path, facts: &impl Serialize) -> Result<(), FileError> 
 /// # Errors
 /// If the system refuses.
 pub fn make_directory(path: &Path) -> Result<(), FileError> {
-    fs::create_dir_all(path).map_err(io_error(path))
+    disk::create_dir_all(path).map_err(io_error(path))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::draft_of;
     use solana_signer::Signer as _;
 
     #[test]

@@ -123,7 +123,7 @@ impl KnownPeers {
     fn write(&mut self) -> Result<(), FileError> {
         let entry = |peer: &KnownPeer| Entry { identity: peer.identity.to_string(), gossip: peer.gossip };
         let content = Content { outset_us: self.outset_us, peers: self.peers.iter().map(entry).collect() };
-        files::write_json(&self.path, &content)?;
+        crate::unflushed::write_json(&self.path, &content)?;
         self.written = self.peers.iter().copied().collect();
         self.written_at = Some(Instant::now());
         Ok(())

@@ -8,6 +8,7 @@
 //!   tower_file            the tower, replaced atomically before each vote
 //!   snapshots             archives and state-sync parts
 //!   files, keypair, text  small files, read the way people save them
+//!   disk, unflushed       atomic replacement, with and without waiting for the disk
 //! ```
 //!
 //! # Invariants
@@ -17,6 +18,8 @@
 //! # What this crate does not know
 //! Sockets, the node, and when a write is due.
 
+#[doc(hidden)]
+pub mod disk;
 pub mod durability;
 pub mod files;
 pub mod keypair;
@@ -31,6 +34,8 @@ pub mod snapshots;
 pub mod store;
 pub mod text;
 pub mod tower_file;
+#[doc(hidden)]
+pub mod unflushed;
 
 // fjall accepts any later lsm-tree. Naming it pins the version whose table files `ledger_files` parses.
 use lsm_tree as _;

@@ -1,12 +1,16 @@
 //! The tower's file. It is replaced as a whole, and is on disk before the vote that it promises is sent.
 
-use crate::durability::Durability;
+use crate::{
+    disk::{self, Access, FileWriter},
+    durability::Durability,
+};
 use std::{
     fs::{self, File},
     io::{self, Write as _},
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
 };
+use sundog_platform::kernel::flush::send_to_drive;
 use sundog_types::Pubkey;
 
 /// A tower has a few kilobytes. Alpenglow's vote history grows while nothing is finalized, but never to this size.
@@ -88,7 +92,7 @@ impl TowerFile {
     /// # Errors
     /// If the system refuses.
     pub fn move_aside(&self) -> io::Result<()> {
-        if self.path.exists() { fs::rename(&self.path, self.path.with_extension("lost")) } else { Ok(()) }
+        if self.path.exists() { disk::rename(&self.path, &self.path.with_extension("lost")) } else { Ok(()) }
     }
 
     /// Waits until the file, if it exists, is on disk, even if saving does not wait for that.
@@ -99,7 +103,7 @@ impl TowerFile {
     pub fn sync(&self) -> io::Result<()> {
         match File::open(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            file => file?.sync_all(),
+            file => send_to_drive(&file?).and_then(|()| disk::flush_name(&self.path)),
         }
     }
 
@@ -112,13 +116,8 @@ impl TowerFile {
         {
             return file.write_all_at(bytes, 0);
         }
-        let new = self.path.with_extension("bin.new");
-        let mut file = File::create(&new)?;
-        file.write_all(bytes)?;
-        self.durability.sync(&file)?;
-        fs::rename(&new, &self.path)?;
-        let directory = self.path.parent().unwrap_or_else(|| Path::new("."));
-        self.durability.sync(&File::open(directory)?)
+        let writer = FileWriter { access: Access::Unchanged, durability: self.durability };
+        writer.replace_via(&self.path.with_extension("bin.new"), &self.path, &|file| file.write_all(bytes))
     }
 }
 

@@ -6,7 +6,7 @@ use rustix::{
     param::{clock_ticks_per_second, page_size},
     process::{Signal, getpid, getpriority_process, set_parent_process_death_signal, setpriority_process},
 };
-use std::{fs, os::unix::process::CommandExt as _, process::Command};
+use std::{fs, io, os::unix::process::CommandExt as _, process::Command};
 
 /// A thread this much nicer has half the weight of a normal one. It yields to every process on the machine, not only to
 /// our other threads, so a larger value lets a busy test runner starve RPC.
@@ -52,6 +52,10 @@ impl Backend for Linux {
 
     fn is_running(pid: u32) -> bool {
         stat(pid).is_some_and(|fields| fields.first().is_some_and(|state| state != "Z" && state != "X"))
+    }
+
+    fn send_to_drive(file: &fs::File) -> io::Result<()> {
+        file.sync_all()
     }
 
     fn lower_thread_priority() {

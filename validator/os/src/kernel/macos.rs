@@ -2,7 +2,7 @@
 #![allow(unsafe_code)]
 
 use super::Backend;
-use std::process::Command;
+use std::{fs::File, io, os::fd::AsRawFd as _, process::Command};
 use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System};
 
 pub(crate) struct MacOs;
@@ -38,6 +38,11 @@ impl Backend for MacOs {
 
     fn is_running(pid: u32) -> bool {
         inspect(pid, Process::status).is_some_and(|status| status != ProcessStatus::Zombie)
+    }
+
+    fn send_to_drive(file: &File) -> io::Result<()> {
+        // SAFETY: the descriptor stays open while `file` is borrowed.
+        if unsafe { libc::fsync(file.as_raw_fd()) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
     }
 
     fn lower_thread_priority() {

@@ -1,5 +1,7 @@
 //! System calls. Portable ones go through `rustix`; the rest have one backend for each operating system.
 
+#[doc(hidden)]
+pub mod flush;
 pub mod handles;
 #[cfg(target_os = "linux")]
 mod linux;
@@ -26,7 +28,7 @@ pub(crate) use macos::MacOs as System;
 #[cfg(not(any(target_os = "linux", target_os = "macos")))]
 compile_error!("Sundog runs on Linux and macOS; on Windows, use WSL 2");
 
-use std::process::Command;
+use std::{fs::File, io, process::Command};
 
 /// What each operating system does in its own way.
 pub(crate) trait Backend {
@@ -47,6 +49,9 @@ pub(crate) trait Backend {
 
     /// Whether a process exists and is not a zombie.
     fn is_running(pid: u32) -> bool;
+
+    /// Calls `fsync`.
+    fn send_to_drive(file: &File) -> io::Result<()>;
 
     /// Lowers the scheduling priority of the calling thread.
     fn lower_thread_priority();

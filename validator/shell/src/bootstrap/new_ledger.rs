@@ -1,20 +1,21 @@
 //! Makes a ledger from a state that was fetched, whole or not at all.
 
 use super::error::FetchError;
-use std::{fs, path::Path, sync::Arc};
+use std::{path::Path, sync::Arc};
 use sundog_ledger::{Ledger, Restarts, put_header, put_restarts, set_root};
 use sundog_runtime::snapshot::Imported;
-use sundog_storage::{files, ledger_files::renew, store::FjallStore};
+use sundog_storage::{disk, files, ledger_files::renew, store::FjallStore};
 use sundog_types::store::{Batch, Store};
 
 /// While this file is there, the ledger beside it is incomplete.
 const INCOMPLETE: &str = "snapshot.incomplete";
 
-/// Removes a ledger that was left incomplete.
+/// Finishes an interrupted `ledger renew`, and removes a ledger whose fetch was interrupted.
 pub(super) fn clear_incomplete(at: &Path) -> Result<(), FetchError> {
+    renew::finish(at)?;
     if at.join(INCOMPLETE).exists() {
         renew::remove(at)?;
-        fs::remove_file(at.join(INCOMPLETE)).map_err(anyhow::Error::new)?;
+        disk::remove_file(&at.join(INCOMPLETE)).map_err(anyhow::Error::new)?;
     }
     Ok(())
 }
@@ -31,7 +32,7 @@ pub(super) fn make(at: &Path, fill: impl FnOnce(Arc<dyn Store>) -> anyhow::Resul
         put_header(&mut batch, bank.slot(), &bank.header());
         set_root(&mut batch, bank.slot(), &[]);
         store.commit(&batch, true)?;
-        Ok(fs::remove_file(at.join(INCOMPLETE))?)
+        Ok(disk::remove_file(&at.join(INCOMPLETE))?)
     })();
     clear_incomplete(at)?;
     made

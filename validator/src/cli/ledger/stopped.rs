@@ -5,7 +5,10 @@ use clap::Args;
 use std::{path::PathBuf, sync::Arc};
 use sundog_ledger::Ledger;
 use sundog_runtime::{Bank, RestoreError, RootedAccounts};
-use sundog_storage::{ledger_files::renew::has_files, store::FjallStore};
+use sundog_storage::{
+    ledger_files::renew::{self, has_files},
+    store::FjallStore,
+};
 use sundog_terminal::progress;
 use sundog_types::store::Store;
 
@@ -20,6 +23,7 @@ pub struct Stopped {
 
 impl Stopped {
     pub fn store(&self) -> anyhow::Result<Arc<dyn Store>> {
+        renew::finish(&self.ledger)?;
         // Opening would create one.
         ensure!(
             has_files(&self.ledger),

@@ -5,12 +5,12 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Serialize;
 use std::sync::Arc;
 use sundog_ledger::{Block, Ledger, LedgerError, SlotMeta};
-use sundog_storage::{ledger_files::renew::renew, store::OpenError};
+use sundog_storage::{
+    ledger_files::renew::renew,
+    store::{OpenError, salvage::Salvage},
+};
 use sundog_terminal::{invocation::quoted, progress::Spinner, say, say_json};
 use sundog_types::{Hash, Slot, sign::Verifier, store::Store};
-
-/// Rows that are removed at once.
-const PURGED_AT_ONCE: usize = 4_096;
 
 /// What was found.
 #[derive(Default, Serialize)]
@@ -23,6 +23,9 @@ struct Report {
     problem: Option<String>,
     /// The newest damaged block, if only blocks are damaged.
     damaged_slot: Option<Slot>,
+    /// The newest damaged block at or below the root.
+    #[serde(skip)]
+    damaged_root: Option<Slot>,
     /// What `repair` has done.
     repair: Option<String>,
 }
@@ -39,15 +42,7 @@ pub fn repair(args: &Stopped) -> anyhow::Result<()> {
     let mut report = examine(args)?;
     report.repair = match (&report.problem, report.damaged_slot) {
         (None, _) => None,
-        (Some(_), Some(slot)) => {
-            let store = args.store()?;
-            let ledger = Ledger::new(Arc::clone(&store));
-            let _spinner = Spinner::start("removing the damaged blocks");
-            while let Some(batch) = Some(ledger.purge(slot.next(), PURGED_AT_ONCE)?).filter(|batch| !batch.is_empty()) {
-                store.commit(&batch, true)?;
-            }
-            Some(format!("removed the blocks up to slot {slot}; the accounts and later blocks are kept"))
-        }
+        (Some(_), Some(_)) => Some(remove_blocks(args, report.damaged_root)?),
         (Some(_), None) => {
             let aside = renew(&args.ledger, None)?;
             Some(format!(
@@ -58,6 +53,20 @@ pub fn repair(args: &Stopped) -> anyhow::Result<()> {
     };
     tell(&report, args.json);
     Ok(())
+}
+
+fn remove_blocks(args: &Stopped, through: Option<Slot>) -> anyhow::Result<String> {
+    let _spinner = Spinner::start("removing the damaged blocks");
+    let unrooted = Salvage::open(&args.ledger)?.repair(through)?;
+    Ok(match (through, unrooted.first()) {
+        (None, None) => "removed damaged data that replay restores; the accounts and all blocks are kept".to_owned(),
+        (Some(slot), None) => format!("removed the blocks up to slot {slot}; the accounts and later blocks are kept"),
+        (_, Some(first)) => format!(
+            "removed {}the damaged blocks above the root; the rooted accounts are kept, but transactions from slot \
+             {first} on are lost unless another node has them",
+            through.map(|slot| format!("the blocks up to slot {slot} and ")).unwrap_or_default()
+        ),
+    })
 }
 
 fn tell(report: &Report, json: bool) {
@@ -84,9 +93,28 @@ fn examine(args: &Stopped) -> anyhow::Result<Report> {
             other => bail!(other),
         },
     };
+    if problem.is_some() {
+        report = locate_damage(args)?.unwrap_or(report);
+    }
     // What follows the semicolon is advice for a node that starts.
     report.problem = problem.and_then(|problem| format!("{problem:#}").split(';').next().map(str::to_owned));
     Ok(report)
+}
+
+/// Finds the blocks that damaged segments affect. `None` if the segments are intact, or more than blocks is damaged.
+fn locate_damage(args: &Stopped) -> anyhow::Result<Option<Report>> {
+    let salvage = match Salvage::open(&args.ledger) {
+        Err(OpenError::Damaged { .. }) => return Ok(None),
+        salvage => salvage?,
+    };
+    let (slots, mut report) = (salvage.damaged_slots(), Report::default());
+    if slots.is_empty() || (check(&salvage.store(), &mut report).is_err() && report.damaged_slot.is_none()) {
+        return Ok(None);
+    }
+    let rooted = slots.range(..=report.root.unwrap_or_default()).next_back();
+    report.damaged_root = report.damaged_root.max(rooted.copied());
+    report.damaged_slot = report.damaged_slot.max(slots.last().copied());
+    Ok(Some(report))
 }
 
 fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
@@ -121,6 +149,7 @@ fn check(store: &Arc<dyn Store>, report: &mut Report) -> anyhow::Result<()> {
             // Rows cannot be removed from a file that cannot be read.
             report.damaged_slot =
                 Some(expected.slot).filter(|_| !matches!(error.downcast_ref(), Some(LedgerError::Store(_))));
+            report.damaged_root = report.damaged_slot;
             error.context(format!("slot {}", expected.slot))
         })?;
         report.blocks += 1;

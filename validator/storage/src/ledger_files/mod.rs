@@ -5,12 +5,19 @@
 //! it were everything. So the files are first checked to be complete and as they were written; if they are not, nothing
 //! is changed.
 
+#[doc(hidden)]
+pub mod blank;
+#[doc(hidden)]
+pub mod dirty;
 pub mod journal;
 pub mod renew;
 pub mod seal;
 pub mod tables;
 
-use crate::segments::{Journaled, Survey};
+use crate::{
+    files::is_mac_metadata,
+    segments::{Journaled, OnDamage, Survey},
+};
 use journal::Journal;
 use seal::{Numbers, Synced};
 use std::{
@@ -107,13 +114,13 @@ pub struct Found {
 /// # Errors
 /// If something that was written is lost, or cannot be read.
 pub fn look(ledger: &Path) -> Result<Found, Problem> {
-    Ok(look_with_segments(ledger)?.0)
+    Ok(look_with_segments(ledger, OnDamage::Refuse)?.0)
 }
 
 /// Like [`look`]. The values that only the tables point to are left to the survey, once the database is open.
-pub(crate) fn look_with_segments(ledger: &Path) -> Result<(Found, Survey<'_>), Problem> {
+pub(crate) fn look_with_segments(ledger: &Path, on_damage: OnDamage) -> Result<(Found, Survey<'_>), Problem> {
     let synced = Synced::read(ledger);
-    let mut values = Journaled::new(ledger, synced.batch)?;
+    let mut values = Journaled::new(ledger, synced.batch, on_damage)?;
     let journals = journals(ledger, &mut values)?;
     let keyspaces = keyspaces(ledger)?;
     let mut written = journals.iter().any(|file| !file.holds.is_blank());
@@ -252,7 +259,7 @@ pub fn journal_path(ledger: &Path, number: u64) -> PathBuf {
 pub fn journal_paths(ledger: &Path) -> io::Result<Vec<PathBuf>> {
     let paths = fs::read_dir(ledger)?.map(|entry| entry.map(|entry| entry.path()));
     let is_journal = |path: &io::Result<PathBuf>| match path {
-        Ok(path) => path.extension().is_some_and(|end| end == JOURNAL),
+        Ok(path) => path.extension().is_some_and(|end| end == JOURNAL) && !is_mac_metadata(path),
         Err(_) => true,
     };
     paths.filter(is_journal).collect()
@@ -273,8 +280,18 @@ fn keyspaces(ledger: &Path) -> Result<Vec<(u64, PathBuf)>, Problem> {
     Ok(keyspaces)
 }
 
-/// The names in a directory; none if it does not exist. No file here has a name that is not text, so such a name is an
-/// error.
+/// Removes the AppleDouble files of journals, such as `._0.jnl`, which the database would take for journals.
+pub(crate) fn remove_journal_metadata(ledger: &Path) -> Result<(), Problem> {
+    for entry in fs::read_dir(ledger).map_err(Problem::at(ledger))? {
+        let path = entry.map_err(Problem::at(ledger))?.path();
+        if is_mac_metadata(&path) && path.extension().is_some_and(|end| end == JOURNAL) {
+            fs::remove_file(&path).map_err(Problem::at(&path))?;
+        }
+    }
+    Ok(())
+}
+
+/// The names in a directory, without macOS metadata; none if it does not exist. A name that is not text is an error.
 pub(crate) fn entries(directory: &Path) -> Result<Vec<String>, Problem> {
     let failed = |source| Problem::Io { path: directory.into(), source };
     let mut names = Vec::new();
@@ -284,6 +301,9 @@ pub(crate) fn entries(directory: &Path) -> Result<Vec<String>, Problem> {
         Ok(found) => {
             for entry in found {
                 let name = entry.map_err(failed)?.file_name();
+                if is_mac_metadata(name.as_ref()) {
+                    continue;
+                }
                 names.push(name.into_string().map_err(|name| Problem::Stranger(directory.join(name)))?);
             }
         }

@@ -1,9 +1,17 @@
 //! Replaces a damaged ledger. The node fetches everything from its peers again. Its tower file, which holds its
 //! promises, stays where it is.
+//!
+//! ```text
+//!   prepare   copy the other ledger, if any, into incoming/; create outgoing/
+//!   commit    incoming/ -> incoming.ready/
+//!   swap      old files -> outgoing/; outgoing/ -> aside-N/; new files -> the ledger; remove incoming.ready/
+//! ```
+//!
+//! A kill before the commit leaves the old ledger. After it, the next process that opens the ledger finishes the swap.
 
 use super::{JOURNAL, KEYSPACES, LOCK_FILE, Problem, VERSION_FILE, entries, hold, look, seal::SYNCED_FILE};
 use crate::{
-    segments,
+    disk, segments,
     store::{FjallStore, OpenError},
 };
 use std::{
@@ -13,6 +21,10 @@ use std::{
 
 /// The directory in which the other ledger's copy is assembled.
 const INCOMING: &str = "incoming";
+/// The same directory once it is complete.
+const COMMITTED: &str = "incoming.ready";
+/// Collects the old files. While it exists, the ledger directory has none of the new ones.
+const OUTGOING: &str = "outgoing";
 
 /// Why a ledger is not renewed.
 #[derive(Debug, thiserror::Error)]
@@ -37,37 +49,82 @@ pub enum RenewError {
 /// # Errors
 /// If there are none, if a node uses either directory, if the other one is damaged, or if the system refuses.
 pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> {
-    let files = files(ledger).map_err(|_| RenewError::Nothing(ledger.into()))?;
-    if files.is_empty() {
+    // A ledger that was moved aside earlier has left its lock file, and can still take a copy.
+    let takes_copy = from.is_some() && ledger.join(LOCK_FILE).is_file();
+    if !(has_files(ledger) || takes_copy || ledger.join(COMMITTED).exists()) {
         return Err(RenewError::Nothing(ledger.into()));
     }
     let _held = held(ledger)?;
+    if swap(ledger).map_err(failed(ledger))? && from.is_none() && !has_files(ledger) {
+        return Ok(aside(ledger, last_aside(ledger)));
+    }
+
     // The copy is complete before any file moves, so a full disk changes nothing.
-    let incoming = ledger.join(INCOMING);
+    let [incoming, outgoing] = [INCOMING, OUTGOING].map(|name| ledger.join(name));
     let _ = fs::remove_dir_all(&incoming);
-    let copied = from.map(|other| copy_ledger(other, &incoming)).transpose();
-    let copied = copied.inspect_err(|_| drop(fs::remove_dir_all(&incoming)))?;
-    let aside = (1..).map(|number| ledger.join(format!("aside-{number}"))).find(|path| !path.exists());
-    let aside = aside.expect("some number is free");
-    fs::create_dir(&aside).map_err(failed(&aside))?;
-    for name in files {
-        let path = ledger.join(&name);
-        fs::rename(&path, aside.join(&name)).map_err(failed(&path))?;
+    let prepare = || {
+        fs::create_dir(&incoming).and_then(|()| fs::create_dir_all(&outgoing)).map_err(failed(ledger))?;
+        from.map_or(Ok(()), |other| copy_ledger(other, &incoming))?;
+        disk::flush_trees(&[&incoming, &outgoing]).map_err(failed(ledger))
+    };
+    if let Err(error) = prepare() {
+        let _ = (fs::remove_dir_all(&incoming), fs::remove_dir(&outgoing));
+        return Err(error);
     }
-    if let Some(names) = copied {
-        for name in names {
-            let path = ledger.join(&name);
-            fs::rename(incoming.join(&name), &path).map_err(failed(&path))?;
-        }
-        fs::remove_dir(&incoming).map_err(failed(&incoming))?;
-    }
-    Ok(aside)
+
+    disk::rename(&incoming, &ledger.join(COMMITTED)).and_then(|()| swap(ledger)).map_err(failed(ledger))?;
+    Ok(aside(ledger, last_aside(ledger)))
 }
 
-/// Copies the database's files of an intact ledger into a new directory, and returns their names.
-fn copy_ledger(other: &Path, to: &Path) -> Result<Vec<String>, RenewError> {
+/// Finishes a renewal that was interrupted after its commit, if there is one.
+///
+/// # Errors
+/// If the directory is in use, or the system refuses.
+#[doc(hidden)]
+pub fn finish(ledger: &Path) -> Result<(), RenewError> {
+    if ledger.join(COMMITTED).exists() {
+        let _held = held(ledger)?;
+        swap(ledger).map_err(failed(ledger))?;
+    }
+    Ok(())
+}
+
+/// Carries out a committed renewal, from whichever step it had reached. Returns whether there was one. The caller
+/// holds the ledger's lock.
+pub(crate) fn swap(ledger: &Path) -> io::Result<bool> {
+    let [committed, outgoing] = [COMMITTED, OUTGOING].map(|name| ledger.join(name));
+    if !committed.exists() {
+        return Ok(false);
+    }
+    if outgoing.exists() {
+        move_files(ledger, &outgoing)?;
+        disk::rename(&outgoing, &aside(ledger, last_aside(ledger).saturating_add(1)))?;
+    }
+    move_files(&committed, ledger)?;
+    fs::remove_dir_all(&committed)?;
+    disk::flush_name(&committed)?;
+    Ok(true)
+}
+
+fn move_files(from: &Path, to: &Path) -> io::Result<()> {
+    let names = files(from).map_err(io::Error::other)?;
+    names.iter().try_for_each(|name| disk::rename(&from.join(name), &to.join(name)))
+}
+
+fn aside(ledger: &Path, number: u64) -> PathBuf {
+    ledger.join(format!("aside-{number}"))
+}
+
+/// The number of the newest `aside-N`, or 0.
+fn last_aside(ledger: &Path) -> u64 {
+    let names = entries(ledger).unwrap_or_default();
+    names.iter().filter_map(|name| name.strip_prefix("aside-")?.parse().ok()).max().unwrap_or(0)
+}
+
+/// Copies the database's files of an intact ledger into an empty directory.
+fn copy_ledger(other: &Path, to: &Path) -> Result<(), RenewError> {
+    finish(other)?;
     let (other, _held, names) = intact(other)?;
-    fs::create_dir(to).map_err(failed(to))?;
     for name in &names {
         copy(&other.join(name), &to.join(name))?;
     }
@@ -79,9 +136,7 @@ fn copy_ledger(other: &Path, to: &Path) -> Result<Vec<String>, RenewError> {
         }
         Err(error) => return Err(failed(to)(io::Error::other(error))),
     }
-    let lock = to.join(LOCK_FILE);
-    fs::remove_file(&lock).map_err(failed(&lock))?;
-    files(to).map_err(|problem| RenewError::Other { path: other.into(), problem })
+    Ok(())
 }
 
 /// Whether a directory has any of a database's files, damaged or not.
@@ -143,4 +198,56 @@ fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
 
 fn failed(path: &Path) -> impl FnOnce(io::Error) -> RenewError + '_ {
     move |source| RenewError::Io { path: path.into(), source }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{disk::tests::with_flushes, ledger_files::blank};
+    use std::collections::BTreeSet;
+    use sundog_types::store::{Batch, Space, Store as _};
+
+    fn create(ledger: &Path, byte: u8) {
+        blank::install(ledger).unwrap();
+        let mut batch = Batch::default();
+        batch.put(Space::FecSets, vec![0], vec![byte; 100]);
+        FjallStore::open(ledger).unwrap().commit(&batch, true).unwrap();
+    }
+
+    fn content(ledger: &Path) -> u8 {
+        FjallStore::open(ledger).unwrap().get(Space::FecSets, &[0]).unwrap().unwrap()[0]
+    }
+
+    /// Each rename is followed by a flush, so failing each flush in turn stops the work after every step.
+    #[test]
+    fn an_interrupted_copy_leaves_the_old_ledger_or_the_new_one() {
+        let directory = tempfile::tempdir().unwrap();
+        let other = directory.path().join("other");
+        create(&other, 2);
+        let mut outcomes = BTreeSet::new();
+        for allowed in 0.. {
+            let ours = directory.path().join(allowed.to_string());
+            create(&ours, 1);
+            if with_flushes(allowed, || renew(&ours, Some(&other))).0.is_ok() {
+                break;
+            }
+            let found = content(&ours);
+            assert!(found == 1 || content(&aside(&ours, 1)) == 1);
+            outcomes.insert(found);
+        }
+        assert_eq!(outcomes, [1, 2].into());
+    }
+
+    #[test]
+    fn a_second_run_finishes_moving_a_ledger_aside_and_a_copy_can_follow() {
+        let directory = tempfile::tempdir().unwrap();
+        let [ours, other] = ["ours", "other"].map(|name| directory.path().join(name));
+        create(&ours, 1);
+        create(&other, 2);
+        assert!(with_flushes(5, || renew(&ours, None)).0.is_err());
+        assert_eq!(content(&renew(&ours, None).unwrap()), 1);
+        assert!(!has_files(&ours));
+        renew(&ours, Some(&other)).unwrap();
+        assert_eq!(content(&ours), 2);
+    }
 }

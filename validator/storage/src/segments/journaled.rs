@@ -1,6 +1,6 @@
 //! Checks the values that the journals point to, before the database opens and changes anything.
 
-use super::{Pointer, Survey};
+use super::{OnDamage, Pointer, Survey};
 use crate::ledger_files::Problem;
 use std::{collections::BTreeMap, path::Path};
 use sundog_types::store::Space;
@@ -18,12 +18,16 @@ pub(crate) struct Journaled<'a> {
 }
 
 impl<'a> Journaled<'a> {
-    pub(crate) fn new(ledger: &'a Path, synced: u64) -> Result<Self, Problem> {
-        Ok(Self { survey: Survey::new(ledger)?, synced, live: Default::default() })
+    pub(crate) fn new(ledger: &'a Path, synced: u64, on_damage: OnDamage) -> Result<Self, Problem> {
+        Ok(Self { survey: Survey::new(ledger, on_damage)?, synced, live: Default::default() })
     }
 
     /// Takes the next batch. Returns false if it never reached the disk whole, because a power cut took its values.
     pub(crate) fn take(&mut self, batch: u64, items: &[Item<'_>]) -> Result<bool, Problem> {
+        // A repair checks all values once the database is open.
+        if self.survey.on_damage == OnDamage::List {
+            return Ok(true);
+        }
         // Without a record, a value may also be missing because it was purged.
         if self.synced > 0 && batch > self.synced {
             for pointer in items.iter().filter_map(|(_, _, pointer)| *pointer) {

@@ -18,7 +18,7 @@ mod survey;
 
 pub(crate) use journaled::{Item, Journaled};
 pub(crate) use pointer::{DIRECTORY, Pointer, threshold};
-pub(crate) use survey::Survey;
+pub(crate) use survey::{OnDamage, Survey};
 
 use crate::ledger_files::{Damage, Problem};
 use bytes::Bytes;
@@ -123,7 +123,10 @@ impl Segments {
     pub(crate) fn release(&self, pointers: &[Pointer]) {
         let mut head = lock(&self.head);
         for pointer in pointers {
-            *head.live.get_mut(&pointer.segment).expect("every pointer was counted") -= 1;
+            // A repair also removes the rows that point into a missing segment.
+            if let Some(rows) = head.live.get_mut(&pointer.segment) {
+                *rows -= 1;
+            }
         }
     }
 

@@ -14,7 +14,16 @@ pub(super) struct Segment {
     pub(super) pointers: u64,
 }
 
+/// What opening a ledger does about a missing or corrupt value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OnDamage {
+    Refuse,
+    /// Reads every value, and lists the rows of the damaged ones for a repair.
+    List,
+}
+
 pub(crate) struct Survey<'a> {
+    pub(crate) on_damage: OnDamage,
     pub(super) ledger: &'a Path,
     pub(super) segments: BTreeMap<u32, Segment>,
     open: Option<(u32, File)>,
@@ -24,7 +33,7 @@ pub(crate) struct Survey<'a> {
 }
 
 impl<'a> Survey<'a> {
-    pub(crate) fn new(ledger: &'a Path) -> Result<Self, Problem> {
+    pub(crate) fn new(ledger: &'a Path, on_damage: OnDamage) -> Result<Self, Problem> {
         let mut segments = BTreeMap::new();
         for name in entries(&ledger.join(DIRECTORY))? {
             // Other files, such as a file browser's, do no harm.
@@ -36,7 +45,8 @@ impl<'a> Survey<'a> {
             }
             segments.insert(number, Segment { length: metadata.len(), pointers: 0 });
         }
-        Ok(Self { ledger, segments, open: None, room: CONTENT_BYTES_MAX, read_from: None })
+        let room = if on_damage == OnDamage::List { u64::MAX } else { CONTENT_BYTES_MAX };
+        Ok(Self { on_damage, ledger, segments, open: None, room, read_from: None })
     }
 
     /// Checks that a value is there, and counts it.

@@ -4,6 +4,7 @@ use super::{
     Name,
     root::{self, Root},
 };
+use crate::disk;
 use bzip2::{Compression, bufread::BzDecoder, write::BzEncoder};
 use std::{
     fs::{self, File},
@@ -50,12 +51,15 @@ pub fn pack(bank: &Bank, root: &Root, directory: &Path) -> Result<(Name, Vec<Sub
     }
     let zeros = accounts.bytes.next_multiple_of(TAR_BLOCK) - accounts.bytes + 2 * TAR_BLOCK;
     archive.write_all(&root::compress(&vec![0; zeros as usize])?)?;
+    disk::flush_trees(&Vec::from_iter((0..subtotals.len()).map(|index| root.part(index))))?;
     Ok((Name { slot, hash }, subtotals))
 }
 
 /// Gives the archive that was packed last its name.
 pub fn publish(name: &Name, directory: &Path) -> io::Result<()> {
-    fs::rename(directory.join(UNNAMED), directory.join(name.to_string()))
+    let unnamed = directory.join(UNNAMED);
+    disk::flush_trees(&[&unnamed])?;
+    disk::rename(&unnamed, &directory.join(name.to_string()))
 }
 
 fn append(tar: &mut tar::Builder<impl io::Write>, name: &str, content: impl Read, length: u64) -> io::Result<()> {

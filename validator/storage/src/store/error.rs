@@ -74,8 +74,8 @@ pub(super) fn advice(cause: &fjall::Error, path: &Path) -> String {
 /// How to restore a damaged ledger.
 pub(super) fn remedy(path: &Path) -> String {
     format!(
-        "`sundog ledger renew {}` moves it aside; on restart, the node fetches everything from its peers, and keeps \
-         its identity and its tower",
+        "`sundog ledger repair {0}` keeps what is intact, and `sundog ledger renew {0}` moves it all aside, so that \
+         the node fetches everything from its peers; both keep its identity and its tower",
         path.display()
     )
 }

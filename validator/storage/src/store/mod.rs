@@ -7,8 +7,11 @@
 //! Shreds, results and other large values are not in the database but in append-only segments (`crate::segments`), so
 //! they are compressed once and never compacted. Rows that an earlier version wrote are read as they are.
 
+mod checks;
 mod error;
 mod rows;
+#[doc(hidden)]
+pub mod salvage;
 
 pub use error::OpenError;
 
@@ -16,11 +19,12 @@ use crate::{
     durability::Durability,
     ledger_files::{
         self, Damage, Found, KEYSPACES, Problem, VERSION_FILE,
-        seal::{self, Row, SpaceProgress, Synced},
+        seal::{self, SpaceProgress, Synced},
     },
-    segments::{self, Pointer, Segments, Survey},
+    segments::{OnDamage, Pointer, Segments, Survey},
 };
 use bytes::Bytes;
+use checks::{DamagedRows, check_pointers, progress};
 use error::{advice, remedy, unread, why};
 use fjall::{
     AbstractTree as _, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
@@ -80,6 +84,8 @@ pub struct FjallStore {
     /// In the order of [`Space::ALL`].
     keyspaces: Vec<Keyspace>,
     segments: Segments,
+    /// Empty unless the store was opened for a repair. These rows read as absent.
+    damaged: DamagedRows,
     progress: Mutex<SpaceProgress>,
     /// Whether busy spaces may collect more. A directory keeps the options that it was made with, and with those of
     /// ledger format 3, fjall itself asks for a table at the small sizes.
@@ -109,7 +115,7 @@ impl FjallStore {
     /// # Errors
     /// If another process has it open, if it is damaged, or if it cannot be read or written.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        Self::open_as(path, Durability::of_process())
+        Self::open_as(path, Durability::of_process(), OnDamage::Refuse)
     }
 
     /// The same with [`Durability::ProcessCrash`]. Commits survive a power cut only after [`Self::sync`].
@@ -117,12 +123,13 @@ impl FjallStore {
     /// # Errors
     /// As [`Self::open`].
     pub fn open_left_to_system(path: &Path) -> Result<Self, OpenError> {
-        Self::open_as(path, Durability::ProcessCrash)
+        Self::open_as(path, Durability::ProcessCrash, OnDamage::Refuse)
     }
 
-    fn open_as(path: &Path, durability: Durability) -> Result<Self, OpenError> {
+    fn open_as(path: &Path, durability: Durability, on_damage: OnDamage) -> Result<Self, OpenError> {
         let wrong = |problem| OpenError::new(path, problem);
-        std::fs::create_dir_all(path).map_err(|source| wrong(Problem::Io { path: path.into(), source }))?;
+        let failed = |source| wrong(Problem::Io { path: path.into(), source });
+        crate::disk::create_dir_all(path).map_err(failed)?;
         let mut tries = 1;
         let held = loop {
             match ledger_files::hold(path).map_err(wrong)? {
@@ -132,8 +139,12 @@ impl FjallStore {
             }
             tries += 1;
         };
-        let (found, survey) = ledger_files::look_with_segments(path).map_err(wrong)?;
+
+        ledger_files::renew::swap(path).map_err(failed)?;
+        let (found, survey) = ledger_files::look_with_segments(path, on_damage).map_err(wrong)?;
+        ledger_files::remove_journal_metadata(path).map_err(wrong)?;
         drop(held);
+
         let database = Self::database(path).map_err(|cause| match cause {
             fjall::Error::Locked => OpenError::InUse(path.to_owned()),
             cause => OpenError::Failed { path: path.to_owned(), cause },
@@ -160,7 +171,7 @@ impl FjallStore {
             keyspaces.push(database.keyspace(space.name(), || options(space)).map_err(|cause| unread(path, cause))?);
         }
         let progress = Mutex::new(progress(&keyspaces, found).map_err(|cause| unread(path, cause))??);
-        check_pointers(path, &keyspaces, &mut survey)?;
+        let damaged = check_pointers(path, &keyspaces, &mut survey)?;
         let file = path.join(seal::SYNCED_FILE);
         let synced = File::options().write(true).create(true).truncate(false).open(&file);
         let synced = synced.map_err(|source| Problem::Io { path: file, source })?;
@@ -171,6 +182,7 @@ impl FjallStore {
             database,
             keyspaces,
             segments: Segments::new(&survey),
+            damaged,
             progress,
             written_out: Mutex::new([Instant::now(); Space::COUNT]),
             journal: AtomicU64::new(found.journal),
@@ -192,6 +204,13 @@ impl FjallStore {
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Acquire)
+    }
+
+    /// The ledger directory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
     }
 
     /// Whether commits do not wait for the disk.
@@ -359,6 +378,7 @@ impl FjallStore {
             };
             match (self.row(space, key)?, problem) {
                 (None, _) => return Ok(None),
+                _ if self.damaged.contains(&(space, key.to_vec())) => return Ok(None),
                 (Some(newer), _) if newer != row => row = newer,
                 (_, Problem::Io { source, .. }) => return Err(self.unreadable(&source.into())),
                 (_, damage) => return Err(self.fail(damage.to_string(), &remedy(&self.path))),
@@ -382,38 +402,6 @@ impl FjallStore {
         }
         Ok(pairs)
     }
-}
-
-/// Follows every pointer of the database.
-fn check_pointers(path: &Path, keyspaces: &[Keyspace], survey: &mut Survey<'_>) -> Result<(), Problem> {
-    for space in Space::ALL.into_iter().filter(|space| segments::threshold(*space).is_some()) {
-        for row in keyspaces[space as usize].iter() {
-            let row = row.value().map_err(|cause| unread(path, cause))?;
-            Pointer::decode(space, &row).map_or(Ok(()), |pointer| survey.check(pointer))?;
-        }
-    }
-    Ok(())
-}
-
-/// Where the spaces stand, if they are from the same moment and nothing is lost before or after what the journals hold.
-fn progress(keyspaces: &[Keyspace], found: &Found) -> fjall::Result<Result<SpaceProgress, Problem>> {
-    // This comes first, before the database writes more tables.
-    let tables: Vec<u64> = keyspaces.iter().map(|k| k.tree.get_highest_persisted_seqno().unwrap_or(0)).collect();
-    let whole = tables.iter().zip(&found.needed).all(|(table, needed)| table >= needed);
-    let ahead = found.sequence.is_some_and(|sequence| tables.iter().any(|table| *table > sequence));
-    let (mut rows, mut reached) = ([None; Space::ALL.len()], seal::Numbers::default());
-    for (space, keyspace) in keyspaces.iter().enumerate() {
-        rows[space] = keyspace.get(seal::KEY)?.and_then(|row| Row::decode(&row));
-        // Only a seal is sure to stay: the marker that deletes a row may go once the row is gone.
-        let sealed = rows[space].and_then(|_| keyspace.tree.get_highest_seqno());
-        reached[space] = sealed.unwrap_or(0);
-    }
-    let Some(batches) = seal::agreed(&rows).filter(|_| whole && !ahead) else { return Ok(Err(Damage::Mixed.into())) };
-    let progress = SpaceProgress { batches, reached, journal: found.journal };
-    Ok(match found.synced.batch.checked_sub(progress.newest()) {
-        None | Some(0) => Ok(progress),
-        Some(lost) => Err(Damage::Older(lost).into()),
-    })
 }
 
 // `keyspace` indexes by the variant's number.

@@ -1,7 +1,7 @@
 //! Large values in segments: where they go, when their space is freed, and what a power cut does to them.
 
 use super::*;
-use crate::segments::SEGMENT_BYTES;
+use crate::segments::{self, SEGMENT_BYTES};
 use rand::{RngCore as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use std::{fs, ops::Range};
@@ -151,4 +151,25 @@ fn a_new_journal_has_every_space_written_out_before_the_next_pointer_is_committe
     fs::write(ledger_files::journal_path(directory.path(), 1), []).unwrap();
     put(&store, 5..6, 1_000);
     assert_eq!(pointers(), 2, "one pointer and its seal");
+}
+
+#[test]
+fn files_that_macos_leaves_in_a_ledger_do_no_harm() {
+    fn litter(directory: &Path) {
+        for name in ledger_files::entries(directory).unwrap() {
+            fs::write(directory.join(format!("._{name}")), "AppleDouble").unwrap();
+            if directory.join(&name).is_dir() {
+                litter(&directory.join(name));
+            }
+        }
+        fs::write(directory.join(".DS_Store"), "Bud1").unwrap();
+    }
+    let directory = tempfile::tempdir().unwrap();
+    drop(FjallStore::open(directory.path()).unwrap());
+    litter(directory.path());
+    put(&FjallStore::open(directory.path()).unwrap(), 0..1, 1_000);
+    litter(directory.path());
+    assert_eq!(ledger_files::journal_paths(directory.path()).unwrap().len(), 1);
+    let store = FjallStore::open(directory.path()).unwrap();
+    assert_eq!(store.get(Space::FecSets, &key(0)).unwrap(), Some(noise(0, 1_000)));
 }

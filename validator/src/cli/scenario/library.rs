@@ -61,6 +61,7 @@ fn in_files(path: &Path, found: &mut Vec<Found>) -> anyhow::Result<()> {
     if path.is_dir() {
         let mut paths = std::fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
         paths.retain(|path| path.is_dir() && !path.is_symlink() || path.extension().is_some_and(|end| end == "toml"));
+        paths.retain(|path| !files::is_mac_metadata(path));
         paths.sort();
         return paths.iter().try_for_each(|path| in_files(path, found));
     }

@@ -50,6 +50,10 @@ impl Contents {
             for entry in fs::read_dir(from.join(&directory))? {
                 let entry = entry?;
                 let path = directory.join(entry.file_name());
+                // The Finder rewrites its files, which would break their checksums.
+                if files::is_mac_metadata(&path) {
+                    continue;
+                }
                 if entry.path().is_dir() {
                     directories.push(path.clone());
                     contents.insert(path, None);
@@ -65,7 +69,7 @@ impl Contents {
     /// Copies exactly these contents into an existing directory, so files that were added since are left behind.
     /// Returns the damage if a file is missing or has changed.
     pub fn copy_verified(&self, disk: Disk<'_>, from: &Path, to: &Path) -> io::Result<Result<(), String>> {
-        for (path, expected) in &self.0 {
+        for (path, expected) in self.0.iter().filter(|(path, _)| !files::is_mac_metadata(path)) {
             let source = from.join(path);
             if !path.components().all(|part| matches!(part, Component::Normal(_))) {
                 return Ok(Err(format!("{} is outside of the save", source.display())));

@@ -304,7 +304,10 @@ fn dumps_in(directory: &Path) -> anyhow::Result<Vec<(Address, Account)>> {
     let mut files = Vec::new();
     for entry in entries {
         let path = entry.with_context(|| format!("{place} cannot be read"))?.path();
-        if path.is_file() && path.extension().is_some_and(|kind| kind == "json") {
+        if path.is_file()
+            && path.extension().is_some_and(|kind| kind == "json")
+            && !sundog_storage::files::is_mac_metadata(&path)
+        {
             files.push(path);
         }
     }

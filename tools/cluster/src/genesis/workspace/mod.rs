@@ -14,6 +14,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
+use sundog_storage::files::is_mac_metadata;
 use sundog_terminal::invocation::meant;
 
 pub const MANIFEST: &str = "Anchor.toml";
@@ -32,7 +33,8 @@ pub fn localnet_dir(root: &Path) -> PathBuf {
 
 /// The entries of a directory, in order.
 fn entries_of(directory: &Path) -> BTreeSet<PathBuf> {
-    std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+    let paths = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    paths.filter(|path| !is_mac_metadata(path)).collect()
 }
 
 /// The files with an extension in a directory, in order.

@@ -28,6 +28,7 @@ mod leaders;
 mod ledgers;
 pub mod light;
 pub mod partitions;
+pub mod power_cuts;
 mod program;
 pub mod readers;
 mod released;

@@ -40,6 +40,8 @@ mod observer;
 mod outbox;
 mod ports;
 mod producer;
+#[doc(hidden)]
+pub mod recovery;
 mod replay;
 mod restart;
 #[cfg(test)]

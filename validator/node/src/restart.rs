@@ -212,7 +212,7 @@ impl WayBack {
     }
 }
 
-fn invalid(slot: Slot, why: impl Into<String>) -> BootError {
+pub(super) fn invalid(slot: Slot, why: impl Into<String>) -> BootError {
     RestartError::Invalid { slot, why: why.into() }.into()
 }
 
@@ -226,7 +226,7 @@ fn named(root: Slot, blocks: &BTreeMap<Slot, Slot>) -> String {
     }
 }
 
-fn leader_of(leaders: &mut Leaders, bank: &Bank, slot: Slot) -> Option<Pubkey> {
+pub(super) fn leader_of(leaders: &mut Leaders, bank: &Bank, slot: Slot) -> Option<Pubkey> {
     let epoch = leaders.epoch(slot);
     if leaders.schedule(epoch).is_none() {
         leaders.insert(schedule_of(bank, epoch, &*bank.epoch_stakes(epoch)?));

@@ -15,7 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_platform::kernel::process::Signal;
-use sundog_storage::files;
+use sundog_storage::{disk, files};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_watch::{Condition, Diagnosis};
 
@@ -91,10 +91,13 @@ fn until_ready(
             if watch.is_none() {
                 watch = Some(Watch::of(layout, started)?);
             }
-            if !(may_have_halted && halt(layout).is_some())
+            // Until the plan is marked as tried, the next start would discard the chain.
+            if directory::continues(layout)
+                && !(may_have_halted && halt(layout).is_some())
                 && watch.as_mut().is_some_and(|watch| watch.sees_ready(&cluster, terminal))
             {
-                return Ok(());
+                return disk::flush_name(&layout.plan())
+                    .context("cannot flush the localnet's directory; check its disk");
             }
         }
         std::thread::sleep(LOOK_EVERY);

@@ -1,6 +1,5 @@
 //! Prepares a localnet's directory for a start, whatever an earlier start has left in it.
 
-mod blank_ledgers;
 pub(crate) mod cluster;
 pub(crate) mod gateway;
 pub(crate) mod layout;
@@ -25,7 +24,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_runtime::{Rules, genesis::ChainSettings};
-use sundog_storage::files;
+use sundog_storage::{files, ledger_files::blank};
 
 /// How long the nodes of a killed localnet may take to notice that and end.
 const LEAVE_WAIT: Duration = Duration::from_secs(35);
@@ -51,6 +50,8 @@ impl<'a> Claim<'a> {
         // Where files cannot be locked, a running localnet is found because it answers.
         while !control::answers(layout) {
             if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
+                // After a kill or a power cut, these files name processes and ports that are no longer ours.
+                forget(layout);
                 return Ok(Self { layout, lock });
             }
             if interrupt.is_asked() || Instant::now() > deadline {
@@ -246,8 +247,11 @@ fn create(
     plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
     plan.fit_stakes(args, &brought, notify);
     make_genesis(layout, plan, brought)?;
-    if settings.instant {
-        blank_ledgers::provide(layout, plan.stakes.len());
+    if plan.agave.is_none() {
+        for node in 0..plan.stakes.len() {
+            // A node that finds no ledger creates one itself, and reports what is wrong with the disk.
+            let _ = blank::install(&layout.of_node(node, "ledger"));
+        }
     }
     Ok(())
 }
@@ -312,7 +316,7 @@ mod tests {
         assert!(start(&at, &["--stakes", "5,much"]).is_err());
         assert!(!at.exists(), "a typo leaves nothing");
         assert_eq!(start(&at, &["--stakes", "5,6"]), Ok(vec![5, 6]));
-        fs::create_dir(at.join("node-0/ledger")).expect("a directory");
+        fs::create_dir(at.join("node-0/ledger/segments")).expect("a directory");
         assert_eq!(start(&at, &[]), Ok(vec![1_000, 600, 400]), "nothing is kept of it");
         fs::remove_file(at.join("genesis.bin")).expect("it was there");
         assert_eq!(start(&at, &["--validators", "1"]), Ok(vec![1_000]), "ended while it made its genesis");
@@ -343,12 +347,12 @@ mod tests {
     fn with_ledgers(directory: &Path) -> Layout {
         start(directory, &["--stakes", "5,6"]).expect("a start");
         let layout = Layout::new(directory);
-        (0..4).for_each(|node| fs::create_dir_all(layout.of_node(node, "ledger")).expect("a directory"));
+        (0..4).for_each(|node| fs::create_dir_all(layout.of_node(node, "ledger/segments")).expect("a directory"));
         layout
     }
 
     fn has_a_ledger(layout: &Layout) -> bool {
-        (0..4).any(|node| layout.of_node(node, "ledger").exists())
+        (0..4).any(|node| layout.of_node(node, "ledger/segments").exists())
     }
 
     #[test]
@@ -391,6 +395,26 @@ mod tests {
         }
         start(directory.path(), &["--reset"]).expect("a start");
         assert!(fs::read(&path).expect("read") != faucet, "unless that is asked for");
+    }
+
+    #[test]
+    fn stale_files_do_not_block_a_start_even_if_another_localnet_has_their_port() {
+        let directories = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+        let [ours, other] = directories.each_ref().map(|directory| Layout::new(directory.path()));
+        let _requests = control::listen(&other, "their-token".into(), None).expect("a port");
+        let stale = fs::read_to_string(other.control()).expect("read").replace("their-token", "our-token");
+        fs::write(ours.control(), stale).and_then(|()| fs::write(ours.cluster(), "")).expect("written");
+
+        let _claim = Claim::take(&ours, &Interrupt::default()).expect("nothing runs there");
+        assert!(control::answers(&other) && !ours.cluster().exists());
+    }
+
+    #[test]
+    fn files_that_macos_leaves_among_account_dumps_are_skipped() {
+        let directory = tempfile::tempdir().expect("a directory");
+        fs::write(directory.path().join("._mint.json"), b"\0\x05\x16\x07").expect("written");
+        let flags = ["--account-dir", directory.path().to_str().expect("UTF-8")];
+        start(&directory.path().join("net"), &flags).expect("a start");
     }
 
     #[test]

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, fmt, time::Duration};
-use sundog_storage::files;
+use sundog_storage::{files, unflushed};
 
 /// Stakes of the first validators in SOL; further ones get the last value.
 const STAKES: [u64; 4] = [1_000, 600, 400, 100];
@@ -175,13 +175,14 @@ impl Plan {
 }
 
 /// Makes the genesis of a plan, with its keys. Saves the plan first, since it says what the other files belong to.
+/// Those are flushed together while the nodes start, before the plan counts as tried.
 pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::Result<()> {
     files::write_json(&layout.plan(), plan)?;
     let faucet = match files::read_keypair(&layout.faucet()) {
         Ok(faucet) => faucet,
         Err(_) => {
             let faucet = Keypair::new();
-            files::write_keypair(&layout.faucet(), &faucet, true)?;
+            unflushed::write_keypair(&layout.faucet(), &faucet)?;
             faucet
         }
     };
@@ -191,10 +192,10 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         files::make_directory(&layout.node(node))?;
         let stake = stake.checked_mul(LAMPORTS_PER_SOL).context("a stake is too large")?;
         let founder = Founder { identity: Keypair::new(), vote: Keypair::new(), stake };
-        files::write_keypair(&layout.of_node(node, "identity.json"), &founder.identity, true)?;
-        files::write_keypair(&layout.of_node(node, "vote-account.json"), &founder.vote, true)?;
+        unflushed::write_keypair(&layout.of_node(node, "identity.json"), &founder.identity)?;
+        unflushed::write_keypair(&layout.of_node(node, "vote-account.json"), &founder.vote)?;
         let stake_account = Keypair::new();
-        files::write_keypair(&layout.of_node(node, "stake-account.json"), &stake_account, true)?;
+        unflushed::write_keypair(&layout.of_node(node, "stake-account.json"), &stake_account)?;
         stake_accounts.insert(founder.vote.pubkey(), stake_account.pubkey());
         founders.push(founder);
     }
@@ -211,7 +212,7 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         brought,
     }
     .build_with(|vote| stake_accounts[vote])?;
-    Ok(files::write_whole(&layout.genesis(), &genesis.encode())?)
+    Ok(unflushed::write_whole(&layout.genesis(), &genesis.encode())?)
 }
 
 #[cfg(test)]

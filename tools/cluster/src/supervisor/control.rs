@@ -113,6 +113,9 @@ struct Envelope {
     request: Request,
 }
 
+/// The answer to a stale `control.json` whose port another localnet has taken, as can happen after a reboot.
+const OTHER_LOCALNET: &str = "this localnet is no longer running; start it with `sundog localnet`";
+
 /// A request, and the connection to answer on.
 pub struct PendingRequest {
     /// The request.
@@ -137,7 +140,7 @@ pub fn listen(layout: &Layout, token: String, page: Option<String>) -> anyhow::R
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for the control connection")?;
     let (port, pid) = (listener.local_addr()?.port(), std::process::id());
     let file = ControlFile { port, token: token.clone(), pid, page, run_flags: Flags::new() };
-    sundog_storage::files::write_secret(&layout.control(), &file)?;
+    sundog_storage::unflushed::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
     std::thread::Builder::new().name("control".into()).spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -156,6 +159,9 @@ fn serve(stream: TcpStream, token: &str, pending: &SyncSender<PendingRequest>) {
         return;
     }
     match serde_json::from_str::<Envelope>(&line) {
+        Ok(Envelope { request: Request::Hello, token: theirs }) if theirs != token => {
+            reply(&stream, &Outcome { ok: false, message: OTHER_LOCALNET.into() });
+        }
         Ok(Envelope { request: Request::Hello, .. }) => reply(&stream, &Outcome { ok: true, message: "hello".into() }),
         Ok(envelope) if envelope.token == token => {
             let _ = pending.send(PendingRequest { request: envelope.request, stream });
@@ -175,8 +181,9 @@ fn reply(mut stream: &TcpStream, answer: &Outcome) {
 
 /// Whether a process answers that runs or starts a localnet in this directory.
 pub fn answers(layout: &Layout) -> bool {
-    // Any answer will do: an older version does not know this request.
-    read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok())
+    // Any other answer will do: an older version does not know this request.
+    let is_ours = |answer: Outcome| answer.message != OTHER_LOCALNET;
+    read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok_and(is_ours))
 }
 
 /// The error of a command that finds no localnet.
@@ -194,7 +201,7 @@ fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
 
 /// Records the flags of the localnet that this process runs, for a later `--wait` to compare.
 pub fn record_run_flags(layout: &Layout, run_flags: Flags) -> anyhow::Result<()> {
-    Ok(sundog_storage::files::write_secret(&layout.control(), &ControlFile { run_flags, ..read(layout)? })?)
+    Ok(sundog_storage::unflushed::write_secret(&layout.control(), &ControlFile { run_flags, ..read(layout)? })?)
 }
 
 /// The flags that the running localnet recorded.

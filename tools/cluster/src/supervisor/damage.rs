@@ -27,7 +27,9 @@ fn hash(bytes: &[u8]) -> u64 {
 /// Writes a file with the byte flipped, and returns its hash.
 fn flip(path: &Path, mut bytes: Vec<u8>) -> anyhow::Result<u64> {
     *bytes.get_mut(BYTE).context("the ledger's journal is empty; let the node run for a moment first")? ^= 0xff;
-    fs::File::options().write(true).open(path)?.write_all(&bytes[..=BYTE])?;
+    let mut file = fs::File::options().write(true).open(path)?;
+    file.write_all(&bytes[..=BYTE])?;
+    file.sync_all()?;
     Ok(hash(&bytes))
 }
 

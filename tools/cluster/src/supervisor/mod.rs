@@ -16,6 +16,7 @@ pub(crate) mod node_process;
 pub(crate) mod nodes;
 pub(crate) mod orders;
 pub(crate) mod ports;
+mod power_cut;
 mod slow_stake;
 pub(crate) mod terminal;
 pub(crate) mod up;

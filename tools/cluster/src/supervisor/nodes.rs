@@ -5,6 +5,7 @@ use super::{
     interrupt::Interrupt,
     node_process::NodeProcess,
     ports::{self, Ports},
+    power_cut,
 };
 use crate::{
     Cluster, ClusterNode, Layout,
@@ -25,7 +26,7 @@ use std::{
 };
 use sundog_net::bound::Bound;
 use sundog_runtime::genesis::ChainSettings;
-use sundog_storage::{files, store::FjallStore};
+use sundog_storage::{files, store::FjallStore, unflushed};
 use sundog_types::Hash;
 
 /// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.
@@ -81,6 +82,8 @@ pub struct Localnet<'a> {
     pub record_mib: Option<u32>,
     /// Where the nodes get the accounts of a fork.
     pub fork_source: Option<String>,
+    /// The file that caches those accounts.
+    pub fork_cache: Option<PathBuf>,
     /// The address on which the nodes listen, if it was given.
     pub bind: Option<IpAddr>,
     /// Number of the latest fault rules that nodes were given.
@@ -117,6 +120,7 @@ impl<'a> Localnet<'a> {
             timers,
             record_mib,
             fork_source: None,
+            fork_cache: None,
             bind,
             order,
             cluster,
@@ -167,6 +171,9 @@ impl<'a> Localnet<'a> {
             } else {
                 self.start_own(*node)?;
             }
+        }
+        if self.plan.untried {
+            power_cut::flush_new(self)?;
         }
         nodes.iter().try_for_each(|node| if self.is_agave(*node) { Ok(()) } else { self.wait_for_addresses(*node) })
     }
@@ -304,7 +311,7 @@ impl<'a> Localnet<'a> {
     /// Writes `cluster.json`, which tells other programs about the localnet.
     pub fn write_cluster(&self) -> anyhow::Result<()> {
         let file = ClusterFile { cluster: &self.cluster, gateway: self.gateway.as_ref() };
-        Ok(files::write_json(&self.layout.cluster(), &file)?)
+        Ok(unflushed::write_json(&self.layout.cluster(), &file)?)
     }
 
     /// Fails if a node ended without being asked to.

@@ -119,12 +119,13 @@ impl Localnet<'_> {
         self.cluster.timers = self.timers.waiting().iter().map(|(end, verb)| (verb.to_string(), *end)).collect();
     }
 
-    /// Stops all nodes, and leaves no fault in the directory.
-    pub fn close(&mut self) {
+    /// Stops all nodes, and leaves no fault or unflushed write in the directory.
+    pub fn close(&mut self) -> anyhow::Result<()> {
         self.stop_nodes();
         for node in 0..self.running.len() {
             // A ledger that cannot be mended is refused at the next start, with the remedy.
             let _ = self.undo(&Fault::Corrupt.of(node));
         }
+        super::power_cut::flush_stopped(self)
     }
 }

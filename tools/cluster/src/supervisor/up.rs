@@ -7,6 +7,7 @@ use super::{
     interrupt::Interrupt,
     nodes::Localnet,
     ports::Ports,
+    power_cut,
     terminal::Terminal,
     watch::Watch,
 };
@@ -71,6 +72,8 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         localnet.gateway = conditions.as_mut().map(|conditions| conditions.assign(&lagging, localnet.plan.slot_ms));
         (localnet.faults, localnet.bind, localnet.cluster.page) = (has_faults, args.bind_address, page);
         localnet.record_mib = args.record;
+        power_cut::recover(&localnet, ledgers, &|line| terminal.warn(line))?;
+        localnet.fork_cache = fork.as_ref().map(|fork| fork.cache_path());
         localnet.fork_source = fork.map(|fork| fork.serve()).transpose()?;
         let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
         let session = Session {
@@ -86,8 +89,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
             interrupt: &interrupt,
         };
         let ran = if is_live { session.run_in_view(&mut localnet) } else { session.run(&mut localnet) };
-        localnet.close();
-        ran
+        ran.and(localnet.close())
     });
     let notice = stop::ledger_notice(layout).filter(|_| (ran.is_ok() || interrupt.is_asked()) && !quiet);
     match notice {
@@ -189,10 +191,13 @@ impl Session<'_> {
             }
             match self.requests.recv_timeout(LOOK_EVERY.min(self.watch.interval())) {
                 Ok(asked) if asked.request == Request::Down => {
-                    localnet.close();
+                    let closed = localnet.close();
                     directory::forget(localnet.layout);
-                    asked.answer(&Outcome { ok: true, message: "the localnet is down".into() });
-                    return Ok(());
+                    asked.answer(&match &closed {
+                        Ok(()) => Outcome { ok: true, message: "the localnet is down".into() },
+                        Err(error) => Outcome { ok: false, message: format!("{error:#}") },
+                    });
+                    return closed;
                 }
                 Ok(asked) => self.serve(asked, localnet),
                 Err(RecvTimeoutError::Timeout) => {}

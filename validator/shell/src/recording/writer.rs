@@ -16,6 +16,7 @@ use std::{
 };
 use sundog_faults::Diversion;
 use sundog_node::{Boot, Done, Effect, Input, Job};
+use sundog_storage::disk;
 use sundog_types::{Now, store::Space};
 
 /// The directory of the recordings, in that of the ledger.
@@ -110,19 +111,21 @@ impl Writer {
 impl Drop for Writer {
     fn drop(&mut self) {
         // Without its end, a recording is read like that of a node that was killed.
-        let _ = self.file.take().map(zstd::Encoder::finish);
+        let _ = self.file.take().map(|file| file.finish()?.sync_all());
     }
 }
 
 fn create(ledger: &Path) -> std::io::Result<zstd::Encoder<'static, File>> {
     let earlier = recordings(ledger);
     earlier.iter().rev().skip(STARTS_MAX - 1).try_for_each(|(_, path)| fs::remove_file(path))?;
-    fs::create_dir_all(ledger.join(DIRECTORY))?;
+    disk::create_dir_all(&ledger.join(DIRECTORY))?;
     let mut options = File::options();
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let name = format!("{}.inputs", earlier.last().map_or(1, |(number, _)| number.saturating_add(1)));
-    let mut file = options.write(true).create_new(true).open(ledger.join(DIRECTORY).join(name))?;
+    let path = ledger.join(DIRECTORY).join(name);
+    let mut file = options.write(true).create_new(true).open(&path)?;
+    disk::flush_name(&path)?;
     file.write_all(MAGIC)?;
     zstd::Encoder::new(file, 1)
 }

@@ -5,6 +5,7 @@
 mod contents;
 mod diff;
 mod picture;
+mod recovery;
 mod renew;
 pub(super) mod restart;
 mod stopped;

@@ -1,6 +1,9 @@
 //! What a restart of a whole localnet reads of the ledgers of its stopped nodes.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 use sundog_cluster::{Ledgers, Survey};
 use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::{Ledger, MemoryStore};
@@ -39,6 +42,10 @@ impl Ledgers for NodeLedgers {
         let store = open(ledger)?;
         let bank = Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(&store))))?;
         Ok(way_back(&Ledger::new(store), bank, forks, slot)?.bank.hash())
+    }
+
+    fn recover(&self, ledgers: &[PathBuf], nodes: &[(Pubkey, u64)], forks: &HardForks) -> anyhow::Result<Vec<String>> {
+        super::recovery::Recovery { ledgers, nodes, forks }.run()
     }
 
     fn discard_unrooted(&self, ledger: &Path) -> anyhow::Result<()> {

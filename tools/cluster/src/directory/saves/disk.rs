@@ -4,8 +4,9 @@ use serde::{Deserialize, Serialize};
 use std::{
     fs::{self, File},
     io::{self, Read as _, Seek as _, Write as _},
-    path::Path,
+    path::{Path, PathBuf},
 };
+use sundog_storage::disk;
 use xxhash_rust::xxh3::Xxh3;
 
 /// Blocks of zeros of this size are not written, because the database preallocates its journals.
@@ -27,8 +28,7 @@ pub struct Checksum {
     pub xxh3: u64,
 }
 
-/// The disk. Nothing is flushed: like a localnet's ledgers, a save survives the death of any process. Its checksums
-/// detect what a power cut tears.
+/// The disk. Renames are durable at once, and everything else after [`Disk::flush`].
 #[derive(Clone, Copy)]
 pub struct Disk<'a> {
     /// Runs before each step. An error fails the step.
@@ -52,7 +52,13 @@ impl Disk<'_> {
 
     pub fn rename(self, from: &Path, to: &Path) -> io::Result<()> {
         (self.fault_point)(Step::Rename)?;
-        fs::rename(from, to)
+        disk::rename(from, to)
+    }
+
+    /// Flushes drafts before the rename that commits them. Some file systems report a full disk only now.
+    pub fn flush(self, drafts: &[PathBuf]) -> io::Result<()> {
+        (self.fault_point)(Step::Write)?;
+        disk::flush_trees(drafts)
     }
 
     /// Removes a file or a whole directory, if it exists. Symbolic links are not followed.

@@ -4,8 +4,8 @@
 //! together, so no node can contradict a vote that the restored cluster knows of.
 //!
 //! `restore` verifies the checksums before it touches a ledger, and returns once the nodes confirm a new block. The clock
-//! returns to the present, plus any time travel in the save. After a kill or a full disk, either command leaves the old
-//! state or the new one, on all nodes.
+//! returns to the present, plus any time travel in the save. After a kill, a power cut or a full disk, either command
+//! leaves the old state or the new one, on all nodes.
 
 mod compat;
 mod disk;

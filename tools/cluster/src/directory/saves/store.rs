@@ -1,4 +1,4 @@
-//! The saves on disk. `save` and `restore` each write drafts, and then commit with a single rename.
+//! The saves on disk. `save` and `restore` each write and flush drafts, and then commit with a single rename.
 //!
 //! ```text
 //!             drafts                          commit                    after the commit
@@ -122,6 +122,7 @@ impl<'a> Store<'a> {
         self.clean_up()?;
         let write = || {
             self.disk.create_dir(&draft)?;
+            sundog_storage::disk::flush_name(&self.layout.saves())?;
             let mut ledgers = BTreeMap::new();
             for node in self.nodes() {
                 let (name, ledger) = (Layout::node_name(node), self.layout.of_node(node, LEDGER));
@@ -132,6 +133,7 @@ impl<'a> Store<'a> {
             }
             let path = draft.join(manifest::FILE);
             self.disk.write_json(&path.with_extension("new"), &Manifest { ledgers: Some(ledgers), ..manifest })?;
+            self.disk.flush(std::slice::from_ref(&draft))?;
             self.disk.rename(&path.with_extension("new"), &path)
         };
         self.discard_on_error(write().map_err(|error| not_copied("the ledgers", &error)))
@@ -177,6 +179,8 @@ impl<'a> Store<'a> {
                 }
             }
             self.disk.write_json(&self.draft_plan(), plan)?;
+            let drafts = self.nodes().map(|node| self.layout.of_node(node, RESTORED));
+            self.disk.flush(&Vec::from_iter(drafts.chain([self.draft_plan()])))?;
             self.disk.rename(&self.draft_plan(), &self.restored_plan()).map(Ok)
         };
         self.discard_on_error(match write() {

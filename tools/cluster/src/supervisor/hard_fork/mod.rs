@@ -11,7 +11,7 @@ use anyhow::{Context as _, bail, ensure};
 use losses::Losses;
 use std::{
     collections::BTreeMap,
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 use sundog_faults::hard_fork::{HardFork, StoppedNode, start_command};
@@ -88,6 +88,17 @@ pub trait Ledgers {
     /// Removes the blocks above the root, so that the node fetches the cluster's versions of them.
     fn discard_unrooted(&self, _ledger: &Path) -> anyhow::Result<()> {
         Ok(())
+    }
+
+    /// Roots all ledgers at one block after a power cut, and voids the towers. Returns notices for the user.
+    #[doc(hidden)]
+    fn recover(
+        &self,
+        _ledgers: &[PathBuf],
+        _nodes: &[(Pubkey, u64)],
+        _forks: &HardForks,
+    ) -> anyhow::Result<Vec<String>> {
+        Ok(Vec::new())
     }
 }
 

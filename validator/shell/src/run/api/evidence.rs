@@ -10,7 +10,7 @@ use sundog_light::{
     prove::{Blocks, Evidence},
 };
 use sundog_rpc::{Commitment, History as _};
-use sundog_storage::{files, rooted::readable, snapshots::root::Root};
+use sundog_storage::{rooted::readable, snapshots::root::Root, unflushed};
 use sundog_types::{
     Epoch, ShredIndex, Slot, alpenglow::Outline, block::BlockDetails, entry::Entry, header::Header, stakes::EpochStakes,
 };
@@ -33,7 +33,7 @@ pub(crate) async fn publish_checkpoints(chain: Arc<NodeChain>, file: PathBuf) {
             published = period;
             let chain = Arc::clone(&chain);
             let file = file.clone();
-            let write = move || files::write_whole(&file, chain.all_checkpoints().as_bytes());
+            let write = move || unflushed::write_whole(&file, chain.all_checkpoints().as_bytes());
             if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
                 tracing::warn!(%error, "cannot save the checkpoint; `sundog light` may need --checkpoint");
             }

@@ -46,7 +46,9 @@ use sundog_net::{
 use sundog_node::{Effect, Input, Node, SyncBounds, stored};
 use sundog_platform::{clock::Clock, signals::Signals};
 use sundog_poh::Recorder;
-use sundog_storage::{files, known_peers::KnownPeers, snapshots, store::FjallStore, tower_file::TowerFile};
+use sundog_storage::{
+    known_peers::KnownPeers, ledger_files::dirty, snapshots, store::FjallStore, tower_file::TowerFile, unflushed,
+};
 use sundog_types::sign::Verifier;
 use tokio::{
     runtime::{Handle, Runtime},
@@ -111,11 +113,14 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Opti
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
     let parts = Parts { node: Begun { node, effects, ends, recording }, known_peers, recorder, tower_file };
     let (mut running, failed) = parts.start(startup, shell, sockets, readers)?;
-    if let Some(Err(error)) = ledger_path.parent().map(|at| files::write_json(&at.join("addresses.json"), &bound)) {
+    if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
     }
     let ended = wait_for_end(supervisor, &mut running.stop, failed).await;
     running.end().await;
+    if ended.is_ok() && !settings.wait_for_disk() && dirty::is_marked(ledger_path) {
+        bail!("the last writes did not reach the disk; see the log, and check the ledger directory's disk");
+    }
     ended
 }
 

@@ -1,6 +1,7 @@
 //! The node's thread, and the threads that carry out its effects.
 
 pub mod driver;
+mod flusher;
 pub mod lanes;
 pub mod recorder;
 pub mod round;

@@ -1,11 +1,9 @@
 //! The storage thread: writes in order, and reports when writes are durable.
 
+use super::flusher::Flusher;
 use crate::run::process::{shell::Shell, watch::Watch};
 use flume::{Receiver, Sender, bounded};
-use std::{
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::sync::Arc;
 use sundog_faults::Fault;
 use sundog_ledger::Ledger;
 use sundog_node::Input;
@@ -17,10 +15,6 @@ use sundog_types::store::{Batch, Space, Store as _, Write};
 /// that forgets.
 const WRITES_MAX: usize = 8_192;
 
-/// How often the ledger is synced to disk if nothing waits for that. A power cut may cost this much.
-const SYNC_EVERY: Duration = Duration::from_secs(1);
-/// The tower file is synced with every so many of those syncs. It is overwritten in place, so each costs a whole page.
-const TOWER_SYNC_EVERY: u64 = 5;
 /// Queued writes that nobody waits for are committed together, up to about this many changes.
 const GROUP_MAX: usize = 1_024;
 /// The index thread looks for work after this many blocks or transactions.
@@ -53,12 +47,10 @@ pub fn start(
     let tower = tower.with_durability(store.durability());
     // Only one thread waits for the disk: the storage thread, or, if promises need not be on disk, one that nobody
     // waits for.
-    let disk = if store.is_left_to_system() {
-        let (store, tower) = (Arc::downgrade(&store), tower.clone());
-        std::thread::Builder::new().name("disk".into()).spawn(move || keep_synced(&store, &tower, &disk))?;
-        Disk::default()
+    let (flusher, disk) = if store.is_left_to_system() {
+        (Some(Flusher::start(Arc::clone(&store), tower.clone(), disk)?), Disk::default())
     } else {
-        disk
+        (None, disk)
     };
     let (wake_index, woken) = bounded(1);
     let indexed = Arc::clone(&store);
@@ -72,6 +64,9 @@ pub fn start(
         drop(orders);
         // A clean stop must not leave a commit under way.
         let _ = index.join();
+        if let Some(Err(error)) = flusher.map(Flusher::finish) {
+            tracing::error!(%error, "the last flush failed");
+        }
     })?;
     Ok((sender, thread))
 }
@@ -166,23 +161,5 @@ fn keep_merged(store: &Arc<FjallStore>, woken: &Receiver<()>) {
             tracing::warn!(%error, "cannot merge the ledger's indexes; lookups by signature and address will slow down");
         }
         failed = merged.is_err();
-    }
-}
-
-/// Syncs the ledger to disk again and again, until it is closed.
-fn keep_synced(store: &Weak<FjallStore>, tower: &TowerFile, disk: &Disk) {
-    let mut failed = false;
-    for round in 1_u64.. {
-        std::thread::sleep(SYNC_EVERY);
-        let Some(store) = store.upgrade() else { return };
-        let sync_tower = || if round.is_multiple_of(TOWER_SYNC_EVERY) { tower.sync() } else { Ok(()) };
-        match disk.wait(|| store.sync().and_then(|()| sync_tower())) {
-            Ok(()) => failed = false,
-            Err(error) if !failed => {
-                tracing::warn!(%error, "cannot sync the ledger to disk; a power failure would lose unsynced data");
-                failed = true;
-            }
-            Err(_) => {}
-        }
     }
 }

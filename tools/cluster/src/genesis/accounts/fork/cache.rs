@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use solana_address::Address;
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs::File,
     io::{self, BufRead as _, BufReader, BufWriter, Read as _, Seek as _, Write as _},
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
@@ -20,6 +20,7 @@ use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
 use sundog_net::fork::{Fetched, Forked};
 use sundog_rpc::fork_source::{Scan, Selection};
 use sundog_runtime::genesis::MAX_FIRST_SLOT;
+use sundog_storage::disk;
 
 /// The longest line: the largest account in base64.
 const LINE_BYTES_MAX: u64 = 16 << 20;
@@ -285,12 +286,14 @@ impl Cache {
             self.append(&Line::Source { source: source.clone() }).with_context(|| self.unusable())?;
             self.source = Some(source);
         }
+        // The first line identifies the file as a cache, so a power cut must not tear it.
+        disk::flush_trees(&[&self.path]).with_context(|| self.unusable())?;
         self.is_writable = true;
         Ok(())
     }
 
     fn open_to_append(&mut self) -> io::Result<()> {
-        self.path.parent().map(fs::create_dir_all).transpose()?;
+        self.path.parent().map(disk::create_dir_all).transpose()?;
         let is_worth_keeping = |key: &Key, entry: &Entry| entry.owner.is_some() || matches!(key, Key::Scan(_));
         let kept = self.index.iter().filter(|(key, entry)| is_worth_keeping(key, entry));
         let kept_bytes: u64 = kept.map(|(_, entry)| entry.length as u64).sum();
@@ -305,18 +308,13 @@ impl Cache {
 
     /// Replaces the file with the indexed lines. A kill or a full disk leaves the old file.
     fn compact(&mut self) -> io::Result<()> {
-        let draft = self.path.with_extension("new");
-        let copied = self.copy_to(&draft).and_then(|()| fs::rename(&draft, &self.path));
-        if copied.is_err() {
-            let _ = fs::remove_file(&draft);
-            return copied;
-        }
+        disk::replace(&self.path, &|file| self.copy_to(file))?;
         *self = Self::read(&self.path, false).map_err(io::Error::other)?;
         Ok(())
     }
 
-    fn copy_to(&self, path: &Path) -> io::Result<()> {
-        let mut writer = BufWriter::new(File::create(path)?);
+    fn copy_to(&self, file: &mut File) -> io::Result<()> {
+        let mut writer = BufWriter::new(file);
         if let Some(source) = self.source.clone() {
             serde_json::to_writer(&mut writer, &Line::Source { source })?;
             writer.write_all(b"\n")?;
@@ -325,7 +323,7 @@ impl Cache {
             writer.write_all(self.text_of(entry)?.trim_ascii_end())?;
             writer.write_all(b"\n")?;
         }
-        writer.into_inner()?.sync_all()
+        writer.flush()
     }
 
     /// Appends a line, and returns its offset and length.
@@ -438,6 +436,7 @@ fn begins_as_ours(line: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     fn address(number: u8) -> Address {
         Address::new_from_array([number; 32])

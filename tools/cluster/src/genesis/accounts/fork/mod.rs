@@ -109,6 +109,11 @@ impl Fork {
         Ok(Self { connection: Some(connection), cache, start, verified })
     }
 
+    /// The file of the cache.
+    pub(crate) fn cache_path(&self) -> PathBuf {
+        self.cache.path().to_owned()
+    }
+
     /// Opens the cache for writing. The localnet's directory must be claimed.
     pub fn into_source(mut self) -> anyhow::Result<Source> {
         if let Some(live) = self.verified {

@@ -1,0 +1,57 @@
+//! What the supervisor does so that a localnet survives a power cut, although its votes do not wait for the disk.
+
+use super::nodes::Localnet;
+use crate::Ledgers;
+use anyhow::Context as _;
+use std::path::{Path, PathBuf};
+use sundog_storage::{disk, ledger_files::dirty};
+use sundog_types::{HardForks, Slot};
+
+/// Flushes the genesis, keys and empty ledgers of a new localnet. A start discards them while the plan is untried, so
+/// this can overlap with the nodes' startup.
+pub(super) fn flush_new(localnet: &Localnet<'_>) -> anyhow::Result<()> {
+    let layout = localnet.layout;
+    let nodes = (0..localnet.running.len()).map(|node| layout.node(node));
+    let paths = Vec::from_iter(nodes.chain([layout.genesis(), layout.faucet()]));
+    disk::flush_trees(&paths).with_context(|| cannot_flush(&layout.dir))
+}
+
+/// Flushes the fork's cache, and the ledgers of nodes that were killed. No node may be running.
+pub(super) fn flush_stopped(localnet: &Localnet<'_>) -> anyhow::Result<()> {
+    for ledger in ledger_paths(localnet).iter().filter(|ledger| dirty::is_marked(ledger)) {
+        disk::flush_trees(&[ledger]).and_then(|()| dirty::clear(ledger)).with_context(|| cannot_flush(ledger))?;
+    }
+    if let Some(cache) = &localnet.fork_cache {
+        disk::flush_trees(&[cache]).with_context(|| cannot_flush(cache))?;
+    }
+    Ok(())
+}
+
+/// Reconciles the ledgers and towers if the last run did not flush them. No node may be running.
+pub(super) fn recover(localnet: &Localnet<'_>, ledgers: &dyn Ledgers, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
+    let paths = ledger_paths(localnet);
+    // An Agave node would keep its tower and its blocks, so the others must keep theirs.
+    if localnet.plan.agave.is_some() || !paths.iter().any(|ledger| dirty::is_marked(ledger)) {
+        return Ok(());
+    }
+    notify("the localnet was not stopped cleanly; it resumes from the last block that reached the disk");
+
+    let mut nodes = Vec::new();
+    for node in &localnet.cluster.nodes {
+        nodes.push((node.identity.parse()?, node.stake));
+    }
+    let forks = HardForks::new(&Vec::from_iter(localnet.plan.hard_forks.iter().copied().map(Slot::new)));
+    let notices = ledgers.recover(&paths, &nodes, &forks).context("cannot recover the ledgers")?;
+    notices.iter().for_each(|notice| notify(notice));
+
+    // The markers go last, so the next start repeats a recovery that was interrupted.
+    flush_stopped(localnet)
+}
+
+fn ledger_paths(localnet: &Localnet<'_>) -> Vec<PathBuf> {
+    (0..localnet.running.len()).map(|node| localnet.layout.of_node(node, "ledger")).collect()
+}
+
+fn cannot_flush(path: &Path) -> String {
+    format!("cannot flush {}; check its disk and free space", path.display())
+}

@@ -17,7 +17,7 @@ use sundog_shell::config::Settings;
 use sundog_storage::snapshots::archive;
 use sundog_types::Pubkey;
 
-const RELEASES: [&str; 3] = ["66ceb08", "d02fcc5", "6de65a5f"];
+const RELEASES: [&str; 4] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf"];
 
 fn released(release: &str, file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(file)
@@ -25,6 +25,11 @@ fn released(release: &str, file: &str) -> PathBuf {
 
 fn facts(release: &str, file: &str) -> Value {
     serde_json::from_slice(&fs::read(released(release, file)).expect("a file")).expect("JSON")
+}
+
+/// A client that sees slots as apps do. After time travel, they differ from the ledger's.
+fn app(localnet: &Localnet, node: usize) -> Client {
+    Client::new(localnet.cluster()["nodes"][node]["rpc"].as_str().expect("a URL")).as_app()
 }
 
 /// Every key of a JSON value with its path; for the members of a list, only the keys that all of them have.
@@ -74,33 +79,82 @@ fn the_localnet_that_6de65a5f_wrote_opens_whole_and_answers_as_it_did() {
 }
 
 #[test]
-fn the_alpenglow_localnet_that_6de65a5f_wrote_opens_whole() {
+fn the_localnet_that_7454bdaf_wrote_opens_whole_and_answers_as_it_did() {
+    opens_and_runs_every_command("7454bdaf");
+}
+
+#[test]
+fn the_test_reports_that_7454bdaf_wrote_merge_with_the_same_fields_and_results() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = open("6de65a5f", "alpenglow", directory.path());
+    for shard in ["shard-1-of-2.json", "shard-2-of-2.json"] {
+        fs::copy(released("7454bdaf", "reports").join(shard), directory.path().join(shard)).expect("a copy");
+    }
+
+    let ended = run(&["merge".to_owned(), directory.path().display().to_string()]);
+    assert_eq!(ended.status.code(), Some(1), "{}", ended.stderr);
+    assert!(ended.stdout.contains("3 passed, 1 failed"), "{}", ended.stdout);
+
+    let read = |name| fs::read_to_string(directory.path().join(name)).expect("a report");
+    let merged = keys(&serde_json::from_str(&read("report.json")).expect("JSON"), "");
+    assert_eq!(&keys(&facts("7454bdaf", "reports/report.json"), "") - &merged, BTreeSet::new());
+    assert_eq!(read("report.xml"), fs::read_to_string(released("7454bdaf", "reports/report.xml")).expect("a file"));
+}
+
+#[test]
+fn the_conditions_file_of_7454bdaf_is_still_read() {
+    let file = released("7454bdaf", "conditions.toml").display().to_string();
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--conditions", &file]);
+    localnet.wait_until_ready();
+    localnet.down();
+}
+
+#[test]
+fn the_alpenglow_localnet_that_6de65a5f_wrote_opens_whole() {
+    opens_its_alpenglow_localnet("6de65a5f");
+}
+
+#[test]
+fn the_alpenglow_localnet_that_7454bdaf_wrote_opens_whole() {
+    opens_its_alpenglow_localnet("7454bdaf");
+}
+
+fn opens_its_alpenglow_localnet(release: &str) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = open(release, "alpenglow", directory.path());
     assert!(localnet.call(0, "getAgGenesisCert", &json!([])).is_some_and(|certificate| !certificate.is_null()));
     localnet.down();
 }
 
 #[test]
 fn the_time_travel_and_the_save_of_6de65a5f_keep_their_slots_and_their_clock() {
+    keeps_its_clock_and_its_save("6de65a5f", "traveled");
+}
+
+#[test]
+fn the_time_travel_and_the_save_of_7454bdaf_keep_their_slots_and_their_clock() {
+    keeps_its_clock_and_its_save("7454bdaf", "funded");
+}
+
+fn keeps_its_clock_and_its_save(release: &str, save: &str) {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = open("6de65a5f", "cheats", directory.path());
-    let wrote = facts("6de65a5f", "cheats.json");
+    let mut localnet = open(release, "cheats", directory.path());
+    let wrote = facts(release, "cheats.json");
     has_traveled(&localnet, &wrote["clock"]);
-    localnet.ask(&["restore", "traveled"]);
-    let saved = &wrote["saves"]["traveled"];
+    localnet.ask(&["restore", save]);
+    let saved = &wrote["saves"][save];
     for node in 0..3 {
         holds_everything(&localnet, node, saved);
     }
     has_traveled(&localnet, &saved["clock"]);
-    knows_every_method(&localnet, &facts("6de65a5f", "answers.json")["cheat methods"]);
+    knows_every_method(&localnet, &facts(release, "answers.json")["cheat methods"]);
     localnet.down();
 }
 
 /// Asserts that the Clock sysvar is as far ahead of the slots that clients see as it was.
 fn has_traveled(localnet: &Localnet, wrote: &Value) {
     let params = json!([solana_sdk_ids::sysvar::clock::ID.to_string(), {"encoding": "jsonParsed"}]);
-    let response = localnet.call(0, "getAccountInfo", &params).expect("a response");
+    let response = app(localnet, 0).call("getAccountInfo", &params).expect("a response");
     let clock = &response["value"]["data"]["parsed"]["info"];
     let [clock_slot, slot] = [clock, &response["context"]].map(|value| value["slot"].as_u64().expect("a slot"));
     assert_eq!((&json!(clock_slot - slot), &clock["epoch"]), (&wrote["slots_ahead"], &wrote["epoch"]));
@@ -109,28 +163,46 @@ fn has_traveled(localnet: &Localnet, wrote: &Value) {
 
 #[test]
 fn the_account_snapshot_that_6de65a5f_exported_loads() {
+    loads_its_account_snapshot("6de65a5f");
+}
+
+#[test]
+fn the_account_snapshot_that_7454bdaf_exported_loads() {
+    loads_its_account_snapshot("7454bdaf");
+}
+
+fn loads_its_account_snapshot(release: &str) {
     let directory = tempfile::tempdir().expect("a directory");
-    let snapshot = released("6de65a5f", "account-snapshot.json");
-    serves_the_released_accounts(directory.path(), &["--snapshot", snapshot.to_str().expect("UTF-8")]);
+    let snapshot = released(release, "account-snapshot.json");
+    serves_the_released_accounts(release, directory.path(), &["--snapshot", snapshot.to_str().expect("UTF-8")]);
 }
 
 #[test]
 fn the_fork_cache_that_6de65a5f_wrote_works_offline() {
+    forks_from_its_cache("6de65a5f");
+}
+
+#[test]
+fn the_fork_cache_that_7454bdaf_wrote_works_offline() {
+    forks_from_its_cache("7454bdaf");
+}
+
+fn forks_from_its_cache(release: &str) {
     let directory = tempfile::tempdir().expect("a directory");
     let cache = directory.path().join("cache.jsonl");
-    fs::copy(released("6de65a5f", "fork-cache.jsonl"), &cache).expect("a copy");
+    fs::copy(released(release, "fork-cache.jsonl"), &cache).expect("a copy");
     let source = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", source.local_addr().expect("bound"));
     // The source hangs up on everyone, so only the cache can supply the accounts.
     std::thread::spawn(move || source.incoming().for_each(drop));
     let flags = ["--fork", &url, "--fork-cache", cache.to_str().expect("UTF-8")];
-    serves_the_released_accounts(&directory.path().join("localnet"), &flags);
+    serves_the_released_accounts(release, &directory.path().join("localnet"), &flags);
 }
 
-fn serves_the_released_accounts(directory: &Path, flags: &[&str]) {
+fn serves_the_released_accounts(release: &str, directory: &Path, flags: &[&str]) {
     let mut localnet = Localnet::start(directory, &[&["--instant", "--validators", "1"], flags].concat());
     localnet.wait_until_ready();
-    for (address, wrote) in facts("6de65a5f", "accounts.json").as_object().expect("by address") {
+    for (address, wrote) in facts(release, "accounts.json").as_object().expect("by address") {
         let params = json!([address, {"commitment": "confirmed", "encoding": "base64"}]);
         let response = crate::cheats::call(&localnet, 0, "getAccountInfo", params).expect("a response");
         for field in ["lamports", "owner", "data", "executable"] {
@@ -195,7 +267,7 @@ fn serves_every_route(localnet: &Localnet, routes: &Value) {
 
 #[test]
 fn the_snapshots_that_releases_took_load_with_the_same_bank_hash() {
-    ["d02fcc5", "6de65a5f"].into_iter().for_each(loads_its_snapshot);
+    ["d02fcc5", "6de65a5f", "7454bdaf"].into_iter().for_each(loads_its_snapshot);
 }
 
 fn loads_its_snapshot(release: &str) {
@@ -214,7 +286,7 @@ fn loads_its_snapshot(release: &str) {
 
 #[test]
 fn the_recordings_that_releases_made_replay_to_their_end() {
-    ["d02fcc5", "6de65a5f"].into_iter().for_each(replays_its_recording);
+    ["d02fcc5", "6de65a5f", "7454bdaf"].into_iter().for_each(replays_its_recording);
 }
 
 fn replays_its_recording(release: &str) {
@@ -245,8 +317,9 @@ fn open(release: &str, name: &str, directory: &Path) -> Localnet {
     for node in 0..3 {
         holds_everything(&localnet, node, &wrote);
     }
+    let shown = app(&localnet, 0).call("getSlot", &json!([])).expect("a slot");
+    assert!(shown.as_u64() >= wrote["finalized"].as_u64(), "{shown}");
     let finalized = localnet.slot(0, "finalized");
-    assert!(Some(finalized) >= wrote["finalized"].as_u64(), "{finalized}");
     until("every node finalizes on", || (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 4));
     localnet
 }
@@ -254,8 +327,8 @@ fn open(release: &str, name: &str, directory: &Path) -> Localnet {
 /// Asserts that genesis, balances, token accounts, blocks and transactions are as the release left them.
 fn holds_everything(localnet: &Localnet, node: usize, wrote: &Value) {
     let call = |method: &str, parameters: Value| {
-        let answer = localnet.call(node, method, &parameters);
-        answer.unwrap_or_else(|| panic!("node {node} refuses {method}{parameters}"))
+        let answer = app(localnet, node).call(method, &parameters);
+        answer.unwrap_or_else(|error| panic!("node {node} refuses {method}{parameters}: {error}"))
     };
     let each = |what: &str| wrote[what].as_object().expect("by name").clone().into_iter();
     assert_eq!(call("getGenesisHash", json!([])), wrote["genesis"]);

@@ -1,7 +1,7 @@
 //! Cheatcodes from the command line. They are the RPC calls that a test would make.
 
-use crate::{Cluster, Layout};
-use anyhow::{Context as _, bail};
+use crate::{Cluster, Layout, genesis::accounts::program};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -12,9 +12,10 @@ use std::{
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
 use sundog_net::client::Client;
+use sundog_runtime::genesis::check_program_for;
 use sundog_scenario::Cheating;
 use sundog_storage::files;
-use sundog_terminal::{invocation::meant, progress, say};
+use sundog_terminal::{invocation::meant, progress, say, tell};
 use sundog_types::Pubkey;
 
 /// A node reports a halted cluster long before this.
@@ -43,10 +44,12 @@ fn client(layout: &Layout) -> anyhow::Result<Client> {
 /// Applies a cheat, and says so once it has had its effect.
 pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     let mut cheating = cheating.clone();
-    if let Cheating::WriteProgram { code, .. } = &mut cheating
-        && sundog_cheats::from_hex(&*code).is_err()
-    {
-        *code = to_hex(&files::read_bytes(&meant(Path::new(code)), ACCOUNT_BYTES_MAX as u64)?);
+    if let Cheating::WriteProgram { code, offset, .. } = &mut cheating {
+        let bytes = read_code(code, *offset)?;
+        if *offset == 0 {
+            warn_unless_loadable(layout, &bytes);
+        }
+        *code = to_hex(&bytes);
     }
     let (method, params) = call_of(cheating.cheat()?)?;
     let client = client(layout)?;
@@ -56,6 +59,30 @@ pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
         None => say("applied"),
     }
     Ok(())
+}
+
+/// The code of `write-program`, from hex or a file. Only code at offset 0 has a header to check.
+fn read_code(code: &str, offset: u64) -> anyhow::Result<Vec<u8>> {
+    ensure!(!code.is_empty(), "the code is empty; pass a .so file, or bytes in hex");
+    if let Ok(bytes) = sundog_cheats::from_hex(code) {
+        return Ok(bytes);
+    }
+    let bytes = files::read_bytes(&meant(Path::new(code)), ACCOUNT_BYTES_MAX as u64)?;
+    if (offset == 0 || bytes.is_empty())
+        && let Err(why) = program::check(&bytes)
+    {
+        bail!("{code} is not a compiled Solana program: {why}");
+    }
+    Ok(bytes)
+}
+
+/// This is not an error, because the code may be the first of several chunks.
+fn warn_unless_loadable(layout: &Layout, code: &[u8]) {
+    if let Ok(genesis) = files::read_genesis(&layout.genesis())
+        && let Err(why) = check_program_for(code, &|gate| genesis.accounts.contains_key(gate))
+    {
+        tell(format_args!("warning: calls to this program will fail unless you write the rest with --offset: {why}"));
+    }
 }
 
 fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
@@ -166,5 +193,16 @@ mod tests {
     fn an_export_in_pages_shows_one_moment_or_fails() {
         assert_eq!(export_during(2).expect("the chain comes to rest"), [98, 2]);
         assert!(export_during(99).is_err_and(|why| why.to_string().contains("keep changing")));
+    }
+
+    #[test]
+    fn a_text_file_is_refused_as_a_program_but_any_bytes_can_patch_one() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, "notes").expect("room");
+        let path = file.path().to_str().expect("UTF-8");
+        assert!(read_code(path, 0).is_err_and(|why| why.to_string().contains("not a compiled Solana program")));
+        assert_eq!(read_code(path, 8).expect("a chunk"), b"notes");
+        assert_eq!(read_code("7f45", 0).expect("a chunk"), b"\x7fE");
+        assert!(read_code("", 0).is_err());
     }
 }

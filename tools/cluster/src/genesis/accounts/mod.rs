@@ -8,7 +8,7 @@ mod dump;
 mod endpoint;
 mod fork;
 mod lookup_table;
-mod program;
+pub(crate) mod program;
 mod remote;
 mod snapshot;
 

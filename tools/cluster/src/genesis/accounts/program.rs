@@ -33,7 +33,7 @@ pub fn check_loads(file: &str, is_active: &dyn Fn(&Address) -> bool) -> anyhow::
 }
 
 /// Whether a file is a program for Solana's machine.
-fn check(elf: &[u8]) -> Result<(), &'static str> {
+pub(crate) fn check(elf: &[u8]) -> Result<(), &'static str> {
     const BUILD: &str = "pass the .so file that `cargo build-sbf` or `anchor build` writes to target/deploy";
     const BUILD_HERE: &str = "it is a native library; pass the .so file that `cargo build-sbf` writes to target/deploy";
     match elf {

@@ -5,6 +5,7 @@ mod completions;
 mod entrypoints;
 mod export;
 mod gossip;
+mod heartbeat;
 mod help;
 mod hints;
 mod keygen;

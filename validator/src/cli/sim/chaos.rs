@@ -1,6 +1,7 @@
 //! `sundog sim --scenario chaos`.
 
 use super::{SimArgs, page, search};
+use crate::cli::heartbeat::Heartbeat;
 use crate::cli::plural::counted;
 use crate::sim::{
     chaos::{self, ChaosConfig, ChaosOutcome},
@@ -137,6 +138,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         seeds => draw(seeds.map_or(args.seed(), |seeds| seeds.start)),
     };
     args.chaos.out.iter().try_for_each(|path| search::write(path, &scenario))?;
+    let heartbeat = Heartbeat::start(format!("simulating: seed {}", scenario.sim.seed));
     let trial = Trial::of(scenario);
     let halted_over_a_third = trial.halted_over_a_third();
     let Trial { scenario, outcome, broken, halt, .. } = trial;
@@ -146,6 +148,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         Some(path) => page::write_alone(path, &scenario)?,
         None => {}
     }
+    drop(heartbeat);
     match &outcome {
         _ if args.json => say_json(&SeedJson::new(&outcome, halt, halted_over_a_third)),
         Outcome::Alone(outcome) => tell_alone(outcome),

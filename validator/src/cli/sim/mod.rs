@@ -10,6 +10,7 @@ mod search;
 mod shards;
 mod turbine;
 
+use crate::cli::heartbeat::Heartbeat;
 use crate::sim::Setup;
 use crate::sim::{Network, OnViolation, World, WorldConfig};
 use clap::{Args, Subcommand};
@@ -113,12 +114,14 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     // Rooting a slot takes 32 votes after it; four times that, plus a minute, is generous on a bad network.
     let limit = config.slot * u32::try_from((slots + 64) * 4)? + Duration::from_secs(60);
     let setup = if args.alpenglow { Setup::alpenglow(Scheme::StandIn) } else { Setup::default() };
+    let heartbeat = Heartbeat::start("simulating: starting the validators".to_owned());
     let mut world = World::with_setup(config, setup);
     if args.page.is_some() {
         world.start_film();
     }
     let target = Slot::new(slots);
-    let done = world.run_until(limit, |world| world.rooted_everywhere() >= target);
+    let done = run_to_root(&mut world, target, limit, &heartbeat);
+    drop(heartbeat);
     let outcome = world.outcome();
     if args.json {
         say_json(&outcome);
@@ -140,6 +143,20 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
         page::write(path, &mut world, broken.clone())?;
     }
     chaos::verdict(args.seed(), broken.as_ref())
+}
+
+/// Returns whether every node rooted `target` within `limit` of virtual time.
+fn run_to_root(world: &mut World, target: Slot, limit: Duration, heartbeat: &Heartbeat) -> bool {
+    let mut shown = None;
+    world.run_until(limit, |world| {
+        let root = world.rooted_everywhere();
+        // The first root takes 32 votes, so the root alone would show no progress for most of a short run.
+        let slot = world.hosts[0].view.as_ref().map_or(root, |view| view.processed.slot());
+        if shown.replace((slot, root)) != Some((slot, root)) {
+            heartbeat.set(format!("simulating: slot {slot}, root {root} of {target}"));
+        }
+        root >= target
+    })
 }
 
 #[cfg(test)]

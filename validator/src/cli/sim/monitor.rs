@@ -1,24 +1,18 @@
 //! Shows how far a search has come, and notices Ctrl-C.
 
-use crate::cli::plural::counted;
+use crate::cli::{heartbeat::Heartbeat, plural::counted};
 use indicatif::{ProgressBar, ProgressStyle};
-use std::{
-    fmt::Display,
-    ops::Range,
-    time::{Duration, Instant},
-};
+use std::{fmt::Display, ops::Range, time::Duration};
 use sundog_cluster::Interrupt;
 use sundog_terminal::tell;
-
-/// How often a line of progress is printed where there is no terminal for the bar.
-const LINE_EVERY: Duration = Duration::from_secs(10);
 
 /// The progress of a search, on standard error.
 pub(super) struct Monitor {
     pub interrupt: Interrupt,
     bar: ProgressBar,
     first_seed: u64,
-    last_line: Instant,
+    /// Replaces the bar when there is no terminal.
+    heartbeat: Option<Heartbeat>,
 }
 
 impl Monitor {
@@ -29,7 +23,8 @@ impl Monitor {
         let bar = ProgressBar::new(seeds.end - seeds.start).with_style(style).with_position(next - seeds.start);
         bar.reset_eta();
         bar.enable_steady_tick(Duration::from_millis(250));
-        Ok(Self { interrupt, bar, first_seed: seeds.start, last_line: Instant::now() })
+        let heartbeat = bar.is_hidden().then(|| Heartbeat::start(format!("searching from seed {next}")));
+        Ok(Self { interrupt, bar, first_seed: seeds.start, heartbeat })
     }
 
     /// Counts a seed that has been run.
@@ -38,12 +33,11 @@ impl Monitor {
     }
 
     /// All seeds before `next` are done, and so many runs have broken a rule.
-    pub fn end_round(&mut self, next: u64, broken: u64) {
+    pub fn end_round(&self, next: u64, broken: u64) {
         self.bar.set_position(next - self.first_seed);
         self.bar.set_message(format!("{broken} broken"));
-        if self.bar.is_hidden() && self.last_line.elapsed() >= LINE_EVERY {
-            self.last_line = Instant::now();
-            tell(format_args!("searching: {} done, {broken} broken", counted(next - self.first_seed, "seed")));
+        if let Some(heartbeat) = &self.heartbeat {
+            heartbeat.set(format!("searching: {} done, {broken} broken", counted(next - self.first_seed, "seed")));
         }
     }
 
@@ -53,7 +47,8 @@ impl Monitor {
     }
 
     /// Removes the bar.
-    pub fn finish(&self) {
+    pub fn finish(&mut self) {
+        self.heartbeat = None;
         self.bar.finish_and_clear();
     }
 }

@@ -1,6 +1,9 @@
 //! Runs simulations in parallel, and writes their figures to a page of the documentation.
 
-use crate::sim::page::{self, Column, Place};
+use crate::{
+    cli::heartbeat::Heartbeat,
+    sim::page::{self, Column, Place},
+};
 use anyhow::Context as _;
 use clap::Args;
 use rayon::prelude::*;
@@ -8,6 +11,7 @@ use serde::Serialize;
 use std::{
     fs,
     path::{Path, PathBuf},
+    sync::atomic::{AtomicUsize, Ordering},
 };
 use sundog_terminal::{say, say_json};
 
@@ -19,6 +23,14 @@ fn run_all<P: Sync, R: Send>(
 ) -> anyhow::Result<Vec<R>> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let pool = rayon::ThreadPoolBuilder::new().num_threads(at_once.min(cores)).build()?;
+    let status = |done| format!("simulating: {done} of {} runs done", plans.len());
+    let heartbeat = Heartbeat::start(status(0));
+    let done = AtomicUsize::new(0);
+    let run = |plan| {
+        let row = run(plan);
+        heartbeat.set(status(done.fetch_add(1, Ordering::Relaxed) + 1));
+        row
+    };
     Ok(pool.install(|| plans.par_iter().with_max_len(1).map(run).collect()))
 }
 

@@ -86,6 +86,14 @@ impl<'a> Decoder<'a> {
         Ok(*bytes)
     }
 
+    fn flag(&mut self) -> Result<bool, DecodeError> {
+        match self.take()? {
+            [0] => Ok(false),
+            [1] => Ok(true),
+            _ => Err(DecodeError::InvalidFlag),
+        }
+    }
+
     fn length(&mut self) -> Result<usize, DecodeError> {
         Ok(u32::from_le_bytes(self.take()?) as usize)
     }
@@ -112,10 +120,13 @@ impl<'a> Decoder<'a> {
         self.spend(VALUE_COST)?;
         self.depth += 1;
         let value = match ty {
-            IdlType::Option(inner) => match self.take()? {
-                [0] => Value::Null,
-                _ => self.value(inner, scope)?,
-            },
+            IdlType::Option(inner) => {
+                if self.flag()? {
+                    self.value(inner, scope)?
+                } else {
+                    Value::Null
+                }
+            }
             IdlType::Vec(item) => {
                 let length = self.length()?;
                 self.list(item, length, scope)?
@@ -141,7 +152,7 @@ impl<'a> Decoder<'a> {
 
     fn primitive(&mut self, ty: &IdlType) -> Result<Value, DecodeError> {
         let text = match ty {
-            IdlType::Bool => return Ok((self.take()? != [0]).into()),
+            IdlType::Bool => return Ok(self.flag()?.into()),
             IdlType::U8 => return Ok(u8::from_le_bytes(self.take()?).into()),
             IdlType::I8 => return Ok(i8::from_le_bytes(self.take()?).into()),
             IdlType::U16 => return Ok(u16::from_le_bytes(self.take()?).into()),

@@ -21,6 +21,7 @@ mod borsh;
 mod describe;
 #[cfg(test)]
 mod tests;
+mod validate;
 
 use anchor_lang_idl::{convert::convert_idl, types as spec};
 use borsh::Decoder;
@@ -58,6 +59,8 @@ pub enum DecodeError {
     UnknownType,
     #[error("the value is too large or too deeply nested to show")]
     TooLarge,
+    #[error("the data has a bool or an option tag that is neither 0 nor 1")]
+    InvalidFlag,
 }
 
 /// A decoded account or instruction.
@@ -94,12 +97,28 @@ impl Idl {
         if text.len() > IDL_BYTES_MAX {
             return Err(ParseError::TooLarge);
         }
-        let spec = convert_idl(text.as_bytes()).map_err(|why| ParseError::Malformed(why.to_string()))?;
+        let spec = convert_idl(text.as_bytes())
+            .map_err(|why| ParseError::Malformed(validate::unknown_type(&json).unwrap_or_else(|| why.to_string())))?;
         let mut types = BTreeMap::new();
         for (index, definition) in spec.types.iter().enumerate() {
             types.entry(definition.name.clone()).or_insert(index);
         }
         Ok(Self { spec, types })
+    }
+
+    /// Like [`Self::parse`], for an IDL that a user has just supplied. Stored IDLs stay readable without this check.
+    ///
+    /// # Errors
+    /// Also if the IDL uses a type that it does not define.
+    #[doc(hidden)]
+    pub fn parse_strict(json: Value) -> Result<Self, ParseError> {
+        // Converting an old IDL drops its generic parameters, so the original is checked.
+        let unknown = validate::unknown_type(&json);
+        let idl = Self::parse(json)?;
+        if let Some(account) = idl.spec.accounts.iter().find(|account| !idl.types.contains_key(&account.name)) {
+            return Err(ParseError::Malformed(format!("account {} has no entry in `types`", account.name)));
+        }
+        unknown.map_or(Ok(idl), |why| Err(ParseError::Malformed(why)))
     }
 
     /// The program's address, as the IDL spells it. It may not be valid.

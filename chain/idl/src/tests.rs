@@ -86,6 +86,7 @@ fn generic_arguments_are_read_in_the_scope_that_passed_them() {
     ];
     let idl = with_field(generic("Outer", json!("i8"), json!({"kind": "const", "value": "2"})), types);
     assert_eq!(field(&idl, &[0, 1, 255]), Ok(json!([null, -1])));
+    assert!(Idl::parse_strict(idl.to_json()).is_ok());
 }
 
 #[test]
@@ -120,7 +121,7 @@ fn an_old_idl_gets_the_discriminators_and_names_of_the_new_format() {
         "errors": [{"code": "6000", "name": "Full"}],
         "metadata": {"address": ADDRESS},
     });
-    let idl = Idl::parse(old).expect("an IDL");
+    let idl = Idl::parse_strict(old).expect("an IDL");
     assert_eq!((idl.address(), idl.name()), (ADDRESS, "counter"));
     assert_eq!(idl.to_json()["errors"], json!([{"code": 6000, "name": "Full"}]));
 
@@ -143,4 +144,28 @@ fn what_is_not_an_idl_is_refused_with_the_reason() {
     let incomplete = json!({"address": ADDRESS, "metadata": {"name": "a", "version": "1", "spec": "0.1.0"}});
     assert_eq!(refusal(incomplete).to_string(), "missing field `instructions`");
     assert_eq!(refusal(json!({"address": ADDRESS, "docs": ["x".repeat(IDL_BYTES_MAX)]})), ParseError::TooLarge);
+}
+
+#[test]
+fn a_bool_or_option_tag_above_one_is_refused() {
+    for ty in [json!("bool"), json!({"option": "u8"})] {
+        assert_eq!(field(&with_field(ty, Vec::new()), &[2, 0]), Err(DecodeError::InvalidFlag));
+    }
+}
+
+#[test]
+fn an_unknown_type_is_reported_with_its_field() {
+    let mut idl = with_field(json!("u8"), Vec::new()).to_json();
+    let refusal = |idl: &Value| Idl::parse_strict(idl.clone()).expect_err("a bad IDL").to_string();
+    for (ty, unknown) in [
+        (json!("u65"), "u65"),
+        (json!({"vec": {"option": defined("Missing")}}), "Missing"),
+        (json!({"array": ["u8", {"generic": "N"}]}), "N"),
+        (json!({"hashMap": ["u8", "u8"]}), "hashMap"),
+    ] {
+        idl["types"][0]["type"]["fields"][0]["type"] = ty;
+        assert_eq!(refusal(&idl), format!("field State.x has unknown type {unknown:?}"));
+    }
+    idl["types"] = json!([]);
+    assert_eq!(refusal(&idl), "account State has no entry in `types`");
 }

@@ -17,7 +17,7 @@ use crate::{
     directory::{self, Claim, gateway, urls::Urls},
     embedded::conditions::Conditions,
     flags::remembered::RunSettings,
-    genesis::accounts::Console,
+    genesis::{accounts::Console, workspace},
 };
 use anyhow::bail;
 use std::{
@@ -64,6 +64,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let requests = control::listen(layout, token, Some(page.clone()))?;
     control::record_run_flags(layout, args.given.run_flags(&run, has_faults))?;
     let terminal = open_terminal(called, &hub, quiet, is_live)?;
+    workspace::idl_warnings(&workspace::root()).iter().for_each(|line| terminal.warn(line));
     let ran = directory::prepare(args, layout, brought, &|line| terminal.warn(line)).and_then(|plan| {
         run.notices(args.quiet).iter().for_each(|line| terminal.warn(line));
         let count = conditions.as_ref().map_or(0, Conditions::nodes_needed);

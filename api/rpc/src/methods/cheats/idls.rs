@@ -15,7 +15,8 @@ use sundog_idl::Idl;
 pub(in crate::methods) fn register_idl(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     cheater(chain)?;
     params.arity(1, 2)?;
-    let idl = Idl::parse(params.take(0)?).map_err(|why| RpcError::invalid_params(format!("Invalid params: {why}.")))?;
+    let idl = Idl::parse_strict(params.take(0)?)
+        .map_err(|why| RpcError::invalid_params(format!("Invalid params: {why}.")))?;
     let program = address(idl.address())?;
     let bank = chain.bank(newest(chain));
     let slot = params.take::<Option<u64>>(1)?.unwrap_or(bank.slot().get());

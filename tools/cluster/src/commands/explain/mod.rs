@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::PathBuf};
 use story::Story;
 use sundog_net::page::{Remote, WorkspaceIdls};
-use sundog_terminal::{invocation::meant, say, say_json};
+use sundog_terminal::{invocation::meant, say, say_json, tell};
 use sundog_types::Signature;
 use sundog_watch::{Answer, Failure, Question};
 
@@ -61,10 +61,13 @@ impl ExplainArgs {
 /// Runs `sundog explain`.
 pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     let mut idls = workspace::idls(&workspace::root());
+    let mut warnings = workspace::idl_warnings(&workspace::root());
     for file in &args.idl {
         let is_added = idls.add(workspace::read_json(&meant(file)).context("--idl")?);
         anyhow::ensure!(is_added, "{} has no `address`; pass an IDL from target/idl", file.display());
+        warnings.extend(workspace::idl_warning(&meant(file)));
     }
+    warnings.into_iter().for_each(tell);
     let mut idls = WorkspaceIdls::new(idls);
     let nodes = args.nodes()?;
     let (facts, lines) = match args.signature {

@@ -4,7 +4,8 @@ use super::{Workspace, files_in};
 use anyhow::Context as _;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use sundog_idl::Idl;
 use sundog_storage::{files, text::Text};
 use sundog_watch::explanation::Idls;
 
@@ -26,8 +27,39 @@ pub fn idls(root: &Path) -> Idls {
     idls_of(root, Workspace::read(root).ok().flatten().as_ref())
 }
 
+/// A warning for each IDL file of the workspace that cannot be used in full.
+pub(crate) fn idl_warnings(root: &Path) -> Vec<String> {
+    let workspace = Workspace::read(root).ok().flatten();
+    let directory = target_of(root, workspace.as_ref()).join("idl");
+    let paths = files_in(&directory, "json");
+    let mut warnings: Vec<String> = paths.iter().take(IDLS_MAX).filter_map(|path| idl_warning(path)).collect();
+    if paths.len() > IDLS_MAX {
+        warnings.push(format!("warning: only the first {IDLS_MAX} IDLs in {} are used", directory.display()));
+    }
+    warnings
+}
+
+/// A warning if the IDL in this file cannot be used in full.
+pub(crate) fn idl_warning(path: &Path) -> Option<String> {
+    let why = match read_json(path) {
+        Ok(Value::Object(mut idl)) => {
+            // The workspace supplies the address that Anchor 0.29 leaves out.
+            idl.entry("address").or_insert_with(|| "".into());
+            Idl::parse_strict(idl.into()).err()?.to_string()
+        }
+        Ok(_) => "it is not a JSON object".to_owned(),
+        Err(error) => error.root_cause().to_string(),
+    };
+    let warning = format!("warning: {} is not a valid IDL ({why}); rebuild it with `anchor build`", path.display());
+    Some(warning.replace(char::is_control, "\u{fffd}"))
+}
+
+fn target_of(root: &Path, workspace: Option<&Workspace>) -> PathBuf {
+    workspace.map_or_else(|| root.join("target"), Workspace::target_dir)
+}
+
 fn idls_of(root: &Path, workspace: Option<&Workspace>) -> Idls {
-    let target = workspace.map_or_else(|| root.join("target"), Workspace::target_dir);
+    let target = target_of(root, workspace);
     let mut idls = Idls::default();
     for path in files_in(&target.join("idl"), "json").iter().take(IDLS_MAX) {
         let Ok(mut idl @ Value::Object(_)) = read_json(path) else { continue };
@@ -115,5 +147,22 @@ mod tests {
         idls_of(root, Some(&workspace)).annotate_answer(&mut answer);
         let named = &answer.facts["rejection"]["explanation"];
         assert_eq!([&named["instructions"][0]["name"], &named["error"]["name"]], ["swapV2", "Locked"]);
+    }
+
+    #[test]
+    fn only_broken_idl_files_get_a_warning() {
+        let root = tempfile::tempdir().expect("a directory");
+        let directory = root.path().join("target/idl");
+        files::make_directory(&directory).expect("a directory");
+        let idl = |ty| {
+            let open = json!({"name": "open", "accounts": [], "args": [{"name": "amount", "type": ty}]});
+            json!({"name": "vault", "version": "1", "instructions": [open]}).to_string()
+        };
+        for (name, text) in [("cut.json", "{".to_owned()), ("good.json", idl("u64")), ("typo.json", idl("u65"))] {
+            std::fs::write(directory.join(name), text).expect("a file");
+        }
+        let [cut, typo] = &idl_warnings(root.path())[..] else { panic!("expected two warnings") };
+        assert!(cut.contains("cut.json is not a valid IDL (EOF"), "{cut}");
+        assert!(typo.contains(r#"field open.amount has unknown type "u65""#), "{typo}");
     }
 }

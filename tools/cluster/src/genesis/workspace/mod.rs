@@ -3,6 +3,7 @@
 mod idl;
 mod manifest;
 
+pub(crate) use idl::{idl_warning, idl_warnings};
 pub use idl::{idls, read_json};
 pub use manifest::Fixtures;
 

@@ -31,6 +31,7 @@ pub struct SourceFacts {
     /// Whether its first epochs were shorter, as on testnet. That shifts the number of every later epoch.
     pub warmup: bool,
     unix_timestamp: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     lamports_per_byte: Option<u64>,
     /// Whether it is known to run Alpenglow.
     pub alpenglow: bool,

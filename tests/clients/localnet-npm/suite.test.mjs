@@ -107,7 +107,7 @@ test('requests bypass `fetch` and the global agent, which may use a proxy', asyn
   t.mock.method(globalThis, 'fetch', proxied);
   t.mock.method(http.globalAgent, 'addRequest', proxied);
   const localnet = await Localnet.start({ validators: 1, instant: true });
-  await localnet.airdrop(ADDRESS, SOL).finally(() => localnet.stop());
+  await localnet.fund(ADDRESS, SOL).finally(() => localnet.stop());
 });
 
 test('a start that fails says why, in the words of the program', async () => {

@@ -65,6 +65,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     control::record_run_flags(layout, args.given.run_flags(&run, has_faults))?;
     let terminal = open_terminal(called, &hub, quiet, is_live)?;
     workspace::idl_warnings(&workspace::root()).iter().for_each(|line| terminal.warn(line));
+    let mut closed = Ok(());
     let ran = directory::prepare(args, layout, brought, &|line| terminal.warn(line)).and_then(|plan| {
         run.notices(args.quiet).iter().for_each(|line| terminal.warn(line));
         let count = conditions.as_ref().map_or(0, Conditions::nodes_needed);
@@ -76,7 +77,6 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         power_cut::recover(&localnet, ledgers, &|line| terminal.warn(line))?;
         localnet.fork_cache = fork.as_ref().map(|fork| fork.cache_path());
         localnet.fork_source = fork.map(|fork| fork.serve()).transpose()?;
-        let limit = args.seconds.map(|seconds| started + Duration::from_secs(seconds));
         let session = Session {
             requests,
             conditions,
@@ -86,11 +86,12 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
             watch: Watch::of(layout, started)?,
             unwritten: false,
             advisories: Advisories::new(localnet.settings.clock_catches_up),
-            limit,
+            limit: args.seconds.map(|seconds| started + Duration::from_secs(seconds)),
             interrupt: &interrupt,
         };
         let ran = if is_live { session.run_in_view(&mut localnet) } else { session.run(&mut localnet) };
-        ran.and(localnet.close())
+        closed = localnet.close();
+        ran
     });
     let notice = stop::ledger_notice(layout).filter(|_| (ran.is_ok() || interrupt.is_asked()) && !quiet);
     match notice {
@@ -100,7 +101,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     }
     terminal.close();
     // A user who interrupts a start knows why it failed.
-    if interrupt.is_asked() { Ok(()) } else { ran }
+    if interrupt.is_asked() { closed } else { ran.and(closed) }
 }
 
 /// The ports on the command line go to the gateway if there is one, and otherwise to the nodes.

@@ -16,6 +16,9 @@ use sundog_types::{
     sign::{Verifier, Verify},
 };
 
+#[doc(hidden)]
+pub use crate::compat::check::{SanitiseError, sanitise_data};
+
 /// Wallclocks and slots from the wire must be below this.
 pub const BOUND: u64 = 1_000_000_000_000_000;
 

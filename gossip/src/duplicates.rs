@@ -5,7 +5,6 @@
 //! When the last one arrives, all are read from the table: if one was overwritten meanwhile, there is no proof.
 
 use crate::{
-    drops::ChunkDrop,
     table::Table,
     wire::{
         duplicate::{CHUNKS_MAX, DuplicateProof, DuplicateShred},
@@ -18,6 +17,9 @@ use sundog_types::{
     bounded::{BoundedMap, Evict, held_by},
     metrics::Tally,
 };
+
+#[doc(hidden)]
+pub use crate::{compat::metrics::ChunkDrops, drops::ChunkDrop, duplicates::REPORTED_MAX as TOLD_MAX};
 
 /// Nodes whose chunks are remembered (protocol/gossip.md#duplicate-proofs). Full: the node with the least stake is
 /// evicted, and among equals the one silent for longest; a newcomer with less stake than all others is ignored.
@@ -32,7 +34,7 @@ pub const REPORTED_MAX: usize = 512;
 
 /// A proof that still lacks chunks.
 #[derive(Debug)]
-struct Partial {
+pub(crate) struct Partial {
     order: u64,
     wallclock: u64,
     num_chunks: u8,
@@ -42,9 +44,9 @@ struct Partial {
 
 /// What one node has published about duplicate slots.
 #[derive(Debug)]
-struct Reporter {
+pub(crate) struct Reporter {
     last_heard: u64,
-    partial: BTreeMap<u64, Partial>,
+    pub(crate) partial: BTreeMap<u64, Partial>,
     reported: BoundedMap<u64, ()>,
     /// Chunks for slots up to this one are ignored.
     floor: u64,
@@ -88,7 +90,7 @@ impl Reporter {
 pub struct Duplicates {
     /// The root and the last slot of interest.
     window: Option<(u64, u64)>,
-    reporters: BTreeMap<Pubkey, Reporter>,
+    pub(crate) reporters: BTreeMap<Pubkey, Reporter>,
     next: u64,
 }
 

@@ -38,7 +38,7 @@ const SILENCE_REPORTED_AFTER: Duration = Duration::from_secs(5);
 
 /// An address whose node we learn by asking it.
 #[derive(Clone, Copy, Debug)]
-struct Entrypoint {
+pub(crate) struct Entrypoint {
     address: SocketAddr,
     /// The node that listens there, once known.
     identity: Option<Pubkey>,
@@ -71,8 +71,8 @@ fn next_in_turn(known: &[KnownPeer], turn: &mut usize) -> KnownPeer {
 
 /// The addresses to ask for nodes that are not in the table.
 pub struct Entrypoints {
-    entrypoints: Vec<Entrypoint>,
-    known: Vec<KnownPeer>,
+    pub(crate) entrypoints: Vec<Entrypoint>,
+    pub(crate) known: Vec<KnownPeer>,
     /// The next known peer to ask while no other node is known, counted over all passes of the list.
     turn: usize,
     /// The next known peer to look for in the table otherwise.
@@ -201,7 +201,8 @@ impl Entrypoints {
     }
 
     /// How long no entrypoint has answered; `None` if one has, or there are none.
-    fn silent_for(&self, now: Now) -> Option<Duration> {
+    #[doc(hidden)]
+    pub fn silent_for(&self, now: Now) -> Option<Duration> {
         self.silent_since.filter(|_| !self.entrypoints.is_empty()).map(|since| now.since(since))
     }
 

@@ -77,6 +77,7 @@
 pub mod bloom;
 pub mod check;
 pub mod clocks;
+mod compat;
 pub mod config;
 pub mod drops;
 pub mod duplicates;
@@ -108,3 +109,6 @@ pub use ports::{Effect, Input};
 pub use roster::Roster;
 pub use trouble::{Trouble, TroubleKind};
 pub use wire::value::{CrdsData, CrdsValue};
+
+#[doc(hidden)]
+pub use compat::{known, recent, slots_heard};

@@ -18,7 +18,12 @@ use std::{net::SocketAddr, time::Duration};
 use sundog_types::{
     Now, Pubkey,
     bounded::{Recent, before},
-    rate::{Bucket, Buckets, Host, Rate},
+};
+
+#[doc(hidden)]
+pub use {
+    self::REQUESTED_MAX as ASKED_MAX,
+    sundog_types::rate::{Bucket, Buckets, Host, Rate},
 };
 
 /// Limits on what gossip takes in. The defaults are several times what an honest node in a cluster of 10,000 sends.
@@ -270,7 +275,7 @@ impl Intake {
 }
 
 /// Whether an answer from an address is expected still.
-fn is_expected(asked: &Recent<SocketAddr, ()>, now: Now, address: &SocketAddr) -> bool {
+pub(crate) fn is_expected(asked: &Recent<SocketAddr, ()>, now: Now, address: &SocketAddr) -> bool {
     asked.get(address).is_some_and(|(at, ())| now.since(at) < EXPECTED_FOR)
 }
 

@@ -1,11 +1,10 @@
 //! Counters of gossip.
 
-use crate::{
-    drops::{ChunkDrop, DropReason},
-    trouble::TroubleKind,
-    wire::value::Kind,
-};
+use crate::{drops::ChunkDrop, trouble::TroubleKind, wire::value::Kind};
 use sundog_types::metrics::{Count, Tally, Value};
+
+#[doc(hidden)]
+pub use crate::drops::DropReason;
 
 sundog_types::metrics! {
     /// What gossip counted since the start.

@@ -32,7 +32,7 @@ const PLACES_PER_ROUND: usize = 2_048;
 const WORDS: usize = SPAN as usize / 64;
 
 /// The slots that one node has published, within [`SPAN`] above `root`; slot `s` has bit `s % SPAN`.
-struct Marks {
+pub(crate) struct Marks {
     root: u64,
     words: Box<[u64; WORDS]>,
 }
@@ -70,7 +70,7 @@ pub struct PeerSlots {
     root: Option<u64>,
     window: u64,
     /// Full: nodes that have left the table are forgotten. If there are none, newcomers are ignored.
-    origins: BTreeMap<Pubkey, Marks>,
+    pub(crate) origins: BTreeMap<Pubkey, Marks>,
     capacity: usize,
     /// Nodes with slots that were left in the table for later. Full: those of further nodes are not read again.
     postponed: BTreeSet<Pubkey>,

@@ -16,9 +16,15 @@ use crate::drops::DropReason;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Now,
-    ping::{AddressProofs, Ping, PingPause, Place, Pong},
+    ping::{AddressProofs, Ping, PingPause, Pong},
     rate::{Buckets, Host, Rate},
     sign::Sign,
+};
+
+#[doc(hidden)]
+pub use {
+    crate::compat::peers::{PongError, Standing},
+    sundog_types::ping::{PROOF_LASTS, Place},
 };
 
 /// Addresses remembered as proven, and as many as pinged: the reference's figure, 15 times the table's nodes. Full: the

@@ -1,7 +1,7 @@
 //! Requesting what pushes missed, and answering pull requests (protocol/gossip.md#pull).
 
 use crate::{
-    push::{StakeGate, active::stake_bucket},
+    push::StakeGate,
     table::Table,
     wire::{
         CrdsFilter, ENVELOPE_BYTES, split,
@@ -17,6 +17,9 @@ use sundog_types::{
     peer::Peer,
     rate::{Bucket, Buckets, Host, Rate},
 };
+
+#[doc(hidden)]
+pub use crate::{compat::wire::VALUES_BYTES, push::active::stake_bucket};
 
 /// An answer may hold values up to this much newer than the caller's wallclock.
 const JITTER_MS: u64 = 3_750;
@@ -115,7 +118,7 @@ fn narrow(number: u64) -> u32 {
 }
 
 /// What is sent in answer to a request.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Answer {
     /// The values' bytes, contact infos first.
     pub values: Vec<Bytes>,

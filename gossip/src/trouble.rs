@@ -4,6 +4,9 @@ use crate::clocks::ClockOff;
 use std::{fmt, net::SocketAddr, time::Duration};
 use sundog_types::Now;
 
+#[doc(hidden)]
+pub use self::{REPORT_EVERY as TELL_EVERY, Reports as Told};
+
 /// Each kind of trouble is reported at most this often.
 pub const REPORT_EVERY: Duration = Duration::from_secs(60);
 

@@ -59,6 +59,7 @@ mod backlog;
 mod ballots;
 mod buffer;
 mod check;
+mod compat;
 mod dedup;
 mod forward;
 mod ingress;
@@ -89,3 +90,6 @@ pub use ports::{Effect, GulfstreamConfig, Input, Source};
 pub use price::{Price, price};
 pub use submissions::{RETRY_SLOTS, SUBMISSIONS_MAX, signature_of};
 pub use trail::{MARKS_MAX, Mark, Step, Trail};
+
+#[doc(hidden)]
+pub use compat::{HELD_FOR, RETRIES_MAX, RETRY_EVERY, SEEN_FOR};

@@ -44,6 +44,7 @@
 //! Banks, leaders, shreds; what the transactions do; what time it is.
 
 mod chain;
+mod compat;
 mod mixin;
 mod ports;
 mod recorder;

@@ -6,13 +6,18 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use std::sync::Arc;
 use sundog_types::{Hash, Pubkey, Slot, stakes::EpochStakes};
 
+#[doc(hidden)]
+pub use crate::compat::Counted;
+
 /// Votes remembered per voter. A vote confirms its block within a few slots or not at all; a voter that
 /// floods pushes out only its own older votes.
-pub(crate) const MAX_VOTES_PER_VOTER: usize = 64;
+#[doc(hidden)]
+pub const MAX_VOTES_PER_VOTER: usize = 64;
 
 /// Electorates kept: those of the root's epoch and of the next are fixed by the root, and a fork that is not rooted yet may
 /// be some epochs ahead of it.
-pub(crate) const MAX_ELECTORATES: usize = 8;
+#[doc(hidden)]
+pub const MAX_ELECTORATES: usize = 8;
 
 /// Share of stake that shows that a block has spread, exclusive (protocol/votes.md#propagation).
 const PROPAGATED: f64 = 1.0 / 3.0;
@@ -25,7 +30,7 @@ const OPTIMISTIC: f64 = 2.0 / 3.0;
 
 /// How much of the stake voted for a block. Ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Level {
+pub enum Level {
     /// A third or less.
     Low,
     /// More than a third: some honest node has it, and no other version of it can be confirmed.
@@ -107,12 +112,13 @@ impl Commitment {
     }
 
     /// Whether a voter counts for any slot from the root on, as far as is known.
-    pub(crate) fn has_stake(&self, voter: &Pubkey) -> bool {
+    #[doc(hidden)]
+    pub fn has_stake(&self, voter: &Pubkey) -> bool {
         self.electorates.values().any(|electorate| electorate.stakes.of_vote_account(voter) > 0)
     }
 
     /// Counts a vote with the block id that it names, or zero.
-    pub(crate) fn count(&mut self, voter: Pubkey, key: BlockKey, block_id: Hash) -> Result<(), DropReason> {
+    pub(crate) fn add_vote(&mut self, voter: Pubkey, key: BlockKey, block_id: Hash) -> Result<(), DropReason> {
         let stake = self.electorate(key.0).of_vote_account(&voter);
         if stake == 0 {
             return Err(DropReason::Unstaked);
@@ -153,7 +159,8 @@ impl Commitment {
     }
 
     /// How much of the stake voted for exactly this block.
-    pub(crate) fn level(&self, slot: Slot, hash: Hash) -> Level {
+    #[doc(hidden)]
+    pub fn level(&self, slot: Slot, hash: Hash) -> Level {
         let stake = self.tallies.get(&(slot, hash)).map_or(0, |tally| tally.stake);
         let above = |share| exceeds(stake, self.total(slot), share);
         match () {
@@ -165,7 +172,8 @@ impl Commitment {
     }
 
     /// Who voted for exactly this block, each with the block id of its vote; zero for one that named none.
-    pub(crate) fn voters(&self, slot: Slot, hash: Hash) -> impl Iterator<Item = (&Pubkey, Hash)> + '_ {
+    #[doc(hidden)]
+    pub fn voters(&self, slot: Slot, hash: Hash) -> impl Iterator<Item = (&Pubkey, Hash)> + '_ {
         self.tallies
             .get(&(slot, hash))
             .into_iter()
@@ -173,7 +181,8 @@ impl Commitment {
     }
 
     /// The versions of a slot's block that were voted for.
-    pub(crate) fn versions(&self, slot: Slot) -> impl Iterator<Item = Hash> + '_ {
+    #[doc(hidden)]
+    pub fn versions(&self, slot: Slot) -> impl Iterator<Item = Hash> + '_ {
         let versions = (slot, Hash::default())..=(slot, Hash::new_from_array([u8::MAX; 32]));
         self.tallies.range(versions).map(|((_, hash), _)| *hash)
     }
@@ -187,7 +196,8 @@ impl Commitment {
     /// The version of a slot's block that more than 52 % voted for. Voters who lie can bring several there. Then it is the
     /// one with the most stake, of equal ones the one with the smaller hash: whoever hears the same votes chooses the same,
     /// and a choice only changes when votes come that nobody has counted yet, so that two cannot take turns for ever.
-    pub(crate) fn settled(&self, slot: Slot) -> Option<Hash> {
+    #[doc(hidden)]
+    pub fn settled(&self, slot: Slot) -> Option<Hash> {
         let stake = |hash: &Hash| self.tallies.get(&(slot, *hash)).map_or(0, |tally| tally.stake);
         let most = self.versions(slot).max_by_key(|hash| (stake(hash), Reverse(*hash)))?;
         (self.level(slot, most) >= Level::Duplicate).then_some(most)
@@ -200,7 +210,8 @@ impl Commitment {
 
     /// Removes votes below `root`, and the electorates that applied only to them. Returns whether there were any of
     /// those.
-    pub(crate) fn set_root(&mut self, root: Slot) -> bool {
+    #[doc(hidden)]
+    pub fn set_root(&mut self, root: Slot) -> bool {
         self.root = root;
         let holds_from = self.electorates.range(..=root).next_back().map(|(from, _)| *from);
         let before = self.electorates.len();
@@ -224,7 +235,8 @@ impl Commitment {
     }
 
     /// How many votes are remembered.
-    pub(crate) fn len(&self) -> usize {
+    #[doc(hidden)]
+    pub fn len(&self) -> usize {
         self.by_voter.values().map(BTreeSet::len).sum()
     }
 }
@@ -235,7 +247,8 @@ pub(crate) fn exceeds(stake: u64, total: u64, share: f64) -> bool {
 }
 
 /// The newest slot that more than two thirds of `total` stake have at or below their root.
-pub(crate) fn supermajority_root(roots: impl IntoIterator<Item = (u64, Slot)>, total: u64) -> Option<Slot> {
+#[doc(hidden)]
+pub fn supermajority_root(roots: impl IntoIterator<Item = (u64, Slot)>, total: u64) -> Option<Slot> {
     let mut roots: Vec<(Slot, u64)> = roots.into_iter().map(|(stake, slot)| (slot, stake)).collect();
     roots.sort_unstable_by(|a, b| b.cmp(a));
     let mut behind = 0_u64;
@@ -273,13 +286,13 @@ mod tests {
     fn two_thirds_exactly_do_not_confirm() {
         let mut commitment = commitment(&[1_000, 1_000, 1_000]);
         for voter in 1..=2 {
-            let _ = commitment.count(key(voter), (Slot::new(4), HASH), Hash::default());
+            let _ = commitment.add_vote(key(voter), (Slot::new(4), HASH), Hash::default());
         }
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Duplicate);
         let voters: Vec<Pubkey> = commitment.voters(Slot::new(4), HASH).map(|(voter, _)| *voter).collect();
         assert_eq!(voters, [key(1), key(2)]);
         assert_eq!(commitment.settled(Slot::new(4)), Some(HASH));
-        let _ = commitment.count(key(3), (Slot::new(4), HASH), Hash::default());
+        let _ = commitment.add_vote(key(3), (Slot::new(4), HASH), Hash::default());
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Optimistic);
     }
 
@@ -290,7 +303,7 @@ mod tests {
         let chosen = |stakes: &[u64], votes: &[(u8, Hash)]| {
             let mut commitment = commitment(stakes);
             for (voter, hash) in votes {
-                let _ = commitment.count(key(*voter), (slot, *hash), Hash::default());
+                let _ = commitment.add_vote(key(*voter), (slot, *hash), Hash::default());
             }
             commitment.settled(slot)
         };
@@ -308,11 +321,11 @@ mod tests {
     #[test]
     fn a_vote_counts_once_and_only_with_stake() {
         let mut commitment = commitment(&[10]);
-        assert_eq!(commitment.count(key(1), (Slot::new(4), HASH), Hash::default()), Ok(()));
-        assert_eq!(commitment.count(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Known));
-        assert_eq!(commitment.count(key(2), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Unstaked));
+        assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Ok(()));
+        assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Known));
+        assert_eq!(commitment.add_vote(key(2), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Unstaked));
         commitment.set_root(Slot::new(9));
-        assert_eq!(commitment.count(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Stale));
+        assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Stale));
         assert!(commitment.len() == 0);
     }
 
@@ -320,9 +333,9 @@ mod tests {
     fn more_than_a_third_is_a_level_of_its_own_and_the_version_voted_for_is_kept() {
         let mut commitment = commitment(&[34, 33, 33]);
         let block = (Slot::new(4), HASH);
-        let _ = commitment.count(key(1), (block.0, block.1), Hash::default());
+        let _ = commitment.add_vote(key(1), (block.0, block.1), Hash::default());
         assert_eq!(commitment.level(block.0, block.1), Level::Propagated);
-        assert_eq!(commitment.count(key(1), block, Hash::new_from_array([8; 32])), Err(DropReason::Known));
+        assert_eq!(commitment.add_vote(key(1), block, Hash::new_from_array([8; 32])), Err(DropReason::Known));
         let told: Vec<Hash> = commitment.voters(block.0, block.1).map(|(_, id)| id).collect();
         assert_eq!(told, [Hash::new_from_array([8; 32])], "what the chain could not tell, gossip did");
     }
@@ -331,21 +344,21 @@ mod tests {
     fn a_flooding_voter_pushes_out_only_its_own_votes() {
         let mut commitment = commitment(&[10, 10, 1]);
         for voter in 1..=2 {
-            let _ = commitment.count(key(voter), (Slot::new(4), HASH), Hash::default());
+            let _ = commitment.add_vote(key(voter), (Slot::new(4), HASH), Hash::default());
         }
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Optimistic);
         for slot in 1_000..9_000 {
-            let _ = commitment.count(key(3), (Slot::new(slot), HASH), Hash::default());
+            let _ = commitment.add_vote(key(3), (Slot::new(slot), HASH), Hash::default());
         }
         assert_eq!(commitment.len(), 2 + MAX_VOTES_PER_VOTER);
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Optimistic);
-        assert_eq!(commitment.count(key(3), (Slot::new(5), HASH), Hash::default()), Err(DropReason::Stale));
+        assert_eq!(commitment.add_vote(key(3), (Slot::new(5), HASH), Hash::default()), Err(DropReason::Stale));
     }
 
     #[test]
     fn a_new_electorate_weighs_old_votes_again() {
         let mut commitment = commitment(&[10, 30]);
-        let _ = commitment.count(key(1), (Slot::new(4), HASH), Hash::default());
+        let _ = commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default());
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Low);
         assert!(commitment.set_electorate(Slot::ZERO, &electorate(&[30, 10])));
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Optimistic);
@@ -358,16 +371,16 @@ mod tests {
         assert!(commitment.set_electorate(new, &electorate(&[30, 0, 10])));
         assert!(!commitment.set_electorate(Slot::new(140), &electorate(&[30, 0, 10])), "the same goes on");
         for voter in 1..=3 {
-            let _ = commitment.count(key(voter), (old, HASH), Hash::default());
-            let _ = commitment.count(key(voter), (new, HASH), Hash::default());
+            let _ = commitment.add_vote(key(voter), (old, HASH), Hash::default());
+            let _ = commitment.add_vote(key(voter), (new, HASH), Hash::default());
         }
         let voters = |commitment: &Commitment, slot| commitment.voters(slot, HASH).count();
         assert_eq!((voters(&commitment, old), voters(&commitment, new)), (2, 2));
         assert_eq!((commitment.total(old), commitment.total(new)), (40, 40));
         let mut first_alone = Commitment::new(Slot::ZERO);
         first_alone.set_electorate(Slot::ZERO, &electorate(&[10, 30]));
-        let _ = first_alone.count(key(1), (old, HASH), Hash::default());
-        let _ = first_alone.count(key(1), (new, HASH), Hash::default());
+        let _ = first_alone.add_vote(key(1), (old, HASH), Hash::default());
+        let _ = first_alone.add_vote(key(1), (new, HASH), Hash::default());
         assert_eq!([old, new].map(|slot| first_alone.level(slot, HASH)), [Level::Low, Level::Low]);
         first_alone.set_electorate(new, &electorate(&[30, 0, 10]));
         assert_eq!([old, new].map(|slot| first_alone.level(slot, HASH)), [Level::Low, Level::Optimistic]);

@@ -50,12 +50,12 @@ mod compat;
 pub mod consensus;
 pub mod decision;
 pub mod fork_choice;
-pub mod forks;
+mod fork_tree;
 pub mod lockouts;
 pub mod metrics;
 pub mod ports;
 pub mod promises;
-pub mod propagation;
+mod propagated;
 pub mod root_fork;
 pub mod saved;
 pub mod switch;
@@ -74,3 +74,6 @@ pub use root_fork::RootFork;
 pub use saved::{SavedError, SavedTower};
 pub use tower::{Abstain, Tower};
 pub use versions::Versions;
+
+#[doc(hidden)]
+pub use compat::{RootBlock, block, forks, propagation, standing};

@@ -76,6 +76,7 @@
 //! votes, and gossip (it says what proves a contradiction, not whom to tell).
 
 pub mod checks;
+mod compat;
 pub mod config;
 pub mod gather;
 mod intake;
@@ -122,3 +123,6 @@ pub use shredder::{FecSet, Shredder, ShredderError};
 pub use spread::shuffle::WeightedShuffle;
 pub use spread::tree::{ClusterNodes, Hop, Order, TreeRng};
 pub use spread::tree_cache::TreeCache;
+
+#[doc(hidden)]
+pub use compat::{Place, paths::*, ping};

@@ -3,6 +3,9 @@
 use std::fmt;
 use sundog_types::{metrics::Tally, shred::DropReason as ShredDrop};
 
+#[doc(hidden)]
+pub use crate::compat::PLACES;
+
 sundog_types::reasons! {
     /// Why a shred is sent.
     pub enum SendKind {

@@ -47,7 +47,7 @@ pub struct Shredder {
     slot: Slot,
     parent_offset: u16,
     version: u16,
-    next_data: u32,
+    pub(crate) next_data: u32,
     next_code: u32,
     chained_root: Hash,
     codec: Codec,

@@ -2,6 +2,9 @@
 
 use serde_json::{Value, json};
 
+#[doc(hidden)]
+pub use crate::compat::SIGNATURE_VERIFICATION_FAILURE;
+
 /// A JSON-RPC error object (protocol/rpc.md#errors).
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{message} ({code})")]

@@ -32,6 +32,7 @@ pub mod budget;
 pub mod chain;
 pub mod cheater;
 pub mod commitment;
+mod compat;
 pub mod decode;
 mod encoding;
 pub mod error;

@@ -28,7 +28,7 @@ use std::{
 const TIMES_WHEN_PARSED: usize = 20;
 
 /// What to send back for a body.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
     /// The HTTP status.
     pub status: u16,

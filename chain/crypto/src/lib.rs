@@ -11,6 +11,7 @@
 //! # What this crate does not know
 //! What is hashed or signed.
 
+mod compat;
 pub mod kernel;
 pub mod sign;
 

@@ -97,3 +97,9 @@ pub use sundog_types::executed::{Reward, RewardKind};
 pub use transactions::{Located, TRANSACTIONS_PER_BLOCK_MAX};
 pub use versions::{put_alternate, put_outline};
 pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};
+
+#[doc(hidden)]
+pub use sundog_types::executed::{
+    ExecutedTransaction as TransactionRecord, InnerInstruction, InnerInstructions, LoadedAddresses, StatusMeta,
+    TokenBalance,
+};

@@ -8,6 +8,9 @@ use solana_lattice_hash::lt_hash::LtHash;
 use std::ops::Range;
 use sundog_types::{Pubkey, header::LatticeSum};
 
+#[doc(hidden)]
+pub use sundog_types::header::LATTICE_BYTES;
+
 /// Address, the account before a change (`None` where it did not exist), and after.
 pub(crate) type Change<'a> = (&'a Pubkey, Option<AccountSharedData>, &'a AccountSharedData);
 

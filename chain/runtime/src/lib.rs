@@ -44,6 +44,7 @@ pub mod accounts;
 pub mod bank;
 pub mod blockhash_queue;
 mod clock;
+mod compat;
 pub mod genesis;
 mod inflation;
 mod kernel;
@@ -69,3 +70,6 @@ pub use status_cache::Status;
 pub use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
 pub use svm::Quote;
 pub use transaction::{verify_messages, verify_signatures, verify_signatures_under};
+
+#[doc(hidden)]
+pub use compat::{Balances, Committed, TokenBalance, Tx};

@@ -17,6 +17,9 @@ use svm_stake::{
     state::{Delegation, Stake, StakeStateV2},
 };
 
+#[doc(hidden)]
+pub use crate::compat::HistoryEntry;
+
 /// A vote account, as clients and the tower see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoteAccount {

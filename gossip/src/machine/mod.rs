@@ -19,7 +19,6 @@ use crate::{
     metrics::Metrics,
     peer_slots::PeerSlots,
     ping::Pings,
-    ports::{Effect, Input},
     prompt::Promptness,
     publish::Publisher,
     pull::{Pull, choose_peer},
@@ -41,6 +40,9 @@ use sundog_types::{
     ping::{Ping, Place},
     sign::Sign,
 };
+
+#[doc(hidden)]
+pub use crate::ports::{Effect, Input};
 
 /// Contact infos that wait for their address to answer a ping: twice what one sender may name in that time. Full: the
 /// oldest is dropped; it comes again with the next push or pull.

@@ -71,17 +71,17 @@ enum Chosen {
 
 /// The peers of one bucket, the oldest first.
 #[derive(Clone, Debug, Default)]
-struct Entry {
+pub(crate) struct Entry {
     peers: Vec<Active>,
     /// The peers that pruned an origin: a bit for each place in `peers`.
-    pruned: BTreeMap<Pubkey, u16>,
+    pub(crate) pruned: BTreeMap<Pubkey, u16>,
     looked_up: Option<Now>,
 }
 
 /// The peers of all buckets up to that of our own stake.
 pub struct ActiveSet {
-    entries: Vec<Entry>,
-    pub(super) own_stake: u64,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) own_stake: u64,
 }
 
 /// The peers that a rotation may choose from.
@@ -217,8 +217,8 @@ impl ActiveSet {
 
     /// The bucket for values of an origin with this stake.
     #[must_use]
-    pub fn bucket(&self, origin_stake: u64) -> usize {
-        stake_bucket(origin_stake.min(self.own_stake)) as usize
+    pub const fn bucket(&self, origin_stake: u64) -> usize {
+        stake_bucket(if origin_stake < self.own_stake { origin_stake } else { self.own_stake }) as usize
     }
 
     /// Adds a peer that became known or moved, wherever there is room. Returns whether it is active anywhere.
@@ -311,9 +311,10 @@ pub const ACTIVE_BYTES_MAX: usize = BUCKETS
 
 /// The number of bits in a stake counted in SOL, at most 24.
 #[must_use]
-pub fn stake_bucket(lamports: u64) -> u32 {
+pub const fn stake_bucket(lamports: u64) -> u32 {
     let sol = lamports / 1_000_000_000;
-    (u64::BITS - sol.leading_zeros()).min(24)
+    let bits = u64::BITS - sol.leading_zeros();
+    if bits < 24 { bits } else { 24 }
 }
 
 #[cfg(test)]

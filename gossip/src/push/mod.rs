@@ -14,7 +14,7 @@ use crate::{
     ping::Pings,
     registry::AddressSpace,
     roster::Roster,
-    table::{Table, is_fresh},
+    table::Table,
     wire::{contact::ContactInfo, value::CrdsValue},
 };
 use active::ActiveSet;
@@ -23,6 +23,9 @@ pub use gate::StakeGate;
 use received::{Due, Received};
 use std::net::SocketAddr;
 use sundog_types::{Now, Pubkey, ping::Place};
+
+#[doc(hidden)]
+pub use crate::table::{FRESH_FOR, is_fresh};
 
 /// How many peers one value is pushed to.
 pub const FANOUT: usize = 9;

@@ -16,6 +16,9 @@ use sundog_types::{
     bounded::{Recent, held_by},
 };
 
+#[doc(hidden)]
+pub use crate::metrics::Copies;
+
 /// Origins whose relayers are watched: twice the nodes of a full table, as in the reference. Full: the origin that has
 /// been silent longest is forgotten.
 pub const WATCHED_MAX: usize = 2 * ORIGINS_MAX;
@@ -58,7 +61,7 @@ const SPAN: Duration = Duration::from_secs(16);
 
 /// Tracks who relays which origins' values.
 pub struct Received {
-    origins: Recent<Pubkey, Watched>,
+    pub(crate) origins: Recent<Pubkey, Watched>,
 }
 
 impl Default for Received {
@@ -68,13 +71,13 @@ impl Default for Received {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Watched {
+pub(crate) struct Watched {
     first_copies: u32,
-    relayers: Vec<Relayer>,
+    pub(crate) relayers: Vec<Relayer>,
 }
 
 #[derive(Clone, Debug)]
-struct Relayer {
+pub(crate) struct Relayer {
     node: Pubkey,
     /// Values that it was the first or second to bring.
     score: u32,
@@ -172,7 +175,7 @@ pub const DUE_BYTES_MAX: usize = held_by::<Pubkey, Vec<Pubkey>>(DUE_MAX) + 4 * D
 #[derive(Default)]
 pub struct Due {
     by_relayer: BTreeMap<Pubkey, Vec<Pubkey>>,
-    origins: usize,
+    pub(crate) origins: usize,
 }
 
 impl Due {

@@ -3,11 +3,14 @@
 use super::codec::{DecodeError, Wire};
 use sundog_types::read::{ReadError, Reader};
 
+#[doc(hidden)]
+pub use crate::compat::codec::Block;
+
 /// A vector of bits, the least significant bit of the first byte first. On the wire it has blocks of `BLOCK` bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BitVec<const BLOCK: usize> {
     /// Whole blocks. `bits` never exceeds the bits in these; there may be more blocks than needed.
-    bytes: Vec<u8>,
+    pub(crate) bytes: Vec<u8>,
     bits: u64,
 }
 
@@ -85,9 +88,9 @@ impl<const BLOCK: usize> Wire for BitVec<BLOCK> {
     fn write(&self, out: &mut Vec<u8>) {
         out.push(u8::from(!self.bytes.is_empty()));
         if !self.bytes.is_empty() {
-            ((self.bytes.len() / BLOCK) as u64).write(out);
+            Wire::write(&((self.bytes.len() / BLOCK) as u64), out);
             out.extend(&self.bytes);
         }
-        self.bits.write(out);
+        Wire::write(&self.bits, out);
     }
 }

@@ -4,8 +4,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use sundog_types::{
     Hash, Pubkey, Signature,
     ping::{Ping, Pong},
-    read::{ReadError, Reader},
+    read::{self, ReadError},
 };
+
+#[doc(hidden)]
+pub use crate::compat::codec::{Reader, Writer};
 
 /// Why bytes are not a gossip message. The datagram is dropped; there is nothing to repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -33,7 +36,7 @@ pub trait Wire: Sized {
     ///
     /// # Errors
     /// [`DecodeError`] when the next bytes are not one.
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError>;
+    fn read(reader: &mut read::Reader<'_>) -> Result<Self, DecodeError>;
 
     /// Appends it to a message.
     fn write(&self, out: &mut Vec<u8>);
@@ -86,7 +89,7 @@ layout!(struct Pong { from, hash, signature });
 macro_rules! fixed {
     ($($type:ty: $from:ident, $to:ident;)*) => {$(
         impl Wire for $type {
-            fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+            fn read(reader: &mut read::Reader<'_>) -> Result<Self, DecodeError> {
                 Ok(reader.array().map(<$type>::$from)?)
             }
 
@@ -112,7 +115,7 @@ fixed! {
 
 /// Its count as a `u64`, then the items.
 impl<T: Wire> Wire for Vec<T> {
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut read::Reader<'_>) -> Result<Self, DecodeError> {
         let count = reader.u64()?;
         reader.items(count, T::read)
     }
@@ -124,7 +127,7 @@ impl<T: Wire> Wire for Vec<T> {
 }
 
 impl<A: Wire, B: Wire> Wire for (A, B) {
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut read::Reader<'_>) -> Result<Self, DecodeError> {
         Ok((A::read(reader)?, B::read(reader)?))
     }
 
@@ -135,7 +138,7 @@ impl<A: Wire, B: Wire> Wire for (A, B) {
 }
 
 impl<T: Wire> Wire for Box<T> {
-    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    fn read(reader: &mut read::Reader<'_>) -> Result<Self, DecodeError> {
         T::read(reader).map(Self::new)
     }
 

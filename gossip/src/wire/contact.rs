@@ -11,6 +11,9 @@ use sundog_types::{
     read::Reader,
 };
 
+#[doc(hidden)]
+pub use crate::compat::wire::socket;
+
 /// The key of the socket for Alpenglow's votes and certificates.
 pub const ALPENGLOW_KEY: u8 = 13;
 

@@ -16,11 +16,13 @@ use codec::{DecodeError, Wire, layout};
 use std::ops::Range;
 use sundog_types::{
     Hash, Pubkey, Signature,
-    ping::{Ping, Pong},
     read::Reader,
     sign::{Sign, SignRole, Verify},
 };
 use value::CrdsValue;
+
+#[doc(hidden)]
+pub use sundog_types::ping::{Ping, Pong, pong_hash};
 
 /// Largest datagram. The socket truncates longer ones, which then do not decode.
 pub const PACKET_BYTES: usize = 1_232;

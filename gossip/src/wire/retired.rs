@@ -4,6 +4,9 @@ use super::codec::{DecodeError, Wire as _};
 use std::net::IpAddr;
 use sundog_types::{Hash, Pubkey, read::Reader};
 
+#[doc(hidden)]
+pub use crate::compat::wire::RetiredKind;
+
 /// The tag of the retired kind of contact info, which old callers put into pull requests.
 pub const LEGACY_CONTACT_INFO: u32 = 0;
 

@@ -162,7 +162,7 @@ impl Consensus {
         choice.vote(votes.iter().copied(), |voter, slot| commitment.electorate(slot).of_vote_account(voter));
         for (voter, key) in votes {
             self.has_block(key.0, &voter);
-            if self.commitment.count(voter, key, Hash::default()).is_ok() {
+            if self.commitment.add_vote(voter, key, Hash::default()).is_ok() {
                 self.weigh(key, out);
             }
         }

@@ -14,12 +14,12 @@ use crate::commitment::Commitment;
 use crate::compat::Quirks;
 use crate::decision::Decision;
 use crate::fork_choice::{BlockKey, ForkChoice};
-use crate::forks::{Forks, MAX_BLOCKS};
+use crate::fork_tree::{Forks, MAX_BLOCKS};
 use crate::lockouts::Lockouts;
 use crate::metrics::{DropReason, Metrics};
 use crate::ports::{Divergence, Effect, Input, VoterState};
 use crate::promises::{Promises, Start};
-use crate::propagation::Propagation;
+use crate::propagated::Propagation;
 use crate::root_fork::RootFork;
 use crate::saved::SavedTower;
 use crate::tower::Tower;
@@ -360,7 +360,7 @@ impl Machine for Consensus {
             Input::Dead(slot) => self.dead(slot, out),
             Input::Duplicate(slot) => self.duplicate(now, slot, out),
             Input::VoteSeen { vote_account, slot, hash, block_id } => {
-                match self.commitment.count(vote_account, (slot, hash), block_id) {
+                match self.commitment.add_vote(vote_account, (slot, hash), block_id) {
                     Ok(()) => self.heard(now, vote_account, (slot, hash), out),
                     Err(why) => self.metrics.drop(why),
                 }

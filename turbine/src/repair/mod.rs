@@ -38,6 +38,9 @@ use sundog_types::{
     sign::Sign,
 };
 
+#[doc(hidden)]
+pub use crate::compat::repair::PING_CHECKS_PER_SECOND;
+
 /// How often repair looks for missing shreds while there is work.
 pub const TICK: Duration = Duration::from_millis(10);
 /// Requests that may be open. Full: the oldest is given up, and answers to it are refused.

@@ -185,6 +185,21 @@ fn keep<T>(queue: &mut VecDeque<T>, item: T, most: usize) -> Option<T> {
     oldest
 }
 
+mod compat {
+    #[doc(hidden)]
+    impl super::TreeCache {
+        /// How many shuffled orders are cached.
+        pub fn len(&self) -> usize {
+            self.kept().orders.len()
+        }
+
+        /// Whether no order is cached.
+        pub fn is_empty(&self) -> bool {
+            self.len() == 0
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -88,3 +88,6 @@ pub use refusal::Refusal;
 pub use server::{LOADS_MAX, OPEN_PER_LINK};
 pub use wanted::WANTED_MAX;
 pub use wire::{Held, Hello, Message, PROTOCOL, PeerEntry, Role, StoredBlock, WireError};
+
+#[doc(hidden)]
+pub use crate::compat::sync::effect;

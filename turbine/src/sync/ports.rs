@@ -17,7 +17,7 @@ use sundog_types::{
 
 /// A link to another node. The shell numbers the links and never reuses a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
-pub struct LinkId(u64);
+pub struct LinkId(pub(crate) u64);
 
 impl LinkId {
     /// The link with this number.

@@ -28,6 +28,9 @@ use sundog_types::{Effects, Machine, Now, Pubkey, Slot};
 use topic::{Moment, Next, Topic, slot_update};
 use written::Written;
 
+#[doc(hidden)]
+pub use crate::compat::ExecutedTransaction;
+
 /// Limits on subscriptions. Beyond them, a subscription is refused with an error, and a connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SubscriptionLimits {

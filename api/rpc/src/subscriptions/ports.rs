@@ -58,7 +58,7 @@ pub enum SubscriptionInput {
 }
 
 /// An effect that [`Subscriptions`](super::Subscriptions) asks for.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SubscriptionEffect {
     /// Send a text message. Close a connection that does not read fast enough; do not wait for it.
     Send {

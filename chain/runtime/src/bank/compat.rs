@@ -1,19 +1,22 @@
 //! Released methods of [`Bank`] that the validator itself does not need.
 
 use super::{
-    Bank, Fees,
+    Bank, Executed, Fees,
     alpenglow::markers,
     gates,
     snapshot::{self, AccountsPart, PART_BYTES, Parts, SnapshotError, TakePart},
 };
 use crate::{
     accounts::RootedAccounts,
+    compat::Tx,
+    stakes::StakeHistory,
     svm::{Cost, cost},
 };
+use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::{io::Write, sync::Arc};
-use sundog_types::{ConsensusKind, Pubkey, Slot};
+use sundog_types::{ConsensusKind, Hash, Pubkey, Slot};
 
 impl Bank {
     /// The rooted accounts, which all forks share.
@@ -51,7 +54,7 @@ impl Bank {
     /// # Errors
     /// If it is malformed.
     pub fn cost_before(&self, transaction: &VersionedTransaction) -> Result<Cost, TransactionError> {
-        Ok(cost::before(&self.prepare(transaction)?, &self.state.features))
+        Ok(cost::before(&self.sanitize(transaction)?, &self.state.features))
     }
 
     /// Whether the chain runs Alpenglow instead of Tower BFT.
@@ -96,5 +99,38 @@ impl Bank {
     #[must_use]
     pub fn snapshot_parts(&self, accounts: &AccountsPart) -> Parts {
         snapshot::parts(self, accounts)
+    }
+}
+
+#[doc(hidden)]
+impl Bank {
+    /// Sanitizes a transaction, and resolves its lookup tables.
+    pub fn prepare(&self, transaction: VersionedTransaction) -> Result<Tx, TransactionError> {
+        let view = self.sanitize(&transaction)?;
+        let accounts = view.keys().enumerate().map(|(index, key)| (*key, view.writes(index))).collect();
+        Ok(Tx { message_hash: transaction.message.hash(), signature: transaction.signatures[0], accounts })
+    }
+
+    /// The cluster's stake in past epochs.
+    pub fn stake_history(&self) -> &StakeHistory {
+        &self.state.stakes.history
+    }
+
+    /// At most `limit` accounts that a program owns.
+    pub fn program_accounts(&self, program: &Pubkey, limit: usize) -> Vec<(Pubkey, AccountSharedData)> {
+        self.scan(limit, &|_, account| account.owner() == program)
+    }
+
+    /// How many blocks old a recent blockhash is.
+    pub fn blockhash_age(&self, hash: &Hash) -> Option<u64> {
+        self.queue.age(hash)
+    }
+}
+
+#[doc(hidden)]
+impl Executed {
+    /// How many transactions can be part of a block.
+    pub fn processed_count(&self) -> usize {
+        self.items.iter().filter(|item| item.result.is_ok()).count()
     }
 }

@@ -185,7 +185,7 @@ impl Bank {
                 return (message_hash, Ok(Ready::Fast(fast, self.state.features.is_free(price))));
             }
         }
-        match self.prepare(transaction) {
+        match self.sanitize(transaction) {
             Ok(tx) => {
                 let message_hash = hash();
                 (message_hash, self.check(&tx, &message_hash).map(|checked| Ready::Svm(tx, checked)))
@@ -213,7 +213,7 @@ impl Bank {
     ///
     /// # Errors
     /// If it is malformed, uses too many accounts, or a lookup fails.
-    pub(super) fn prepare<'a>(
+    pub(super) fn sanitize<'a>(
         &self,
         transaction: &'a VersionedTransaction,
     ) -> Result<TransactionView<'a>, TransactionError> {
@@ -352,7 +352,7 @@ impl Bank {
             return tracker.add(&fast.cost_max(transaction), limits, keys[..fast.written].iter());
         }
         // One that cannot be prepared is refused when it is executed, and costs nothing.
-        let Ok(tx) = self.prepare(transaction) else { return Ok(()) };
+        let Ok(tx) = self.sanitize(transaction) else { return Ok(()) };
         tracker.add(&cost::before(&tx, &self.state.features), limits, tx.written())
     }
 
@@ -377,7 +377,7 @@ impl Bank {
     #[must_use]
     pub fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
         let transaction = unsigned(message);
-        let tx = self.prepare(&transaction).ok()?;
+        let tx = self.sanitize(&transaction).ok()?;
         let quote = svm::quote(&tx, &self.state.features).ok()?;
         let (_, price) = self.price(&tx)?;
         Some(if self.state.features.is_free(price) { 0 } else { quote.base_fee.saturating_add(quote.priority_fee) })
@@ -388,7 +388,7 @@ impl Bank {
     /// # Errors
     /// If the message or its compute budget instructions are malformed.
     pub fn quote(&self, message: &VersionedMessage) -> Result<Quote, TransactionError> {
-        svm::quote(&self.prepare(&unsigned(message))?, &self.state.features)
+        svm::quote(&self.sanitize(&unsigned(message))?, &self.state.features)
     }
 }
 

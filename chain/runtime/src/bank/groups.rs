@@ -188,7 +188,7 @@ impl<'a, 'b> Group<'a, 'b> {
     fn postpone(&mut self, index: usize, queue: &mut SvmQueue<'a>) {
         let Batch { bank, transactions, message_hashes, .. } = *self.batch;
         let check = |tx| bank.check(&tx, &message_hashes[index]).map(|checked| (tx, checked));
-        match bank.prepare(&transactions[index]).and_then(check) {
+        match bank.sanitize(&transactions[index]).and_then(check) {
             Ok((tx, checked)) => queue.push(index, tx, checked),
             Err(error) => self.results.push((index, Err(error))),
         }

@@ -60,6 +60,9 @@ use std::{
 };
 use sundog_types::{Hash, Pubkey, block::BlockDetails};
 
+#[doc(hidden)]
+pub use crate::compat::Committed;
+
 /// The state of one fork at one slot.
 ///
 /// It has a single owner until it is frozen; then it is shared. Accounts that its own block did not change are read

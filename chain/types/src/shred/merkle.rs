@@ -7,6 +7,9 @@ use crate::{
 };
 use sha2::{Digest as _, Sha256};
 
+#[doc(hidden)]
+pub use crate::compat::shred::leaf;
+
 const LEAF: &[u8] = b"\x00SOLANA_MERKLE_SHREDS_LEAF";
 const NODE: &[u8] = b"\x01SOLANA_MERKLE_SHREDS_NODE";
 

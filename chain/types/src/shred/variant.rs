@@ -45,8 +45,12 @@ impl Kind {
 
     /// The kind that a byte represents.
     #[must_use]
-    pub fn of_byte(byte: u8) -> Option<Self> {
-        [Self::Data, Self::Code].into_iter().find(|kind| kind.byte() == byte)
+    pub const fn of_byte(byte: u8) -> Option<Self> {
+        match byte {
+            0xa5 => Some(Self::Data),
+            0x5a => Some(Self::Code),
+            _ => None,
+        }
     }
 }
 
@@ -76,10 +80,6 @@ pub struct Variant {
     resigned: bool,
 }
 
-/// The upper half of the variant byte of each kind, plain and resigned.
-const FAMILIES: [(u8, Kind, bool); 4] =
-    [(0x60, Kind::Code, false), (0x70, Kind::Code, true), (0x90, Kind::Data, false), (0xb0, Kind::Data, true)];
-
 impl Variant {
     /// The variant of a shred in a set of 32 data and 32 code shreds.
     #[must_use]
@@ -89,99 +89,105 @@ impl Variant {
 
     /// Reads a variant byte. `None` for a variant that is not in use.
     #[must_use]
-    pub fn of_byte(byte: u8) -> Option<Self> {
-        let (_, kind, resigned) = *FAMILIES.iter().find(|(family, ..)| *family == byte & 0xf0)?;
+    pub const fn of_byte(byte: u8) -> Option<Self> {
+        let (kind, resigned) = match byte & 0xf0 {
+            0x60 => (Kind::Code, false),
+            0x70 => (Kind::Code, true),
+            0x90 => (Kind::Data, false),
+            0xb0 => (Kind::Data, true),
+            _ => return None,
+        };
         Some(Self { kind, proof: byte & 0x0f, resigned })
     }
 
     /// The variant byte.
     #[must_use]
-    pub fn byte(self) -> u8 {
-        let family = FAMILIES.iter().find(|(_, kind, resigned)| (*kind, *resigned) == (self.kind, self.resigned));
-        family.expect("all are listed").0 | self.proof
+    pub const fn byte(self) -> u8 {
+        let family = if self.resigned { self.of_kind(0xb0, 0x70) } else { self.of_kind(0x90, 0x60) };
+        family | self.proof
     }
 
     /// The variant of the other kind in the same FEC set.
     #[must_use]
-    pub fn other_kind(self) -> Self {
+    pub const fn other_kind(self) -> Self {
         Self { kind: self.of_kind(Kind::Code, Kind::Data), ..self }
     }
 
-    fn of_kind<T>(self, data: T, code: T) -> T {
+    const fn of_kind<T: Copy>(self, data: T, code: T) -> T {
         match self.kind {
             Kind::Data => data,
             Kind::Code => code,
         }
     }
 
-    fn root_offset(self) -> usize {
+    const fn root_offset(self) -> usize {
         let resigned = if self.resigned { SIGNATURE_SIZE } else { 0 };
         self.size() - resigned - self.proof_entries() * PROOF_ENTRY_SIZE - ROOT_SIZE
     }
 
     /// Data or code.
     #[must_use]
-    pub fn kind(&self) -> Kind {
+    pub const fn kind(&self) -> Kind {
         self.kind
     }
 
     /// Number of entries of the Merkle proof, 0 to 15.
     #[must_use]
-    pub fn proof_entries(&self) -> usize {
-        self.proof.into()
+    pub const fn proof_entries(&self) -> usize {
+        self.proof as usize
     }
 
     /// Whether it ends with the signature of the node that retransmitted it.
     #[must_use]
-    pub fn resigned(&self) -> bool {
+    pub const fn resigned(&self) -> bool {
         self.resigned
     }
 
     /// Bytes of the whole shred.
     #[must_use]
-    pub fn size(&self) -> usize {
+    pub const fn size(&self) -> usize {
         self.of_kind(DATA_SHRED_SIZE, CODE_SHRED_SIZE)
     }
 
     /// Bytes of the headers.
     #[must_use]
-    pub fn headers(&self) -> usize {
+    pub const fn headers(&self) -> usize {
         self.of_kind(DATA_HEADERS, CODE_HEADERS)
     }
 
     /// The most data or parity bytes that it can hold. At least 719, with 15 proof entries.
     #[must_use]
-    pub fn capacity(&self) -> usize {
+    pub const fn capacity(&self) -> usize {
         self.root_offset() - self.headers()
     }
 
     /// The range of the chained root.
     #[must_use]
-    pub fn root_range(&self) -> Range<usize> {
+    pub const fn root_range(&self) -> Range<usize> {
         self.root_offset()..self.root_offset() + ROOT_SIZE
     }
 
     /// The range of the proof.
     #[must_use]
-    pub fn proof_range(&self) -> Range<usize> {
+    pub const fn proof_range(&self) -> Range<usize> {
         self.root_range().end..self.root_range().end + self.proof_entries() * PROOF_ENTRY_SIZE
     }
 
     /// The range of the retransmitter's signature; empty, at the end, if there is none.
     #[must_use]
-    pub fn retransmitter_range(&self) -> Range<usize> {
+    pub const fn retransmitter_range(&self) -> Range<usize> {
         self.proof_range().end..self.size()
     }
 
     /// The range that the Merkle leaf covers: all but the leader's signature, the proof and what follows.
     #[must_use]
-    pub fn leaf_range(&self) -> Range<usize> {
+    pub const fn leaf_range(&self) -> Range<usize> {
         SIGNATURE_SIZE..self.proof_range().start
     }
 
     /// The range that the erasure code covers: headers (without the signature) and body for data, the body for code.
     #[must_use]
-    pub fn shard_range(&self) -> Range<usize> {
+    pub const fn shard_range(&self) -> Range<usize> {
         self.of_kind(SIGNATURE_SIZE, CODE_HEADERS)..self.root_offset()
     }
 }

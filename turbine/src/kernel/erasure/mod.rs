@@ -41,10 +41,10 @@ struct Shards<'a, 'b> {
 
 /// The instructions to use. Only kernels that this processor can run exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Kernel(Backend);
+pub struct Kernel(pub(crate) Backend);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Backend {
+pub(crate) enum Backend {
     Portable,
     #[cfg(target_arch = "x86_64")]
     Avx2,

@@ -37,11 +37,11 @@ pub struct Check<'a> {
 
 /// An implementation of signature verification. Values exist only for those that this processor can run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Kernel(Way);
+pub struct Kernel(pub(crate) Way);
 
 /// A processor that can go one way can go those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Way {
+pub(crate) enum Way {
     Library,
     Avx2,
     Ifma,

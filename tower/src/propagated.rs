@@ -13,7 +13,7 @@ use sundog_types::{Now, Pubkey, Slot, stakes::EpochStakes};
 
 /// The most own blocks watched. A node produces fewer between two roots, and the newest on a fork stands for those
 /// below it. When full, the oldest is evicted, and so counts as propagated.
-const MAX_OWN_BLOCKS: usize = 256;
+pub(crate) const MAX_OWN_BLOCKS: usize = 256;
 
 /// An own block that too few nodes have is sent again after this time, then after twice as long, and so on.
 const RESEND_AFTER: Duration = Duration::from_secs(5);
@@ -22,15 +22,15 @@ const RESEND_DOUBLINGS: u32 = 6;
 
 /// Which voters have one own block.
 #[derive(Clone, Debug, Default)]
-struct Support {
+pub(crate) struct Support {
     /// The newest own block below it, if that was watched.
     below: Option<Slot>,
     voters: BTreeSet<Pubkey>,
     /// Their stake, in lamports.
-    stake: u64,
+    pub(crate) stake: u64,
     /// All stake when it was last counted, in lamports.
-    total: u64,
-    enough: bool,
+    pub(crate) total: u64,
+    pub(crate) enough: bool,
     /// When it is sent again, and how often it was.
     resend_at: Now,
     resent: u32,
@@ -39,7 +39,7 @@ struct Support {
 /// Own blocks above the root, and who has them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Propagation {
-    own: BTreeMap<Slot, Support>,
+    pub(crate) own: BTreeMap<Slot, Support>,
 }
 
 impl Propagation {

@@ -1,0 +1,24 @@
+//! Released items that Sundog itself no longer uses.
+
+use crate::{DropReason, Metrics};
+use std::time::Duration;
+
+/// How long a transaction was held; see [`crate::HELD_SLOTS`].
+pub const HELD_FOR: Duration = Duration::from_secs(60);
+
+/// How many transactions were retried at once; see [`crate::SUBMISSIONS_MAX`].
+pub const RETRIES_MAX: usize = 10_000;
+
+/// How often a transaction was resent; see [`crate::RETRY_SLOTS`].
+pub const RETRY_EVERY: Duration = Duration::from_secs(2);
+
+/// How long a packet counted as a duplicate; see [`crate::SEEN_SLOTS`].
+pub const SEEN_FOR: Duration = Duration::from_secs(2);
+
+#[doc(hidden)]
+impl Metrics {
+    /// How many packets were dropped for a reason.
+    pub fn dropped(&self, why: DropReason) -> u64 {
+        self.dropped[why]
+    }
+}

@@ -1,0 +1,85 @@
+//! What exists only for earlier releases: their Rust items, and the behavior that their recordings need.
+
+pub mod forks;
+pub mod propagation;
+mod quirks;
+pub mod standing;
+
+use crate::{Abstain, DropReason, Reset, RootFork, commitment::Commitment};
+pub(crate) use quirks::Quirks;
+use sundog_types::{Hash, Pubkey, Slot};
+
+pub mod block {
+    pub use crate::{Block, Effect, Input, VoterState, compat::RootBlock};
+}
+
+/// The block that consensus starts from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RootBlock {
+    pub slot: Slot,
+    pub hash: Hash,
+}
+
+impl From<RootBlock> for RootFork {
+    fn from(root: RootBlock) -> Self {
+        (root.slot, root.hash).into()
+    }
+}
+
+/// The result of counting a vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counted {
+    New,
+    Known,
+    Unstaked,
+    Stale,
+}
+
+#[doc(hidden)]
+impl Commitment {
+    /// Counts a vote that has no block id.
+    pub fn count(&mut self, voter: Pubkey, slot: Slot, hash: Hash) -> Counted {
+        self.count_version(voter, (slot, hash), Hash::default())
+    }
+
+    /// Counts a vote.
+    pub fn count_version(&mut self, voter: Pubkey, key: (Slot, Hash), block_id: Hash) -> Counted {
+        match self.add_vote(voter, key, block_id) {
+            Ok(()) => Counted::New,
+            Err(DropReason::Known) => Counted::Known,
+            Err(DropReason::Unstaked) => Counted::Unstaked,
+            Err(_) => Counted::Stale,
+        }
+    }
+
+    /// Whether no vote is counted.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+}
+
+#[doc(hidden)]
+impl Abstain {
+    /// The number of variants.
+    pub const KINDS: usize = Self::NAMES.len();
+
+    /// The variant's position in [`Self::NAMES`].
+    pub fn index(&self) -> usize {
+        Self::NAMES.iter().position(|name| *name == self.name()).expect("every name is listed")
+    }
+}
+
+#[doc(hidden)]
+impl Reset {
+    /// The earlier name of `COUNT`.
+    pub const KINDS: usize = Self::COUNT;
+
+    /// The name of each variant.
+    pub const NAMES: [&str; Self::KINDS] =
+        ["heaviest", "switched", "own_fork", "deepest", "rollback", "other_version", "purged", "stray"];
+
+    /// The variant's position in [`Self::NAMES`].
+    pub fn index(&self) -> usize {
+        *self as usize
+    }
+}

@@ -1,0 +1,100 @@
+//! Released paths of modules that have moved.
+
+pub mod ancestry {
+    pub use crate::repair::ancestry::{ANSWERED_WITHIN, QUERIES_MAX, SAMPLE};
+}
+
+pub mod announced {
+    pub use crate::repair::announced::{PEERS_PER_SLOT, SLOTS_MAX};
+    use sundog_types::{Pubkey, Slot};
+
+    /// An estimate of the most memory that announcements take.
+    pub const ANNOUNCED_BYTES_MAX: usize = SLOTS_MAX as usize
+        * (PEERS_PER_SLOT * size_of::<(u64, Pubkey)>() + 2 * size_of::<(Slot, Vec<(u64, Pubkey)>)>());
+}
+
+pub mod arrivals {
+    pub use crate::gather::arrivals::ARRIVALS_BYTES_MAX;
+}
+
+pub mod block {
+    pub use crate::Status;
+}
+
+pub mod decoding {
+    pub use crate::gather::decoding::DECODING_MAX;
+}
+
+pub mod effect {
+    pub use crate::{
+        DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, SendKind, Sender, VerifyItem,
+    };
+}
+
+pub mod pace {
+    pub use crate::repair::pace::{PAUSE, PAUSE_MAX};
+}
+
+pub mod peers {
+    pub use crate::repair::peers::{FAST, PEERS_MAX, RELIABLE, RepairPeer, SILENT};
+
+    /// The former limit on slots with peers that serve another block.
+    pub const STRAYS_MAX: usize = 2_048;
+}
+
+pub mod pin {
+    pub use crate::gather::choice::CHOICES_MAX as PINS_MAX;
+}
+
+pub mod proof {
+    pub use crate::gather::proof::{NoProof, PROOF_BYTES_MAX, ProofError, ProofKind, conflicts, decode, encode};
+}
+
+pub mod quota {
+    /// The most requesters with a quota of their own.
+    pub const SHARES_MAX: usize = 4_096;
+}
+
+pub mod relay {
+    pub use crate::spread::relay::{RELAY_WAITING_MAX, RELAYS_MAX};
+}
+
+pub mod repair_wire {
+    pub use crate::compat::repair::RequestFault;
+    pub use crate::repair::wire::{
+        ANCESTORS_MAX, AncestorHashes, Ask, ORPHAN_ANSWERS, PING_RESPONSE_BYTES, Packet, REQUEST_BYTES_MIN, Request,
+        TIMESTAMP_SLACK_MS, encode_shred_response, split_shred_response,
+    };
+    pub use sundog_types::ping::{Ping, Pong, pong_hash};
+}
+
+pub mod serve {
+    use crate::repair::serve;
+    pub use crate::repair::serve::{READS_MAX, STAKED_MAX, Serve, ServedKind, ShredSource};
+
+    /// [`serve::CHECKS_EACH`] as a `u64`.
+    pub const CHECKS_EACH: u64 = serve::CHECKS_EACH as u64;
+    /// [`serve::CHECKS_PER_SECOND`] as a `u64`.
+    pub const CHECKS_PER_SECOND: u64 = serve::CHECKS_PER_SECOND as u64;
+    /// [`serve::SERVED_BYTES_EACH`] as a `u64`.
+    pub const SERVED_BYTES_EACH: u64 = serve::SERVED_BYTES_EACH as u64;
+    /// [`serve::SERVED_BYTES_PER_SECOND`] as a `u64`.
+    pub const SERVED_BYTES_PER_SECOND: u64 = serve::SERVED_BYTES_PER_SECOND as u64;
+    /// [`serve::STRANGERS_EACH`] as a `u64`.
+    pub const STRANGERS_EACH: u64 = serve::STRANGERS_EACH as u64;
+    /// [`serve::STRANGERS_PER_SECOND`] as a `u64`.
+    pub const STRANGERS_PER_SECOND: u64 = serve::STRANGERS_PER_SECOND as u64;
+}
+
+pub mod timeline {
+    pub use crate::gather::timeline::{ARRIVALS_MAX, Arrival, How, Timeline, TimelineError};
+}
+
+pub mod tree {
+    pub use crate::compat::Place;
+    pub use crate::spread::tree::{ClusterNodes, FANOUT, Hop, MAX_UNSTAKED_NODES, Node, Order, TreeRng, fanout, seed};
+}
+
+pub mod tree_cache {
+    pub use crate::spread::tree_cache::{LISTS_MAX, ORDERS_MAX, SOURCES_MAX, TreeCache};
+}

@@ -13,7 +13,7 @@ use sundog_gossip::{
 };
 use sundog_types::{Pubkey, peer::Addresses, sign::Identity};
 use sundog_validator::sim::{
-    Play as _, SHRED_VERSION,
+    SHRED_VERSION,
     gossip::{GossipWorld, GossipWorldConfig},
 };
 

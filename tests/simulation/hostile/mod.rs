@@ -25,7 +25,7 @@ use sundog_types::{
     shred::{Kind, Shred, Signed, seal, signature_holds},
 };
 use sundog_validator::sim::{
-    Network, Play as _, SHRED_VERSION,
+    Network, SHRED_VERSION,
     spread::{Actor, Block, Datagram, Sending, SpreadConfig, SpreadHost, SpreadWorld},
 };
 

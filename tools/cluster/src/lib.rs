@@ -15,6 +15,8 @@
 //! The node's code.
 
 mod commands;
+#[doc(hidden)]
+pub mod compat;
 mod directory;
 mod embedded;
 mod flags;

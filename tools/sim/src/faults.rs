@@ -59,3 +59,48 @@ impl World {
         self.settle(host, Vec::new());
     }
 }
+
+mod compat {
+    use crate::{Network, Port, World, WorldConfig, votes::checker::Standstill};
+    use bytes::Bytes;
+    use solana_signer::Signer as _;
+    use std::time::Duration;
+    use sundog_node::Input;
+    use sundog_types::Now;
+
+    #[doc(hidden)]
+    impl World {
+        /// The world's configuration.
+        pub const fn config(&self) -> &WorldConfig {
+            &self.config
+        }
+
+        /// The virtual time.
+        pub const fn now(&self) -> Now {
+            self.engine.now()
+        }
+
+        /// Changes the delay and loss of all links.
+        pub const fn set_network(&mut self, network: Network) {
+            self.config.network = network;
+            self.engine.network = network;
+        }
+
+        /// Why the cluster is stalled, if it is.
+        pub fn standstill(&self) -> Option<Standstill> {
+            self.judge.standstill()
+        }
+
+        /// Injects a gossip packet.
+        pub fn gossip(&mut self, to: usize, from: usize, bytes: Bytes) {
+            let from = Port::Gossip.address(from);
+            self.deliver(to, Duration::ZERO, Input::Gossip { from, bytes });
+        }
+
+        /// Injects a shred.
+        pub fn shred(&mut self, to: usize, from: usize, bytes: Bytes) {
+            let from = sundog_turbine::Sender::Peer(self.hosts[from].identity.pubkey());
+            self.deliver(to, Duration::ZERO, Input::Shred { from, bytes });
+        }
+    }
+}

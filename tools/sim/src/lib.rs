@@ -19,6 +19,7 @@ mod bulk;
 mod cast;
 pub mod chaos;
 mod clock;
+mod compat;
 mod config;
 mod coverage;
 mod cuts;

@@ -19,10 +19,10 @@ const SETS_MAX: usize = 256;
 /// A signature is valid or not, whoever asks. If a set decodes from some of its shreds, it decodes to the same from any
 /// others, because one signed root covers them all (except for the retransmitter's signature, which every node
 /// overwrites). So the shreds are kept and handed out again. A set that does not decode is tried anew each time.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Work {
-    verified: BTreeMap<(Hash, Signature, Pubkey), bool>,
-    sets: BTreeMap<(Hash, Signature), Vec<Shred<Signed>>>,
+    pub(crate) verified: BTreeMap<(Hash, Signature, Pubkey), bool>,
+    pub(crate) sets: BTreeMap<(Hash, Signature), Vec<Shred<Signed>>>,
     pub(super) verifier: Verifier,
 }
 

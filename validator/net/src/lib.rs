@@ -20,6 +20,7 @@ mod calls;
 pub mod capped;
 pub mod catching_up;
 pub mod client;
+mod compat;
 pub mod faults;
 pub mod fork;
 pub mod grpc;

@@ -50,9 +50,18 @@ sundog_types::reasons! {
 impl TrafficKind {
     /// Protocol, transport and direction, as metric labels.
     #[must_use]
-    pub fn labels(self) -> [&'static str; 3] {
-        let mut labels = self.name().split(' ');
-        std::array::from_fn(|_| labels.next().unwrap_or_default())
+    pub const fn labels(self) -> [&'static str; 3] {
+        const fn split_word(text: &str) -> (&str, &str) {
+            let mut end = 0;
+            while text.as_bytes()[end] != b' ' {
+                end += 1;
+            }
+            (text.split_at(end).0, text.split_at(end + 1).1)
+        }
+
+        let (protocol, rest) = split_word(self.name());
+        let (transport, direction) = split_word(rest);
+        [protocol, transport, direction]
     }
 
     /// The protocol that fault rules know it by.

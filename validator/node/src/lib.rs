@@ -84,3 +84,9 @@ pub use sundog_types::payments;
 pub use survey::{discard_unrooted, survey};
 pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
 pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
+
+#[doc(hidden)]
+pub use {
+    compat::wait::{Look, Wait},
+    restart::agree,
+};

@@ -63,7 +63,8 @@ impl RestartOrder {
 
 /// The hard forks of a ledger once those that it was told of are added, and the slot to go back to, if one of them is
 /// new.
-pub(super) fn agree(kept: &HardForks, told: &[Slot], root: Slot) -> Result<(HardForks, Option<Slot>), RestartError> {
+#[doc(hidden)]
+pub fn agree(kept: &HardForks, told: &[Slot], root: Slot) -> Result<(HardForks, Option<Slot>), RestartError> {
     let (mut all, mut back_to) = (kept.clone(), None);
     for (slot, count) in HardForks::new(told).iter() {
         for _ in kept.count(slot)..count {
@@ -162,7 +163,8 @@ pub(super) fn way_back_under(
 
 impl WayBack {
     /// Keeps the present root, for a node that lacks the block of the restart and fetches it.
-    pub(super) fn none(mut root: Arc<Bank>, forks: HardForks) -> Self {
+    #[doc(hidden)]
+    pub fn none(mut root: Arc<Bank>, forks: HardForks) -> Self {
         Arc::get_mut(&mut root).expect("nobody else has it yet").set_hard_forks(forks.clone());
         Self { bank: root, chain: Vec::new(), forks, batch: Batch::default() }
     }
@@ -183,7 +185,8 @@ impl WayBack {
 
     /// Purges what is above the slot of the restart, then writes all the rest at once. If it is interrupted before
     /// that, the ledger only lacks blocks that would have been purged anyway.
-    pub(super) fn go(
+    #[doc(hidden)]
+    pub fn go(
         mut self,
         (store, ledger): (&dyn Store, &Ledger),
         restarted_at: Slot,

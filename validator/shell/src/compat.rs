@@ -4,10 +4,12 @@ use crate::{
     recording::Writer,
     run::{
         driver::{Driver, World},
+        feed::Feed,
         lanes::Ends,
     },
 };
-use sundog_node::{Effect, Node};
+use std::sync::Arc;
+use sundog_node::{Effect, Node, View};
 
 pub(crate) const NO_VOTE_PORT: &str = "`driver::run` has no port for Alpenglow's votes; use `validator::run`";
 
@@ -44,5 +46,13 @@ pub mod net {
 
         /// The sockets that the node sends from.
         pub type Outgoing = sundog_net::udp::Outgoing<crate::run::process::shell::Shell>;
+    }
+}
+
+#[doc(hidden)]
+impl Feed {
+    /// Announces a new view. Subscribers read it from the shell.
+    pub fn view(&self, _view: &Arc<View>) {
+        self.moved();
     }
 }

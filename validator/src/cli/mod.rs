@@ -9,7 +9,7 @@ mod heartbeat;
 mod help;
 mod hints;
 mod keygen;
-mod ledger;
+pub(crate) mod ledger;
 mod light;
 mod plural;
 mod replay;
@@ -25,6 +25,9 @@ use std::process::ExitCode;
 use sundog_cluster::{LocalnetArgs, explain, genesis, monitor, shortcuts, surfpool};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
+
+#[doc(hidden)]
+pub use crate::compat::localnet;
 
 /// A real Solana cluster on your laptop that you can break, replay from a seed, and watch recover.
 #[derive(Parser)]

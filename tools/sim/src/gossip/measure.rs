@@ -5,7 +5,7 @@ use super::{
     tally::{CLASSES, KINDS, Probe, Tally, Traffic},
     world::GossipWorld,
 };
-use crate::{Network, engine::Play as _, maps::map_of, page::percentile};
+use crate::{Network, maps::map_of, page::percentile};
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -91,6 +91,15 @@ pub struct Spread {
 }
 
 impl Plan {
+    /// The world to measure.
+    #[doc(hidden)]
+    pub fn world(&self) -> GossipWorldConfig {
+        let usual = GossipWorldConfig::default();
+        let network = Network { loss_ppm: self.loss_percent * 10_000, ..usual.network };
+        let tracked = (self.nodes > FULL_MAX).then_some(TRACKED);
+        GossipWorldConfig { seed: self.seed, nodes: self.nodes, network, tracked, ..usual }
+    }
+
     /// The default durations for this many nodes.
     #[must_use]
     pub const fn usual(seed: u64, nodes: usize, loss_percent: u32, churn_percent: usize) -> Self {
@@ -133,7 +142,8 @@ impl Plan {
     }
 
     /// The nodes that vote, spread evenly over the ranks of the staked nodes whose values are kept.
-    fn voters(&self, world: &GossipWorld) -> Vec<usize> {
+    #[doc(hidden)]
+    pub fn voters(&self, world: &GossipWorld) -> Vec<usize> {
         let mut staked = world.origins();
         staked.retain(|node| world.hosts[*node].stake > 0);
         let count = self.voters.min(staked.len());
@@ -162,11 +172,7 @@ impl Plan {
 /// Runs a measurement in a new world.
 #[must_use]
 pub fn measure(plan: &Plan) -> Row {
-    let usual = GossipWorldConfig::default();
-    let network = Network { loss_ppm: plan.loss_percent * 10_000, ..usual.network };
-    let tracked = (plan.nodes > FULL_MAX).then_some(TRACKED);
-    let config = GossipWorldConfig { seed: plan.seed, nodes: plan.nodes, network, tracked, ..usual };
-    plan.run(&mut GossipWorld::new(config))
+    plan.run(&mut GossipWorld::new(plan.world()))
 }
 
 impl Spread {

@@ -28,3 +28,9 @@ pub use plot::plot;
 pub use table::{COLUMNS, PLACE};
 pub use tally::{CLASSES, KINDS, Probe, Tally, Traffic};
 pub use world::GossipWorld;
+
+#[doc(hidden)]
+pub use crate::{
+    SHRED_VERSION as CHAIN,
+    compat::gossip::{stakes, table},
+};

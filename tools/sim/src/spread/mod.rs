@@ -32,7 +32,7 @@ mod actor;
 mod config;
 mod host;
 mod measure;
-mod shreds;
+pub(crate) mod shreds;
 mod table;
 mod world;
 
@@ -42,3 +42,13 @@ pub use host::{Completed, Contradiction, Reports, SpreadHost, Traffic};
 pub use measure::{Plan, Row, measure};
 pub use table::{COLUMNS, PLACE};
 pub use world::{PassedOn, SpreadWorld};
+
+#[doc(hidden)]
+pub use crate::{
+    SHRED_VERSION,
+    compat::{
+        shreds::{Library, Shelf, Work},
+        spread::{stakes, table},
+    },
+    spread::Reports as Told,
+};

@@ -15,29 +15,29 @@ use sundog_types::{
 const SET: u32 = 32;
 
 /// The bytes of all data shreds that any node stored, by slot, index and signed Merkle root.
-pub(super) type SharedShreds = Mutex<BTreeMap<(Slot, ShredIndex, Hash), Bytes>>;
+pub(crate) type SharedShreds = Mutex<BTreeMap<(Slot, ShredIndex, Hash), Bytes>>;
 
 /// What one node stored.
 #[derive(Debug)]
-pub(super) struct StoredShreds {
+pub(crate) struct StoredShreds {
     shared: Arc<SharedShreds>,
     /// For each set, the root of the stored version and a bitmap of its stored data shreds.
-    sets: Mutex<BTreeMap<(Slot, FecSetIndex), (Hash, u32)>>,
+    pub(crate) sets: Mutex<BTreeMap<(Slot, FecSetIndex), (Hash, u32)>>,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl StoredShreds {
     /// A ledger without shreds.
-    pub(super) fn new(shared: Arc<SharedShreds>) -> Self {
+    pub(crate) fn new(shared: Arc<SharedShreds>) -> Self {
         Self { shared, sets: Mutex::default() }
     }
 
     /// Stores data shreds. Code shreds are left out, since no node asks for them. A second version of a set replaces
     /// the first.
-    pub(super) fn store(&self, shreds: &[Shred<Signed>]) {
+    pub(crate) fn store(&self, shreds: &[Shred<Signed>]) {
         let (mut sets, mut books) = (locked(&self.sets), locked(&self.shared));
         for shred in shreds.iter().filter(|shred| shred.kind() == Kind::Data) {
             let root = shred.merkle_root();
@@ -52,7 +52,7 @@ impl StoredShreds {
     }
 
     /// Forgets slots below this one, which no node serves any more.
-    pub(super) fn forget_below(&self, slot: Slot) {
+    pub(crate) fn forget_below(&self, slot: Slot) {
         let (mut sets, mut books) = (locked(&self.sets), locked(&self.shared));
         *sets = sets.split_off(&(slot, FecSetIndex::ZERO));
         *books = books.split_off(&(slot, ShredIndex::ZERO, Hash::default()));

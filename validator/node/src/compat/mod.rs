@@ -1,13 +1,16 @@
-//! What exists only for released versions: their recordings, and their direct access to a protocol's state.
+//! What exists only for released versions: their recordings and their Rust items.
 
 pub(crate) mod inactive;
 pub(crate) mod quirks;
+pub(crate) mod wait;
 
 use crate::{
+    Effect, Replay, Replayed, Slots, View,
     consensus::{Consensus, alpenglow::Votor, tower::Tower},
     node::Node,
 };
 use quirks::Quirks;
+use sundog_types::{Effects, Now, sign::Verifier};
 
 impl Node {
     /// Its tower and its fork choice, which are empty under Alpenglow.
@@ -38,5 +41,31 @@ impl Node {
             running.tower.replay_v2_recording();
             running.quirks = Quirks::V2_RECORDING;
         }
+    }
+}
+
+#[doc(hidden)]
+impl Node {
+    /// The earlier name of `slots`.
+    pub const fn forks(&self) -> &Slots {
+        self.slots()
+    }
+
+    /// The node's current state, without publishing it.
+    pub fn look(&self, now: Now) -> View {
+        View { clock_slot: self.clock_slot(now), ..self.view() }
+    }
+
+    /// Writes the newest root, if it is not on disk yet.
+    pub fn write_last_root(&self, out: &mut Effects<Effect>) {
+        out.extend(self.roots.last_write(self.slots()).map(|batch| Effect::Write { batch, durable: None }));
+    }
+}
+
+#[doc(hidden)]
+impl Replay {
+    /// The earlier name of `run`.
+    pub fn run_or_die(self, verifier: &Verifier) -> Replayed {
+        self.run(verifier)
     }
 }

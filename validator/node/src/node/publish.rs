@@ -15,6 +15,12 @@ impl Node {
         if !self.publisher.begin_view(self.now, self.config.identity, &self.gossip) {
             return;
         }
+        let view = View { marks: self.gulfstream.trail.take(), ..self.view() };
+        self.out.push(Effect::Publish(Arc::new(view)));
+    }
+
+    /// The current state. It has no marks, because each of those is published only once.
+    pub(crate) fn view(&self) -> View {
         let chain = chain_view!(self);
         let forks = self.replayer.forks();
         let root = forks.root_bank();
@@ -29,7 +35,7 @@ impl Node {
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
         };
-        let view = View {
+        View {
             fork: Arc::new(forks.chain_to(processed.slot())),
             processed,
             confirmed,
@@ -58,10 +64,9 @@ impl Node {
                 replay: self.publisher.replay_times,
                 confirmation: self.roots.confirmation_times,
             },
-            marks: self.gulfstream.trail.take(),
+            marks: Vec::new(),
             backlog: self.gulfstream.backlog(),
             vote_view: Arc::new(vote_view),
-        };
-        self.out.push(Effect::Publish(Arc::new(view)));
+        }
     }
 }

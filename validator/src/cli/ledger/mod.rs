@@ -7,7 +7,7 @@ mod diff;
 mod picture;
 mod recovery;
 mod renew;
-pub(super) mod restart;
+pub(crate) mod restart;
 mod stopped;
 mod verify;
 

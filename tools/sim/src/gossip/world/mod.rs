@@ -66,10 +66,10 @@ pub struct GossipWorld {
     pub probes: Vec<Probe>,
     /// Virtual time and the network.
     pub engine: Engine<Event>,
-    config: GossipWorldConfig,
+    pub(crate) config: GossipWorldConfig,
     rng: ChaCha8Rng,
     verifier: StampVerifier,
-    stakes: Arc<BTreeMap<Pubkey, u64>>,
+    pub(crate) stakes: Arc<BTreeMap<Pubkey, u64>>,
     roster: Option<Roster>,
 }
 
@@ -116,7 +116,8 @@ impl GossipWorld {
     }
 
     /// Starts a node with a new machine, replacing any it has.
-    fn start(&mut self, node: usize) {
+    #[doc(hidden)]
+    pub fn start(&mut self, node: usize) {
         let (now, host) = (self.engine.now(), &mut self.hosts[node]);
         if host.superseded.is_some() {
             return;

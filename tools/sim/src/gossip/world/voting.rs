@@ -1,7 +1,7 @@
 //! What nodes publish, and who has received it.
 
 use super::GossipWorld;
-use crate::{engine::Play as _, gossip::tally::Probe};
+use crate::gossip::tally::Probe;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_gossip::{
@@ -42,7 +42,8 @@ impl GossipWorld {
     }
 
     /// Makes a running node vote for a slot, and tracks how the vote spreads.
-    fn vote(&mut self, node: usize, slot: u64) {
+    #[doc(hidden)]
+    pub fn vote(&mut self, node: usize, slot: u64) {
         let host = &mut self.hosts[node];
         if !host.runs() {
             return;

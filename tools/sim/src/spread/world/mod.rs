@@ -11,7 +11,7 @@ use super::{
 use crate::{
     Port,
     cast::{SHRED_VERSION, START, keypairs, peer},
-    engine::{Engine, Play},
+    engine::Engine,
     maps::map_of,
     stakes,
     stamps::StampingSigner,
@@ -81,12 +81,12 @@ pub struct SpreadWorld {
     pub copies: BTreeMap<PassedOn, u32>,
     /// Virtual time and the network.
     pub engine: Engine<Event>,
-    config: SpreadConfig,
+    pub(crate) config: SpreadConfig,
     /// The jobs of the nodes' worker pools.
     work: Work,
     rng: ChaCha8Rng,
     schedule: Arc<LeaderSchedule>,
-    numbers: BTreeMap<Pubkey, usize>,
+    pub(crate) numbers: BTreeMap<Pubkey, usize>,
     /// The root of each block's last FEC set, for the version made last.
     tails: BTreeMap<Slot, Hash>,
 }

@@ -20,11 +20,14 @@ pub use standstill::Standstill;
 pub use violation::Violation;
 
 use crate::maps::map_of;
-use crate::tree::{BlockId, BlockKey, Tree};
+use crate::tree::{BlockId, Tree};
 use stack::Stack;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
-use voters::{MAX_VOTERS, Voters};
+use voters::Voters;
+
+#[doc(hidden)]
+pub use {crate::tree::BlockKey, voters::MAX_VOTERS};
 
 /// A voter.
 #[derive(Clone, Copy, Debug)]
@@ -80,7 +83,7 @@ pub struct Checker {
     promises: Vec<Promise>,
     roots: Vec<BlockId>,
     /// The newest root of any honest node, and that node.
-    top_root: (BlockId, usize),
+    pub(crate) top_root: (BlockId, usize),
     /// The newest confirmed block.
     top_confirmed: BlockId,
     /// Whether a node was made to compute other bank hashes.
@@ -93,7 +96,7 @@ impl Checker {
     /// # Panics
     /// If there are more than 256 voters.
     #[must_use]
-    pub fn new(voters: Vec<Voter>, start: BlockKey) -> Self {
+    pub fn new(voters: Vec<Voter>, start: (Slot, Hash)) -> Self {
         assert!(voters.len() <= MAX_VOTERS, "{} voters, but at most {MAX_VOTERS} can be counted", voters.len());
         Self {
             broken: None,
@@ -132,7 +135,7 @@ impl Checker {
     ///
     /// # Errors
     /// If the same block was reported with another parent before.
-    pub fn block(&mut self, slot: Slot, hash: Hash, parent: BlockKey) -> Result<(), Violation> {
+    pub fn block(&mut self, slot: Slot, hash: Hash, parent: (Slot, Hash)) -> Result<(), Violation> {
         let Some(parent) = self.tree.find(parent) else { return Ok(()) };
         let known = match self.tree.find((slot, hash)) {
             Some(known) => self.tree[known].parent,

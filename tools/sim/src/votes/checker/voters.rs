@@ -1,7 +1,7 @@
 //! A set of voters, by their numbers.
 
 /// The most voters that the judge can count.
-pub(super) const MAX_VOTERS: usize = 256;
+pub const MAX_VOTERS: usize = 256;
 
 /// One bit for each voter.
 #[derive(Clone, Copy, Debug, Default)]

@@ -2,7 +2,7 @@
 //! chain, and recorded runs and snapshots of the reference give its states.
 
 mod architecture;
-mod released_paths;
+pub mod released_api;
 mod runs;
 mod snapshots;
 #[path = "released/66ceb08/program.rs"]

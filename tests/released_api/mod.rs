@@ -1,4 +1,8 @@
-//! Rust paths of d02fcc5 whose items have since moved to other crates.
+//! Rust programs that were written against earlier releases still compile and work.
+
+mod adapters;
+pub mod restored;
+mod validator;
 
 use std::any::TypeId;
 

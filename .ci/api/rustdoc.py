@@ -137,3 +137,11 @@ def merge(crates: list[Json]) -> Json:
         "external_crates": merger.external_crates,
         "target": {"triple": crates[0]["target"]["triple"], "target_features": []},
     }
+
+
+def unhide(crate: Json) -> Json:
+    """Removes `#[doc(hidden)]`. cargo-semver-checks takes a hidden item for a removed one, and never looks inside."""
+    index = {}
+    for number, item in crate["index"].items():
+        index[number] = item | {"attrs": [attr for attr in item["attrs"] if "doc(hidden)" not in str(attr)]}
+    return crate | {"index": index}

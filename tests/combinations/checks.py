@@ -1,0 +1,63 @@
+"""Compares what a node reports with the model."""
+
+from failure import require, until
+from localnet import CONFIRMED, Rpc, address
+
+# A ledger limit spares this many slots below the root.
+KEPT_SLOTS_MIN = 512
+LAG_SLOTS = 24
+
+
+def check_state(node, state, signatures):
+    """`signatures` are those of all payments ever made. The node must know exactly the ones in `state`."""
+    balances = {wallet: node.balance(wallet) for wallet in state.balances}
+    require(balances == state.balances, "balances match", f"{node.name} has {balances}, not {state.balances}")
+    require(node.slot() >= state.slot_min, "time travel lasts", f"{node.name} is before slot {state.slot_min}")
+
+    # Each item holds a method, the (signature, slot) pairs that it reported, and the payments that it had to report.
+    reports = []
+    for wallet in state.balances:
+        rows = node.call("getSignaturesForAddress", address(wallet), CONFIRMED)
+        pairs = [(row["signature"], row["slot"]) for row in rows]
+        reports.append(("getSignaturesForAddress", pairs, state.history(wallet)))
+
+    statuses = node.call("getSignatureStatuses", signatures, {"searchTransactionHistory": True})["value"]
+    statuses = [status if is_confirmed(status) else None for status in statuses]
+    transactions = [node.call("getTransaction", signature, CONFIRMED) for signature in signatures]
+    for method, rows in [("getSignatureStatuses", statuses), ("getTransaction", transactions)]:
+        pairs = [(signature, row["slot"]) for signature, row in zip(signatures, rows, strict=True) if row]
+        reports.append((method, pairs, state.payments))
+
+    # This comes last, because the node may purge blocks at any moment.
+    first = node.call("getFirstAvailableBlock")
+    for method, pairs, payments in reports:
+        expected = [(payment.signature, payment.slot) for payment in payments]
+        expected = [pair for pair in expected if pair[1] >= first or pair in pairs]
+        require(pairs == expected, "histories match", f"{method} of {node.name} gave {pairs}, not {expected}")
+
+
+def is_confirmed(status):
+    return status is not None and status["confirmationStatus"] != "processed"
+
+
+def check_retention(node, first_slot, has_limit):
+    """Keeps a node from excusing lost history by calling it purged."""
+    first = node.ledger_call("getFirstAvailableBlock")
+    allowed = max(first_slot, node.ledger_slot("processed") - KEPT_SLOTS_MIN if has_limit else 0)
+    require(first <= allowed, "only a limit purges blocks", f"{node.name} starts at slot {first}, after {allowed}")
+
+
+def check_conditions(localnet):
+    rule = "conditions stay in force"
+    urls = localnet.cluster().get("gateway")
+    require(urls, rule, "cluster.json has no gateway")
+
+    node, gateway = localnet.node(0), Rpc("the gateway", urls["rpc"])
+    until(rule, lambda: height(node) - height(gateway) >= LAG_SLOTS // 3)
+
+    _, report = localnet.run("status")
+    require("localnet heal" not in report, rule, report)
+
+
+def height(node):
+    return node.call("getBlockHeight", CONFIRMED)

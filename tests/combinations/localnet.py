@@ -1,0 +1,117 @@
+"""The real binary, driven through its commands and JSON-RPC."""
+
+import contextlib
+import json
+import os
+import subprocess
+from http.client import HTTPConnection, HTTPException
+
+import psutil
+from failure import TIMEOUT_S, Failure, require, until
+from solders.keypair import Keypair
+
+CONFIRMED = {"commitment": "confirmed"}
+
+
+def keypair(wallet):
+    return Keypair.from_seed(wallet.encode().ljust(32))
+
+
+def address(wallet):
+    return str(keypair(wallet).pubkey())
+
+
+class Rpc:
+    def __init__(self, name, url):
+        self.name, self.url = name, url
+
+    def call(self, method, *params, headers=None):
+        body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
+        with contextlib.closing(HTTPConnection(self.url.removeprefix("http://"), timeout=TIMEOUT_S)) as connection:
+            try:
+                connection.request("POST", "/", body, {"content-type": "application/json", **(headers or {})})
+                response = json.load(connection.getresponse())
+            except (OSError, HTTPException, ValueError) as error:
+                raise Failure("RPC stays up", f"{self.name}, {method}: {error!r}") from None
+
+        require("result" in response, f"{method} succeeds", f"{self.name}, {params}: {response.get('error')}")
+        return response["result"]
+
+    def ledger_call(self, method, *params):
+        """A call that sees the ledger's own slots and real finality, whatever the cheats did."""
+        return self.call(method, *params, headers={"Sundog-Ledger-View": "1"})
+
+    def ledger_slot(self, commitment):
+        return self.ledger_call("getSlot", {"commitment": commitment})
+
+    def slot(self):
+        return self.call("getSlot", CONFIRMED)
+
+    def balance(self, wallet):
+        return self.call("getBalance", address(wallet), CONFIRMED)["value"]
+
+    def blockhash(self, slot):
+        return self.call("getBlock", slot, {**CONFIRMED, "transactionDetails": "none", "rewards": False})["blockhash"]
+
+
+def has_exited(process):
+    try:
+        return process.status() == psutil.STATUS_ZOMBIE and process.num_threads() <= 1
+    except psutil.NoSuchProcess:
+        return True
+
+
+class Localnet:
+    def __init__(self, directory):
+        self.directory = directory
+        self.supervisor = None
+
+    def command_line(self, command, *words):
+        return [os.environ["SUNDOG_PROGRAM"], command, "--dir", str(self.directory), *map(str, words)]
+
+    def run(self, *words):
+        """Returns a command's exit code and output."""
+        try:
+            done = subprocess.run(self.command_line(*words), input="", capture_output=True, text=True, timeout=180)
+        except subprocess.TimeoutExpired as late:
+            raise Failure("commands end", f"{late}\n{late.stderr}") from None
+        return done.returncode, done.stdout + done.stderr
+
+    def order(self, verb, *words):
+        code, output = self.run("localnet", verb, *words)
+        require(code == 0, f"`{verb}` succeeds", output)
+
+    def start(self, *flags):
+        self.order("start", "--rpc-port", 0, "--wait", TIMEOUT_S, *flags)
+        self.supervisor = psutil.Process(json.loads((self.directory / "control.json").read_text())["pid"])
+
+    def stop(self):
+        self.order("stop")
+        self.supervisor = None
+
+    def cluster(self):
+        return json.loads((self.directory / "cluster.json").read_text())
+
+    def node(self, number):
+        return Rpc(f"node {number}", self.cluster()["nodes"][number]["rpc"])
+
+    def kill(self):
+        """Kills all processes. They are suspended first, because a node stops cleanly when its supervisor dies."""
+        if self.supervisor is None:
+            return
+
+        processes = []
+        with contextlib.suppress(psutil.NoSuchProcess):
+            processes = [self.supervisor, *self.supervisor.children()]
+        for action in (psutil.Process.suspend, psutil.Process.kill):
+            for process in processes:
+                with contextlib.suppress(psutil.NoSuchProcess):
+                    action(process)
+
+        until("killed processes exit", lambda: all(map(has_exited, processes)))
+        self.supervisor = None
+
+    def close(self):
+        self.kill()
+        # An interrupted start leaves a supervisor that we never learned of.
+        self.run("localnet", "stop")

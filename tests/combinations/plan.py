@@ -1,0 +1,147 @@
+"""Plans: the features that a localnet starts with, and the steps that follow. A seed always gives the same plan."""
+
+import random
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+# Each feature with the share of plans that have it.
+FEATURES = {"alpenglow": 0.4, "instant": 0.5, "cheats": 0.5, "fork": 0.3, "conditions": 0.25, "limit": 0.3}
+STEPS = 16
+NODES = (0, 1, 2)
+
+
+@dataclass(frozen=True)
+class Situation:
+    """What decides whether a step is possible. It follows from the plan alone."""
+
+    features: frozenset
+    running: bool = True
+    isolated: int | None = None
+    killed: int | None = None
+    following: bool = False
+    saves: frozenset = frozenset()
+
+    @property
+    def whole(self):
+        return self.running and self.isolated is None and self.killed is None
+
+    @property
+    def confirms(self):
+        """Node 0 has half of the stake, so it needs one other node."""
+        return self.running and 0 not in (self.isolated, self.killed)
+
+    @property
+    def cheats(self):
+        return self.confirms and bool(self.features & {"cheats", "fork"})
+
+    @property
+    def live_nodes(self):
+        return [node for node in NODES if self.running and node != self.killed]
+
+    @property
+    def current_nodes(self):
+        """The nodes that must know every confirmed change."""
+        return [node for node in self.live_nodes if node != self.isolated or not self.confirms]
+
+
+@dataclass(frozen=True)
+class Operation:
+    """One kind of step. The method of `Session` with the same name carries it out."""
+
+    weight: int
+    is_possible: Callable
+    arguments: tuple = ("",)
+    changes: Callable = lambda now, argument: {}
+    # Whether RPC stays up and history stays valid, so that an indexer can read all the while.
+    is_watched: bool = True
+
+
+def ended(now, argument):
+    return {"running": False, "isolated": None, "killed": None}
+
+
+OPERATIONS = {
+    "pay": Operation(12, lambda now, _: now.confirms, ("a>b", "b>a", "a>c", "b>c")),
+    "cheat": Operation(4, lambda now, _: now.cheats, ("a", "b", "c")),
+    "travel": Operation(4, lambda now, _: now.cheats, ("80", "20000")),
+    "reset": Operation(4, lambda now, _: now.cheats and now.whole, is_watched=False),
+    "finalize": Operation(2, lambda now, _: now.confirms),
+    "outgrow-limit": Operation(1, lambda now, _: now.whole and "limit" in now.features),
+    "export": Operation(5, lambda now, _: now.confirms),
+    "follow": Operation(
+        2, lambda now, _: now.confirms and not now.following, changes=lambda now, _: {"following": True}
+    ),
+    "save": Operation(4, lambda now, _: now.confirms, ("one", "two"), lambda now, name: {"saves": now.saves | {name}}),
+    "restore": Operation(20, lambda now, name: now.whole and name in now.saves, ("one", "two"), is_watched=False),
+    "partition": Operation(5, lambda now, _: now.whole, ("0", "1", "2"), lambda now, node: {"isolated": int(node)}),
+    "heal": Operation(16, lambda now, _: now.isolated is not None, changes=lambda now, _: {"isolated": None}),
+    "stall-disk": Operation(2, lambda now, _: now.whole),
+    "kill-node": Operation(2, lambda now, _: now.whole, ("0", "1", "2"), lambda now, node: {"killed": int(node)}),
+    "restart-node": Operation(16, lambda now, _: now.killed is not None, changes=lambda now, _: {"killed": None}),
+    "stop": Operation(3, lambda now, _: now.running, changes=ended),
+    "kill": Operation(2, lambda now, _: now.running, changes=ended),
+    "power-cut": Operation(4, lambda now, _: True, ("", "after-journal"), ended),
+    "resume": Operation(16, lambda now, _: not now.running, changes=lambda now, _: {"running": True}),
+}
+
+
+def split(step):
+    name, _, argument = step.partition(" ")
+    return name, argument
+
+
+def after(now, step):
+    """The situation after a step, or None if the step is impossible."""
+    name, argument = split(step)
+    operation = OPERATIONS.get(name)
+    if operation is None or argument not in operation.arguments or not operation.is_possible(now, argument):
+        return None
+    return replace(now, **operation.changes(now, argument))
+
+
+@dataclass(frozen=True)
+class Plan:
+    features: frozenset
+    steps: tuple
+
+    def __str__(self):
+        return "; ".join([" ".join(["start", *sorted(self.features)]), *self.steps])
+
+    @classmethod
+    def parse(cls, text):
+        first, *steps = [" ".join(part.split()) for part in text.split(";")]
+        word, *features = first.split(" ")
+        if word != "start" or not set(features) <= set(FEATURES):
+            raise ValueError(f"a plan begins with `start` and any of: {' '.join(FEATURES)}")
+
+        now = Situation(frozenset(features))
+        for number, step in enumerate(steps, 1):
+            now = after(now, step)
+            if now is None:
+                raise ValueError(f"step {number}, `{step}`, is unknown or impossible there; see OPERATIONS in plan.py")
+        return cls(now.features, tuple(steps))
+
+    @classmethod
+    def generate(cls, seed):
+        dice = random.Random(seed)
+        now = Situation(frozenset(name for name, share in FEATURES.items() if dice.random() < share))
+        weights = [operation.weight for operation in OPERATIONS.values()]
+
+        # A plan ends on a whole cluster, so that recovery from its last fault is checked too.
+        steps = []
+        while len(steps) < STEPS or not now.whole:
+            [name] = dice.choices(list(OPERATIONS), weights)
+            step = f"{name} {dice.choice(OPERATIONS[name].arguments)}".strip()
+            if following := after(now, step):
+                now = following
+                steps.append(step)
+        return cls(now.features, (*steps, "finalize"))
+
+    def pruned(self):
+        """This plan without its impossible steps."""
+        now, steps = Situation(self.features), []
+        for step in self.steps:
+            if following := after(now, step):
+                now = following
+                steps.append(step)
+        return Plan(self.features, tuple(steps))

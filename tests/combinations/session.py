@@ -1,0 +1,247 @@
+"""Carries out a plan's steps on a localnet and on the model, and compares the two after each."""
+
+import base64
+import json
+import time
+from dataclasses import replace
+
+from checks import LAG_SLOTS, check_conditions, check_retention, check_state, is_confirmed
+from exports import Export, Follower
+from failure import TIMEOUT_S, Failure, require, until
+from indexer import Indexer
+from localnet import CONFIRMED, Localnet, address, keypair
+from model import GENESIS_BALANCES, SOL, SOURCE_BALANCE, Model, Payment
+from plan import OPERATIONS, Situation, after, split
+from solders.hash import Hash
+from solders.system_program import transfer
+from solders.transaction import Transaction
+from source import system_account
+
+# Long enough for each side to lead, and so to build its own fork.
+PARTITION_S = 2.5
+
+
+class Session:
+    def __init__(self, features, folder, disk, source):
+        self.now = Situation(features)
+        self.folder, self.disk, self.source = folder, disk, source
+        self.root = disk.root if disk else folder
+        self.localnet = Localnet(self.root / "localnet")
+        self.model = Model("fork" in features)
+        self.indexer = Indexer()
+        self.exported = Export(self.localnet, self.root / "export")
+        self.follower = None
+        self.steps_taken = 0
+        self.first_slot = 0
+        # When the localnet last ran, and whether the disk has since lost writes of that run.
+        self.killed_at = None
+        self.lost_writes = False
+
+    def start(self):
+        profile = self.folder / "conditions.toml"
+        profile.write_text(f'base = "calm"\n[faults]\nstale = {{ percent = 50, lengths = [{LAG_SLOTS}] }}\n')
+        self.source.funded.add(address("c"))
+        flags_of = {
+            "alpenglow": ["--alpenglow"],
+            "instant": ["--instant"],
+            "cheats": ["--cheatcodes"],
+            "fork": ["--fork", self.source.url],
+            "conditions": ["--conditions", profile],
+            "limit": ["--limit-ledger-size", 1_000],
+        }
+
+        flags = ["--fast", "--faults"]
+        for feature in sorted(self.now.features):
+            flags += flags_of[feature]
+        for wallet, lamports in GENESIS_BALANCES.items():
+            file = self.folder / f"{wallet}.json"
+            file.write_text(json.dumps({"pubkey": address(wallet), "account": system_account(lamports)}))
+            flags += ["--account", address(wallet), file]
+
+        self.localnet.start(*flags)
+        self.first_slot = self.node.ledger_call("getFirstAvailableBlock")
+        self.check()
+
+    def take(self, step):
+        name, argument = split(step)
+        before, self.now = self.now, after(self.now, step)
+        self.steps_taken += 1
+
+        watched = set(before.live_nodes) & set(self.now.live_nodes) if OPERATIONS[name].is_watched else []
+        with self.indexer.watching([self.localnet.node(number) for number in watched]):
+            getattr(self, name.replace("-", "_"))(argument)
+
+        self.check()
+        if name in ("resume", "restore", "reset", "heal", "restart-node"):
+            self.check_settings()
+
+    def finish(self):
+        if self.follower:
+            self.follower.finish()
+
+    def close(self):
+        if self.follower:
+            self.follower.close()
+        self.localnet.close()
+
+    @property
+    def node(self):
+        return self.localnet.node(0)
+
+    def current_nodes(self):
+        return [self.localnet.node(number) for number in self.now.current_nodes]
+
+    def check(self):
+        for node in self.current_nodes():
+            check_state(node, self.model.state, self.model.signatures)
+            check_retention(node, self.first_slot, "limit" in self.now.features)
+            self.indexer.read(node)
+        self.exported.check_unchanged()
+
+    def check_settings(self):
+        if "fork" in self.now.features:
+            wallet = f"unread {self.steps_taken}"
+            self.source.funded.add(address(wallet))
+            lamports = self.node.balance(wallet)
+            require(lamports == SOURCE_BALANCE, "a fork keeps its source", f"7 SOL read as {lamports} lamports")
+        if "conditions" in self.now.features:
+            check_conditions(self.localnet)
+
+    def wait_for(self, commitment, slot):
+        nodes = self.current_nodes()
+        until(f"new blocks are {commitment}", lambda: all(node.ledger_slot(commitment) >= slot for node in nodes))
+
+    def wait_for_new_block(self, commitment):
+        self.wait_for(commitment, max(node.ledger_slot("processed") for node in self.current_nodes()) + 1)
+
+    def confirmed(self, state):
+        """Records a change that node 0 has confirmed, and lets the others reach its slot."""
+        self.model.confirmed(state, time.monotonic())
+        self.wait_for("confirmed", self.node.ledger_slot("confirmed"))
+
+    def history_was_rewritten(self):
+        self.indexer.forget()
+        self.exported.may_refuse = True
+        if self.follower:
+            self.follower.may_refuse = True
+
+    # The operations.
+
+    def pay(self, wallets):
+        payer, payee = wallets.split(">")
+        # No two steps pay the same amount, so a restored chain cannot see one signature twice.
+        lamports = SOL + self.steps_taken
+        accounts = {"from_pubkey": keypair(payer).pubkey(), "to_pubkey": keypair(payee).pubkey()}
+        blockhash = Hash.from_string(self.node.call("getLatestBlockhash", CONFIRMED)["value"]["blockhash"])
+        instructions = [transfer({**accounts, "lamports": lamports})]
+        transaction = Transaction.new_signed_with_payer(instructions, None, [keypair(payer)], blockhash)
+
+        config = {"encoding": "base64", "preflightCommitment": "confirmed"}
+        signature = self.node.call("sendTransaction", base64.b64encode(bytes(transaction)).decode(), config)
+        self.model.signatures.append(signature)
+
+        def confirmed_status():
+            [status] = self.node.call("getSignatureStatuses", [signature])["value"]
+            return is_confirmed(status) and status
+
+        slot = until("payments are confirmed", confirmed_status)["slot"]
+        self.confirmed(self.model.state.paid(Payment(signature, slot, payer, payee, lamports)))
+
+    def cheat(self, wallet):
+        lamports = 50 * SOL + self.steps_taken
+        self.localnet.order("set-account", address(wallet), "--lamports", lamports)
+        self.confirmed(replace(self.model.state, balances={**self.model.state.balances, wallet: lamports}))
+
+    def travel(self, slots):
+        destination = self.node.call("getSlot", {"commitment": "processed"}) + int(slots)
+        self.localnet.order("time-travel", "--slot", destination)
+        self.confirmed(replace(self.model.state, slot_min=destination))
+
+    def reset(self, _):
+        self.node.call("surfnet_resetNetwork")
+        self.history_was_rewritten()
+        self.confirmed(self.model.genesis)
+
+    def finalize(self, _):
+        self.wait_for_new_block("finalized")
+
+    def outgrow_limit(self, _):
+        def is_purging():
+            return self.node.ledger_call("getFirstAvailableBlock") > self.first_slot
+
+        until("a ledger limit purges blocks", is_purging, 3 * TIMEOUT_S)
+
+    def export(self, _):
+        if not self.exported.extend(self.model.state):
+            self.exported = Export(self.localnet, self.root / f"export-{self.steps_taken}")
+            self.exported.extend(self.model.state)
+
+    def follow(self, _):
+        # Its destination stands for another machine, which keeps its power.
+        self.follower = Follower(self.localnet, self.folder / "followed")
+        self.follower.wait_until_connected()
+
+    def save(self, name):
+        self.localnet.order("save", name)
+        self.model.saves[name] = self.model.state
+
+    def restore(self, name):
+        self.localnet.order("restore", name)
+        self.history_was_rewritten()
+        self.model.flushed(self.model.saves[name])
+
+    def partition(self, node):
+        self.localnet.order("partition", node)
+        time.sleep(PARTITION_S)
+
+    def heal(self, _):
+        self.localnet.order("heal")
+        self.wait_for_new_block("confirmed")
+
+    def stall_disk(self, _):
+        """Pays while node 2 needs two seconds for each durable write."""
+        self.localnet.order("slow-disk", 2, 2_000)
+        self.pay("a>b")
+        self.check()
+        self.heal("")
+
+    def kill_node(self, node):
+        self.localnet.order("kill", node)
+
+    def restart_node(self, _):
+        [node] = [node for node in self.localnet.cluster()["nodes"] if not node.get("pid")]
+        self.localnet.order("restart", node["name"])
+        self.wait_for_new_block("confirmed")
+
+    def stop(self, _):
+        self.localnet.stop()
+        self.model.flushed(self.model.state)
+
+    def kill(self, _):
+        self.killed_at = time.monotonic()
+        self.localnet.kill()
+
+    def power_cut(self, moment):
+        if self.localnet.supervisor:
+            self.kill("")
+        if self.disk:
+            self.disk.cut_power(after_journal=moment == "after-journal")
+            self.lost_writes = self.killed_at is not None
+
+    def resume(self, _):
+        self.localnet.start()
+        if self.lost_writes:
+            self.history_was_rewritten()
+            self.wait_for_new_block("finalized")
+            self.model.flushed(self.surviving_state())
+        self.killed_at, self.lost_writes = None, False
+
+    def surviving_state(self):
+        mismatches = []
+        for state in self.model.survivors(self.killed_at):
+            try:
+                check_state(self.node, state, self.model.signatures)
+                return state
+            except Failure as mismatch:
+                mismatches.append(str(mismatch))
+        raise Failure("a power cut loses only the last changes", "\n".join(mismatches))

@@ -1,0 +1,77 @@
+"""The parts of the generated test that need no localnet."""
+
+import unittest
+from itertools import combinations
+
+from failure import Failure
+from indexer import BLOCKS_MAX, Indexer
+from model import LOSS_MAX_S, Model, State
+from plan import FEATURES, OPERATIONS, Plan, split
+from session import Session
+from shrink import shrink
+
+PLANS = [Plan.generate(seed) for seed in range(200)]
+
+
+class Plans(unittest.TestCase):
+    def test_a_seed_gives_one_plan_that_can_be_typed_back(self):
+        self.assertEqual(len(set(PLANS)), len(PLANS))
+        for seed, plan in enumerate(PLANS):
+            self.assertEqual(Plan.parse(str(Plan.generate(seed))), plan)
+
+    def test_every_operation_meets_every_feature_and_every_other_operation(self):
+        met = set()
+        for plan in PLANS:
+            met.update(combinations(sorted(plan.features | {split(step)[0] for step in plan.steps}), 2))
+        self.assertEqual(set(combinations(sorted({*FEATURES, *OPERATIONS}), 2)) - met, set())
+
+    def test_every_operation_is_implemented(self):
+        self.assertEqual([name for name in OPERATIONS if not hasattr(Session, name.replace("-", "_"))], [])
+
+    def test_an_impossible_plan_is_refused(self):
+        for text in ["", "start slow", "start; cheat a", "start; restore one", "start; stop; pay a>b", "start; pay"]:
+            with self.assertRaises(ValueError, msg=text):
+                Plan.parse(text)
+
+    def test_a_failure_shrinks_to_its_cause(self):
+        def fails(plan):
+            return "fork" in plan.features and "resume" in plan.steps
+
+        plan = Plan.parse("start fork instant; pay a>b; save one; partition 2; stop; resume; restore one; export")
+        self.assertEqual(str(shrink(plan, fails)), "start fork; stop; resume")
+
+
+class PowerCuts(unittest.TestCase):
+    def test_only_recent_unflushed_changes_may_be_lost(self):
+        model = Model(is_fork=False)
+        old, recent = State({"a": 1}), State({"a": 2})
+        model.confirmed(old, 100)
+        model.confirmed(recent, 100 + LOSS_MAX_S)
+        self.assertEqual(model.survivors(101 + LOSS_MAX_S), [recent, old])
+
+        model.flushed(recent)
+        self.assertEqual(model.survivors(101 + LOSS_MAX_S), [recent])
+
+
+class FakeNode:
+    name = "node"
+
+    def __init__(self, tip, listed, blockhash="hash"):
+        self.slot = lambda: tip
+        self.blockhash = lambda slot: blockhash
+        self.call = lambda method, *params: listed if method == "getBlocks" else 0
+
+
+class Indexing(unittest.TestCase):
+    def test_a_denied_or_replaced_block_is_found(self):
+        for later in [FakeNode(4, [4]), FakeNode(6, [5]), FakeNode(6, [6]), FakeNode(6, [5, 6], "other")]:
+            indexer = Indexer()
+            indexer.read(FakeNode(5, [5]))
+            with self.assertRaises(Failure):
+                indexer.read(later)
+
+    def test_only_the_newest_blocks_are_remembered(self):
+        indexer = Indexer()
+        for tip in range(2 * BLOCKS_MAX):
+            indexer.read(FakeNode(tip, range(tip + 1)))
+        self.assertEqual(list(indexer.blockhashes["node"]), list(range(BLOCKS_MAX, 2 * BLOCKS_MAX)))

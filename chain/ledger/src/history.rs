@@ -168,7 +168,7 @@ fn decode_row<'a>(key: &'a [u8], value: &'a [u8]) -> Result<(Slot, &'a [[u8; 4]]
 }
 
 /// The text of a transaction's memo instructions: each one's length in brackets, then the text, joined by semicolons.
-fn memo(transaction: &VersionedTransaction) -> Option<String> {
+pub(crate) fn memo(transaction: &VersionedTransaction) -> Option<String> {
     let keys = transaction.message.static_account_keys();
     let memos = transaction.message.instructions().iter().filter_map(|instruction| {
         let program = keys.get(usize::from(instruction.program_id_index))?;

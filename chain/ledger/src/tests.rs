@@ -279,3 +279,40 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn unwritten_blocks_read_as_they_will_once_they_are_written() {
+    let blocks = [1, 2, 3, 4].map(|slot| Arc::new(block(slot.into(), 2 * slot..2 * slot + 2).0));
+    let ledger_of = |blocks: &[Arc<FrozenBlock>]| {
+        let store = Arc::new(MemoryStore::default());
+        let ledger = Ledger::new(Arc::<MemoryStore>::clone(&store));
+        for block in blocks {
+            let mut batch = ledger.block_batch(block).unwrap();
+            put_meta(&mut batch, block.slot, &block.meta);
+            store.commit(&batch, true).unwrap();
+        }
+        ledger
+    };
+
+    // Slot 2 reached the disk after the queue was read, and slot 3 is on another fork.
+    let (whole, stalled) = (ledger_of(&blocks), ledger_of(&blocks[..2]));
+    let overlay = Overlay::new(&stalled, blocks[1..].to_vec());
+    let on_fork = &|slot| slot != Slot::new(3);
+    for slot in (0..6).map(Slot::new) {
+        assert_eq!(overlay.block(slot).unwrap(), whole.block(slot).unwrap());
+    }
+
+    let signatures = || (1..10).map(signature);
+    for each in signatures() {
+        assert_eq!(overlay.transaction_on(&each, on_fork).unwrap(), whole.transaction_on(&each, on_fork).unwrap());
+    }
+
+    let bounds = || signatures().map(Some).chain([None]);
+    for (before, until) in bounds().flat_map(|before| bounds().map(move |until| (before, until))) {
+        for (named, limit) in [(EVERYONE, 1), (EVERYONE, 4), (EVERYONE, 9), (address(8), 9)] {
+            let page = Page { before, until, limit };
+            let expected = whole.signatures_for_address(&named, &page, on_fork).unwrap();
+            assert_eq!(overlay.signatures_for_address(&named, &page, on_fork).unwrap(), expected, "{page:?}");
+        }
+    }
+}

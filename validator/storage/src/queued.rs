@@ -2,12 +2,14 @@
 //! a client that hears of that asks for its transaction at once.
 
 use std::{
-    sync::{Arc, Condvar, Mutex},
+    collections::VecDeque,
+    sync::{Arc, Condvar, Mutex, Weak},
     time::Duration,
 };
+use sundog_ledger::FrozenBlock;
 use sundog_platform::lock;
 
-/// How long a reader waits for a disk that is stuck. Then it reads what is there.
+/// How long a reader waits for a disk that is stuck. Then it reads the queued blocks from memory.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Counts writes, which are done in the order in which they are queued.
@@ -23,6 +25,8 @@ struct Counts {
     done: u64,
     /// How many were done when a reader last waited in vain. Nobody waits again until there are more.
     stuck_at: Option<u64>,
+    /// One entry for each ticket, so the storage thread's queue bounds it.
+    blocks: VecDeque<Weak<FrozenBlock>>,
 }
 
 /// Stands for a write until it is dropped.
@@ -31,8 +35,25 @@ pub struct Ticket(Arc<Queued>);
 impl Queued {
     /// Counts one more write.
     pub fn ticket(self: &Arc<Self>) -> Ticket {
-        lock(&self.counts).queued += 1;
+        self.ticket_for(Weak::new())
+    }
+
+    /// Counts the write of a block, which readers can see meanwhile.
+    #[doc(hidden)]
+    pub fn ticket_for(self: &Arc<Self>, block: Weak<FrozenBlock>) -> Ticket {
+        let mut counts = lock(&self.counts);
+        counts.queued += 1;
+        counts.blocks.push_back(block);
         Ticket(Arc::clone(self))
+    }
+
+    /// Waits as [`Self::wait`] does, and returns the blocks that a stalled disk has still not taken.
+    #[doc(hidden)]
+    pub fn stalled_blocks(&self) -> Vec<Arc<FrozenBlock>> {
+        if self.wait_for(PATIENCE) {
+            return Vec::new();
+        }
+        lock(&self.counts).blocks.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Waits for the writes that are queued now.
@@ -54,7 +75,9 @@ impl Queued {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        lock(&self.0.counts).done += 1;
+        let mut counts = lock(&self.0.counts);
+        counts.done += 1;
+        counts.blocks.pop_front();
         self.0.progress.notify_all();
     }
 }
@@ -62,6 +85,24 @@ impl Drop for Ticket {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sundog_types::Slot;
+
+    #[test]
+    fn a_stalled_block_is_readable_until_it_is_written() {
+        let queued = Arc::<Queued>::default();
+        let blocks = [1, 2].map(|slot| {
+            let block = sundog_ledger::Block { slot: Slot::new(slot), meta: Default::default(), transactions: vec![] };
+            Arc::new(FrozenBlock::new(block, Default::default()))
+        });
+        let tickets = blocks.each_ref().map(|block| queued.ticket_for(Arc::downgrade(block)));
+
+        for (written, ticket) in tickets.into_iter().enumerate() {
+            assert!(!queued.wait_for(Duration::ZERO));
+            assert_eq!(queued.stalled_blocks(), blocks[written..]);
+            drop(ticket);
+        }
+        assert!(lock(&queued.counts).blocks.is_empty());
+    }
 
     #[test]
     fn a_reader_waits_until_the_queued_writes_are_done() {

@@ -4,7 +4,7 @@
 
 use arc_swap::ArcSwapOption;
 use std::{ops::RangeInclusive, sync::Arc};
-use sundog_ledger::{AddressRecord, Block, Ledger, Located, Page};
+use sundog_ledger::{AddressRecord, Block, Ledger, Located, Overlay, Page};
 use sundog_node::View;
 use sundog_rpc::{Commitment, History, chain::AddressWindow, rewards};
 pub use sundog_storage::rooted::readable;
@@ -24,6 +24,11 @@ impl LedgerHistory {
     pub(crate) fn written(&self) -> &Ledger {
         self.queued.wait();
         &self.ledger
+    }
+
+    /// The same, plus any blocks that wait for a stalled disk.
+    pub(crate) fn blocks(&self) -> Overlay<'_> {
+        Overlay::new(&self.ledger, self.queued.stalled_blocks())
     }
 
     /// The slots from `first` on of the longest chain that includes every confirmed block.
@@ -72,21 +77,21 @@ impl History for LedgerHistory {
     }
 
     fn block(&self, slot: Slot) -> Option<Block> {
-        readable(self.written().block(slot))?
+        readable(self.blocks().block(slot))?
     }
 
     fn block_time(&self, slot: Slot) -> Option<i64> {
-        readable(self.written().slot_meta(slot))?.filter(|meta| meta.executed()).map(|meta| meta.block_time)
+        readable(self.blocks().slot_meta(slot))?.filter(|meta| meta.executed()).map(|meta| meta.block_time)
     }
 
     fn reward_partitions(&self, slot: Slot) -> Option<u64> {
         let leaders = Arc::clone(&self.view.load_full()?.leaders);
         // Reading a block's writes is expensive, and only the first block of an epoch can have partitions.
-        if leaders.epoch(readable(self.written().slot_meta(slot))??.parent) == leaders.epoch(slot) {
+        if leaders.epoch(readable(self.blocks().slot_meta(slot))??.parent) == leaders.epoch(slot) {
             return None;
         }
-        let (block, details) = readable(self.ledger.whole_block(slot))??;
-        rewards::partitions(&block.meta, &details)
+        let block = readable(self.blocks().whole_block(slot))??;
+        rewards::partitions(&block.meta, &block.details)
     }
 
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot> {
@@ -102,7 +107,7 @@ impl History for LedgerHistory {
 
     fn transaction(&self, signature: &Signature) -> Option<Located> {
         let view = self.view.load_full()?;
-        let ledger = self.written();
+        let ledger = self.blocks();
         let find =
             |level| readable(ledger.transaction_on(signature, &|slot| self.commitment_in(&view, slot) >= Some(level)))?;
 
@@ -115,7 +120,7 @@ impl History for LedgerHistory {
         let Some(view) = self.view.load_full() else { return Vec::new() };
         let page = Page { before: window.before, until: window.until, limit: window.limit };
         let wanted = |slot: Slot| self.commitment_in(&view, slot) >= Some(window.at_least);
-        readable(self.written().signatures_for_address(address, &page, &wanted)).unwrap_or_default()
+        readable(self.blocks().signatures_for_address(address, &page, &wanted)).unwrap_or_default()
     }
 }
 

@@ -54,13 +54,13 @@ impl Source for NodeChain {
             Commitment::Processed => self.history.winning_slots(from, 1).pop()?,
             level => self.history.slots(from.get()..=u64::MAX, level, 1).pop()?,
         };
-        let meta = readable(self.history.written().slot_meta(slot)).flatten().unwrap_or_default();
+        let meta = readable(self.history.blocks().slot_meta(slot)).flatten().unwrap_or_default();
         // A block that has just been removed is still the next one, so that the stream tells of the gap.
         Some((slot, self.history.commitment(slot).unwrap_or(at_least).max(at_least), meta.bank_hash))
     }
 
     fn stored(&self, slot: Slot) -> Option<FrozenBlock> {
-        readable(self.history.written().whole_block(slot))?.map(|(block, details)| FrozenBlock::new(block, details))
+        readable(self.history.blocks().whole_block(slot))?
     }
 
     fn first_kept(&self) -> Slot {

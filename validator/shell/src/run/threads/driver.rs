@@ -126,7 +126,8 @@ impl Driver<'_> {
                 let _ = storage.send(Order::Ledger { batch, durable });
             }
             Effect::WriteTransactions(block) => {
-                let _ = storage.send(Order::Transactions { block, ticket: shell.queued.ticket() });
+                let ticket = shell.queued.ticket_for(Arc::downgrade(&block));
+                let _ = storage.send(Order::Transactions { block, ticket });
             }
             Effect::SaveTower { id, bytes } => {
                 let _ = storage.send(Order::Tower { id, bytes });

@@ -30,8 +30,12 @@ fn measure() -> u64 {
 
 /// Hashes per tick, so that hashing costs a leader at most a fiftieth of a core. At least two, which is the minimum.
 pub fn hashes_per_tick(tick: Duration) -> u64 {
+    hashes_per_tick_at(hashes_per_second(), tick)
+}
+
+fn hashes_per_tick_at(hashes_per_second: u64, tick: Duration) -> u64 {
     let us = u64::try_from(tick.as_micros()).unwrap_or(u64::MAX);
-    (hashes_per_second().saturating_mul(us) / 1_000_000 / u64::from(PART_OF_A_CORE)).max(2)
+    (hashes_per_second.saturating_mul(us) / 1_000_000 / u64::from(PART_OF_A_CORE)).max(2)
 }
 
 #[cfg(test)]
@@ -41,6 +45,7 @@ mod tests {
     #[test]
     fn a_tick_takes_at_least_two_hashes() {
         assert!(hashes_per_tick(Duration::from_nanos(1)) >= 2);
-        assert!(hashes_per_tick(Duration::from_millis(6)) > 20, "any machine does 200,000 hashes in a second");
+        assert_eq!(hashes_per_tick_at(200_000, Duration::from_millis(6)), 24);
+        assert!(hashes_per_second() > 0);
     }
 }

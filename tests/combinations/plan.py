@@ -63,7 +63,7 @@ def ended(now, argument):
 OPERATIONS = {
     "pay": Operation(12, lambda now, _: now.confirms, ("a>b", "b>a", "a>c", "b>c")),
     "cheat": Operation(4, lambda now, _: now.cheats, ("a", "b", "c")),
-    "travel": Operation(4, lambda now, _: now.cheats, ("80", "20000")),
+    "travel": Operation(4, lambda now, _: now.cheats, ("300", "20000")),
     "reset": Operation(4, lambda now, _: now.cheats and now.whole, is_watched=False),
     "finalize": Operation(2, lambda now, _: now.confirms),
     "outgrow-limit": Operation(1, lambda now, _: now.whole and "limit" in now.features),

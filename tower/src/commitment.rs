@@ -326,7 +326,7 @@ mod tests {
         assert_eq!(commitment.add_vote(key(2), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Unstaked));
         commitment.set_root(Slot::new(9));
         assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Stale));
-        assert!(commitment.len() == 0);
+        assert!(commitment.is_empty());
     }
 
     #[test]

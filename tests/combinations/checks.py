@@ -1,6 +1,6 @@
 """Compares what a node reports with the model."""
 
-from failure import require, until
+from failure import Failure, require, until
 from localnet import CONFIRMED, Rpc, address
 
 # A ledger limit spares this many slots below the root.
@@ -43,8 +43,18 @@ def is_confirmed(status):
 def check_retention(node, first_slot, has_limit):
     """Keeps a node from excusing lost history by calling it purged."""
     first = node.ledger_call("getFirstAvailableBlock")
-    allowed = max(first_slot, node.ledger_slot("processed") - KEPT_SLOTS_MIN if has_limit else 0)
-    require(first <= allowed, "only a limit purges blocks", f"{node.name} starts at slot {first}, after {allowed}")
+    kept_from = max(first_slot, node.ledger_slot("processed") - KEPT_SLOTS_MIN if has_limit else 0)
+    if first <= kept_from:
+        return
+
+    # The slots in between may have been skipped. The oldest block's parent is the newest one that is gone.
+    try:
+        purged = node.ledger_call("getBlock", first, {**CONFIRMED, "transactionDetails": "none"})["parentSlot"]
+    except Failure:
+        if node.ledger_call("getFirstAvailableBlock") == first:
+            raise
+        return check_retention(node, first_slot, has_limit)
+    require(purged < kept_from, "only a limit purges blocks", f"{node.name} must keep slot {purged}")
 
 
 def check_conditions(localnet):

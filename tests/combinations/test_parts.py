@@ -2,7 +2,9 @@
 
 import unittest
 from itertools import combinations
+from types import SimpleNamespace
 
+from checks import KEPT_SLOTS_MIN, check_retention
 from failure import Failure
 from indexer import BLOCKS_MAX, Indexer
 from model import LOSS_MAX_S, Model, State
@@ -51,6 +53,19 @@ class PowerCuts(unittest.TestCase):
 
         model.flushed(recent)
         self.assertEqual(model.survivors(101 + LOSS_MAX_S), [recent])
+
+
+class Retention(unittest.TestCase):
+    def check(self, parent, has_limit):
+        results = {"getFirstAvailableBlock": 12, "getBlock": {"parentSlot": parent}}
+        node = SimpleNamespace(name="node", ledger_slot=lambda _: 11 + KEPT_SLOTS_MIN)
+        node.ledger_call = lambda method, *params: results[method]
+        check_retention(node, 0, has_limit)
+
+    def test_a_skipped_slot_passes_but_a_block_that_was_purged_too_early_is_found(self):
+        self.check(parent=10, has_limit=True)
+        self.assertRaises(Failure, self.check, parent=11, has_limit=True)
+        self.assertRaises(Failure, self.check, parent=10, has_limit=False)
 
 
 class FakeNode:

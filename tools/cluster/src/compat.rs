@@ -11,3 +11,13 @@ impl Layout {
         &self.dir
     }
 }
+
+/// [`crate::open_gateway`] for the gateway's released types.
+pub fn start_gateway(
+    layout: &crate::Layout,
+    listeners: sundog_gateway::Listeners,
+    plan: sundog_gateway::Plan,
+    output: sundog_gateway::Output,
+) -> anyhow::Result<sundog_gateway::Gateway> {
+    crate::open_gateway(layout, listeners, (&plan).into(), output).map(Into::into)
+}

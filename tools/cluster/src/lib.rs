@@ -34,8 +34,6 @@ pub use directory::{
     continues,
     layout::Layout,
 };
-#[doc(hidden)]
-pub use embedded::conditions::{AnchorSetup, start_gateway};
 pub use embedded::{stage::LocalStage, temporary::OwnLocalnet};
 pub use flags::{
     localnet::LocalnetArgs,
@@ -44,4 +42,9 @@ pub use flags::{
 pub use supervisor::{
     hard_fork::{Ledgers, Survey},
     interrupt::Interrupt,
+};
+#[doc(hidden)]
+pub use {
+    compat::start_gateway,
+    embedded::conditions::{AnchorSetup, open_gateway},
 };

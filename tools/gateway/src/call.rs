@@ -3,6 +3,7 @@
 use crate::fault::SEND;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
+use solana_transaction::versioned::VersionedTransaction;
 use std::collections::BTreeSet;
 use sundog_types::{Pubkey, Signature, transaction};
 use xxhash_rust::xxh3::xxh3_64;
@@ -50,9 +51,7 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let decoded = transaction::decode_whole_transaction(bytes).ok()?.transaction;
-        decoded.sanitize().ok()?;
+    pub(crate) fn of(decoded: &VersionedTransaction) -> Option<Self> {
         let (message, keys) = (&decoded.message, decoded.message.static_account_keys());
         let mut intent = format!("{} {:?}", keys.first()?, message.address_table_lookups());
         for instruction in message.instructions() {
@@ -80,7 +79,7 @@ impl Transaction {
         if signature == Signature::default() {
             // With `skipSigVerify` the node signs. Until then, unsigned transactions need different names.
             let mut name = [0; 64];
-            name[..8].copy_from_slice(&xxh3_64(bytes).to_le_bytes());
+            name[..8].copy_from_slice(&xxh3_64(&transaction::encode_transaction(decoded)).to_le_bytes());
             signature = name.into();
         }
         Some(Self { signature: signature.to_string(), intent: xxh3_64(intent.as_bytes()), writes, lookups })
@@ -103,6 +102,11 @@ impl Call {
             Ok(call) => Self::of(call).into_iter().collect(),
             Err(_) => Vec::new(),
         }
+    }
+
+    /// Stands for a whole batch.
+    pub fn batch() -> Self {
+        Self { id: Value::Null, method: "batch".to_owned(), params: Vec::new() }
     }
 
     fn of(call: Value) -> Option<Self> {
@@ -139,12 +143,18 @@ impl Call {
 
     /// The transaction that it sends, if it is well formed.
     pub fn transaction(&self) -> Option<Transaction> {
+        Transaction::of(&self.decode()?)
+    }
+
+    /// The same in full, and sanitized.
+    pub fn decode(&self) -> Option<VersionedTransaction> {
         let text = self.param(0).as_str().filter(|text| self.method == SEND && text.len() <= ENCODED_BYTES_MAX)?;
         let bytes = match self.option("encoding").as_str() {
             Some("base64") => BASE64_STANDARD.decode(text).ok()?,
             None | Some("base58" | "binary") => bs58::decode(text).into_vec().ok()?,
             Some(_) => return None,
         };
-        Transaction::decode(&bytes)
+        let decoded = transaction::decode_whole_transaction(&bytes).ok()?.transaction;
+        decoded.sanitize().is_ok().then_some(decoded)
     }
 }

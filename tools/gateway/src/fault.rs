@@ -9,6 +9,7 @@ pub(crate) const FEES: &str = "getRecentPrioritizationFees";
 /// What can go wrong with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Kind {
     /// HTTP 429. The request has no effect.
     RateLimit,
@@ -35,7 +36,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 11] = [
         Self::RateLimit,
         Self::LostResponse,
         Self::Stale,
@@ -151,11 +152,21 @@ impl fmt::Display for Trigger {
 
 /// A fault at one request, written as `drop@sendTransaction:3` or `stale-24@getBalance:2.1`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Fault {
     pub kind: Kind,
     /// In blocks, or in slots for `stale` and `skip`. 0 for kinds without a length.
     pub length: u32,
     pub trigger: Trigger,
+    /// The one member of a batch that it hits, from 1.
+    pub member: Option<u32>,
+}
+
+impl Fault {
+    /// A fault on a whole request.
+    pub const fn new(kind: Kind, length: u32, trigger: Trigger) -> Self {
+        Self { kind, length, trigger, member: None }
+    }
 }
 
 impl fmt::Display for Fault {
@@ -195,7 +206,7 @@ impl FromStr for Fault {
         if !kind.applies_to(&trigger) {
             return Err(format!("`{name}` does not apply to {}; choose another request", trigger.describe()));
         }
-        Ok(Self { kind, length: numbered.map_or(0, |(_, length)| length), trigger })
+        Ok(Self::new(kind, numbered.map_or(0, |(_, length)| length), trigger))
     }
 }
 

@@ -1,11 +1,12 @@
 //! Serves an HTTP request: picks its fault, carries that out, and records what happened.
 
 use crate::{
-    Commitment, Fault, Kind, Transaction, Trigger,
+    Commitment, Transaction,
     call::Call,
-    fault::FEES,
+    fault::{FEES, Fault, Kind, SEND},
     journal::{Exchange, Outcome, Traffic},
     landing,
+    origin::Origin,
     server::Shared,
     setup,
     tables::Tables,
@@ -19,7 +20,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use hyper::body::Body as _;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::{io, sync::Arc, time::Duration};
 use sundog_faults::DiversionStep;
 use sundog_net::places::Seat;
@@ -40,7 +41,8 @@ pub(crate) async fn respond(
     if request.headers().get(header::UPGRADE).is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket")) {
         return websocket::upgrade(shared, seat, request).await;
     }
-    let (head, body) = request.into_parts();
+    let (mut head, body) = request.into_parts();
+    let origin = Origin::take_from_headers(&mut head.headers);
     if head.method != Method::POST || body.size_hint().lower() > REQUEST_BYTES_MAX as u64 {
         let response = shared.pool.forward(shared.pool.primary, &head, body).await;
         if head.method == Method::POST && !shared.is_calm {
@@ -54,9 +56,13 @@ pub(crate) async fn respond(
         Ok(Err(_)) => return closing(StatusCode::PAYLOAD_TOO_LARGE),
         Err(_) => return closing(StatusCode::REQUEST_TIMEOUT),
     };
-    let exchange = Exchange::new(shared.clock.stamp(), body);
+    if setup::rewrites_history(&body) {
+        shared.journal.settle().await;
+    }
+
+    let exchange = Exchange { origin, ..Exchange::new(shared.clock.stamp(), body) };
     let relay = Relay { shared, head, exchange };
-    if relay.shared.is_calm {
+    if relay.shared.is_calm && relay.exchange.origin.is_none() {
         return relay.pass_through().await;
     }
     // A fault must run to its end and be recorded even if the app hangs up.
@@ -85,11 +91,18 @@ impl Relay {
     async fn under_conditions(mut self) -> Response {
         let calls = Call::parse_all(&self.exchange.request);
         let is_batch = self.exchange.request.trim_ascii_start().starts_with(b"[");
-        let response = if calls.iter().any(setup::is_setup) {
+        let is_test_code = self.shared.plan.scope.is_set_up(self.exchange.origin.as_deref());
+        if !is_test_code && !self.shared.plan.lags().is_empty() {
+            self.shared.blocking(|shared| shared.setup.catch_up(&shared.pool, &shared.clock)).await;
+        }
+
+        let response = if is_test_code {
+            self.serve_test_code(&calls, is_batch).await
+        } else if calls.iter().any(setup::is_setup) {
             self.set_up(&calls).await
         } else if let Some(call) = calls.first() {
             // A batch succeeds or fails as a whole, so it is one request.
-            let batch = Call { id: Value::Null, method: "batch".to_owned(), params: Vec::new() };
+            let batch = Call::batch();
             self.serve(if is_batch { &batch } else { call }).await
         } else {
             self.forward(self.shared.pool.primary).await
@@ -98,17 +111,49 @@ impl Relay {
         response
     }
 
+    /// Test code gets current data and no fault.
+    async fn serve_test_code(&mut self, calls: &[Call], is_batch: bool) -> Response {
+        let shared = Arc::clone(&self.shared);
+        for call in calls {
+            if let Some(transaction) = call.transaction() {
+                shared.market.spare(&Vec::from_iter(transaction.writes.iter().map(String::as_str)));
+            } else if setup::is_setup(call) {
+                shared.market.spare(&call.subjects());
+            }
+        }
+        if let Some(call) = calls.first().filter(|_| !calls.iter().any(setup::is_setup)) {
+            let call = if is_batch { &Call::batch() } else { call };
+            let signature = call.transaction().map(|transaction| transaction.signature);
+            let fault = shared.fault_for(call, signature.as_deref(), &mut self.exchange);
+            assert!(fault.is_none(), "test code is only counted");
+        }
+
+        let response = self.forward(shared.pool.primary).await;
+        if calls.iter().any(|call| call.method == SEND || setup::is_setup(call)) {
+            let airdrops = self.signatures_from(calls, "requestAirdrop");
+            shared.setup.exempt(&airdrops);
+            shared.setup.defer([airdrops, self.signatures_from(calls, SEND)].concat());
+        }
+        response
+    }
+
+    /// The signatures that the node returned to the calls of a method.
+    fn signatures_from(&self, calls: &[Call], method: &str) -> Vec<String> {
+        let mut signatures = Vec::new();
+        for (call, reply) in calls.iter().zip(self.exchange.replies(calls)) {
+            if call.method == method {
+                signatures.extend(reply["result"].as_str().map(str::to_owned));
+            }
+        }
+        signatures
+    }
+
     async fn set_up(&mut self, calls: &[Call]) -> Response {
         for call in calls {
             self.shared.market.spare(&call.subjects());
         }
         let response = self.forward(self.shared.pool.primary).await;
-        let mut airdrops = Vec::new();
-        for (call, reply) in calls.iter().zip(self.exchange.replies(calls)) {
-            if let ("requestAirdrop", Some(signature)) = (call.method.as_str(), reply["result"].as_str()) {
-                airdrops.push(signature.to_owned());
-            }
-        }
+        let airdrops = self.signatures_from(calls, "requestAirdrop");
         self.shared.blocking(|shared| shared.setup.spread(&shared.pool, &shared.clock, airdrops)).await;
         response
     }
@@ -116,7 +161,11 @@ impl Relay {
     async fn serve(&mut self, call: &Call) -> Response {
         let shared = Arc::clone(&self.shared);
         let transaction = call.transaction();
-        let fault = shared.fault_for(call, transaction.as_ref().map(|transaction| transaction.signature.as_str()));
+        let fault = shared.fault_for(
+            call,
+            transaction.as_ref().map(|transaction| transaction.signature.as_str()),
+            &mut self.exchange,
+        );
         if call.method == FEES {
             self.reveal_congestion(call).await;
         }
@@ -136,7 +185,7 @@ impl Relay {
 
     /// Starts the next transaction's congestion early, so that an app which asks for fees first learns the price.
     async fn reveal_congestion(&self, call: &Call) {
-        let next = Trigger::first_send(crate::lock(&self.shared.numbering).transactions().saturating_add(1));
+        let Some(next) = crate::lock(&self.shared.positions).next_send(self.exchange.origin.as_deref()) else { return };
         if let Some(fault) = self.shared.plan.fault_at(&next).filter(|fault| fault.kind == Kind::Congestion) {
             let accounts: Vec<String> = call.subjects().into_iter().map(str::to_owned).collect();
             self.shared.blocking(move |shared| landing::congest(shared, &accounts, fault.length)).await;

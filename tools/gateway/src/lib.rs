@@ -15,7 +15,7 @@
 //! - Every result that an app receives came from a node, except the signature of a transaction that it sent itself.
 //! - Without a fault, an HTTP request goes to the primary node and no notification is ahead of that node, so staleness
 //!   always has a fault as its cause.
-//! - Cheats, airdrops and their confirmations meet no fault.
+//! - Cheats, airdrops and their confirmations meet no fault, and neither does a request outside the plan's scope.
 //! - Every fault ends, and none cuts off a third of the stake.
 //!
 //! # What this crate does not know
@@ -23,14 +23,25 @@
 
 mod call;
 mod clock;
-mod fault;
+mod compat;
+#[doc(hidden)]
+pub mod effect;
+#[doc(hidden)]
+pub mod fault;
 mod http;
-mod journal;
+#[doc(hidden)]
+pub mod journal;
 mod landing;
-mod plan;
+#[doc(hidden)]
+pub mod origin;
+#[doc(hidden)]
+pub mod plan;
 mod pool;
 mod profile;
-mod server;
+#[doc(hidden)]
+pub mod scope;
+#[doc(hidden)]
+pub mod server;
 mod setup;
 mod tables;
 #[cfg(test)]
@@ -40,13 +51,13 @@ mod websocket;
 #[doc(hidden)]
 pub use {
     call::{Commitment, Transaction},
-    fault::{Fault, Kind, Trigger},
-    journal::{Event, Fact, Landing, Record, Stamp},
+    compat::{Event, Fault, Gateway, Kind, Plan, Record},
+    fault::Trigger,
+    journal::{Fact, Landing, Stamp},
     landing::Control,
-    plan::Plan,
     pool::Node,
     profile::Profile,
-    server::{Gateway, Listeners, Output},
+    server::{Listeners, Output},
 };
 
 /// Locks a mutex. Its data stays usable after a panic elsewhere, because every update is a single step.

@@ -1,8 +1,9 @@
 //! Decides which request meets which fault.
 
 use crate::{
-    Fault, Kind, Profile, Trigger,
-    fault::{SEND, is_method_name},
+    Profile, Trigger,
+    fault::{Fault, Kind, SEND, is_method_name},
+    scope::Scope,
 };
 use std::collections::BTreeSet;
 use sundog_types::bounded::{BoundedMap, Evict};
@@ -19,7 +20,13 @@ const METHODS_MAX: usize = 256;
 
 /// The faults of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Plan {
+pub struct Plan {
+    pub(crate) source: Source,
+    pub(crate) scope: Scope,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
     /// The first transactions meet the `opening` faults, one each. All other faults are drawn at a profile's rates.
     Seeded { seed: u64, profile: Profile, opening: Vec<Kind> },
     /// Only these faults happen.
@@ -27,11 +34,26 @@ pub enum Plan {
 }
 
 impl Plan {
-    pub const CALM: Self = Self::Exactly(Vec::new());
+    pub const CALM: Self = Self::exactly(Vec::new());
+
+    pub(crate) const fn of(source: Source) -> Self {
+        Self { source, scope: Scope::Everything }
+    }
+
+    /// These faults and no others.
+    pub const fn exactly(faults: Vec<Fault>) -> Self {
+        Self::of(Source::Exactly(faults))
+    }
+
+    /// The same faults, for fewer requests.
+    #[must_use]
+    pub fn within(self, scope: Scope) -> Self {
+        Self { scope, ..self }
+    }
 
     /// All of a profile's faults at once.
     pub const fn of_profile(profile: Profile) -> Self {
-        Self::Seeded { seed: 0, profile, opening: Vec::new() }
+        Self::of(Source::Seeded { seed: 0, profile, opening: Vec::new() })
     }
 
     /// The subset of a profile's faults that a seed enables. A bug that needs one fault often hides behind another, so
@@ -54,27 +76,27 @@ impl Plan {
         }
         let rotation = (seed / SEEDS_PER_CYCLE).checked_rem(opening.len() as u64).unwrap_or_default();
         opening.rotate_left(rotation as usize);
-        Self::Seeded { seed, profile, opening }
+        Self::of(Source::Seeded { seed, profile, opening })
     }
 
     /// The kinds of fault that can happen.
     pub fn kinds(&self) -> BTreeSet<Kind> {
-        match self {
-            Self::Seeded { profile, .. } => {
+        match &self.source {
+            Source::Seeded { profile, .. } => {
                 profile.rates.iter().filter(|(_, rate)| rate.percent > 0).map(|(kind, _)| *kind).collect()
             }
-            Self::Exactly(faults) => faults.iter().map(|fault| fault.kind).collect(),
+            Source::Exactly(faults) => faults.iter().map(|fault| fault.kind).collect(),
         }
     }
 
     /// How many slots behind each lagging node must be.
     pub fn lags(&self) -> BTreeSet<u32> {
-        match self {
-            Self::Seeded { profile, .. } => {
+        match &self.source {
+            Source::Seeded { profile, .. } => {
                 let stale = profile.rates.get(&Kind::Stale).filter(|rate| rate.percent > 0);
                 stale.map(|rate| rate.lengths.iter().copied().collect()).unwrap_or_default()
             }
-            Self::Exactly(faults) => {
+            Source::Exactly(faults) => {
                 faults.iter().filter(|fault| fault.kind == Kind::Stale).map(|fault| fault.length).collect()
             }
         }
@@ -82,9 +104,9 @@ impl Plan {
 
     /// The fault that a request meets. If it draws several, the lowest draw wins.
     pub fn fault_at(&self, trigger: &Trigger) -> Option<Fault> {
-        let (seed, profile, opening) = match self {
-            Self::Exactly(faults) => return faults.iter().find(|fault| fault.trigger == *trigger).cloned(),
-            Self::Seeded { seed, profile, opening } => (*seed, profile, opening),
+        let (seed, profile, opening) = match &self.source {
+            Source::Exactly(faults) => return faults.iter().find(|fault| fault.trigger == *trigger).cloned(),
+            Source::Seeded { seed, profile, opening } => (*seed, profile, opening),
         };
         let position = trigger.to_string();
         let mut drawn = Vec::new();
@@ -98,7 +120,7 @@ impl Plan {
         let (number, kind) = first.map(|kind| (draw(seed, *kind, &position), *kind)).or(drawn.into_iter().min())?;
         let lengths = &profile.rates[&kind].lengths;
         let length = if lengths.is_empty() { 0 } else { lengths[(number / 100 % lengths.len() as u64) as usize] };
-        Some(Fault { kind, length, trigger: trigger.clone() })
+        Some(Fault::new(kind, length, trigger.clone()))
     }
 }
 
@@ -109,7 +131,7 @@ fn draw(seed: u64, kind: Kind, purpose: &str) -> u64 {
 /// Gives each request its position.
 pub(crate) struct Numbering {
     transactions: u32,
-    signatures: BoundedMap<String, ()>,
+    signatures: BoundedMap<u64, ()>,
     calls: BoundedMap<String, u32>,
 }
 
@@ -133,8 +155,9 @@ impl Numbering {
         if !is_method_name(method) || method == SEND && signature.is_none() {
             return None;
         }
-        if let Some(signature) = signature.filter(|signature| !self.signatures.contains_key(*signature)) {
-            self.signatures.insert(signature.to_owned(), ());
+        let signature = signature.map(|signature| xxh3_64(signature.as_bytes()));
+        if let Some(signature) = signature.filter(|signature| !self.signatures.contains_key(signature)) {
+            self.signatures.insert(signature, ());
             self.transactions = self.transactions.saturating_add(1);
             self.calls.clear();
         }
@@ -184,7 +207,7 @@ mod tests {
         let plan = Plan::of_profile(production());
         let triggers: Vec<_> = (1..50).map(Trigger::first_send).collect();
         let faults: Vec<_> = triggers.iter().filter_map(|trigger| plan.fault_at(trigger)).collect();
-        let list = Plan::Exactly(faults.iter().map(|fault| fault.to_string().parse().expect("valid")).collect());
+        let list = Plan::exactly(faults.iter().map(|fault| fault.to_string().parse().expect("valid")).collect());
         assert!(faults.len() > 20);
         assert!(triggers.iter().all(|trigger| list.fault_at(trigger) == plan.fault_at(trigger)));
     }

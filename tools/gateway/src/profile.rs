@@ -1,6 +1,6 @@
 //! How often each fault happens, and for how long. These are stress settings, not measurements of mainnet.
 
-use crate::Kind;
+use crate::fault::Kind;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Deserialize;
 use std::{collections::BTreeMap, path::Path};
@@ -108,6 +108,13 @@ impl Profile {
             }
         }
         Ok(profile)
+    }
+
+    /// The longest length of a kind of fault, or 0 if it has none. `None` if that fault never happens.
+    #[doc(hidden)]
+    pub fn longest(&self, kind: Kind) -> Option<u32> {
+        let rate = self.rates.get(&kind).filter(|rate| rate.percent > 0)?;
+        Some(rate.lengths.iter().copied().max().unwrap_or_default())
     }
 
     /// Whether no fault ever happens.

@@ -1,15 +1,17 @@
 //! Starts and ends the gateway.
 
 use crate::{
-    Control, Fault, Node, Plan, Record,
+    Control, Node,
     call::Call,
     clock::Clock,
+    fault::Fault,
     http,
-    journal::{self, Journal},
+    journal::{Exchange, Journal, Record},
     landing::{Leaders, Market},
     lock,
-    plan::Numbering,
+    plan::Plan,
     pool::Pool,
+    scope::Positions,
     setup::Setup,
     websocket::Sockets,
 };
@@ -76,8 +78,8 @@ pub(crate) struct Shared {
     pub plan: Plan,
     /// Whether the plan has no fault, so that requests need not be parsed on their way.
     pub is_calm: bool,
-    pub numbering: Mutex<Numbering>,
-    pub pool: Pool,
+    pub positions: Mutex<Positions>,
+    pub pool: Arc<Pool>,
     pub control: Box<dyn Control>,
     pub clock: Arc<Clock>,
     pub journal: Journal,
@@ -89,13 +91,14 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Counts a call, and returns the fault that it meets.
-    pub fn fault_for(&self, call: &Call, signature: Option<&str>) -> Option<Fault> {
+    /// Counts a call, notes its position in the exchange, and returns the fault that it meets.
+    pub fn fault_for(&self, call: &Call, signature: Option<&str>, exchange: &mut Exchange) -> Option<Fault> {
         if self.setup.confirms_airdrop(call) {
             return None;
         }
-        let trigger = lock(&self.numbering).next(&call.method, signature)?;
-        self.plan.fault_at(&trigger)
+        let position = lock(&self.positions).next(&call.method, signature, exchange.origin.as_deref());
+        exchange.position = position.in_test;
+        self.plan.fault_at(&position.in_scope?)
     }
 
     /// Runs work that waits for the cluster on a thread of its own.
@@ -128,14 +131,15 @@ impl Gateway {
         builder.worker_threads(1).max_blocking_threads(BLOCKING_THREADS_MAX).thread_name("gateway");
         let runtime = builder.enable_all().build()?;
         let _context = runtime.enter();
-        let pool = Pool::new(nodes)?;
+        let pool = Arc::new(Pool::new(nodes)?);
+        let clock = Clock::follow(pool.client(pool.primary).clone())?;
         assert!(plan.lags().iter().all(|lag| pool.lagging_by(*lag).is_some()), "every lag has its node");
         let shared = Arc::new(Shared {
             is_calm: plan.kinds().is_empty(),
+            positions: Mutex::new(Positions::new(plan.scope.clone())),
             plan,
-            numbering: Mutex::default(),
-            clock: Clock::follow(pool.client(pool.primary).clone())?,
-            journal: Journal::start(output)?,
+            journal: Journal::start(output, Arc::clone(&pool), Arc::clone(&clock))?,
+            clock,
             setup: Setup::default(),
             sockets: Sockets::default(),
             leaders: Leaders::new(&pool),
@@ -162,10 +166,10 @@ impl Gateway {
 
     /// Ends all faults, lets transactions in flight land, and compares the traffic with the chain.
     pub fn finish(self) -> Record {
-        let Shared { pool, clock, journal, .. } = &*self.shared;
+        let Shared { clock, journal, .. } = &*self.shared;
         let ended = clock.stamp();
         clock.release();
-        journal::conclude(journal, pool, clock, ended)
+        journal.conclude(ended)
     }
 }
 

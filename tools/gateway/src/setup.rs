@@ -1,6 +1,7 @@
-//! Keeps faults away from a test's set-up: cheats, airdrops, and the calls that confirm an airdrop.
+//! Keeps faults away from a test's set-up: cheats, airdrops, their confirmations, and test code's transactions.
 
 use crate::{Commitment, call::Call, clock::Clock, lock, pool::Pool};
+use std::collections::VecDeque;
 use std::sync::{
     Mutex,
     atomic::{AtomicU64, Ordering},
@@ -11,16 +12,29 @@ use sundog_types::bounded::{BoundedMap, Evict};
 const AIRDROPS_MAX: usize = 16_384;
 /// The longest wait for a node to see the set-up, in blocks: the longest lag, and a blockhash's life.
 const WAIT_BLOCKS: u32 = 350;
+/// Test code's transactions that are waited for. Older ones have had the time to land.
+const UNSPREAD_MAX: usize = 64;
+/// The longest wait for them, in blocks. A test may send one that never lands on purpose.
+const LANDING_WAIT_BLOCKS: u32 = 20;
 
 pub(crate) struct Setup {
     airdrops: Mutex<BoundedMap<String, ()>>,
     /// A confirmed slot that holds all set-up so far.
     slot: AtomicU64,
+    /// What test code has sent since the product's last request. `None` if it has changed nothing.
+    unspread: Mutex<Option<VecDeque<String>>>,
+    /// Held while that spreads, so that the product's concurrent requests wait too.
+    spreading: Mutex<()>,
 }
 
 impl Default for Setup {
     fn default() -> Self {
-        Self { airdrops: Mutex::new(BoundedMap::new(AIRDROPS_MAX, Evict::Lowest)), slot: AtomicU64::new(0) }
+        Self {
+            airdrops: Mutex::new(BoundedMap::new(AIRDROPS_MAX, Evict::Lowest)),
+            slot: AtomicU64::new(0),
+            unspread: Mutex::default(),
+            spreading: Mutex::default(),
+        }
     }
 }
 
@@ -29,7 +43,41 @@ pub(crate) fn is_setup(call: &Call) -> bool {
     call.method == "requestAirdrop" || call.method.starts_with("surfnet_")
 }
 
+/// Whether a request may make the chain forget or renumber its blocks.
+pub(crate) fn rewrites_history(request: &[u8]) -> bool {
+    str::from_utf8(request)
+        .is_ok_and(|text| text.contains("surfnet_resetNetwork") || text.contains("surfnet_timeTravel"))
+}
+
 impl Setup {
+    /// Notes that test code changed the chain, with these transactions if they are known.
+    pub fn defer(&self, signatures: Vec<String>) {
+        let mut unspread = lock(&self.unspread);
+        let unspread = unspread.get_or_insert_default();
+        for signature in signatures {
+            unspread.push_front(signature);
+        }
+        unspread.truncate(UNSPREAD_MAX);
+    }
+
+    /// Blocks until the lagging nodes have those changes. A long set-up thus waits once, before the product starts.
+    pub fn catch_up(&self, pool: &Pool, clock: &Clock) {
+        let _spreading = lock(&self.spreading);
+        let Some(mut signatures) = lock(&self.unspread).take() else { return };
+        clock.wait_until(LANDING_WAIT_BLOCKS, || {
+            signatures.retain(|signature| pool.commitment_of(pool.primary, signature) < Some(Commitment::Confirmed));
+            signatures.is_empty()
+        });
+        self.spread(pool, clock, Vec::new());
+    }
+
+    /// Keeps faults away from the calls that confirm these airdrops.
+    pub fn exempt(&self, airdrops: &[String]) {
+        for signature in airdrops {
+            lock(&self.airdrops).insert(signature.clone(), ());
+        }
+    }
+
     /// Whether a call asks only about airdrops.
     pub fn confirms_airdrop(&self, call: &Call) -> bool {
         let (airdrops, subjects) = (lock(&self.airdrops), call.subjects());
@@ -39,9 +87,7 @@ impl Setup {
     /// Blocks until the lagging nodes have the effect of a cheat or of these airdrops. If the app's next requests waited
     /// instead, the wait would hide the lag from them.
     pub fn spread(&self, pool: &Pool, clock: &Clock, airdrops: Vec<String>) {
-        for signature in &airdrops {
-            lock(&self.airdrops).insert(signature.clone(), ());
-        }
+        self.exempt(&airdrops);
         let lagging: Vec<usize> = (0..pool.nodes.len()).filter(|node| pool.nodes[*node].lag > 0).collect();
         if lagging.is_empty() {
             return;
@@ -61,5 +107,18 @@ impl Setup {
     pub fn await_finalized(&self, pool: &Pool, clock: &Clock, node: usize) {
         let slot = self.slot.load(Ordering::Relaxed).min(pool.ledger_slot(pool.primary, Commitment::Finalized));
         clock.wait_until(WAIT_BLOCKS, || pool.ledger_slot(node, Commitment::Finalized) >= slot);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_newest_transactions_of_a_long_set_up_are_waited_for() {
+        let setup = Setup::default();
+        setup.defer((0..=UNSPREAD_MAX).map(|number| number.to_string()).collect());
+        let waiting = lock(&setup.unspread).take().expect("deferred");
+        assert!(waiting.len() == UNSPREAD_MAX && !waiting.contains(&"0".to_owned()));
     }
 }

@@ -7,7 +7,7 @@ use sundog_types::bounded::{BoundedMap, Evict};
 /// Tables that are remembered. A forgotten one is fetched again.
 pub(crate) const TABLES_MAX: usize = 256;
 
-/// Tables as the primary node has them. Tables only grow, so a later copy resolves earlier transactions.
+/// Tables as the primary node has them. Tables only grow, so a copy is good until an index is beyond it.
 pub(crate) struct Tables(BoundedMap<String, Vec<String>>);
 
 impl Default for Tables {
@@ -20,7 +20,8 @@ impl Tables {
     /// Adds a transaction's looked-up accounts to its writes. Those of a closed table are left out. This blocks.
     pub fn resolve(&mut self, pool: &Pool, transaction: &mut Transaction) {
         for (table, indexes) in std::mem::take(&mut transaction.lookups) {
-            let addresses = self.0.remove(&table).or_else(|| fetch(pool, &table)).unwrap_or_default();
+            let has_all = |known: &Vec<String>| indexes.iter().all(|index| usize::from(*index) < known.len());
+            let addresses = self.0.remove(&table).filter(has_all).or_else(|| fetch(pool, &table)).unwrap_or_default();
             for index in indexes {
                 transaction.writes.extend(addresses.get(usize::from(index)).cloned());
             }
@@ -30,7 +31,7 @@ impl Tables {
 }
 
 fn fetch(pool: &Pool, table: &str) -> Option<Vec<String>> {
-    let params = json!([table, {"commitment": "confirmed", "encoding": "jsonParsed"}]);
+    let params = json!([table, {"commitment": "processed", "encoding": "jsonParsed"}]);
     let account = pool.client(pool.primary).call("getAccountInfo", &params).ok()?;
     let addresses = account["value"]["data"]["parsed"]["info"]["addresses"].as_array()?;
     Some(addresses.iter().filter_map(|address| address.as_str().map(str::to_owned)).collect())

@@ -1,9 +1,10 @@
 //! The gateway in front of mock nodes on loopback.
 
 use crate::{
-    Control, Fact, Gateway, Listeners, Node, Output, Plan, Transaction,
+    Control, Fact, Listeners, Node, Output, Transaction,
     call::Call,
-    server::HELD_MAX,
+    plan::Plan,
+    server::{Gateway, HELD_MAX},
     tables::{TABLES_MAX, Tables},
 };
 use axum::{Router, body::Bytes};
@@ -90,7 +91,7 @@ impl Rig {
         }
         let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), 0, None).expect("free ports");
         let url = listeners.rpc_url();
-        let plan = Plan::Exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect());
+        let plan = Plan::exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect());
         let control = Box::new(MockControl(Arc::clone(&log)));
         let gateway = Gateway::start(listeners, nodes, control, plan, Output::Record).expect("it starts");
         Self { gateway, url, log, _nodes: runtime }

@@ -4,7 +4,7 @@ use crate::Shard;
 use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind, parser::ValueSource};
 use std::{ops::Range, path::PathBuf};
 use sundog_cluster::LocalnetArgs;
-use sundog_gateway::Fault;
+use sundog_gateway::fault::Fault;
 use sundog_terminal::invocation::quoted;
 
 const DEFAULT_TIMEOUT_SECONDS: u64 = 300;

@@ -1,7 +1,11 @@
 //! Says what a fault meant: what the app asked, what it was told, what was true, and the usual fix.
 
 use crate::warnings::short;
-use sundog_gateway::{Event, Fact, Fault, Kind, Record};
+use sundog_gateway::{
+    Fact,
+    fault::{Fault, Kind},
+    journal::{Event, Record},
+};
 
 /// The most faults that are explained.
 const EXPLAINED_MAX: usize = 3;
@@ -52,6 +56,7 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         }
         Kind::Skip => format!("{detail} skipped its leader slots for {length} slots"),
         Kind::Fork => format!("the cluster abandoned that block, {detail}"),
+        _ => detail.to_owned(),
     };
     let Some(Fact::Sent { transaction, .. }) = event.facts.first() else { return what };
     let was_lost = matches!(fault.kind, Kind::Drop | Kind::RateLimit | Kind::BadGateway);
@@ -76,6 +81,7 @@ const fn fix(kind: Kind) -> &'static str {
         Kind::Congestion => "set a compute unit price from getRecentPrioritizationFees for the accounts you write",
         Kind::Skip => "expect slots without blocks, and measure expiry in block height",
         Kind::Fork => "wait for `confirmed` before you act on a result",
+        _ => "retry",
     }
 }
 

@@ -4,7 +4,7 @@
 use serde_json::json;
 use std::time::{Duration, Instant};
 use sundog_cluster::{Cluster, Interrupt};
-use sundog_gateway::{Fault, Kind};
+use sundog_gateway::fault::{Fault, Kind};
 use sundog_net::client::Client;
 use sundog_terminal::tell;
 

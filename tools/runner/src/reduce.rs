@@ -1,7 +1,10 @@
 //! Finds the fewest faults that still fail. A run takes seconds, so likely causes are tried before a search.
 
 use crate::trial::Trial;
-use sundog_gateway::{Fault, Kind, Trigger};
+use sundog_gateway::{
+    Trigger,
+    fault::{Fault, Kind},
+};
 
 /// How many single faults are tried before the search.
 const SUSPECTS_MAX: usize = 4;
@@ -128,15 +131,20 @@ impl Reducer<'_, '_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_gateway::{Event, Record};
+    use sundog_gateway::journal::{Event, Record};
 
     fn drops(numbers: impl IntoIterator<Item = u32>) -> Vec<Fault> {
         numbers.into_iter().map(|number| format!("drop@sendTransaction:{number}").parse().expect("a fault")).collect()
     }
 
     fn trial(faults: &[Fault], fails: bool) -> Trial {
-        let events = faults.iter().map(|fault| Event { fault: Some(fault.clone()), ..Event::default() }).collect();
-        Trial { failure: fails.then(String::new), record: Record { events, ..Record::default() }, ..Trial::default() }
+        let mut record = Record::default();
+        for fault in faults {
+            let mut event = Event::default();
+            event.fault = Some(fault.clone());
+            record.events.push(event);
+        }
+        Trial { failure: fails.then(String::new), record, ..Trial::default() }
     }
 
     /// Reduces 32 faults of an app that fails when it meets all of `cause`. Also returns the number of runs.

@@ -1,6 +1,9 @@
 //! Records for tests. Every transaction is the same payment to `shop`.
 
-use sundog_gateway::{Commitment, Event, Fact, Landing, Record, Stamp, Transaction};
+use sundog_gateway::{
+    Commitment, Fact, Landing, Stamp, Transaction,
+    journal::{Event, Record},
+};
 
 pub fn sent(signature: &str, is_acknowledged: bool) -> Fact {
     let transaction = Transaction {
@@ -26,15 +29,13 @@ pub fn read(slot: u64, commitment: Commitment) -> Fact {
 
 /// A record with one fact in each slot from 1 on.
 pub fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
-    let mut record = Record { is_complete: true, ..Record::default() };
+    let mut record = Record::default();
+    record.is_complete = true;
     for (slot, fact) in (1..).zip(facts) {
         record.ended = Stamp { micros: slot, slot };
-        record.events.push(Event {
-            began: record.ended,
-            ended: record.ended,
-            facts: vec![fact.clone()],
-            ..Event::default()
-        });
+        let mut event = Event::default();
+        (event.began, event.ended, event.facts) = (record.ended, record.ended, vec![fact.clone()]);
+        record.events.push(event);
     }
     for (signature, slot) in landed {
         record.landed.insert((*signature).to_owned(), Landing { slot: *slot, succeeded: true });

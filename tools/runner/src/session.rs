@@ -14,7 +14,11 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_cluster::Interrupt;
-use sundog_gateway::{Fault, Kind, Plan, Profile};
+use sundog_gateway::{
+    Profile,
+    fault::{Fault, Kind},
+    plan::Plan,
+};
 use sundog_terminal::{
     invocation::{Invocation, meant, quoted},
     say, tell,
@@ -103,7 +107,7 @@ impl<'a> Session<'a> {
 
     /// The single run of `--inject`.
     fn repeat(&mut self) -> anyhow::Result<u8> {
-        let trial = self.trial("inject", &Plan::Exactly(self.args.inject.clone()))?;
+        let trial = self.trial("inject", &Plan::exactly(self.args.inject.clone()))?;
         let happened = trial.record.faults();
         let missing: Vec<Fault> = self.args.inject.iter().filter(|fault| !happened.contains(fault)).cloned().collect();
         let mut lines = explain(&trial.record);
@@ -164,7 +168,7 @@ impl<'a> Session<'a> {
         let budget = Duration::from_secs(self.args.reduce_seconds);
         let mut rerun = |faults: &[Fault]| {
             let has_time = started.elapsed() < budget;
-            has_time.then(|| self.trial("  rerun", &Plan::Exactly(faults.to_vec()))).transpose()
+            has_time.then(|| self.trial("  rerun", &Plan::exactly(faults.to_vec()))).transpose()
         };
         let reduction = reduce(trial, &mut rerun)?;
         let mut lines = vec![headline(seed, first, &reduction)];

@@ -9,8 +9,8 @@ use std::{
     net::Ipv4Addr,
     time::{Duration, Instant},
 };
-use sundog_cluster::{AnchorSetup, Cluster, Interrupt, OwnLocalnet, start_gateway};
-use sundog_gateway::{Listeners, Output, Plan, Record};
+use sundog_cluster::{AnchorSetup, Cluster, Interrupt, OwnLocalnet, open_gateway};
+use sundog_gateway::{Listeners, Output, journal::Record, plan::Plan};
 use sundog_terminal::tell;
 
 /// What a run showed.
@@ -65,7 +65,7 @@ impl<'a> Trials<'a> {
             environment.extend(self.anchor.wallet.clone().map(|wallet| ("ANCHOR_WALLET", wallet)));
         }
         let localnet = self.start_localnet()?;
-        let gateway = start_gateway(&localnet.layout, listeners, plan, Output::Record)?;
+        let gateway = open_gateway(&localnet.layout, listeners, plan, Output::Record)?;
 
         let meter = Meter::start(&Cluster::read(&localnet.layout.cluster())?);
         let ending = app::run(&args.command, &environment, Duration::from_secs(args.timeout), self.interrupt)?;

@@ -4,7 +4,10 @@
 //! processed transaction, or catches up after a reconnect.
 
 use std::collections::BTreeMap;
-use sundog_gateway::{Commitment, Event, Fact, Landing, Record, Stamp, Transaction};
+use sundog_gateway::{
+    Commitment, Fact, Landing, Stamp, Transaction,
+    journal::{Event, Record},
+};
 
 /// The most warnings of one run. Later ones are left out.
 const WARNINGS_MAX: usize = 100;

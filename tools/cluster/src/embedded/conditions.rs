@@ -20,7 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_faults::Diversion;
-use sundog_gateway::{Control, Gateway, Listeners, Node, Output, Plan, Profile};
+use sundog_gateway::{Control, Listeners, Node, Output, Profile, plan::Plan, server::Gateway};
 use sundog_net::client::Client;
 use sundog_terminal::invocation::meant;
 
@@ -46,7 +46,7 @@ impl Control for ControlChannel {
 }
 
 /// Gives a ready localnet an unstaked node for each of the plan's lags, and starts the gateway.
-pub fn start_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: Output) -> anyhow::Result<Gateway> {
+pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: Output) -> anyhow::Result<Gateway> {
     let (control, lags) = (ControlChannel(layout.clone()), plan.lags());
     // A localnet that resumes still has the nodes of its last run.
     let unstaked = Cluster::read(&layout.cluster())?.nodes.iter().filter(|node| node.stake == 0).count();

@@ -1,33 +1,29 @@
-//! Records what the app asked and what it was told, and afterwards looks up what was true.
+//! Records what the app asked, what it was told, and what was true.
 
+mod follower;
+mod keeper;
 mod reader;
 
 use crate::{
-    Commitment, Fault, Kind, Output, Transaction,
-    call::Call,
-    clock::{Clock, POLL_INTERVAL},
-    pool::Pool,
-    tables::Tables,
+    Commitment, Output, Transaction, Trigger, call::Call, clock::Clock, effect::Contents, fault::Fault, origin::Origin,
+    pool::Pool, tables::Tables,
 };
 use axum::body::Bytes;
+use follower::Follower;
+use keeper::Keeper;
 use reader::Reader;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::sync::{mpsc, oneshot};
 
 /// Traffic that waits to be parsed. When it is full, requests wait.
-const QUEUE_MAX: usize = 256;
-/// Events of one run. Beyond that only faults are kept, up to as many again, and the record is incomplete.
-const EVENTS_MAX: usize = 100_000;
-/// How many blocks a transaction in flight gets to land after the app has ended.
-const SETTLE_BLOCKS: u64 = 20;
-/// The longest wait for those blocks, in case the cluster has halted.
-const SETTLE_WAIT: Duration = Duration::from_secs(20);
-/// A transaction that was sent this many slots ago has landed or expired.
-const IN_FLIGHT_SLOTS: u64 = 200;
+const QUEUE_MAX: usize = 64;
+/// How often the chain is asked about open transactions. A node keeps at least 512 slots, which take longer.
+const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A moment of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +57,7 @@ pub enum Fact {
 
 /// A request with its response, a notification, or a dropped WebSocket.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Event {
     pub began: Stamp,
     pub ended: Stamp,
@@ -75,6 +72,24 @@ pub struct Event {
     /// What else its fault involved: the up-to-date response, the leader, the fork, or the congested account.
     pub detail: Option<String>,
     pub facts: Vec<Fact>,
+    pub origin: Option<Arc<Origin>>,
+    /// Its request's position among those that the product made in its test.
+    pub position: Option<Trigger>,
+    /// Its place in a batch, from 1.
+    pub member: Option<u32>,
+    /// What is in the transaction that it sends.
+    pub contents: Contents,
+    /// Whether the app got an HTTP error, or nothing.
+    pub is_unanswered: bool,
+    /// Whether the app got a JSON-RPC error.
+    pub is_refused: bool,
+}
+
+impl Event {
+    /// The transaction that it sends.
+    pub fn transaction(&self) -> Option<&Transaction> {
+        if let Some(Fact::Sent { transaction, .. }) = self.facts.first() { Some(transaction) } else { None }
+    }
 }
 
 /// Where a transaction is on the confirmed chain.
@@ -86,6 +101,7 @@ pub struct Landing {
 
 /// Everything that is known about a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Record {
     /// In the order in which they began.
     pub events: Vec<Event>,
@@ -97,9 +113,32 @@ pub struct Record {
     pub abandoned: BTreeSet<u64>,
     /// Whether all events were kept and the chain could be read. Conclusions from missing events need that.
     pub is_complete: bool,
+    /// The longest time between fetching a blockhash and sending a transaction with it.
+    pub blockhash_held: Duration,
 }
 
 impl Record {
+    /// Adds the record of a later cluster in the same run.
+    pub fn append(&mut self, later: Self) {
+        let mut keeper = Keeper::default();
+        for event in std::mem::take(&mut self.events) {
+            keeper.add(event);
+        }
+        for mut event in later.events {
+            event.began.micros += self.ended.micros;
+            event.ended.micros += self.ended.micros;
+            let Some(Transaction { signature, .. }) = keeper.add(event).and_then(Event::transaction) else { continue };
+            self.landed.extend(later.landed.get(signature).map(|landing| (signature.clone(), *landing)));
+        }
+
+        self.events = keeper.events;
+        self.ended = Stamp { micros: self.ended.micros + later.ended.micros, slot: later.ended.slot };
+        self.is_complete &= later.is_complete && !keeper.has_overflowed;
+        self.blockhash_held = self.blockhash_held.max(later.blockhash_held);
+        // The two chains use the same slot numbers.
+        self.abandoned.clear();
+    }
+
     /// The faults that happened, in order.
     pub fn faults(&self) -> Vec<Fault> {
         self.events.iter().filter_map(|event| event.fault.clone()).collect()
@@ -133,6 +172,8 @@ pub(crate) struct Exchange {
     pub node: Option<usize>,
     pub fault: Option<Fault>,
     pub detail: Option<String>,
+    pub origin: Option<Arc<Origin>>,
+    pub position: Option<Trigger>,
 }
 
 impl Exchange {
@@ -147,6 +188,8 @@ impl Exchange {
             node: None,
             fault: None,
             detail: None,
+            origin: None,
+            position: None,
         }
     }
 
@@ -171,154 +214,108 @@ impl Outcome {
 /// What passed through the gateway.
 pub(crate) enum Traffic {
     Http(Box<Exchange>),
-    FromApp {
-        socket: u64,
-        at: Stamp,
-        text: Bytes,
-        fault: Option<Fault>,
-    },
-    FromNode {
-        socket: u64,
-        at: Stamp,
-        text: Bytes,
-    },
-    Dropped {
-        socket: u64,
-        at: Stamp,
-    },
-    /// Asks for the events so far.
+    FromApp { socket: u64, request: Box<Exchange> },
+    FromNode { socket: u64, at: Stamp, text: Bytes },
+    Dropped { socket: u64, at: Stamp },
+}
+
+enum Work {
+    Read(Traffic),
+    /// Wakes the thread while the app is quiet.
+    Tick,
+    Settle(oneshot::Sender<()>),
     End(oneshot::Sender<Record>),
 }
 
-/// The queue to the thread that parses traffic.
-pub(crate) struct Journal(mpsc::Sender<Traffic>);
+/// The queue to the thread that parses traffic and follows the chain.
+pub(crate) struct Journal(mpsc::Sender<Work>);
 
 impl Journal {
-    pub fn start(output: Output) -> std::io::Result<Self> {
-        let (sender, mut queue) = mpsc::channel(QUEUE_MAX);
-        std::thread::Builder::new().name("gateway-journal".into()).spawn(move || {
-            let (mut reader, mut record) = (Reader::default(), Record { is_complete: true, ..Record::default() });
-            while let Some(traffic) = queue.blocking_recv() {
-                if let Traffic::End(reply) = traffic {
-                    let _ = reply.send(record);
-                    return;
-                }
-                for event in reader.read(traffic) {
-                    match (&output, &event.fault) {
-                        (Output::Record, _) => keep(&mut record, event),
-                        (Output::Lines(lines), Some(fault)) => drop(lines.try_send(format!("injected {fault}"))),
-                        (Output::Lines(_), None) => {}
-                    }
-                }
-            }
+    /// Needs the context of a runtime.
+    pub fn start(output: Output, pool: Arc<Pool>, clock: Arc<Clock>) -> std::io::Result<Self> {
+        let (sender, queue) = mpsc::channel(QUEUE_MAX);
+        std::thread::Builder::new().name("gateway-journal".into()).spawn(move || match output {
+            Output::Record => record(queue, &pool, clock),
+            Output::Lines(lines) => list_faults(queue, &lines),
         })?;
+
+        let ticks = sender.clone();
+        tokio::spawn(async move {
+            while ticks.send(Work::Tick).await.is_ok() {
+                tokio::time::sleep(FOLLOW_INTERVAL).await;
+            }
+        });
         Ok(Self(sender))
     }
 
     pub async fn add(&self, traffic: Traffic) {
         // Traffic after the end is of no interest.
-        let _ = self.0.send(traffic).await;
+        let _ = self.0.send(Work::Read(traffic)).await;
+    }
+
+    /// Returns once the record no longer needs the chain's history so far.
+    pub async fn settle(&self) {
+        let (done, is_done) = oneshot::channel();
+        let _ = self.0.send(Work::Settle(done)).await;
+        let _ = is_done.await;
+    }
+
+    /// Ends the journal. This blocks.
+    pub fn conclude(&self, ended: Stamp) -> Record {
+        let (reply, received) = oneshot::channel();
+        let _ = self.0.blocking_send(Work::End(reply));
+        Record { ended, ..received.blocking_recv().unwrap_or_default() }
     }
 }
 
-fn keep(record: &mut Record, event: Event) {
-    let capacity = if event.fault.is_some() { 2 * EVENTS_MAX } else { EVENTS_MAX };
-    if record.events.len() < capacity {
-        record.events.push(event);
-    } else {
-        record.is_complete = false;
+fn list_faults(mut queue: mpsc::Receiver<Work>, lines: &std::sync::mpsc::SyncSender<String>) {
+    let mut reader = Reader::default();
+    while let Some(work) = queue.blocking_recv() {
+        let Work::Read(traffic) = work else { continue };
+        for fault in reader.read(traffic).into_iter().filter_map(|event| event.fault) {
+            let _ = lines.try_send(format!("injected {fault}"));
+        }
     }
 }
 
-/// Ends the journal, and adds what the chain says.
-pub(crate) fn conclude(journal: &Journal, pool: &Pool, clock: &Clock, ended: Stamp) -> Record {
-    let (reply, received) = oneshot::channel();
-    let _ = journal.0.blocking_send(Traffic::End(reply));
-    let mut record = received.blocking_recv().unwrap_or_default();
-    record.ended = ended;
-    record.events.sort_by_key(|event| event.began);
-    let mut tables = Tables::default();
-    for fact in record.events.iter_mut().flat_map(|event| &mut event.facts) {
-        if let Fact::Sent { transaction, .. } = fact {
-            tables.resolve(pool, transaction);
+fn record(mut queue: mpsc::Receiver<Work>, pool: &Arc<Pool>, clock: Arc<Clock>) {
+    let (mut reader, mut keeper, mut tables) = (Reader::default(), Keeper::default(), Tables::default());
+    let mut follower = Follower::new(Arc::clone(pool), clock);
+    let mut polled = Instant::now();
+    let reply = loop {
+        match queue.blocking_recv() {
+            Some(Work::Read(traffic)) => {
+                for mut event in reader.read(traffic) {
+                    if let Some(Fact::Sent { transaction, .. }) = event.facts.first_mut() {
+                        tables.resolve(pool, transaction);
+                    }
+                    if let Some(event) = keeper.add(event) {
+                        follower.watch(event);
+                    }
+                }
+            }
+            Some(Work::Tick) => {}
+            Some(Work::Settle(_done)) => follower.settle(),
+            Some(Work::End(reply)) => break reply,
+            None => return,
         }
-    }
-    let (height, deadline) = (clock.height() + SETTLE_BLOCKS, Instant::now() + SETTLE_WAIT);
-    while look_up_landings(&mut record, pool).is_some() && has_in_flight(&record) {
-        if clock.height() >= height || Instant::now() >= deadline {
-            break;
+        if polled.elapsed() >= FOLLOW_INTERVAL {
+            // The next poll makes up for one that fails.
+            follower.poll();
+            polled = Instant::now();
         }
-        std::thread::sleep(4 * POLL_INTERVAL);
-    }
-    record.is_complete &= look_up_landings(&mut record, pool).and(look_up_forks(&mut record, pool)).is_some();
-    record
-}
+    };
 
-fn has_in_flight(record: &Record) -> bool {
-    record.facts().any(|(event, fact)| {
-        let Fact::Sent { transaction, is_acknowledged } = fact else { return false };
-        let kind = event.fault.as_ref().map(|fault| fault.kind);
-        let was_submitted = *is_acknowledged && kind != Some(Kind::Drop) || kind == Some(Kind::LostResponse);
-        let is_recent = event.began.slot + IN_FLIGHT_SLOTS > record.ended.slot;
-        was_submitted && is_recent && !record.landed.contains_key(&transaction.signature)
-    })
-}
-
-fn look_up_landings(record: &mut Record, pool: &Pool) -> Option<()> {
-    let mut unknown = BTreeSet::new();
-    for (_, fact) in record.facts() {
-        if let Fact::Sent { transaction, .. } = fact
-            && !record.landed.contains_key(&transaction.signature)
-        {
-            unknown.insert(transaction.signature.clone());
-        }
-    }
-    let unknown = Vec::from_iter(unknown);
-    for (status, signature) in pool.statuses(pool.primary, &unknown)?.into_iter().zip(unknown) {
-        if Commitment::parse(&status["confirmationStatus"]) >= Some(Commitment::Confirmed) {
-            let landing = Landing { slot: status["slot"].as_u64()?, succeeded: status["err"].is_null() };
-            record.landed.insert(signature, landing);
-        }
-    }
-    Some(())
-}
-
-fn look_up_forks(record: &mut Record, pool: &Pool) -> Option<()> {
-    const SLOTS_PER_CALL: u64 = 1_000;
-    let confirmed = pool.client(pool.primary).slot("confirmed").ok()?;
-    let mut seen = BTreeSet::new();
-    for (_, fact) in record.facts() {
-        if let Fact::Told { slot, commitment, .. }
-        | Fact::Read { slot, commitment, .. }
-        | Fact::Notified { slot, commitment, .. } = fact
-            && *commitment == Commitment::Processed
-            && *slot < confirmed
-        {
-            seen.insert(*slot);
-        }
-    }
-    while let Some(first) = seen.first().copied() {
-        let later = seen.split_off(&(first + SLOTS_PER_CALL));
-        let params = json!([first, first + SLOTS_PER_CALL, {"commitment": "confirmed"}]);
-        let blocks: BTreeSet<u64> = pool.client(pool.primary).call_as("getBlocks", &params).ok()?;
-        record.abandoned.extend(seen.difference(&blocks));
-        seen = later;
-    }
-    Some(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_full_record_keeps_faults_and_says_that_it_is_incomplete() {
-        let mut record = Record { is_complete: true, ..Record::default() };
-        for _ in 0..=EVENTS_MAX {
-            assert!(record.is_complete);
-            keep(&mut record, Event::default());
-        }
-        keep(&mut record, Event { fault: "drop@sendTransaction:1".parse().ok(), ..Event::default() });
-        assert_eq!((record.events.len(), record.faults().len(), record.is_complete), (EVENTS_MAX + 1, 1, false));
-    }
+    drop(queue);
+    follower.settle();
+    keeper.events.sort_unstable_by_key(|event| (event.began, event.member));
+    keeper.events.shrink_to_fit();
+    let _ = reply.send(Record {
+        events: keeper.events,
+        ended: Stamp::default(),
+        landed: follower.landed,
+        abandoned: follower.abandoned,
+        is_complete: !keeper.has_overflowed && !follower.has_gap,
+        blockhash_held: reader.blockhashes.held,
+    });
 }

@@ -1,8 +1,9 @@
 //! Turns raw traffic into events and facts.
 
 use super::{Event, Exchange, Fact, Outcome, Stamp, Traffic};
-use crate::{Commitment, Fault, call::Call};
+use crate::{Commitment, Transaction, call::Call, effect::Contents};
 use serde_json::Value;
+use std::{collections::VecDeque, time::Duration};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// Subscriptions that are followed. When it is full, those of the oldest WebSocket are forgotten.
@@ -15,6 +16,33 @@ pub(super) struct Reader {
     requested: BoundedMap<(u64, String), Call>,
     /// By WebSocket and subscription id.
     subscriptions: BoundedMap<(u64, u64), Call>,
+    pub blockhashes: Blockhashes,
+}
+
+/// Measures how long the app holds on to a blockhash.
+#[derive(Default)]
+pub(super) struct Blockhashes {
+    /// When each was handed out, newest first.
+    fetched: VecDeque<(String, Stamp)>,
+    pub held: Duration,
+}
+
+impl Blockhashes {
+    /// The oldest is forgotten. This many last a minute at the default slot time.
+    const CAPACITY: usize = 1_200;
+
+    fn note_fetch(&mut self, blockhash: &str, at: Stamp) {
+        if self.fetched.iter().all(|(known, _)| known != blockhash) {
+            self.fetched.push_front((blockhash.to_owned(), at));
+            self.fetched.truncate(Self::CAPACITY);
+        }
+    }
+
+    fn note_use(&mut self, blockhash: &str, at: Stamp) {
+        if let Some((_, fetched)) = self.fetched.iter().find(|(known, _)| known == blockhash) {
+            self.held = self.held.max(Duration::from_micros(at.micros.saturating_sub(fetched.micros)));
+        }
+    }
 }
 
 impl Default for Reader {
@@ -22,6 +50,7 @@ impl Default for Reader {
         Self {
             requested: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
             subscriptions: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
+            blockhashes: Blockhashes::default(),
         }
     }
 }
@@ -29,23 +58,23 @@ impl Default for Reader {
 impl Reader {
     pub fn read(&mut self, traffic: Traffic) -> Vec<Event> {
         match traffic {
-            Traffic::Http(exchange) => http_events(*exchange),
-            Traffic::FromApp { socket, at, text, fault } => Vec::from_iter(self.request(socket, at, &text, fault)),
+            Traffic::Http(exchange) => http_events(*exchange, &mut self.blockhashes),
+            Traffic::FromApp { socket, request } => Vec::from_iter(self.request(socket, *request)),
             Traffic::FromNode { socket, at, text } => Vec::from_iter(self.message(socket, at, &text)),
             Traffic::Dropped { socket, at } => vec![self.dropped(socket, at)],
-            Traffic::End(_) => Vec::new(),
         }
     }
 
-    fn request(&mut self, socket: u64, at: Stamp, text: &[u8], fault: Option<Fault>) -> Option<Event> {
-        let mut call = Call::parse_all(text).into_iter().next()?;
+    fn request(&mut self, socket: u64, exchange: Exchange) -> Option<Event> {
+        let Exchange { began: at, request, fault, origin, position, .. } = exchange;
+        let mut call = Call::parse_all(&request).into_iter().next()?;
         if call.method.ends_with("Unsubscribe") {
             self.subscriptions.remove(&(socket, call.param(0).as_u64()?));
         }
         if !call.method.ends_with("Subscribe") {
             return None;
         }
-        let mut event = Event { fault, ..event_of(&call, at, at) };
+        let mut event = Event { fault, origin, position, ..event_of(&call, at, at) };
         match (call.method.as_str(), event.subject.clone()) {
             ("signatureSubscribe", Some(signature)) => event.facts.push(Fact::Asked { signature }),
             ("accountSubscribe" | "logsSubscribe", Some(address)) => event.facts.push(Fact::Subscribed { address }),
@@ -99,22 +128,37 @@ fn event_of(call: &Call, began: Stamp, ended: Stamp) -> Event {
     Event { began, ended, method: shorten(&call.method), subject, ..Event::default() }
 }
 
-fn http_events(mut exchange: Exchange) -> Vec<Event> {
+fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes) -> Vec<Event> {
     let calls = Call::parse_all(&exchange.request);
+    let is_batch = exchange.request.trim_ascii_start().starts_with(b"[");
     let mut events = Vec::new();
     for (call, reply) in calls.iter().zip(exchange.replies(&calls)) {
         let mut event = event_of(call, exchange.began, exchange.ended);
         (event.node, event.fault) = (exchange.node, exchange.fault.take());
         event.response = summarize(&exchange.outcome, &reply);
         event.detail = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json())).or(exchange.detail.take());
-        if let Some(mut transaction) = call.transaction() {
+        (event.origin, event.position) = (exchange.origin.clone(), exchange.position.clone());
+        event.member = is_batch.then_some(events.len() as u32 + 1);
+        event.is_unanswered = !matches!(exchange.outcome, Outcome::Body(_) | Outcome::TooLong);
+        event.is_refused = reply["error"].is_object();
+
+        if let Some(blockhash) = reply["result"]["value"]["blockhash"].as_str() {
+            blockhashes.note_fetch(blockhash, exchange.began);
+        }
+        if let Some(decoded) = call.decode()
+            && let Some(mut transaction) = Transaction::of(&decoded)
+        {
+            event.contents = Contents::of(&decoded.message);
+            if !event.contents.has_durable_nonce && !event.is_refused {
+                blockhashes.note_use(&decoded.message.recent_blockhash().to_string(), exchange.began);
+            }
             // With `skipSigVerify`, the node may have replaced the signature.
             let unseen = exchange.unseen.take().map(|unseen| unseen.json());
             if let Some(accepted) = unseen.as_ref().unwrap_or(&reply)["result"].as_str() {
                 accepted.clone_into(&mut transaction.signature);
             }
             event.subject = Some(transaction.signature.clone());
-            event.facts.push(Fact::Sent { transaction, is_acknowledged: reply["result"].is_string() });
+            event.facts = vec![Fact::Sent { transaction, is_acknowledged: reply["result"].is_string() }];
         } else {
             event.facts = facts_of(call, &reply);
         }
@@ -197,7 +241,7 @@ mod tests {
     fn frame(reader: &mut Reader, from_app: bool, message: &Value) -> Vec<Fact> {
         let (socket, at, text) = (1, Stamp::default(), message.to_string().into());
         let traffic = if from_app {
-            Traffic::FromApp { socket, at, text, fault: None }
+            Traffic::FromApp { socket, request: Box::new(Exchange::new(at, text)) }
         } else {
             Traffic::FromNode { socket, at, text }
         };
@@ -232,11 +276,23 @@ mod tests {
         let reply = json!([{"id": 2, "result": statuses}, {"id": 1, "result": {"context": {"slot": 5}, "value": 3}}]);
         let mut exchange = Exchange::new(Stamp::default(), request.to_string().into());
         exchange.outcome = Outcome::Body(reply.to_string().into());
-        let events = http_events(exchange);
+        let events = http_events(exchange, &mut Blockhashes::default());
         assert_eq!(events[0].response, "3 at slot 5");
         assert_eq!(events[0].facts, [Fact::Read { address: "A".into(), slot: 5, commitment: Commitment::Finalized }]);
         let told = Fact::Told { signature: "T".into(), slot: 8, commitment: Commitment::Processed };
         assert_eq!(events[1].facts, [Fact::Asked { signature: "S".into() }, told]);
+    }
+
+    #[test]
+    fn the_longest_hold_of_a_remembered_blockhash_is_measured() {
+        let (mut blockhashes, at) = (Blockhashes::default(), |micros| Stamp { micros, slot: 0 });
+        for number in 0..=Blockhashes::CAPACITY as u64 {
+            blockhashes.note_fetch(&number.to_string(), at(number));
+        }
+        for blockhash in ["0", "7", "9"] {
+            blockhashes.note_use(blockhash, at(5_007));
+        }
+        assert_eq!(blockhashes.held, Duration::from_millis(5));
     }
 
     #[test]

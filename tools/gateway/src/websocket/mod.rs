@@ -6,10 +6,11 @@
 mod lead;
 
 use crate::{
-    Kind,
     call::Call,
+    fault::Kind,
     http::{RECORDED_BYTES_MAX, REQUEST_BYTES_MAX, refusal},
-    journal::Traffic,
+    journal::{Exchange, Traffic},
+    origin::Origin,
     server::Shared,
 };
 use axum::{
@@ -134,16 +135,24 @@ impl SocketRelay {
     }
 
     async fn relay_request(&mut self, message: Message) -> Option<()> {
-        let (shared, text) = (Arc::clone(&self.shared), message.clone().into_data());
-        let calls = if shared.is_calm { Vec::new() } else { Call::parse_all(&text) };
+        let shared = Arc::clone(&self.shared);
+        let (origin, message) = match Origin::split_message(&message.clone().into_data()) {
+            Some((origin, text)) => (Some(origin), Message::text(text)),
+            None => (None, message),
+        };
+        let mut request =
+            Box::new(Exchange { origin, ..Exchange::new(shared.clock.stamp(), message.clone().into_data()) });
+
+        let calls = Call::parse_all(&request.request);
         let subscription = calls.first().filter(|call| call.method.ends_with("Subscribe"));
         if let Some((lead, call)) = self.lead.as_mut().zip(subscription) {
             lead.note_subscribe(call);
         }
-        let fault = subscription.and_then(|call| shared.fault_for(call, None));
+        let fault = subscription.and_then(|call| shared.fault_for(call, None, &mut request));
         let fault = fault.filter(|fault| fault.kind == Kind::Disconnect);
         let outage = fault.as_ref().map(|fault| fault.length);
-        shared.journal.add(Traffic::FromApp { socket: self.socket, at: shared.clock.stamp(), text, fault }).await;
+        request.fault = fault;
+        shared.journal.add(Traffic::FromApp { socket: self.socket, request }).await;
         self.node.send(message).await.ok()?;
         if let Some(blocks) = outage {
             // The app learns that it is subscribed before the connection breaks.

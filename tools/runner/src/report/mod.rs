@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
     time::Instant,
 };
-use sundog_gateway::Record;
+use sundog_gateway::journal::Record;
 use sundog_storage::files;
 
 /// Rows of one timeline. The earliest are left out.

@@ -1,0 +1,119 @@
+//! Learns what became of the app's transactions while it runs, before a reset or a purge can erase that.
+
+use super::{Event, Fact, Landing};
+use crate::{
+    Commitment,
+    clock::{Clock, POLL_INTERVAL},
+    fault::Kind,
+    pool::Pool,
+};
+use serde_json::json;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+/// How many blocks a transaction in flight gets to land before the chain ends or is reset.
+const SETTLE_BLOCKS: u64 = 20;
+/// The longest wait for those blocks, in case the cluster has halted.
+const SETTLE_WAIT: Duration = Duration::from_secs(20);
+/// A transaction that was sent this many blocks ago is not waited for.
+const IN_FLIGHT_BLOCKS: u32 = 400;
+const SLOTS_PER_CALL: u64 = 1_000;
+
+/// Its collections have an entry for each kept event at most, so the record's budget bounds them.
+pub(super) struct Follower {
+    pool: Arc<Pool>,
+    clock: Arc<Clock>,
+    /// Transactions that have not landed, and the block height until which each may be on its way.
+    pending: BTreeMap<String, u64>,
+    /// Slots that the app saw at `processed`, and whose fate is open.
+    unconfirmed: BTreeSet<u64>,
+    pub landed: BTreeMap<String, Landing>,
+    pub abandoned: BTreeSet<u64>,
+    /// Whether the chain could not be read at the last moment when it had the answers.
+    pub has_gap: bool,
+}
+
+impl Follower {
+    pub fn new(pool: Arc<Pool>, clock: Arc<Clock>) -> Self {
+        let (pending, unconfirmed, landed, abandoned) = Default::default();
+        Self { pool, clock, pending, unconfirmed, landed, abandoned, has_gap: false }
+    }
+
+    pub fn watch(&mut self, event: &Event) {
+        for fact in &event.facts {
+            match fact {
+                Fact::Sent { transaction, is_acknowledged } if !self.landed.contains_key(&transaction.signature) => {
+                    let is_dropped = event.fault.as_ref().is_some_and(|fault| fault.kind == Kind::Drop);
+                    let was_submitted = *is_acknowledged || event.is_unanswered && event.node.is_some();
+                    let until = self.pending.entry(transaction.signature.clone()).or_default();
+                    if was_submitted && !is_dropped {
+                        *until = self.clock.deadline(IN_FLIGHT_BLOCKS);
+                    }
+                }
+                Fact::Told { slot, commitment: Commitment::Processed, .. }
+                | Fact::Read { slot, commitment: Commitment::Processed, .. }
+                | Fact::Notified { slot, commitment: Commitment::Processed, .. } => {
+                    self.unconfirmed.insert(*slot);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Asks the chain about everything that is open. `None` if the node does not respond.
+    pub fn poll(&mut self) -> Option<()> {
+        self.look_up_landings().and(self.look_up_forks())
+    }
+
+    /// Lets transactions in flight land, because the chain is about to end or lose its history.
+    pub fn settle(&mut self) {
+        let (height, deadline) = (self.clock.height() + SETTLE_BLOCKS, Instant::now() + SETTLE_WAIT);
+        let mut is_read = self.poll().is_some();
+        while is_read && self.has_in_flight() && self.clock.height() < height && Instant::now() < deadline {
+            std::thread::sleep(2 * POLL_INTERVAL);
+            is_read = self.poll().is_some();
+        }
+        self.has_gap |= !is_read;
+        // Afterwards, these slots would be missing although no fork abandoned them.
+        self.unconfirmed.clear();
+    }
+
+    fn has_in_flight(&self) -> bool {
+        let height = self.clock.height();
+        self.pending.values().any(|until| *until > height)
+    }
+
+    fn look_up_landings(&mut self) -> Option<()> {
+        let signatures: Vec<String> = self.pending.keys().cloned().collect();
+        for (status, signature) in self.pool.statuses(self.pool.primary, &signatures)?.into_iter().zip(signatures) {
+            if Commitment::parse(&status["confirmationStatus"]) >= Some(Commitment::Confirmed) {
+                let landing = Landing { slot: status["slot"].as_u64()?, succeeded: status["err"].is_null() };
+                self.pending.remove(&signature);
+                self.landed.insert(signature, landing);
+            }
+        }
+        Some(())
+    }
+
+    /// A slot was abandoned if it is missing between two confirmed blocks. One before all blocks was only purged.
+    fn look_up_forks(&mut self) -> Option<()> {
+        let client = self.pool.client(self.pool.primary);
+        let mut from = 0;
+        while let Some(oldest) = self.unconfirmed.range(from..).next().copied() {
+            from = oldest.saturating_add(SLOTS_PER_CALL);
+            let params = json!([oldest.saturating_sub(SLOTS_PER_CALL), from, {"commitment": "confirmed"}]);
+            let blocks: BTreeSet<u64> = client.call_as("getBlocks", &params).ok()?;
+            let Some((first, last)) = blocks.first().zip(blocks.last()) else { continue };
+
+            for slot in self.unconfirmed.extract_if(oldest.., |slot| slot <= last) {
+                if slot > *first && !blocks.contains(&slot) {
+                    self.abandoned.insert(slot);
+                }
+            }
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,119 @@
+//! Limits a plan to the product's requests, or to those of one test.
+
+use crate::{
+    Trigger,
+    origin::{Origin, Role, names_test},
+    plan::Numbering,
+};
+use std::collections::VecDeque;
+
+/// Tests whose requests are counted at once. The one that has been quiet for longest is forgotten.
+const TESTS_MAX: usize = 64;
+
+/// The requests that can meet a fault.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Scope {
+    #[default]
+    Everything,
+    /// The product's. Positions still count every request, so the same faults can be injected without a scope.
+    Product,
+    /// The product's, in the test with this name. Positions count only those.
+    Test(String),
+}
+
+impl Scope {
+    pub(crate) fn covers(&self, origin: Option<&Origin>) -> bool {
+        match self {
+            Self::Everything => true,
+            Self::Product => !self.is_set_up(origin),
+            Self::Test(name) => origin.and_then(Origin::product_test).is_some_and(|id| names_test(name, id)),
+        }
+    }
+
+    /// Whether every node must have a request's effects before the product reads them.
+    pub(crate) fn is_set_up(&self, origin: Option<&Origin>) -> bool {
+        *self != Self::Everything && origin.is_none_or(|origin| origin.role != Role::Product)
+    }
+}
+
+/// A request's positions.
+#[derive(Default)]
+pub(crate) struct Position {
+    /// Among the product's requests in its test.
+    pub in_test: Option<Trigger>,
+    /// The one that the plan's faults refer to. `None` outside the scope.
+    pub in_scope: Option<Trigger>,
+}
+
+/// Counts requests for the whole run and for each test.
+pub(crate) struct Positions {
+    scope: Scope,
+    run: Numbering,
+    /// The most recently active test is first.
+    tests: VecDeque<(String, Numbering)>,
+}
+
+impl Positions {
+    pub fn new(scope: Scope) -> Self {
+        Self { scope, run: Numbering::default(), tests: VecDeque::new() }
+    }
+
+    /// Counts a request. `signature` is that of the transaction which it sends.
+    pub fn next(&mut self, method: &str, signature: Option<&str>, origin: Option<&Origin>) -> Position {
+        let in_run = self.run.next(method, signature);
+        let in_test = self.of_test(origin).and_then(|numbering| numbering.next(method, signature));
+        let in_scope = if matches!(self.scope, Scope::Test(_)) { in_test.clone() } else { in_run };
+        Position { in_test, in_scope: in_scope.filter(|_| self.scope.covers(origin)) }
+    }
+
+    /// The position of the next new transaction from this origin, if that is in the scope.
+    pub fn next_send(&mut self, origin: Option<&Origin>) -> Option<Trigger> {
+        if !self.scope.covers(origin) {
+            return None;
+        }
+        let numbering = if matches!(self.scope, Scope::Test(_)) { self.of_test(origin)? } else { &mut self.run };
+        Some(Trigger::first_send(numbering.transactions().saturating_add(1)))
+    }
+
+    fn of_test(&mut self, origin: Option<&Origin>) -> Option<&mut Numbering> {
+        let id = origin?.product_test()?;
+        let known = self.tests.iter().position(|(test, _)| test == id).and_then(|index| self.tests.remove(index));
+        self.tests.push_front(known.unwrap_or_else(|| (id.to_owned(), Numbering::default())));
+        self.tests.truncate(TESTS_MAX);
+        Some(&mut self.tests[0].1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn origin(test: &str, role: Role) -> Origin {
+        Origin { test: Some(test.to_owned()), role, ..Origin::default() }
+    }
+
+    #[test]
+    fn other_tests_and_test_code_do_not_shift_a_tests_positions() {
+        let origins =
+            [origin("a", Role::Product), origin("b", Role::Test), origin("b", Role::Hook), origin("b", Role::Product)];
+        let counted = |scope| {
+            let mut positions = Positions::new(scope);
+            origins.each_ref().map(|origin| Some(positions.next("getSlot", None, Some(origin)).in_scope?.nth))
+        };
+        assert_eq!(counted(Scope::Everything), [1, 2, 3, 4].map(Some));
+        assert_eq!(counted(Scope::Product), [Some(1), None, None, Some(4)]);
+        assert_eq!(counted(Scope::Test("b".into())), [None, None, None, Some(1)]);
+    }
+
+    #[test]
+    fn an_active_test_keeps_its_count_when_too_many_run() {
+        let mut positions = Positions::new(Scope::Everything);
+        for number in 1..=2 * TESTS_MAX as u32 {
+            positions.next("getSlot", None, Some(&origin(&number.to_string(), Role::Product)));
+            let position = positions.next("getSlot", None, Some(&origin("active", Role::Product)));
+            assert_eq!(position.in_test.map(|trigger| trigger.nth), Some(number));
+        }
+        assert_eq!(positions.tests.len(), TESTS_MAX);
+    }
+}

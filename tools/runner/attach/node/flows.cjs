@@ -1,0 +1,88 @@
+// Follows who started each piece of asynchronous work. The stack of a request rarely shows that, because libraries send
+// from timers and promise chains. So each promise, timer and socket remembers the user code that led to its creation.
+'use strict';
+
+const { createHook, executionAsyncResource } = require('node:async_hooks');
+const { promiseHooks } = require('node:v8');
+const { callOnStack } = require('./calls.cjs');
+const { kindOf } = require('./code.cjs');
+const { capture } = require('./frames.cjs');
+const { errorText, problem } = require('./run.cjs');
+
+/**
+ * A flow holds no reference to its parent, so an endless poller uses constant memory.
+ * @typedef {object} Flow
+ * @property {import('./scopes.cjs').Scope} [scope]
+ * @property {import('./calls.cjs').Call} [call] Absent while test code acts by itself.
+ * @property {NodeJS.CallSite} [site]
+ * @property {boolean} [isCallStart] Whether the call has yet to return to its caller.
+ */
+
+/** @type {Flow} */
+const UNKNOWN = {};
+/** @type {WeakMap<object, Flow>} */
+const flows = new WeakMap();
+let isRecording = false;
+
+/** @param {Function} [outside] The outermost of our own functions on the stack. @returns {Flow} */
+function currentFlow(outside = currentFlow) {
+    const inherited = flows.get(executionAsyncResource()) ?? UNKNOWN;
+    const { scope, call } = inherited;
+    const frames = capture(outside);
+    const kinds = frames.map((frame) => kindOf(frame.getFileName()));
+    const site = frames[kinds.indexOf('product')];
+
+    // Test code that runs within a call is a spy or a transport wrapper.
+    if (call) return { scope, call, site: site ?? inherited.site };
+    if (site) return { scope, site, call: callOnStack(frames, kinds.lastIndexOf('product')), isCallStart: true };
+    return kinds.includes('test') ? { scope, site: frames[kinds.indexOf('test')] } : inherited;
+}
+
+/** @param {object} resource @param {Promise<unknown>} [parent] The promise that a new one waits for. */
+function record(resource, parent) {
+    if (isRecording) return;
+    isRecording = true;
+    try {
+        const flow = currentFlow(record);
+        flows.set(resource, flow);
+
+        // A call's result is the promise that it creates and its caller waits for.
+        if (parent && !flow.call) {
+            const awaited = flows.get(parent);
+            if (awaited?.isCallStart) awaited.call?.watch(parent);
+        }
+    } catch (error) {
+        problem(`call sites are unreliable: ${errorText(error)}`);
+    } finally {
+        isRecording = false;
+    }
+}
+
+/**
+ * Runs the body of a test or hook, so that all the work it starts belongs to its scope.
+ * @template T
+ * @param {import('./scopes.cjs').Scope | undefined} scope
+ * @param {() => T} body
+ */
+function runInScope(scope, body) {
+    const resource = executionAsyncResource();
+    const outer = flows.get(resource) ?? UNKNOWN;
+    flows.set(resource, { scope });
+    try {
+        return body();
+    } finally {
+        flows.set(resource, outer);
+    }
+}
+
+function install() {
+    promiseHooks.onInit(record);
+    createHook({
+        init(_id, type, _trigger, resource) {
+            // A server handles a request for the running test, whoever started the server.
+            if (type !== 'PROMISE' && type !== 'HTTPINCOMINGMESSAGE') record(resource);
+        },
+    }).enable();
+}
+
+module.exports = { install, currentFlow, runInScope };

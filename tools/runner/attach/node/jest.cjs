@@ -6,7 +6,7 @@ const { NO_TIMEOUT_MS, TestFile, isFileSelected, openHook } = require('./cases.c
 const { runInScope } = require('./flows.cjs');
 const { around, before, guarded, onLoad } = require('./patch.cjs');
 const { problem, settings } = require('./run.cjs');
-const { announceRunner, closeScope } = require('./scopes.cjs');
+const { announceRunner, closeScope, joinSuite } = require('./scopes.cjs');
 
 const RETRY_TIMES = Symbol.for('RETRY_TIMES');
 
@@ -14,7 +14,7 @@ const RETRY_TIMES = Symbol.for('RETRY_TIMES');
 class Listener {
     /** @type {WeakMap<object, import('./cases.cjs').TestCase>} */
     #cases = new WeakMap();
-    /** The failure of each test that Jest may yet retry. @type {Map<object, unknown>} */
+    /** What each test threw last. Jest may yet retry it. @type {Map<object, unknown>} */
     #failures = new Map();
     /** @type {import('./cases.cjs').TestCase | undefined} */
     #current;
@@ -28,7 +28,7 @@ class Listener {
     }
 
     /** @param {any} event @param {any} state */
-    handle({ name, test, hook }, state) {
+    handle({ name, test, hook, error }, state) {
         const found = this.#cases.get(test);
         switch (name) {
             case 'run_start':
@@ -43,13 +43,16 @@ class Listener {
                 return closeScope(this.#hookRuns.get(hook)?.shift());
             case 'test_fn_start':
                 return test.errors.length === 0 && found?.start();
+            case 'test_fn_failure':
+                // Jest later replaces an error of node:assert with plain text.
+                return this.#failures.set(test, error);
             case 'test_skip':
             case 'test_todo':
                 return found?.end('skipped');
             case 'test_done':
                 return this.#finish(test);
             case 'run_finish':
-                return this.#failures.forEach((error, failed) => this.#cases.get(failed)?.end('failed', error));
+                return this.#failures.forEach((cause, failed) => this.#cases.get(failed)?.end('failed', cause));
         }
     }
 
@@ -82,7 +85,7 @@ class Listener {
     /** @param {any} test */
     #finish(test) {
         if (test.errors.length === 0) return this.#cases.get(test)?.end('passed');
-        const [error] = test.errors.flat();
+        const error = this.#failures.get(test) ?? test.errors.flat()[0];
         if (test.invocations <= Number(this.sandbox[RETRY_TIMES])) this.#failures.set(test, error);
         else this.#cases.get(test)?.end('failed', error);
     }
@@ -120,7 +123,7 @@ function install() {
         loaded.exports = adapter.run;
     });
     onLoad(/\/@jest\/test-sequencer\/build\/index\.js$/, ({ exports }) => {
-        announceRunner('jest');
+        joinSuite();
         before(exports.default.prototype, 'sort', (_, args) => {
             const selected = args[0].filter((/** @type {{path: string}} */ test) => isFileSelected(test.path));
             // Jest fails a run without files.

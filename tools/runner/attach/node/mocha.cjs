@@ -7,7 +7,7 @@ const { markAsTest } = require('./code.cjs');
 const { runInScope } = require('./flows.cjs');
 const { after, around, before, guarded, onLoad } = require('./patch.cjs');
 const { settings } = require('./run.cjs');
-const { announceRunner, closeScope } = require('./scopes.cjs');
+const { announceRunner, closeScope, joinSuite } = require('./scopes.cjs');
 
 const DEFINES_TESTS = /^(describe|context|suite|it|test)\b/m;
 const AFFECTS_OTHER_FILES = /^(before|after|setup|teardown|suiteSetup|suiteTeardown|global|process\.env|chai\.|use\()/m;
@@ -111,7 +111,7 @@ function loadFiles(mocha, _, proceed) {
 
 function install() {
     // Files given with `--require` run before Mocha loads any test file.
-    if (/\/_?mocha(\.js)?$/.test(process.argv[1] ?? '')) announceRunner('mocha');
+    if (/\/_?mocha(\.js)?$/.test(process.argv[1] ?? '')) joinSuite();
 
     onLoad(/\/node_modules\/mocha[^/]*\/lib\/mocha\.c?js$/, ({ exports: Mocha }) => {
         patchRunnable(Mocha.Runnable.prototype);

@@ -55,9 +55,8 @@ function attach() {
 
 /** A file that is run without `--test` may make requests before it defines its first test. */
 function attachIfImported() {
-    if (!isAttached && !isSpawnedByRunner && !process.env._SUNDOG_RUNNING) {
-        if (Reflect.get(process, 'moduleLoadList').includes('NativeModule test')) attach();
-    }
+    if (process.env._SUNDOG_RUNNING) return;
+    if (Reflect.get(process, 'moduleLoadList').includes('NativeModule test')) attach();
 }
 
 /** @param {any} test @returns {any[]} The test and its ancestors, outermost first, without the root. */

@@ -6,12 +6,13 @@ const { locate } = require('./frames.cjs');
 const { attachIfImported } = require('./node-test.cjs');
 const { settings, toJson } = require('./run.cjs');
 const { responsibleScope } = require('./scopes.cjs');
+const { hasMissedVitest } = require('./vitest.cjs');
 
 /** The origin as JSON. */
 function origin() {
     attachIfImported();
     const { scope: starter, call, site } = currentFlow();
-    const scope = responsibleScope(starter);
+    const scope = hasMissedVitest() ? null : responsibleScope(starter);
     const test = scope?.test ?? null;
     const place = { site: locate(site), entry: locate(call?.entry) };
 

@@ -4,8 +4,12 @@
 const LOADED = Symbol.for('sundog.preload');
 /** These run no product code, and tracing would only slow them down. */
 const TOOLS = /\/(npm|npx|pnpm|pnpx|yarn|corepack|tsc|eslint|prettier)(-cli|-[\d.]+)?(\.[cm]?js)?$/;
+const OTHER_RUNNERS = /\/node_modules\/(?:\.bin\/|@)?(ava|jasmine|tap|tape|uvu|playwright|cucumber-js)(\/|$)/;
 
 function attach() {
+    const other = OTHER_RUNNERS.exec(process.argv[1] ?? '')?.[1];
+    if (other) require('./run.cjs').problem(`${other} is not supported, so its tests count as one plain script`);
+
     const { guarded } = require('./patch.cjs');
     const parts = ['flows', 'transports', 'node-test', 'mocha', 'jest', 'vitest'];
     for (const part of parts) guarded(() => require(`./${part}.cjs`).install());

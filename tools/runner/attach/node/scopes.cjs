@@ -16,12 +16,19 @@ const sharedFile = `${directory}/running`;
 /** @type {Set<Scope>} */
 const open = new Set();
 let hasRunner = false;
+let isPartOfSuite = Boolean(parentFile);
+
+/** A runner's main process runs the global set-up, even if workers run the tests. */
+function joinSuite() {
+    isPartOfSuite = true;
+    process.env._SUNDOG_RUNNING = ownFile;
+}
 
 /** @param {string} name */
 function announceRunner(name) {
     if (hasRunner) return;
     hasRunner = true;
-    process.env._SUNDOG_RUNNING = ownFile;
+    joinSuite();
     emit({ event: 'runner', name });
 }
 
@@ -70,7 +77,7 @@ function responsibleScope(starter) {
 
     // A process that is loading a test file has no part in the tests that run beside it.
     if (hasRunner) return OUTSIDE_TESTS;
-    return read(sharedFile) ?? (parentFile ? OUTSIDE_TESTS : null);
+    return read(sharedFile) ?? (isPartOfSuite ? OUTSIDE_TESTS : null);
 }
 
-module.exports = { isSpawnedByRunner: Boolean(parentFile), announceRunner, openScope, closeScope, responsibleScope };
+module.exports = { isSpawnedByRunner: Boolean(parentFile), joinSuite, announceRunner, openScope, closeScope, responsibleScope };

@@ -9,15 +9,17 @@ const { markAsTest } = require('./code.cjs');
 const { runInScope } = require('./flows.cjs');
 const { around, before, guarded } = require('./patch.cjs');
 const { problem, settings } = require('./run.cjs');
-const { announceRunner, closeScope } = require('./scopes.cjs');
+const { announceRunner, closeScope, joinSuite } = require('./scopes.cjs');
 
 /** @type {WeakMap<object, import('./cases.cjs').TestCase>} */
 const cases = new WeakMap();
 const patchedRunners = new WeakSet();
+let isAwaitingRunner = false;
 
 /** @param {any} runner */
 function skipOtherFiles(runner) {
     announceRunner('vitest');
+    isAwaitingRunner = false;
     if (patchedRunners.has(runner)) return;
     patchedRunners.add(runner);
     if (selectedFiles) runner.config.passWithNoTests = true;
@@ -100,6 +102,7 @@ function filterCommand(files) {
 
 function install() {
     if (isMainThread && /\/vitest(\.mjs)?$/.test(process.argv[1] ?? '')) {
+        joinSuite();
         if (selectedFiles) filterCommand(selectedFiles);
         return;
     }
@@ -108,9 +111,16 @@ function install() {
     const isWorker = process.env.VITEST && (process.send || !isMainThread) && !process.env._SUNDOG_VITEST_WORKER;
     if (!isWorker) return;
     process.env._SUNDOG_VITEST_WORKER = '1';
-    if (!register) return problem('attaching to Vitest needs Node 18.19, 20.6 or later');
+    isAwaitingRunner = /\/(tinypool|vitest)\/dist\//.test(process.argv[1] ?? '') || !isMainThread;
+    if (!register) return;
     Object.defineProperty(process, Symbol.for('sundog.vitest'), { value: patch });
     register(pathToFileURL(`${__dirname}/vitest-loader.cjs`));
 }
 
-module.exports = { install };
+/** Reports a worker that makes requests although its runner never passed through the module hook. */
+function hasMissedVitest() {
+    if (isAwaitingRunner) problem('cannot attach to Vitest; use its forks or threads pool, on Node 18.19, 20.6 or later');
+    return isAwaitingRunner;
+}
+
+module.exports = { install, hasMissedVitest };

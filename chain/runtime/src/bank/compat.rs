@@ -123,7 +123,7 @@ impl Bank {
 
     /// How many blocks old a recent blockhash is.
     pub fn blockhash_age(&self, hash: &Hash) -> Option<u64> {
-        self.queue.age(hash)
+        self.recent.queue().age(hash)
     }
 }
 

@@ -24,12 +24,8 @@ impl Consensus {
     pub(super) fn new(state: &BankState) -> Self {
         if state.features.has(&ALPENGLOW_GATE) {
             Self::Alpenglow(Markers::default())
-        } else if state.parameters.settings.instant {
-            Self::Tower(TimeSource::VoteMedian)
-        } else if state.parameters.settings.clock_catches_up {
-            Self::Tower(TimeSource::VotesCatchingUp)
         } else {
-            Self::Tower(TimeSource::Votes)
+            Self::Tower(TimeSource::Votes(state.parameters.settings.clock_drift()))
         }
     }
 

@@ -9,7 +9,6 @@ use super::{
     groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready},
 };
 use crate::{
-    blockhash_queue::PROCESSING_AGE_MAX,
     layers::Seeded,
     rules::gates,
     svm::{self, Checked, Cost, FastTransfer, Outcome, Quote, TransactionView, cost},
@@ -181,7 +180,7 @@ impl Bank {
         let fast = may_bypass.then(|| FastTransfer::read(transaction, &self.state.features)).flatten();
         if let Some(fast) = fast {
             let message_hash = hash();
-            if let Some(price) = self.recent_price(transaction.message.recent_blockhash(), &message_hash) {
+            if let Some(price) = self.recent.price_if_new(transaction.message.recent_blockhash(), &message_hash) {
                 return (message_hash, Ok(Ready::Fast(fast, self.state.features.is_free(price))));
             }
         }
@@ -192,21 +191,6 @@ impl Bank {
             }
             Err(error) => (Hash::default(), Err(error)),
         }
-    }
-
-    /// The lamports per signature of a recent blockhash, unless a transaction with this message hash has landed on it.
-    fn recent_price(&self, blockhash: &Hash, message_hash: &Hash) -> Option<u64> {
-        let age = self.queue.age(blockhash).filter(|age| *age <= PROCESSING_AGE_MAX)?;
-        let new = !self.has_landed(blockhash, message_hash, Some(age));
-        new.then(|| self.queue.lamports_per_signature(blockhash)).flatten()
-    }
-
-    /// Whether a transaction with this message hash has landed on a blockhash of this age; `None` for a nonce.
-    fn has_landed(&self, blockhash: &Hash, message: &Hash, age: Option<u64>) -> bool {
-        self.own_statuses.contains(message)
-            || self.statuses.contains(message, age.map(|age| age + 1))
-            || self.statuses.landed_earlier(blockhash, message)
-            || age.is_none() && self.instant.as_ref().is_some_and(|history| history.has_landed(message))
     }
 
     /// Sanitizes a transaction and resolves its address lookup tables.
@@ -236,8 +220,7 @@ impl Bank {
         let price = || self.price(tx).ok_or(TransactionError::BlockhashNotFound);
         let checked = svm::check(tx, &self.state.features, self.state.parameters.settings.compute_unit_limit, price)?;
         let blockhash = tx.message().recent_blockhash();
-        let age = self.queue.age(blockhash).filter(|age| *age <= PROCESSING_AGE_MAX);
-        let is_new = !self.has_landed(blockhash, message_hash, age);
+        let is_new = !self.recent.has_landed(blockhash, message_hash);
         if !is_new {
             return Err(TransactionError::AlreadyProcessed);
         }
@@ -251,13 +234,10 @@ impl Bank {
     /// account in that case.
     fn price(&self, tx: &TransactionView<'_>) -> Option<(Option<Pubkey>, u64)> {
         let blockhash = tx.message().recent_blockhash();
-        if self.is_recent(blockhash) {
-            return Some((None, self.queue.lamports_per_signature(blockhash)?));
+        if self.recent.is_recent(blockhash) {
+            return Some((None, self.recent.queue().lamports_per_signature(blockhash)?));
         }
-        if let Some(history) = &self.instant
-            && self.state.features.engine.durable_nonce(tx).is_none()
-            && (history.is_replaying || self.is_blockhash_valid(blockhash))
-        {
+        if self.recent.accepts_old(blockhash) && self.state.features.engine.durable_nonce(tx).is_none() {
             return Some((None, self.state.position.lamports_per_signature));
         }
         self.nonce(tx).map(|(account, price)| (Some(account), price))
@@ -269,7 +249,7 @@ impl Bank {
     fn nonce(&self, tx: &TransactionView<'_>) -> Option<(Pubkey, u64)> {
         let address = self.state.features.engine.durable_nonce(tx)?;
         let blockhash = tx.message().recent_blockhash();
-        if *blockhash == *DurableNonce::from_blockhash(&self.queue.last()).as_hash() {
+        if *blockhash == *DurableNonce::from_blockhash(&self.recent.queue().last()).as_hash() {
             return None;
         }
         let account = self.account(&address).filter(|account| system_program::check_id(account.owner()))?;
@@ -299,9 +279,10 @@ impl Bank {
         self.state.position.signature_count += transaction.signatures.len() as u64;
         self.fees.base += meta.fee - outcome.priority_fee;
         self.fees.priority += outcome.priority_fee;
-        let age = self.queue.age(transaction.message.recent_blockhash());
-        self.state.committing = Some(self.own_statuses.count());
-        self.own_statuses.insert(message_hash, age, transaction.signatures[0], meta.status.clone());
+
+        let blockhash = transaction.message.recent_blockhash();
+        let position = self.recent.insert(blockhash, message_hash, transaction.signatures[0], meta.status.clone());
+        self.state.committing = Some(position);
         assert_eq!(outcome.writes.len(), outcome.before.len(), "every write has a previous state");
         if outcome.fast {
             self.cost_tracker.commit(&outcome.cost, &self.state.limits, outcome.writes.iter().map(|(key, _)| key));
@@ -317,6 +298,7 @@ impl Bank {
             }
         }
         self.state.committing = None;
+
         if meta.status.is_ok() {
             self.cheats.commit(&transaction);
         }

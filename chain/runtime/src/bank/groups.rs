@@ -115,11 +115,11 @@ pub(super) fn run<'a>(
 }
 
 fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {
-    let blockhash = bank.queue.last();
+    let blockhash = bank.recent.queue().last();
     Environment {
         features: &bank.state.features,
         deployment: upcoming_gates(&bank.state),
-        blockhash: (blockhash, bank.queue.lamports_per_signature(&blockhash).unwrap_or(0)),
+        blockhash: (blockhash, bank.recent.queue().lamports_per_signature(&blockhash).unwrap_or(0)),
         epoch_total_stake: bank.state.epoch_stake(None),
         rent: &bank.state.parameters.rent,
         settings: bank.state.parameters.settings,

@@ -12,9 +12,9 @@ use super::{
     epoch_rewards::RewardDistribution,
     fees::Fees,
     gates::{activate_gates, add_native_programs},
-    instant::InstantHistory,
     parameters::{Parameters, Position, folded},
     prepared::Prepared,
+    recent_blocks::RecentBlocks,
     state::BankState,
     sysvars, warp,
 };
@@ -26,7 +26,7 @@ use crate::{
     layers::Seeded,
     rules::{Features, Rules, Support, activation, gates},
     stakes::{StakeHistory, Stakes},
-    status_cache::{BlockStatuses, StatusCache},
+    status_cache::StatusCache,
     svm::{LAMPORTS_PER_SIGNATURE, Svm},
 };
 use solana_account::AccountSharedData;
@@ -80,7 +80,10 @@ impl Bank {
             ..Position::default()
         };
         let svm = Svm::new(0, 0, &features);
-        let mut bank = Self::new(BankState::new(position, parameters, features, accounts), svm);
+        let queue = BlockhashQueue::new(parameters.genesis_hash, 0);
+        let recent = RecentBlocks::new(queue, StatusCache::default(), parameters.settings.blockhash_lifetime());
+        let mut bank = Self::new(BankState::new(position, parameters, features, accounts), recent, svm);
+
         let state = &mut bank.state;
         state.stakes = Stakes::new(0, StakeHistory::default(), state.parameters.warmup(&state.features));
         for (key, account) in &config.accounts {
@@ -92,7 +95,7 @@ impl Bank {
         sysvars::update_stake_history(state);
         bank.consensus.time_source().begin(state, &bank.cheats.clock, None);
         sysvars::write_fixed_sysvars(state);
-        sysvars::update_recent_blockhashes(state, &bank.queue);
+        sysvars::update_recent_blockhashes(state, bank.recent.queue());
         bank.svm.read_sysvars(state);
         Ok(bank)
     }
@@ -117,20 +120,18 @@ impl Bank {
         first.read_sysvars();
         if config.first_slot >= solana_slot_history::MAX_ENTRIES {
             // SlotHistory has forgotten bank 0, and a snapshot may only speak of blocks that are there.
-            first.statuses = StatusCache::default();
+            first.recent.clear_statuses();
         }
         first.freeze();
         Ok(Arc::new(first))
     }
 
-    /// A bank that has inherited nothing but its state, and whose block has not begun.
-    pub(super) fn new(state: BankState, svm: Svm) -> Self {
+    /// A bank that has inherited nothing but its state and recent blocks, and whose block has not begun.
+    pub(super) fn new(state: BankState, recent: RecentBlocks, svm: Svm) -> Self {
         Self {
             parent: RwLock::new(None),
             rooted: AtomicBool::new(false),
-            queue: BlockhashQueue::new(state.parameters.genesis_hash, 0),
-            statuses: StatusCache::default(),
-            own_statuses: BlockStatuses::default(),
+            recent,
             generation: 0,
             svm,
             lattice: Lattice::default(),
@@ -139,7 +140,6 @@ impl Bank {
             consensus: Consensus::new(&state),
             ranks: RankCache::default(),
             rewards: RewardDistribution::default(),
-            instant: state.parameters.settings.instant.then(InstantHistory::default),
             cheats: CheatState::default(),
             cost_tracker: CostTracker::default(),
             fees: Fees::default(),
@@ -157,19 +157,15 @@ impl Bank {
     pub fn child(parent: &Arc<Self>, slot: Slot, leader: Pubkey) -> Self {
         assert!(parent.is_frozen(), "slot {} is not frozen", parent.slot());
         assert!(slot > parent.slot(), "slot {slot} is not after its parent {}", parent.slot());
-        let state = parent.state.child(slot.get(), leader, parent.hash(), parent.queue.last());
+        let state = parent.state.child(slot.get(), leader, parent.hash(), parent.recent.queue().last());
         let svm = parent.svm.child(parent.cheats.clock.shown_slot(&state), state.position.epoch);
-        let mut bank = Self::new(state, svm);
+        let recent = parent.recent.for_child(&state.position);
+
+        let mut bank = Self::new(state, recent, svm);
         bank.parent = RwLock::new(Some(Arc::clone(parent)));
-        bank.queue = parent.queue.clone();
-        bank.statuses = parent.statuses.clone();
-        bank.own_statuses = BlockStatuses::new(slot.get(), bank.block_height(), Seeded::new(&parent.hash()));
         bank.lattice = parent.lattice.clone();
         bank.ranks = parent.ranks.clone();
         bank.rewards = parent.rewards.clone();
-        if let Some(history) = &parent.instant {
-            bank.instant = Some(history.for_child(parent.block_height(), &parent.queue, &parent.statuses));
-        }
         bank.cheats = parent.cheats.for_child();
         bank.begin(parent.state.position.epoch);
         bank
@@ -211,9 +207,7 @@ impl Bank {
 
     /// Tells a new bank that it executes another leader's block.
     pub const fn begin_replay(&mut self) {
-        if let Some(history) = &mut self.instant {
-            history.is_replaying = self.hash.is_none();
-        }
+        self.recent.set_replaying(self.hash.is_none());
     }
 
     /// Replays a batch if it is a marker, and returns whether it was. Under Tower BFT no batch is.
@@ -306,8 +300,8 @@ impl Bank {
         assert!(!self.is_frozen() && !self.is_complete(), "slot {} has all its ticks", self.state.position.slot);
         self.state.position.tick_height += 1;
         if self.is_complete() {
-            self.queue.register(*hash, self.state.position.lamports_per_signature);
-            sysvars::update_recent_blockhashes(&mut self.state, &self.queue);
+            self.recent.register_blockhash(*hash, self.state.position.lamports_per_signature);
+            sysvars::update_recent_blockhashes(&mut self.state, self.recent.queue());
         }
     }
 
@@ -323,16 +317,11 @@ impl Bank {
         let protected = self.protected();
         self.cheats.freeze(&mut self.state, protected, &mut self.svm);
         self.fees.freeze(&mut self.state);
-        if let Some(history) = &mut self.instant {
-            history.is_replaying = false;
-        }
         sysvars::update_slot_history(&mut self.state);
         self.state.destroy(incinerator::ID);
         self.sum_accounts();
         self.hash = Some(self.header().hash());
-        let mut own = std::mem::take(&mut self.own_statuses);
-        own.shrink();
-        self.statuses.push(Arc::new(own));
+        self.recent.freeze();
         self.state.freeze();
     }
 
@@ -351,7 +340,7 @@ impl Bank {
         Header {
             parent_hash: self.state.position.parent_hash,
             signature_count: self.state.position.signature_count,
-            blockhash: self.queue.last(),
+            blockhash: self.recent.queue().last(),
             lattice: self.lattice.to_sum(),
             hard_forks: self.state.parameters.hard_forks.between(self.parent_slot(), self.slot()),
         }

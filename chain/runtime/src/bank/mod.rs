@@ -8,7 +8,7 @@
 //! | `Consensus` | starts an epoch | orders block markers | | |
 //! | `RewardDistribution` | pays stake accounts | | | |
 //! | `TimeSource`, `ClockOffset` | set the clock | | | |
-//! | `InstantHistory` | remembers blockhashes | accepts old ones | | |
+//! | `RecentBlocks` | | rejects expired and repeated transactions | records statuses | shares them |
 //! | `CheatState` | | rejects invalid cheats | collects cheats | applies them |
 //! | `CostTracker`, `Fees` | | | add up | pay the leader |
 
@@ -24,11 +24,11 @@ mod execute;
 mod fees;
 mod gates;
 mod groups;
-mod instant;
 mod lifecycle;
 mod parameters;
 mod prepared;
 mod reads;
+mod recent_blocks;
 mod saved;
 pub mod snapshot;
 mod state;
@@ -46,13 +46,7 @@ pub use fees::Fees;
 pub use lifecycle::BankError;
 pub use saved::RestoreError;
 
-use crate::{
-    accounts::Stored,
-    blockhash_queue::BlockhashQueue,
-    lattice::Lattice,
-    status_cache::{BlockStatuses, StatusCache},
-    svm::Svm,
-};
+use crate::{accounts::Stored, lattice::Lattice, svm::Svm};
 use prepared::Prepared;
 use std::{
     collections::BTreeMap,
@@ -72,10 +66,7 @@ pub struct Bank {
     parent: RwLock<Option<Arc<Bank>>>,
     /// Whether this bank's accounts are in the rooted accounts.
     rooted: AtomicBool,
-    queue: BlockhashQueue,
-    statuses: StatusCache,
-    /// The statuses of this block, which move to `statuses` when the bank is frozen.
-    own_statuses: BlockStatuses,
+    recent: recent_blocks::RecentBlocks,
     /// Counts commits, so that a batch cannot be committed if the bank has changed since it was executed.
     generation: u64,
     svm: Svm,
@@ -87,8 +78,6 @@ pub struct Bank {
     consensus: consensus::Consensus,
     ranks: alpenglow::ranks::RankCache,
     rewards: epoch_rewards::RewardDistribution,
-    /// `None` unless the chain has instant slots.
-    instant: Option<instant::InstantHistory>,
     cheats: CheatState,
     cost_tracker: cost_tracker::CostTracker,
     fees: Fees,

@@ -5,10 +5,8 @@ use super::{
     cheats::{CheatState, Protected},
     epoch_rewards::reward_points,
     gates::shred_gates,
-    instant::INSTANT_AGE_MAX,
 };
 use crate::{
-    blockhash_queue::PROCESSING_AGE_MAX,
     genesis::Inflation,
     inflation::InflationRate,
     lattice::Lattice,
@@ -94,7 +92,7 @@ impl Bank {
     /// The hash of the newest block's last tick.
     #[must_use]
     pub fn last_blockhash(&self) -> Hash {
-        self.queue.last()
+        self.recent.queue().last()
     }
 
     /// The number of ticks since genesis.
@@ -319,24 +317,20 @@ impl Bank {
     /// Whether a transaction with this blockhash could land in the next block.
     #[must_use]
     pub fn is_blockhash_valid(&self, hash: &Hash) -> bool {
-        self.is_recent(hash) || self.remembered_age(hash).is_some_and(|age| age <= self.blockhash_age_max())
-    }
-
-    pub(super) fn is_recent(&self, hash: &Hash) -> bool {
-        self.queue.age(hash).is_some_and(|age| age <= PROCESSING_AGE_MAX)
+        self.recent.is_valid(hash)
     }
 
     /// The last block height at which a transaction with this blockhash can land.
     #[must_use]
     pub fn last_valid_block_height(&self, hash: &Hash) -> Option<u64> {
-        let age = self.queue.age(hash).or_else(|| self.remembered_age(hash))?;
+        let age = self.recent.age(hash)?;
         (self.state.position.block_height + self.blockhash_age_max()).checked_sub(age)
     }
 
     /// The slot and outcome of a transaction in one of this fork's recent blocks.
     #[must_use]
     pub fn signature_status(&self, signature: &Signature) -> Option<(u64, Status)> {
-        self.own_statuses.status(signature).or_else(|| self.statuses.status(signature))
+        self.recent.status(signature)
     }
 
     /// The minimum balance of an account with `length` bytes of data.
@@ -427,18 +421,13 @@ impl Bank {
     /// Whether leaders end their blocks early while transactions await finality.
     #[must_use]
     pub fn is_instant(&self) -> bool {
-        self.instant.is_some()
+        self.state.parameters.settings.instant
     }
 
     /// For how many blocks a blockhash is valid.
     #[must_use]
     pub fn blockhash_age_max(&self) -> u64 {
-        if self.is_instant() { INSTANT_AGE_MAX } else { PROCESSING_AGE_MAX }
-    }
-
-    /// How many blocks old a blockhash is, if a chain with instant slots remembers it.
-    fn remembered_age(&self, blockhash: &Hash) -> Option<u64> {
-        Some(self.queue.last_index - self.instant.as_ref()?.index(blockhash)?)
+        self.recent.age_max()
     }
 
     /// The key that may cheat on this chain, if its genesis names one.

@@ -5,6 +5,7 @@ use super::{
     cheats::CheatState,
     epoch_rewards::PendingRewards,
     parameters::{Parameters, Position},
+    recent_blocks::RecentBlocks,
     state::BankState,
 };
 use crate::{
@@ -147,18 +148,18 @@ impl Bank {
     #[must_use]
     pub fn root_batch(&self) -> Batch {
         let (unwritten, known) = self.state.rooted_accounts.unwritten();
-        let new = self.statuses.blocks.iter().filter(|block| !known.contains(&block.slot));
+        let new = self.recent.statuses().blocks.iter().filter(|block| !known.contains(&block.slot));
         let stakes = |(epoch, stakes): (&u64, &Arc<EpochStakes>)| (*epoch, EpochStakes::clone(stakes));
         let saved = Saved {
             format: FORMAT,
             position: self.state.position.clone(),
             parameters: (*self.state.parameters).clone(),
             hash: self.hash(),
-            queue: self.queue.clone(),
+            queue: self.recent.queue().clone(),
             lattice: self.lattice.to_bytes(),
             epoch_stakes: self.state.epoch_stakes.iter().map(stakes).collect(),
             credits: None,
-            status_slots: self.status_slots().collect(),
+            status_slots: self.recent.status_slots().collect(),
         };
         let epoch_terms =
             self.state.epoch_terms.iter().map(|(epoch, terms)| (*epoch, EpochTerms::clone(terms))).collect();
@@ -169,7 +170,7 @@ impl Bank {
         for (key, stored) in &changes {
             accounts::put(&mut batch, key, stored);
         }
-        let kept: BTreeSet<u64> = self.status_slots().collect();
+        let kept: BTreeSet<u64> = self.recent.status_slots().collect();
         for slot in known.difference(&kept) {
             batch.delete(Space::Singles, status_key(*slot));
         }
@@ -229,11 +230,7 @@ impl Bank {
     /// Call when the store has the [`Self::root_batch`] of this bank and the bank is the root. Its changes then need
     /// not be kept for writing.
     pub fn written(&self) {
-        self.state.rooted_accounts.written(self.status_slots().collect());
-    }
-
-    fn status_slots(&self) -> impl Iterator<Item = u64> {
-        self.statuses.blocks.iter().map(|block| block.slot)
+        self.state.rooted_accounts.written(self.recent.status_slots().collect());
     }
 
     /// Restores the rooted bank from the store of `accounts`.
@@ -270,11 +267,11 @@ impl Bank {
             }
         }
         let svm = cheats.clock.new_svm(&state);
-        let mut bank = Self::new(state, svm);
+        let recent =
+            RecentBlocks::new(saved.queue, StatusCache::restore(statuses, earlier), settings.blockhash_lifetime());
+        let mut bank = Self::new(state, recent, svm);
         bank.rooted = true.into();
         bank.cheats = cheats;
-        bank.queue = saved.queue;
-        bank.statuses = StatusCache::restore(statuses, earlier);
         bank.state.epoch_stakes =
             saved.epoch_stakes.into_iter().map(|(epoch, stakes)| (epoch, Arc::new(stakes))).collect();
         bank.state.epoch_terms =

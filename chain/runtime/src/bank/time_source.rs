@@ -1,18 +1,17 @@
 //! Sets the clock at the start of a block (protocol/banks.md#clock).
 
 use super::{clock_offset::ClockOffset, state::BankState};
-use crate::clock::{self, EpochStart, Sample};
+use crate::{
+    clock::{self, EpochStart, Sample},
+    genesis::ClockDrift,
+};
 use solana_clock::Clock;
 
 /// Where a chain takes its time from.
 #[derive(Clone, Copy)]
 pub(super) enum TimeSource {
-    /// The voters' timestamps, bounded by the pace of slots.
-    Votes,
-    /// The same, with a jump after a pause.
-    VotesCatchingUp,
-    /// The voters' timestamps alone, because instant slots do not measure time.
-    VoteMedian,
+    /// The stake-weighted median of the voters' timestamps.
+    Votes(ClockDrift),
     /// The time stands still until the block's footer sets it.
     Footer,
 }
@@ -50,9 +49,9 @@ impl TimeSource {
             times: &state.slot_times,
         };
         match self {
-            Self::Votes => clock::estimate(slot, samples, start),
-            Self::VotesCatchingUp => clock::estimate_catching_up(slot, samples, start),
-            Self::VoteMedian => clock::median(samples),
+            Self::Votes(ClockDrift::Bounded) => clock::estimate(slot, samples, start),
+            Self::Votes(ClockDrift::CatchingUp) => clock::estimate_catching_up(slot, samples, start),
+            Self::Votes(ClockDrift::Unbounded) => clock::median(samples),
             Self::Footer => None,
         }
     }

@@ -53,6 +53,26 @@ pub struct ChainSettings {
     pub skips_instruction_profiles: bool,
 }
 
+/// How long a transaction can land on its blockhash.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BlockhashLifetime {
+    /// Solana's 150 blocks.
+    Standard,
+    /// Long enough for a chain on which those pass within a second.
+    Extended,
+}
+
+/// How far the voters' timestamps may move the clock from the time that slots measure.
+#[derive(Clone, Copy)]
+pub(crate) enum ClockDrift {
+    /// As far as Solana allows.
+    Bounded,
+    /// The same, with a jump after a pause.
+    CatchingUp,
+    /// Without limit, because slots that end early do not measure time.
+    Unbounded,
+}
+
 impl ChainSettings {
     /// The address of the settings account. It has no private key and a sysvar's owner, so no transaction can create
     /// the account or change its data.
@@ -103,6 +123,20 @@ impl ChainSettings {
         const UNREACHABLE: u32 = 10_000;
         let limits = [self.compute_unit_limit, self.log_messages_bytes_limit];
         limits.into_iter().flatten().all(|limit| limit >= UNREACHABLE)
+    }
+
+    pub(crate) const fn blockhash_lifetime(self) -> BlockhashLifetime {
+        if self.instant { BlockhashLifetime::Extended } else { BlockhashLifetime::Standard }
+    }
+
+    pub(crate) const fn clock_drift(self) -> ClockDrift {
+        if self.instant {
+            ClockDrift::Unbounded
+        } else if self.clock_catches_up {
+            ClockDrift::CatchingUp
+        } else {
+            ClockDrift::Bounded
+        }
     }
 
     fn encode(self) -> Vec<u8> {

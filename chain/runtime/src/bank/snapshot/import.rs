@@ -155,7 +155,7 @@ impl Import {
             return Err(SnapshotError::Hash { stated, found });
         }
         let history: SlotHistory = own.state.sysvar(&sysvar::slot_history::ID);
-        if own.statuses.blocks.iter().any(|block| history.check(block.slot) != Check::Found) {
+        if own.recent.status_slots().any(|slot| history.check(slot) != Check::Found) {
             return Err(SnapshotError::Malformed("its status file lists blocks that do not match its chain"));
         }
         if is_paying_rewards(&own.state) {

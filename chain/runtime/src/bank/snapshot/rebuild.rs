@@ -187,7 +187,7 @@ impl<'a> Rebuild<'a> {
                 hashes.push((oldest.blockhash, hashes.last().map_or(0, |(_, price)| *price)));
             }
             None => {
-                let mut first = self.genesis.queue.newest();
+                let mut first = self.genesis.recent.queue().newest();
                 first.retain(|hash| !hashes.contains(hash));
                 hashes.extend(first);
             }

@@ -129,10 +129,10 @@ fn bank_file(bank: &Bank, accounts: &AccountsPart) -> BankFile {
 }
 
 fn queue_part(bank: &Bank) -> QueuePart {
-    let hashes = bank.queue.hashes.iter();
+    let hashes = bank.recent.queue().hashes.iter();
     QueuePart {
-        last_index: bank.queue.last_index,
-        last: Some(bank.queue.last()),
+        last_index: bank.recent.queue().last_index,
+        last: Some(bank.recent.queue().last()),
         hashes: hashes.map(|(hash, known)| (*hash, (known.lamports_per_signature, known.index, 0))).collect(),
         kept: BLOCKHASHES_MAX,
     }
@@ -150,17 +150,17 @@ fn stakes_part(bank: &Bank) -> StakesPart<Delegation> {
 }
 
 fn statuses(bank: &Bank) -> Vec<u8> {
-    let last = bank.queue.last_index;
-    let usable = bank.queue.hashes.iter().filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
+    let last = bank.recent.queue().last_index;
+    let usable = bank.recent.queue().hashes.iter().filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
     let hashes: BTreeMap<u64, Hash> = usable.map(|(hash, known)| (known.index, *hash)).collect();
     let mut blocks = Vec::new();
-    for block in &bank.statuses.blocks {
+    for block in &bank.recent.statuses().blocks {
         // When a block began, the newest blockhash was that of its parent.
         let newest = (last + block.block_height).checked_sub(bank.state.position.block_height + 1);
         let blockhash = |age: u64| hashes.get(&newest?.checked_sub(age)?).copied();
         blocks.push((block.slot, block.landed(&blockhash)));
     }
-    status_file::encode(&blocks, bank.statuses.earlier.as_deref())
+    status_file::encode(&blocks, bank.recent.statuses().earlier.as_deref())
 }
 
 /// The stakes of an epoch. Of its vote accounts, only the voters and the terms matter.

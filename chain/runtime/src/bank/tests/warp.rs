@@ -32,7 +32,7 @@ fn the_first_block_is_at_the_warp_slot_and_knows_its_leaders() {
         let history: SlotHistory = bank.state.sysvar(&sysvar::slot_history::ID);
         assert_eq!((history.check(first), history.newest()), (Check::Found, first));
         assert!(
-            bank.statuses.blocks.iter().all(|block| history.check(block.slot) == Check::Found),
+            bank.recent.statuses().blocks.iter().all(|block| history.check(block.slot) == Check::Found),
             "a snapshot of it can be read"
         );
     }

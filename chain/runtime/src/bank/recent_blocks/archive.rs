@@ -10,8 +10,8 @@ use crate::{
 use std::sync::Arc;
 use sundog_types::Hash;
 
-/// On an instant chain, a transaction can land while its blockhash is at most this many blocks old.
-pub(super) const INSTANT_AGE_MAX: u64 = 16_384;
+/// With an archive, a transaction can land while its blockhash is at most this many blocks old.
+pub(super) const ARCHIVED_AGE_MAX: u64 = 16_384;
 /// Blocks are remembered in groups of this many.
 const GROUP_BLOCKS: u64 = 128;
 // A blockhash is in a group before the queue stops vouching for it.
@@ -26,16 +26,16 @@ struct Group {
     messages: Vec<u64>,
 }
 
-/// The older blockhashes of a fork with instant slots, and the transactions that landed since.
+/// The older blockhashes of a fork, and the transactions that landed since.
 #[derive(Clone, Default)]
-pub(super) struct InstantHistory {
+pub(super) struct BlockhashArchive {
     /// Newest first and without gaps.
     groups: Arc<[Arc<Group>]>,
     /// Set while the bank replays another leader's block, until it is frozen.
     pub(super) is_replaying: bool,
 }
 
-impl InstantHistory {
+impl BlockhashArchive {
     /// What a child of the frozen bank with this height, queue and status cache remembers.
     pub(super) fn for_child(&self, block_height: u64, queue: &BlockhashQueue, statuses: &StatusCache) -> Self {
         if !block_height.is_multiple_of(GROUP_BLOCKS) {
@@ -54,7 +54,7 @@ impl InstantHistory {
         let has_capacity =
             |group: &Arc<Group>| capacity.checked_sub(group.messages.len()).map(|left| capacity = left).is_some();
         let groups = [Arc::new(newest)].into_iter().chain(self.groups.iter().cloned());
-        let groups = groups.take((INSTANT_AGE_MAX / GROUP_BLOCKS) as usize + 1).take_while(has_capacity).collect();
+        let groups = groups.take((ARCHIVED_AGE_MAX / GROUP_BLOCKS) as usize + 1).take_while(has_capacity).collect();
         Self { groups, is_replaying: false }
     }
 
@@ -83,9 +83,9 @@ mod tests {
             messages: vec![0; messages],
         };
         let oldest =
-            |history: &InstantHistory| (0..=255).find_map(|index| history.index(&Hash::new_from_array([index; 32])));
-        let history = (0..200).fold(InstantHistory::default(), |history, index| history.with(group(index, 1)));
-        assert_eq!(oldest(&history), Some(71));
-        assert_eq!(oldest(&history.with(group(200, MESSAGES_MAX - 2))), Some(198));
+            |archive: &BlockhashArchive| (0..=255).find_map(|index| archive.index(&Hash::new_from_array([index; 32])));
+        let archive = (0..200).fold(BlockhashArchive::default(), |archive, index| archive.with(group(index, 1)));
+        assert_eq!(oldest(&archive), Some(71));
+        assert_eq!(oldest(&archive.with(group(200, MESSAGES_MAX - 2))), Some(198));
     }
 }

@@ -3,7 +3,10 @@
 //! The SVM runs in the Clock sysvar's slot, because the loader takes a deployment's slot from there. Votes keep the
 //! ledger's clock, because consensus reads what they record.
 
-use super::state::{BankState, encode};
+use super::{
+    state::{BankState, encode},
+    sysvars::Sysvar as _,
+};
 use crate::{
     stakes::StakeHistory,
     svm::{Source, Svm, TransactionView},
@@ -127,10 +130,10 @@ impl ClockOffset {
 
     /// Sets the ledger's clock, and the Clock sysvar with it.
     pub(super) fn set_clock(&self, state: &mut BankState, ledger: Clock) {
-        let Some(offset) = self.stored(state) else { return state.write_sysvar(sysvar::clock::ID, &ledger, 0) };
+        let Some(offset) = self.stored(state) else { return ledger.store(state) };
         let offset = Offset { ledger, ..offset };
         let shown = offset.show_on(self.timeline.as_deref(), &state.clock(), &pace(state));
-        state.write_sysvar(sysvar::clock::ID, &shown, 0);
+        shown.store(state);
         state.store_minted(LEDGER_CLOCK, offset.to_account());
     }
 

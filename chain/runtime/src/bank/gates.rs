@@ -1,10 +1,10 @@
 //! Feature gates that become active later than genesis (protocol/epochs.md#gates).
 
-use super::{parameters::folded, state::BankState, upgrades};
+use super::{parameters::folded, state::BankState, sysvars::Sysvar as _, upgrades};
 use crate::rules::{self, Active, Features, Rules, Support, gates};
 use solana_account::{ReadableAccount, WritableAccount};
 use solana_rent::Rent;
-use solana_sdk_ids::{feature, native_loader, sysvar};
+use solana_sdk_ids::{feature, native_loader};
 use std::sync::Arc;
 use sundog_types::{
     Epoch, Pubkey,
@@ -101,7 +101,7 @@ fn change_parameters(state: &mut BankState, new: &[Pubkey]) {
 
 fn set_rent(state: &mut BankState, rent: Rent) {
     Arc::make_mut(&mut state.parameters).rent = rent.clone();
-    state.write_sysvar(sysvar::rent::ID, &rent, 0);
+    rent.store(state);
 }
 
 /// Adds the accounts of the native programs. What somebody else put at their addresses is burnt.

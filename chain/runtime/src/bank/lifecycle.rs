@@ -16,7 +16,8 @@ use super::{
     prepared::Prepared,
     recent_blocks::RecentBlocks,
     state::BankState,
-    sysvars, warp,
+    sysvars::{self, LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar as _},
+    warp,
 };
 use crate::{
     accounts::RootedAccounts,
@@ -30,7 +31,7 @@ use crate::{
     svm::{LAMPORTS_PER_SIGNATURE, Svm},
 };
 use solana_account::AccountSharedData;
-use solana_sdk_ids::{feature, incinerator, sysvar};
+use solana_sdk_ids::{feature, incinerator};
 use std::{
     collections::BTreeMap,
     ops::RangeInclusive,
@@ -92,10 +93,11 @@ impl Bank {
         add_native_programs(state);
         bank.cheats = CheatState::load(state);
         admission::fix_first_stakes(state);
+
         sysvars::update_stake_history(state);
         bank.consensus.time_source().begin(state, &bank.cheats.clock, None);
         sysvars::write_fixed_sysvars(state);
-        sysvars::update_recent_blockhashes(state, bank.recent.queue());
+        RecentBlockhashes::of(bank.recent.queue()).store(state);
         bank.svm.read_sysvars(state);
         Ok(bank)
     }
@@ -177,6 +179,7 @@ impl Bank {
         let state = &mut self.state;
         let is_new_epoch = state.position.epoch != parent_epoch;
         self.consensus.begin(state);
+
         if is_new_epoch {
             let supply = state.position.capitalization;
             if activate_gates(state) {
@@ -189,13 +192,14 @@ impl Bank {
         }
         admission::admit_validators(state);
         self.rewards.begin(state);
-        sysvars::update_slot_hashes(state, parent_number);
+
+        SlotHashes::load(state).with(parent_number, state.position.parent_hash).store(state);
         if is_new_epoch {
             sysvars::update_stake_history(state);
         }
         self.consensus.time_source().begin(state, &self.cheats.clock, Some(parent_epoch));
-        if let Some(account) = sysvars::unrecorded_restart(state) {
-            state.store_minted(sysvar::last_restart_slot::ID, account);
+        if let Some(restart) = LastRestartSlot::unrecorded(state) {
+            restart.store(state);
         }
         self.read_sysvars();
     }
@@ -301,7 +305,7 @@ impl Bank {
         self.state.position.tick_height += 1;
         if self.is_complete() {
             self.recent.register_blockhash(*hash, self.state.position.lamports_per_signature);
-            sysvars::update_recent_blockhashes(&mut self.state, self.recent.queue());
+            RecentBlockhashes::of(self.recent.queue()).store(&mut self.state);
         }
     }
 
@@ -387,9 +391,11 @@ impl Bank {
     /// If the bank is not the root.
     pub fn restart_here(&mut self) {
         assert!(self.is_rooted(), "slot {} is not the root", self.state.position.slot);
-        let Some(after) = sysvars::unrecorded_restart(&self.state).map(AccountSharedData::from) else { return };
-        let key = sysvar::last_restart_slot::ID;
+        let Some(restart) = LastRestartSlot::unrecorded(&self.state) else { return };
+
+        let key = LastRestartSlot::ID;
         let before = self.account(&key);
+        let after = AccountSharedData::from(restart.to_account(&self.state));
         self.lattice.apply(1, &|_| (&key, before.clone(), &after));
         self.hash = Some(self.header().hash());
         let change = BTreeMap::from([(key, (after, self.state.position.slot))]);

@@ -7,6 +7,7 @@
 //! |---|---|---|---|---|
 //! | `Consensus` | starts an epoch | orders block markers | | |
 //! | `RewardDistribution` | pays stake accounts | | | |
+//! | each `Sysvar` | records the parent | | | records the slot |
 //! | `TimeSource`, `ClockOffset` | set the clock | | | |
 //! | `RecentBlocks` | | rejects expired and repeated transactions | records statuses | shares them |
 //! | `CheatState` | | rejects invalid cheats | collects cheats | applies them |

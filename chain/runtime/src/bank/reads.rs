@@ -5,6 +5,7 @@ use super::{
     cheats::{CheatState, Protected},
     epoch_rewards::reward_points,
     gates::shred_gates,
+    sysvars::Sysvar as _,
 };
 use crate::{
     genesis::Inflation,
@@ -18,7 +19,6 @@ use solana_account::{AccountSharedData, ReadableAccount};
 use solana_clock::Clock;
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;
-use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
 use solana_transaction_error::TransactionError;
 use std::{
@@ -381,7 +381,7 @@ impl Bank {
 
     /// The slots of this fork that SlotHistory remembers, newest first. A frozen bank is among them.
     pub fn slot_history(&self) -> impl Iterator<Item = Slot> + use<> {
-        let history: SlotHistory = self.state.sysvar(&sysvar::slot_history::ID);
+        let history = SlotHistory::load(&self.state);
         let slots = (history.oldest()..history.next_slot).rev();
         slots.filter(move |slot| history.check(*slot) == Check::Found).map(Slot::new)
     }

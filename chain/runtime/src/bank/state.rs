@@ -9,7 +9,7 @@ use crate::{
     svm::Source,
 };
 use serde::{Serialize, de::DeserializeOwned};
-use solana_account::{Account, AccountSharedData, ReadableAccount};
+use solana_account::{AccountSharedData, ReadableAccount};
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use std::{
@@ -193,18 +193,6 @@ impl BankState {
     /// The value of a sysvar, or its default if there is none.
     pub(super) fn sysvar<T: DeserializeOwned + Default>(&self, key: &Pubkey) -> T {
         self.account(key).and_then(|account| bincode::deserialize(account.data()).ok()).unwrap_or_default()
-    }
-
-    /// Writes a sysvar account with at least so many bytes.
-    pub(super) fn write_sysvar(&mut self, key: Pubkey, value: &impl Serialize, length: usize) {
-        self.store_minted(key, self.sysvar_account(&key, encode(value, length)));
-    }
-
-    /// A sysvar account with new data. Its balance never falls, and is enough for rent exemption.
-    pub(super) fn sysvar_account(&self, key: &Pubkey, data: Vec<u8>) -> Account {
-        let before = self.account(key).unwrap_or_default();
-        let lamports = self.rent_minimum(data.len()).max(before.lamports()).max(1);
-        Account { lamports, data, owner: sysvar::ID, executable: false, rent_epoch: before.rent_epoch() }
     }
 
     pub(super) fn clock(&self) -> Clock {

@@ -1,59 +1,184 @@
-//! The sysvar accounts that a bank writes, apart from the clock (protocol/banks.md#sysvars).
+//! The sysvars that a bank writes (protocol/banks.md#sysvars).
+//!
+//! Their state must live in accounts, where the bank hash covers it. Each sysvar is therefore a value that knows its
+//! address and size, and is loaded, changed and stored. Agave does the same in `Bank::update_sysvar_account`.
 
-use super::state::BankState;
+use super::state::{BankState, encode};
 use crate::{
     blockhash_queue::{BlockhashQueue, RECENT_BLOCKHASHES_BYTES},
     slot_history,
-    stakes::STAKE_HISTORY_BYTES,
+    stakes::{STAKE_HISTORY_BYTES, StakeHistory},
 };
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use solana_account::{Account, ReadableAccount};
+use solana_clock::Clock;
+use solana_epoch_schedule::EpochSchedule;
+use solana_rent::Rent;
 use solana_sdk_ids::sysvar;
+use solana_slot_history::SlotHistory;
 use std::sync::Arc;
-use sundog_types::Hash;
+use sundog_types::{Hash, Pubkey};
 
-/// Entries of the SlotHashes sysvar.
+/// Entries of the SlotHashes sysvar. When it is full, the oldest is dropped.
 const SLOT_HASHES_MAX: usize = 512;
-/// Length of the SlotHashes sysvar's data.
-const SLOT_HASHES_BYTES: usize = 8 + SLOT_HASHES_MAX * 40;
 
-/// Adds the parent at the front of SlotHashes, under the slot that programs know it by.
-pub(super) fn update_slot_hashes(state: &mut BankState, parent: u64) {
-    let mut hashes: Vec<(u64, Hash)> = state.sysvar(&sysvar::slot_hashes::ID);
-    hashes.insert(0, (parent, state.position.parent_hash));
-    hashes.truncate(SLOT_HASHES_MAX);
-    state.write_sysvar(sysvar::slot_hashes::ID, &hashes, SLOT_HASHES_BYTES);
+/// The content of a sysvar account.
+pub(super) trait Sysvar: Default + Serialize + DeserializeOwned {
+    const ID: Pubkey;
+    /// A list is padded to its full size from the start, so that its rent never changes.
+    const PADDED_BYTES: usize = 0;
+
+    /// Reads it, or returns the default if the account does not exist yet.
+    fn load(state: &BankState) -> Self {
+        state.sysvar(&Self::ID)
+    }
+
+    /// Writes it, and mints what the account lacks for rent exemption.
+    fn store(&self, state: &mut BankState) {
+        state.store_minted(Self::ID, self.to_account(state));
+    }
+
+    fn to_account(&self, state: &BankState) -> Account {
+        account_with(state, &Self::ID, encode(self, Self::PADDED_BYTES))
+    }
 }
 
-/// Records this slot in SlotHistory.
+impl Sysvar for Clock {
+    const ID: Pubkey = sysvar::clock::ID;
+}
+
+impl Sysvar for EpochSchedule {
+    const ID: Pubkey = sysvar::epoch_schedule::ID;
+}
+
+impl Sysvar for Rent {
+    const ID: Pubkey = sysvar::rent::ID;
+}
+
+impl Sysvar for SlotHistory {
+    const ID: Pubkey = sysvar::slot_history::ID;
+}
+
+impl Sysvar for StakeHistory {
+    const ID: Pubkey = sysvar::stake_history::ID;
+    const PADDED_BYTES: usize = STAKE_HISTORY_BYTES;
+}
+
+/// The recent ancestors and their bank hashes, newest first.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct SlotHashes(pub(super) Vec<(u64, Hash)>);
+
+impl Sysvar for SlotHashes {
+    const ID: Pubkey = sysvar::slot_hashes::ID;
+    const PADDED_BYTES: usize = 8 + SLOT_HASHES_MAX * 40;
+}
+
+impl SlotHashes {
+    /// Adds a block, under the slot that programs know it by.
+    pub(super) fn with(mut self, slot: u64, bank_hash: Hash) -> Self {
+        self.0.insert(0, (slot, bank_hash));
+        self.0.truncate(SLOT_HASHES_MAX);
+        self
+    }
+}
+
+/// The newest blockhashes, with their lamports per signature.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct RecentBlockhashes(pub(super) Vec<(Hash, u64)>);
+
+impl Sysvar for RecentBlockhashes {
+    const ID: Pubkey = sysvar::recent_blockhashes::ID;
+    const PADDED_BYTES: usize = RECENT_BLOCKHASHES_BYTES;
+}
+
+impl RecentBlockhashes {
+    pub(super) fn of(queue: &BlockhashQueue) -> Self {
+        Self(queue.newest())
+    }
+}
+
+/// The slot of the last coordinated restart, or 0.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct LastRestartSlot(pub(super) u64);
+
+impl Sysvar for LastRestartSlot {
+    const ID: Pubkey = sysvar::last_restart_slot::ID;
+}
+
+impl LastRestartSlot {
+    /// The newest restart, unless it is recorded already. The block that the cluster restarts from records it too,
+    /// since it is replayed after the restart was decided.
+    pub(super) fn unrecorded(state: &BankState) -> Option<Self> {
+        let forks = state.parameters.hard_forks.iter();
+        let (restart, _) = forks.take_while(|(fork, _)| fork.get() <= state.position.slot).last()?;
+
+        let is_new = state.account(&Self::ID).is_none_or(|known| known.data() != restart.get().to_le_bytes());
+        is_new.then_some(Self(restart.get()))
+    }
+}
+
+/// Records this slot in SlotHistory. It edits the bytes, because decoding 128 KiB would slow every block.
 pub(super) fn update_slot_history(state: &mut BankState) {
-    let before = state.account(&sysvar::slot_history::ID);
+    let before = state.account(&SlotHistory::ID);
     let data = slot_history::with(before.as_ref().map_or(&[], ReadableAccount::data), state.position.slot);
-    state.store_minted(sysvar::slot_history::ID, state.sysvar_account(&sysvar::slot_history::ID, data));
-}
-
-/// Writes the sysvars that never change. Only bank 0 does so.
-pub(super) fn write_fixed_sysvars(state: &mut BankState) {
-    let parameters = Arc::clone(&state.parameters);
-    state.write_sysvar(sysvar::rent::ID, &parameters.rent, 0);
-    state.write_sysvar(sysvar::epoch_schedule::ID, &parameters.epoch_schedule, 0);
-    state.write_sysvar(sysvar::last_restart_slot::ID, &0_u64, 0);
+    state.store_minted(SlotHistory::ID, account_with(state, &SlotHistory::ID, data));
 }
 
 pub(super) fn update_stake_history(state: &mut BankState) {
-    let history = Arc::clone(&state.stakes.history);
-    state.write_sysvar(sysvar::stake_history::ID, &*history, STAKE_HISTORY_BYTES);
+    Arc::clone(&state.stakes.history).store(state);
 }
 
-pub(super) fn update_recent_blockhashes(state: &mut BankState, queue: &BlockhashQueue) {
-    state.write_sysvar(sysvar::recent_blockhashes::ID, &queue.newest(), RECENT_BLOCKHASHES_BYTES);
+/// Writes the sysvars that an ordinary block leaves alone. Only bank 0 does so.
+pub(super) fn write_fixed_sysvars(state: &mut BankState) {
+    let parameters = Arc::clone(&state.parameters);
+    parameters.rent.store(state);
+    parameters.epoch_schedule.store(state);
+    LastRestartSlot(0).store(state);
 }
 
-/// The new LastRestartSlot account, if the newest coordinated restart is not recorded yet. The block that the cluster
-/// restarts from records it too, since it is replayed after the restart was decided.
-pub(super) fn unrecorded_restart(state: &BankState) -> Option<Account> {
-    let forks = state.parameters.hard_forks.iter();
-    let (restart, _) = forks.take_while(|(fork, _)| fork.get() <= state.position.slot).last()?;
-    let data = restart.get().to_le_bytes().to_vec();
-    let is_new = state.account(&sysvar::last_restart_slot::ID).is_none_or(|known| known.data() != data);
-    is_new.then(|| state.sysvar_account(&sysvar::last_restart_slot::ID, data))
+/// A sysvar account with new data. Its balance never falls, and is enough for rent exemption.
+fn account_with(state: &BankState, key: &Pubkey, data: Vec<u8>) -> Account {
+    let before = state.account(key).unwrap_or_default();
+    let lamports = state.rent_minimum(data.len()).max(before.lamports()).max(1);
+    Account { lamports, data, owner: sysvar::ID, executable: false, rent_epoch: before.rent_epoch() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bank::tests::open_state;
+    use sundog_types::Slot;
+
+    #[test]
+    fn slot_hashes_keeps_its_size_and_drops_the_oldest_entry_when_full() {
+        let mut state = open_state();
+        assert_eq!(SlotHashes::default().to_account(&state).data.len(), 20_488);
+
+        (0..600).fold(SlotHashes::default(), |hashes, slot| hashes.with(slot, Hash::default())).store(&mut state);
+        let stored = SlotHashes::load(&state);
+        assert!(stored.0.iter().map(|(slot, _)| *slot).eq((88..600).rev()));
+        assert_eq!(stored.to_account(&state).data.len(), 20_488);
+    }
+
+    #[test]
+    fn the_rent_of_a_new_sysvar_is_minted_once() {
+        let mut state = open_state();
+        let expected = state.position.capitalization + state.rent_minimum(SlotHashes::PADDED_BYTES);
+        for _ in 0..2 {
+            SlotHashes::default().store(&mut state);
+            assert_eq!(state.position.capitalization, expected);
+        }
+    }
+
+    #[test]
+    fn a_restart_is_recorded_once_and_not_before_its_slot() {
+        let mut state = open_state();
+        Arc::make_mut(&mut state.parameters).hard_forks.add(Slot::new(2));
+        assert!(LastRestartSlot::unrecorded(&state).is_none());
+
+        state.position.slot = 2;
+        LastRestartSlot::unrecorded(&state).expect("it is due").store(&mut state);
+        assert_eq!(LastRestartSlot::load(&state).0, 2);
+        assert!(LastRestartSlot::unrecorded(&state).is_none());
+    }
 }

@@ -1,8 +1,7 @@
 //! The first block of a chain that begins at a later slot than 0 (protocol/banks.md#genesis).
 
-use super::{admission, fees, state::BankState};
+use super::{admission, fees, state::BankState, sysvars::Sysvar as _};
 use crate::rules::Rules;
-use solana_sdk_ids::sysvar;
 
 /// Completes a child of bank 0 without transactions or Proof of History, so that every node computes it by itself. No
 /// time has passed since `genesis_timestamp`.
@@ -27,5 +26,5 @@ pub(super) fn warp(state: &mut BankState, genesis_timestamp: i64) {
     let mut clock = state.clock();
     clock.unix_timestamp = genesis_timestamp;
     clock.epoch_start_timestamp = genesis_timestamp.saturating_sub(i64::try_from(seconds).unwrap_or(i64::MAX));
-    state.write_sysvar(sysvar::clock::ID, &clock, 0);
+    clock.store(state);
 }

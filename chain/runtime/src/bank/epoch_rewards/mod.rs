@@ -7,7 +7,7 @@ mod commission;
 mod payment;
 pub(super) mod reward_points;
 
-use super::state::BankState;
+use super::{state::BankState, sysvars::Sysvar};
 use crate::{
     rules::{Rules, gates},
     stakes::{CREDITS_OBSERVED_AT, DEACTIVATION_EPOCH_AT, DELEGATED_AT},
@@ -51,6 +51,10 @@ pub(super) struct EpochRewards {
     active: bool,
 }
 
+impl Sysvar for EpochRewards {
+    const ID: Pubkey = sysvar::epoch_rewards::ID;
+}
+
 /// Pays the rewards of the last epoch over the first blocks of the next.
 #[derive(Clone, Default)]
 pub(super) struct RewardDistribution {
@@ -73,7 +77,7 @@ impl RewardDistribution {
             distributed,
             active: true,
         };
-        state.write_sysvar(sysvar::epoch_rewards::ID, &status, 0);
+        status.store(state);
         self.pending = Some(Arc::new(PendingRewards { first_height, partitions }));
     }
 
@@ -86,14 +90,14 @@ impl RewardDistribution {
         for reward in due {
             pay_stake(state, reward);
         }
-        let mut status: EpochRewards = state.sysvar(&sysvar::epoch_rewards::ID);
+        let mut status = EpochRewards::load(state);
         // What could not be paid counts as distributed, and is not minted.
         status.distributed += due.iter().map(|reward| reward.lamports).sum::<u64>();
         if turn + 1 >= rewards.partitions.len() {
             status.active = false;
             self.pending = None;
         }
-        state.write_sysvar(sysvar::epoch_rewards::ID, &status, 0);
+        status.store(state);
     }
 }
 
@@ -141,5 +145,5 @@ fn pay_stake(state: &mut BankState, reward: &Due) {
 
 /// Whether the sysvar says that rewards are still to be paid.
 pub(super) fn is_paying_rewards(state: &BankState) -> bool {
-    state.sysvar::<EpochRewards>(&sysvar::epoch_rewards::ID).active
+    EpochRewards::load(state).active
 }

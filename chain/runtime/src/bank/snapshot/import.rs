@@ -11,6 +11,7 @@ use crate::{
         epoch_rewards::is_paying_rewards,
         parameters::{Parameters, Position},
         saved::{EARLIER_KEY, FORMAT, Latest, Saved},
+        sysvars::Sysvar as _,
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
     genesis::GenesisConfig,
@@ -20,7 +21,6 @@ use crate::{
 };
 use bytes::Bytes;
 use solana_account::{Account, ReadableAccount};
-use solana_sdk_ids::sysvar;
 use solana_slot_history::{Check, SlotHistory};
 use solana_vote_interface::state::VoteStateV4;
 use std::{collections::BTreeMap, io::Read, sync::Arc};
@@ -154,7 +154,7 @@ impl Import {
         if found != stated {
             return Err(SnapshotError::Hash { stated, found });
         }
-        let history: SlotHistory = own.state.sysvar(&sysvar::slot_history::ID);
+        let history = SlotHistory::load(&own.state);
         if own.recent.status_slots().any(|slot| history.check(slot) != Check::Found) {
             return Err(SnapshotError::Malformed("its status file lists blocks that do not match its chain"));
         }

@@ -9,13 +9,13 @@ use crate::{
         epoch_rewards::{EpochRewards, is_paying_rewards},
         parameters::{Parameters, Position},
         saved::{FORMAT, Latest, Saved},
+        sysvars::{LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar},
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
     genesis::Inflation,
     rules::{Features, activation},
     status_cache::STATUS_BLOCKS_MAX,
 };
-use serde::de::DeserializeOwned;
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
@@ -103,12 +103,12 @@ impl<'a> Rebuild<'a> {
     pub fn finish(self) -> Result<Arc<Bank>, SnapshotError> {
         let (slot, header) = (self.proven.slot, self.proven.header);
         let offset = self.accounts.get(&LEDGER_CLOCK).and_then(|(account, _)| Offset::read(&account));
-        let clock: Clock = offset.map_or_else(|| self.sysvar(&sysvar::clock::ID), |offset| Ok(offset.ledger))?;
+        let clock: Clock = offset.map_or_else(|| self.sysvar(), |offset| Ok(offset.ledger))?;
         if clock.slot != slot.get() {
             return Err(SnapshotError::Claim("the slot"));
         }
         let forks: HardForks = self.proven.hard_forks.iter().filter(|(fork, _)| *fork <= slot).collect();
-        let restarted: u64 = self.sysvar(&sysvar::last_restart_slot::ID)?;
+        let LastRestartSlot(restarted) = self.sysvar()?;
         if restarted > forks.last().map_or(0, Slot::get) {
             return Err(SnapshotError::HardFork(restarted));
         }
@@ -119,14 +119,14 @@ impl<'a> Rebuild<'a> {
         if !is_rehashed && first.is_some_and(|(_, hash)| *hash != self.genesis.hash()) {
             return Err(SnapshotError::Claim("the genesis"));
         }
-        let history: SlotHistory = self.sysvar(&sysvar::slot_history::ID)?;
+        let history: SlotHistory = self.sysvar()?;
         let blockhashes = self.blockhashes(&ancestors)?;
         let position = self.position(&ancestors, &blockhashes, &history)?;
         let recent = [slot.get()].into_iter().chain(ancestors.iter().map(|(slot, _)| *slot));
         let mut status_slots: Vec<u64> =
             recent.filter(|slot| history.check(*slot) == Check::Found).take(STATUS_BLOCKS_MAX).collect();
         status_slots.reverse();
-        let (rent, inflation) = (self.sysvar(&sysvar::rent::ID)?, self.inflation());
+        let (rent, inflation) = (self.sysvar()?, self.inflation());
         let saved = Saved {
             format: FORMAT,
             parameters: Parameters { rent, inflation, ..Parameters::clone(&self.genesis.state.parameters) },
@@ -160,14 +160,14 @@ impl<'a> Rebuild<'a> {
         Ok(bank)
     }
 
-    fn sysvar<T: DeserializeOwned>(&self, key: &Pubkey) -> Result<T, SnapshotError> {
-        let value = self.accounts.get(key).and_then(|(account, _)| bincode::deserialize(account.data()).ok());
+    fn sysvar<T: Sysvar>(&self) -> Result<T, SnapshotError> {
+        let value = self.accounts.get(&T::ID).and_then(|(account, _)| bincode::deserialize(account.data()).ok());
         value.ok_or(SnapshotError::Malformed("a sysvar is missing"))
     }
 
     /// The entries of SlotHashes, with ledger slots even after time travel.
     fn ancestors(&self) -> Result<Vec<(u64, Hash)>, SnapshotError> {
-        let mut ancestors: Vec<(u64, Hash)> = self.sysvar(&sysvar::slot_hashes::ID)?;
+        let SlotHashes(mut ancestors) = self.sysvar()?;
         if let Some(timeline) = self.accounts.get(&TIMELINE).and_then(|(account, _)| Timeline::read(&account)) {
             for (slot, _) in &mut ancestors {
                 *slot = timeline.ledger_slot_from(Slot::new(*slot)).get();
@@ -178,7 +178,7 @@ impl<'a> Rebuild<'a> {
 
     /// The blockhashes that can still be used, newest first, with their prices.
     fn blockhashes(&self, ancestors: &[(u64, Hash)]) -> Result<Vec<(Hash, u64)>, SnapshotError> {
-        let mut hashes: Vec<(Hash, u64)> = self.sysvar(&sysvar::recent_blockhashes::ID)?;
+        let RecentBlockhashes(mut hashes) = self.sysvar()?;
         match oldest_usable_block(ancestors).filter(|(slot, _)| *slot > self.genesis.state.position.slot) {
             Some((_, bank_hash)) => {
                 let oldest = self.proven.oldest.filter(|oldest| oldest.hash() == bank_hash);
@@ -209,7 +209,7 @@ impl<'a> Rebuild<'a> {
         let earlier = (slot - index..slot).filter(|slot| history.check(*slot) == Check::Found).count() as u64;
         let first_height = match epoch {
             0 => 0,
-            _ => self.sysvar::<EpochRewards>(&sysvar::epoch_rewards::ID)?.first_height.saturating_sub(1),
+            _ => self.sysvar::<EpochRewards>()?.first_height.saturating_sub(1),
         };
         let stakes = self.proven.stakes.get(&epoch).ok_or(SnapshotError::Claim("the epoch"))?;
         let leaders =

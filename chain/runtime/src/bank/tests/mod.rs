@@ -119,6 +119,14 @@ pub(super) fn start(genesis: &LocalnetGenesis) -> Arc<Bank> {
     Bank::genesis_block(&genesis.build().expect("a genesis"), accounts).expect("it can be run")
 }
 
+/// The state of slot 1 before any part has begun the block, for tests of a single part.
+pub(super) fn open_state() -> state::BankState {
+    let genesis = start(&localnet(128));
+    // Only rooted accounts outlive their bank.
+    genesis.squash();
+    genesis.state.child(1, NODE, genesis.hash(), genesis.last_blockhash())
+}
+
 /// These rules, with a made-up BLS key for each validator. Tower BFT never verifies one.
 pub(super) fn keyed(rules: Rules, genesis: &LocalnetGenesis) -> GenesisRules {
     let mut rules = GenesisRules::new(rules);

@@ -1,6 +1,7 @@
 //! Vote instructions through a bank, against the reference's vectors.
 
 use super::*;
+use crate::bank::sysvars::{SlotHashes, Sysvar as _};
 
 fn state(bank: &Bank, vote_account: &Pubkey) -> Value {
     let account = bank.account(vote_account).unwrap();
@@ -34,7 +35,7 @@ fn expected(result: &str) -> String {
 /// Writes blocks, oldest first, into the SlotHashes sysvar.
 fn know(bank: &mut Bank, blocks: &[(u64, Hash)]) {
     let newest: Vec<_> = blocks.iter().rev().take(512).copied().collect();
-    bank.state.write_sysvar(sysvar::slot_hashes::ID, &newest, 20_488);
+    SlotHashes(newest).store(&mut bank.state);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::{
     admission,
     alpenglow::{epoch_credits, markers::Markers},
-    epoch_rewards::{RewardDistribution, reward_points},
+    epoch_rewards::{EpochRewardStatus, reward_points},
     state::BankState,
     time_source::TimeSource,
 };
@@ -42,7 +42,7 @@ impl Consensus {
 
     /// Rewards the epoch that ended, and fixes the stakes that are due (protocol/epochs.md#the-first-block). `supply`
     /// is the parent's capitalization.
-    pub(super) fn enter_epoch(&self, state: &mut BankState, rewards: &mut RewardDistribution, ended: u64, supply: u64) {
+    pub(super) fn enter_epoch(&self, state: &mut BankState, rewards: &mut EpochRewardStatus, ended: u64, supply: u64) {
         match self {
             Self::Tower(_) => {
                 let calculated = reward_points::calculate_rewards(state, ended);

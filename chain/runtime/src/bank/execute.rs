@@ -277,8 +277,7 @@ impl Bank {
         let meta = outcome.meta;
         self.state.position.transaction_count += 1;
         self.state.position.signature_count += transaction.signatures.len() as u64;
-        self.fees.base += meta.fee - outcome.priority_fee;
-        self.fees.priority += outcome.priority_fee;
+        self.fees.accumulate(meta.fee, outcome.priority_fee);
 
         let blockhash = transaction.message.recent_blockhash();
         let position = self.recent.insert(blockhash, message_hash, transaction.signatures[0], meta.status.clone());

@@ -1,4 +1,7 @@
-//! Pays a block's fees to its leader (protocol/banks.md#fees).
+//! Collects a block's fees, and pays them to its leader (protocol/banks.md#fees).
+//!
+//! [`Fees`] holds them until the freeze, so that transactions do not all write the leader's account. Agave calls it
+//! `CollectorFeeDetails`, and pays it out in `runtime/src/bank/fee_distribution.rs`.
 
 use super::state::BankState;
 use crate::rules::gates;
@@ -23,13 +26,20 @@ pub struct Fees {
 }
 
 impl Fees {
+    /// Adds a transaction's fee, which includes its priority fee.
+    pub(super) const fn accumulate(&mut self, fee: u64, priority_fee: u64) {
+        self.base += fee - priority_fee;
+        self.priority += priority_fee;
+    }
+
     /// Pays the leader, and burns the rest.
-    pub(super) fn freeze(&mut self, state: &mut BankState) {
+    pub(super) fn distribute(&mut self, state: &mut BankState) {
         let total = self.base + self.priority;
         let deposit = total - cost::burnt_part(self.base);
         if total > 0 && pay_leader(state, deposit) {
             self.deposited = deposit;
         }
+
         self.burnt = total - self.deposited;
         state.position.capitalization -= self.burnt;
     }
@@ -41,6 +51,7 @@ fn pay_leader(state: &mut BankState, lamports: u64) -> bool {
     let vote_account = has_collectors.then(|| leader_vote_account(state)).flatten();
     let terms = vote_account.and_then(|key| state.terms(state.position.epoch, &key));
     let collector = terms.map_or(state.position.collector, |terms| terms.fee_collector);
+
     let mut account = state.account(&collector).unwrap_or_default();
     let Some(sum) = account.lamports().checked_add(lamports) else { return false };
     if Some(collector) != vote_account && !may_collect(state, &collector, &account, sum) {
@@ -48,6 +59,7 @@ fn pay_leader(state: &mut BankState, lamports: u64) -> bool {
     }
     account.set_lamports(sum);
     state.store(collector, account);
+
     let lamports = i64::try_from(lamports).unwrap_or(i64::MAX);
     let fee = Reward { pubkey: collector, lamports, post_balance: sum, kind: RewardKind::Fee, commission: None };
     state.paid.push(fee);
@@ -83,4 +95,35 @@ pub(super) fn may_collect(state: &BankState, key: &Pubkey, account: &AccountShar
     // An account below the rent-exempt minimum may not be created. Before the relaxed check, it may not grow either.
     let may_stay_below = account.lamports() > 0 && state.features.has(&gates::relax_post_exec_min_balance_check::ID);
     sum >= state.rent_minimum(account.data().len()) || may_stay_below || (has_collectors && incinerator::check_id(key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bank::tests::{NODE, open_state};
+
+    /// What a leader gains and the supply loses by two signatures and a priority fee of 300 lamports.
+    fn distribute_to(leader: Pubkey) -> (u64, u64) {
+        let mut state = open_state();
+        state.position.collector = leader;
+        let balance = state.balance(&leader);
+        let supply = state.position.capitalization;
+
+        let mut fees = Fees::default();
+        fees.accumulate(5_000, 0);
+        fees.accumulate(5_300, 300);
+        fees.distribute(&mut state);
+
+        (state.balance(&leader) - balance, supply - state.position.capitalization)
+    }
+
+    #[test]
+    fn the_leader_gets_half_of_the_base_fees_and_all_priority_fees() {
+        assert_eq!(distribute_to(NODE), (5_300, 5_000));
+    }
+
+    #[test]
+    fn fees_that_would_create_a_rent_paying_account_are_burnt() {
+        assert_eq!(distribute_to(Pubkey::new_from_array([99; 32])), (0, 10_300));
+    }
 }

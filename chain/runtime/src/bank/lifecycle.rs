@@ -9,7 +9,7 @@ use super::{
     cheats::CheatState,
     consensus::Consensus,
     cost_tracker::CostTracker,
-    epoch_rewards::RewardDistribution,
+    epoch_rewards::EpochRewardStatus,
     fees::Fees,
     gates::{activate_gates, add_native_programs},
     parameters::{Parameters, Position, folded},
@@ -141,7 +141,7 @@ impl Bank {
             block_id: OnceLock::new(),
             consensus: Consensus::new(&state),
             ranks: RankCache::default(),
-            rewards: RewardDistribution::default(),
+            rewards: EpochRewardStatus::default(),
             cheats: CheatState::default(),
             cost_tracker: CostTracker::default(),
             fees: Fees::default(),
@@ -191,7 +191,7 @@ impl Bank {
             self.consensus.enter_epoch(state, &mut self.rewards, parent_epoch, supply);
         }
         admission::admit_validators(state);
-        self.rewards.begin(state);
+        self.rewards.distribute(state);
 
         SlotHashes::load(state).with(parent_number, state.position.parent_hash).store(state);
         if is_new_epoch {
@@ -320,7 +320,7 @@ impl Bank {
         assert!(self.is_complete(), "slot {} is frozen before its last tick", self.state.position.slot);
         let protected = self.protected();
         self.cheats.freeze(&mut self.state, protected, &mut self.svm);
-        self.fees.freeze(&mut self.state);
+        self.fees.distribute(&mut self.state);
         sysvars::update_slot_history(&mut self.state);
         self.state.destroy(incinerator::ID);
         self.sum_accounts();

@@ -6,7 +6,7 @@
 //! | part | begin | check | commit | freeze |
 //! |---|---|---|---|---|
 //! | `Consensus` | starts an epoch | orders block markers | | |
-//! | `RewardDistribution` | pays stake accounts | | | |
+//! | `EpochRewardStatus` | pays stake accounts | | | |
 //! | each `Sysvar` | records the parent | | | records the slot |
 //! | `TimeSource`, `ClockOffset` | set the clock | | | |
 //! | `RecentBlocks` | | rejects expired and repeated transactions | records statuses | shares them |
@@ -78,7 +78,7 @@ pub struct Bank {
     block_id: OnceLock<Hash>,
     consensus: consensus::Consensus,
     ranks: alpenglow::ranks::RankCache,
-    rewards: epoch_rewards::RewardDistribution,
+    rewards: epoch_rewards::EpochRewardStatus,
     cheats: CheatState,
     cost_tracker: cost_tracker::CostTracker,
     fees: Fees,

@@ -152,7 +152,7 @@ impl Bank {
     /// Whether rewards are still to be distributed. Until they are, the stake program refuses changes.
     #[must_use]
     pub fn rewards_pending(&self) -> bool {
-        self.rewards.pending.is_some()
+        self.rewards.pending().is_some()
     }
 
     /// The parameters of inflation in force.

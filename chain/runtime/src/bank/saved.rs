@@ -3,7 +3,7 @@
 use super::{
     Bank,
     cheats::CheatState,
-    epoch_rewards::PendingRewards,
+    epoch_rewards::{EpochRewardStatus, PendingRewards},
     parameters::{Parameters, Position},
     recent_blocks::RecentBlocks,
     state::BankState,
@@ -164,7 +164,7 @@ impl Bank {
         let epoch_terms =
             self.state.epoch_terms.iter().map(|(epoch, terms)| (*epoch, EpochTerms::clone(terms))).collect();
         let latest = Latest { epoch_terms, block_id: self.block_id() };
-        let mut batch = saved.batch(self.rewards.pending.as_deref().cloned(), &latest, new.map(|block| &**block));
+        let mut batch = saved.batch(self.rewards.pending().cloned(), &latest, new.map(|block| &**block));
         let mut changes = (*unwritten).clone();
         changes.extend(self.since_root());
         for (key, stored) in &changes {
@@ -277,7 +277,7 @@ impl Bank {
         bank.state.epoch_terms =
             latest.epoch_terms.into_iter().map(|(epoch, terms)| (epoch, Arc::new(terms))).collect();
         bank.block_id = latest.block_id.map(Into::into).unwrap_or_default();
-        bank.rewards.pending = added.rewards.map(Arc::new);
+        bank.rewards = EpochRewardStatus::restore(added.rewards);
         bank.lattice = lattice;
         bank.hash = Some(saved.hash);
         bank.read_sysvars();

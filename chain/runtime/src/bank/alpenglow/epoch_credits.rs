@@ -4,7 +4,7 @@ use crate::{
     bank::{
         admission::{self, ADMITTED_MAX},
         epoch_rewards::{
-            RewardDistribution,
+            EpochRewardStatus,
             reward_points::{self, Calculated, Earned, Pot, WHOLE_BPS},
         },
         state::{BankState, encode},
@@ -26,7 +26,7 @@ type Delegated = BTreeMap<Pubkey, u64>;
 /// Pays for the epoch that ended, and fixes what the new one can pay. `capitalization` is the parent's.
 pub(in crate::bank) fn enter_epoch(
     state: &mut BankState,
-    distribution: &mut RewardDistribution,
+    distribution: &mut EpochRewardStatus,
     ended: u64,
     capitalization: u64,
 ) {

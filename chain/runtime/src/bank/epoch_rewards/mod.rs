@@ -2,6 +2,9 @@
 //!
 //! The first block of an epoch computes the rewards of the one that ended, and pays the vote accounts. The blocks after
 //! it pay the stake accounts, one partition each. Until all are paid, the stake program refuses changes.
+//!
+//! [`EpochRewardStatus`] owns the partitions, which no account holds. Agave has the same type in
+//! `runtime/src/bank/partitioned_epoch_rewards/`.
 
 mod commission;
 mod payment;
@@ -55,19 +58,34 @@ impl Sysvar for EpochRewards {
     const ID: Pubkey = sysvar::epoch_rewards::ID;
 }
 
-/// Pays the rewards of the last epoch over the first blocks of the next.
+/// Whether a fork is in the rewards period. It always agrees with the sysvar's `active` flag.
 #[derive(Clone, Default)]
-pub(super) struct RewardDistribution {
-    pub(super) pending: Option<Arc<PendingRewards>>,
+pub(super) enum EpochRewardStatus {
+    #[default]
+    Inactive,
+    Active(Arc<PendingRewards>),
 }
 
-impl RewardDistribution {
+impl EpochRewardStatus {
+    /// Resumes from what [`Self::pending`] returned before a restart.
+    pub(super) fn restore(pending: Option<PendingRewards>) -> Self {
+        pending.map_or(Self::Inactive, |rewards| Self::Active(Arc::new(rewards)))
+    }
+
+    pub(super) fn pending(&self) -> Option<&PendingRewards> {
+        match self {
+            Self::Inactive => None,
+            Self::Active(rewards) => Some(rewards),
+        }
+    }
+
     /// Pays the commissions of the epoch that ended, and schedules the rewards of its stake accounts.
     pub(super) fn schedule(&mut self, state: &mut BankState, rewards: Calculated) {
         let Calculated { pot, stakes, commissions } = rewards;
         let first_height = state.position.block_height + 1;
         let partitions = partition(state, stakes);
         let distributed = pay_commissions(state, commissions);
+
         let status = EpochRewards {
             first_height,
             partitions: partitions.len() as u64,
@@ -78,24 +96,26 @@ impl RewardDistribution {
             active: true,
         };
         status.store(state);
-        self.pending = Some(Arc::new(PendingRewards { first_height, partitions }));
+        *self = Self::Active(Arc::new(PendingRewards { first_height, partitions }));
     }
 
     /// Pays the stake accounts whose turn it is in this block.
-    pub(super) fn begin(&mut self, state: &mut BankState) {
-        let Some(rewards) = self.pending.clone() else { return };
+    pub(super) fn distribute(&mut self, state: &mut BankState) {
+        let Some(rewards) = self.pending() else { return };
         let Some(turn) = state.position.block_height.checked_sub(rewards.first_height) else { return };
         let turn = usize::try_from(turn).unwrap_or(usize::MAX);
+
         let due = rewards.partitions.get(turn).map_or(&[][..], Vec::as_slice);
         for reward in due {
             pay_stake(state, reward);
         }
+
         let mut status = EpochRewards::load(state);
         // What could not be paid counts as distributed, and is not minted.
         status.distributed += due.iter().map(|reward| reward.lamports).sum::<u64>();
         if turn + 1 >= rewards.partitions.len() {
             status.active = false;
-            self.pending = None;
+            *self = Self::Inactive;
         }
         status.store(state);
     }
@@ -119,6 +139,7 @@ fn pay_stake(state: &mut BankState, reward: &Due) {
     let Some((stake, mut account)) = state.stakes.delegations.get(&reward.to).zip(state.account(&reward.to)) else {
         return;
     };
+
     let mut delegation = stake.delegation;
     delegation.stake = delegation.stake.saturating_add(reward.lamports);
     let balance = account.lamports().saturating_add(reward.lamports);
@@ -130,6 +151,7 @@ fn pay_stake(state: &mut BankState, reward: &Due) {
             delegation.deactivation_epoch = state.position.epoch.saturating_sub(1);
         }
     }
+
     let fields = [
         (DELEGATED_AT, delegation.stake),
         (DEACTIVATION_EPOCH_AT, delegation.deactivation_epoch),
@@ -138,6 +160,7 @@ fn pay_stake(state: &mut BankState, reward: &Due) {
     for (at, number) in fields {
         account.data_as_mut_slice()[at..at + 8].copy_from_slice(&number.to_le_bytes());
     }
+
     let is_last =
         state.features.rules != Rules::V3_1 && state.stakes.status(&delegation, state.position.epoch).effective == 0;
     pay(state, if is_last { RewardKind::DeactivatedStake } else { RewardKind::Staking }, *reward, account);
@@ -146,4 +169,42 @@ fn pay_stake(state: &mut BankState, reward: &Due) {
 /// Whether the sysvar says that rewards are still to be paid.
 pub(super) fn is_paying_rewards(state: &BankState) -> bool {
     EpochRewards::load(state).active
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bank::tests::open_state;
+
+    #[test]
+    fn each_block_pays_one_partition_and_the_last_ends_the_rewards_period() {
+        let mut state = open_state();
+        let stake = *state.stakes.delegations.keys().next().expect("the validator is staked");
+        let before = state.balance(&stake);
+        let partition = |lamports| vec![Due { to: stake, lamports, credits: 0, commission: 0 }];
+        let pending = PendingRewards { first_height: 2, partitions: vec![partition(5), partition(7)] };
+        let mut status = EpochRewardStatus::restore(Some(pending));
+        EpochRewards { active: true, ..EpochRewards::default() }.store(&mut state);
+
+        for (height, paid, is_active) in [(1, 0, true), (2, 5, true), (3, 12, false), (4, 12, false)] {
+            state.position.block_height = height;
+            status.distribute(&mut state);
+
+            assert_eq!(state.balance(&stake), before + paid);
+            assert_eq!(EpochRewards::load(&state).distributed, paid);
+            assert_eq!((status.pending().is_some(), is_paying_rewards(&state)), (is_active, is_active));
+        }
+    }
+
+    #[test]
+    fn an_epoch_without_rewards_still_has_a_rewards_period_of_one_block() {
+        let mut state = open_state();
+        let mut status = EpochRewardStatus::Inactive;
+        status.schedule(&mut state, Calculated::default());
+        assert!(is_paying_rewards(&state));
+
+        state.position.block_height += 1;
+        status.distribute(&mut state);
+        assert!(!is_paying_rewards(&state));
+    }
 }

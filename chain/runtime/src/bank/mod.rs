@@ -12,6 +12,8 @@
 //! | `RecentBlocks` | | rejects expired and repeated transactions | records statuses | shares them |
 //! | `CheatState` | | rejects invalid cheats | collects cheats | applies them |
 //! | `CostTracker`, `Fees` | | | add up | pay the leader |
+//!
+//! A frozen bank goes to the store as `BankFields`, and to other nodes as a `SnapshotPackage`.
 
 mod admission;
 mod alpenglow;
@@ -23,6 +25,7 @@ mod cost_tracker;
 mod epoch_rewards;
 mod execute;
 mod fees;
+mod fields;
 mod gates;
 mod groups;
 mod lifecycle;
@@ -30,7 +33,7 @@ mod parameters;
 mod prepared;
 mod reads;
 mod recent_blocks;
-mod saved;
+mod rooting;
 pub mod snapshot;
 mod state;
 mod svm_queue;
@@ -44,8 +47,8 @@ pub use alpenglow::markers::MarkerError;
 pub use cheats::CheatState;
 pub use execute::{Executed, Simulation};
 pub use fees::Fees;
+pub use fields::RestoreError;
 pub use lifecycle::BankError;
-pub use saved::RestoreError;
 
 use crate::{accounts::Stored, lattice::Lattice, svm::Svm};
 use prepared::Prepared;

@@ -9,8 +9,8 @@ use crate::{
     bank::{
         Bank,
         epoch_rewards::is_paying_rewards,
+        fields::{BankFields, put_snapshot_statuses},
         parameters::{Parameters, Position},
-        saved::{EARLIER_KEY, FORMAT, Latest, Saved},
         sysvars::Sysvar as _,
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
@@ -211,19 +211,21 @@ fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash:
     let lattice = bank.lattice.ok_or(SnapshotError::Malformed("it has no lattice hash"))?;
     let blocks = blocks(&slots, position.block_height);
     let earlier = Earlier { until: position.block_height + PROCESSING_AGE_MAX + 1, on_hash: landed };
-    let saved = Saved {
-        format: FORMAT,
+
+    let fields = BankFields {
         hash: bank.hash,
         lattice: lattice.iter().flatten().flat_map(|number| number.to_le_bytes()).collect(),
         epoch_stakes: bank.epoch_stakes.into_iter().map(|(epoch, part)| (epoch, epoch_stakes(part))).collect(),
-        credits: None,
+        rewards: None,
+        epoch_terms,
+        block_id,
         status_slots: slots,
         position,
         parameters,
         queue,
     };
-    let mut batch = saved.batch(None, &Latest { epoch_terms, block_id }, blocks.iter());
-    batch.put(Space::Singles, EARLIER_KEY, bincode::serialize(&earlier).expect("hashes always encode"));
+    let mut batch = fields.batch(blocks.iter());
+    put_snapshot_statuses(&mut batch, &earlier);
     Ok(batch)
 }
 

@@ -7,8 +7,8 @@ use crate::{
     bank::{
         Bank, admission,
         epoch_rewards::{EpochRewards, is_paying_rewards},
+        fields::BankFields,
         parameters::{Parameters, Position},
-        saved::{FORMAT, Latest, Saved},
         sysvars::{LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar},
     },
     blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
@@ -127,20 +127,23 @@ impl<'a> Rebuild<'a> {
             recent.filter(|slot| history.check(*slot) == Check::Found).take(STATUS_BLOCKS_MAX).collect();
         status_slots.reverse();
         let (rent, inflation) = (self.sysvar()?, self.inflation());
-        let saved = Saved {
-            format: FORMAT,
+
+        let fields = BankFields {
             parameters: Parameters { rent, inflation, ..Parameters::clone(&self.genesis.state.parameters) },
             hash: header.hash(),
             queue: queue(&blockhashes, position.block_height + 1)?,
             lattice: header.lattice.to_bytes(),
             epoch_stakes: self.proven.stakes,
-            credits: None,
+            rewards: None,
+            epoch_terms: BTreeMap::new(),
+            block_id: None,
             position,
             status_slots,
         };
         let store = Arc::clone(self.accounts.store());
-        let blocks = blocks(&saved.status_slots, saved.position.block_height);
-        store.commit(&saved.batch(None, &Latest::default(), blocks.iter()), false)?;
+        let blocks = blocks(&fields.status_slots, fields.position.block_height);
+        store.commit(&fields.batch(blocks.iter()), false)?;
+
         let mut bank = Bank::restore(self.accounts)?;
         let own = Arc::get_mut(&mut bank).expect("nobody else has it yet");
         own.set_hard_forks(forks);
@@ -150,7 +153,7 @@ impl<'a> Rebuild<'a> {
         if let Some(gate) = own.consensus.unsupported(&own.state) {
             return Err(SnapshotError::Unsupported(gate));
         }
-        if own.hash() != saved.hash {
+        if own.hash() != fields.hash {
             return Err(SnapshotError::HardFork(restarted));
         }
         if is_paying_rewards(&own.state) {

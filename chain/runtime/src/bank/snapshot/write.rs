@@ -1,15 +1,20 @@
-//! Writes a bank as a snapshot.
+//! Writes the bank file and the status file of a snapshot.
+//!
+//! Both are encoded from a [`SnapshotPackage`], so the format depends on nothing else in a bank. Agave has the same
+//! type in `runtime/src/snapshot_package.rs`.
 
 use super::{
     bank_file::{AccountFiles, BankFile, EpochStakesPart, QueuePart, RentPart, StakesPart},
     status_file,
 };
 use crate::{
-    bank::Bank,
-    blockhash_queue::{BLOCKHASHES_MAX, PROCESSING_AGE_MAX},
+    bank::{Bank, parameters::Parameters, state::BankState},
+    blockhash_queue::{BLOCKHASHES_MAX, BlockhashQueue, PROCESSING_AGE_MAX},
     genesis::FeeRateGovernor,
-    rules::Rules,
+    lattice::Lattice,
+    rules::{Rules, SlotTime},
     stakes::{EpochTerms, StakeHistory},
+    status_cache::StatusCache,
 };
 use solana_account::Account;
 use solana_sdk_ids::vote;
@@ -48,119 +53,148 @@ pub struct Parts {
 #[must_use]
 #[doc(hidden)]
 pub fn parts(bank: &Bank, accounts: &AccountsPart) -> Parts {
-    let mut fields = bincode::serialize(&bank_file(bank, accounts)).expect("a bank's fields always encode");
-    if bank.rules() != Rules::V3_1 {
-        // An Agave leader panics on a parent without a block id. The first block has no shreds, and its children
-        // chain to zeros.
-        bincode::serialize_into(&mut fields, &Some(bank.block_id().unwrap_or_default())).expect("a hash encodes");
-    }
-    Parts { bank: fields, statuses: statuses(bank), hash: Hash::new_from_array(bank.lattice.checksum()) }
+    let package = SnapshotPackage {
+        state: &bank.state,
+        queue: bank.recent.queue(),
+        statuses: bank.recent.statuses(),
+        lattice: bank.lattice(),
+        hash: bank.hash(),
+        block_id: bank.block_id(),
+    };
+    package.encode(accounts)
 }
 
-fn bank_file(bank: &Bank, accounts: &AccountsPart) -> BankFile {
-    let (position, parameters) = (&bank.state.position, &bank.state.parameters);
-    let slots_per_year = bank.slot_time(bank.slot()).slots_per_year;
+/// Everything that a snapshot takes from a frozen bank.
+struct SnapshotPackage<'a> {
+    state: &'a BankState,
+    queue: &'a BlockhashQueue,
+    statuses: &'a StatusCache,
+    lattice: &'a Lattice,
+    hash: Hash,
+    block_id: Option<Hash>,
+}
+
+impl SnapshotPackage<'_> {
+    fn encode(&self, accounts: &AccountsPart) -> Parts {
+        let mut fields = bincode::serialize(&self.bank_file(accounts)).expect("a bank's fields always encode");
+        if self.state.features.rules != Rules::V3_1 {
+            // An Agave leader panics on a parent without a block id. The first block has no shreds, and its children
+            // chain to zeros.
+            bincode::serialize_into(&mut fields, &Some(self.block_id.unwrap_or_default())).expect("a hash encodes");
+        }
+        Parts { bank: fields, statuses: self.status_file(), hash: Hash::new_from_array(self.lattice.checksum()) }
+    }
+
+    fn bank_file(&self, accounts: &AccountsPart) -> BankFile {
+        let (position, parameters) = (&self.state.position, &self.state.parameters);
+        let SlotTime { duration, hashes_per_tick, slots_per_year, .. } = self.state.slot_times.at(position.slot);
+        let epoch_schedule = parameters.epoch_schedule.clone();
+        let epoch_stakes = self
+            .state
+            .epoch_stakes
+            .iter()
+            .map(|(epoch, stakes)| (*epoch, epoch_stakes(*epoch, stakes, self.state.epoch_terms.get(epoch))));
+        let lattice = self.lattice.to_bytes();
+        let number = |at: usize| u16::from_le_bytes([lattice[2 * at], lattice[2 * at + 1]]);
+
+        BankFile {
+            queue: self.queue_part(),
+            ancestors: vec![(position.slot, 0)],
+            hash: self.hash,
+            parent_hash: position.parent_hash,
+            parent_slot: position.parent_slot,
+            hard_forks: parameters.hard_forks.iter().map(|(slot, count)| (slot.get(), count)).collect(),
+            transaction_count: position.transaction_count,
+            tick_height: position.tick_height,
+            signature_count: position.signature_count,
+            capitalization: position.capitalization,
+            max_tick_height: position.max_tick_height,
+            hashes_per_tick,
+            ticks_per_slot: parameters.ticks_per_slot,
+            nanoseconds_per_slot: duration.as_nanos().min(u64::MAX.into()),
+            creation_time: parameters.creation_time,
+            slots_per_year,
+            accounts_data_bytes: accounts.data_bytes,
+            slot: position.slot,
+            epoch: position.epoch,
+            block_height: position.block_height,
+            leader: position.collector,
+            fees: (0, 0),
+            governor: fee_rate_governor(parameters),
+            collected_rent: 0,
+            rent: RentPart {
+                epoch: position.epoch,
+                epoch_schedule: epoch_schedule.clone(),
+                slots_per_year,
+                rent: parameters.rent.clone(),
+            },
+            epoch_schedule,
+            inflation: parameters.inflation.clone(),
+            stakes: self.stakes_part(),
+            empty: [0; 4],
+            is_delta: true,
+            accounts: AccountFiles {
+                files: vec![(position.slot, vec![(0, accounts.bytes)])],
+                write_version: 0,
+                slot: position.slot,
+                old_hashes: [Hash::default(); 2],
+                statistics: [0; 5],
+                old_roots: Vec::new(),
+                old_root_hashes: Vec::new(),
+            },
+            lamports_per_signature: position.lamports_per_signature,
+            absent: [false; 2],
+            epoch_stakes: epoch_stakes.collect(),
+            lattice: Some(std::array::from_fn(|row| std::array::from_fn(|column| number(32 * row + column)))),
+        }
+    }
+
+    fn queue_part(&self) -> QueuePart {
+        let hashes = self.queue.hashes.iter();
+        QueuePart {
+            last_index: self.queue.last_index,
+            last: Some(self.queue.last()),
+            hashes: hashes.map(|(hash, known)| (*hash, (known.lamports_per_signature, known.index, 0))).collect(),
+            kept: BLOCKHASHES_MAX,
+        }
+    }
+
+    fn stakes_part(&self) -> StakesPart<Delegation> {
+        let vote =
+            |key: &Pubkey| (*key, (self.state.stakes.of(key), self.state.account(key).unwrap_or_default().into()));
+        StakesPart {
+            votes: self.state.stakes.votes.keys().map(vote).collect(),
+            delegations: self.state.stakes.delegations.iter().map(|(key, stake)| (*key, stake.delegation)).collect(),
+            unused: 0,
+            epoch: self.state.position.epoch,
+            history: StakeHistory::clone(&self.state.stakes.history),
+        }
+    }
+
+    fn status_file(&self) -> Vec<u8> {
+        let last = self.queue.last_index;
+        let usable = self.queue.hashes.iter().filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
+        let hashes: BTreeMap<u64, Hash> = usable.map(|(hash, known)| (known.index, *hash)).collect();
+        let mut blocks = Vec::new();
+        for block in &self.statuses.blocks {
+            // When a block began, the newest blockhash was that of its parent.
+            let newest = (last + block.block_height).checked_sub(self.state.position.block_height + 1);
+            let blockhash = |age: u64| hashes.get(&newest?.checked_sub(age)?).copied();
+            blocks.push((block.slot, block.landed(&blockhash)));
+        }
+        status_file::encode(&blocks, self.statuses.earlier.as_deref())
+    }
+}
+
+fn fee_rate_governor(parameters: &Parameters) -> FeeRateGovernor {
     let price = parameters.target_lamports_per_signature;
-    let governor = FeeRateGovernor {
+    FeeRateGovernor {
         target_lamports_per_signature: price,
         target_signatures_per_slot: parameters.target_signatures_per_slot,
         min_lamports_per_signature: (price / 2).max(1),
         max_lamports_per_signature: price.saturating_mul(10),
         burn_percent: 50,
-    };
-    let epoch_schedule = parameters.epoch_schedule.clone();
-    let epoch_stakes = bank
-        .state
-        .epoch_stakes
-        .iter()
-        .map(|(epoch, stakes)| (*epoch, epoch_stakes(*epoch, stakes, bank.state.epoch_terms.get(epoch))));
-    let lattice = bank.lattice.to_bytes();
-    let number = |at: usize| u16::from_le_bytes([lattice[2 * at], lattice[2 * at + 1]]);
-    BankFile {
-        queue: queue_part(bank),
-        ancestors: vec![(position.slot, 0)],
-        hash: bank.hash(),
-        parent_hash: position.parent_hash,
-        parent_slot: position.parent_slot,
-        hard_forks: parameters.hard_forks.iter().map(|(slot, count)| (slot.get(), count)).collect(),
-        transaction_count: position.transaction_count,
-        tick_height: position.tick_height,
-        signature_count: position.signature_count,
-        capitalization: position.capitalization,
-        max_tick_height: position.max_tick_height,
-        hashes_per_tick: bank.hashes_per_tick(),
-        ticks_per_slot: parameters.ticks_per_slot,
-        nanoseconds_per_slot: bank.nanoseconds_per_slot().into(),
-        creation_time: parameters.creation_time,
-        slots_per_year,
-        accounts_data_bytes: accounts.data_bytes,
-        slot: position.slot,
-        epoch: position.epoch,
-        block_height: position.block_height,
-        leader: position.collector,
-        fees: (0, 0),
-        governor,
-        collected_rent: 0,
-        rent: RentPart {
-            epoch: position.epoch,
-            epoch_schedule: epoch_schedule.clone(),
-            slots_per_year,
-            rent: parameters.rent.clone(),
-        },
-        epoch_schedule,
-        inflation: parameters.inflation.clone(),
-        stakes: stakes_part(bank),
-        empty: [0; 4],
-        is_delta: true,
-        accounts: AccountFiles {
-            files: vec![(position.slot, vec![(0, accounts.bytes)])],
-            write_version: 0,
-            slot: position.slot,
-            old_hashes: [Hash::default(); 2],
-            statistics: [0; 5],
-            old_roots: Vec::new(),
-            old_root_hashes: Vec::new(),
-        },
-        lamports_per_signature: position.lamports_per_signature,
-        absent: [false; 2],
-        epoch_stakes: epoch_stakes.collect(),
-        lattice: Some(std::array::from_fn(|row| std::array::from_fn(|column| number(32 * row + column)))),
     }
-}
-
-fn queue_part(bank: &Bank) -> QueuePart {
-    let hashes = bank.recent.queue().hashes.iter();
-    QueuePart {
-        last_index: bank.recent.queue().last_index,
-        last: Some(bank.recent.queue().last()),
-        hashes: hashes.map(|(hash, known)| (*hash, (known.lamports_per_signature, known.index, 0))).collect(),
-        kept: BLOCKHASHES_MAX,
-    }
-}
-
-fn stakes_part(bank: &Bank) -> StakesPart<Delegation> {
-    let vote = |key: &Pubkey| (*key, (bank.state.stakes.of(key), bank.account(key).unwrap_or_default().into()));
-    StakesPart {
-        votes: bank.state.stakes.votes.keys().map(vote).collect(),
-        delegations: bank.state.stakes.delegations.iter().map(|(key, stake)| (*key, stake.delegation)).collect(),
-        unused: 0,
-        epoch: bank.state.position.epoch,
-        history: StakeHistory::clone(&bank.state.stakes.history),
-    }
-}
-
-fn statuses(bank: &Bank) -> Vec<u8> {
-    let last = bank.recent.queue().last_index;
-    let usable = bank.recent.queue().hashes.iter().filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
-    let hashes: BTreeMap<u64, Hash> = usable.map(|(hash, known)| (known.index, *hash)).collect();
-    let mut blocks = Vec::new();
-    for block in &bank.recent.statuses().blocks {
-        // When a block began, the newest blockhash was that of its parent.
-        let newest = (last + block.block_height).checked_sub(bank.state.position.block_height + 1);
-        let blockhash = |age: u64| hashes.get(&newest?.checked_sub(age)?).copied();
-        blocks.push((block.slot, block.landed(&blockhash)));
-    }
-    status_file::encode(&blocks, bank.recent.statuses().earlier.as_deref())
 }
 
 /// The stakes of an epoch. Of its vote accounts, only the voters and the terms matter.

@@ -1,0 +1,186 @@
+//! Roots a bank, and restores it from the store.
+
+use super::{
+    Bank,
+    cheats::CheatState,
+    epoch_rewards::EpochRewardStatus,
+    fields::{BankFields, RestoreError, store_failed},
+    parameters::Parameters,
+    recent_blocks::RecentBlocks,
+    state::BankState,
+    sysvars::Sysvar as _,
+};
+use crate::{
+    accounts::{self, RootedAccounts},
+    genesis::ChainSettings,
+    lattice::{Lattice, Paged},
+    layers::Seeded,
+    rules::{Features, activation},
+    stakes::{StakeHistory, Stakes},
+};
+use solana_account::{AccountSharedData, ReadableAccount};
+use solana_sdk_ids::{stake, vote};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+};
+use sundog_types::{Pubkey, store::Batch};
+
+impl Bank {
+    /// The writes that make this bank the rooted one in the store: the accounts that changed since the last write, and
+    /// its other fields. Write them atomically with everything else in the store that records the root. When the store
+    /// has them, call [`Self::squash`] and then [`Self::written`].
+    ///
+    /// # Panics
+    /// If the bank is not frozen.
+    #[must_use]
+    pub fn root_batch(&self) -> Batch {
+        let (unwritten, stored_slots) = self.state.rooted_accounts.unwritten();
+        let fields = BankFields {
+            position: self.state.position.clone(),
+            parameters: (*self.state.parameters).clone(),
+            hash: self.hash(),
+            queue: self.recent.queue().clone(),
+            lattice: self.lattice.to_bytes(),
+            epoch_stakes: to_owned(&self.state.epoch_stakes),
+            status_slots: self.recent.status_slots().collect(),
+            rewards: self.rewards.pending().cloned(),
+            epoch_terms: to_owned(&self.state.epoch_terms),
+            block_id: self.block_id(),
+        };
+        let new_blocks = self.recent.statuses().blocks.iter().filter(|block| !stored_slots.contains(&block.slot));
+        let mut batch = fields.batch(new_blocks.map(|block| &**block));
+
+        let mut changes = (*unwritten).clone();
+        changes.extend(self.since_root());
+        for (key, stored) in &changes {
+            accounts::put(&mut batch, key, stored);
+        }
+
+        fields.delete_expired_statuses(&stored_slots, &mut batch);
+        batch
+    }
+
+    /// Accounts that changed since the root, on this fork.
+    pub(super) fn since_root(&self) -> BTreeMap<Pubkey, accounts::Stored> {
+        self.wanted_since_root(&|_| true)
+    }
+
+    /// The newest wanted state of each account since the root. The account may have changed again after that.
+    pub(super) fn wanted_since_root(
+        &self,
+        wanted: &dyn Fn(&AccountSharedData) -> bool,
+    ) -> BTreeMap<Pubkey, accounts::Stored> {
+        let mut changes = BTreeMap::new();
+        let mut take = |bank: &Self| {
+            for (key, account) in
+                bank.state.changed.accounts.iter().filter(|(_, account)| wanted(account) && !bank.is_rooted())
+            {
+                changes.entry(*key).or_insert_with(|| (account.clone(), bank.state.position.slot));
+            }
+            bank.parent().filter(|_| !bank.is_rooted())
+        };
+        let mut next = take(self);
+        while let Some(bank) = next {
+            next = take(&bank);
+        }
+        changes
+    }
+
+    /// Does the part of [`Self::squash`] that no other bank can notice, and brings the owner index up to the last root.
+    ///
+    /// # Panics
+    /// If the bank is not frozen.
+    #[doc(hidden)]
+    pub fn prepare_squash(&self) {
+        assert!(self.is_frozen(), "slot {} is not frozen", self.slot());
+        self.state.rooted_accounts.owners().catch_up();
+        self.root_changes.set(self.since_root());
+    }
+
+    /// Detaches this bank from its parents. It and its children then read what they do not have themselves from the
+    /// rooted accounts. Banks on other forks are useless after that.
+    pub fn squash(&self) {
+        if !self.rooted.load(Ordering::Acquire) {
+            let changes = self.root_changes.take_or_else(|| self.since_root());
+            self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), changes);
+            self.rooted.store(true, Ordering::Release);
+        }
+        let parent = self.parent.write().expect("no panic while the parent is locked").take();
+        drop(parent);
+        self.svm.root();
+    }
+
+    /// Call when the store has the [`Self::root_batch`] of this bank and the bank is the root. Its changes then need
+    /// not be kept for writing.
+    pub fn written(&self) {
+        self.state.rooted_accounts.written(self.recent.status_slots().collect());
+    }
+
+    /// Restores the rooted bank from the store of `accounts`.
+    ///
+    /// # Errors
+    /// If there is none, it does not decode, or its accounts are missing or have changed.
+    pub fn restore(accounts: Arc<RootedAccounts>) -> Result<Arc<Self>, RestoreError> {
+        let fields = BankFields::load(&**accounts.store())?;
+        let statuses = fields.load_statuses(&**accounts.store())?;
+        let lattice = Lattice::from_bytes(&fields.lattice).ok_or(RestoreError::Malformed("its lattice hash"))?;
+        let staking = staking(&accounts, &lattice)?;
+
+        let read = |key: &Pubkey| accounts.get(key).map(|(account, _)| account);
+        let settings = ChainSettings::decode(read(&ChainSettings::ADDRESS).as_ref());
+        let settings = settings.ok_or(RestoreError::Malformed("its chain settings"))?;
+        let parameters = Parameters { settings, ..fields.parameters };
+        let features = Arc::new(Features::read(&|id| activation(&read(id)?)));
+        let mut state = BankState::new(fields.position, Arc::new(parameters), features, accounts);
+
+        let history = StakeHistory::load(&state);
+        state.stakes = Stakes::new(state.position.epoch, history, state.parameters.warmup(&state.features));
+        let cheats = CheatState::load(&mut state);
+        for (key, account) in &staking {
+            if !state.is_detached(key) {
+                state.stakes.follow(key, account);
+            }
+        }
+
+        let svm = cheats.clock.new_svm(&state);
+        let recent = RecentBlocks::new(fields.queue, statuses, settings.blockhash_lifetime());
+        let mut bank = Self::new(state, recent, svm);
+        bank.rooted = true.into();
+        bank.cheats = cheats;
+        bank.state.epoch_stakes = into_shared(fields.epoch_stakes);
+        bank.state.epoch_terms = into_shared(fields.epoch_terms);
+        bank.block_id = fields.block_id.map(Into::into).unwrap_or_default();
+        bank.rewards = EpochRewardStatus::restore(fields.rewards);
+        bank.lattice = lattice;
+        bank.hash = Some(fields.hash);
+
+        bank.read_sysvars();
+        bank.written();
+        Ok(Arc::new(bank))
+    }
+}
+
+/// Returns the accounts that determine the stakes, after checking all accounts against the lattice hash. Their
+/// owners are noted on the way.
+fn staking(accounts: &RootedAccounts, whole: &Lattice) -> Result<Vec<(Pubkey, AccountSharedData)>, RestoreError> {
+    let (mut sum, mut staking) = (Paged::default(), Vec::new());
+    let scanned = accounts.scan(BTreeMap::new(), &mut |key, (account, _)| {
+        if vote::check_id(account.owner()) || stake::check_id(account.owner()) {
+            staking.push((key, account.clone()));
+        }
+        accounts.owners().follow(key, &account);
+        sum.add(key, account);
+        true
+    });
+    scanned.map_err(store_failed)?;
+    if sum.finish() == *whole { Ok(staking) } else { Err(RestoreError::Accounts) }
+}
+
+fn to_owned<T: Clone>(by_epoch: &BTreeMap<u64, Arc<T>>) -> BTreeMap<u64, T> {
+    by_epoch.iter().map(|(epoch, value)| (*epoch, T::clone(value))).collect()
+}
+
+fn into_shared<T>(by_epoch: BTreeMap<u64, T>) -> BTreeMap<u64, Arc<T>> {
+    by_epoch.into_iter().map(|(epoch, value)| (epoch, Arc::new(value))).collect()
+}

@@ -12,6 +12,7 @@ use crate::{
         replay::{Tally, meta_of},
     },
     node::Node,
+    policies::Policies,
     ports::Effect,
     producer::BlockProducer,
     replay::{
@@ -173,7 +174,7 @@ impl Boot {
         ledger.claim(&genesis_hash)?;
         let (root, restarts, restarted) = self.restarted_root(&ledger, signer.scheme())?;
         let wait = self.wait(&ledger, &root)?;
-        let config = self.config(signer, restarts.forks.shred_version(&genesis_hash), now);
+        let config = self.config(signer, &root, restarts.forks.shred_version(&genesis_hash), now);
         let Config { identity, shred_version: version, ref signer, .. } = config;
         let ledger_replay = LedgerReplay::new(now, &ledger, root.slot())?;
         let saved = self.tower.as_deref();
@@ -210,7 +211,7 @@ impl Boot {
             turbine,
             sync: BulkSync::new(sync, root.slot(), &ledger),
             gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream"))
-                .with_instant_slots(root.is_instant()),
+                .with_instant_slots(config.policies.network.forwards_to_all_leaders),
             consensus,
             producer: BlockProducer::new(led),
             replayer: Replayer::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
@@ -227,7 +228,7 @@ impl Boot {
             inactive: &INACTIVE,
             config,
         };
-        node.set_shortcuts(root.is_instant());
+        node.apply_policies();
         let mut effects = Vec::new();
         node.start(&mut effects);
         Ok((node, effects))
@@ -258,7 +259,7 @@ impl Boot {
         })
     }
 
-    pub(crate) fn config(&self, signer: Arc<dyn Sign>, shred_version: u16, started: Now) -> Config {
+    pub(crate) fn config(&self, signer: Arc<dyn Sign>, root: &Bank, shred_version: u16, started: Now) -> Config {
         Config {
             identity: signer.identity(),
             key: Arc::clone(&self.identity),
@@ -269,7 +270,7 @@ impl Boot {
             first_slot: Slot::new(self.genesis.first_slot),
             genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
             started,
-            takes_shortcuts: false,
+            policies: Policies::of(root),
             health_distance_slots: self.health_distance_slots,
         }
     }

@@ -19,8 +19,7 @@ pub(crate) struct Cluster {
     pub(crate) wait: Option<Wait>,
     /// Set while the leader schedule has run out.
     pub(crate) leaderless: Option<Leaderless>,
-    /// The block height from which all validators of an instant chain have restarted together. It is 0 on a new
-    /// chain.
+    /// The block height from which all validators have restarted together. It is 0 on a new chain.
     pub(crate) resumed_at: Option<u64>,
 }
 

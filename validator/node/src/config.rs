@@ -1,5 +1,6 @@
 //! The settings that stay fixed while a node runs.
 
+use crate::policies::Policies;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::sync::Arc;
@@ -22,8 +23,7 @@ pub(crate) struct Config {
     /// When the genesis was created, in milliseconds since the Unix epoch.
     pub(crate) genesis_ms: u64,
     pub(crate) started: Now,
-    /// Whether the node takes the shortcuts of an instant chain (protocol/poh.md#instant-slots).
-    pub(crate) takes_shortcuts: bool,
+    pub(crate) policies: Policies,
     /// The node reports that it is behind once its confirmed slot trails the cluster's by more than this.
     pub(crate) health_distance_slots: u64,
 }

@@ -112,7 +112,7 @@ impl Fixture {
     fn of((boot, keys): (Boot, Keys)) -> Self {
         let accounts = Arc::new(RootedAccounts::new(Arc::clone(&boot.store)));
         let bank = Bank::genesis_block(&boot.genesis, accounts).expect("a valid genesis");
-        let config = boot.config(Arc::new(Identity::new(boot.identity.insecure_clone())), 7, START);
+        let config = boot.config(Arc::new(Identity::new(boot.identity.insecure_clone())), &bank, 7, START);
         let mut schedules = Schedules::new(&bank);
         while schedules.add_next(&bank).is_some() {}
         Self {

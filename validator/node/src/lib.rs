@@ -18,6 +18,7 @@
 //!
 //! # Invariants
 //! - Only the running consensus protocol has state, and only construction asks which one that is.
+//! - Parts read named policies, which boot derives from the chain's mode in `policies.rs`.
 //! - A part changes another only through effects.
 //! - Votes are durable before they leave; a slot is durably marked as led before its first shred leaves.
 //!
@@ -38,6 +39,7 @@ mod job;
 mod node;
 mod observer;
 mod outbox;
+mod policies;
 mod ports;
 mod producer;
 #[doc(hidden)]

@@ -4,10 +4,10 @@ use super::world::SLOT;
 use std::time::Duration;
 use sundog_types::Slot;
 
-/// Counts slots. With instant slots, a leader ends its slot once it sees the previous block confirmed, and the other hosts
+/// Counts slots. If blocks end early, a leader ends its slot once it sees the previous block confirmed, and the other hosts
 /// follow its block.
 pub(super) struct Pace {
-    pub(super) is_instant: bool,
+    pub(super) ends_blocks_early: bool,
     /// The newest slot that each host has seen confirmed.
     pub(super) confirmed: Vec<Slot>,
     /// The time saved by slots that ended early.
@@ -15,8 +15,8 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    pub(super) fn new(is_instant: bool, hosts: usize) -> Self {
-        Self { is_instant, confirmed: vec![Slot::ZERO; hosts], saved: Duration::ZERO }
+    pub(super) fn new(ends_blocks_early: bool, hosts: usize) -> Self {
+        Self { ends_blocks_early, confirmed: vec![Slot::ZERO; hosts], saved: Duration::ZERO }
     }
 
     /// Notes how long the last slot took.

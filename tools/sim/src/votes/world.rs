@@ -172,7 +172,7 @@ impl VotesWorld {
 
     /// Runs until the block of this slot is due.
     fn run_slot(&mut self, slot: u64) {
-        if !self.pace.is_instant {
+        if !self.pace.ends_blocks_early {
             return self.run_for(SLOT);
         }
         let began = self.engine.now();
@@ -236,7 +236,7 @@ impl VotesWorld {
         this.versions = Versions::default();
         this.received.iter_mut().for_each(Vec::clear);
         self.outcome.crashes += 1;
-        if self.pace.is_instant {
+        if self.pace.ends_blocks_early {
             // The host may be back before its last write would have completed.
             self.engine.forget(host);
         }

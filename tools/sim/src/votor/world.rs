@@ -82,7 +82,7 @@ pub(super) struct World {
     ranks: Arc<Ranks>,
     plan: Consensus,
     slot: Duration,
-    is_instant: bool,
+    ends_blocks_early: bool,
     faults: sundog_faults::Network,
     checker: Checker,
     outcome: VotesOutcome,
@@ -143,7 +143,7 @@ impl World {
             ranks: Arc::new(Ranks::new(stakes.iter().enumerate().map(member).collect())),
             plan,
             slot: scenario.slot(),
-            is_instant: scenario.is_instant(),
+            ends_blocks_early: scenario.is_instant(),
             faults: sundog_faults::Network::default(),
             checker,
             outcome: VotesOutcome { seed: scenario.sim.seed, stakes: stakes.clone(), lying, ..VotesOutcome::default() },
@@ -312,7 +312,7 @@ impl World {
     }
 
     fn begin_block(&mut self, host: usize, slot: Slot, parent: BlockRef, takes: Duration) {
-        if self.is_instant && self.rng.gen_bool(HURRIED_SHARE) {
+        if self.ends_blocks_early && self.rng.gen_bool(HURRIED_SHARE) {
             let due = self.engine.now().after(takes);
             self.engine.push(HURRY_EVERY, host, Event::Hurry { slot, parent, due });
         } else {

@@ -30,7 +30,16 @@ impl Node {
     pub fn replay_v3_recording(&mut self) {
         self.gulfstream.replay_v3_recording();
         self.producer.quirks = Quirks::V3_RECORDING;
-        self.set_shortcuts(false);
+
+        // That release did not have these policies yet.
+        let policies = &mut self.config.policies;
+        policies.production.adapts_pause = false;
+        policies.votes.throttles_gossip = false;
+        policies.votes.verifies_fast_path_first = false;
+        policies.network.broadcasts_shreds_directly = false;
+        policies.startup.gossips_eagerly = false;
+        policies.startup.skips_interrupted_slots = false;
+        self.apply_policies();
     }
 
     /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.

@@ -52,10 +52,6 @@ pub(super) struct Orphan {
 }
 
 impl ChainView<'_> {
-    pub(super) fn is_instant(&self) -> bool {
-        self.forks.root_bank().is_instant()
-    }
-
     pub(super) fn is_leader(&self, slot: Slot) -> bool {
         self.leaders.leader(slot) == Some(self.config.identity)
     }

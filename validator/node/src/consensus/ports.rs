@@ -26,7 +26,7 @@ pub(crate) enum Input<'a> {
     Start,
     /// The chain's clock starts on the root: at boot, and again once enough stake is online.
     StartClock,
-    /// All validators of an instant chain have just restarted, so no block is coming for the slots that were open.
+    /// All validators have just restarted, so no block is coming for the slots that were open.
     Resumed,
     /// A rooted bank has fixed the stakes of an epoch.
     Epoch(&'a Bank, Epoch),

@@ -238,11 +238,11 @@ impl Node {
         self.consensus.tip(chain_view!(self))
     }
 
-    /// Tells all parts whether to take the shortcuts of an instant chain.
-    pub(crate) const fn set_shortcuts(&mut self, are_taken: bool) {
-        self.config.takes_shortcuts = are_taken;
-        self.gossip.set_fast_start(are_taken);
-        self.turbine.set_instant_slots(are_taken);
+    /// Passes their policies to gossip and Turbine, which cannot read the node's configuration.
+    pub(crate) const fn apply_policies(&mut self) {
+        let policies = self.config.policies;
+        self.gossip.set_fast_start(policies.startup.gossips_eagerly);
+        self.turbine.set_instant_slots(policies.network.broadcasts_shreds_directly);
     }
 
     /// Tells all parts of the root that the node starts from.
@@ -274,10 +274,10 @@ impl Node {
         out.append(&mut self.out);
     }
 
-    /// Notices that all validators of an instant chain have restarted together, as they do for a restore.
+    /// Notices that all validators have restarted together, as they do for a restore.
     fn check_resumed(&mut self) {
         let may_resume = self.cluster.resumed_at.is_none()
-            && self.config.takes_shortcuts
+            && self.config.policies.startup.skips_interrupted_slots
             && self.cluster.has_just_started(self.now, &self.config)
             && !self.ledger_replay.is_running();
         if !may_resume {

@@ -117,7 +117,7 @@ impl WorkingBlock {
         let bank = self.bank.take().expect("the block is ready for a batch");
         for since in transactions.iter().filter(|each| !each.is_vote()).filter_map(VerifiedTransaction::held_since) {
             pool.stages.note(Stage::Queue, view.now.since(since), 1);
-            self.is_coalescing = !bank.is_instant();
+            self.is_coalescing = view.config.policies.production.coalesces_batches;
         }
         self.taken = view.now;
         out.run(Job::Execute { bank, transactions });

@@ -8,7 +8,7 @@
 
 pub(crate) mod block;
 pub(crate) mod broadcast;
-mod instant;
+mod early_end;
 pub(crate) mod ports;
 #[cfg(test)]
 mod tests;
@@ -24,7 +24,7 @@ use crate::{
 };
 use block::{ENTRY_BYTES_MAX, WorkingBlock};
 use broadcast::{Broadcast, Position};
-use instant::InstantSlots;
+use early_end::EarlyEnd;
 use ports::{Effect, ExecutedBatch, Input, Out, ProducerView, Progress, Tick};
 use sundog_gulfstream::Gulfstream;
 use sundog_runtime::Bank;
@@ -54,7 +54,7 @@ pub(crate) struct BlockProducer {
     /// Slots in which another version takes the place of any block of ours.
     disowned: BoundedMap<Slot, ()>,
     broadcast: Broadcast,
-    instant: InstantSlots,
+    early_end: EarlyEnd,
     /// Set by fault injection.
     pub(crate) is_disabled: bool,
     pub(crate) quirks: Quirks,
@@ -71,7 +71,7 @@ impl BlockProducer {
             marking: led_before,
             disowned: BoundedMap::new(SLOTS_MAX, Evict::Highest),
             broadcast: Broadcast::default(),
-            instant: InstantSlots::default(),
+            early_end: EarlyEnd::default(),
             is_disabled: false,
             quirks: Quirks::default(),
         }
@@ -126,7 +126,7 @@ impl BlockProducer {
 
     /// Notes a block of any leader that has joined the forks.
     pub(crate) fn block_inserted(&mut self, now: Now, block: &Frozen, transactions: &[ExecutedTransaction]) {
-        self.instant.block_inserted(now, &block.bank, transactions);
+        self.early_end.block_inserted(now, &block.bank, transactions);
     }
 
     pub(crate) fn handle(&mut self, input: Input, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
@@ -153,9 +153,9 @@ impl BlockProducer {
             Input::Refused => self.refused(view.now, pool, out),
             Input::Seal { footer, tick } => self.end(view.now, |bank| Job::Seal { bank, footer, tick }, pool, out),
             Input::EndEarlyIfDue => {
-                self.instant.note_confirmed(view);
+                self.early_end.note_confirmed(view);
                 if let Some(block) = &self.block
-                    && self.instant.try_end(block, view, pool)
+                    && self.early_end.try_end(block, view, pool)
                 {
                     out.push(Effect::Progress(Progress::EndEarly(block.slot)));
                 }
@@ -185,7 +185,7 @@ impl BlockProducer {
     }
 
     pub(crate) fn poll_timeout(&self, view: &ProducerView<'_>, pool: &Gulfstream) -> Option<Now> {
-        let early_end = self.block.as_ref().and_then(|block| self.instant.early_end(block, view, pool));
+        let early_end = self.block.as_ref().and_then(|block| self.early_end.deadline(block, view, pool));
         earliest(early_end, self.broadcast.poll_timeout())
     }
 

@@ -190,8 +190,8 @@ impl Saboteur {
         };
         let Some(sets) = self.block.1.as_mut().and_then(tell) else { return };
         self.send_straight(node, self.deceived.get(&slot).map_or(&[], |deceived| deceived), &sets, out);
-        if node.config.takes_shortcuts {
-            // Nobody retransmits on an instant chain, so the others get the glimpse of it that a tree would give them.
+        if node.config.policies.network.broadcasts_shreds_directly {
+            // Nobody retransmits, so the others get the glimpse of it that a tree would give them.
             let glimpse = |set: &FecSet| FecSet { root: set.root, data: Vec::new(), code: set.code[..1].to_vec() };
             self.send_straight(node, &self.members, &sets.iter().map(glimpse).collect::<Vec<_>>(), out);
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod api;
 pub(crate) mod peers;
+mod policies;
 pub(crate) mod process;
 pub(crate) mod telemetry;
 #[cfg(test)]

@@ -120,8 +120,7 @@ impl Leader {
         let parent = BlockRef { slot: bank.slot(), id: bank.block_id().unwrap_or_default() };
         let index = u32::try_from(slot.get() - window.first.get()).expect("a window has four slots");
         let mut ends = window.since.after(slot_time * (index + 1) - HANDOVER.min(slot_time * 7 / 25));
-        if chain.is_instant() {
-            // The time that blocks saved by ending early does not make the next one longer.
+        if chain.config.policies.production.discards_saved_time {
             ends = ends.min(chain.now.after(slot_time));
         }
         self.window = Some(Window { next: slot.next(), ..window });

@@ -27,7 +27,7 @@ const FOLLOWERS_MAX: usize = 64;
 const GREETING_MAX: usize = 24;
 /// Validators of the next epoch get messages from this many slots before it.
 const AHEAD_SLOTS: u64 = 64;
-/// On an instant chain, messages that fast finalization does not need wait this long. Most are stale by then.
+/// When the fast path is verified first, other messages wait this long. Most are stale by then.
 const DEFERRAL: Duration = Duration::from_millis(5);
 
 /// A message with its sender, and the validators of its slot.
@@ -135,7 +135,7 @@ impl Transport {
                 }
             }
         }
-        if chain.config.takes_shortcuts {
+        if chain.config.policies.votes.verifies_fast_path_first {
             self.defer(&mut messages, votor, chain.now);
         }
         if !messages.is_empty() {
@@ -145,7 +145,7 @@ impl Transport {
     }
 
     /// Keeps only the votes that decide a slot soonest, and puts the other messages back until they are due. A pairing
-    /// takes a core for a millisecond, and the nodes of an instant chain share a few cores with the test that waits.
+    /// takes a core for a millisecond, and the nodes of a localnet share a few cores with the test that waits.
     fn defer(&mut self, messages: &mut Vec<Waiting>, votor: &Votor, now: Now) {
         let urgent = take_urgent(messages, votor);
         if urgent.is_empty() && self.deferred_until.take_if(|until| now.reached(*until)).is_some() {

@@ -109,8 +109,9 @@ impl TowerBft {
                 self.observed.count(transaction, chain, out);
                 voting::offer_to_leader(transaction, out);
             }
-            // An instant chain cannot wait for gossip to confirm a block.
-            Input::DirectVote(transaction) if chain.is_instant() => self.observed.count(transaction, chain, out),
+            Input::DirectVote(transaction) if chain.config.policies.votes.broadcasts => {
+                self.observed.count(transaction, chain, out)
+            }
             Input::Announced(node, slots) => {
                 for &slot in slots {
                     self.feed(now, I::Announced { node, slot }, out);

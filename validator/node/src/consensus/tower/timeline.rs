@@ -116,7 +116,7 @@ impl Timeline {
             let before = self.reset.expect("our block had a parent");
             let steps = slot.since(before.slot).map_or(0, |slots| u32::try_from(slots.get()).unwrap_or(u32::MAX));
             let on_time = before.at.after(self.slot_time * steps);
-            if chain.is_instant() { on_time.min(chain.now) } else { on_time }
+            if chain.config.policies.production.discards_saved_time { on_time.min(chain.now) } else { on_time }
         } else {
             self.stop_recorder(out);
             chain.now

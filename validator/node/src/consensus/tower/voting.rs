@@ -22,8 +22,8 @@ use sundog_types::{
 
 /// A vote goes directly to the leaders of the slots this far from now (protocol/votes.md#casting).
 const LEADER_OFFSETS: [u64; 2] = [0, 2];
-/// The most other nodes that get a vote directly on an instant chain. The rest learn of it from gossip.
-const INSTANT_RECIPIENTS_MAX: usize = 64;
+/// The most other nodes that get a broadcast vote. The rest learn of it from gossip.
+const BROADCAST_RECIPIENTS_MAX: usize = 64;
 /// When every node gets our votes directly, gossip only makes up for lost ones. It carries the newest vote this often.
 const GOSSIP_EVERY: Duration = Duration::from_millis(200);
 /// A vote this far behind the cluster's is not sent: it would be worthless by the time a leader had it, and a node
@@ -92,7 +92,7 @@ impl Voting {
             return;
         };
         out.gossip(sundog_gossip::Input::PublishVote { transaction, slot });
-        if chain.config.takes_shortcuts && chain.cluster.peers.len() <= INSTANT_RECIPIENTS_MAX {
+        if chain.config.policies.votes.throttles_gossip && chain.cluster.peers.len() <= BROADCAST_RECIPIENTS_MAX {
             self.publish_at = chain.now.after(GOSSIP_EVERY);
         }
     }
@@ -139,14 +139,14 @@ pub(super) fn offer_to_leader(vote: &VersionedTransaction, out: &mut Out) -> Opt
     Some(bytes)
 }
 
-/// The next leaders, and on an instant chain the other nodes too.
+/// The next leaders, and the other nodes too if votes are broadcast.
 fn recipients(clock: Slot, chain: &ChainView<'_>) -> Vec<SocketAddr> {
     let mut leaders: Vec<Pubkey> =
         LEADER_OFFSETS.iter().filter_map(|offset| chain.leaders.leader(clock.saturating_add(*offset))).collect();
     leaders.dedup();
     let peers = &chain.cluster.peers;
     let others = peers.iter().filter(|peer| !leaders.contains(&peer.identity));
-    let others = others.take(if chain.is_instant() { INSTANT_RECIPIENTS_MAX } else { 0 });
+    let others = others.take(if chain.config.policies.votes.broadcasts { BROADCAST_RECIPIENTS_MAX } else { 0 });
     let leaders = leaders.iter().filter_map(|leader| peers.iter().find(|peer| peer.identity == *leader));
     let recipients = leaders.chain(others).filter(|peer| peer.identity != chain.config.identity);
     recipients.filter_map(|peer| peer.addresses.tpu_vote).collect()

@@ -8,6 +8,7 @@ use crate::run::{
         new_view::NewView,
     },
     peers::joining,
+    policies::Policies,
     process::shell::Shell,
     threads::lanes::Lane,
 };
@@ -222,8 +223,7 @@ impl Chain for NodeChain {
         });
         let (slot, status, commitment) = match recent {
             Some(found) => found,
-            // An instant chain can leave the status cache behind within seconds.
-            None if search_history || view.processed.is_instant() => {
+            None if search_history || Policies::of(&view.processed).always_searches_history => {
                 let found = self.history.transaction(signature)?;
                 (found.slot, found.record.meta.status, self.history.commitment(found.slot)?)
             }

@@ -1,6 +1,9 @@
 //! Sends cheats as transactions and waits for them. It runs on the threads of RPC calls, never on the node's.
 
-use crate::run::api::{chain::NodeChain, imports::Imports, network_reset};
+use crate::run::{
+    api::{chain::NodeChain, imports::Imports, network_reset},
+    policies::Policies,
+};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::{
@@ -165,7 +168,8 @@ impl NodeChain {
     /// one, or cannot hurry.
     pub(crate) fn request_finality(&self) -> bool {
         let view = self.view();
-        let is_on_request = view.confirmed.is_instant() && view.confirmed.cheats().reads_latest();
+        let is_on_request =
+            Policies::of(&view.confirmed).may_request_finality && view.confirmed.cheats().reads_latest();
         !is_on_request || self.try_send(&view, &Payload::Finalize).is_some()
     }
 

@@ -10,6 +10,7 @@ use crate::run::api::{
     landing::ClientLanding,
     pacing::Pacer,
 };
+use crate::run::policies::Policies;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{ops::RangeInclusive, sync::Arc, time::Instant};
 use sundog_cheats::{Cheat, Timeline};
@@ -46,7 +47,7 @@ impl ClientView {
     }
 
     fn note_sent(&self, signature: Signature) {
-        if self.ledger.view().confirmed.is_instant() {
+        if Policies::of(&self.ledger.view().confirmed).awaits_sent_transactions {
             self.in_flight.add(signature, Instant::now());
         }
     }

@@ -4,6 +4,7 @@ use crate::{
     config::Settings,
     run::{
         api::{chain::NodeChain, client_view::ClientView, feed::Feed, pacing::Pacer, streams},
+        policies::Policies,
         process::validator::guard,
         telemetry::{metrics, pages},
     },
@@ -38,17 +39,17 @@ const BLOCKING_THREADS_MAX: usize = 2 * http::CALLS_MAX + 1;
 
 /// Starts the threads that serve readers.
 pub fn runtime() -> io::Result<Runtime> {
-    runtime_for(false)
+    runtime_for(Policies::STANDARD)
 }
 
-/// The same for one chain. On an instant chain a test waits for every response, so they keep the node's priority.
-pub(crate) fn runtime_for(is_instant: bool) -> io::Result<Runtime> {
+/// The same under a chain's policies.
+pub(crate) fn runtime_for(policies: Policies) -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(1)
         .max_blocking_threads(BLOCKING_THREADS_MAX)
         .thread_name("readers")
         .on_thread_start(move || {
-            if !is_instant {
+            if policies.readers_yield {
                 priority::give_way();
             }
         })

@@ -13,6 +13,7 @@ use crate::{
             streams,
         },
         peers::{joining, peer_keeper::Keeper},
+        policies::Policies,
         process::{
             shell::Shell,
             startup::{Startup, sync_bounds, tower_of},
@@ -107,7 +108,7 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Opti
     let role = if startup.voter.is_some() { "voting" } else { "following" };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
 
-    let readers = readers.insert(readers::runtime_for(node.slots().root_bank().is_instant())?).handle();
+    let readers = readers.insert(readers::runtime_for(Policies::of(node.slots().root_bank()))?).handle();
     let (lanes, ends) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };

@@ -1,5 +1,6 @@
 //! Which accounts the last blocks wrote, by which two nodes with different states find out what differs.
 
+use crate::run::policies::Policies;
 use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -131,8 +132,8 @@ impl Recent {
 impl Block {
     fn of(bank: &Bank) -> Self {
         let mut changed: Vec<(&Pubkey, &AccountSharedData)> = bank.changed_accounts().collect();
-        if bank.is_instant() {
-            // These follow from the earlier blocks, and hashing their 150 KB in every racing slot would slow a test down.
+        if !Policies::of(bank).traces_slot_sysvars {
+            // These follow from the earlier blocks.
             changed.retain(|(address, _)| ![sysvar::slot_history::ID, sysvar::slot_hashes::ID].contains(address));
         }
         changed.sort_unstable_by_key(|(address, _)| **address);

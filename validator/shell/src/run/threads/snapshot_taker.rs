@@ -4,7 +4,7 @@
 //! reads does not change. The archive gets its name once that block is final, and the parts are offered once the votes
 //! for it can be shown.
 
-use crate::run::process::shell::Shell;
+use crate::run::{policies::Policies, process::shell::Shell};
 use std::{
     fs,
     path::PathBuf,
@@ -37,7 +37,7 @@ struct Waiting {
     draft: Option<Draft>,
 }
 
-/// Notices that the slots of an instant chain race. A test is then waiting, and the interval passes within a second.
+/// Notices that slots race. A test is then waiting, and the interval passes within a second.
 #[derive(Default)]
 struct Race {
     tip: u64,
@@ -93,7 +93,8 @@ impl Taker {
         if self.last.is_none() {
             self.begin(view.finalized.slot());
         }
-        let is_deferred = view.processed.is_instant() && self.race.defers(view.processed.slot().get(), self.interval);
+        let is_deferred = Policies::of(&view.processed).defers_snapshots
+            && self.race.defers(view.processed.slot().get(), self.interval);
         let looked = match self.waiting.take() {
             Some(waiting) if has_in_chain(&view.finalized, &waiting) => self.settle(&waiting),
             Some(waiting)

@@ -1,4 +1,4 @@
-//! Instant slots: a leader ends its block early while transactions await finality (protocol/poh.md#instant-slots).
+//! Ends our block early while transactions await finality (protocol/poh.md#instant-slots).
 //!
 //! No timeout changes, and a block ends early only once its parent is confirmed. The chain therefore never runs ahead
 //! of its voters, and falls back to the usual pace when they are slow or absent.
@@ -20,7 +20,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 const RESUME_BLOCKS: u64 = 3;
 
 #[derive(Default)]
-pub(super) struct InstantSlots {
+pub(super) struct EarlyEnd {
     /// The newest block that awaits finality, and when it was frozen.
     busy: Option<(Slot, Now)>,
     /// The pause after that block, once it is confirmed.
@@ -29,7 +29,7 @@ pub(super) struct InstantSlots {
     ended: Option<Slot>,
 }
 
-impl InstantSlots {
+impl EarlyEnd {
     pub(super) fn block_inserted(&mut self, now: Now, bank: &Bank, block: &[ExecutedTransaction]) {
         // Clients that read the latest state seldom need finality, and its 32 slots would age their deadlines.
         let awaits_finality = if bank.cheats().reads_latest() {
@@ -37,22 +37,23 @@ impl InstantSlots {
         } else {
             block.iter().any(|each| !is_simple_vote(&each.transaction))
         };
-        if bank.is_instant() && awaits_finality {
+        if awaits_finality {
             self.busy = Some((bank.slot(), now));
             self.pause = None;
         }
     }
 
     pub(super) fn note_confirmed(&mut self, view: &ProducerView<'_>) {
-        let is_unset = view.config.takes_shortcuts && self.pause.is_none();
+        let is_unset = view.config.policies.production.adapts_pause && self.pause.is_none();
         if let Some((_, frozen)) = self.busy.filter(|(slot, _)| is_unset && *slot <= view.confirmed) {
             self.pause = Some(PAUSE_MAX.min(PAUSE + view.now.since(frozen) * PAUSE_CONFIRMATIONS));
         }
     }
 
     /// When our block is to end early, unless more transactions arrive.
-    pub(super) fn early_end(&self, block: &WorkingBlock, view: &ProducerView<'_>, pool: &Gulfstream) -> Option<Now> {
-        let may_end = view.forks.root_bank().is_instant() && block.is_idle() && self.ended != Some(block.slot);
+    pub(super) fn deadline(&self, block: &WorkingBlock, view: &ProducerView<'_>, pool: &Gulfstream) -> Option<Now> {
+        let may_end =
+            view.config.policies.production.ends_blocks_early && block.is_idle() && self.ended != Some(block.slot);
         if !may_end || pool.held() > 0 {
             return None;
         }
@@ -77,7 +78,7 @@ impl InstantSlots {
 
     /// Whether the block is to end now. Returns true once for each block.
     pub(super) fn try_end(&mut self, block: &WorkingBlock, view: &ProducerView<'_>, pool: &Gulfstream) -> bool {
-        let is_due = self.early_end(block, view, pool).is_some_and(|end| view.now.reached(end));
+        let is_due = self.deadline(block, view, pool).is_some_and(|end| view.now.reached(end));
         if is_due {
             self.ended = Some(block.slot);
         }

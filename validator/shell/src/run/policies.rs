@@ -1,0 +1,48 @@
+//! The shell's choices that differ between chains. The genesis fixes them.
+//!
+//! Only this file knows what instant mode means outside the node (protocol/poh.md#instant-slots).
+
+use sundog_runtime::Bank;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Policies {
+    /// Status lookups fall back to the ledger, because a transaction can leave the status cache within seconds.
+    pub(crate) always_searches_history: bool,
+    /// A status request for a transaction that was just sent waits briefly for its confirmation.
+    pub(crate) awaits_sent_transactions: bool,
+    /// Leaders can be asked to finalize at once.
+    pub(crate) may_request_finality: bool,
+    /// RPC threads run at a lower priority than the node, which delays responses on a busy machine.
+    pub(crate) readers_yield: bool,
+    /// Snapshots wait while slots pass faster than the slot time.
+    pub(crate) defers_snapshots: bool,
+    /// The record of each block's writes includes SlotHashes and SlotHistory, at the cost of hashing 150 KB.
+    pub(crate) traces_slot_sysvars: bool,
+}
+
+impl Policies {
+    /// A public cluster, whose slots keep their length.
+    pub(crate) const STANDARD: Self = Self {
+        always_searches_history: false,
+        awaits_sent_transactions: false,
+        may_request_finality: false,
+        readers_yield: true,
+        defers_snapshots: false,
+        traces_slot_sysvars: true,
+    };
+
+    /// A few nodes on one machine, with a test that waits for each response.
+    const INSTANT: Self = Self {
+        always_searches_history: true,
+        awaits_sent_transactions: true,
+        may_request_finality: true,
+        readers_yield: false,
+        defers_snapshots: true,
+        traces_slot_sysvars: false,
+    };
+
+    /// The policies of the chain that a bank belongs to.
+    pub(crate) fn of(bank: &Bank) -> Self {
+        if bank.is_instant() { Self::INSTANT } else { Self::STANDARD }
+    }
+}

@@ -33,7 +33,7 @@ impl SimStage {
         stakes.resize(scenario.nodes(), 0);
         let setup = Setup {
             cheatcodes: scenario.cheats(),
-            alpenglow: scenario.is_alpenglow().then_some(Scheme::StandIn),
+            alpenglow: scenario.consensus_kind().has_certificates().then_some(Scheme::StandIn),
             instant: scenario.is_instant(),
         };
         let config = WorldConfig {

@@ -414,16 +414,9 @@ fn refuse_unsupported(config: &GenesisConfig) -> Result<(), BankError> {
             Err(BankError::Alpenglow)
         }
         Rules::V3_1 => Ok(()),
-        Rules::V4_4 if config.is_alpenglow() && !begins_with_alpenglow(config) => {
-            Err(BankError::Unsupported(alpenglow::MIGRATION))
-        }
+        Rules::V4_4 if config.needs_consensus_migration() => Err(BankError::Unsupported(alpenglow::MIGRATION)),
         Rules::V4_4 => unsupported
             .find(|gate| account(&gate.id).is_some())
             .map_or(Ok(()), |gate| Err(BankError::Unsupported(gate.name))),
     }
-}
-
-fn begins_with_alpenglow(config: &GenesisConfig) -> bool {
-    let is_active = config.accounts.get(&alpenglow::ALPENGLOW_GATE).and_then(activation).is_some();
-    is_active && alpenglow::began_at_genesis(config.accounts.get(&alpenglow::CERTIFICATE))
 }

@@ -1,7 +1,7 @@
 //! The accounts that Alpenglow keeps, and a genesis that runs it from the start (protocol/alpenglow.md#accounts).
 
 use super::{GenesisConfig, builder::genesis_rent};
-use crate::rules::{Rules, SlotTime};
+use crate::rules::{Rules, SlotTime, activation};
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount};
 use solana_sdk_ids::{feature, system_program, vote};
@@ -66,6 +66,13 @@ impl GenesisConfig {
     pub fn is_alpenglow(&self) -> bool {
         let has_gate = self.accounts.get(&ALPENGLOW_GATE).is_some_and(|gate| feature::check_id(&gate.owner));
         has_gate && Rules::of(self) == Rules::V4_4
+    }
+
+    /// Whether the chain would begin under Tower BFT, and switch to Alpenglow later.
+    pub(crate) fn needs_consensus_migration(&self) -> bool {
+        let is_active = self.accounts.get(&ALPENGLOW_GATE).and_then(activation).is_some();
+        let begins_with_alpenglow = is_active && began_at_genesis(self.accounts.get(&CERTIFICATE));
+        self.is_alpenglow() && !begins_with_alpenglow
     }
 
     /// Adds what Alpenglow needs besides its gate. Agave's fixed 160 SOL would last a cluster with short epochs only

@@ -19,7 +19,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-use sundog_types::Pubkey;
+use sundog_types::{ConsensusKind, Pubkey};
 
 /// Default number of slots in an epoch: 55 minutes at 400 ms.
 pub const DEFAULT_SLOTS_PER_EPOCH: u64 = 8_192;
@@ -199,8 +199,9 @@ impl LocalnetGenesis {
                 return Err(BuildError::SameKey(key));
             }
         }
-        if config.is_alpenglow() {
-            config.prepare_alpenglow();
+        match config.consensus() {
+            ConsensusKind::Tower => {}
+            ConsensusKind::Alpenglow => config.prepare_alpenglow(),
         }
         let mut lamports = config.accounts.values().map(|account| account.lamports);
         lamports.try_fold(0u64, u64::checked_add).ok_or(BuildError::TooMuch)?;

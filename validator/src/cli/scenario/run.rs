@@ -22,6 +22,7 @@ use sundog_scenario::{
 };
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, tell};
+use sundog_types::ConsensusKind;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum On {
@@ -247,12 +248,15 @@ impl Player<'_> {
                 Some(write_replay(&html, &stage.recording_with(why(&report), &report.signatures()).ok()?))
             })
             .transpose()?;
-        } else if scenario.consensus.is_some() && scenario.is_alpenglow() {
-            report = of_consensus(&votor::play(scenario), false);
         } else if scenario.consensus.is_some() {
-            report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
-            report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
-            html.map(|html| page::write_alone(&html, scenario)).transpose()?;
+            match scenario.consensus_kind() {
+                ConsensusKind::Alpenglow => report = of_consensus(&votor::play(scenario), false),
+                ConsensusKind::Tower => {
+                    report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
+                    report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
+                    html.map(|html| page::write_alone(&html, scenario)).transpose()?;
+                }
+            }
         } else {
             let mut stage = SimStage::new(scenario);
             (report, measures) = if self.args.compare {

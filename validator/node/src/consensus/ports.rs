@@ -1,4 +1,5 @@
-//! What goes into consensus, and what comes out. A protocol ignores the inputs that it has no use for.
+//! What goes into consensus, and what comes out. Each protocol lists the inputs that it ignores, so that a new one
+//! fails to compile until both have considered it.
 
 use super::{alpenglow::step::AlpenglowStep, tower::step::TowerStep};
 use crate::{

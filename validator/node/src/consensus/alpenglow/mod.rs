@@ -129,12 +129,15 @@ impl Alpenglow {
             }
             Input::Maintain => self.votes.track_lag(now, self.clock.slot_time, chain.forks),
             Input::Phase(phase) => self.phase(phase, chain, out),
-            Input::Step(Step::Alpenglow(step)) => match step {
-                AlpenglowStep::Input(input) => self.feed(now, *input, out),
-                AlpenglowStep::Effect(effect) => self.votor_effect(effect, chain, out),
-                AlpenglowStep::Request { is_behind } => self.blocks.request(is_behind, &self.votes, chain, out),
-            },
-            _ => {}
+            Input::Step(Step::Alpenglow(step)) => self.step(step, chain, out),
+
+            // Votes are not transactions, and there is no Proof of History.
+            Input::GossipVote(..) | Input::VerifiedVote(_) | Input::DirectVote(_) | Input::ScheduleExtended => {}
+            Input::StartClock | Input::Poh(_) | Input::Cast(OurVote::Tower(_)) | Input::Step(Step::Tower(_)) => {}
+            // Certificates say which blocks count, whatever peers or the ledger hold.
+            Input::Duplicate(_) | Input::Ancestors(_) | Input::Announced(..) | Input::Stored(_) => {}
+            // The phases read these from the chain view.
+            Input::LedgerReplayed | Input::OurBlock(Progress::Frozen | Progress::Released(_)) => {}
         }
     }
 
@@ -180,6 +183,14 @@ impl Alpenglow {
 
     pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {
         Report::Alpenglow(AlpenglowReport::new(&self.votor, chain.forks))
+    }
+
+    fn step(&mut self, step: AlpenglowStep, chain: &ChainView<'_>, out: &mut Out) {
+        match step {
+            AlpenglowStep::Input(input) => self.feed(chain.now, *input, out),
+            AlpenglowStep::Effect(effect) => self.votor_effect(effect, chain, out),
+            AlpenglowStep::Request { is_behind } => self.blocks.request(is_behind, &self.votes, chain, out),
+        }
     }
 
     fn feed(&mut self, now: Now, input: I, out: &mut Out) {

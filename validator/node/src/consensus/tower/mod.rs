@@ -17,7 +17,7 @@ pub(crate) use sundog_tower::Consensus as Tower;
 use super::{
     chain_view::{ChainView, Origin},
     cluster_votes::{ClusterVotes, Lag},
-    ports::{Effect, Input, OurVote, Out, Phase, Step},
+    ports::{Effect, Input, OurVote, Out, Phase, Step, TowerVote},
     report::Report,
 };
 use crate::{compat::quirks::Quirks, ports::Event, replay::progress::Frozen};
@@ -28,8 +28,9 @@ use report::TowerReport;
 use std::{collections::BTreeSet, time::Duration};
 use step::TowerStep;
 use sundog_poh::RecorderConfig;
+use sundog_runtime::Bank;
 use sundog_tower::{Block, SavedError};
-use sundog_types::{Machine as _, Now, Slot, StakeThreshold, machine::earliest};
+use sundog_types::{Epoch, Machine as _, Now, Slot, StakeThreshold, machine::earliest};
 use timeline::Timeline;
 use voting::Voting;
 
@@ -82,11 +83,7 @@ impl TowerBft {
             }
             Input::StartClock => self.build_on(chain.forks.root(), chain, out),
             Input::Resumed => self.resume(chain, out),
-            Input::Epoch(bank, epoch) => {
-                let Some(stakes) = bank.epoch_stakes(epoch) else { return };
-                let first = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
-                self.feed(now, I::Epoch { first, stakes }, out);
-            }
+            Input::Epoch(bank, epoch) => self.add_epoch(now, bank, epoch, out),
             Input::ScheduleExtended => self.observed.schedule_extended(chain, out),
             Input::Stored(slot) => self.first_vote.was_stored(slot),
             Input::LedgerReplayed => self.feed(now, I::Reexecuted, out),
@@ -117,11 +114,7 @@ impl TowerBft {
                     self.feed(now, I::Announced { node, slot }, out);
                 }
             }
-            Input::Cast(OurVote::Tower(vote)) => {
-                self.first_vote.cast.get_or_insert(vote.slot);
-                let transaction = self.voting.cast(&vote, self.clock_slot(now, chain), chain, out);
-                self.observed.count(&transaction, chain, out);
-            }
+            Input::Cast(OurVote::Tower(vote)) => self.cast(&vote, chain, out),
             Input::Saved(id) => self.feed(now, I::Saved { id }, out),
             Input::Record { id, slot, mixin } => self.timeline.record(id, slot, mixin, out),
             Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
@@ -136,7 +129,14 @@ impl TowerBft {
                 self.feed(now, I::CaughtUp, out);
             }
             Input::Step(Step::Tower(step)) => self.step(step, chain, out),
-            _ => {}
+
+            // Their guards above did not hold.
+            Input::DirectVote(_) | Input::Phase(Phase::Received) => {}
+            // Only Alpenglow fetches blocks by id, has a vote port, and needs the later phases.
+            Input::FirstBatch(..) | Input::Arrived(_) | Input::Fetched(..) => {}
+            Input::Message(..) | Input::VerifiedMessages(_) | Input::Peers(_) | Input::Signed(..) => {}
+            Input::Phase(Phase::StartVoting | Phase::FetchBlocks | Phase::CompleteBlock | Phase::BeginBlock) => {}
+            Input::Cast(OurVote::Alpenglow(_)) | Input::Step(Step::Alpenglow(_)) => {}
         }
     }
 
@@ -174,6 +174,18 @@ impl TowerBft {
 
     pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {
         Report::Tower(Box::new(TowerReport::new(&self.tower, self.voting.abstained, chain.forks, chain.confirmed)))
+    }
+
+    fn add_epoch(&mut self, now: Now, bank: &Bank, epoch: Epoch, out: &mut Out) {
+        let Some(stakes) = bank.epoch_stakes(epoch) else { return };
+        let first = Slot::new(bank.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
+        self.feed(now, sundog_tower::Input::Epoch { first, stakes }, out);
+    }
+
+    fn cast(&mut self, vote: &TowerVote, chain: &ChainView<'_>, out: &mut Out) {
+        self.first_vote.cast.get_or_insert(vote.slot);
+        let transaction = self.voting.cast(vote, self.clock_slot(chain.now, chain), chain, out);
+        self.observed.count(&transaction, chain, out);
     }
 
     fn timeout(&mut self, chain: &ChainView<'_>, out: &mut Out) {

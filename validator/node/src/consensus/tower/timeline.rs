@@ -188,7 +188,8 @@ impl Timeline {
             RecorderEffect::Refused { generation, .. } if generation == self.generation => {
                 out.produce(Produce::Refused)
             }
-            _ => {}
+            // The recorder was reset after it made these.
+            RecorderEffect::Tick { .. } | RecorderEffect::Recorded { .. } | RecorderEffect::Refused { .. } => {}
         }
     }
 

@@ -122,7 +122,14 @@ impl Voting {
             Abstain::Listening => {
                 tracing::info!(%slot, "there is no tower file: checking for votes from an earlier run before voting");
             }
-            _ => {}
+            Abstain::NotNewer { .. }
+            | Abstain::LockedOut { .. }
+            | Abstain::Threshold { .. }
+            | Abstain::Switch { .. }
+            | Abstain::Rollback { .. }
+            | Abstain::Propagation { .. }
+            | Abstain::Diverged { .. }
+            | Abstain::Reexecuting => {}
         }
     }
 }

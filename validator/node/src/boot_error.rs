@@ -40,6 +40,14 @@ pub enum BootError {
     History(#[from] HistoryError),
 }
 
+/// A node that was built for the simulator was about to join a real network.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "this node uses the simulator's stand-in for BLS, which anybody can forge; use the default signer and verifier"
+)]
+#[non_exhaustive]
+pub struct ForgeableSignatures;
+
 /// Why a ledger cannot be restarted as ordered.
 #[derive(Debug, thiserror::Error)]
 pub enum RestartError {

@@ -89,6 +89,7 @@ pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
 
 #[doc(hidden)]
 pub use {
+    boot_error::ForgeableSignatures,
     compat::wait::{Look, Wait},
     restart::agree,
 };

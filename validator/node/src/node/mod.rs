@@ -50,6 +50,7 @@ mod publish;
 mod tests;
 
 use crate::{
+    boot_error::ForgeableSignatures,
     checks::Checks,
     cluster::Cluster,
     compat::inactive::Inactive,
@@ -80,8 +81,10 @@ use sundog_ledger::Ledger;
 use sundog_turbine::Turbine;
 use sundog_types::{
     Effects, Machine, Now, Pubkey, Slot,
+    alpenglow::Scheme,
     machine::earliest,
     shred::{Parsed, Shred},
+    sign::Verifier,
 };
 
 /// How often the node does the work that no input triggers.
@@ -231,6 +234,17 @@ impl Node {
         self.roots.check_invariants(self.slots());
         self.producer.check_invariants();
         self.consensus.check_invariants(chain_view!(self));
+    }
+
+    /// Checks that neither this node nor the verifier of its jobs uses the simulator's stand-in for BLS. Call it before
+    /// connecting the node to a network.
+    ///
+    /// # Errors
+    /// If either does.
+    #[doc(hidden)]
+    pub fn require_real_signatures(&self, verifier: &Verifier) -> Result<(), ForgeableSignatures> {
+        let are_real = self.config.signer.scheme() == Scheme::Bls && verifier.scheme() == Scheme::Bls;
+        if are_real { Ok(()) } else { Err(ForgeableSignatures) }
     }
 
     /// The slot of the block that RPC calls `processed`.

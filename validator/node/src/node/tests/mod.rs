@@ -3,6 +3,7 @@
 mod duplicate_blocks;
 mod leading;
 mod roots;
+mod signatures;
 
 use crate::{Done, Input, rig::Rig};
 use std::{

@@ -61,6 +61,10 @@ impl Driver<'_> {
     /// Runs a node until nobody can send it input any more, or its feed is closed.
     pub fn run(&self, node: Node, mut recording: Writer, ends: &Ends, mut effects: Vec<Effect>) {
         let World { shell, workers, feed, .. } = self.world;
+        if let Err(error) = node.require_real_signatures(&shell.verifier) {
+            return self.carry_out(Effect::Stop { why: error.to_string() });
+        }
+
         // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most
         // urgent job.
         let mut checks: [Vec<Job>; 2] = Default::default();

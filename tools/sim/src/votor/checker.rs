@@ -192,13 +192,19 @@ impl Checker {
         in_window.any(|ancestor| !self.can_build_on(ancestor) && self.has_lost(ancestor, online))
     }
 
-    /// Whether a block has a rival, and can get no more fallback votes: either it has too few votes for that, or the rival
-    /// is notarized, and those who voted to finalize it cast no other vote.
+    /// Whether a block has a rival, and can never be certified. Either it is too weak for fallback votes, or the nodes
+    /// whose votes it needs have voted to finalize the rival.
     fn has_lost(&self, block: BlockRef, online: &[usize]) -> bool {
         let notarize = self.share_among(Vote::Notarize(block), online);
         let is_weak = !is_safe_to_notarize(notarize, self.share_among(Vote::Skip(block.slot), online));
+
+        // A node that has voted to finalize casts no other vote in that slot.
+        let finalize = self.share_among(Vote::Finalize(block.slot), online);
+        let available = self.share(online.iter().copied()) - finalize;
+        let is_shut_out = finalize > 0.0 && available < 60.0 - ROUNDING;
+
         let mut rivals = self.blocks_in(block.slot).filter(|rival| *rival != block);
-        rivals.any(|rival| is_weak || self.backing(&[Vote::Notarize(rival)]) >= 60.0)
+        rivals.any(|rival| is_weak || is_shut_out && self.backing(&[Vote::Notarize(rival)]) >= 60.0)
     }
 
     fn share_among(&self, vote: Vote, nodes: &[usize]) -> f64 {
@@ -349,11 +355,29 @@ mod tests {
             checker.block(block(5), parent);
             let votes = [(0, loser), (1, block(4)), (2, block(4)), (0, block(5))];
             votes.into_iter().for_each(|(node, block)| checker.record(node, Vote::Notarize(block)).unwrap());
+            checker.record(1, Vote::Finalize(Slot::new(4))).unwrap();
             checker.record(1, Vote::Skip(Slot::new(5))).unwrap();
             checker.is_deadlocked_at(Slot::new(5), &[0, 1])
         };
         assert!(!is_deadlocked(block(4)));
         assert!(is_deadlocked(loser));
+    }
+
+    #[test]
+    fn a_block_loses_to_a_notarized_rival_only_once_finalize_votes_leave_it_no_quorum() {
+        let loser = BlockRef { id: Hash::from([1; 32]), ..block(4) };
+        let online = [0, 1, 2];
+        let mut checker = Checker::new(&[40, 18, 20, 22], Slot::ZERO);
+        for (node, block) in [loser, block(4), block(4), block(4)].into_iter().enumerate() {
+            checker.record(node, Vote::Notarize(block)).unwrap();
+        }
+        assert!(!checker.has_lost(loser, &online), "nobody has voted to finalize");
+
+        checker.record(1, Vote::Finalize(loser.slot)).unwrap();
+        assert!(!checker.has_lost(loser, &online), "nodes 0 and 2 still make 60 %");
+
+        checker.record(2, Vote::Finalize(loser.slot)).unwrap();
+        assert!(checker.has_lost(loser, &online));
     }
 
     #[test]

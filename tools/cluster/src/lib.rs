@@ -19,6 +19,8 @@ mod commands;
 pub mod compat;
 mod directory;
 mod embedded;
+#[doc(hidden)]
+pub mod events;
 mod flags;
 pub mod genesis;
 mod status;

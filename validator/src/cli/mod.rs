@@ -22,7 +22,11 @@ mod votes;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand, error::ErrorKind};
 use std::process::ExitCode;
-use sundog_cluster::{LocalnetArgs, explain, genesis, monitor, shortcuts, surfpool};
+use sundog_cluster::{
+    LocalnetArgs,
+    events::{self, Event, Problem},
+    explain, genesis, monitor, shortcuts, surfpool,
+};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
 
@@ -108,17 +112,25 @@ fn parse_or_exit() -> Cli {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             help::for_arguments(Cli::command(), &arguments).unwrap_or(error).exit()
         }
-        _ => hints::added(error, &arguments).exit(),
+        ErrorKind::DisplayVersion => error.exit(),
+        _ => {
+            let error = hints::added(error, &arguments);
+            let code = error.exit_code();
+            let _ = error.print();
+            Event::Error(&Problem::of_arguments(error)).emit();
+            std::process::exit(code)
+        }
     })
 }
 
 /// Runs the command that the arguments name.
 pub fn main() -> ExitCode {
+    let opened = events::open();
     let cli = parse_or_exit();
     // macOS allows 256 open files, which a ledger and a few connections exceed.
     sundog_platform::kernel::handles::raise();
     let mut code = ExitCode::SUCCESS;
-    let done = limit_cpu().and_then(|()| match cli.command {
+    let done = opened.and(limit_cpu()).and_then(|()| match cli.command {
         Command::Localnet(args) => sundog_cluster::run(&args, &ledger::restart::NodeLedgers),
         Command::Test(args) => {
             code = sundog_runner::run(&args);
@@ -153,7 +165,9 @@ pub fn main() -> ExitCode {
     match done {
         Ok(()) => code,
         Err(error) => {
-            tell(format_args!("error: {}", Invocation::of_this_process().reworded(&format!("{error:#}"))));
+            let problem = Problem::of(&error).reworded(&Invocation::of_this_process());
+            tell(format_args!("error: {problem}"));
+            Event::Error(&problem).emit();
             ExitCode::FAILURE
         }
     }

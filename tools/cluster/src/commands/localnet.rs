@@ -11,6 +11,7 @@ use super::{
 use crate::{
     Layout, Ledgers, LocalnetArgs,
     directory::{saves, search},
+    events::{self, Problem},
     flags::test_validator,
     status::{self, diagnosis},
     supervisor::{
@@ -112,7 +113,7 @@ pub fn run(args: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
 /// Runs a command on the localnet in `dir`, or else on the `nearest` one.
 pub(super) fn control(verb: &Verb, dir: Option<&Path>, nearest: impl FnOnce() -> PathBuf) -> anyhow::Result<()> {
     if dir.is_some() && matches!(verb, Verb::Airdrop(args) if args.url.is_some()) {
-        tell("--dir has no effect with --url");
+        tell(events::warning(&Problem::ignored("--dir", " has no effect with --url")));
     }
     let layout = Layout::new(&dir.map_or_else(nearest, invocation::meant));
     // Hints must name a localnet that was found elsewhere, because a start would not find it.
@@ -123,7 +124,7 @@ pub(super) fn control(verb: &Verb, dir: Option<&Path>, nearest: impl FnOnce() ->
 }
 
 fn reworded(error: &anyhow::Error, called: &Invocation) -> anyhow::Error {
-    anyhow::anyhow!(called.reworded(&format!("{error:#}")))
+    Problem::of(error).reworded(called).into()
 }
 
 impl Verb {

@@ -2,6 +2,7 @@
 
 use crate::{
     Cluster, Layout, LocalnetArgs, directory,
+    events::Event,
     flags::ignored,
     status::diagnosis,
     supervisor::{control, interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
@@ -31,7 +32,7 @@ pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocati
     terminal.waits_for("starting the validators");
     let runs = control::answers(layout);
     if runs && args.reset {
-        bail!("{}", directory::taken(layout));
+        bail!(directory::taken(layout));
     }
     // `--wait` only warns about this, as it always has.
     if runs && args.is_start_command() {
@@ -59,6 +60,7 @@ pub fn run(args: &LocalnetArgs, seconds: u64, layout: &Layout, called: &Invocati
             return Err(why);
         }
     }
+    Event::Ready.emit();
     terminal.close();
     Ok(())
 }

@@ -13,6 +13,7 @@ use super::{
     supervisor::{control, interrupt::Interrupt},
 };
 use crate::{
+    events::{self, Code, Problem},
     flags::{chain_settings, ignored, inflation, likeness, test_validator},
     genesis::accounts::{Brought, Progress, SourceFacts, wallet},
 };
@@ -59,7 +60,7 @@ impl<'a> Claim<'a> {
             }
             std::thread::sleep(LOOK_EVERY);
         }
-        bail!("{}", taken(layout));
+        bail!(taken(layout));
     }
 
     /// A share of the claim for a node: nobody else can run a localnet there until that node has ended too.
@@ -75,9 +76,17 @@ impl Drop for Claim<'_> {
 }
 
 /// What to tell somebody who wants to start a localnet where one runs.
-pub fn taken(layout: &Layout) -> String {
-    let place = layout.dir.display();
-    format!("a localnet is already running in {place}; stop it with `sundog localnet down`, or use another --dir")
+pub fn taken(layout: &Layout) -> Problem {
+    let cause = format!("a localnet is already running in {}; stop it with ", layout.dir.display());
+    or_another_directory(Problem::new(Code::AlreadyRunning).text(cause).command(&[&"down"]).fixes_it())
+}
+
+fn cannot_resume(cause: &str) -> Problem {
+    or_another_directory(Problem::new(Code::CannotResume).text(cause).advise_reset())
+}
+
+fn or_another_directory(problem: Problem) -> Problem {
+    problem.text(", or use another ").flag("--dir")
 }
 
 /// Removes the files that say that a localnet runs in this directory.
@@ -136,10 +145,9 @@ pub fn asked(
 ) -> anyhow::Result<(Plan, Option<Brought>)> {
     if !args.reset && test_validator::has_agave_ledger(layout) {
         let place = layout.dir.display();
-        bail!(
-            "{place} contains an Agave ledger, which Sundog cannot resume; pass --reset to replace it, or use another \
-             --dir"
-        );
+        let cause = format!("{place} contains an Agave ledger, which Sundog cannot resume; pass ");
+        let problem = Problem::new(Code::CannotResume).text(cause).flag("--reset").fixes_it().text(" to replace it");
+        bail!(or_another_directory(problem));
     }
     let wallet = wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref())?;
     let found = if args.reset { Found::Untried } else { Found::look(layout) };
@@ -169,19 +177,20 @@ fn check_genesis(args: &LocalnetArgs, layout: &Layout, plan: &Plan, notify: &dyn
     if genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
         chain_settings::check_cheatcodes(Rules::of(&genesis), args.agave.is_some())?;
     } else if args.wants_cheatcodes() {
-        let why = if args.settings.cheatcodes { "" } else { ", which --fork needs" };
-        bail!("{} was created without cheatcodes{why}; pass --reset to start over", layout.dir.display());
+        let cause = format!("{} was created without cheatcodes", layout.dir.display());
+        let mut problem = Problem::new(Code::CheatcodesOff).text(cause);
+        if !args.settings.cheatcodes {
+            problem = problem.text(", which ").flag("--fork").text(" needs");
+        }
+        bail!(problem.text("; ").advise_reset());
     }
     if args.agave.is_some() {
         chain_settings::check_agave_can_join(settings)?;
     }
     let unmet = ignored::by_genesis(args, layout, plan, &genesis)?;
     if !unmet.is_empty() {
-        notify(&format!(
-            "{} resumes with its original settings; ignored: {}; pass --reset to start over",
-            layout.dir.display(),
-            unmet.join(", ")
-        ));
+        let cause = format!("{} resumes with its original settings; ignored: ", layout.dir.display());
+        notify(&events::warning(&Problem::new(Code::FlagIgnored).text(cause).flags(&unmet).text("; ").advise_reset()));
     }
     Ok(())
 }
@@ -199,22 +208,19 @@ pub fn prepare(
     let mut plan = Plan::of(args, found.plan())?;
     let place = layout.dir.display();
     match found {
-        Found::Localnet(kept) if plan.features.is_alpenglow() && !kept.features.is_alpenglow() => bail!(
-            "{place} runs Tower BFT, and live migration to Alpenglow is not supported; pass --reset to start over, or \
-             use another --dir"
-        ),
-        Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(
-            "{place} has a different genesis ({kept}; the arguments ask for {plan}); omit these settings to resume \
-             it, pass --reset to start over, or use another --dir"
-        ),
+        Found::Localnet(kept) if plan.features.is_alpenglow() && !kept.features.is_alpenglow() => {
+            bail!(cannot_resume(&format!("{place} runs Tower BFT, and live migration to Alpenglow is not supported; ")))
+        }
+        Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(cannot_resume(&format!(
+            "{place} has a different genesis ({kept}; the arguments ask for {plan}); omit these settings to resume it, "
+        ))),
         Found::Localnet(_) => {
             check_genesis(args, layout, &plan, notify)?;
             files::write_json(&layout.plan(), &plan)?;
         }
-        Found::Unreadable => bail!(
-            "{place} contains a localnet whose plan.json cannot be read; pass --reset to start over, or use another \
-             --dir"
-        ),
+        Found::Unreadable => {
+            bail!(cannot_resume(&format!("{place} contains a localnet whose plan.json cannot be read; ")))
+        }
         Found::Untried => {
             reset(layout)?;
             if args.reset {

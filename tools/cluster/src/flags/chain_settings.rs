@@ -1,6 +1,9 @@
 //! The flags that change how every node executes. They are stored in the genesis.
 
-use crate::genesis::accounts::Brought;
+use crate::{
+    events::{self, Code, Problem},
+    genesis::accounts::Brought,
+};
 use anyhow::ensure;
 use clap::{Args, ValueEnum};
 use sundog_runtime::{Rules, genesis::ChainSettings};
@@ -100,19 +103,28 @@ impl SettingsArgs {
     /// Refuses flags that a new chain cannot honor.
     pub fn check_reads(&self, has_cheatcodes: bool) -> anyhow::Result<()> {
         let reads_latest = self.reads_latest(has_cheatcodes);
-        ensure!(has_cheatcodes || !reads_latest, "--reads latest needs a chain with cheatcodes; add --cheatcodes");
+        let needs_cheatcodes = |flag, text| Problem::invalid(flag, text).flag("--cheatcodes").fixes_it();
+        ensure!(
+            has_cheatcodes || !reads_latest,
+            needs_cheatcodes("--reads", " latest needs a chain with cheatcodes; add ")
+        );
         ensure!(
             has_cheatcodes || !self.skip_signature_verification,
-            "--skip-signature-verification needs --cheatcodes"
+            needs_cheatcodes("--skip-signature-verification", " needs ")
         );
-        ensure!(reads_latest || !self.confirm_sends, "--confirm-sends needs --cheatcodes and --reads latest");
+        ensure!(
+            reads_latest || !self.confirm_sends,
+            Problem::invalid("--confirm-sends", " needs ").flag("--cheatcodes").text(" and --reads latest")
+        );
         ensure!(
             (reads_latest && self.instant) || !self.pace_confirmations,
-            "--pace-confirmations needs --cheatcodes, --instant and --reads latest"
+            Problem::invalid("--pace-confirmations", " needs ")
+                .flags(&["--cheatcodes", "--instant"])
+                .text(" and --reads latest")
         );
         ensure!(
             has_cheatcodes || !self.disable_instruction_profiling,
-            "--disable-instruction-profiling needs --cheatcodes"
+            needs_cheatcodes("--disable-instruction-profiling", " needs ")
         );
         Ok(())
     }
@@ -131,7 +143,8 @@ impl SettingsArgs {
         settings.clock_catches_up = false;
         notify("with --agave the Clock sysvar follows Solana's drift rule, so it lags after a stop or a sleep");
         if settings.compute_unit_limit.take().is_some() {
-            notify("--compute-unit-limit has no effect with --agave: agave-validator has no such setting");
+            let why = " has no effect with --agave: agave-validator has no such setting";
+            notify(&events::warning(&Problem::ignored("--compute-unit-limit", why)));
         }
         settings
     }
@@ -174,10 +187,21 @@ pub fn instant_ticks_per_slot(brought: &Brought) -> Option<u64> {
 
 /// Refuses cheatcodes on a chain that cannot have them.
 pub fn check_cheatcodes(rules: Rules, has_agave: bool) -> anyhow::Result<()> {
-    ensure!(!has_agave, "Agave would not apply cheats, and would diverge; use --agave without --cheatcodes and --fork");
+    ensure!(
+        !has_agave,
+        Problem::new(Code::InvalidArgument)
+            .text("Agave would not apply cheats, and would diverge; use --agave without ")
+            .flag("--cheatcodes")
+            .text(" and ")
+            .flag("--fork")
+    );
     ensure!(
         rules != Rules::V3_1,
-        "cheatcodes and --fork need a chain with the 4.4 rules; omit --rules 3.1, and pass --reset"
+        Problem::new(Code::InvalidArgument)
+            .text("cheatcodes and ")
+            .flag("--fork")
+            .text(" need a chain with the 4.4 rules; omit --rules 3.1, and pass ")
+            .flag("--reset")
     );
     Ok(())
 }
@@ -186,8 +210,12 @@ pub fn check_cheatcodes(rules: Rules, has_agave: bool) -> anyhow::Result<()> {
 pub fn check_agave_can_join(settings: ChainSettings) -> anyhow::Result<()> {
     ensure!(
         !settings.clock_catches_up && settings.compute_unit_limit.is_none(),
-        "Agave cannot replay this localnet, which was created with --clock wall (the default) or --compute-unit-limit; \
-         add --reset to start over with --agave"
+        Problem::new(Code::CannotResume)
+            .text("Agave cannot replay this localnet, which was created with --clock wall (the default) or ")
+            .text("--compute-unit-limit; add ")
+            .flag("--reset")
+            .fixes_it()
+            .text(" to start over with --agave")
     );
     Ok(())
 }

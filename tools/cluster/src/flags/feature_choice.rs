@@ -1,6 +1,9 @@
 //! The flags that choose a new chain's rules and feature gates.
 
-use crate::genesis::accounts::Brought;
+use crate::{
+    events::{self, Problem},
+    genesis::accounts::Brought,
+};
 use anyhow::{bail, ensure};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
@@ -96,7 +99,9 @@ impl FeatureArgs {
         ensure!(!self.rotor, "Rotor is not supported; omit --rotor, and Alpenglow uses Turbine, as in Agave 4.4");
         ensure!(
             !self.alpenglow || rules != Rules::V3_1,
-            "--alpenglow needs the 4.4 rules; omit --alpenglow, or use --rules 4.4"
+            Problem::invalid("--alpenglow", " needs the 4.4 rules; omit ")
+                .flag("--alpenglow")
+                .text(", or use --rules 4.4")
         );
         let resolved = |texts: &[String], kept: Option<&BTreeSet<String>>| match kept.filter(|_| texts.is_empty()) {
             Some(kept) => kept.clone(),
@@ -133,7 +138,7 @@ impl FeatureArgs {
         Ok(choice)
     }
 
-    /// A line for each deactivated gate that changes nothing.
+    /// Emits a warning for each deactivated gate that changes nothing, and returns the lines to print.
     pub fn without_effect(&self, rules: Rules) -> impl Iterator<Item = String> {
         self.deactivated.iter().filter_map(move |text| {
             let why = match rules.gate(&gate_address(text, rules).ok()?).map(|gate| gate.support) {
@@ -143,7 +148,7 @@ impl FeatureArgs {
                 }
                 Some(_) => return None,
             };
-            Some(format!("--deactivate-feature {text} has no effect: {why}"))
+            Some(events::warning(&Problem::ignored("--deactivate-feature", format!(" {text} has no effect: {why}"))))
         })
     }
 }

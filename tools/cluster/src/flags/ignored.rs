@@ -7,6 +7,7 @@ use super::{
 use crate::{
     Cluster, Layout, LocalnetArgs,
     directory::urls::Urls,
+    events::{self, Code, Problem},
     genesis::{accounts, plan::Plan},
     supervisor::control,
 };
@@ -138,19 +139,22 @@ impl Given {
         flags
     }
 
-    /// A warning about flags that were given to a command such as `status`.
+    /// Emits and returns a warning about flags that were given to a command such as `status`.
     pub fn beside_command(&self) -> Option<String> {
         let flags =
             Vec::from_iter(self.0.keys().map(String::as_str).filter(|flag| !["--dir", "--no-tui"].contains(flag)));
         (!flags.is_empty()).then(|| {
-            format!("ignored: {}; flags before a command only apply when the localnet starts", flags.join(", "))
+            let problem = Problem::new(Code::FlagIgnored).text("ignored: ").flags(&flags);
+            events::warning(&problem.text("; flags before a command only apply when the localnet starts"))
         })
     }
 
-    /// A warning if nothing uses `--url`.
-    pub fn unused_url(&self) -> Option<&'static str> {
-        (self.has("--url") && !URL_FLAGS.iter().any(|flag| self.has(flag)))
-            .then_some("--url has no effect without --clone or a similar flag; --fork URL fetches accounts on demand")
+    /// Emits and returns a warning if nothing uses `--url`.
+    pub fn unused_url(&self) -> Option<String> {
+        (self.has("--url") && !URL_FLAGS.iter().any(|flag| self.has(flag))).then(|| {
+            let problem = Problem::ignored("--url", " has no effect without --clone or a similar flag; ");
+            events::warning(&problem.flag("--fork").fixes_it().text(" URL fetches accounts on demand"))
+        })
     }
 }
 
@@ -229,19 +233,24 @@ fn needs_reset(flag: &str, genesis: &GenesisConfig) -> bool {
 }
 
 /// Says which flags the running localnet lacks, and how to apply them. `None` if it has them all.
-fn unmet_by_running(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<Option<String>> {
+fn unmet_by_running(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<Option<Problem>> {
     let text = std::fs::read(layout.plan()).context("cannot read plan.json")?;
     let plan: Plan = serde_json::from_slice(&text).context("cannot read plan.json")?;
     let genesis = files::read_genesis(&layout.genesis())?;
     let flags = by_running(args, layout, &plan, &genesis)?;
+    if flags.is_empty() {
+        return Ok(None);
+    }
+
+    let problem = Problem::new(Code::FlagIgnored)
+        .text(format!("the localnet was already running ({plan}); ignored: "))
+        .flags(&flags)
+        .text("; to apply them, stop it with `sundog localnet stop`, and start it again with ");
     let erases = flags.iter().any(|flag| needs_reset(flag, &genesis));
-    let how = if erases { "--reset, which erases the ledger" } else { "these flags" };
-    Ok((!flags.is_empty()).then(|| {
-        format!(
-            "the localnet was already running ({plan}); ignored: {}; to apply them, stop it with `sundog localnet \
-             stop`, and start it again with {how}",
-            flags.join(", ")
-        )
+    Ok(Some(if erases {
+        problem.flag("--reset").text(", which erases the ledger")
+    } else {
+        problem.text("these flags")
     }))
 }
 
@@ -256,13 +265,12 @@ pub fn check_running(args: &LocalnetArgs, layout: &Layout) -> anyhow::Result<()>
 /// The warnings for `--wait` beside a localnet that is already running.
 pub fn beside_running(args: &LocalnetArgs, layout: &Layout) -> Vec<String> {
     let mut warnings = Vec::from_iter(args.without_effect.lines());
-    warnings.extend(args.given.unused_url().map(str::to_owned));
-    match unmet_by_running(args, layout) {
-        Ok(unmet) => warnings.extend(unmet.map(|unmet| format!("warning: {unmet}"))),
-        Err(error) => {
-            warnings.push(format!("warning: the localnet was already running; ignored: all flags ({error:#})"))
-        }
-    }
+    warnings.extend(args.given.unused_url());
+    let unmet = unmet_by_running(args, layout).unwrap_or_else(|error| {
+        let text = format!("the localnet was already running; ignored: all flags ({error:#})");
+        Some(Problem::new(Code::FlagIgnored).text(text))
+    });
+    warnings.extend(unmet.map(|unmet| format!("warning: {}", events::warning(&unmet))));
     warnings
 }
 

@@ -1,6 +1,10 @@
 //! The inflation of a new localnet, where `solana-test-validator` has rates that `--inflation` does not name.
 
-use crate::{LocalnetArgs, genesis::InflationKind};
+use crate::{
+    LocalnetArgs,
+    events::{self, Problem},
+    genesis::InflationKind,
+};
 use sundog_runtime::genesis::Inflation;
 
 /// At this yearly rate, the default supply outgrows 64 bits of lamports in a day.
@@ -29,7 +33,8 @@ pub fn custom_rates(args: &LocalnetArgs, notify: &dyn Fn(&str)) -> Option<Inflat
         return args.inflation_fixed.map(fixed).or(args.as_test_validator.then_some(TEST_VALIDATOR));
     }
     if args.inflation_fixed.is_some() {
-        notify("--inflation-fixed has no effect with --inflation; pass only one of the two");
+        let why = " has no effect with --inflation; pass only one of the two";
+        notify(&events::warning(&Problem::ignored("--inflation-fixed", why)));
     }
     None
 }

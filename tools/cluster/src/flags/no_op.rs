@@ -1,6 +1,7 @@
 //! Flags of `solana-test-validator` that mean nothing to a localnet. Scripts give them, so they are taken, and each is
 //! answered with the reason.
 
+use crate::events::{self, Problem};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
 
 /// A flag, with another name for it, how many values it takes, and why it has no effect.
@@ -61,10 +62,13 @@ const FLAGS: &[Flag] = &[
 pub struct WithoutEffect(Vec<&'static str>);
 
 impl WithoutEffect {
-    /// A line for each flag that was given.
+    /// Emits a warning for each flag that was given, and returns the lines to print.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let given = FLAGS.iter().filter(|flag| self.0.contains(&flag.name));
-        given.map(|flag| format!("--{} has no effect here: {}", flag.name, flag.why))
+        given.map(|flag| {
+            let why = format!(" has no effect here: {}", flag.why);
+            events::warning(&Problem::ignored(&format!("--{}", flag.name), why))
+        })
     }
 }
 

@@ -1,6 +1,11 @@
 //! The settings that a localnet's genesis is made from.
 
-use crate::{Layout, LocalnetArgs, flags::notation, supervisor::agave::Agave};
+use crate::{
+    Layout, LocalnetArgs,
+    events::{Code, Problem},
+    flags::notation,
+    supervisor::agave::Agave,
+};
 use crate::{
     flags::{
         chain_settings,
@@ -12,7 +17,7 @@ use crate::{
     },
     genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, outside_stake, pace},
 };
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -83,27 +88,29 @@ impl Plan {
     /// The plan that the arguments ask for; what they leave open is taken from `kept`.
     pub fn of(args: &LocalnetArgs, kept: Option<&Self>) -> anyhow::Result<Self> {
         let given = args.stakes.as_deref().map(notation::stakes).transpose();
-        let given = given.map_err(|why| anyhow!("--stakes: {why}"))?;
+        let given = given.map_err(|why| Problem::invalid("--stakes", format!(": {why}")))?;
         let stake_scale = kept.and_then(|kept| kept.stake_scale);
         let default_stake = |node: usize| STAKES[node.min(STAKES.len() - 1)].saturating_mul(stake_scale.unwrap_or(1));
         let stakes = match (given, args.validators) {
             (Some(stakes), Some(count)) if stakes.len() != usize::from(count) => {
-                bail!(
-                    "--validators {count} conflicts with the {} values of --stakes; pass only one of the two",
-                    stakes.len()
-                );
+                let why = format!(" {count} conflicts with the {} values of --stakes", stakes.len());
+                bail!(Problem::invalid("--validators", why).text("; pass only one of the two"));
             }
-            (Some(stakes), _) if stakes.is_empty() => bail!("--stakes is empty; pass a list such as 1000,600,400"),
+            (Some(stakes), _) if stakes.is_empty() => {
+                bail!(Problem::invalid("--stakes", " is empty; pass a list such as 1000,600,400"))
+            }
             (Some(stakes), _) => stakes,
             (None, Some(count)) => (0..usize::from(count)).map(default_stake).collect(),
             (None, None) => kept.map_or_else(|| STAKES[..3].to_vec(), |kept| kept.stakes.clone()),
         };
         let agave = args.agave.clone().or_else(|| kept.and_then(|kept| kept.agave.clone()));
         if let Some(Agave { nodes, .. }) = agave.as_ref().filter(|agave| agave.nodes > stakes.len()) {
-            bail!("--agave asks for {nodes} nodes, but the localnet has {}; increase --validators", stakes.len());
+            let why = format!(" asks for {nodes} nodes, but the localnet has {}; increase ", stakes.len());
+            bail!(Problem::invalid("--agave", why).flag("--validators").fixes_it());
         }
         if args.settings.instant && agave.is_some() {
-            bail!("Agave cannot follow instant slots; use --agave without --instant");
+            let cause = "Agave cannot follow instant slots; use --agave without ";
+            bail!(Problem::new(Code::InvalidArgument).text(cause).flag("--instant"));
         }
         // A slot has 64 ticks whatever its length, so that only its length depends on how many were asked for.
         let ticks = args.ticks_per_slot.map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));

@@ -1,6 +1,10 @@
 //! How the other verbs reach the process that runs the cluster: one line of JSON in each direction, on loopback.
 
-use crate::{Layout, flags::ignored::Flags};
+use crate::{
+    Layout,
+    events::{Code, Problem},
+    flags::ignored::Flags,
+};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -113,6 +117,14 @@ struct Envelope {
     request: Request,
 }
 
+#[derive(Serialize, Deserialize)]
+struct Response {
+    #[serde(flatten)]
+    outcome: Outcome,
+    /// The code and remedy of a failure. An older localnet sends none.
+    problem: Option<Problem>,
+}
+
 /// The answer to a stale `control.json` whose port another localnet has taken, as can happen after a reboot.
 const OTHER_LOCALNET: &str = "this localnet is no longer running; start it with `sundog localnet`";
 
@@ -125,8 +137,12 @@ pub struct PendingRequest {
 
 impl PendingRequest {
     /// Sends the answer. It has left when this returns, so the process may end then.
-    pub fn answer(self, answer: &Outcome) {
-        reply(&self.stream, answer);
+    pub fn answer(self, result: Result<&str, &anyhow::Error>) {
+        let outcome = match result {
+            Ok(message) => Outcome { ok: true, message: message.to_owned() },
+            Err(error) => Outcome { ok: false, message: format!("{error:#}") },
+        };
+        reply(&self.stream, &Response { outcome, problem: result.err().map(Problem::of) });
     }
 }
 
@@ -173,7 +189,7 @@ fn serve(stream: TcpStream, token: &str, pending: &SyncSender<PendingRequest>) {
     }
 }
 
-fn reply(mut stream: &TcpStream, answer: &Outcome) {
+fn reply(mut stream: &TcpStream, answer: &impl Serialize) {
     let mut text = serde_json::to_vec(answer).expect("an answer serialises");
     text.push(b'\n');
     let _ = stream.write_all(&text);
@@ -182,13 +198,14 @@ fn reply(mut stream: &TcpStream, answer: &Outcome) {
 /// Whether a process answers that runs or starts a localnet in this directory.
 pub fn answers(layout: &Layout) -> bool {
     // Any other answer will do: an older version does not know this request.
-    let is_ours = |answer: Outcome| answer.message != OTHER_LOCALNET;
+    let is_ours = |answer: Response| answer.outcome.message != OTHER_LOCALNET;
     read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok_and(is_ours))
 }
 
 /// The error of a command that finds no localnet.
-pub fn absent(layout: &Layout) -> String {
-    format!("no localnet is running in {}; start one with `sundog localnet`, or pass its --dir", layout.dir.display())
+pub fn absent(layout: &Layout) -> Problem {
+    let cause = format!("no localnet is running in {}; ", layout.dir.display());
+    Problem::new(Code::NotRunning).text(cause).text("start one with `sundog localnet`, or pass its ").flag("--dir")
 }
 
 fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
@@ -231,16 +248,19 @@ pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
         Err(Unanswered::Absent(error)) if error.kind() == ErrorKind::ConnectionRefused => bail!(absent(layout)),
         Err(Unanswered::Absent(error)) => return Err(error).context(absent(layout)),
         Err(Unanswered::Silent) => bail!(
-            "the localnet in {} is not responding; it may have just exited, be suspended (Ctrl-Z; `fg` resumes it), \
-             or be busy; run `sundog localnet status` for details",
-            layout.dir.display()
+            Problem::new(Code::NotResponding)
+                .text(format!("the localnet in {} is not responding; ", layout.dir.display()))
+                .text("it may have just exited, be suspended (Ctrl-Z; `fg` resumes it), or be busy; run ")
+                .command(&[&"status"])
+                .text(" for details")
         ),
         Ok(answer) => answer,
     };
-    if !answer.ok {
-        bail!("{}", answer.message);
+    match answer.problem {
+        Some(problem) => bail!(problem),
+        None if answer.outcome.ok => Ok(answer.outcome.message),
+        None => bail!(answer.outcome.message),
     }
-    Ok(answer.message)
 }
 
 /// Why there is no answer.
@@ -251,7 +271,7 @@ enum Unanswered {
     Silent,
 }
 
-fn exchange(file: ControlFile, request: &Request, wait: Duration) -> Result<Outcome, Unanswered> {
+fn exchange(file: ControlFile, request: &Request, wait: Duration) -> Result<Response, Unanswered> {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, file.port));
     let mut stream = TcpStream::connect_timeout(&address, HELLO_WAIT).map_err(Unanswered::Absent)?;
     let mut text =
@@ -280,7 +300,7 @@ mod tests {
         let owner = std::thread::spawn(move || {
             let pending = requests.recv().expect("a request");
             let message = format!("{:?}", pending.request);
-            pending.answer(&Outcome { ok: true, message });
+            pending.answer(Ok(&message));
         });
         assert_eq!(ask(&layout, &Request::Kill { node: 2 }).expect("answered"), "Kill { node: 2 }");
         owner.join().expect("no panic");

@@ -1,6 +1,10 @@
 //! Injects faults into a running localnet, and halts its nodes.
 
-use super::{node_process::signal, nodes::Localnet};
+use super::{
+    node_process::signal,
+    nodes::{Localnet, node_down},
+};
+use crate::events::{Code, Problem};
 use anyhow::bail;
 use std::time::{Duration, Instant};
 use sundog_faults::{Diversion, Endpoint, Fault, LinkOrder, Network, Verb};
@@ -65,8 +69,12 @@ impl Localnet<'_> {
             }
             if !order.only_blocks() {
                 bail!(
-                    "node {node} runs Agave, so its outgoing traffic can only be blocked; pass --block, or set the \
-                     fault --one-way from the other node"
+                    Problem::new(Code::InvalidArgument)
+                        .text(format!("node {node} runs Agave, so its outgoing traffic can only be blocked; pass "))
+                        .flag("--block")
+                        .text(", or set the fault ")
+                        .flag("--one-way")
+                        .text(" from the other node")
                 );
             }
         }
@@ -90,12 +98,18 @@ impl Localnet<'_> {
     pub fn halt(&mut self, node: usize, halt: bool) -> anyhow::Result<String> {
         self.exists(node)?;
         let Some(pid) = self.cluster.nodes[node].pid else {
-            bail!("node {node} is not running; `sundog localnet restart {node}` starts it");
+            bail!(node_down(node));
         };
         let paused = self.paused(node);
         match (halt, paused) {
-            (true, true) => bail!("node {node} is already paused; `sundog localnet resume {node}` resumes it"),
-            (false, false) => bail!("node {node} is not paused"),
+            (true, true) => bail!(
+                Problem::new(Code::NodePaused)
+                    .text(format!("node {node} is already paused; "))
+                    .command(&[&"resume", &node])
+                    .fixes_it()
+                    .text(" resumes it")
+            ),
+            (false, false) => bail!(Problem::new(Code::NodeRunning).text(format!("node {node} is not paused"))),
             (true, false) => {
                 signal(pid, Signal::STOP)?;
                 self.cluster.network.paused.push(node);
@@ -211,7 +225,8 @@ impl Localnet<'_> {
 
     pub fn needs_faults(&self) -> anyhow::Result<()> {
         if !self.faults {
-            bail!("fault injection is off on this localnet; start it with `sundog localnet --faults`");
+            let problem = Problem::new(Code::FaultsOff).text("fault injection is off on this localnet; start it with ");
+            bail!(problem.flag_as("--faults", "`sundog localnet --faults`").fixes_it());
         }
         Ok(())
     }
@@ -219,7 +234,8 @@ impl Localnet<'_> {
     /// Checks that there is such a node.
     pub fn exists(&self, node: usize) -> anyhow::Result<()> {
         if node >= self.running.len() {
-            bail!("there is no node {node}; nodes are 0 to {}", self.running.len() - 1);
+            let text = format!("there is no node {node}; nodes are 0 to {}", self.running.len() - 1);
+            bail!(Problem::new(Code::NoSuchNode).text(text));
         }
         Ok(())
     }

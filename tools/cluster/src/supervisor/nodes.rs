@@ -14,6 +14,7 @@ use crate::{
         gateway::{ClusterFile, GatewayInfo},
         saves,
     },
+    events::{self, Code, Problem},
     genesis::plan::Plan,
 };
 use anyhow::{Context as _, bail};
@@ -96,6 +97,12 @@ pub struct Localnet<'a> {
     /// What happened by itself and was not reported yet.
     news: Vec<String>,
     pub interrupt: Interrupt,
+}
+
+/// The error of a command that needs a running node.
+pub fn node_down(node: usize) -> Problem {
+    let problem = Problem::new(Code::NodeDown).text(format!("node {node} is not running; "));
+    problem.command(&[&"restart", &node]).fixes_it().text(" starts it")
 }
 
 impl<'a> Localnet<'a> {
@@ -239,6 +246,8 @@ impl<'a> Localnet<'a> {
     fn command(&mut self, node: usize) -> anyhow::Result<Command> {
         let file = |name: &str| self.layout.of_node(node, name);
         let mut command = Command::new(&self.program);
+        // The localnet outlives a failed node, whose error must not read as its own.
+        command.env_remove(events::VARIABLE);
         command.args(["validator", "--stop-with-stdin", "--log"]).arg(file("validator.log"));
         command.arg("--identity").arg(file("identity.json"));
         command.arg("--ledger").arg(file("ledger")).arg("--genesis").arg(self.genesis_of(node)?);
@@ -365,7 +374,7 @@ impl<'a> Localnet<'a> {
         self.exists(node)?;
         self.wake(node)?;
         let Some(mut process) = self.running[node].process.take() else {
-            bail!("node {node} is not running; `sundog localnet restart {node}` starts it");
+            bail!(node_down(node));
         };
         self.mark_ended(node, if at_once { "killed on request" } else { "stopped on request" }.to_owned());
         if at_once {

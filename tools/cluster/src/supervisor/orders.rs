@@ -1,7 +1,10 @@
 //! Carries out the verbs on a localnet, and undoes them when their time is over.
 
 use super::nodes::Localnet;
-use crate::Ledgers;
+use crate::{
+    Ledgers,
+    events::{Code, Problem},
+};
 use anyhow::{bail, ensure};
 use solana_keypair::Keypair;
 use std::time::Duration;
@@ -52,7 +55,13 @@ impl Localnet<'_> {
             );
         }
         match verb.needs_down().filter(|node| self.running[*node].process.is_some()) {
-            Some(node) => bail!("node {node} must be down first; `sundog localnet stop {node}` stops it"),
+            Some(node) => bail!(
+                Problem::new(Code::NodeRunning)
+                    .text(format!("node {node} must be down first; "))
+                    .command(&[&"stop", &node])
+                    .fixes_it()
+                    .text(" stops it")
+            ),
             None => Ok(()),
         }
     }

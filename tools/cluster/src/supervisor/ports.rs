@@ -1,6 +1,7 @@
 //! The ports that a localnet's nodes listen on.
 
 use super::agave::AgavePorts;
+use crate::events::{Code, Problem};
 use anyhow::Context as _;
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -71,7 +72,8 @@ impl Ports {
         let offset = u16::try_from(node).ok().and_then(|n| n.checked_mul(PORTS_PER_NODE)).context("too many nodes")?;
         let above = |base: u16, by: u16| {
             let port = base.checked_add(offset).and_then(|port| port.checked_add(by));
-            port.context("the RPC ports exceed 65535; use a lower --rpc-port")
+            let cause = "the RPC ports exceed 65535; use a lower ";
+            port.with_context(|| Problem::new(Code::InvalidArgument).text(cause).flag("--rpc-port").fixes_it())
         };
         let mut ports = Vec::with_capacity(BETWEEN_NODES.len() + TO_CLIENTS.len());
         for (place, flag) in (0..).zip(BETWEEN_NODES) {

@@ -16,6 +16,7 @@ use crate::{
     commands::stop,
     directory::{self, Claim, gateway, urls::Urls},
     embedded::conditions::Conditions,
+    events::Event,
     flags::remembered::RunSettings,
     genesis::{accounts::Console, workspace},
 };
@@ -27,7 +28,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_net::page::{Outcome, Source};
+use sundog_net::page::Source;
 use sundog_terminal::{invocation::Invocation, live, say, tell};
 
 /// How long to wait for a request before checking on the nodes.
@@ -36,6 +37,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Starts a localnet, and runs it until it is told to end.
 pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let started = Instant::now();
+    Event::Starting.emit();
     let left = layout.clone();
     let quiet = args.quiet || args.awaited;
     let is_live = !quiet && !args.no_tui && live::is_possible();
@@ -85,6 +87,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
             terminal: &terminal,
             watch: Watch::of(layout, started)?,
             unwritten: false,
+            owes_ready: !args.awaited,
             advisories: Advisories::new(localnet.settings.clock_catches_up),
             limit: args.seconds.map(|seconds| started + Duration::from_secs(seconds)),
             interrupt: &interrupt,
@@ -136,6 +139,8 @@ struct Session<'a> {
     hub: Arc<Hub>,
     /// Whether `cluster.json` is out of date.
     unwritten: bool,
+    /// Whether the `ready` event is still to come. For a background localnet, the command that waits for it emits that.
+    owes_ready: bool,
     advisories: Advisories,
     /// When it ends by itself, if a limit was given.
     limit: Option<Instant>,
@@ -195,10 +200,7 @@ impl Session<'_> {
                 Ok(asked) if asked.request == Request::Down => {
                     let closed = localnet.close();
                     directory::forget(localnet.layout);
-                    asked.answer(&match &closed {
-                        Ok(()) => Outcome { ok: true, message: "the localnet is down".into() },
-                        Err(error) => Outcome { ok: false, message: format!("{error:#}") },
-                    });
+                    asked.answer(closed.as_ref().map(|()| "the localnet is down"));
                     return closed;
                 }
                 Ok(asked) => self.serve(asked, localnet),
@@ -216,6 +218,9 @@ impl Session<'_> {
             if let Some(conditions) = self.conditions.as_mut().filter(|_| self.watch.ready) {
                 conditions.poll(localnet, self.terminal)?;
                 self.unwritten |= conditions.keep_lags(localnet, self.terminal);
+            }
+            if self.watch.ready && std::mem::take(&mut self.owes_ready) {
+                Event::Ready.emit();
             }
         }
     }
@@ -236,10 +241,7 @@ impl Session<'_> {
             self.watch.went_back();
             self.terminal.say(message);
         }
-        asked.answer(&match done {
-            Ok(message) => Outcome { ok: true, message },
-            Err(error) => Outcome { ok: false, message: format!("{error:#}") },
-        });
+        asked.answer(done.as_deref());
     }
 
     /// Reports which nodes have ended by themselves. The others go on; if none is left, the localnet ends.

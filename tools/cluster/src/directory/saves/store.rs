@@ -16,7 +16,11 @@ use super::{
     disk::Disk,
     manifest::{self, Contents, Manifest},
 };
-use crate::{Layout, genesis::plan::Plan};
+use crate::{
+    Layout,
+    events::{Code, Problem},
+    genesis::plan::Plan,
+};
 use anyhow::{Context as _, anyhow, bail};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -148,14 +152,16 @@ impl<'a> Store<'a> {
         }
         let mut names = Vec::from_iter(self.names());
         if names.is_empty() {
-            bail!("there is no save named {name}, or any other; `sundog localnet save {name}` creates it");
+            let problem = Problem::new(Code::NoSuchSave).text(format!("there is no save named {name}, or any other; "));
+            bail!(problem.command(&[&"save", &name]).fixes_it().text(" creates it"));
         }
         // The most similar names come first.
         names.sort_by_key(|other| strsim::damerau_levenshtein(name, other));
         let more = names.len().saturating_sub(LISTED_MAX);
         names.truncate(LISTED_MAX);
         let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-        bail!("there is no save named {name}; choose one of: {}{more}", names.join(", "))
+        let text = format!("there is no save named {name}; choose one of: {}{more}", names.join(", "));
+        bail!(Problem::new(Code::NoSuchSave).text(text))
     }
 
     /// Copies and verifies a save, and commits the localnet to it and to `plan`. [`Self::finish_restore`] then swaps the

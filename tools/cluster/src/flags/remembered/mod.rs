@@ -7,6 +7,7 @@ mod tests;
 
 use crate::{
     Layout, LocalnetArgs, directory,
+    events::{self, Code, Problem},
     genesis::{accounts::ForkArgs, plan::Plan},
     supervisor::ports::RPC_PORT,
 };
@@ -99,8 +100,8 @@ pub struct RunSettings {
     pub faults: bool,
     /// The flags that come from an earlier start, as a user would type them.
     kept: Vec<String>,
-    /// A line for each flag of an earlier start that this one lacks.
-    warnings: Vec<String>,
+    /// A warning for each flag of an earlier start that this one lacks.
+    warnings: Vec<Problem>,
 }
 
 impl RunSettings {
@@ -135,9 +136,9 @@ impl RunSettings {
         Ok(run)
     }
 
-    /// What to tell the user. A quiet start prints only what it left out.
+    /// Emits the warnings, and returns what to tell the user. A quiet start prints only what it left out.
     pub fn notices(&self, quiet: bool) -> Vec<String> {
-        let mut lines = self.warnings.clone();
+        let mut lines = Vec::from_iter(self.warnings.iter().map(events::warning));
         if !quiet && !self.kept.is_empty() {
             lines.push(format!("resuming with {}; `--forget NAME` turns a flag off", self.kept.join(" ")));
         }
@@ -199,9 +200,10 @@ impl RunSettings {
         }
     }
 
-    /// The npm and Python packages look for "resuming without".
+    /// Released npm and Python packages look for "resuming without".
     fn leave_out(&mut self, flag: &str, why: &str) {
-        self.warnings.push(format!("warning: resuming without {flag}: {why}"));
+        let problem = Problem::new(Code::FlagNotResumed).text("warning: resuming without ").flag(flag).fixes_it();
+        self.warnings.push(problem.text(format!(": {why}")));
     }
 }
 

@@ -22,7 +22,7 @@ pub use remote::{Console, Progress};
 pub use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};
 
 use super::lamports;
-use crate::flags::feature_choice::FeatureChoice;
+use crate::{events::Problem, flags::feature_choice::FeatureChoice};
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use solana_account::Account;
@@ -121,25 +121,31 @@ impl AccountArgs {
     pub fn read(&self) -> anyhow::Result<Brought> {
         let mut accounts = BTreeMap::new();
         for file in &self.snapshots {
-            accounts.extend(snapshot::read(&meant(file)).context("--snapshot")?);
+            accounts.extend(snapshot::read(&meant(file)).context(Problem::invalid("--snapshot", ""))?);
         }
         for directory in &self.directories {
-            accounts.extend(dumps_in(&meant(directory)).context("--account-dir")?);
+            accounts.extend(dumps_in(&meant(directory)).context(Problem::invalid("--account-dir", ""))?);
         }
         for [given, file] in self.files.as_chunks().0 {
-            accounts.extend([dumped(given, file).with_context(|| format!("--account {given} {file}"))?]);
+            accounts.extend([
+                dumped(given, file).with_context(|| Problem::invalid("--account", format!(" {given} {file}")))?
+            ]);
         }
         for [given, file] in self.programs.as_chunks().0 {
             let program = program::read(given, file, "none");
-            accounts.extend(program.with_context(|| format!("--bpf-program {given} {file}"))?);
+            accounts.extend(program.with_context(|| Problem::invalid("--bpf-program", format!(" {given} {file}")))?);
         }
         for [given, file, authority] in self.upgradeable.as_chunks().0 {
             let program = program::read(given, file, authority);
-            accounts.extend(program.with_context(|| format!("--upgradeable-program {given} {file} {authority}"))?);
+            accounts.extend(
+                program.with_context(|| {
+                    Problem::invalid("--upgradeable-program", format!(" {given} {file} {authority}"))
+                })?,
+            );
         }
-        let mint = self.mint.as_deref().map(address).transpose().context("--mint")?;
+        let mint = self.mint.as_deref().map(address).transpose().context(Problem::invalid("--mint", ""))?;
         let mut brought = Brought { accounts, faucet_lamports: self.faucet_sol, ..Brought::default() };
-        let airdrops = self.airdrops.iter().map(|given| address(given).context("--airdrop"));
+        let airdrops = self.airdrops.iter().map(|given| address(given).context(Problem::invalid("--airdrop", "")));
         let airdrops = airdrops.collect::<anyhow::Result<Vec<_>>>()?;
         // The mint keeps its larger balance, unless an amount was asked for.
         brought.fund(mint.filter(|mint| self.airdrop_lamports.is_none() || !airdrops.contains(mint)));

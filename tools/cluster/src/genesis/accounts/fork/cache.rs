@@ -4,6 +4,7 @@
 //! belongs to one localnet, and keeps the last line.
 
 use super::SourceFacts;
+use crate::events::{Code, Problem};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
@@ -172,8 +173,9 @@ impl Cache {
         }
     }
 
-    fn unusable(&self) -> String {
-        format!("{} cannot be used as a fork's cache; pass another --fork-cache", self.path.display())
+    fn unusable(&self) -> Problem {
+        let cause = format!("{} cannot be used as a fork's cache; pass another ", self.path.display());
+        Problem::new(Code::InvalidArgument).text(cause).flag("--fork-cache").fixes_it()
     }
 
     fn index_lines(&mut self, file: &File) -> anyhow::Result<()> {

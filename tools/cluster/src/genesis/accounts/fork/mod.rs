@@ -16,7 +16,11 @@ use super::{
     clone::resolved,
     remote::{Connection, Progress},
 };
-use crate::{Layout, supervisor::control};
+use crate::{
+    Layout,
+    events::{Code, Problem},
+    supervisor::control,
+};
 use anyhow::{Context as _, anyhow, ensure};
 use cache::Cache;
 use clap::Args;
@@ -90,9 +94,12 @@ impl Fork {
         {
             ensure!(
                 !cache.is_pinned(),
-                "the cache {} belongs to the cluster with genesis hash {cached}, but the source has {found}; pass \
-                 another --fork-cache, or delete the file",
-                cache.path().display()
+                Problem::new(Code::InvalidArgument)
+                    .text(format!("the cache {} belongs to the cluster with ", cache.path().display()))
+                    .text(format!("genesis hash {cached}, but the source has {found}; pass another "))
+                    .flag("--fork-cache")
+                    .fixes_it()
+                    .text(", or delete the file")
             );
             cache.discard();
         }

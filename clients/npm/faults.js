@@ -1,8 +1,7 @@
 // A method for each fault command of `sundog localnet`. index.d.ts documents them.
 
-const { LocalnetError } = require('./error.js');
+const { methodError } = require('./error.js');
 const { warnUnknown } = require('./warnings.js');
-const { reworded } = require('./wording.js');
 
 /** @typedef {import('./index.js').Localnet} Api */
 /** @typedef {import('./index.js').FaultOptions} FaultOptions */
@@ -171,7 +170,7 @@ class FaultCommands {
       await this.order(command, ...words, ...toFlags(options, flagNames));
     } catch (error) {
       const names = new Map(Object.entries(flagNames).map(([name, flag]) => [`--${flag}`, name]));
-      throw new LocalnetError(reworded(/** @type {Error} */ (error).message, [], names));
+      throw methodError(/** @type {Error} */ (error), names);
     }
   }
 }

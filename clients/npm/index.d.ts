@@ -190,7 +190,12 @@ export interface FloodOptions extends FaultOptions {
 }
 
 /** A localnet operation failed. The message says why, mostly in the words of the `sundog` program. */
-export class LocalnetError extends Error {}
+export class LocalnetError extends Error {
+  /** The kind of error, such as `node-down`, if the program reported one. Codes never change. */
+  code?: string;
+  /** The option or call that fixes it, such as `restart(2)`, if a single one does. */
+  remedy?: string;
+}
 
 /** A cluster of validators on this machine. It stops when this process exits, even on a crash. */
 export class Localnet {

@@ -8,15 +8,17 @@ const { writeFile } = require('node:fs/promises');
 const { tmpdir } = require('node:os');
 const { join, resolve } = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
-const { LocalnetError } = require('./error.js');
+const { isOldAndReady } = require('./compat.js');
+const { LocalnetError, codedError, commandError } = require('./error.js');
+const { Events, Tail } = require('./events.js');
 const { FaultCommands } = require('./faults.js');
 const { parse, stringify } = require('./json.js');
 const { startFlags } = require('./options.js');
 const { post } = require('./post.js');
 const { findProgram, run } = require('./program.js');
 const { base58, hex, integer } = require('./values.js');
-const { warnIgnored, warnUnknown } = require('./warnings.js');
-const { reworded } = require('./wording.js');
+const { warn, warnUnknown } = require('./warnings.js');
+const { worded } = require('./wording.js');
 
 /** @typedef {import('./index.js').Localnet} Api */
 /** @typedef {import('./index.js').LocalnetNode} LocalnetNode */
@@ -25,6 +27,7 @@ const { reworded } = require('./wording.js');
 const KEEPER = join(__dirname, 'keeper.js');
 const LAMPORTS_PER_SOL = 1_000_000_000;
 const ADDRESS = /^[1-9A-HJ-NP-Za-km-z]{32,44}$/;
+const METHOD_NOT_FOUND = -32601;
 const ASK_EVERY_MS = 50;
 /** How long the localnet may take to stop when this process exits. */
 const EXIT_MS = 30_000;
@@ -49,9 +52,8 @@ class Localnet extends FaultCommands {
   #keeper;
   /** The keeper stops the localnet when this closes. */
   #pipe;
-  /** The file that the program prints to; it can be read until it is closed, even after it is removed. */
   #log;
-  #printed = '';
+  #events;
   #isRunning = true;
   /** @type {Promise<void>} */
   #ended;
@@ -99,22 +101,22 @@ class Localnet extends FaultCommands {
       rmSync(temporary, { recursive: true });
       throw error;
     }
-    const log = join(temporary, 'localnet.log');
-    const output = openSync(log, 'a');
-    this.#log = openSync(log, 'r');
+    this.#log = new Tail(join(temporary, 'localnet.log'));
+    this.#events = new Events(join(temporary, 'events.jsonl'));
+    const output = openSync(this.#log.path, 'a');
     this.#keeper = spawn(process.execPath, [KEEPER, temporary, ...command], {
       // In a session of its own, it outlives Ctrl-C for as long as it takes to stop the localnet.
       detached: true,
       stdio: ['pipe', output, output],
       // What a test runner has node load or measure is for the tests.
-      env: { ...process.env, ...secrets, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' },
+      env: { ...process.env, ...secrets, SUNDOG_EVENTS: this.#events.path, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' },
     });
     closeSync(output);
     this.#pipe = /** @type {import('node:net').Socket} */ (this.#keeper.stdin);
     this.#ended = new Promise((ended) => {
       this.#keeper.once('exit', () => {
-        this.#output();
-        closeSync(this.#log);
+        this.#log.close();
+        this.#events.close();
         this.#isRunning = false;
         process.off('exit', this.#atExit);
         ended();
@@ -292,13 +294,21 @@ class Localnet extends FaultCommands {
   /** @param {string[]} words */
   async #command(words) {
     const command = [...words, '--dir', this.directory];
+    const temporary = mkdtempSync(join(tmpdir(), 'sundog-command-'));
+    const events = new Events(join(temporary, 'events.jsonl'));
+    const env = { ...process.env, SUNDOG_EVENTS: events.path };
     try {
       // Logs are longer than node takes by default.
-      const { stdout } = await run(this.#program, command, { maxBuffer: Infinity });
+      const { stdout } = await run(this.#program, command, { env, maxBuffer: Infinity });
       return stdout.trimEnd();
     } catch (error) {
+      const [problem] = events.problems('error');
+      if (problem) throw commandError(problem, words);
       const { stderr, message } = /** @type {Error & { stderr?: string }} */ (error);
-      throw new LocalnetError(reworded(stderr?.trim().replace(/^error: /, '') || message, words));
+      throw new LocalnetError(stderr?.trim() || message);
+    } finally {
+      events.close();
+      rmSync(temporary, { recursive: true });
     }
   }
 
@@ -316,24 +326,22 @@ class Localnet extends FaultCommands {
 
   async #ready() {
     const deadline = Date.now() + this.#timeoutMs;
-    while (!/^localnet ready/m.test(this.#output())) {
+    while (!this.#events.has('ready') && !isOldAndReady(this.#events, this.#log.text())) {
       if (!this.#isRunning) throw this.#failed('the localnet did not start');
       if (Date.now() > deadline) throw this.#failed(`the localnet was not ready within ${this.#timeoutMs / 1000} s`);
       await sleep(ASK_EVERY_MS);
     }
-    warnIgnored(this.#output(), this.#flags);
-  }
-
-  /** What the program has printed until now. */
-  #output() {
-    if (this.#isRunning) this.#printed += readFileSync(this.#log, 'utf8');
-    return this.#printed;
+    for (const problem of this.#events.problems('warning')) warn(worded(problem, this.#flags));
   }
 
   /** @param {string} what */
   #failed(what) {
-    const last = this.#output().trimEnd().split('\n').slice(-LAST_LINES).join('\n');
-    return new LocalnetError(`${what}; the program's last lines:\n${reworded(last, this.#flags)}`);
+    const [problem] = this.#events.problems('error');
+    const cause = problem ? worded(problem, this.#flags) : undefined;
+    // The lines before the error can say why a node exited.
+    const output = cause ? this.#log.text().split(problem.message)[0] + cause.message : this.#log.text();
+    const last = output.trimEnd().split('\n').slice(-LAST_LINES).join('\n');
+    return codedError({ ...cause, message: `${what}; the program's last lines:\n${last}` });
   }
 
   /**
@@ -382,9 +390,14 @@ class Localnet extends FaultCommands {
     if (status !== 200) throw new LocalnetError(`${method}: HTTP ${status} ${text.trim() || statusText}`);
     const { result, error } = parse(text);
     if (!error) return result;
+    if (error.code === METHOD_NOT_FOUND && method.startsWith('surfnet_')) {
+      const remedy = 'cheatcodes: true, reset: true';
+      const message = `${method}: Method not found: cheatcodes need a chain created with \`${remedy}\``;
+      throw codedError({ code: 'cheatcodes-off', message, remedy });
+    }
     // Time travel reports "Internal error", with the cause in `data`.
     const cause = typeof error.data === 'string' ? `: ${error.data}` : '';
-    throw new LocalnetError(reworded(`${method}: ${error.message}${cause}`));
+    throw new LocalnetError(`${method}: ${error.message}${cause}`);
   }
 }
 

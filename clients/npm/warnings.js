@@ -1,13 +1,8 @@
 // Warns about options that have no effect. Throwing would break suites that pass them today.
 
-const { reworded } = require('./wording.js');
-
-/** The binary's lines about flags that it accepts but does not apply. */
-const IGNORED_FLAGS = /^.*(?:; ignored: --| has no effect|resuming without --).*$/gm;
-
-/** @param {string} message */
-function warn(message) {
-  process.emitWarning(message, 'LocalnetWarning');
+/** @param {{ code: string, message: string, remedy?: string }} warning */
+function warn({ code, message, remedy }) {
+  process.emitWarning(Object.assign(new Error(message), { name: 'LocalnetWarning', code, remedy }));
 }
 
 /**
@@ -17,17 +12,10 @@ function warn(message) {
 function warnUnknown(options, known) {
   for (const [name, value] of Object.entries(options)) {
     if (value !== undefined && !known.includes(name)) {
-      warn(`ignored the unknown option "${name}"; the options here are ${known.join(', ')}`);
+      const message = `ignored the unknown option "${name}"; the options here are ${known.join(', ')}`;
+      warn({ code: 'unknown-option', message });
     }
   }
 }
 
-/**
- * @param {string} output What the binary printed while it started.
- * @param {readonly string[]} typed The option `flags`.
- */
-function warnIgnored(output, typed) {
-  for (const line of output.match(IGNORED_FLAGS) ?? []) warn(reworded(line, typed));
-}
-
-module.exports = { warnUnknown, warnIgnored };
+module.exports = { warn, warnUnknown };

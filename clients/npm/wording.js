@@ -1,4 +1,6 @@
-// Rewrites the binary's messages, which name flags and commands, in terms of this package's options and methods.
+// Words the binary's errors and warnings in terms of this package's options and methods.
+
+/** @typedef {import('./events.js').Argument} Argument */
 
 /** The option of `Localnet.start` for each flag. */
 const START_OPTIONS = new Map([
@@ -29,40 +31,38 @@ const METHODS = new Map([
   ['status', 'status'],
   ['down', 'stop'],
 ]);
-/** Quoted text, or a flag, which the argument parser prints as `'--flag <VALUE>'`. */
-const QUOTE_OR_FLAG = /`[^`\n]*`|'(--[a-z-]+)(?: <\w+>)*'|(?<![\w/-])(--[a-z-]+)/g;
-const COMMAND = /^`.*? localnet (.+?)(?: --dir .*)?`$/;
-/** The argument parser's closing lines. */
-const USAGE = /\s*(?:^Usage: [^]*|^For more information, try .*\s*)$/m;
 
 /**
- * @param {string} message
+ * @param {import('./events.js').Problem} problem
  * @param {readonly string[]} typed Flags that the user passed as such, and so will recognize.
- * @param {ReadonlyMap<string, string>} options The option for each flag.
+ * @param {Iterable<[string, string]>} own The option for each flag of the method that failed.
  */
-function reworded(message, typed = [], options = START_OPTIONS) {
-  return message.replace(USAGE, '').replace(QUOTE_OR_FLAG, (text, quoted, bare) => {
-    const flag = quoted ?? bare;
-    if (flag === undefined) return rewordedCommand(text);
-    const isTyped = typed.some((word) => String(word).split('=')[0] === flag);
-    return options.has(flag) && !isTyped ? `\`${options.get(flag)}\`` : text;
-  });
+function worded({ code, parts, remedy }, typed = [], own = []) {
+  const options = new Map([...START_OPTIONS, ...own]);
+  for (const word of typed) options.delete(String(word).split('=')[0]);
+
+  let message = '';
+  for (const part of parts) {
+    const name = nameOf(part, options);
+    message += name === undefined ? part.text : `\`${name}\``;
+  }
+  return { code, message, remedy: remedy ? (nameOf(remedy, options) ?? remedy.flag) : undefined };
 }
 
 /**
- * Leaves a command as it is if this package has no shorter way to say it.
- * @param {string} text
+ * The option for a flag, or the call for a command.
+ * @param {Argument} argument
+ * @param {ReadonlyMap<string, string>} options
  */
-function rewordedCommand(text) {
-  const words = COMMAND.exec(text)?.[1].split(' ');
-  if (!words) return text;
-  if (words.every((word) => START_OPTIONS.has(word))) {
-    return `\`${words.map((word) => START_OPTIONS.get(word)).join(', ')}\``;
-  }
-  const [command, ...values] = words;
-  if (!METHODS.has(command) || values.some((value) => value.startsWith('-'))) return text;
-  const isNamed = command === 'save' || command === 'restore';
-  return `\`${METHODS.get(command)}(${values.map((value) => (isNamed ? `'${value}'` : value)).join(', ')})\``;
+function nameOf({ flag, command }, options) {
+  if (flag !== undefined) return options.get(flag);
+  if (command === undefined) return undefined;
+
+  const [verb, ...values] = command;
+  const quoted = command.map((word) => `'${word}'`);
+  if (!METHODS.has(verb)) return `order(${quoted.join(', ')})`;
+  const isNamed = verb === 'save' || verb === 'restore';
+  return `${METHODS.get(verb)}(${(isNamed ? quoted.slice(1) : values).join(', ')})`;
 }
 
-module.exports = { reworded };
+module.exports = { worded };

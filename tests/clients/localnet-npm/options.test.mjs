@@ -35,6 +35,8 @@ test('alpenglow is applied, and options that are not are named in warnings', asy
   try {
     assert.match(warnings(), /unknown option "cheatCodes"; .*cheatcodes/);
     assert.match(warnings(), /original settings; ignored: `instant: true`; pass `reset: true`/);
+    const { code, remedy } = emitWarning.mock.calls.at(-1).arguments[0];
+    assert.deepEqual([code, remedy], ['flag-ignored', 'reset: true']);
     await assert.rejects(resumed.setAccount(resumed.nodes[0].identity, { lamport: 1 }));
     await resumed.pause(0, { for: '1s' });
     assert.match(warnings(), /unknown option "lamport"[^]*unknown option "for"; the options here are duration/);
@@ -73,6 +75,10 @@ test('programs and accounts are in the genesis, and status, explain and errors s
   await assert.rejects(localnet.link(0, 1, { delayMs: 'x' }), /^[^\n]*for `delayMs`[^\n]*$/);
   await localnet.kill(0);
   await assert.rejects(localnet.kill(0), /`restart\(0\)` starts it/);
+  await assert.rejects(localnet.kill(0), { code: 'node-down', remedy: 'restart(0)' });
+  await assert.rejects(localnet.skip(0), { code: 'faults-off', remedy: 'faults: true' });
+  await assert.rejects(localnet.restore('one'), { code: 'no-such-save', remedy: "save('one')" });
+  await assert.rejects(Localnet.start({ directory: localnet.directory }), { code: 'already-running', remedy: 'stop()' });
   const { state, nodes } = await localnet.status();
   assert.notEqual(state, 'healthy');
   assert.deepEqual(nodes, [{ name: 'node-0', health: 'down', processed: null, confirmed: null, finalized: null }]);
@@ -84,6 +90,7 @@ test('a start with a wrong option names that option', async () => {
   await assert.rejects(Localnet.start({ programs: ['vault.so'] }), /`programs` must be an object/);
   await assert.rejects(Localnet.start({ accounts: { [WALLET]: {} } }), /`accounts` has no lamports/);
   await assert.rejects(Localnet.start({ flags: ['--validators=99'] }), /--validators/);
+  await assert.rejects(Localnet.start({ snapshot: 'my --fast run' }), { code: 'invalid-argument', message: /my --fast run/ });
 });
 
 test('with conditions, the URLs for apps are those of the gateway', async () => {

@@ -44,8 +44,10 @@ class Options(unittest.TestCase):
         with tempfile.TemporaryDirectory() as directory:
             with Localnet(directory=directory, validators=1, fast=True, alpenglow=True) as localnet:
                 self.assertTrue(call(localnet.nodes[0], "getAgGenesisCert"))
-            with self.assertWarnsRegex(UserWarning, "original settings; ignored: `instant=True`; pass `reset=True`"):
+            words = "original settings; ignored: `instant=True`; pass `reset=True`"
+            with self.assertWarnsRegex(UserWarning, words) as caught:
                 Localnet(directory=directory, instant=True).stop()
+            self.assertEqual((caught.warning.code, caught.warning.remedy), ("flag-ignored", "reset=True"))
 
     def test_programs_and_accounts_are_in_the_genesis_and_status_explain_and_errors_speak_for_the_package(self):
         with tempfile.NamedTemporaryFile() as file:
@@ -83,6 +85,15 @@ class Options(unittest.TestCase):
         ]:
             with self.assertRaisesRegex(LocalnetError, words):
                 action()
+        for action, code, remedy in [
+            (lambda: localnet.kill(0), "node-down", "restart(0)"),
+            (lambda: localnet.skip(0), "faults-off", "faults=True"),
+            (lambda: localnet.restore("one"), "no-such-save", 'save("one")'),
+            (lambda: Localnet(directory=localnet.directory), "already-running", "stop()"),
+        ]:
+            with self.assertRaises(LocalnetError) as caught:
+                action()
+            self.assertEqual((caught.exception.code, caught.exception.remedy), (code, remedy))
 
     def test_pytest_finds_the_fixtures_in_each_parallel_worker(self):
         with tempfile.TemporaryDirectory() as project:

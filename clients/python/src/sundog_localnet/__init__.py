@@ -24,14 +24,27 @@ from types import TracebackType
 from typing import Any
 
 from ._cheats import Account, Cheatcodes, EpochInfo
-from ._error import LocalnetError
+from ._compat import is_old_and_ready
+from ._error import LocalnetError, LocalnetWarning, coded
+from ._events import Events, Tail
 from ._faults import FaultCommands, to_flags
 from ._genesis import File, Program, account_flags, program_flags
 from ._program import find_program
 from ._status import Cause, NodeStatus, Status, parse_status
-from ._wording import reworded
+from ._wording import Worded, worded
 
-__all__ = ["Account", "Cause", "EpochInfo", "Localnet", "LocalnetError", "Node", "NodeStatus", "Program", "Status"]
+__all__ = [
+    "Account",
+    "Cause",
+    "EpochInfo",
+    "Localnet",
+    "LocalnetError",
+    "LocalnetWarning",
+    "Node",
+    "NodeStatus",
+    "Program",
+    "Status",
+]
 
 KEEPER = Path(__file__).with_name("keeper.py")
 LAMPORTS_PER_SOL = 1_000_000_000
@@ -39,8 +52,7 @@ ADDRESS = re.compile("[1-9A-HJ-NP-Za-km-z]{32,44}")
 ASK_EVERY_S = 0.05
 # How many of the program's last lines an error quotes.
 LAST_LINES = 20
-# The program's lines about flags that it accepts but does not apply.
-IGNORED_FLAGS = re.compile(r"^.*(?:; ignored: --| has no effect|resuming without --).*$", re.MULTILINE)
+METHOD_NOT_FOUND = -32601
 
 
 @dataclass(frozen=True)
@@ -124,10 +136,10 @@ class Localnet(Cheatcodes, FaultCommands):
             shutil.rmtree(temporary)
             raise
         self._flags = list(flags)
-        log = Path(temporary, "localnet.log")
-        with log.open("wb") as output:
-            # It can be read until it is closed, even after it is removed.
-            self._log = log.open(errors="replace")
+        self._log = Tail(Path(temporary, "localnet.log"))
+        self._events = Events(Path(temporary, "events.jsonl"))
+        environment["SUNDOG_EVENTS"] = str(self._events.path)
+        with self._log.path.open("ab") as output:
             # In a session of its own, the keeper outlives Ctrl-C for as long as it takes to stop the localnet.
             self._keeper = subprocess.Popen(
                 [sys.executable, "-I", str(KEEPER), temporary, *command, *self._flags],
@@ -137,12 +149,11 @@ class Localnet(Cheatcodes, FaultCommands):
                 start_new_session=True,
                 env=environment,
             )
-        self._printed = ""
         atexit.register(self.stop)
         try:
             self._wait_until_ready()
-            for line in IGNORED_FLAGS.findall(self._output()):
-                warnings.warn(reworded(line, self._flags), stacklevel=2)
+            for event in self._events.of("warning"):
+                warnings.warn(coded(LocalnetWarning, worded(event, self._flags)), stacklevel=2)
         except BaseException:
             self.stop()
             raise
@@ -230,11 +241,20 @@ class Localnet(Cheatcodes, FaultCommands):
 
     def _command(self, *words: str) -> str:
         command = [self._program, *words, "--dir", str(self.directory)]
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
-        if done.returncode != 0:
-            why = reworded(done.stderr.strip().removeprefix("error: "), words)
-            raise LocalnetError(why or f"{' '.join(words)} ended with {done.returncode}")
-        return done.stdout.rstrip()
+        with (
+            tempfile.TemporaryDirectory(prefix="sundog-command-") as temporary,
+            contextlib.closing(Events(Path(temporary, "events.jsonl"))) as events,
+        ):
+            environment = {**os.environ, "SUNDOG_EVENTS": str(events.path)}
+            done = subprocess.run(
+                command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace"
+            )
+
+        if done.returncode == 0:
+            return done.stdout.rstrip()
+        if errors := events.of("error"):
+            raise coded(LocalnetError, worded(errors[0], words), errors[0])
+        raise LocalnetError(done.stderr.strip() or f"{' '.join(words)} ended with {done.returncode}")
 
     def stop(self) -> None:
         """Stops all nodes, and waits until they have ended."""
@@ -246,28 +266,27 @@ class Localnet(Cheatcodes, FaultCommands):
             with contextlib.suppress(BrokenPipeError), self._keeper.stdin as pipe:
                 pipe.write(b"\n")
         self._keeper.wait()
-        self._output()
         self._log.close()
+        self._events.close()
         atexit.unregister(self.stop)
 
     def _wait_until_ready(self) -> None:
         deadline = time.monotonic() + self._timeout_s
-        while not re.search("^localnet ready", self._output(), re.MULTILINE):
+        while not self._events.of("ready") and not is_old_and_ready(self._events, self._log.text()):
             if self._keeper.poll() is not None:
                 raise self._failed("the localnet did not start")
             if time.monotonic() > deadline:
                 raise self._failed(f"the localnet was not ready within {self._timeout_s:g} s")
             time.sleep(ASK_EVERY_S)
 
-    def _output(self) -> str:
-        """What the program has printed until now."""
-        if not self._log.closed:
-            self._printed += self._log.read()
-        return self._printed
-
     def _failed(self, what: str) -> LocalnetError:
-        last = "\n".join(self._output().splitlines()[-LAST_LINES:])
-        return LocalnetError(f"{what}; the program's last lines:\n{reworded(last, self._flags)}")
+        output, cause = self._log.text(), Worded("")
+        if errors := self._events.of("error"):
+            cause = worded(errors[0], self._flags)
+            # The lines before the error can say why a node exited.
+            output = output.partition(errors[0]["message"])[0] + cause.message
+        last = "\n".join(output.splitlines()[-LAST_LINES:])
+        return coded(LocalnetError, cause._replace(message=f"{what}; the program's last lines:\n{last}"))
 
     def _cluster(self) -> Any:
         """What `cluster.json` says now: nodes come, go and move while the localnet runs."""
@@ -307,7 +326,11 @@ class Localnet(Cheatcodes, FaultCommands):
             text = refusal.read().decode(errors="replace").strip()
             raise LocalnetError(f"{method}: HTTP {refusal.code} {text or refusal.reason}") from refusal
         if error := answer.get("error"):
+            if error["code"] == METHOD_NOT_FOUND and method.startswith("surfnet_"):
+                remedy = "cheatcodes=True, reset=True"
+                message = f"{method}: Method not found: cheatcodes need a chain created with `{remedy}`"
+                raise coded(LocalnetError, Worded(message, "cheatcodes-off", remedy))
             # Time travel reports "Internal error", with the cause in `data`.
             cause = f": {error['data']}" if isinstance(error.get("data"), str) else ""
-            raise LocalnetError(reworded(f"{method}: {error['message']}{cause}"))
+            raise LocalnetError(f"{method}: {error['message']}{cause}")
         return answer["result"]

@@ -4,8 +4,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import Literal
 
-from ._error import LocalnetError
-from ._wording import FAULT_OPTIONS, reworded
+from ._error import LocalnetError, coded
+from ._wording import FAULT_OPTIONS, worded
 
 Endpoint = int | Literal["all"]
 Flaw = Literal["hash", "ticks", "transaction", "erasure"]
@@ -184,8 +184,10 @@ class FaultCommands(ABC):
         try:
             self.order(command, *map(_word, positionals), *to_flags(**options, **{"for": duration}))
         except LocalnetError as error:
+            if error._event is None:
+                raise
             names = FAULT_OPTIONS | {"--rate": "rate_kbit" if command == "link" else "rate"}
-            raise LocalnetError(reworded(str(error), options=names)) from None
+            raise coded(LocalnetError, worded(error._event, own=names)) from None
 
 
 def to_flags(**options: object) -> list[str]:

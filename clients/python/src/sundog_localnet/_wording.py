@@ -1,7 +1,9 @@
-"""Rewrites the binary's messages, which name flags and commands, in terms of this package's options and methods."""
+"""Words the binary's errors and warnings in terms of this package's options and methods."""
 
-import re
 from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
+
+from ._events import Event
 
 # The option of `Localnet` for each flag.
 START_OPTIONS = {
@@ -41,37 +43,40 @@ FAULT_OPTIONS = {
 METHODS = {name: name for name in ("restart", "resume", "heal", "save", "restore", "status")}
 METHODS |= {"stop": "stop_node", "down": "stop"}
 
-# Quoted text, or a flag, which the argument parser prints as `'--flag <VALUE>'`.
-QUOTE_OR_FLAG = re.compile(r"`[^`\n]*`|'(--[a-z-]+)(?: <\w+>)*'|(?<![\w/-])(--[a-z-]+)")
-COMMAND = re.compile(r"`.*? localnet (.+?)(?: --dir .*)?`")
-# The argument parser's closing lines.
-USAGE = re.compile(r"\s*^(?:Usage: |For more information, try ).*", re.MULTILINE | re.DOTALL)
+
+class Worded(NamedTuple):
+    message: str
+    code: str | None = None
+    remedy: str | None = None
 
 
-def reworded(message: str, typed: Iterable[str] = (), options: Mapping[str, str] = START_OPTIONS) -> str:
-    """`typed` has the flags that the user passed as such, and so will recognize."""
-    kept = {str(word).partition("=")[0] for word in typed}
+def worded(event: Event, typed: Iterable[str] = (), own: Mapping[str, str] | None = None) -> Worded:
+    """Words an error or a warning.
 
-    def replacement(match: re.Match[str]) -> str:
-        flag = match[1] or match[2]
-        if not flag:
-            return _reworded_command(match[0])
-        return f"`{options[flag]}`" if flag in options and flag not in kept else match[0]
+    typed: the flags that the user passed as such, and so will recognize.
+    own: the parameter for each flag of the method that failed.
+    """
+    options = {**START_OPTIONS, **(own or {})}
+    for word in typed:
+        options.pop(str(word).partition("=")[0], None)
 
-    return QUOTE_OR_FLAG.sub(replacement, USAGE.sub("", message))
+    message = ""
+    for part in event["parts"]:
+        name = _name_of(part, options)
+        message += f"`{name}`" if name else part["text"]
+    remedy = event["remedy"] or {}
+    return Worded(message, event["code"], _name_of(remedy, options) or remedy.get("flag"))
 
 
-def _reworded_command(text: str) -> str:
-    """Leaves a command as it is if this package has no shorter way to say it."""
-    match = COMMAND.fullmatch(text)
-    if not match:
-        return text
-    words = match[1].split(" ")
-    if all(word in START_OPTIONS for word in words):
-        return f"`{', '.join(START_OPTIONS[word] for word in words)}`"
-    command, *values = words
-    if command not in METHODS or any(value.startswith("-") for value in values):
-        return text
-    if command in ("save", "restore"):
-        values = [f'"{value}"' for value in values]
-    return f"`{METHODS[command]}({', '.join(values)})`"
+def _name_of(argument: Mapping[str, Any], options: Mapping[str, str]) -> str | None:
+    """The option for a flag, or the call for a command."""
+    if "flag" in argument:
+        return options.get(argument["flag"])
+    if "command" not in argument:
+        return None
+
+    verb, *values = argument["command"]
+    quoted = [f'"{word}"' for word in argument["command"]]
+    if verb not in METHODS:
+        return f"order({', '.join(quoted)})"
+    return f"{METHODS[verb]}({', '.join(quoted[1:] if verb in ('save', 'restore') else values)})"

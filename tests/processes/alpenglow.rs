@@ -19,8 +19,9 @@ fn last_path(localnet: &Localnet) -> String {
     localnet.log(0).iter().rev().find_map(path).expect("a block is final")
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn the_path_follows_the_stake_online_and_a_halt_is_diagnosed_and_ends() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn the_path_follows_the_stake_online_and_a_halt_is_diagnosed_and_ends() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = start(directory.path(), &["--alpenglow", "--faults"]);
     let certificate = call(&localnet, 0, "getAgGenesisCert", json!([])).expect("a response");
@@ -45,8 +46,9 @@ pub fn the_path_follows_the_stake_online_and_a_halt_is_diagnosed_and_ends() {
     localnet.down();
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
     let directory = tempfile::tempdir().expect("a directory");
     let flags = ["--alpenglow", "--cheatcodes", "--stakes", "500,500", "--slots-per-epoch", "32"];
     let mut localnet = start(&directory.path().join("net"), &flags);
@@ -86,7 +88,7 @@ pub fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
 }
 
 #[test]
-#[cfg(feature = "full")]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn thirty_kills_cause_no_conflicting_vote_and_lose_no_finalized_block() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = start(directory.path(), &["--alpenglow"]);

@@ -82,8 +82,9 @@ pub fn assert_agreement(localnet: &Localnet, nodes: usize) {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
     let directory = tempfile::tempdir().expect("a directory");
     // With a limited ledger, a new node joins by state sync.
     let localnet = start(directory.path(), &["--cheatcodes", "--faults", "--limit-ledger-size"]);
@@ -122,8 +123,9 @@ pub fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_eq
     assert!(proven["lamports"] == 7 * SOL && proven["slot"].as_u64() < Some(YEAR), "{proven}");
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_change_nothing() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_change_nothing() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(directory.path(), &["--cheatcodes", "--validators", "2"]);
     let target = address(1);
@@ -161,8 +163,9 @@ pub fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_h
     assert!(call(&localnet, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("halted")));
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_without_cheatcodes() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_without_cheatcodes() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(&directory.path().join("net"), &["--cheatcodes"]);
     let ports = || (0..3).map(|node| url(&localnet, node)).collect::<Vec<_>>();

@@ -128,8 +128,9 @@ fn leaves_and_comes_back(localnet: &Localnet, began: u64) {
     until("it votes again", || all_vote(&call(localnet, 0, near.clone())));
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_localnet_with_short_epochs_crosses_a_border_and_all_nodes_tell_the_same_of_it() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_localnet_with_short_epochs_crosses_a_border_and_all_nodes_tell_the_same_of_it() {
     let directory = tempfile::tempdir().expect("a directory");
     let words = ["localnet", "--slots-per-epoch", "31", "--dir"].map(str::to_owned);
     let refused = run(&[&words[..], &[directory.path().display().to_string()]].concat());

@@ -3,8 +3,9 @@
 use super::program::{Localnet, run, until};
 use serde_json::json;
 
-#[cfg_attr(feature = "full", test)]
-pub fn an_export_fails_unless_the_destination_gets_the_requested_blocks() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn an_export_fails_unless_the_destination_gets_the_requested_blocks() {
     let directory = tempfile::tempdir().expect("a directory");
     let flags = ["--cheatcodes", "--validators", "1", "--alpenglow", "--slot-ms", "50"];
     let mut localnet = Localnet::start(&directory.path().join("net"), &flags);

@@ -50,8 +50,9 @@ fn flags(directory: &Path, genesis: &Path, validator: &Value) -> Vec<String> {
     ]
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn identities_vote_on_a_genesis_of_the_reference_and_inflation_pays_them() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn identities_vote_on_a_genesis_of_the_reference_and_inflation_pays_them() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = std::fs::read(vectors().join("epochs.json")).expect("the vectors are there");
     let file: Value = serde_json::from_slice(&file).expect("the vectors are JSON");

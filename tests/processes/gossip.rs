@@ -201,8 +201,9 @@ fn a_node_of_another_chain_ends_with_both_shred_versions_and_what_to_do() {
     home.stop();
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn of_two_instances_of_one_node_the_newer_runs_and_the_older_ends_saying_where_the_other_is() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn of_two_instances_of_one_node_the_newer_runs_and_the_older_ends_saying_where_the_other_is() {
     let directory = tempfile::tempdir().expect("a directory");
     let genesis = genesis(directory.path(), "chain");
     let between = Plan::new(directory.path(), "between", &genesis, None).start();
@@ -221,8 +222,9 @@ pub fn of_two_instances_of_one_node_the_newer_runs_and_the_older_ends_saying_whe
     newer.stop();
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_that_is_killed_and_started_again_at_once_is_not_taken_for_its_own_namesake() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_that_is_killed_and_started_again_at_once_is_not_taken_for_its_own_namesake() {
     let directory = tempfile::tempdir().expect("a directory");
     let genesis = genesis(directory.path(), "chain");
     let between = Plan::new(directory.path(), "between", &genesis, None).start();

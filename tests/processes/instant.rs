@@ -14,8 +14,9 @@ fn unix_seconds() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970").as_secs()
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_blockhash_and_a_status_outlive_hundreds_of_hurried_slots_and_the_clock_stays_real() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_blockhash_and_a_status_outlive_hundreds_of_hurried_slots_and_the_clock_stays_real() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--instant", "--cheatcodes", "--slots-per-epoch", "32"]);
     localnet.wait_until_ready();

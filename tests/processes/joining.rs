@@ -18,8 +18,9 @@ fn first_block(client: &Client) -> u64 {
     client.call("getFirstAvailableBlock", &json!([])).ok().and_then(|slot| slot.as_u64()).unwrap_or_default()
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_fetches_genesis_and_snapshot_and_goes_on_from_there_also_after_a_kill() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_fetches_genesis_and_snapshot_and_goes_on_from_there_also_after_a_kill() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(&directory.path().join("net"), &["--slot-ms", "50", "--validators", "2"]);
     localnet.wait_until_ready();

@@ -3,8 +3,9 @@
 use super::program::{Localnet, until};
 use serde_json::json;
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_limited_ledger_gives_up_its_oldest_blocks_and_a_node_that_is_added_later_follows() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_limited_ledger_gives_up_its_oldest_blocks_and_a_node_that_is_added_later_follows() {
     let directory = tempfile::tempdir().expect("a directory");
     let short = ["--validators", "1", "--slot-ms", "20"];
     let mut localnet = Localnet::start(directory.path(), &[&short[..], &["--limit-ledger-size", "10000"]].concat());

@@ -217,8 +217,9 @@ fn after_time_travel_every_method_agrees_with_the_clock_and_the_slots_in_between
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn imports_impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn imports_impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
     let directory = tempfile::tempdir().expect("a directory");
     let (funded, whale) = (address(9), Keypair::new());
     // The source has moved on since the fork began.

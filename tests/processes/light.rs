@@ -14,8 +14,9 @@ fn airdrop(localnet: &Localnet) -> String {
     localnet.call(0, "requestAirdrop", &params).expect("the faucet pays").as_str().expect("base58").to_owned()
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = |name: &str| directory.path().join(name);
     let mut localnet = Localnet::start(&path("net"), &["--validators", "1", "--slot-ms", "50"]);
@@ -51,8 +52,9 @@ pub fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused
     assert!(log.contains("on a different chain") && !log.contains("proven state"), "{log}");
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn with_short_epochs_the_light_client_follows_without_a_break_and_proves_old_and_new_payments() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn with_short_epochs_the_light_client_follows_without_a_break_and_proves_old_and_new_payments() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--fast", "--slots-per-epoch", "32"]);
     localnet.wait_until_ready();

@@ -1,54 +1,50 @@
 //! Real processes on loopback, controlled through the program's own commands. Everything is polled until a deadline.
 
 mod agave;
-pub mod alpenglow;
+mod alpenglow;
 mod bench;
 mod brought;
-#[cfg(feature = "full")]
 mod catching_up;
-pub mod cheats;
+mod cheats;
 mod conditions;
-pub mod epochs;
-pub mod explain;
-pub mod exports;
-pub mod foreign_genesis;
+mod epochs;
+mod explain;
+mod exports;
+mod foreign_genesis;
 mod forking;
-pub mod gossip;
+mod gossip;
 mod halts;
-pub mod hands;
-pub mod instant;
-pub mod joining;
-pub mod kept;
-#[cfg(feature = "full")]
+mod hands;
+mod instant;
+mod joining;
+mod kept;
 mod kills;
-pub mod latest;
-#[cfg(feature = "full")]
+mod latest;
 mod leaders;
-#[cfg(feature = "full")]
 mod ledgers;
-pub mod light;
-pub mod partitions;
-pub mod power_cuts;
+mod light;
+mod partitions;
+mod power_cuts;
 mod program;
-pub mod readers;
+mod readers;
 mod released;
-pub mod remembered;
+mod remembered;
 mod restart;
 mod resumed;
 mod rules;
 mod scenarios;
 mod sim;
-pub mod spy;
+mod spy;
 #[cfg(target_os = "linux")]
 mod stalled_disk;
-pub mod state_sync;
+mod state_sync;
 mod stranger;
-pub mod sync_refusals;
+mod sync_refusals;
 mod test_validator;
-pub mod towers;
-pub mod verbs;
+mod towers;
+mod verbs;
 mod waited;
-pub mod warped;
+mod warped;
 
 use program::{Localnet, run, until};
 use serde_json::{Value, json};
@@ -133,8 +129,9 @@ fn identities(list: &Value, key: &str) -> BTreeSet<String> {
     list.as_array().into_iter().flatten().filter_map(|node| Some(node[key].as_str()?.to_owned())).collect()
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn seven_nodes_with_a_fanout_of_two_use_three_layers_of_the_tree_and_the_timeline_shows_them() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn seven_nodes_with_a_fanout_of_two_use_three_layers_of_the_tree_and_the_timeline_shows_them() {
     let directory = tempfile::tempdir().expect("a directory");
     let equal = ["100"; 7].join(",");
     let mut localnet = Localnet::start(directory.path(), &["--stakes", &equal, "--fanout", "2"]);

@@ -60,8 +60,9 @@ fn refused(localnet: &Localnet, verb: &[&str]) -> String {
     ended.stderr
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn halves_finalize_nothing_a_minority_neither_and_healed_they_go_on_as_one() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn halves_finalize_nothing_a_minority_neither_and_healed_they_go_on_as_one() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast", "--faults"]);
     localnet.wait_until_ready();

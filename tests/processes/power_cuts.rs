@@ -64,8 +64,9 @@ fn tower_bft_resumes_after_a_power_cut() {
     resumes_with_its_payment(&["--slot-ms", "50"]);
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn alpenglow_and_instant_slots_resume_after_a_power_cut() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn alpenglow_and_instant_slots_resume_after_a_power_cut() {
     resumes_with_its_payment(&["--fast", "--alpenglow"]);
     resumes_with_its_payment(&["--fast", "--instant"]);
 }

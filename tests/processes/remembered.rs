@@ -64,8 +64,9 @@ fn apps_get_the_gateways_urls_until_the_conditions_are_forgotten() {
     assert!(cluster().get("gateway").is_none() && cluster()["nodes"].get(1).is_none());
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_profiles_lag_is_healthy_and_outlasts_every_command() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_profiles_lag_is_healthy_and_outlasts_every_command() {
     let directory = tempfile::tempdir().expect("a directory");
     let profile = directory.path().join("stale.toml");
     fs::write(&profile, "faults.stale = { percent = 90, lengths = [24] }").expect("written");

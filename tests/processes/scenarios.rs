@@ -18,20 +18,19 @@ fn scenario(line: &str, paths: &[&std::path::Path]) -> Ended {
     run(&words.chain(paths.iter().map(|path| path.display().to_string())).collect::<Vec<_>>())
 }
 
-#[cfg(feature = "full")]
 fn passes(line: &str) {
     let ended = scenario(line, &[]);
     assert!(ended.status.success() && ended.stdout.starts_with("ok "), "{}{}", ended.stdout, ended.stderr);
 }
 
-#[cfg(feature = "full")]
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn those_for_apps_and_the_outages_pass_on_processes() {
     passes(&format!("run --on localnet {}", ON_PROCESSES[0]));
 }
 
-#[cfg(feature = "full")]
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn those_of_faults_and_of_agave_pass_on_processes() {
     passes(&format!("run --on localnet {}", ON_PROCESSES[1]));
 }

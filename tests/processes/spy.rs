@@ -14,8 +14,9 @@ fn identities(nodes: &Value) -> BTreeSet<&str> {
     nodes.as_array().into_iter().flatten().filter_map(|node| node["identity"].as_str()).collect()
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_spy_lists_every_node_and_a_picture_shows_who_pushes_to_whom() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_spy_lists_every_node_and_a_picture_shows_who_pushes_to_whom() {
     let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().to_str().expect("UTF-8");
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);

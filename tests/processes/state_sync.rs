@@ -35,8 +35,9 @@ pub fn newcomer(localnet: &Localnet, directory: &Path, checkpoint: Option<&str>)
     flags.into_iter().chain(checkpoint.map(|value| format!("--checkpoint={value}"))).collect()
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_newcomer_needs_a_checkpoint_names_a_liar_resumes_after_a_kill_and_serves_the_next() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_newcomer_needs_a_checkpoint_names_a_liar_resumes_after_a_kill_and_serves_the_next() {
     let directory = tempfile::tempdir().expect("a directory");
     let (place, large) = (|name: &str| directory.path().join(name), LARGE.to_string());
     let data = json!([BASE64_STANDARD.encode(vec![7; 2 << 20]), "base64"]);

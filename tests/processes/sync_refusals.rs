@@ -227,8 +227,9 @@ fn crowds(target: &Target) {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--slot-ms", "50", "--validators", "1"]);
     localnet.wait_until_ready();

@@ -154,8 +154,9 @@ fn depths(tower: &Value) -> BTreeMap<u64, u64> {
     votes.filter_map(|vote| Some((vote["slot"].as_u64()?, vote["confirmationCount"].as_u64()?))).collect()
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to_do() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to_do() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = localnet(directory.path());
     localnet.ask(&["stop", "2"]);

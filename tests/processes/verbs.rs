@@ -24,8 +24,9 @@ fn without_faults_a_localnet_refuses_them_and_its_nodes_record_nothing() {
     assert!(run(&["replay".to_owned(), dir.path().display().to_string()]).stderr.contains("--record"));
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn faults_are_shown_and_end_and_a_replay_of_it_all_comes_to_the_same_state() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn faults_are_shown_and_end_and_a_replay_of_it_all_comes_to_the_same_state() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut localnet = start(&dir, &["--fast", "--faults", "--record"]);
     let ask = |line: &str| localnet.ask(&line.split(' ').collect::<Vec<_>>());

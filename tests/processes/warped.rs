@@ -35,8 +35,9 @@ fn pays(localnet: &Localnet, node: usize) {
     until("the airdrop is final", || balance().is_some_and(|balance| balance["value"] == 1_000_000_000));
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_localnet_begins_at_a_later_slot_and_goes_on_from_there_with_all_its_nodes() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_localnet_begins_at_a_later_slot_and_goes_on_from_there_with_all_its_nodes() {
     let directory = tempfile::tempdir().expect("a directory");
     let (at, epoch, first) = (directory.path().join("net"), EPOCH.to_string(), FIRST.to_string());
     let mut localnet = Localnet::start(&at, &["--fast", "--slots-per-epoch", &epoch, "--warp-slot", &first]);

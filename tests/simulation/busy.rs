@@ -50,8 +50,9 @@ fn at_an_overload_what_rpc_takes_lands_and_the_rest_is_refused_at_once() {
 }
 
 /// A single piece of work may take longer than a slot here, as on a small machine that also runs other programs.
-#[cfg_attr(feature = "full", test)]
-pub fn on_machines_that_miss_slot_after_slot_what_rpc_takes_lands_all_the_same() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn on_machines_that_miss_slot_after_slot_what_rpc_takes_lands_all_the_same() {
     for seed in [1, 2] {
         let slot = Duration::from_millis(100);
         let mut world = World::new(WorldConfig { seed, slot, ..WorldConfig::default() });

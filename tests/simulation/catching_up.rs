@@ -34,8 +34,9 @@ fn run_to_arrival(world: &mut World, host: usize) {
     holds(world);
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_catch_up_in_bulk() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_catch_up_in_bulk() {
     let mut world = with_newcomer(61);
     run_cluster_to(&mut world, 1_000);
     world.kill(2);
@@ -55,8 +56,9 @@ pub fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_ca
     assert!(newcomer.iter().all(|(slot, hash)| old.get(slot).is_none_or(|other| other == hash)));
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_killed_in_the_middle_of_catching_up_goes_on_where_it_was() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_killed_in_the_middle_of_catching_up_goes_on_where_it_was() {
     let mut world = with_newcomer(62);
     run_cluster_to(&mut world, 600);
     world.start(NEWCOMER);
@@ -80,8 +82,9 @@ pub fn a_node_killed_in_the_middle_of_catching_up_goes_on_where_it_was() {
 
 /// Servers write their root to disk only from time to time, but tell peers the newest one. So they also serve rooted
 /// blocks that are not marked as rooted on disk yet.
-#[cfg_attr(feature = "full", test)]
-pub fn honest_servers_are_never_blamed_wherever_their_roots_stand() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn honest_servers_are_never_blamed_wherever_their_roots_stand() {
     for more in [0, 5, 10] {
         let mut world = with_newcomer(66);
         run_cluster_to(&mut world, 150 + more);
@@ -118,8 +121,9 @@ fn with_one_server_forging_and_one_cutting_blocks_off_it_still_arrives() {
     arrives_among(64, [SyncFault::Forges, SyncFault::CutsOff]);
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn with_one_server_boasting_and_one_forging_it_still_arrives() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn with_one_server_boasting_and_one_forging_it_still_arrives() {
     arrives_among(65, [SyncFault::Boasts, SyncFault::Forges]);
 }
 

@@ -81,19 +81,20 @@ fn every_fault_ends(node: &str, peers: &str) {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn every_fault_of_node_0_ends() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn every_fault_of_node_0_ends() {
     every_fault_ends("0", "1,2");
 }
 
-#[cfg(feature = "full")]
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn every_fault_of_node_1_ends() {
     every_fault_ends("1", "0,2");
 }
 
-#[cfg(feature = "full")]
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn every_fault_of_node_2_ends() {
     every_fault_ends("2", "0,1");
 }
@@ -182,8 +183,9 @@ fn a_new_cluster_is_starting_until_it_is_healthy_and_names_its_protocol() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn leaders_and_voters_resume_when_the_protocol_allows_it() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn leaders_and_voters_resume_when_the_protocol_allows_it() {
     let files = [
         include_str!("../scenarios/leaders-wait-behind-invalid-fork.toml"),
         include_str!("../scenarios/diverge-0-restart.toml"),

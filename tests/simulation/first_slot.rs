@@ -14,8 +14,9 @@ fn world(seed: u64) -> World {
     World::new(WorldConfig { seed, stakes, slot, slots_per_epoch: EPOCH, first_slot: FIRST, ..WorldConfig::default() })
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_cluster_that_begins_later_crosses_epochs_and_those_who_join_or_lost_their_disk_follow() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_cluster_that_begins_later_crosses_epochs_and_those_who_join_or_lost_their_disk_follow() {
     let mut world = world(951);
     world.kill(NEWCOMER);
     run_to_root(&mut world, FIRST + 40);

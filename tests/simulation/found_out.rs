@@ -23,8 +23,9 @@ fn counters(world: &World, host: usize) -> Arc<Counters> {
     Arc::clone(&world.hosts[host].view.as_ref().expect("it runs").counters)
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn votes_that_tell_no_block_id_are_enough_while_they_are_still_heard() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn votes_that_tell_no_block_id_are_enough_while_they_are_still_heard() {
     for seed in seeds(&[64, 65]) {
         let (mut world, slot) = forked_with(seed, tell_no_block_ids);
         run_for(&mut world, Duration::from_secs(2));
@@ -36,8 +37,9 @@ pub fn votes_that_tell_no_block_id_are_enough_while_they_are_still_heard() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn where_votes_tell_no_block_id_and_are_gone_ancestor_hashes_say_what_the_cluster_has() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn where_votes_tell_no_block_id_and_are_gone_ancestor_hashes_say_what_the_cluster_has() {
     for seed in seeds(&[74, 75]) {
         let (mut world, slot) = forked_with(seed, tell_no_block_ids);
         run_for(&mut world, Duration::from_secs(2));
@@ -102,24 +104,27 @@ fn gets_the_whole(mut world: World, slot: Slot) {
 /// shreds.
 const PARTS: [(u64, usize); 2] = [(1, 0), (2, 40)];
 
-#[cfg_attr(feature = "full", test)]
-pub fn parts_of_a_version_that_nobody_has_give_way_to_what_a_chosen_block_is_built_on() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn parts_of_a_version_that_nobody_has_give_way_to_what_a_chosen_block_is_built_on() {
     for (seed, parts) in seeds(&[110, 111]).into_iter().zip(PARTS.into_iter().cycle()) {
         let (world, slot) = mixed(seed, |_| {}, parts);
         gets_the_whole(world, slot);
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn parts_of_a_version_that_nobody_has_give_way_where_votes_tell_no_block_id() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn parts_of_a_version_that_nobody_has_give_way_where_votes_tell_no_block_id() {
     for (seed, parts) in seeds(&[112, 113]).into_iter().zip(PARTS.into_iter().cycle()) {
         let (world, slot) = mixed(seed, tell_no_block_ids, parts);
         gets_the_whole(world, slot);
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn bulk_sync_brings_the_version_that_won_to_those_who_come_back_long_after() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn bulk_sync_brings_the_version_that_won_to_those_who_come_back_long_after() {
     for seed in seeds(&[120, 121]) {
         let (mut world, slot) = forked_with(seed, |_| {});
         run_for(&mut world, Duration::from_secs(4));

@@ -48,8 +48,9 @@ fn refused(world: &World, host: usize) -> Vec<Refusal> {
 
 /// A leader that was about to begin its slot when it was halted begins it afterwards, and no slot is skipped. These
 /// seeds halt the nodes at other moments.
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_that_was_away_and_a_new_one_get_across_a_gap_of_any_length() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_that_was_away_and_a_new_one_get_across_a_gap_of_any_length() {
     for (seed, slots) in [(902, 300), (903, 1_000), (905, 7_000)] {
         let mut world = world(seed, EPOCH, STAKES);
         run_to_root(&mut world, 8);
@@ -68,8 +69,9 @@ pub fn a_node_that_was_away_and_a_new_one_get_across_a_gap_of_any_length() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_cluster_that_was_halted_as_a_whole_goes_on() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_cluster_that_was_halted_as_a_whole_goes_on() {
     for (seed, slots) in [(911, 300), (913, 3_050), (915, 20_000)] {
         let mut world = world(seed, EPOCH, STAKES);
         run_to_root(&mut world, 8);
@@ -82,8 +84,9 @@ pub fn a_cluster_that_was_halted_as_a_whole_goes_on() {
 
 /// One node has two thirds of the stake. If two nodes had to agree, each could lock itself out on its own fork for
 /// longer than such short epochs last.
-#[cfg_attr(feature = "full", test)]
-pub fn an_epoch_may_begin_in_a_gap_and_whole_ones_may_pass() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn an_epoch_may_begin_in_a_gap_and_whole_ones_may_pass() {
     for (seed, first, slots) in [(921, 40, 60), (922, 70, 130), (923, 90, 300), (924, 100, 1_000), (927, 126, 300)] {
         let mut world = world(seed, 128, [1_400, 300, 300]);
         run_to_root(&mut world, first);
@@ -113,8 +116,9 @@ fn a_cluster_that_runs_out_of_leaders_says_so() {
 
 /// The genesis is that of `localnet --fast --slots-per-epoch 128`. The pause begins just before a root would have made
 /// further leaders known.
-#[cfg_attr(feature = "full", test)]
-pub fn short_epochs_go_on_after_half_of_the_stake_paused_for_most_of_one() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn short_epochs_go_on_after_half_of_the_stake_paused_for_most_of_one() {
     for (seed, first) in [(941, 108), (943, 126)] {
         let (slot, leaders_ahead) = (Duration::from_millis(100), Some(256));
         let mut world =

@@ -79,13 +79,15 @@ fn search(setup: Setup) {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_hard_fork_keeps_what_tower_bft_confirmed() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_hard_fork_keeps_what_tower_bft_confirmed() {
     search(Setup::default());
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_hard_fork_keeps_what_alpenglow_finalized() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_hard_fork_keeps_what_alpenglow_finalized() {
     search(Setup::alpenglow(Scheme::StandIn));
 }
 

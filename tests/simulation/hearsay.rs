@@ -90,8 +90,9 @@ fn a_proof_that_proves_nothing_is_counted_and_forgotten() {
     holds(&world);
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_leader_whose_blocks_nobody_gets_stops_making_them_and_goes_on_when_it_is_heard_again() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_leader_whose_blocks_nobody_gets_stops_making_them_and_goes_on_when_it_is_heard_again() {
     let mut world = three(73);
     run_to_root(&mut world, 8);
     let begun = |world: &World| {

@@ -148,8 +148,9 @@ fn gossip_carries_few_of_the_votes_of_racing_slots() {
     assert!(gossiped > 0 && gossiped * 4 < cast, "{gossiped} of {cast}");
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
     for protocol in Protocol::ALL {
         let seconds = |is_instant: bool| {
             let file = format!("slots = 80\nload.rate = 20\ncluster = {{ slot-ms = 400, instant = {is_instant} }}");
@@ -163,8 +164,9 @@ pub fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time(
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
     let config = ChaosConfig { seed: 2, slots: 50, ..ChaosConfig::default() };
     let scenarios = [
         votes::scenario(&VotesConfig::default()),

@@ -312,13 +312,14 @@ fn kill_at_all_moments(seeds: std::ops::Range<u64>) {
     assert!(counts.iter().all(|count| *count > 0), "{counts:?} of {MOMENTS:?}");
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn leaders_killed_in_their_own_slots_never_sign_them_twice_and_the_cluster_goes_on() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn leaders_killed_in_their_own_slots_never_sign_them_twice_and_the_cluster_goes_on() {
     kill_at_all_moments(500..510);
 }
 
-#[cfg(feature = "full")]
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn nor_do_leaders_killed_at_other_moments() {
     kill_at_all_moments(510..516);
 }

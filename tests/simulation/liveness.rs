@@ -29,8 +29,9 @@ fn cluster(seed: u64, stakes: &[u64]) -> World {
 /// ran out of memory. Here nothing is finalized either, which is right, because the missing nodes may stand on a fork
 /// of their own. The rest goes on making blocks with bounded memory, and when the stake is back, all open blocks are
 /// settled.
-#[cfg_attr(feature = "full", test)]
-pub fn without_a_third_of_the_stake_blocks_go_on_nothing_is_finalized_and_memory_is_bounded() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn without_a_third_of_the_stake_blocks_go_on_nothing_is_finalized_and_memory_is_bounded() {
     let mut world = cluster(301, &[350, 350, 350, 550]);
     run_to_root(&mut world, 12);
     world.kill(3);

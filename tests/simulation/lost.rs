@@ -119,8 +119,9 @@ pub fn away_for(world: &mut World, slots: u64) {
     LOSERS.into_iter().for_each(|loser| world.start(loser));
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_minority_with_the_version_that_loses_takes_the_other_and_so_does_the_leader_who_made_both() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_minority_with_the_version_that_loses_takes_the_other_and_so_does_the_leader_who_made_both() {
     for seed in seeds(&[61, 62, 63]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(2));
@@ -136,8 +137,9 @@ pub fn a_minority_with_the_version_that_loses_takes_the_other_and_so_does_the_le
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn nodes_that_come_back_with_the_version_that_lost_find_it_out_from_what_was_built_on_the_other() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn nodes_that_come_back_with_the_version_that_lost_find_it_out_from_what_was_built_on_the_other() {
     for seed in seeds(&[71, 72, 73]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(2));
@@ -146,8 +148,9 @@ pub fn nodes_that_come_back_with_the_version_that_lost_find_it_out_from_what_was
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn nodes_that_come_back_long_after_it_lost_follow_the_cluster_too() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn nodes_that_come_back_long_after_it_lost_follow_the_cluster_too() {
     for seed in seeds(&[91, 92]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(4));
@@ -156,8 +159,9 @@ pub fn nodes_that_come_back_long_after_it_lost_follow_the_cluster_too() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_crash_in_the_middle_of_the_change_leaves_nothing_of_the_version_that_lost() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_crash_in_the_middle_of_the_change_leaves_nothing_of_the_version_that_lost() {
     for seed in seeds(&[81, 82, 83]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(1));
@@ -172,8 +176,9 @@ pub fn a_crash_in_the_middle_of_the_change_leaves_nothing_of_the_version_that_lo
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn of_several_blocks_one_after_the_other_each_that_lost_is_replaced() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn of_several_blocks_one_after_the_other_each_that_lost_is_replaced() {
     for seed in seeds(&[101, 103]) {
         let (mut world, first) = forked(seed);
         let mut slots = vec![first];

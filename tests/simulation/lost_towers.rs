@@ -63,8 +63,9 @@ fn nor_does_it_without_its_ledger_once_it_hears_what_it_voted_for() {
     oracle::lockouts_kept(&world);
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_whose_ledger_is_set_aside_fetches_it_again_and_keeps_the_promises_of_its_tower() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_whose_ledger_is_set_aside_fetches_it_again_and_keeps_the_promises_of_its_tower() {
     for seed in [190, 191, 192] {
         let mut world = three(seed);
         run_to_root(&mut world, 60);
@@ -82,8 +83,9 @@ pub fn a_node_whose_ledger_is_set_aside_fetches_it_again_and_keeps_the_promises_
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn told_to_vote_it_waits_until_what_it_promised_has_run_out() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn told_to_vote_it_waits_until_what_it_promised_has_run_out() {
     let mut world = three(182);
     run_to_root(&mut world, 40);
     let promised = last_vote(&world, 2);
@@ -114,8 +116,9 @@ fn an_older_tower_file_is_noticed_by_the_votes_on_the_chain() {
     holds(&world);
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_tower_file_that_is_a_few_votes_old_is_noticed_before_one_of_them_is_cast_again() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_tower_file_that_is_a_few_votes_old_is_noticed_before_one_of_them_is_cast_again() {
     for (seed, slots) in [(185, 2), (186, 5), (187, 12), (188, 30)] {
         let mut world = three(seed);
         run_to_root(&mut world, 20);

@@ -69,8 +69,9 @@ fn outage_2020_12() {
 /// pull request 28172). Here a leader equivocates in every window. Each time a single node executes, and mostly votes
 /// for, a version that the others do not have. It replaces it with the one that the cluster confirmed, another version
 /// of the very slot it voted for last, and goes on.
-#[cfg_attr(feature = "full", test)]
-pub fn outage_2022_09() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn outage_2022_09() {
     let mut world = cluster(412, &[300, 700, 700, 300]);
     world.hosts[0].fault = Some((Fault::TwoVersions, Slot::new(8)));
     // Only node 3 gets the second version.

@@ -30,8 +30,17 @@ fn parted(world: &mut World, slots: u32, cut: impl FnOnce(&mut World)) -> [Vec<u
     [early, late]
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn two_halves_finalize_nothing_and_together_again_they_agree() {
+/// Each side leads half of the slots, so 90 slots would be enough to fill a tower on its own fork.
+#[test]
+fn two_equal_validators_finalize_nothing_apart_and_agree_after_the_heal() {
+    let mut world = cluster(204, &[500, 500]);
+    let [early, late] = parted(&mut world, 90, |world| world.part(&[&[0], &[1]]));
+    assert_eq!(early, late, "neither has two thirds");
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn two_halves_finalize_nothing_and_together_again_they_agree() {
     for seed in [201, 202, 203] {
         let mut world = cluster(seed, &[500, 500, 500, 500]);
         let [early, late] = parted(&mut world, 100, |world| world.part(&[&[0, 1], &[2, 3]]));
@@ -85,8 +94,9 @@ fn with_one_direction_between_two_of_three_cut_the_third_carries_everything() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_partition_that_moves_three_times_leaves_one_chain() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_partition_that_moves_three_times_leaves_one_chain() {
     let mut world = cluster(241, &[500, 500, 500, 500]);
     run_to_root(&mut world, 12);
     for groups in [[[0, 1], [2, 3]], [[0, 2], [1, 3]], [[0, 3], [1, 2]]] {

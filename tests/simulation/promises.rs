@@ -34,13 +34,14 @@ fn cut_the_power(seed: u64) {
     holds(&world);
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn whatever_moment_the_power_fails_no_vote_breaks_a_lockout_and_no_slot_is_made_twice() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn whatever_moment_the_power_fails_no_vote_breaks_a_lockout_and_no_slot_is_made_twice() {
     (100..110).for_each(cut_the_power);
 }
 
-#[cfg(feature = "full")]
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn nor_at_ten_times_eight_other_moments() {
     (110..120).for_each(cut_the_power);
 }

@@ -60,8 +60,9 @@ fn version(world: &World, host: usize) -> u16 {
 /// nothing, a crash in between notwithstanding; with the fourth there are 80 percent, and they root on, on another
 /// shred version, with all that was there before. The fifth, on the old version, neither hears nor disturbs them; told
 /// of the hard fork, it joins. Afterwards no flag is needed.
-#[cfg_attr(feature = "full", test)]
-pub fn outage_f15_coordinated_restart() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn outage_f15_coordinated_restart() {
     let mut world = World::new(WorldConfig { seed: 901, stakes: vec![400; 5], ..WorldConfig::default() });
     run_to_root(&mut world, 12);
     let old = version(&world, 0);

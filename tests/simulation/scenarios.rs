@@ -14,8 +14,9 @@ fn all_pass(set: &str) {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn the_cluster_tests_of_agave_pass() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn the_cluster_tests_of_agave_pass() {
     all_pass("agave");
 }
 

@@ -64,8 +64,9 @@ fn more_than_a_third_far_ahead_on_another_fork_does_not_stop_the_others_from_mak
     storm_with(610, Duration::from_millis(80));
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn in_ten_storms_nothing_contradicts_and_after_each_all_agree() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn in_ten_storms_nothing_contradicts_and_after_each_all_agree() {
     (600..610).for_each(storm);
 }
 

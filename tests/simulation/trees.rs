@@ -18,6 +18,7 @@ fn everybody_has_every_block(plan: &Plan) -> Row {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn twenty_nodes_have_every_block_whatever_is_lost() {
     for fanout in [200, 2] {
         for loss in [0, 5, 15] {
@@ -28,6 +29,7 @@ fn twenty_nodes_have_every_block_whatever_is_lost() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn two_hundred_nodes_have_every_block_whatever_is_lost() {
     for fanout in [200, 2] {
         for loss in [0, 5, 15] {
@@ -37,6 +39,7 @@ fn two_hundred_nodes_have_every_block_whatever_is_lost() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn two_thousand_nodes_have_a_block_by_three_hops_whatever_is_lost() {
     for loss in [0, 5, 15] {
         let row = everybody_has_every_block(&plan(2_000, 200, loss, 1));
@@ -46,6 +49,7 @@ fn two_thousand_nodes_have_a_block_by_three_hops_whatever_is_lost() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn two_thousand_nodes_have_a_block_by_eleven_hops_whatever_is_lost() {
     for loss in [0, 15] {
         let row = everybody_has_every_block(&plan(2_000, 2, loss, 1));
@@ -54,12 +58,14 @@ fn two_thousand_nodes_have_a_block_by_eleven_hops_whatever_is_lost() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn ten_thousand_nodes_have_a_block() {
     let row = everybody_has_every_block(&plan(10_000, 200, 5, 1));
     assert!(row.complete_without_repair >= 0.99, "{row:#?}");
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn one_seed_gives_one_row_and_another_seed_another() {
     let run = |seed| measure(&Plan { seed, ..plan(60, 2, 15, 2) });
     assert_eq!(run(3), run(3));

@@ -241,8 +241,9 @@ fn a_run_that_ends_halted_fails_unless_its_file_allows_or_asserts_that() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_cluster_split_in_half_by_a_duplicate_block_has_not_recovered() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_cluster_split_in_half_by_a_duplicate_block_has_not_recovered() {
     let setup = "step = [{ at = 'slot 8', do = 'equivocate 0 --to 1,2' }, { after = '60 slots', do = 'heal' }]";
     assert!(breaks(setup, "end", RECOVERS, Defect::None).contains("halted"));
     let report = play(&format!("{setup}\nrules = {{ allow-halt = true, end = ['{RECOVERS}'] }}"), Defect::None);

@@ -19,8 +19,9 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
 }
 
 /// `.ci/run` searches the first hundred.
-#[cfg_attr(feature = "full", test)]
-pub fn rules_hold_in_seeds_from_100() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn rules_hold_in_seeds_from_100() {
     rules_hold(100..104);
 }
 
@@ -53,8 +54,9 @@ fn a_large_liar_that_leaves_without_proof_can_undo_a_confirmation_in_seed_11548(
 }
 
 /// The other nodes build a full tower above the diverged node's last vote. Its lockouts must not set the deadline.
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named() {
     let scenario = r#"
         step = [{ at = "slot 40", do = "diverge 1" }, { after = "40 slots", do = "heal" }]
         rules.end = ["the cluster recovers"]"#;
@@ -64,8 +66,22 @@ pub fn a_node_that_stays_diverged_misses_a_deadline_within_the_run_and_is_named(
     assert!(deadline <= outcome.slots && why.contains("node-1 has a bank hash mismatch"), "{why}");
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn an_even_split_over_a_duplicate_block_is_a_halt_with_a_reason() {
+#[test]
+fn a_duplicate_block_is_detected_on_both_sides_and_the_cluster_roots_past_it() {
+    let scenario = r#"
+        step = [
+            { do = "equivocate 1 --to 2", expect = "node-0 reports duplicate_detected within 16 slots" },
+            { expect = "node-2 reports duplicate_detected within 4 slots" },
+        ]
+        rules.end = ["the cluster recovers"]"#;
+    let (outcome, report, _) = chaos::play(&scenario.parse().expect("a scenario"));
+    assert_eq!(report.broken, None);
+    assert!(outcome.recovered_in.is_some(), "{outcome:?}");
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn an_even_split_over_a_duplicate_block_is_a_halt_with_a_reason() {
     let scenario = r#"
         step = [{ at = "slot 8", do = "equivocate 0 --to 1,2" }, { after = "60 slots", do = "heal" }]
         rules.end = ["the cluster recovers"]"#;

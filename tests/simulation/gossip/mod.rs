@@ -45,22 +45,26 @@ fn assert_soon(row: &Row, rounds: f64) {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn without_loss_values_reach_99_percent_of_a_thousand_nodes_within_ten_rounds_before_and_after_pruning() {
     assert_soon(&thousand(0), 10.0);
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn with_30_percent_loss_values_reach_99_percent_of_a_thousand_nodes_within_twenty_rounds_before_and_after_pruning() {
     assert_soon(&thousand(30), 20.0);
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_hundred_nodes_that_keep_everything_are_as_soon_with_and_without_loss() {
     assert_soon(&hundred(0), 10.0);
     assert_soon(&hundred(30), 20.0);
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_hundred_nodes_keep_up_while_a_fifth_of_them_leaves_and_comes_back() {
     let row = measure(&Plan { voters: 5, warm_s: 12, window_s: 20, ..Plan::usual(12, 100, 10, 20) });
     for spread in [&row.fresh, &row.settled] {
@@ -96,6 +100,7 @@ fn origins(world: &GossipWorld, node: usize) -> Vec<Pubkey> {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn halves_of_sixty_nodes_that_were_apart_for_twenty_minutes_come_to_know_the_same_nodes_and_values() {
     // Fewer rounds and pulls than usual, since twenty minutes take long to simulate.
     let tune = |config: &mut GossipConfig| {
@@ -115,6 +120,7 @@ fn halves_of_sixty_nodes_that_were_apart_for_twenty_minutes_come_to_know_the_sam
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn of_two_instances_with_one_identity_the_newer_survives() {
     let mut world = GossipWorld::new(GossipWorldConfig { seed: 14, nodes: 30, ..GossipWorldConfig::default() });
     world.run_for(20 * SECOND);
@@ -128,6 +134,7 @@ fn of_two_instances_with_one_identity_the_newer_survives() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn one_seed_gives_one_history_and_another_seed_another() {
     let run = |seed| measure(&Plan { voters: 3, warm_s: 4, window_s: 10, ..Plan::usual(seed, 40, 10, 20) });
     assert_eq!(run(3), run(3));

@@ -161,8 +161,9 @@ fn pour(mut datagrams: VecDeque<Bytes>, others: Vec<usize>, each: usize) -> Tick
 /// The most FEC sets that may be held, 2,048, with two shreds of each, and what is remembered of four thousand sets.
 const FULL: usize = 2_048 * (SET_TABLE_BYTES + 2 * 1_228) + 4_000 * 1_000 + SMALL;
 
-#[cfg_attr(feature = "full", test)]
-pub fn thousands_of_sets_that_a_node_signs_for_its_own_future_slots_are_borne() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn thousands_of_sets_that_a_node_signs_for_its_own_future_slots_are_borne() {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..config(23, 10) });
     let (node, _) = trial.turn_from(20);
     let own = (60..8_000).map(Slot::new).filter(|slot| trial.world.leader(*slot) == node);
@@ -176,8 +177,9 @@ pub fn thousands_of_sets_that_a_node_signs_for_its_own_future_slots_are_borne() 
     assert!(trial.honest().all(|(_, host)| host.turbine.metrics().sets_evicted > 0), "honest ones are nearer");
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_leader_that_begins_hundreds_of_sets_in_each_of_its_slots_leaves_room_for_the_next_leaders() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_leader_that_begins_hundreds_of_sets_in_each_of_its_slots_leaves_room_for_the_next_leaders() {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..config(24, 8) });
     let (node, slot) = trial.turn_from(6);
     let own = (slot.get()..slot.get() + 4).map(Slot::new);
@@ -193,8 +195,9 @@ pub fn a_leader_that_begins_hundreds_of_sets_in_each_of_its_slots_leaves_room_fo
 /// The end of the flood, which starts with the first shred that the forgers receive and lasts about three seconds.
 const FLOOD_END_US: u64 = 4_200_000;
 
-#[cfg_attr(feature = "full", test)]
-pub fn forged_signatures_at_line_rate_do_not_keep_blocks_away() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn forged_signatures_at_line_rate_do_not_keep_blocks_away() {
     let job = Duration::from_micros(50);
     let mut trial = Trial::new(SpreadConfig { fanout: 4, job, ..config(25, 12) });
     let forgers = [3, trial.world.hosts.len() - 1];

@@ -113,8 +113,9 @@ fn a_block_of_which_too_little_was_sent_costs_little_and_goes_with_the_root() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_block_of_ten_thousand_data_shreds_on_a_parent_300_slots_back_arrives() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_block_of_ten_thousand_data_shreds_on_a_parent_300_slots_back_arrives() {
     const SETS: usize = 10_016 / 32;
     let mut trial = Trial::new(SpreadConfig { fanout: 6, ..with_loss(config(6, 20), 1) });
     trial.lead(3, 2);

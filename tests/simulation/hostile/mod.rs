@@ -6,9 +6,9 @@
 //! - a leader that contradicts itself is reported by every honest node, each kind once, and no other leader is;
 //! - the blocks of the honest leaders arrive at every honest node.
 
-pub mod floods;
-pub mod leaders;
-pub mod nodes;
+mod floods;
+mod leaders;
+mod nodes;
 mod repair;
 
 use bytes::{Bytes, BytesMut};
@@ -285,8 +285,9 @@ fn part_of(set: &FecSet, keep: impl Fn(usize) -> bool) -> FecSet {
     FecSet { root: set.root, data, code }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn one_seed_is_one_run() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn one_seed_is_one_run() {
     let outcome = |trial: &Trial| (trial.world.engine.history(), trial.world.engine.delivered(), trial.peak);
     for run in [leaders::versions, |seed| leaders::undecodable(seed, true), floods::replay] {
         assert_eq!(outcome(&run(90)), outcome(&run(90)));

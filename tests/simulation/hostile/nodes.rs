@@ -61,8 +61,9 @@ fn a_block_with_bad_code_shreds_is_executed_everywhere_from_its_data_shreds() {
     }
 }
 
-#[cfg_attr(feature = "full", test)]
-pub fn a_node_that_floods_the_others_with_replays_and_forgeries_stops_nothing() {
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_that_floods_the_others_with_replays_and_forgeries_stops_nothing() {
     let (world, _) = faulty(55, Fault::Floods);
     for (number, host) in world.hosts.iter().enumerate() {
         assert!(host.dead.is_empty() && host.duplicates.is_empty(), "node {number}: {:?}", host.dead);

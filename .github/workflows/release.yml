@@ -7,7 +7,10 @@ on:
 permissions:
   contents: read
 jobs:
+  full:
+    uses: ./.github/workflows/full.yml
   packages:
+    needs: full
     strategy:
       fail-fast: false
       matrix:

@@ -1,0 +1,35 @@
+# Runs every part of `.ci/full` each night, and before a release.
+name: Full
+on:
+  schedule:
+    - cron: '17 3 * * *'
+  workflow_dispatch:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+  part:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [slow, searches, clients, surfpool, mutants, api, deny, macos, arm]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+      - if: matrix.part == 'deny'
+        run: cargo install --locked cargo-deny@^0.19
+      # This part runs its localnet in a user namespace, which Ubuntu restricts by default.
+      - if: matrix.part == 'arm'
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/full ${{ matrix.part }}
+      - if: failure() && matrix.part == 'searches'
+        uses: actions/upload-artifact@v7
+        with:
+          name: failed-searches
+          path: |
+            target/shrunk.toml
+            target/failed-combinations

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: see metrics.md.
+# Alert rules for Prometheus: see docs/reference/metrics.md.
 groups:
   - name: sundog
     interval: 10s

@@ -1,9 +1,10 @@
 //! Checks on the documentation: every link leads somewhere, and the manual stays short.
 
+use super::tree;
 use std::path::{Path, PathBuf};
 
-/// The most words in the README, the guides and the reference pages together.
-const MANUAL_WORDS_MAX: usize = 18_000;
+/// The most words in the README, the guides, the reference pages and the crates' READMEs together. Only ever lower it.
+const MANUAL_WORDS_MAX: usize = 23_200;
 
 /// The folders whose pages make up the manual, along with the README.
 const MANUAL_FOLDERS: [&str; 3] = ["docs", "docs/guides", "docs/reference"];
@@ -108,9 +109,12 @@ fn the_manual_stays_short() {
     find_pages(&root().join("docs"), &mut pages);
     pages.retain(|page| MANUAL_FOLDERS.iter().any(|folder| page.parent() == Some(&root().join(folder))));
     pages.push(root().join("README.md"));
+    let readmes = tree::CRATES.iter().map(|(folder, ..)| root().join(folder).join("README.md"));
+    pages.extend(readmes.filter(|readme| readme.exists()));
+
     let total: usize = pages.iter().map(|page| words(&std::fs::read_to_string(page).expect("a text"))).sum();
     assert!(
         total <= MANUAL_WORDS_MAX,
-        "the manual has {total} words and may have {MANUAL_WORDS_MAX}; move edge cases to the crate's README"
+        "the manual has {total} words and may have {MANUAL_WORDS_MAX}; cut repetition instead of moving text"
     );
 }

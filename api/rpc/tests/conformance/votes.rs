@@ -1,4 +1,4 @@
-//! The two methods that are this project's own: their shapes are documented in `validator/node/README.md`, and stay.
+//! The two methods that are this project's own: their shapes are documented in `docs/guides/tower.md`, and stay.
 
 use crate::fake::{Fake, hash, key};
 use serde_json::json;

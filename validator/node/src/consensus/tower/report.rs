@@ -211,7 +211,6 @@ mod tests {
     use sundog_tower::Reset;
 
     const PAGE: &str = include_str!("../../../../../docs/guides/tower.md");
-    const README: &str = include_str!("../../../README.md");
 
     /// The place of a reason in [`every_reason`].
     fn place(why: &Abstain) -> usize {
@@ -264,7 +263,7 @@ mod tests {
     #[test]
     fn every_place_to_build_on_is_documented() {
         for name in Reset::ALL.iter().map(|reset| reset.name()) {
-            assert!(README.contains(&format!("`{name}`")), "validator/node/README.md lacks {name}");
+            assert!(PAGE.contains(&format!("`{name}`")), "docs/guides/tower.md lacks {name}");
         }
     }
 

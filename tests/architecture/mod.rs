@@ -3,6 +3,7 @@
 //!
 //! Each rule is tested twice: it finds nothing in the repository, and it finds a violation planted for it.
 
+mod imports;
 mod manual;
 mod rules;
 mod source;
@@ -70,6 +71,63 @@ fn a_scattered_type_is_found_and_told_apart_from_others_of_its_name() {
     let namesakes: Vec<File> = spread("a", 5, methods).into_iter().chain(spread("b", 5, methods)).collect();
     finds(&rules::scattered_types(&namesakes), &[]);
     finds(&rules::scattered_types(&spread("a", 6, "impl Clone for S<u8> {} #[cfg(test)] impl S<u8> {}")), &[]);
+}
+
+#[test]
+fn no_two_files_of_a_protocol_import_each_other() {
+    holds(&imports::cycles(tree::files()));
+}
+
+#[test]
+fn files_that_import_each_other_are_found_however_they_spell_it() {
+    let with = |b: &str| {
+        imports::cycles(&[
+            File::new("tower/src/lib.rs", "mod a; mod b; pub use a::{A, A as Old};"),
+            File::new("tower/src/a/mod.rs", "mod child; use {crate::b::B, child::C}; pub struct A;"),
+            File::new("tower/src/a/child.rs", "use super::A; pub struct C;"),
+            File::new("tower/src/b.rs", b),
+        ])
+    };
+    for back in [
+        "use crate::a::A;",
+        "use super::{a::{self}};",
+        "use crate::Old;",
+        "use super::*; fn f(a: A) {}",
+        "fn f() { assert!(crate::a::g()); }",
+    ] {
+        finds(&with(back), &["tower/src/a/mod.rs and tower/src/b.rs import each other"]);
+    }
+    for fine in ["/// See [`crate::A`].\npub struct B;", "#[cfg(test)] use crate::A;", "use other::a::A;"] {
+        finds(&with(fine), &[]);
+    }
+}
+
+#[test]
+fn keeping_a_released_path_is_no_import_unless_the_file_uses_it() {
+    let with = |a| imports::cycles(&[File::new("poh/src/a.rs", a), File::new("poh/src/compat.rs", "use crate::a::A;")]);
+    finds(&with("pub use crate::compat::Old;"), &[]);
+    finds(&with("pub use crate::compat::Old; struct A(Old);"), &["import each other"]);
+}
+
+#[test]
+fn a_run_counts_every_test_that_it_leaves_out() {
+    holds(&rules::hidden_tests(tree::files()));
+
+    let with = |path, attribute| rules::hidden_tests(&planted(path, &format!("{attribute}\nfn f() {{}}")));
+    finds(&with("tests/simulation/a.rs", rules::SLOW), &[]);
+    finds(&with("tower/tests/a.rs", rules::SLOW), &["a.rs:1"]);
+    for hiding in [r#"#[cfg(feature = "full")]"#, r#"#[cfg_attr(feature = "full", test)]"#, "#[cfg_attr(unix, ignore)]"]
+    {
+        finds(&with("tests/simulation/a.rs", hiding), &["a.rs:1"]);
+    }
+}
+
+#[test]
+fn the_nightly_workflow_runs_every_part_of_the_slow_tier() {
+    let script = tree::read(".ci/full");
+    let parts = script.lines().find_map(|line| line.trim().strip_prefix("set -- ")).expect("the default parts");
+    let matrix = format!("part: [{}]", parts.replace(' ', ", "));
+    assert!(tree::read(".github/workflows/full.yml").contains(&matrix), "full.yml needs `{matrix}`");
 }
 
 #[test]
@@ -163,15 +221,16 @@ fn an_unbounded_channel_is_found_in_the_shell_too() {
 
 #[test]
 fn a_broken_budget_is_found() {
-    let long = format!("fn long() {{\n{}}}\n", "    step();\n".repeat(69));
+    let long = format!("fn long() {{\n{}}}\n", "    // Why.\n    step();\n\n".repeat(69));
     finds(&rules::budgets(&planted("tower/src/a.rs", &long)), &["`long` has 71 lines"]);
     let wide = "fn wide(&self, a: u8, b: u8, c: u8, d: u8, e: (u8, u8)) {}\n";
     finds(&rules::budgets(&planted("tower/src/a.rs", wide)), &["`wide` takes 6 parameters"]);
     let dictated = format!("impl T for S {{\n{wide}}}\n");
     finds(&rules::budgets(&planted("tower/src/a.rs", &dictated)), &[]);
-    let big = "const A: u8 = 1;\n".repeat(501);
-    finds(&rules::budgets(&planted("tower/src/a.rs", &big)), &["501 lines without tests"]);
-    let tested = format!("{}#[cfg(test)]\nmod tests {{\n{long}{wide}}}\n", "const A: u8 = 1;\n".repeat(499));
+    let big = "const A: u8 = 1;\n".repeat(411);
+    finds(&rules::budgets(&planted("tower/src/a.rs", &big)), &["411 lines of code"]);
+    let tested =
+        format!("{}#[cfg(test)]\nmod tests {{\n{long}{wide}}}\n", "/// Why.\nconst A: u8 = 1;\n\n".repeat(410));
     finds(&rules::budgets(&planted("tower/src/a.rs", &tested)), &[]);
     finds(&rules::budgets(&planted("tower/tests/a.rs", &long)), &[]);
 }

@@ -5,9 +5,9 @@ use super::source;
 use super::tree::{self, File, Kind, Manifest};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most lines in a file, without tests.
-const FILE_LINES_MAX: usize = 500;
-/// The most lines in a function.
+/// The most lines of code in a file, without tests.
+const FILE_LINES_MAX: usize = 410;
+/// The most lines of code in a function.
 const FUNCTION_LINES_MAX: usize = 70;
 /// The most parameters of a function, including `self`.
 const PARAMETERS_MAX: usize = 5;
@@ -16,12 +16,10 @@ const TYPE_FILES_MAX: usize = 5;
 /// The types that exceed it, each with its crate and the files that it may span. Only ever lower or remove an entry.
 const SCATTERED_TYPES: &[(&str, &str, usize)] = &[
     ("chain/ledger", "Ledger", 8),
-    ("gossip", "Gossip", 7),
     ("tools/cluster", "Localnet", 7),
     ("tools/scenario", "Scenario", 8),
     ("tools/sim", "VotesWorld", 6),
     ("tools/sim", "World", 11),
-    ("tower", "Consensus", 7),
 ];
 
 /// Names that protocol code must not use, and what to do instead.
@@ -160,11 +158,9 @@ pub fn budgets(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files.iter().filter(|file| file.kind != Kind::Test) {
         let path = &file.path;
-        let lines = file.text.lines().count() - file.outline.uncounted_lines;
+        let lines = file.outline.code_lines.len();
         if lines > FILE_LINES_MAX {
-            wrong.push(format!(
-                "{path}: {lines} lines without tests, {FILE_LINES_MAX} are allowed; split it by decision"
-            ));
+            wrong.push(format!("{path}: {lines} lines of code, {FILE_LINES_MAX} are allowed; split it by decision"));
         }
         for function in &file.outline.functions {
             let (name, line) = (&function.name, function.line);
@@ -276,7 +272,7 @@ pub fn loose_ends(files: &[File]) -> Vec<String> {
             wrong.extend(places.map(|place| format!("{place}: `{name}`; return an error that says what to do")));
         }
         let attributes = [
-            ("#[ignore", "a test runs, or is not there"),
+            ("#[ignore", "a test runs, or is marked as slow"),
             ("#[allow(", "mend what the lint found"),
             ("#![allow(", "mend what the lint found"),
             ("#[expect(", "mend what the lint found"),
@@ -288,6 +284,29 @@ pub fn loose_ends(files: &[File]) -> Vec<String> {
             let found =
                 named(file, &file.code, name).filter(|_| !kernel || !file.code.contains("#![allow(unsafe_code)]"));
             wrong.extend(found.map(|place| format!("{place}: `{name}`; {instead}")));
+        }
+    }
+    wrong
+}
+
+/// The one way to leave a test out of `cargo t`. A run counts it as ignored, and prints the reason.
+pub const SLOW: &str = r#"#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]"#;
+
+/// No test is compiled out of a run, or ignored for any reason but [`SLOW`].
+pub fn hidden_tests(files: &[File]) -> Vec<String> {
+    let mut wrong = Vec::new();
+    for file in files {
+        // `.ci/full slow` runs only these folders.
+        let may_be_slow = file.path.starts_with("tests/simulation/") || file.path.starts_with("tests/processes/");
+        for start in source::find_words(&file.code, "#[cfg").chain(source::find_words(&file.code, "#[cfg_attr")) {
+            let length = file.code[start..].find(']').unwrap_or_default();
+            let attribute = &file.text[start..=start + length];
+            let hides = attribute.contains(r#""full""#) || attribute.contains("ignore");
+            if hides && !(may_be_slow && attribute == SLOW) {
+                let line = source::line_of(&file.code, start);
+                wrong
+                    .push(format!("{}:{line}: hides a test; mark a slow simulation or process test {SLOW}", file.path));
+            }
         }
     }
     wrong

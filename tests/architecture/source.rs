@@ -3,7 +3,7 @@
 use proc_macro2::{Delimiter, Span, TokenStream, TokenTree};
 use std::{collections::BTreeSet, ops::Range};
 use syn::{
-    Attribute, Expr, FnArg, ImplItemFn, Item, ItemFn, ItemImpl, Macro, Pat, Signature, TraitItemFn, Type,
+    Attribute, Expr, FnArg, ImplItemFn, Item, ItemFn, ItemImpl, Macro, Pat, Signature, TraitItemFn, Type, UseTree,
     spanned::Spanned as _,
     visit::{self, Visit},
 };
@@ -15,12 +15,22 @@ pub struct Function {
     pub name: String,
     /// The line of its `fn`, from 1.
     pub line: usize,
-    /// Lines from `fn` to the closing brace, both included.
+    /// Lines of code from `fn` to the closing brace, both included.
     pub lines: usize,
     /// The number of parameters, including `self`.
     pub parameters: usize,
     /// Whether a trait dictates the signature: then only the trait's own declaration is checked.
     pub dictated: bool,
+}
+
+/// A name that a `use` brings into scope.
+pub struct Use {
+    /// The local name, or `*` for a glob.
+    pub name: String,
+    /// What it stands for, such as `crate::table::Table`.
+    pub path: String,
+    /// Whether it is a `pub use`.
+    pub is_public: bool,
 }
 
 /// What a file declares outside its tests.
@@ -34,8 +44,10 @@ pub struct Outline {
     pub extended_types: BTreeSet<String>,
     /// The modules in other files that are compiled only for tests.
     pub test_modules: Vec<String>,
-    /// The lines that are compiled only for tests, or are rows of a constant table.
-    pub uncounted_lines: usize,
+    /// Its imports and re-exports.
+    pub uses: Vec<Use>,
+    /// The numbers of its lines of code. Blank lines, comments, tests and the rows of constant tables are left out.
+    pub code_lines: BTreeSet<usize>,
     /// The bytes of the items under `#[cfg(test)]`.
     tests: Vec<Range<usize>>,
     is_in_trait_impl: bool,
@@ -45,6 +57,7 @@ impl Outline {
     /// Parses a file.
     pub fn of(tokens: TokenStream) -> syn::Result<Self> {
         let mut outline = Self::default();
+        outline.add_code_lines(tokens.clone());
         outline.visit_file(&syn::parse2(tokens)?);
         Ok(outline)
     }
@@ -58,8 +71,43 @@ impl Outline {
         kept
     }
 
+    fn add_code_lines(&mut self, tokens: TokenStream) {
+        let mut tokens = tokens.into_iter();
+        while let Some(token) = tokens.next() {
+            let (start, end) = (token.span().start(), token.span().end());
+            match token {
+                // A doc comment becomes an attribute whose `#` spans the whole comment.
+                TokenTree::Punct(mark) if mark.as_char() == '#' && mark.span().byte_range().len() > 1 => {
+                    tokens.find(|token| matches!(token, TokenTree::Group(_)));
+                }
+                TokenTree::Group(group) => {
+                    self.code_lines.extend([start.line, end.line]);
+                    self.add_code_lines(group.stream());
+                }
+                _ => self.code_lines.extend(start.line..=end.line),
+            }
+        }
+    }
+
+    fn add_uses(&mut self, parents: &[String], tree: &UseTree, is_public: bool) {
+        let (name, last) = match tree {
+            UseTree::Path(path) => {
+                return self.add_uses(&[parents, &[path.ident.to_string()]].concat(), &path.tree, is_public);
+            }
+            UseTree::Group(group) => {
+                return group.items.iter().for_each(|item| self.add_uses(parents, item, is_public));
+            }
+            UseTree::Glob(_) => ("*".to_owned(), None),
+            UseTree::Name(used) if used.ident == "self" => (parents.last().cloned().unwrap_or_default(), None),
+            UseTree::Name(used) => (used.ident.to_string(), Some(used.ident.to_string())),
+            UseTree::Rename(used) => (used.rename.to_string(), Some(used.ident.to_string())),
+        };
+        self.uses.push(Use { name, path: [parents, last.as_slice()].concat().join("::"), is_public });
+    }
+
     fn add_test(&mut self, span: Span) {
-        self.uncounted_lines += span.end().line - span.start().line;
+        let lines = span.start().line..=span.end().line;
+        self.code_lines.retain(|line| !lines.contains(line));
         self.tests.push(span.byte_range());
     }
 
@@ -68,7 +116,8 @@ impl Outline {
             Expr::Reference(reference) => self.add_table(&reference.expr),
             Expr::Array(array) => {
                 let span = array.bracket_token.span.join();
-                self.uncounted_lines += span.end().line - span.start().line;
+                let rows = span.start().line + 1..=span.end().line;
+                self.code_lines.retain(|line| !rows.contains(line));
             }
             _ => {}
         }
@@ -81,7 +130,8 @@ impl Outline {
             parameters += if let FnArg::Typed(typed) = input { bindings(&typed.pat) } else { 1 };
         }
         let name = signature.ident.to_string();
-        self.functions.push(Function { name, line, lines: end.end().line - line + 1, parameters, dictated });
+        let lines = self.code_lines.range(line..=end.end().line).count();
+        self.functions.push(Function { name, line, lines, parameters, dictated });
     }
 
     /// Measures the functions in a macro, whose tokens need not be valid Rust.
@@ -90,7 +140,9 @@ impl Outline {
         for (index, token) in tokens.iter().enumerate() {
             match token {
                 TokenTree::Group(group) => self.add_functions_in(group.stream()),
-                TokenTree::Ident(word) if word == "fn" => self.functions.extend(macro_function(&tokens[index..])),
+                TokenTree::Ident(word) if word == "fn" => {
+                    self.functions.extend(macro_function(&tokens[index..], &self.code_lines))
+                }
                 _ => {}
             }
         }
@@ -110,6 +162,7 @@ impl Visit<'_> for Outline {
         match item {
             Item::Struct(item) => self.types.extend([item.ident.to_string()]),
             Item::Enum(item) => self.types.extend([item.ident.to_string()]),
+            Item::Use(item) => self.add_uses(&[], &item.tree, matches!(item.vis, syn::Visibility::Public(_))),
             Item::Const(item) => self.add_table(&item.expr),
             Item::Static(item) => self.add_table(&item.expr),
             _ => {}
@@ -181,7 +234,7 @@ fn bindings(pattern: &Pat) -> usize {
 }
 
 /// The function that these tokens begin with. Its parameters are counted by their colons.
-fn macro_function(tokens: &[TokenTree]) -> Option<Function> {
+fn macro_function(tokens: &[TokenTree], code_lines: &BTreeSet<usize>) -> Option<Function> {
     let group = |delimiter| {
         tokens.iter().find_map(|token| match token {
             TokenTree::Group(group) if group.delimiter() == delimiter => Some(group),
@@ -191,7 +244,7 @@ fn macro_function(tokens: &[TokenTree]) -> Option<Function> {
     // `fn(u8)` is a type.
     let name = tokens.get(1).filter(|name| !matches!(name, TokenTree::Group(_)))?.to_string();
     let line = tokens[0].span().start().line;
-    let lines = group(Delimiter::Brace)?.span().end().line - line + 1;
+    let lines = code_lines.range(line..=group(Delimiter::Brace)?.span().end().line).count();
     let list = group(Delimiter::Parenthesis)?.stream().to_string().replace("::", "");
     let parameters = list.matches(':').count() + find_words(&list, "self").count();
     Some(Function { name, line, lines, parameters, dictated: false })
@@ -272,7 +325,7 @@ mod tests {
             "fn a() {}\n#[cfg(test)]\nmod tests {\n    fn b() {}\n}\nimpl S {\n#[cfg(test)]\nfn c() {}\nfn d() {}\n}\n";
         let kept = outline(source).without_tests(source);
         assert_eq!(["fn a", "fn b", "fn c", "fn d"].map(|name| kept.contains(name)), [true, false, false, true]);
-        assert_eq!(outline(source).uncounted_lines, 4);
+        assert_eq!(outline(source).code_lines, [1, 6, 9, 10].into());
         assert_eq!(outline("#[cfg(test)]\nmod world;\nmod other;\n").test_modules, ["world"]);
     }
 
@@ -281,6 +334,13 @@ mod tests {
         let source = "fn a<T: Fn(u8, u8) -> u8>(&self, b: (u8, u8), c: Map<K, V>,) -> u8\nwhere T: X {\n  { }\n}\n";
         let expected = Function { name: "a".into(), line: 1, lines: 4, parameters: 3, dictated: false };
         assert_eq!(outline(source).functions, [expected]);
+    }
+
+    #[test]
+    fn blank_lines_and_comments_are_free_but_strings_are_not() {
+        let source = "//! A.\n/// B.\n#[inline]\nfn a() {\n\n// C.\n/* D\n*/\n\"one\n// two\nthree\"\n} // E.\n";
+        assert_eq!(outline(source).code_lines, [3, 4, 9, 10, 11, 12].into());
+        assert_eq!(outline(source).functions[0].lines, 5);
     }
 
     #[test]
@@ -308,7 +368,7 @@ mod tests {
     fn rows_of_a_table_are_not_counted() {
         let source =
             "pub const A: [(u8, u8); 3] = [\n(1, 1),\n(2, 2),\n];\nconst fn f() {\n}\nstatic B: &[u8] = &[\n1,\n];\n";
-        assert_eq!(outline(source).uncounted_lines, 5);
+        assert_eq!(outline(source).code_lines, [1, 5, 6, 7].into());
     }
 
     #[test]

@@ -1,0 +1,118 @@
+//! Finds the files of a protocol crate that import each other.
+//!
+//! A name is followed through re-exports to the file that defines it, so going through `lib.rs` hides nothing.
+
+use super::{
+    source::{self, Use},
+    tree::{self, File, Kind},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+const CRATES: [&str; 5] = ["poh", "tower", "gossip", "turbine", "gulfstream"];
+/// The most re-exports that are followed for one name. Globs can form a loop.
+const HOPS_MAX: usize = 6;
+
+/// The path of a module below its crate's root.
+type Module<'a> = Vec<&'a str>;
+
+/// No two files import each other, apart from a module and those below it.
+pub fn cycles(files: &[File]) -> Vec<String> {
+    let mut wrong = Vec::new();
+    for folder in CRATES {
+        let modules = Modules::of(folder, files);
+        let imports = modules.imports();
+        for (first, second) in &imports {
+            // A module sorts before those below it.
+            if first < second && !second.starts_with(first) && imports.contains(&(second.clone(), first.clone())) {
+                let (first, second) = (&modules.0[first].path, &modules.0[second].path);
+                wrong.push(format!("{first} and {second} import each other; move what both need into a third file"));
+            }
+        }
+    }
+    wrong
+}
+
+/// A file must re-export what moved from it into `compat`. It depends on such an item only if its code names it too.
+fn keeps_released_path(import: &Use) -> bool {
+    import.is_public && import.path.split("::").any(|name| name == "compat")
+}
+
+/// The code before a semicolon, without the `use` that it may end in.
+fn without_use(code: &str) -> &str {
+    &code[..source::find_words(code, "use ").next().unwrap_or(code.len())]
+}
+
+/// The files of one crate, without its tests.
+struct Modules<'a>(BTreeMap<Module<'a>, &'a File>);
+
+impl<'a> Modules<'a> {
+    fn of(folder: &str, files: &'a [File]) -> Self {
+        let mut modules = BTreeMap::new();
+        for file in files.iter().filter(|file| file.kind != Kind::Test && tree::owner(&file.path) == Some(folder)) {
+            let below_src = file.path.trim_end_matches(".rs").split('/').skip(2);
+            modules.insert(below_src.filter(|name| !matches!(*name, "lib" | "mod")).collect(), file);
+        }
+        Self(modules)
+    }
+
+    /// Each module with each one that it names, in a `use` or in its code.
+    fn imports(&self) -> BTreeSet<(Module<'a>, Module<'a>)> {
+        let mut imports = BTreeSet::new();
+        for (module, file) in &self.0 {
+            let code = file.production().unwrap_or_default();
+            let statements = code.split(';').map(without_use);
+            let words = statements.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c)));
+            // A lone lowercase word is usually a field or a variable.
+            let in_code = words.filter(|word| word.contains("::") || word.starts_with(char::is_uppercase));
+            let used = file
+                .outline
+                .uses
+                .iter()
+                .filter(|import| !keeps_released_path(import))
+                .map(|import| import.path.as_str());
+
+            for path in BTreeSet::from_iter(used.chain(in_code)) {
+                imports.extend(self.resolve(module, path, HOPS_MAX).map(|target| (module.clone(), target)));
+            }
+        }
+        imports
+    }
+
+    /// The module that `path` names or leads into. `None` for a name from outside the crate.
+    fn resolve(&self, from: &Module<'a>, path: &str, hops: usize) -> Option<Module<'a>> {
+        let mut reached = None;
+        for name in path.split("::") {
+            let Some(next) = self.look_up(reached.as_ref().unwrap_or(from), name, hops) else { break };
+            reached = Some(next);
+            // What follows a type is its member.
+            if name.starts_with(char::is_uppercase) {
+                break;
+            }
+        }
+        reached
+    }
+
+    /// The module that `name` stands for inside `module`, or the one that defines it.
+    fn look_up(&self, module: &Module<'a>, name: &str, hops: usize) -> Option<Module<'a>> {
+        match name {
+            "crate" => return Some(Vec::new()),
+            "super" => return Some(module.split_last()?.1.to_vec()),
+            "self" => return Some(module.clone()),
+            _ => {}
+        }
+        if let Some(child) = self.0.keys().find(|other| other.split_last() == Some((&name, module))) {
+            return Some(child.clone());
+        }
+        let outline = &self.0.get(module)?.outline;
+        if outline.types.contains(name) {
+            return Some(module.clone());
+        }
+
+        let hops = hops.checked_sub(1)?;
+        if let Some(import) = outline.uses.iter().find(|import| import.name == name) {
+            return self.resolve(module, &import.path, hops);
+        }
+        let mut globs = outline.uses.iter().filter(|import| import.name == "*");
+        globs.find_map(|glob| self.look_up(&self.resolve(module, &glob.path, hops)?, name, hops))
+    }
+}

@@ -20,15 +20,26 @@ const { errorText, problem } = require('./run.cjs');
 
 /** @type {Flow} */
 const UNKNOWN = {};
+/** Linking ES modules takes a great many promises and runs no user code, so it needs no stacks. @type {Flow} */
+const LINKING = {};
 /** @type {WeakMap<object, Flow>} */
 const flows = new WeakMap();
 let isRecording = false;
 
+/** @param {NodeJS.CallSite} frame */
+function isLinker(frame) {
+    if (frame.getFileName() !== 'node:internal/modules/esm/module_job') return false;
+    return /link$|^addJobsToDependencyGraph$/i.test(frame.getFunctionName() ?? '');
+}
+
 /** @param {Function} [outside] The outermost of our own functions on the stack. @returns {Flow} */
 function currentFlow(outside = currentFlow) {
     const inherited = flows.get(executionAsyncResource()) ?? UNKNOWN;
-    const { scope, call } = inherited;
+    if (inherited === LINKING) return inherited;
     const frames = capture(outside);
+    if (frames.slice(0, 3).some(isLinker)) return LINKING;
+
+    const { scope, call } = inherited;
     const kinds = frames.map((frame) => kindOf(frame.getFileName()));
     const site = frames[kinds.indexOf('product')];
 

@@ -108,11 +108,12 @@ function report(test) {
     const found = cases.get(test);
     if (!found) return;
     if (test.isTodo || (test.skipped && (test.passed || test.cancelled))) return found.end('skipped');
-    if (test.passed) return found.end('passed');
+    const failedSubtest = test.subtests.find((/** @type {any} */ subtest) => !subtest.passed && !subtest.isTodo);
+    if (test.passed && !failedSubtest) return found.end('passed');
 
     // A test that a suite's hook cancelled has only a generic error of its own.
     const failedHook = lineage(test).find(({ error }) => error?.failureType === 'hookFailed');
-    const { error } = failedHook ?? test;
+    const error = failedHook?.error ?? test.error ?? failedSubtest?.error ?? 'a subtest failed';
     hasFailedTest = true;
     found.end('failed', error?.cause ?? error);
 }
@@ -121,7 +122,8 @@ function report(test) {
 function patch(prototype) {
     after(prototype, 'createSubtest', (_, test) => define(test));
     after(prototype, 'getRunArgs', (test, { ctx }) => owners.set(ctx, test));
-    after(prototype, 'postRun', report);
+    // `postRun` starts the next test, and this one must have ended by then.
+    before(prototype, 'postRun', report);
 
     around(prototype, 'run', (hook, _, proceed) => {
         if (hook.constructor.name !== 'TestHook') return proceed();

@@ -7,6 +7,9 @@ const TOOLS = /\/(npm|npx|pnpm|pnpx|yarn|corepack|tsc|eslint|prettier)(-cli|-[\d
 const OTHER_RUNNERS = /\/node_modules\/(?:\.bin\/|@)?(ava|jasmine|tap|tape|uvu|playwright|cucumber-js)(\/|$)/;
 
 function attach() {
+    // The thread that runs module hooks, such as those of tsx, makes many promises and no requests.
+    if (Reflect.get(process, 'moduleLoadList').includes('NativeModule internal/modules/esm/worker')) return;
+
     const other = OTHER_RUNNERS.exec(process.argv[1] ?? '')?.[1];
     if (other) require('./run.cjs').problem(`${other} is not supported, so its tests count as one plain script`);
 

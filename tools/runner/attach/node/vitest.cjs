@@ -1,8 +1,6 @@
 // Attaches to Vitest's workers, in the `forks` and `threads` pools.
 'use strict';
 
-const { register } = require('node:module');
-const { pathToFileURL } = require('node:url');
 const { isMainThread } = require('node:worker_threads');
 const { TestFile, isFileSelected, openHook, selectedFiles } = require('./cases.cjs');
 const { markAsTest } = require('./code.cjs');
@@ -107,19 +105,17 @@ function install() {
         return;
     }
 
-    // Whatever a worker starts inherits its variables, and that includes the thread for module hooks.
+    // Whatever a worker starts inherits its variables.
     const isWorker = process.env.VITEST && (process.send || !isMainThread) && !process.env._SUNDOG_VITEST_WORKER;
     if (!isWorker) return;
     process.env._SUNDOG_VITEST_WORKER = '1';
     isAwaitingRunner = /\/(tinypool|vitest)\/dist\//.test(process.argv[1] ?? '') || !isMainThread;
-    if (!register) return;
-    Object.defineProperty(process, Symbol.for('sundog.vitest'), { value: patch });
-    register(pathToFileURL(`${__dirname}/vitest-loader.cjs`));
+    require('./vitest-loader.cjs').onRunnerLoad(patch);
 }
 
-/** Reports a worker that makes requests although its runner never passed through the module hook. */
+/** Reports a worker that makes requests although its runner was never patched. */
 function hasMissedVitest() {
-    if (isAwaitingRunner) problem('cannot attach to Vitest; use its forks or threads pool, on Node 18.19, 20.6 or later');
+    if (isAwaitingRunner) problem('cannot attach to Vitest; use its forks or threads pool, without a module loader such as tsx');
     return isAwaitingRunner;
 }
 

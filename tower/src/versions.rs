@@ -255,7 +255,7 @@ impl Versions {
                     return if is_backed(slot, executed, facts) { None } else { self.replace(now, order, facts) };
                 }
                 None if here.dead || here.mixed => return Some(Order::FetchAgain(slot)),
-                _ => {}
+                Some(_) | None => {}
             }
         }
         None

@@ -36,7 +36,7 @@ impl Consensus {
             }
             (Verdict::Abstain(Abstain::NotNewer { .. }), _) => {}
             (Verdict::Abstain(why), _) => self.abstain(candidate.0, why, out),
-            _ => {}
+            (Verdict::Nothing | Verdict::Saving, _) | (Verdict::Vote(_), None) => {}
         }
     }
 

@@ -1,6 +1,6 @@
 //! Released items that Sundog itself no longer uses.
 
-use crate::{DropReason, Metrics};
+use crate::{DropReason, ForwardingPolicy, Gulfstream, Metrics};
 use std::time::Duration;
 
 /// How long a transaction was held; see [`crate::HELD_SLOTS`].
@@ -14,6 +14,15 @@ pub const RETRY_EVERY: Duration = Duration::from_secs(2);
 
 /// How long a packet counted as a duplicate; see [`crate::SEEN_SLOTS`].
 pub const SEEN_FOR: Duration = Duration::from_secs(2);
+
+#[doc(hidden)]
+impl Gulfstream {
+    /// Selects a [`ForwardingPolicy`] by whether blocks may end early.
+    #[must_use]
+    pub fn with_instant_slots(self, is_instant: bool) -> Self {
+        self.with_forwarding(if is_instant { ForwardingPolicy::ALL_LEADERS } else { ForwardingPolicy::NEXT_LEADERS })
+    }
+}
 
 #[doc(hidden)]
 impl Metrics {

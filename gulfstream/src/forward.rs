@@ -1,19 +1,12 @@
 //! Who leads next, and the transactions to send to them.
 
-use crate::Effect;
 use crate::lanes::CHECK_BATCH_MAX;
+use crate::{Effect, ForwardingPolicy};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::peer::Addresses;
 use sundog_types::{Effects, Now, Pubkey, Slot};
-
-/// How many different leaders a transaction is sent to: the current one and the next, so that it arrives in time even
-/// if the current window is almost over (protocol/transport.md#leaders-ahead).
-pub const LEADERS_FANOUT: usize = 2;
-
-/// A node that leads within this many slots holds the transactions it receives (HOLD_TRANSACTIONS_SLOT_OFFSET).
-pub const HOLD_SLOTS: u64 = 20;
 
 /// Which port of a leader something is sent to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,8 +26,7 @@ pub(crate) struct Horizon {
     tip: Slot,
     /// The last tip that was reported, and when.
     reported_tip: Option<(Slot, Now)>,
-    /// Whole windows may pass while a transaction is on its way, so every known leader counts as a next one.
-    pub(crate) is_hurried: bool,
+    pub(crate) policy: ForwardingPolicy,
 }
 
 impl Horizon {
@@ -47,7 +39,7 @@ impl Horizon {
             addresses: BTreeMap::new(),
             tip: Slot::ZERO,
             reported_tip: None,
-            is_hurried: false,
+            policy: ForwardingPolicy::NEXT_LEADERS,
         }
     }
 
@@ -76,26 +68,17 @@ impl Horizon {
 
     /// Whether this node leads so soon that it holds the transactions it receives.
     pub(crate) fn leads_soon(&self) -> bool {
-        self.is_hurried || self.slots_to_own().is_some_and(|slots| slots < HOLD_SLOTS)
+        self.policy.hold_slots.is_none_or(|hold| self.slots_to_own().is_some_and(|slots| slots < hold))
     }
 
-    /// Whether this node leads the slot after this one. Instant slots may pass too quickly to count on that.
+    /// Whether this node leads the slot after this one.
     pub(crate) fn leads_after(&self, slot: Slot) -> bool {
-        !self.is_hurried && self.leaders.contains(&(slot.next(), self.me))
+        !self.policy.forwards_mid_window && self.leaders.contains(&(slot.next(), self.me))
     }
 
     /// The next distinct leaders, which may include this node.
     pub(crate) fn next_leaders(&self) -> Vec<Pubkey> {
-        let mut next = Vec::with_capacity(LEADERS_FANOUT);
-        for (_, leader) in self.ahead() {
-            if next.len() == LEADERS_FANOUT && !self.is_hurried {
-                break;
-            }
-            if !next.contains(leader) {
-                next.push(*leader);
-            }
-        }
-        next
+        self.policy.select_leaders(self.ahead().map(|(_, leader)| leader))
     }
 
     /// Whether this node is one of the next leaders.

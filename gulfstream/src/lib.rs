@@ -69,6 +69,7 @@ mod metrics;
 #[cfg(test)]
 mod overload_tests;
 mod pace;
+mod policy;
 mod ports;
 mod price;
 #[cfg(test)]
@@ -81,11 +82,11 @@ pub use ballots::BALLOTS_MAX;
 pub use buffer::{BUFFER_MAX, HELD_SLOTS};
 pub use check::{INSTRUCTIONS_MAX, LOCKS_MAX, VerifiedTransaction, check, check_packet, check_packets};
 pub use dedup::{SEEN_MAX, SEEN_SLOTS};
-pub use forward::{HOLD_SLOTS, LEADERS_FANOUT};
 pub use ingress::{BUCKETS_MAX, IngressConfig};
 pub use lanes::{CHECK_BATCH_MAX, CHECKS_MAX, CHECKS_RESERVED_FOR_VOTES, LANE_MAX, SUBMITTED_LANE_MAX, VOTE_LANE_MAX};
 pub use machine::Gulfstream;
 pub use metrics::{DropReason, Metrics};
+pub use policy::{ForwardingPolicy, HOLD_SLOTS, LEADERS_FANOUT};
 pub use ports::{Effect, GulfstreamConfig, Input, Source};
 pub use price::{Price, price};
 pub use submissions::{RETRY_SLOTS, SUBMISSIONS_MAX, signature_of};

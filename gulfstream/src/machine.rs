@@ -9,7 +9,7 @@ use crate::lanes::{Lanes, Origin};
 use crate::pace::{self, Pace};
 use crate::submissions::{REPEATS_PER_CALL_MAX, Submissions, signature_of};
 use crate::{
-    Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, Trail, VALID_BLOCKS,
+    Backlog, DropReason, Effect, ForwardingPolicy, GulfstreamConfig, Input, Metrics, Source, Step, Trail, VALID_BLOCKS,
     VerifiedTransaction,
 };
 use bytes::Bytes;
@@ -88,10 +88,10 @@ impl Gulfstream {
         }
     }
 
-    /// For a chain whose blocks may end early: transactions go to every known leader, and each holds them until they land.
+    /// Replaces the default policy, which is [`ForwardingPolicy::NEXT_LEADERS`].
     #[must_use]
-    pub fn with_instant_slots(mut self, is_instant: bool) -> Self {
-        self.horizon.is_hurried = is_instant;
+    pub fn with_forwarding(mut self, policy: ForwardingPolicy) -> Self {
+        self.horizon.policy = policy;
         self
     }
 
@@ -628,14 +628,14 @@ mod tests {
     }
 
     #[test]
-    fn with_instant_slots_every_known_leader_gets_a_transaction_and_holds_it() {
-        let instant = || {
+    fn under_the_widest_policy_every_known_leader_gets_a_transaction_and_holds_it() {
+        let all_leaders = || {
             let cluster = Cluster::new(&[2, 3, 4]);
-            Cluster { gulfstream: cluster.gulfstream.with_instant_slots(true), ..cluster }
+            Cluster { gulfstream: cluster.gulfstream.with_forwarding(ForwardingPolicy::ALL_LEADERS), ..cluster }
         };
-        instant().check(Source::Client(None), &[(2, 7, 1), (3, 7, 1), (4, 7, 1)], 1);
-        instant().check(None, &[(2, 8, 1), (3, 8, 1), (4, 8, 1)], 0);
-        instant().check(Source::Forwarded(node(2)), &[], 1);
+        all_leaders().check(Source::Client(None), &[(2, 7, 1), (3, 7, 1), (4, 7, 1)], 1);
+        all_leaders().check(None, &[(2, 8, 1), (3, 8, 1), (4, 8, 1)], 0);
+        all_leaders().check(Source::Forwarded(node(2)), &[], 1);
     }
 
     #[test]

@@ -1,4 +1,6 @@
-//! How much of the cluster's stake stands behind a block.
+//! The stake that voted for each block: Agave's `VoteTracker`.
+//!
+//! Votes are counted by slot and bank hash, whether or not we have the block, because they often arrive before it.
 
 use crate::{fork_choice::BlockKey, metrics::DropReason};
 use std::cmp::Reverse;
@@ -7,7 +9,7 @@ use std::sync::Arc;
 use sundog_types::{Hash, Pubkey, Slot, stakes::EpochStakes};
 
 #[doc(hidden)]
-pub use crate::compat::Counted;
+pub use crate::compat::counted::Counted;
 
 /// Votes remembered per voter. A vote confirms its block within a few slots or not at all; a voter that
 /// floods pushes out only its own older votes.
@@ -22,7 +24,7 @@ pub const MAX_ELECTORATES: usize = 8;
 /// Share of stake that shows that a block has spread, exclusive (protocol/votes.md#propagation).
 const PROPAGATED: f64 = 1.0 / 3.0;
 
-/// Share of stake that settles which version of a block is the real one, exclusive (protocol/votes.md#duplicates).
+/// Share of stake that makes a block duplicate-confirmed, exclusive (protocol/votes.md#duplicates).
 pub(crate) const DUPLICATE: f64 = 0.52;
 
 /// Share of stake that confirms a block, exclusive (protocol/votes.md#levels).
@@ -86,6 +88,7 @@ impl Commitment {
         if self.electorates.len() > MAX_ELECTORATES {
             self.electorates.pop_first();
         }
+
         let mut tallies = std::mem::take(&mut self.tallies);
         for ((slot, _), tally) in tallies.range_mut((from, Hash::default())..) {
             let electorate = self.electorate(*slot);
@@ -126,18 +129,22 @@ impl Commitment {
         if key.0 < self.root {
             return Err(DropReason::Stale);
         }
+
         let oldest_stake = self.by_voter.get(&voter).and_then(BTreeSet::first).map_or(0, |(oldest, _)| {
             // It may be from an epoch in which the voter had a different stake.
             self.electorate(*oldest).of_vote_account(&voter)
         });
         let votes = self.by_voter.entry(voter).or_default();
         if votes.contains(&key) {
+            // A vote that we first read from a bank had no block ID.
             let known = self.tallies.get_mut(&key).and_then(|tally| tally.voters.get_mut(&voter));
             if let Some(known) = known.filter(|known| **known == Hash::default()) {
                 *known = block_id;
             }
             return Err(DropReason::Known);
         }
+
+        // A validator that floods us evicts only its own votes.
         if votes.len() >= MAX_VOTES_PER_VOTER {
             if votes.first().is_some_and(|oldest| key < *oldest) {
                 return Err(DropReason::Stale);
@@ -151,6 +158,7 @@ impl Commitment {
                 }
             }
         }
+
         votes.insert(key);
         let tally = self.tallies.entry(key).or_default();
         tally.voters.insert(voter, block_id);
@@ -193,18 +201,29 @@ impl Commitment {
         self.at(slot).total
     }
 
-    /// The version of a slot's block that more than 52 % voted for. Voters who lie can bring several there. Then it is the
-    /// one with the most stake, of equal ones the one with the smaller hash: whoever hears the same votes chooses the same,
-    /// and a choice only changes when votes come that nobody has counted yet, so that two cannot take turns for ever.
-    #[doc(hidden)]
-    pub fn settled(&self, slot: Slot) -> Option<Hash> {
+    /// The bank hash that more than 52% of the stake voted for in `slot`.
+    ///
+    /// Byzantine voters can push several versions that far. The most stake wins, and then the lowest hash, so nodes with
+    /// the same votes agree and only a new vote can change the result.
+    pub(crate) fn duplicate_confirmed_hash(&self, slot: Slot) -> Option<Hash> {
         let stake = |hash: &Hash| self.tallies.get(&(slot, *hash)).map_or(0, |tally| tally.stake);
         let most = self.versions(slot).max_by_key(|hash| (stake(hash), Reverse(*hash)))?;
         (self.level(slot, most) >= Level::Duplicate).then_some(most)
     }
 
-    /// The newest slot that has a settled version.
-    pub(crate) fn newest_settled(&self) -> Option<Slot> {
+    /// The block ID that more than a third of the stake, and so an honest validator, sent with its votes for a bank.
+    pub(crate) fn block_id(&self, slot: Slot, hash: Hash) -> Option<Hash> {
+        let mut stakes = BTreeMap::<Hash, u64>::new();
+        for (voter, block_id) in self.voters(slot, hash).filter(|(_, id)| *id != Hash::default()) {
+            let stake = stakes.entry(block_id).or_default();
+            *stake = stake.saturating_add(self.electorate(slot).of_vote_account(voter));
+        }
+
+        let (block_id, stake) = stakes.into_iter().max_by_key(|(_, stake)| *stake)?;
+        is_superminority(stake, self.total(slot)).then_some(block_id)
+    }
+
+    pub(crate) fn latest_duplicate_confirmed(&self) -> Option<Slot> {
         self.tallies.keys().rfind(|(slot, hash)| self.level(*slot, *hash) >= Level::Duplicate).map(|(slot, _)| *slot)
     }
 
@@ -244,6 +263,11 @@ impl Commitment {
 /// Whether `stake` is more than a share of all stake.
 pub(crate) fn exceeds(stake: u64, total: u64, share: f64) -> bool {
     stake > (total as f64 * share) as u64
+}
+
+/// Whether `stake` is more than a third of `total`, and so includes an honest validator.
+pub(crate) fn is_superminority(stake: u64, total: u64) -> bool {
+    u128::from(stake) * 3 > u128::from(total)
 }
 
 /// The newest slot that more than two thirds of `total` stake have at or below their root.
@@ -291,7 +315,7 @@ mod tests {
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Duplicate);
         let voters: Vec<Pubkey> = commitment.voters(Slot::new(4), HASH).map(|(voter, _)| *voter).collect();
         assert_eq!(voters, [key(1), key(2)]);
-        assert_eq!(commitment.settled(Slot::new(4)), Some(HASH));
+        assert_eq!(commitment.duplicate_confirmed_hash(Slot::new(4)), Some(HASH));
         let _ = commitment.add_vote(key(3), (Slot::new(4), HASH), Hash::default());
         assert_eq!(commitment.level(Slot::new(4), HASH), Level::Optimistic);
     }
@@ -305,7 +329,7 @@ mod tests {
             for (voter, hash) in votes {
                 let _ = commitment.add_vote(key(*voter), (slot, *hash), Hash::default());
             }
-            commitment.settled(slot)
+            commitment.duplicate_confirmed_hash(slot)
         };
         // The third voter votes for both.
         let votes = [(1, small), (3, small), (2, large), (3, large)];

@@ -112,6 +112,11 @@ impl<T> Forks<T> {
         old < new && self.ancestors(new).find(|slot| *slot <= old) == Some(old)
     }
 
+    /// Whether `slot` is `tip` or one of its ancestors.
+    pub(crate) fn is_on_fork(&self, slot: Slot, tip: Slot) -> bool {
+        slot == tip || self.is_ancestor(slot, tip)
+    }
+
     /// Blocks that nothing is built on, ascending.
     pub(crate) fn leaves(&self) -> impl Iterator<Item = (Slot, &T)> + '_ {
         self.nodes.iter().filter(|node| node.children == 0).map(|node| (node.slot, &*node.block))

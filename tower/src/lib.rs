@@ -3,18 +3,26 @@
 //! # Design
 //!
 //! ```text
-//!                       +------------------------------ Consensus ------------------------------+
-//!  Frozen{votes} -----> | Forks ---> ForkChoice ---best---> switch, Tower, threshold            | --> Reset
-//!  Dead, Duplicate ---> |   (one block a slot)   (weight)     |  refused: Abstained             | --> Abstained
-//!  VoteSeen ----------> | Commitment --2/3--> Confirmed       v  allowed: SavedTower            | --> Save{id}
-//!  Saved{id} ---------> |     vote leaves <------------- durable                                | --> Vote, Root
-//!                       +-----------------------------------------------------------------------+
+//!  Frozen ----------> ProgressMap, ForkChoice --+
+//!  Dead, Duplicate -> DuplicateSlotsTracker ----+--> select_vote_and_reset_forks --> Reset, Abstained
+//!  VoteSeen ----+---> LatestGossipVotes --------+       | lockout, switch threshold,
+//!               |                                       v vote threshold, propagation
+//!  Saved -------|------------------------------------> Voting ---------------------> Save, then Vote and Root
+//!               |
+//!               +---> Commitment --> BlockCommitmentCache -------------------------> Confirmed, Finalized
 //! ```
 //!
-//! A vote is a promise: voting for a slot locks the voter to its fork for two slots, and every vote on top doubles that
-//! ([`lockouts`]). The heaviest subtree ([`fork_choice`]) says where the cluster is going; the tower says whether this
-//! node may go there ([`tower`], [`switch`], [`threshold`]). A vote for a block and 31 on top of it make it the root.
-//! [`consensus`] puts the parts together as one machine.
+//! A vote locks a validator out of other forks for two slots, and every vote on top of it doubles that lockout. After 31
+//! more votes, its block becomes the root. Fork choice says where the cluster is going, and our tower says whether we
+//! may follow. [`consensus`] lists the machine's parts with their counterparts in Agave.
+//!
+//! | rule | code |
+//! |---|---|
+//! | Follow the heaviest subtree. | [`ForkChoice::best_overall`] |
+//! | Lockout: never vote against an unexpired vote. | [`Tower::allows`] |
+//! | Switch threshold: leave a fork only if more than 38% of the stake is locked out of it. | [`switch::check`] |
+//! | Vote threshold: bury a vote eight deep only if more than two thirds of the stake agree. | [`threshold::failures`] |
+//! | Propagation: build on our block only if more than a third of the stake has it. | [`Consensus::may_build`] |
 //!
 //! # Example
 //! A vote for slot 1 locks a validator out of other forks through slot 3.
@@ -36,7 +44,7 @@
 //! # Invariants
 //! - A vote is never cast on a fork that an unexpired lockout forbids.
 //! - A vote is sent only after the tower that holds it is durable, and the root that it makes takes effect only then.
-//! - The root only moves forward, to a descendant, and only to a block that was executed here.
+//! - The root only moves forward, to a descendant, and only to a block that we have replayed.
 //! - The confirmed, finalized and root slots only rise.
 //!
 //! # What this crate does not know
@@ -54,7 +62,6 @@ mod fork_tree;
 pub mod lockouts;
 pub mod metrics;
 pub mod ports;
-pub mod promises;
 mod propagated;
 pub mod root_fork;
 pub mod saved;
@@ -62,6 +69,7 @@ pub mod switch;
 pub mod threshold;
 pub mod tower;
 pub mod versions;
+pub mod vote_history;
 
 pub use consensus::{Checks, Consensus, ConsensusConfig};
 pub use decision::{Decision, Reset, Verdict};
@@ -69,11 +77,11 @@ pub use fork_choice::ForkChoice;
 pub use lockouts::{Lockout, Lockouts};
 pub use metrics::{DropReason, Metrics};
 pub use ports::{Block, Divergence, Effect, Input, VoterState};
-pub use promises::Start;
 pub use root_fork::RootFork;
 pub use saved::{SavedError, SavedTower};
 pub use tower::{Abstain, Tower};
 pub use versions::Versions;
+pub use vote_history::Start;
 
 #[doc(hidden)]
-pub use compat::{RootBlock, block, forks, propagation, standing};
+pub use compat::{RootBlock, block, forks, promises, propagation, standing};

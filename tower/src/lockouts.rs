@@ -138,10 +138,9 @@ impl Lockouts {
         self.votes.iter().copied().find(|vote| vote.slot == forbidding.slot)
     }
 
-    /// Whether `other` holds every promise of this stack, at least as deep. Votes at or below the root of `other` are
-    /// settled and do not matter.
-    #[must_use]
-    pub fn promises_within(&self, other: &Self) -> bool {
+    /// Whether `other` holds every lockout of this stack, at least as deep. Votes at or below the root of `other` are
+    /// rooted and do not matter.
+    pub(crate) fn is_covered_by(&self, other: &Self) -> bool {
         let within = |vote: &Lockout| {
             let there = other.votes.binary_search_by_key(&vote.slot, |kept| kept.slot).map(|place| other.votes[place]);
             there.is_ok_and(|kept| kept.confirmations >= vote.confirmations)

@@ -54,9 +54,3 @@ pub struct Metrics {
     /// Inputs that changed nothing.
     pub dropped: Tally<DropReason>,
 }
-
-impl Metrics {
-    pub(crate) fn drop(&mut self, why: DropReason) {
-        self.dropped[why] += 1;
-    }
-}

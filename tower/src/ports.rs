@@ -64,7 +64,7 @@ pub enum Input {
     Forgotten {
         slot: Slot,
         /// Whether votes of more than 52 % of the stake show that the cluster chose another version. The word of peers
-        /// alone is enough to throw a block away, but releases this node from no promise.
+        /// alone is enough to throw a block away, but releases this node from no lockout.
         proven: bool,
     },
     /// A vote from this node's account, seen outside of blocks or known from the start. This run, an earlier run or
@@ -103,7 +103,7 @@ pub enum Effect {
     /// This node executes a block differently from the others. It stops voting until it is restarted.
     Diverged(Divergence),
     /// A block that more than two thirds of the stake had confirmed is not on the chain that was rooted: somebody
-    /// broke a promise.
+    /// broke the voting rules.
     Abandoned { slot: Slot, hash: Hash, root: Slot },
     /// This node did not vote for the heaviest block. Reported when the block or the kind of reason changes.
     Abstained { slot: Slot, why: Abstain },

@@ -1,7 +1,7 @@
 //! The tower file: what must be durable before a vote is sent.
 //!
-//! The format is that of the reference (8.5), so that a node can be moved between implementations without forgetting
-//! its promises: a tag, a signature, and the signed data.
+//! The format is Agave's, so that a node can be moved between implementations without forgetting
+//! its lockouts: a tag, a signature, and the signed data.
 
 use crate::lockouts::Lockouts;
 use crate::threshold;
@@ -28,7 +28,7 @@ const KINDS: [(VoteKind, u32); 4] = [
     (VoteKind::TowerSync, 14),
 ];
 
-/// Why a tower file cannot be used. Voting without it may break promises: let the operator decide.
+/// Why a tower file cannot be used. Voting without it may violate lockouts: let the operator decide.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SavedError {
     /// Longer than any tower.
@@ -56,7 +56,7 @@ pub struct SavedTower {
     pub last_timestamp: (u64, i64),
 }
 
-/// The name that the reference gives the file of this identity.
+/// The name that Agave gives the file of this identity.
 #[must_use]
 pub fn file_name(identity: &Pubkey) -> String {
     format!("tower-1_9-{identity}.bin")
@@ -164,7 +164,7 @@ fn decode_body(bytes: &[u8]) -> Result<SavedTower, SavedError> {
     if Lockouts::from_parts(&votes, None).votes().len() != votes.len() {
         return Err(SavedError::Malformed("its votes are not a stack"));
     }
-    // A file may list a vote for its own root. The root promises more, so nothing is lost without it.
+    // A file may list a vote for its own root. A root never expires, so nothing is lost without it.
     let lockouts = Lockouts::from_parts(&votes, state.root_slot);
     last_vote.slots.retain(|(slot, _)| Some(*slot) > last_vote.root);
     let last_timestamp = (u64::from_le_bytes(slot), i64::from_le_bytes(seconds));

@@ -1,15 +1,16 @@
-//! Whether enough stake is bound to other forks for this node to leave its own.
+//! The switch threshold: whether we may vote on a fork that does not contain our last vote.
 //!
-//! Leaving is safe when more than 38 % of the stake cannot return to the fork being left: then no supermajority can
-//! still form on it (protocol/votes.md#switching).
+//! Optimistic confirmation takes more than two thirds of the stake. If more than 38% is locked out of our fork, it cannot
+//! be confirmed unless over 4.6% breaks the rules, so leaving it is safe (protocol/votes.md#switching).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
 use sundog_types::{Pubkey, Slot};
 
-/// Share of stake that must be locked out of the last vote's fork, exclusive.
+/// Share of stake that must be locked out of the last vote's fork, exclusive: Agave's `SWITCH_FORK_THRESHOLD`.
 pub const THRESHOLD: f64 = 0.38;
 
-/// A vote as recorded in a block's bank: the slot voted for and the last slot at which it binds.
+/// A lockout in a bank, from the voted slot to the last slot that it covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Interval {
     pub start: Slot,
@@ -17,21 +18,21 @@ pub struct Interval {
     pub voter: Pubkey,
 }
 
-/// The result of [`check`].
+/// The result of [`check`]: Agave's `SwitchForkDecision`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Switch {
     /// The candidate descends from the last vote, or there is no last vote: the node stays on its fork.
     SameFork,
     /// Enough stake is locked out of the fork that would be left.
     Proven,
-    /// Too little stake is locked out of it: so much of the total, in lamports.
+    /// Too little stake is locked out of it. Both amounts are in lamports.
     Failed { stake: u64, total: u64 },
     /// The last vote is for or above an unconfirmed duplicate block, the newest of them in this slot, and the candidate is
     /// an ancestor of that vote: build there, but do not vote.
     Rollback { duplicate: Slot },
 }
 
-/// A question to [`check`].
+/// The arguments of [`check`].
 pub struct Question<'a> {
     /// The parent of every known block above the root.
     pub parents: &'a dyn Fn(Slot) -> Option<Slot>,
@@ -41,16 +42,15 @@ pub struct Question<'a> {
     /// Whether its block is known, in the version that was voted for. Otherwise (restored after a restart) nothing is
     /// known about its fork, and every known fork counts as a different one.
     pub known: bool,
-    /// If that block was thrown away because peers said so, the ancestors that were not: that much of its fork is still
-    /// known.
+    /// If that block was purged, its surviving ancestors.
     pub purged: Option<&'a BTreeSet<Slot>>,
     /// The block to switch to.
     pub candidate: Slot,
     /// The newest unconfirmed duplicate among the last vote's block and its ancestors.
     pub duplicate: Option<Slot>,
-    /// The tips: executed blocks that no executed block is built on, with the lockouts in their banks.
+    /// The tip of each fork, with the lockouts in its bank.
     pub tips: Vec<(Slot, &'a [Interval])>,
-    /// The newest votes seen outside of blocks, as far as they are for known blocks.
+    /// Each validator's latest gossip vote for a block in the tree.
     pub heard: &'a BTreeMap<Pubkey, Slot>,
     /// Stake of each vote account in the candidate's bank, in lamports.
     pub stakes: &'a BTreeMap<Pubkey, u64>,
@@ -58,72 +58,96 @@ pub struct Question<'a> {
     pub total: u64,
 }
 
-impl Question<'_> {
-    /// Ancestors of a known slot; empty for an unknown one.
-    fn ancestors(&self, slot: Slot) -> Line {
-        Line(std::iter::successors((self.parents)(slot), |&slot| (self.parents)(slot)).collect())
-    }
-}
-
-/// The slots of a fork, newest first.
-struct Line(Vec<Slot>);
-
-impl Line {
-    fn contains(&self, slot: &Slot) -> bool {
-        self.0.binary_search_by(|other| slot.cmp(other)).is_ok()
-    }
-}
-
-/// Checks whether the last vote's fork may be left for the candidate.
+/// Checks whether more than [`THRESHOLD`] of the stake is locked out of our last vote's fork, so that we may leave it
+/// for the candidate: Agave's `check_switch_threshold`.
 #[must_use]
 pub fn check(question: &Question<'_>) -> Switch {
-    let last = question.last_vote;
-    let purged = || Line(question.purged.into_iter().flatten().rev().copied().collect());
-    let under_last = if question.known { question.ancestors(last) } else { purged() };
-    let under_candidate = question.ancestors(question.candidate);
-    if let Some(duplicate) = question.duplicate
-        && under_last.contains(&question.candidate)
-    {
+    let Question { root, last_vote, candidate, stakes, total, .. } = *question;
+    let mut ancestors = Ancestors::new(question);
+
+    // Fork choice only falls back to an ancestor of our vote when it has excluded a duplicate block in between.
+    if let Some(duplicate) = question.duplicate.filter(|_| ancestors.of_last_vote.contains(candidate)) {
         return Switch::Rollback { duplicate };
     }
-    if question.known && (question.candidate == last || under_candidate.contains(&last)) {
+    if question.known && (candidate == last_vote || ancestors.of_candidate.contains(last_vote)) {
         return Switch::SameFork;
     }
-    // Answers are cached by block: many voters vote for few blocks.
-    let mut asked = BTreeMap::new();
-    let counts_at = |block: Slot| {
-        // The newest block that its fork shares with the last vote's.
-        let is_last = |slot: &Slot| question.known && *slot == last;
-        let mut line = std::iter::successors(Some(block), |&slot| (question.parents)(slot));
-        match line.find(|slot| is_last(slot) || *slot != block && under_last.contains(slot)) {
-            Some(shared) => !is_last(&shared) && under_candidate.contains(&shared),
-            None => under_last.0.is_empty(),
-        }
-    };
-    let mut counts_at = |block: Slot| *asked.entry(block).or_insert_with(|| counts_at(block));
+
+    // Each validator counts once, however many of its votes qualify.
     let mut counted = BTreeSet::new();
-    let mut stake = 0_u64;
-    let mut count = |voter: &Pubkey| {
+    let mut locked_out_stake = 0_u64;
+    let mut completes_proof = |voter: &Pubkey| {
         if counted.insert(*voter) {
-            stake = stake.saturating_add(question.stakes.get(voter).copied().unwrap_or(0));
+            locked_out_stake = locked_out_stake.saturating_add(stakes.get(voter).copied().unwrap_or(0));
         }
-        stake as f64 / question.total as f64 > THRESHOLD
+        locked_out_stake as f64 / total as f64 > THRESHOLD
     };
-    for (tip, intervals) in &question.tips {
-        if *tip <= question.root || !counts_at(*tip) {
+
+    // A landed vote counts if it is for another fork, and its lockout reaches our last vote.
+    for &(tip, lockouts) in &question.tips {
+        if tip <= root || !ancestors.is_valid_switching_proof_vote(tip) {
             continue;
         }
-        for vote in *intervals {
-            let elsewhere = || vote.start > question.root && !under_last.contains(&vote.start);
-            if vote.end >= last && elsewhere() && count(&vote.voter) {
+        for lockout in lockouts.iter().filter(|lockout| lockout.end >= last_vote) {
+            let is_on_other_fork = lockout.start > root && !ancestors.of_last_vote.contains(lockout.start);
+            if is_on_other_fork && completes_proof(&lockout.voter) {
                 return Switch::Proven;
             }
         }
     }
+
+    // Votes may have no block to land in during a partition, so later gossip votes count too.
     for (voter, &slot) in question.heard {
-        if slot > last && counts_at(slot) && count(voter) {
+        if slot > last_vote && ancestors.is_valid_switching_proof_vote(slot) && completes_proof(voter) {
             return Switch::Proven;
         }
     }
-    Switch::Failed { stake, total: question.total }
+
+    Switch::Failed { stake: locked_out_stake, total }
+}
+
+/// The two forks of a switch.
+struct Ancestors<'a> {
+    question: &'a Question<'a>,
+    of_last_vote: Fork,
+    of_candidate: Fork,
+    /// Cached by block, because many validators vote for the same few blocks.
+    is_valid: BTreeMap<Slot, bool>,
+}
+
+impl<'a> Ancestors<'a> {
+    fn new(question: &'a Question<'a>) -> Self {
+        let of = |slot| Fork(successors((question.parents)(slot), |&slot| (question.parents)(slot)).collect());
+        let of_purged_vote = || Fork(question.purged.into_iter().flatten().rev().copied().collect());
+
+        let of_last_vote = if question.known { of(question.last_vote) } else { of_purged_vote() };
+        Self { question, of_last_vote, of_candidate: of(question.candidate), is_valid: BTreeMap::new() }
+    }
+
+    /// Whether `block` branches off our fork no later than the candidate does. A vote on a later branch still supports
+    /// some of the blocks that we would abandon.
+    fn is_valid_switching_proof_vote(&mut self, block: Slot) -> bool {
+        *self.is_valid.entry(block).or_insert_with(|| {
+            for slot in successors(Some(block), |&slot| (self.question.parents)(slot)) {
+                if self.question.known && slot == self.question.last_vote {
+                    return false;
+                }
+                if slot != block && self.of_last_vote.contains(slot) {
+                    return self.of_candidate.contains(slot);
+                }
+            }
+
+            // We know nothing about a stray vote's fork, so every fork counts as a different one.
+            self.of_last_vote.0.is_empty()
+        })
+    }
+}
+
+/// Slots in descending order.
+struct Fork(Vec<Slot>);
+
+impl Fork {
+    fn contains(&self, slot: Slot) -> bool {
+        self.0.binary_search_by(|other| slot.cmp(other)).is_ok()
+    }
 }

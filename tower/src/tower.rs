@@ -19,13 +19,13 @@ pub enum Abstain {
     Rollback { duplicate: Slot },
     /// Too little stake has this node's newest own block below this one (protocol/votes.md#propagation).
     Propagation { own: Slot, stake: u64, total: u64 },
-    /// The operator said to vote although earlier promises were lost, and those that are visible may still bind: the last
-    /// of the shallow lockouts through the slot `until`.
+    /// The operator said to vote although earlier votes were lost, and their shallow lockouts may last
+    /// through the slot `until`.
     Waiting { until: Slot },
     /// More than a third of the stake voted for another bank hash for the block of `slot`: see
     /// [`crate::Effect::Diverged`].
     Diverged { slot: Slot },
-    /// There is no tower file, and promises from an earlier run may still be discovered.
+    /// There is no tower file, and votes from an earlier run may still be discovered.
     Listening,
     /// Blocks that an earlier run executed are replayed first: the votes in them may be newer than the tower.
     Reexecuting,
@@ -131,10 +131,10 @@ impl Tower {
         }
     }
 
-    /// Whether a vote for `slot` keeps every promise.
+    /// Whether a vote for `slot` respects every lockout.
     ///
     /// # Errors
-    /// The promise that it would break.
+    /// The lockout that it would violate.
     pub fn allows(&self, slot: Slot, is_ancestor: impl Fn(Slot) -> bool) -> Result<(), Abstain> {
         if !self.lockouts.is_recent(slot) {
             let last = self.lockouts.last_voted().or(self.lockouts.root()).unwrap_or(slot);

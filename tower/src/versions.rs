@@ -151,7 +151,7 @@ impl Versions {
         if block_id.is_none() || block_id != here.block_id {
             return self.replace(now, Replace { slot, block_id, proven: true }, facts);
         }
-        // It is the very same block. If it was executed here with another result, it stays: the tower judges that. If
+        // It is the very same block. If it was executed here with another result, it stays: that is a hash mismatch. If
         // it is dead here, this node may have another version of its parent than the one it was built on.
         if here.executed.is_some() {
             return None;
@@ -265,7 +265,7 @@ impl Versions {
     /// was thrown away. There may be no other.
     ///
     /// Either more than a third of the stake lied about the block id, or the leader of the block that names it did. If
-    /// the bank hash of what comes is not the one voted for, it loses in turn. The reference never fetches by block id:
+    /// the bank hash of what comes is not the one voted for, it loses in turn. Agave never fetches by block id:
     /// it fetches any version, executes it, compares the bank hash, and if that is wrong throws it away and starts over.
     ///
     /// A partition looks the same from here. What comes instead may then stand on a fork that is gone, so that it is

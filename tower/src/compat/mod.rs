@@ -1,16 +1,21 @@
 //! What exists only for earlier releases: their Rust items, and the behavior that their recordings need.
 
+pub(crate) mod counted;
 pub mod forks;
 pub mod propagation;
-mod quirks;
+pub(crate) mod quirks;
 pub mod standing;
 
-use crate::{Abstain, DropReason, Reset, RootFork, commitment::Commitment};
-pub(crate) use quirks::Quirks;
+use crate::{Abstain, DropReason, Lockouts, Reset, RootFork, commitment::Commitment};
+use counted::Counted;
 use sundog_types::{Hash, Pubkey, Slot};
 
 pub mod block {
     pub use crate::{Block, Effect, Input, VoterState, compat::RootBlock};
+}
+
+pub mod promises {
+    pub use crate::Start;
 }
 
 /// The block that consensus starts from.
@@ -24,15 +29,6 @@ impl From<RootBlock> for RootFork {
     fn from(root: RootBlock) -> Self {
         (root.slot, root.hash).into()
     }
-}
-
-/// The result of counting a vote.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Counted {
-    New,
-    Known,
-    Unstaked,
-    Stale,
 }
 
 #[doc(hidden)]
@@ -52,9 +48,23 @@ impl Commitment {
         }
     }
 
+    /// The duplicate-confirmed bank hash of a slot.
+    pub fn settled(&self, slot: Slot) -> Option<Hash> {
+        self.duplicate_confirmed_hash(slot)
+    }
+
     /// Whether no vote is counted.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+}
+
+#[doc(hidden)]
+impl Lockouts {
+    /// Whether `other` has each of these lockouts, at least as deep.
+    #[must_use]
+    pub fn promises_within(&self, other: &Self) -> bool {
+        self.is_covered_by(other)
     }
 }
 

@@ -1,37 +1,14 @@
 //! Planted corruptions, which the invariant checks must catch at once.
 
+use super::samples::{T0, account, block, key, signer, slot};
 use super::*;
-use crate::ports::Block;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use sundog_types::{sign::Identity, stakes::EpochStakes};
-
-const ACCOUNT: Pubkey = Pubkey::new_from_array([1; 32]);
-
-fn key(slot: u8) -> BlockKey {
-    (Slot::new(slot.into()), Hash::new_from_array([slot; 32]))
-}
 
 /// A machine that has replayed three blocks, and is saving its vote for the first.
 fn machine() -> Consensus {
-    let signer = Arc::new(Identity::new(solana_keypair::Keypair::new_from_array([7; 32])));
-    let mut machine = Consensus::new(ConsensusConfig::default(), Some(ACCOUNT), key(0), None, signer);
+    let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(0)), key(0), None, signer());
     for number in 1..=3 {
-        let (slot, hash) = key(number);
-        let (parent, parent_hash) = key(number - 1);
-        let own = VoterState { vote_account: ACCOUNT, stake: 1, lockouts: Vec::new(), root: None, last_timestamp: 0 };
-        let block = Block {
-            slot,
-            parent,
-            parent_hash,
-            hash,
-            block_id: hash,
-            leader: Pubkey::default(),
-            mine: false,
-            votes: vec![own],
-            total_stake: 1,
-            epoch_stakes: Arc::new(EpochStakes::default()),
-        };
-        machine.handle(Now::default(), Input::Frozen(block), &mut Vec::new());
+        machine.handle(T0, Input::Frozen(block(number, number - 1)), &mut Vec::new());
         machine.check_invariants();
     }
     machine
@@ -47,16 +24,15 @@ fn assert_caught(invariant: &str, corrupt: fn(&mut Consensus)) {
 }
 
 #[test]
-fn a_corrupt_block_tree_violates_an_invariant() {
-    assert_caught("must have the tree's blocks", |machine| assert!(machine.choice.remove_leaf(&key(3))));
-    assert_caught("must have the tree's root", |machine| assert!(machine.choice.set_root(&key(1))));
-    assert_caught("to build on must be in the tree", |machine| machine.remove_leaf(key(3).0));
-    assert_caught("only a rooted block may be finalized", |machine| machine.finalized = key(1).0);
-    assert_caught("tallies must follow the root", |machine| machine.commitment = Commitment::new(key(1).0));
-}
-
-#[test]
-fn a_corrupt_tower_violates_an_invariant() {
-    assert_caught("the pending vote must be the last", |machine| machine.tower = Tower::new(Slot::ZERO));
-    assert_caught("the durable root must not be ahead", |machine| machine.durable_root = Some(key(1).0));
+fn a_part_that_disagrees_with_the_block_tree_violates_an_invariant() {
+    assert_caught("must stay within its capacity", |machine| machine.config.max_blocks = 3);
+    assert_caught("to build on must be in the tree", |machine| drop(machine.progress.purge(slot(3))));
+    assert_caught("only a rooted block", |machine| machine.commitment_cache = BlockCommitmentCache::new(slot(1)));
+    assert_caught("tallies must follow the root", |machine| machine.commitment = Commitment::new(slot(1)));
+    assert_caught("marked slots must be above the root", |machine| assert!(machine.duplicates.mark_dead(slot(0))));
+    assert_caught("every root must be verified", |machine| machine.optimistic_verifier.add(key(0)));
+    assert_caught("the tower's root must not trail", |machine| {
+        machine.progress.set_root(key(1));
+        machine.commitment.set_root(slot(1));
+    });
 }

@@ -1,4 +1,4 @@
-//! Golden vectors of the reference, one module per family, and the machine in small clusters.
+//! Agave's golden vectors, one module per family, and the machine in small clusters.
 
 mod cluster;
 mod decisions;

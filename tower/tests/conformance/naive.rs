@@ -208,7 +208,7 @@ fn compare(fast: &ForkChoice, naive: &Naive) {
         assert_eq!(status.stake_subtree, naive.stake_subtree(key));
         assert_eq!(status.height, naive.height(key));
         assert_eq!(status.deepest, naive.deepest(key));
-        // Where nothing may be followed the reference lets the tip depend on the order of events.
+        // Where nothing may be followed Agave lets the tip depend on the order of events.
         if status.is_candidate() {
             assert_eq!(status.best, naive.best(key));
         }

@@ -1,0 +1,274 @@
+//! The voting rules: which block to vote for, and which to build on. Agave has them in `consensus/fork_choice.rs`.
+//!
+//! Every function here is pure. [`select_vote_and_reset_forks`] is the entry point, and the rules follow in its order.
+
+use super::progress_map::{LastVote, ProgressMap};
+use super::{config::Checks, duplicate_slots::PurgedVote, fork_stats::ForkStats};
+use super::{gossip_votes::LatestGossipVotes, vote_refresh::SLOT_HASHES_MAX};
+use crate::switch::{self, Switch};
+use crate::{Abstain, Decision, Reset, Tower, Verdict};
+use crate::{compat::quirks::Quirks, fork_choice::BlockKey, vote_history::VoteHistory};
+use std::{cell::LazyCell, cmp::Reverse};
+use sundog_types::Slot;
+
+/// Everything that the rules may read.
+pub(super) struct View<'a> {
+    pub(super) progress: &'a ProgressMap,
+    pub(super) gossip_votes: &'a LatestGossipVotes,
+    pub(super) tower: &'a Tower,
+    pub(super) history: &'a VoteHistory,
+    pub(super) purged_vote: Option<&'a PurgedVote>,
+    /// Whether the previous vote's tower is still being saved.
+    pub(super) is_saving: bool,
+    /// The first slot of a bank hash mismatch with the cluster.
+    pub(super) mismatch: Option<Slot>,
+    pub(super) checks: Checks,
+    pub(super) quirks: Quirks,
+}
+
+/// The outcome of the rules: Agave's `SelectVoteAndResetForkResult`.
+pub(super) struct Selection {
+    pub(super) decision: Decision,
+    /// The block that we considered voting for. It is the heaviest, except in a super refresh.
+    pub(super) candidate: Slot,
+    pub(super) is_super_refresh: bool,
+}
+
+/// Follows the heaviest fork as far as our earlier votes allow.
+pub(super) fn select_vote_and_reset_forks(view: &View<'_>) -> Selection {
+    let heaviest = view.progress.fork_choice().best_overall();
+    let last_vote = view.progress.last_vote(view.tower);
+
+    let switch = last_vote.map_or(Switch::SameFork, |vote| check_switch(view, vote, heaviest.0));
+    let (build_on, reset) = select_reset_fork(view, last_vote, heaviest, switch);
+
+    let is_super_refresh = last_vote.is_some_and(|vote| needs_super_refresh(view, vote.slot, build_on.0, reset));
+    let (candidate, proof) = if is_super_refresh { (build_on.0, Switch::SameFork) } else { (heaviest.0, switch) };
+    let vote = select_vote(view, candidate, proof);
+
+    Selection { decision: Decision { best: heaviest, switch, vote, build_on, reset }, candidate, is_super_refresh }
+}
+
+/// Whether we may leave our last vote's fork for the heaviest block (protocol/votes.md#switching).
+fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch {
+    let forks = view.progress.forks();
+    if last_vote.block.is_some() && forks.is_on_fork(last_vote.slot, heaviest) {
+        return Switch::SameFork;
+    }
+    if let Some(switch) = switch_from_losing_duplicate(view, last_vote, heaviest) {
+        return switch;
+    }
+
+    let stats = forks.get(heaviest).expect("fork choice has the tree's blocks");
+    let voted_fork = last_vote.block.and_then(|block| view.progress.fork_choice().get(&block));
+    switch::check(&switch::Question {
+        parents: &forks.parents(),
+        root: forks.root(),
+        last_vote: last_vote.slot,
+        known: last_vote.block.is_some(),
+        purged: view.purged_vote.filter(|purged| purged.slot == last_vote.slot).map(|purged| &purged.ancestors),
+        candidate: heaviest,
+        duplicate: voted_fork.and_then(|fork| fork.latest_invalid_ancestor),
+        tips: forks.leaves().map(|(tip, stats)| (tip, stats.lockout_intervals.as_slice())).collect(),
+        heard: &view.gossip_votes.in_tree(view.progress),
+        stakes: &stats.stakes,
+        total: stats.total_stake,
+    })
+}
+
+/// A duplicate block that lost can never be confirmed, so we may leave it without a switch proof. Returns `None` if
+/// this exception does not apply.
+fn switch_from_losing_duplicate(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Option<Switch> {
+    if !is_on_losing_duplicate(view, last_vote) {
+        return None;
+    }
+    let Some(purged) = view.purged_vote else { return Some(Switch::Proven) };
+    if purged.ancestors.contains(&heaviest) {
+        return Some(Switch::Rollback { duplicate: purged.duplicate });
+    }
+
+    // Repair peers can make us dump a block, but only signed votes can release us from our vote for it.
+    if !purged.is_proven && !is_duplicate_confirmed(view, last_vote.slot) {
+        return None;
+    }
+
+    // Our vote may have helped to confirm the duplicate's parent, so leaving that block too requires a proof.
+    let builds_on = |slot| view.progress.forks().is_on_fork(slot, heaviest);
+    let is_kept = |parent: &Slot| *parent <= view.progress.root() || builds_on(*parent);
+    (builds_on(purged.duplicate) || purged.ancestors.last().is_none_or(is_kept)).then_some(Switch::Proven)
+}
+
+/// Whether the block that we voted for is gone because the cluster chose another version of it, or of an ancestor.
+fn is_on_losing_duplicate(view: &View<'_>, last_vote: LastVote) -> bool {
+    let was_purged = view.purged_vote.is_some_and(|purged| purged.slot == last_vote.slot);
+    last_vote.block.is_none() && (was_purged || is_duplicate_confirmed(view, last_vote.slot))
+}
+
+fn is_duplicate_confirmed(view: &View<'_>, slot: Slot) -> bool {
+    view.progress.key_of(slot).is_some_and(|block| view.progress.fork_choice().is_confirmed(&block))
+}
+
+/// The block to build on, and why. [`Reset`] explains each case.
+fn select_reset_fork(view: &View<'_>, vote: Option<LastVote>, heaviest: BlockKey, switch: Switch) -> (BlockKey, Reset) {
+    match switch {
+        Switch::SameFork => (heaviest, Reset::Heaviest),
+        Switch::Rollback { .. } => (heaviest, Reset::Rollback),
+        Switch::Proven => match vote.filter(|vote| is_on_losing_duplicate(view, *vote)) {
+            Some(vote) if vote.slot == heaviest.0 => (heaviest, Reset::OtherVersion),
+            Some(_) => (heaviest, Reset::Purged),
+            None => (heaviest, Reset::Switched),
+        },
+        // We cannot leave our fork, so we extend it. Otherwise the votes for it would have no block to land in.
+        Switch::Failed { .. } => match vote.and_then(|vote| view.progress.fork_choice().get(&vote.block?)) {
+            Some(our_fork) if our_fork.is_candidate() => (our_fork.best, Reset::OwnFork),
+            Some(our_fork) => (our_fork.deepest, Reset::Deepest),
+            // Agave does not reset in this case, but building a block violates no lockout.
+            None => (heaviest, Reset::Stray),
+        },
+    }
+}
+
+/// Whether we are stuck on our fork with a vote that is too old to land, even if refreshed. We then vote for the fork's
+/// tip, which extends none of our lockouts (protocol/votes.md#held-back). See Agave's `last_vote_able_to_land`.
+fn needs_super_refresh(view: &View<'_>, last_vote: Slot, tip: Slot, reset: Reset) -> bool {
+    let is_stuck_on_duplicate = reset == Reset::Deepest && !view.quirks.keeps_expired_vote_on_duplicate_fork;
+
+    (reset == Reset::OwnFork || is_stuck_on_duplicate)
+        && view.progress.blocks_between(last_vote, tip) > SLOT_HASHES_MAX
+        && view.progress.my_latest_landed_vote(tip).is_some_and(|landed| landed < last_vote)
+}
+
+fn select_vote(view: &View<'_>, candidate: Slot, switch: Switch) -> Verdict {
+    if view.is_saving {
+        return Verdict::Saving;
+    }
+
+    let stats = view.progress.forks().get(candidate).expect("fork choice has the tree's blocks");
+    if candidate <= view.progress.root() || stats.our_vote_state.is_none() {
+        return Verdict::Nothing;
+    }
+
+    check_vote(view, candidate, stats, switch).map_or_else(Verdict::Abstain, |()| Verdict::Vote(candidate))
+}
+
+/// The checks that every vote must pass (protocol/votes.md#casting): Agave's `can_vote_on_candidate_bank`.
+fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) -> Result<(), Abstain> {
+    let View { progress, tower, checks, .. } = view;
+
+    // The other checks mean nothing if our tower is missing votes that we have sent.
+    view.history.allows(slot)?;
+
+    // The tower would also refuse an ancestor of our last vote, but this reason tells the operator more.
+    if let Switch::Rollback { duplicate } = switch {
+        return Err(Abstain::Rollback { duplicate });
+    }
+
+    // Lockout: every unexpired vote must be for an ancestor of this block.
+    let ancestors = LazyCell::new(|| progress.forks().ancestors(slot).map(Reverse).collect::<Vec<_>>());
+    tower.allows(slot, |voted| !checks.lockout || ancestors.binary_search(&Reverse(voted)).is_ok())?;
+
+    // Do not vouch for state that the cluster disputes.
+    if let Some(slot) = view.mismatch {
+        return Err(Abstain::Diverged { slot });
+    }
+
+    // Switch threshold: do not abandon a fork that may be optimistically confirmed.
+    if let (Switch::Failed { stake, total }, true) = (switch, checks.switch) {
+        return Err(Abstain::Switch { stake, total });
+    }
+
+    // Vote threshold: do not deepen our lockouts on a fork that the cluster has not adopted.
+    if checks.threshold {
+        tower.supported(slot, |voted| stats.voted_stake(voted), stats.total_stake)?;
+    }
+
+    // Propagation: avoid lockouts on a fork that few validators can replay. Our new block has had no time to spread.
+    if checks.propagation && !stats.is_our_block {
+        progress.check_leader_slot_propagated(slot)?;
+    }
+
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::consensus::samples::{T0, account, block, chain, key, progress, slot, tower};
+
+    /// Applies the rules after our `votes`, while the `others` gossip votes for the heaviest block. No stake is in fork
+    /// choice, so the fork that starts with the lowest slot is the heaviest.
+    fn select(progress: &ProgressMap, votes: &[u64], others: &[u8], purged_vote: Option<&PurgedVote>) -> Decision {
+        let mut gossip_votes = LatestGossipVotes::default();
+        for validator in others {
+            gossip_votes.record(account(*validator), progress.fork_choice().best_overall());
+        }
+        let view = View {
+            progress,
+            gossip_votes: &gossip_votes,
+            tower: &tower(votes),
+            history: &VoteHistory::default(),
+            purged_vote,
+            is_saving: false,
+            mismatch: None,
+            checks: Checks::default(),
+            quirks: Quirks::default(),
+        };
+        select_vote_and_reset_forks(&view).decision
+    }
+
+    #[test]
+    fn we_extend_our_fork_until_more_than_38_percent_are_on_another() {
+        let progress = progress(&[(1, 0), (2, 0), (3, 2), (9, 1)]);
+
+        let stuck = select(&progress, &[2], &[1], None);
+        assert_eq!(stuck.vote, Verdict::Abstain(Abstain::Switch { stake: 38, total: 100 }));
+        assert_eq!((stuck.build_on, stuck.reset), (key(3), Reset::OwnFork));
+
+        let free = select(&progress, &[2], &[1, 3], None);
+        assert_eq!((free.vote, free.build_on, free.reset), (Verdict::Vote(slot(9)), key(9), Reset::Switched));
+    }
+
+    #[test]
+    fn a_switch_proof_does_not_lift_a_lockout() {
+        let decision = select(&progress(&[(1, 0), (2, 0), (4, 1)]), &[2], &[1, 2], None);
+        assert_eq!(decision.vote, Verdict::Abstain(Abstain::LockedOut { by: slot(2), until: slot(4) }));
+        assert_eq!(decision.build_on, key(4));
+    }
+
+    #[test]
+    fn a_validator_alone_on_its_fork_stops_after_eight_votes() {
+        let votes = Vec::from_iter(1..=8);
+        assert_eq!(select(&chain(8), &votes[..7], &[], None).vote, Verdict::Vote(slot(8)));
+
+        let threshold = Abstain::Threshold { slot: slot(1), stake: 0, total: 100 };
+        assert_eq!(select(&chain(9), &votes, &[], None).vote, Verdict::Abstain(threshold));
+    }
+
+    #[test]
+    fn leaving_a_purged_duplicate_is_free_only_if_votes_prove_it_lost_and_we_keep_its_parent() {
+        let switch = |blocks: &[(u64, u64)], is_proven| {
+            let purged =
+                PurgedVote { slot: slot(3), ancestors: [0, 2].map(slot).into(), duplicate: slot(3), is_proven };
+            select(&progress(blocks), &[3], &[], Some(&purged)).switch
+        };
+        let failed = Switch::Failed { stake: 0, total: 100 };
+
+        assert_eq!(switch(&[(2, 0), (9, 2)], true), Switch::Proven);
+        assert_eq!(switch(&[(2, 0), (9, 2)], false), failed);
+        assert_eq!(switch(&[(1, 0), (2, 0), (9, 1)], true), failed);
+        assert_eq!(switch(&[(2, 0)], true), Switch::Rollback { duplicate: slot(3) });
+    }
+
+    #[test]
+    fn a_vote_that_has_left_slot_hashes_is_replaced_by_one_for_our_tip() {
+        let mut progress = progress(&[(1, 0), (2, 0), (3, 2)]);
+        for age in 1..=SLOT_HASHES_MAX + 1 {
+            let mut tip = block(3 + age, 2 + age);
+            tip.votes[0].lockouts = vec![(2, 1)];
+            progress.insert(T0, &tip, Some(account(0)));
+
+            let has_voted = select(&progress, &[2, 3], &[], None).vote == Verdict::Vote(tip.slot);
+            assert_eq!(has_voted, age > SLOT_HASHES_MAX);
+        }
+    }
+}

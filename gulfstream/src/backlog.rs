@@ -1,7 +1,10 @@
 //! How many more transactions RPC may accept: as many as land within a few blocks, and before their blockhash expires.
 
-use crate::submissions::SUBMISSIONS_MAX;
 use std::collections::VecDeque;
+
+/// Transactions that are kept: as many as one leader holds, some 50 MB at most. RPC refuses any beyond that
+/// ([`Backlog::takes`]); those that arrive all the same are dropped.
+pub const SUBMISSIONS_MAX: usize = 16_384;
 
 /// Blocks within which a transaction must land, counted from the one whose hash it names: MAX_PROCESSING_AGE.
 pub const VALID_BLOCKS: u64 = 150;

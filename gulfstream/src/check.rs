@@ -210,6 +210,12 @@ fn broken_rule(transaction: &VersionedTransaction) -> Option<DropReason> {
     rules.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)
 }
 
+/// The id of a transaction, read from its packet: its first signature. `None` if the packet is too short for one.
+#[must_use]
+pub fn signature_of(packet: &[u8]) -> Option<Signature> {
+    sundog_types::transaction::first_signature(packet)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -224,7 +230,7 @@ mod tests {
         let packet = samples::version_1(config, 4_096);
         let verified = check(&packet).expect("it is valid");
         assert_eq!(verified.message_hash(), verified.transaction().message.hash());
-        assert_eq!(crate::submissions::signature_of(&packet), Some(verified.signature()));
+        assert_eq!(signature_of(&packet), Some(verified.signature()));
         // Its compute budget instructions ask for a million units, and count for nothing.
         assert_eq!(verified.price().reward_lamports, 2_500 + 900);
         assert!(verified.price().cost_units < 3_000);

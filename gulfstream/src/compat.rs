@@ -3,6 +3,9 @@
 use crate::{DropReason, ForwardingPolicy, Gulfstream, Metrics};
 use std::time::Duration;
 
+/// The released name of [`crate::VOTERS_MAX`].
+pub const BALLOTS_MAX: usize = crate::VOTERS_MAX;
+
 /// How long a transaction was held; see [`crate::HELD_SLOTS`].
 pub const HELD_FOR: Duration = Duration::from_secs(60);
 

@@ -3,17 +3,27 @@
 //! # Design
 //!
 //! ```text
-//!  packets --> limits --> seen? --> lanes --> Effect::Check --> (pool runs `check`) --> Input::Checked
-//!              (per peer) (bounded) (votes                                                   |
-//!                                    first)                       leading, or leading soon   | otherwise
-//!                                                        take() <-- Buffer, Ballots <--------+-------> Effect::Forward
-//!                                                       (leader)    (best price first)       |         to the next two leaders
-//!                                                                        taken by RPC: Submissions, until landed or expired
+//!                    Check   Checked
+//!                       ^     |                    we lead soon    TransactionContainer,
+//!                       |     v                  +---------------> VoteStorage ----------> take()
+//!  Packets -----------> SigVerify --> UpcomingLeaders
+//!                           ^            ^       +---------------> Forwarding -----------> Forward
+//!  Submit --> RetryPool ----+-- retries -+         others lead first
 //! ```
 //!
-//! Nodes share no mempool: everybody knows who leads next, so a transaction goes straight there. [`check`] is the one
-//! place where a packet becomes a [`VerifiedTransaction`]; it is pure, and the caller runs it on its pool.
-//! [`Gulfstream`] is the machine around it.
+//! Validators share no mempool. The leader schedule is known in advance, so a transaction goes straight to the next two
+//! leaders, which [`ForwardingPolicy::select_leaders`] chooses. [`check`] is the one place where a packet becomes a
+//! [`VerifiedTransaction`]. It is pure, and the caller runs it on a thread pool. [`Gulfstream`] routes between these parts:
+//!
+//! | file | owns | in Agave |
+//! |---|---|---|
+//! | `sigverify/` | rate limits, dedupers and unverified packets | `SigVerifyStage` |
+//! | `leaders.rs` | our position in the leader schedule | `DecisionMaker` |
+//! | `forwarding.rs` | outgoing batches and the relay budget | `ForwardingStage` |
+//! | `container.rs` | transactions for our blocks, by [`price`] | `TransactionStateContainer` |
+//! | `vote_storage.rs` | votes for our blocks, by stake | `VoteStorage` |
+//! | `retry_pool.rs` | transactions from our RPC, until they land | `SendTransactionService` |
+//! | `pace.rs` | the load that followers can keep up with | |
 //!
 //! # Example
 //!
@@ -44,26 +54,22 @@
 //! ```
 //!
 //! # Invariants
-//! - What RPC accepted is kept until it is in a confirmed block or can no longer land, or is lost for a counted reason.
-//!   [`Backlog`] says how much more can be accepted.
-//! - Only what [`check`] accepted is held, forwarded, or handed to the leader loop.
-//! - What another node forwarded to this one is never forwarded again.
-//! - Votes have their own lane, their own checks in flight and their own buffer: no flood of
-//!   transactions can keep them out.
+//! - A transaction that RPC accepted is kept until it is confirmed, or is counted as lost with a reason. [`Backlog`] says
+//!   how many more RPC can accept.
+//! - Only verified transactions are held, forwarded, or handed to the leader.
+//! - A transaction that was forwarded to us is never forwarded again.
+//! - Votes have their own queue, verification capacity and storage, so a flood of transactions cannot starve them.
 //! - Every table has a capacity, and says what is evicted or dropped when it is full.
 //!
 //! # What this crate does not know
 //! Banks: whether a blockhash is still valid or a payer can pay. Sockets. Leaders beyond those that it is told.
 
 mod backlog;
-mod ballots;
-mod buffer;
 mod check;
 mod compat;
-mod dedup;
-mod forward;
-mod ingress;
-mod lanes;
+mod container;
+mod forwarding;
+mod leaders;
 mod machine;
 mod metrics;
 #[cfg(test)]
@@ -72,25 +78,29 @@ mod pace;
 mod policy;
 mod ports;
 mod price;
+mod retry_pool;
 #[cfg(test)]
 mod samples;
-mod submissions;
+mod sigverify;
 mod trail;
+mod vote_storage;
 
-pub use backlog::{Backlog, VALID_BLOCKS};
-pub use ballots::BALLOTS_MAX;
-pub use buffer::{BUFFER_MAX, HELD_SLOTS};
-pub use check::{INSTRUCTIONS_MAX, LOCKS_MAX, VerifiedTransaction, check, check_packet, check_packets};
-pub use dedup::{SEEN_MAX, SEEN_SLOTS};
-pub use ingress::{BUCKETS_MAX, IngressConfig};
-pub use lanes::{CHECK_BATCH_MAX, CHECKS_MAX, CHECKS_RESERVED_FOR_VOTES, LANE_MAX, SUBMITTED_LANE_MAX, VOTE_LANE_MAX};
+pub use backlog::{Backlog, SUBMISSIONS_MAX, VALID_BLOCKS};
+pub use check::{INSTRUCTIONS_MAX, LOCKS_MAX, VerifiedTransaction, check, check_packet, check_packets, signature_of};
+pub use container::{BUFFER_MAX, HELD_SLOTS};
 pub use machine::Gulfstream;
 pub use metrics::{DropReason, Metrics};
 pub use policy::{ForwardingPolicy, HOLD_SLOTS, LEADERS_FANOUT};
-pub use ports::{Effect, GulfstreamConfig, Input, Source};
+pub use ports::{Effect, GulfstreamConfig, IngressConfig, Input, Source};
 pub use price::{Price, price};
-pub use submissions::{RETRY_SLOTS, SUBMISSIONS_MAX, signature_of};
+pub use retry_pool::RETRY_SLOTS;
+pub use sigverify::dedup::{SEEN_MAX, SEEN_SLOTS};
+pub use sigverify::ingress::BUCKETS_MAX;
+pub use sigverify::queues::{
+    CHECK_BATCH_MAX, CHECKS_MAX, CHECKS_RESERVED_FOR_VOTES, LANE_MAX, SUBMITTED_LANE_MAX, VOTE_LANE_MAX,
+};
 pub use trail::{MARKS_MAX, Mark, Step, Trail};
+pub use vote_storage::VOTERS_MAX;
 
 #[doc(hidden)]
-pub use compat::{HELD_FOR, RETRIES_MAX, RETRY_EVERY, SEEN_FOR};
+pub use compat::{BALLOTS_MAX, HELD_FOR, RETRIES_MAX, RETRY_EVERY, SEEN_FOR};

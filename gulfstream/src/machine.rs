@@ -1,87 +1,55 @@
-//! The machine: takes transactions in and decides where they go.
+//! The machine: routes each transaction from verification to our own blocks, to other leaders, or to both.
 
-use crate::ballots::Ballots;
-use crate::buffer::Buffer;
-use crate::dedup::Seen;
-use crate::forward::{Horizon, LeaderPort, Outbox};
-use crate::ingress::Ingress;
-use crate::lanes::{Lanes, Origin};
+use crate::forwarding::{Forwarding, Port};
 use crate::pace::{self, Pace};
-use crate::submissions::{REPEATS_PER_CALL_MAX, Submissions, signature_of};
-use crate::{
-    Backlog, DropReason, Effect, ForwardingPolicy, GulfstreamConfig, Input, Metrics, Source, Step, Trail, VALID_BLOCKS,
-    VerifiedTransaction,
-};
+use crate::retry_pool::{RETRIES_PER_CALL_MAX, RetryPool};
+use crate::sigverify::{SigVerify, queues::Origin};
+use crate::{Backlog, DropReason, Effect, ForwardingPolicy, GulfstreamConfig, Input, Metrics, Source, Step, Trail};
+use crate::{VerifiedTransaction, signature_of};
+use crate::{container::TransactionContainer, leaders::UpcomingLeaders, vote_storage::VoteStorage};
 use bytes::Bytes;
-use std::{collections::BTreeSet, time::Duration};
-use sundog_types::machine::earliest;
+use std::time::Duration;
 use sundog_types::stages::{Stage, Stages};
-use sundog_types::transaction::size_limit;
-use sundog_types::{Effects, Machine, Now, Pubkey, Signature, Slot};
+use sundog_types::{Effects, Machine, Now, Pubkey, Signature, Slot, machine::earliest, transaction::size_limit};
 
-/// How many leftover transactions are forwarded when this node stops leading.
+/// The most leftover transactions that we forward at once, so that our backlog does not swamp the next leader.
 const LEFTOVERS_MAX: usize = 1_024;
 
-/// If this node's own slot is at most this far away, clients' transactions are held and not forwarded.
-const HOLD_ONLY_SLOTS: u64 = 1;
-
-/// If a transaction has waited this long for its signature check, or for the block that this node is producing, the
-/// node does not keep up. It then stops reading clients until the queue is drained, cheap transactions included.
+/// We are overloaded if a transaction waits this long for verification, or for the block that we are producing. We then
+/// throttle clients until the queue has drained, cheap transactions included.
 const WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Carries transactions to the nodes that will execute them.
 pub struct Gulfstream {
-    relays_per_second: u64,
-    relays_left: u64,
-    relays_counted_since: Option<Now>,
+    sigverify: SigVerify,
+    leaders: UpcomingLeaders,
+    forwarding: Forwarding,
+    transactions: TransactionContainer,
+    votes: VoteStorage,
+    retry_pool: RetryPool,
+    pace: Pace,
     /// The time of the latest input or timeout.
     now: Now,
-    ingress: Ingress,
-    seen_packets: Seen,
-    seen_messages: Seen,
-    lanes: Lanes,
-    buffer: Buffer,
-    ballots: Ballots,
-    submissions: Submissions,
-    /// See [`Self::set_forward_only`].
-    forward_only: BTreeSet<Signature>,
-    pace: Pace,
-    horizon: Horizon,
-    outbox: Outbox,
-    leading: Option<Slot>,
-    /// Transactions taken for the block in production.
-    taken: u64,
-    block_height: u64,
     metrics: Metrics,
-    /// How long transactions waited where. The leader adds the stages after this machine.
+    /// How long transactions waited in each stage. The leader adds the stages after this machine.
     pub stages: Stages,
     /// What happened to each transaction. The leader adds its steps here, too.
     pub trail: Trail,
 }
 
 impl Gulfstream {
-    /// An empty one for the node `me`. `seed` salts the table of packets seen.
+    /// An empty machine for the validator `me`. `seed` salts the dedupers, so that senders cannot craft collisions.
     #[must_use]
     pub fn new(config: GulfstreamConfig, me: Pubkey, seed: [u8; 32]) -> Self {
         Self {
-            relays_per_second: config.relays_per_second,
-            relays_left: config.relays_per_second,
-            relays_counted_since: None,
-            now: Now::default(),
-            ingress: Ingress::new(config.ingress),
-            seen_packets: Seen::new(config.slot, &seed),
-            seen_messages: Seen::new(config.slot, &seed),
-            lanes: Lanes::default(),
-            buffer: Buffer::new(config.slot),
-            ballots: Ballots::new(),
-            submissions: Submissions::new(config.slot),
-            forward_only: BTreeSet::new(),
+            sigverify: SigVerify::new(config.ingress, config.slot, &seed),
+            leaders: UpcomingLeaders::new(me, config.slot),
+            forwarding: Forwarding::new(config.relays_per_second),
+            transactions: TransactionContainer::new(config.slot),
+            votes: VoteStorage::new(),
+            retry_pool: RetryPool::new(config.slot),
             pace: Pace::new(config.slot),
-            horizon: Horizon::new(me, config.slot),
-            outbox: Outbox::default(),
-            leading: None,
-            taken: 0,
-            block_height: 0,
+            now: Now::default(),
             metrics: Metrics::default(),
             stages: Stages::default(),
             trail: Trail::default(),
@@ -91,26 +59,22 @@ impl Gulfstream {
     /// Replaces the default policy, which is [`ForwardingPolicy::NEXT_LEADERS`].
     #[must_use]
     pub fn with_forwarding(mut self, policy: ForwardingPolicy) -> Self {
-        self.horizon.policy = policy;
+        self.leaders.policy = policy;
         self
     }
 
     /// Takes transactions strictly by price and ignores resends, like the releases that wrote recordings up to version 3.
     #[doc(hidden)]
     pub fn replay_v3_recording(&mut self) {
-        self.buffer.is_strictly_by_price = true;
-        self.submissions.ignores_resends = true;
+        self.transactions.is_strictly_by_price = true;
+        self.retry_pool.ignores_resends = true;
     }
 
-    /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for this node's own
-    /// blocks. The caller bounds their number.
+    /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for our own blocks. The
+    /// caller bounds their number.
     #[doc(hidden)]
     pub fn set_forward_only(&mut self, signature: Signature, is_set: bool) {
-        if is_set {
-            self.forward_only.insert(signature);
-        } else {
-            self.forward_only.remove(&signature);
-        }
+        self.retry_pool.set_forward_only(signature, is_set);
     }
 
     /// The machine's counters.
@@ -119,62 +83,60 @@ impl Gulfstream {
         &self.metrics
     }
 
-    /// How many transactions from RPC wait, and how fast they land.
+    /// How many transactions from RPC are pending, and how fast they land.
     #[must_use]
     pub fn backlog(&self) -> Backlog {
-        self.submissions.backlog(self.metrics.submitted)
+        self.retry_pool.backlog(self.metrics.submitted)
     }
 
     /// How many transactions all clients together may send over QUIC in a slot.
     #[must_use]
     pub fn clients_per_slot(&self) -> u64 {
-        let oldest = earliest(self.lanes.oldest(), self.leading.and(self.buffer.oldest()));
-        let is_behind = oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX);
-        if is_behind || self.pace.is_ahead_of_followers(self.now) {
+        // Held transactions are expected to wait until we lead, so only then does their age indicate overload.
+        let oldest = earliest(self.sigverify.queues.oldest(), self.leaders.leading.and(self.transactions.oldest()));
+        let is_overloaded = oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX);
+        if is_overloaded || self.pace.is_ahead_of_followers(self.now) {
             return pace::AT_LEAST;
         }
-        if self.leading.is_none() {
+        if self.leaders.leading.is_none() {
             return self.pace.per_slot_for_others();
         }
-        let queued = (self.lanes.len() + self.buffer.len()) as u64;
+
+        let queued = (self.sigverify.queues.len() + self.transactions.len()) as u64;
         if queued > self.pace.queue_max() { pace::AT_LEAST } else { self.pace.per_slot() }
     }
 
-    /// Transactions and votes that wait for this node to lead.
+    /// How many transactions and votes are waiting for our blocks.
     #[must_use]
     pub fn held(&self) -> usize {
-        self.buffer.len() + self.ballots.len()
+        self.transactions.len() + self.votes.len()
     }
 
-    /// For the leader loop: at most `max` transactions of at most `bytes_max` bytes together. Up to half are votes,
-    /// then come the best paying transactions, then more votes if there is room. If transactions were passed over for
-    /// a whole slot of ours, every second place is theirs.
+    /// The leader's next batch: at most `max` transactions, and `bytes_max` bytes in total.
+    ///
+    /// Votes get up to half of it, so that neither kind can starve the other. The highest-paying transactions follow,
+    /// alternating with any that our last block passed over. More votes fill the remaining space.
     pub fn take(&mut self, max: usize, bytes_max: usize) -> Vec<VerifiedTransaction> {
-        let mut taken = self.take_votes(max.div_ceil(2), bytes_max);
-        let mut bytes_left = bytes_max - taken.iter().map(|vote| vote.packet().len()).sum::<usize>();
-        while taken.len() < max
-            && let Some(transaction) = self.buffer.take_next(bytes_left)
+        let mut batch = self.take_votes(max.div_ceil(2), bytes_max);
+        let mut bytes_left = bytes_max - batch.iter().map(|vote| vote.packet().len()).sum::<usize>();
+
+        while batch.len() < max
+            && let Some(transaction) = self.transactions.pop(bytes_left)
         {
             bytes_left -= transaction.packet().len();
-            taken.push(transaction);
-            self.taken += 1;
+            batch.push(transaction);
         }
-        taken.extend(self.take_votes(max - taken.len(), bytes_left));
-        taken
+
+        batch.extend(self.take_votes(max - batch.len(), bytes_left));
+        batch
     }
 
-    /// Like [`Self::take`], but votes only: for a block so far beyond the root that it may hold nothing else.
+    /// Like [`Self::take`], for a vote-only block: one so far beyond the root that it may hold nothing else.
     pub fn take_votes(&mut self, max: usize, bytes_max: usize) -> Vec<VerifiedTransaction> {
-        let mut bytes_left = bytes_max;
-        let votes = std::iter::from_fn(|| {
-            let vote = self.ballots.take_best(bytes_left)?;
-            bytes_left -= vote.packet().len();
-            Some(vote)
-        });
-        votes.take(max).collect()
+        self.votes.drain(bytes_max).take(max).collect()
     }
 
-    /// Takes back transactions that the leader loop could not put into its block. They keep their age.
+    /// Takes back transactions that did not fit into the block. They keep their age, so that they still expire.
     pub fn give_back(&mut self, transactions: Vec<VerifiedTransaction>) {
         for transaction in transactions {
             if let Some(since) = transaction.held_since {
@@ -186,216 +148,169 @@ impl Gulfstream {
     /// Notes that the block in production has run out of compute units, so the price alone decides who is next.
     #[doc(hidden)]
     pub fn note_full_block(&mut self) {
-        self.buffer.is_block_full = true;
+        self.transactions.is_block_full = true;
     }
 
-    /// Counts a transaction as dropped.
-    fn discard(&mut self, signature: impl Into<Option<Signature>>, why: DropReason) {
-        self.metrics.dropped[why] += 1;
-        self.trail.mark(signature, Step::Dropped(why));
-    }
-
-    /// Counts a transaction from RPC as lost, and so as dropped.
-    fn lose(&mut self, signature: impl Into<Option<Signature>>, why: DropReason) {
-        self.metrics.lost[why] += 1;
-        self.discard(signature, why);
-    }
-
-    /// Keeps a transaction from RPC, and has it checked.
-    fn submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
-        self.metrics.submitted += 1;
-        let last_valid = last_valid.unwrap_or(self.block_height.saturating_add(VALID_BLOCKS));
-        let signature = signature_of(&packet).filter(|_| packet.len() <= size_limit(&packet));
-        let Some(signature) = signature else { return self.lose(None, DropReason::Malformed) };
-        self.trail.mark(signature, Step::Submitted);
-        // A client that limits retries does its own, and Agave forwards each of them.
-        if self.submissions.takes_resend(&signature) && self.submissions.forget(&signature) {
-            self.lose(signature, DropReason::Duplicate);
-        }
-        if let Err(why) = self.submissions.keep(signature, last_valid, retries_max) {
-            return self.lose(signature, why);
-        }
-        if let Err(why) = self.lanes.push(now, Origin::Submitted(signature), packet) {
-            self.submissions.forget(&signature);
-            self.lose(signature, why);
-        }
-    }
-
-    /// The cheap checks that come before signatures.
-    fn admit(&mut self, now: Now, source: Source, packet: Bytes) -> Result<(), DropReason> {
+    /// Queues a packet from the network for verification, unless we would have no use for it.
+    fn on_packet(&mut self, now: Now, source: Source, packet: Bytes) -> Result<(), DropReason> {
         if packet.len() > size_limit(&packet) {
             return Err(DropReason::TooLarge);
         }
-        if self.buffer.holds(&packet) {
+        if self.transactions.contains(&packet) {
             return Err(DropReason::Duplicate);
         }
-        if matches!(source, Source::Forwarded(_)) && !self.leads_now_or_soon() {
+        if matches!(source, Source::Forwarded(_)) && !self.leaders.should_hold() {
             return Err(DropReason::NotLeadingSoon);
         }
-        if !self.ingress.admit(now, source) {
-            return Err(DropReason::RateLimited);
-        }
-        if !self.seen_packets.note(now, &packet) {
-            return Err(DropReason::Duplicate);
-        }
-        self.lanes.push(now, Origin::Outside(source), packet)
+        self.sigverify.admit(now, source, packet)
     }
 
-    /// Takes the result of a check. Returns why a packet from outside is dropped.
-    fn checked(
-        &mut self,
-        now: Now,
-        origin: Origin,
-        result: Result<VerifiedTransaction, DropReason>,
-    ) -> Result<(), DropReason> {
-        match (origin, result) {
-            (Origin::Outside(source), result) => self.came(now, source, result?)?,
-            (Origin::Submitted(_), Ok(transaction)) => self.send_submitted(now, transaction),
-            (Origin::Submitted(signature), Err(why)) => {
-                if self.submissions.forget(&signature) {
-                    self.lose(signature, why);
+    /// Adds a transaction from RPC to the retry pool, and queues it for verification.
+    fn on_submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
+        self.metrics.submitted += 1;
+        let signature = signature_of(&packet).filter(|_| packet.len() <= size_limit(&packet));
+        let Some(signature) = signature else { return self.count_lost(None, DropReason::Malformed) };
+        self.trail.mark(signature, Step::Submitted);
+
+        // A client that limits retries does its own, and Agave forwards each of them.
+        if self.retry_pool.accepts_resend(&signature) {
+            self.abandon(signature, DropReason::Duplicate);
+        }
+
+        if let Err(why) = self.retry_pool.insert(signature, last_valid, retries_max) {
+            self.count_lost(signature, why);
+        } else if let Err(why) = self.sigverify.queues.push(now, Origin::Rpc(signature), packet) {
+            self.abandon(signature, why);
+        }
+    }
+
+    fn on_verified(&mut self, now: Now, id: u64, results: Vec<Result<VerifiedTransaction, DropReason>>) {
+        for (packet, result) in self.sigverify.queues.finish_batch(id).into_iter().zip(results) {
+            let is_vote = packet.origin == Origin::Network(Source::Vote);
+            self.stages.note(Stage::Check, now.since(packet.received_at), u32::from(!is_vote));
+
+            match (packet.origin, result) {
+                (Origin::Rpc(_), Ok(transaction)) => self.route_submitted(now, transaction),
+                (Origin::Rpc(signature), Err(why)) => self.abandon(signature, why),
+                (Origin::Network(source), result) => {
+                    if let Err(why) = result.and_then(|transaction| self.route_verified(now, source, transaction)) {
+                        self.count_dropped(packet.signature, why);
+                    }
                 }
             }
         }
+    }
+
+    /// Holds a transaction from the network if we lead soon, and forwards it if another validator leads first.
+    fn route_verified(&mut self, now: Now, source: Source, mut tx: VerifiedTransaction) -> Result<(), DropReason> {
+        self.sigverify.dedup_message(now, &tx)?;
+        tx.held_since = Some(now);
+
+        match (source, self.leaders.should_hold()) {
+            // Voters send to the leaders themselves, and a transaction is forwarded only once.
+            (Source::Vote | Source::Forwarded(_), false) => return Err(DropReason::NotLeadingSoon),
+            (Source::Vote, true) => self.hold_vote(tx)?,
+            (Source::Forwarded(_), true) => {
+                tx.forwarded = true;
+                self.hold(now, tx);
+            }
+            (Source::Client(_), false) => self.forwarding.relay(now, &self.leaders, tx.packet())?,
+            (Source::Client(_), true) => {
+                if self.leaders.should_forward() {
+                    tx.forwarded |= self.forwarding.relay(now, &self.leaders, tx.packet()).is_ok();
+                }
+                self.hold(now, tx);
+            }
+        }
         Ok(())
     }
 
-    /// Handles a transaction from outside whose signatures hold.
-    fn came(&mut self, now: Now, source: Source, mut transaction: VerifiedTransaction) -> Result<(), DropReason> {
-        transaction.held_since = Some(now);
-        if !self.seen_messages.note(now, transaction.message_hash().as_bytes()) {
-            return Err(DropReason::Duplicate);
-        }
-        match source {
-            Source::Vote if self.leads_now_or_soon() => self.offer_vote(transaction),
-            Source::Forwarded(_) if self.leads_now_or_soon() => {
-                transaction.forwarded = true;
-                self.hold(now, transaction);
-                Ok(())
-            }
-            Source::Vote | Source::Forwarded(_) => Err(DropReason::NotLeadingSoon),
-            Source::Client(_) => self.client_sent(now, transaction),
-        }
-    }
-
-    /// Sends a transaction from RPC for the first time; while this node leads, it is held here instead.
-    fn send_submitted(&mut self, now: Now, transaction: VerifiedTransaction) {
-        if !self.submissions.sent_first(now, &transaction) {
+    /// Makes the first attempt to land a transaction from RPC. While we lead, our own block is the fastest way.
+    fn route_submitted(&mut self, now: Now, transaction: VerifiedTransaction) {
+        if !self.retry_pool.on_verified(now, &transaction) {
             return;
         }
-        if self.leading.is_some() && !self.forward_only.contains(&transaction.signature()) {
+        if self.leaders.leading.is_some() && !self.retry_pool.is_forward_only(&transaction.signature()) {
             return self.hold(now, transaction);
         }
-        self.send_own(now, transaction);
+        self.send_submitted(now, transaction);
     }
 
-    /// Sends a transaction from RPC to the next leaders, which may include this node. The budget for relays does not
-    /// apply.
-    fn send_own(&mut self, now: Now, mut transaction: VerifiedTransaction) {
-        let sent = self.outbox.put(&self.horizon, LeaderPort::Client, transaction.packet());
-        transaction.forwarded = sent > 0;
-        if (self.leading.is_some() || self.horizon.is_next()) && !self.forward_only.contains(&transaction.signature()) {
-            if !self.buffer.holds(transaction.packet()) {
+    /// Sends a transaction from RPC to the upcoming leaders, which may include us. The relay budget does not apply,
+    /// because the retry pool has limits of its own.
+    fn send_submitted(&mut self, now: Now, mut transaction: VerifiedTransaction) {
+        transaction.forwarded = self.forwarding.send(&self.leaders, Port::Tpu, transaction.packet()).is_ok();
+
+        if self.leaders.includes_us() && !self.retry_pool.is_forward_only(&transaction.signature()) {
+            if !self.transactions.contains(transaction.packet()) {
                 self.hold(now, transaction);
             }
-        } else if sent == 0 {
-            self.submissions.unsent(now, &transaction.signature());
+        } else if !transaction.forwarded {
+            self.retry_pool.on_send_failed(now, &transaction.signature());
         }
     }
 
-    /// Handles a client's transaction: holds it if this node leads soon, and forwards it unless this node leads next.
-    fn client_sent(&mut self, now: Now, mut transaction: VerifiedTransaction) -> Result<(), DropReason> {
-        let alone = self.leads_next();
-        let relayed = if alone { Ok(()) } else { self.relay(now, &mut transaction) };
-        if alone || self.horizon.leads_soon() {
-            self.hold(now, transaction);
-            return Ok(());
-        }
-        relayed
-    }
-
-    /// Forwards a transaction, once, within the budget.
-    fn relay(&mut self, now: Now, transaction: &mut VerifiedTransaction) -> Result<(), DropReason> {
-        let second = Duration::from_secs(1);
-        if self.relays_counted_since.is_none_or(|since| now.since(since) >= second) {
-            self.relays_counted_since = Some(now);
-            self.relays_left = self.relays_per_second;
-        }
-        if self.relays_left == 0 {
-            return Err(DropReason::RelayBudget);
-        }
-        let sent = self.outbox.put(&self.horizon, LeaderPort::Relay, transaction.packet());
-        if sent == 0 {
-            return Err(DropReason::NoLeader);
-        }
-        self.relays_left -= 1;
-        transaction.forwarded = true;
-        Ok(())
-    }
-
-    fn offer_vote(&mut self, vote: VerifiedTransaction) -> Result<(), DropReason> {
-        let stake = self.ingress.stake(&vote.payer());
-        let displaced = self.ballots.offer(stake, vote)?;
-        self.metrics.dropped[DropReason::VotesFull] += u64::from(displaced);
-        Ok(())
-    }
-
-    /// Puts a vote among the ballots, and anything else into the buffer.
+    /// Keeps a transaction for our blocks.
     fn hold(&mut self, since: Now, transaction: VerifiedTransaction) {
         if transaction.is_vote() {
-            match self.offer_vote(transaction.clone()) {
+            match self.hold_vote(transaction.clone()) {
+                // Other calls to the vote program, such as withdrawals, compete on price.
                 Err(DropReason::NotAVote) => {}
                 Err(why) => return self.metrics.dropped[why] += 1,
                 Ok(()) => return,
             }
         }
+
         let signature = transaction.signature();
-        match self.buffer.offer(since, transaction) {
-            Ok(displaced) => {
+        match self.transactions.insert(since, transaction) {
+            Ok(evicted) => {
                 self.trail.mark(signature, Step::Held);
-                displaced.into_iter().for_each(|cheapest| self.discard(cheapest, DropReason::Outbid));
+                evicted.into_iter().for_each(|cheapest| self.count_dropped(cheapest, DropReason::Outbid));
             }
-            Err(why) => self.discard(signature, why),
+            Err(why) => self.count_dropped(signature, why),
         }
+    }
+
+    fn hold_vote(&mut self, vote: VerifiedTransaction) -> Result<(), DropReason> {
+        let has_evicted = self.votes.insert(self.sigverify.ingress.stake(&vote.payer()), vote)?;
+        self.metrics.dropped[DropReason::VotesFull] += u64::from(has_evicted);
+        Ok(())
     }
 
     fn set_leading(&mut self, now: Now, slot: Option<Slot>) {
-        let before = std::mem::replace(&mut self.leading, slot);
+        let previous = std::mem::replace(&mut self.leaders.leading, slot);
         if slot.is_some() {
-            self.buffer.begin_block();
-        } else if let Some(ended) = before {
-            self.buffer.end_block();
-            self.pace.produced(now, std::mem::take(&mut self.taken));
-            // Forwarding in the middle of our window would have the next leader verify what we are about to execute.
-            if !self.horizon.leads_after(ended) {
-                self.pass_on_leftovers(now);
+            self.transactions.begin_block();
+        } else if let Some(ended) = previous {
+            self.pace.produced(now, self.transactions.end_block());
+            if self.leaders.should_forward_after(ended) {
+                self.forward_leftovers(now);
             }
         }
     }
 
-    /// When this node's slots are over, the leftovers go to the next leaders, and are also kept for its next own slots.
-    fn pass_on_leftovers(&mut self, now: Now) {
-        let mut leftovers: Vec<_> = self.buffer.unforwarded(LEFTOVERS_MAX).cloned().collect();
-        leftovers.retain_mut(|transaction| self.relay(now, transaction).is_ok());
-        for transaction in leftovers {
-            self.buffer.mark_forwarded(&transaction.signature());
+    /// Forwards the best transactions that missed our blocks. We keep them too, in case the next leaders drop them.
+    fn forward_leftovers(&mut self, now: Now) {
+        let relay = |packet: &Bytes| self.forwarding.relay(now, &self.leaders, packet).is_ok();
+        self.transactions.forward_best(LEFTOVERS_MAX, relay);
+    }
+
+    /// Gives up on a transaction from RPC, unless it has already landed or expired.
+    fn abandon(&mut self, signature: Signature, why: DropReason) {
+        if self.retry_pool.remove(&signature) {
+            self.count_lost(signature, why);
         }
     }
 
-    fn leads_next(&self) -> bool {
-        self.leading.is_some() || self.horizon.slots_to_own().is_some_and(|slots| slots <= HOLD_ONLY_SLOTS)
+    /// Counts a transaction that RPC accepted and that we will not land.
+    fn count_lost(&mut self, signature: impl Into<Option<Signature>>, why: DropReason) {
+        self.metrics.lost[why] += 1;
+        self.count_dropped(signature, why);
     }
 
-    fn leads_now_or_soon(&self) -> bool {
-        self.leading.is_some() || self.horizon.leads_soon()
-    }
-
-    fn repeat_submitted(&mut self, now: Now) {
-        for _ in 0..REPEATS_PER_CALL_MAX {
-            let Some(transaction) = self.submissions.repeat(now) else { return };
-            self.metrics.retried += 1;
-            self.send_own(now, transaction);
-        }
+    fn count_dropped(&mut self, signature: impl Into<Option<Signature>>, why: DropReason) {
+        self.metrics.dropped[why] += 1;
+        self.trail.mark(signature, Step::Dropped(why));
     }
 }
 
@@ -405,75 +320,78 @@ impl Machine for Gulfstream {
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         self.now = now;
-        self.horizon.pass_to(now);
+        self.leaders.advance(now);
+
         match input {
             Input::Packets { source, packets } => {
                 for packet in packets {
                     let signature = signature_of(&packet).filter(|_| source != Source::Vote);
                     self.trail.mark(signature, Step::Received(source));
-                    if let Err(why) = self.admit(now, source, packet) {
-                        self.discard(signature, why);
+                    if let Err(why) = self.on_packet(now, source, packet) {
+                        self.count_dropped(signature, why);
                     }
                 }
             }
             Input::Submit { packet, last_valid_block_height, retries_max } => {
-                self.submit(now, packet, last_valid_block_height, retries_max);
+                self.on_submit(now, packet, last_valid_block_height, retries_max);
             }
-            Input::Checked { id, results } => {
-                for ((origin, since, signature), result) in self.lanes.returned(id).into_iter().zip(results) {
-                    self.stages.note(
-                        Stage::Check,
-                        now.since(since),
-                        u32::from(origin != Origin::Outside(Source::Vote)),
-                    );
-                    if let Err(why) = self.checked(now, origin, result) {
-                        self.discard(signature, why);
-                    }
-                }
-            }
-            Input::Leaders(leaders) => self.horizon.leaders = leaders,
+            Input::Checked { id, results } => self.on_verified(now, id, results),
+
+            Input::Leaders(schedule) => self.leaders.schedule = schedule,
             Input::Peers(peers) => {
                 let staked = peers.iter().filter(|peer| peer.stake > 0);
-                self.ingress.weigh(staked.map(|peer| (peer.identity, peer.stake)).collect());
-                self.horizon.addresses = peers.iter().map(|peer| (peer.identity, peer.addresses)).collect();
+                self.sigverify.ingress.set_stakes(staked.map(|peer| (peer.identity, peer.stake)).collect());
+                self.forwarding.set_peers(&peers);
             }
             Input::Tip { slot, block_height } => {
-                self.horizon.set_tip(now, slot);
-                self.block_height = block_height;
-                self.submissions.expire(block_height).into_iter().for_each(|late| self.lose(late, DropReason::Expired));
+                self.leaders.set_slot(now, slot);
+                for signature in self.retry_pool.expire(block_height) {
+                    self.count_lost(signature, DropReason::Expired);
+                }
             }
             Input::Leading { slot } => self.set_leading(now, slot),
-            Input::Overtaken if self.leads_next() => {}
-            Input::Overtaken => self.pass_on_leftovers(now),
-            Input::Confirmed { after } => self.submissions.confirmed(self.pace.confirmed(now, after)),
+            Input::Overtaken if self.leaders.should_forward() => self.forward_leftovers(now),
+            Input::Overtaken => {}
+
+            Input::Confirmed { after } => self.retry_pool.confirmed(self.pace.confirmed(now, after)),
             Input::Landed { block_height, signatures } => {
                 self.pace.landed(signatures.len() as u64);
-                self.metrics.landed += self.submissions.landed(block_height, &signatures);
-                signatures.iter().for_each(|signature| self.buffer.forget(signature));
+                self.metrics.landed += self.retry_pool.landed(block_height, &signatures);
+                signatures.iter().for_each(|signature| self.transactions.remove(signature));
             }
         }
-        out.extend(std::iter::from_fn(|| self.lanes.next_batch(now)));
-        self.outbox.send(out);
+
+        out.extend(std::iter::from_fn(|| self.sigverify.queues.next_batch(now)));
+        self.forwarding.flush(out);
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         self.now = now;
-        self.horizon.pass_to(now);
-        self.repeat_submitted(now);
-        self.buffer.expire(now).into_iter().for_each(|old| self.discard(old, DropReason::Stale));
-        out.extend(std::iter::from_fn(|| self.lanes.next_batch(now)));
-        self.outbox.send(out);
+        self.leaders.advance(now);
+
+        for _ in 0..RETRIES_PER_CALL_MAX {
+            let Some(transaction) = self.retry_pool.next_retry(now) else { break };
+            self.metrics.retried += 1;
+            self.send_submitted(now, transaction);
+        }
+        for signature in self.transactions.expire(now) {
+            self.count_dropped(signature, DropReason::Stale);
+        }
+
+        out.extend(std::iter::from_fn(|| self.sigverify.queues.next_batch(now)));
+        self.forwarding.flush(out);
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        earliest(earliest(self.submissions.next_due(), self.buffer.next_expiry()), self.lanes.due)
+        earliest(earliest(self.retry_pool.next_due(), self.transactions.next_expiry()), self.sigverify.queues.due)
     }
 
     fn check_invariants(&self) {
-        self.lanes.check_invariants();
-        self.buffer.check_invariants();
-        self.ballots.check_invariants();
-        self.submissions.check_invariants(&self.metrics);
+        self.sigverify.queues.check_invariants();
+        self.forwarding.check_invariants();
+        self.transactions.check_invariants();
+        self.votes.check_invariants();
+        self.retry_pool.check_invariants(&self.metrics);
     }
 }
 
@@ -481,7 +399,7 @@ impl Machine for Gulfstream {
 mod tests {
     use super::*;
     use crate::samples::{self, Sample};
-    use crate::{CHECK_BATCH_MAX, HELD_SLOTS, RETRY_SLOTS, SEEN_SLOTS, check_packet};
+    use crate::{CHECK_BATCH_MAX, HELD_SLOTS, RETRY_SLOTS, SEEN_SLOTS, VALID_BLOCKS, check_packet};
     use std::{net::SocketAddr, sync::Arc};
     use sundog_types::{
         peer::{Addresses, Peer, Version},
@@ -613,7 +531,7 @@ mod tests {
         let packet = samples::transfer(Sample::default());
         let signature = signature_of(&packet).expect("it is signed");
         cluster.give(T0, Input::Submit { packet, last_valid_block_height: None, retries_max: None });
-        assert!(cluster.gulfstream.submissions.forget(&signature));
+        assert!(cluster.gulfstream.retry_pool.remove(&signature));
         cluster.gulfstream.check_invariants();
     }
 
@@ -885,8 +803,8 @@ mod tests {
     #[test]
     fn relays_have_a_budget_per_second() {
         let mut cluster = Cluster::new(&[2, 3]);
-        cluster.gulfstream.relays_left = 1;
-        cluster.gulfstream.relays_counted_since = Some(T0);
+        cluster.gulfstream.forwarding = Forwarding::new(1);
+        cluster.gulfstream.forwarding.set_peers(&[2, 3].map(peer));
         for lamports in 1..4 {
             let sample = Sample { lamports, ..Sample::default() };
             cluster.packet(T0, Source::Client(None), &samples::transfer(sample));

@@ -1,6 +1,6 @@
-//! The machine's inputs and effects.
+//! The machine's settings, inputs and effects.
 
-use crate::{DropReason, IngressConfig, VerifiedTransaction};
+use crate::{DropReason, VerifiedTransaction};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::{sync::Arc, time::Duration};
@@ -99,8 +99,35 @@ pub struct GulfstreamConfig {
 }
 
 impl Default for GulfstreamConfig {
-    /// The limit on relays is the reference's 12 MB/s, in packets of full size.
+    /// The limit on relays is Agave's 12 MB/s, in packets of full size.
     fn default() -> Self {
         Self { ingress: IngressConfig::default(), relays_per_second: 10_000, slot: Duration::from_millis(400) }
+    }
+}
+
+/// How many transactions per second are accepted, before any signature is checked. Each bucket holds one second's
+/// worth. Anything above that is dropped; a client sends again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IngressConfig {
+    /// For all peers with stake together; each gets a share in proportion to its stake.
+    pub staked_per_second: u32,
+    /// For all peers without stake together.
+    pub unstaked_per_second: u32,
+    /// For one peer without stake; also the minimum for a peer with stake.
+    pub peer_per_second: u32,
+    /// For votes from all senders: transactions do not use up this budget.
+    pub votes_per_second: u32,
+}
+
+impl Default for IngressConfig {
+    /// Peers with stake may send more than a few cores can verify. Those without stake may send as much together,
+    /// since the clients of a localnet have none, and each of them about what a laptop confirms.
+    fn default() -> Self {
+        Self {
+            staked_per_second: 40_000,
+            unstaked_per_second: 40_000,
+            peer_per_second: 20_000,
+            votes_per_second: 4_000,
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Golden vectors of the reference: the transactions and signatures of misc.json.
+//! Agave's golden vectors: the transactions and signatures of misc.json.
 
 use base64::Engine as _;
 use serde_json::Value;

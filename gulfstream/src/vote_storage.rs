@@ -1,4 +1,7 @@
-//! Votes that wait for this node to lead: the newest of each voter, highest stake first.
+//! Votes that wait for our blocks: Agave's `VoteStorage`.
+//!
+//! Votes pay no priority fee, so they would lose to any flood of transactions. We store them apart and order them by
+//! stake, which is what moves fork choice.
 
 use crate::{DropReason, VerifiedTransaction};
 use std::collections::BTreeMap;
@@ -9,32 +12,33 @@ use sundog_types::{
 };
 
 /// Voters whose vote is held: more than any cluster has had. When full, the voter with the least stake is evicted.
-pub const BALLOTS_MAX: usize = 4_096;
+pub const VOTERS_MAX: usize = 4_096;
 
 /// Stake of the voter's node when the vote arrived, then the voter's identity.
 type Rank = (u64, Pubkey);
 
-/// One vote for each voter. A newer vote includes all that an older one says, so only the newer is kept.
-pub(crate) struct Ballots {
+/// One vote for each voter. Each vote carries the whole tower, so only the latest matters.
+pub(crate) struct VoteStorage {
     ranked: BoundedMap<Rank, (Slot, VerifiedTransaction)>,
     by_voter: BTreeMap<Pubkey, Rank>,
 }
 
-impl Ballots {
+impl VoteStorage {
     /// No votes.
     pub(crate) const fn new() -> Self {
-        Self { ranked: BoundedMap::new(BALLOTS_MAX, Evict::Lowest), by_voter: BTreeMap::new() }
+        Self { ranked: BoundedMap::new(VOTERS_MAX, Evict::Lowest), by_voter: BTreeMap::new() }
     }
 
-    /// Offers a vote; `stake` is the stake of its payer, the voter's node.
+    /// Stores a vote; `stake` is the stake of its payer, the voter's node.
     ///
     /// # Errors
     /// Why it is not held. `Ok(true)` means that another vote was evicted for it.
-    pub(crate) fn offer(&mut self, stake: u64, vote: VerifiedTransaction) -> Result<bool, DropReason> {
+    pub(crate) fn insert(&mut self, stake: u64, vote: VerifiedTransaction) -> Result<bool, DropReason> {
         let parsed = parse_vote(vote.transaction()).filter(|_| vote.is_vote());
         let parsed = parsed.ok_or(DropReason::NotAVote)?;
         let slot = Slot::new(parsed.last_slot);
-        // The payer must have signed; a stranger can name a vote account but not pay as its node.
+
+        // Key by the fee payer, which has signed. Anyone can name another validator's vote account.
         let voter = vote.payer();
         if let Some(rank) = self.by_voter.get(&voter) {
             // A vote for the same slot is a refreshed one, with a newer blockhash.
@@ -44,6 +48,7 @@ impl Ballots {
             self.ranked.remove(rank);
             self.by_voter.remove(&voter);
         }
+
         let rank = (stake, voter);
         self.by_voter.insert(voter, rank);
         let Some((least, _)) = self.ranked.insert(rank, (slot, vote)) else { return Ok(false) };
@@ -51,8 +56,13 @@ impl Ballots {
         if least == rank { Err(DropReason::VotesFull) } else { Ok(true) }
     }
 
+    /// Removes votes by descending stake, until the next one would exceed `bytes_left`.
+    pub(crate) fn drain(&mut self, mut bytes_left: usize) -> impl Iterator<Item = VerifiedTransaction> {
+        std::iter::from_fn(move || self.pop(bytes_left).inspect(|vote| bytes_left -= vote.packet().len()))
+    }
+
     /// The vote with the most stake behind it, if it is no larger than `bytes_max`.
-    pub(crate) fn take_best(&mut self, bytes_max: usize) -> Option<VerifiedTransaction> {
+    fn pop(&mut self, bytes_max: usize) -> Option<VerifiedTransaction> {
         let (rank, (_, vote)) = self.ranked.last_key_value()?;
         if vote.packet().len() > bytes_max {
             return None;
@@ -79,23 +89,23 @@ mod tests {
 
     #[test]
     fn when_full_the_voter_with_least_stake_loses() {
-        let mut ballots = Ballots::new();
-        for voter in 0..BALLOTS_MAX as u64 {
-            assert_eq!(ballots.offer(10, samples::unsigned_vote(voter, 1)), Ok(false));
+        let mut votes = VoteStorage::new();
+        for voter in 0..VOTERS_MAX as u64 {
+            assert_eq!(votes.insert(10, samples::unsigned_vote(voter, 1)), Ok(false));
         }
         let newcomer = samples::unsigned_vote(u64::MAX, 1);
-        assert_eq!(ballots.offer(9, newcomer.clone()), Err(DropReason::VotesFull));
-        assert_eq!(ballots.offer(11, newcomer.clone()), Ok(true));
-        assert_eq!((ballots.len(), ballots.by_voter.len()), (BALLOTS_MAX, BALLOTS_MAX));
-        assert_eq!(ballots.take_best(9_999), Some(newcomer));
+        assert_eq!(votes.insert(9, newcomer.clone()), Err(DropReason::VotesFull));
+        assert_eq!(votes.insert(11, newcomer.clone()), Ok(true));
+        assert_eq!((votes.len(), votes.by_voter.len()), (VOTERS_MAX, VOTERS_MAX));
+        assert_eq!(votes.pop(9_999), Some(newcomer));
     }
 
     #[test]
     fn a_refreshed_vote_for_the_same_slot_is_taken() {
-        let mut ballots = Ballots::new();
-        assert_eq!(ballots.offer(1, samples::unsigned_vote(1, 5)), Ok(false));
-        assert_eq!(ballots.offer(1, samples::unsigned_vote(1, 5)), Ok(false));
-        assert_eq!(ballots.offer(1, samples::unsigned_vote(1, 4)), Err(DropReason::OldVote));
-        assert_eq!(ballots.len(), 1);
+        let mut votes = VoteStorage::new();
+        assert_eq!(votes.insert(1, samples::unsigned_vote(1, 5)), Ok(false));
+        assert_eq!(votes.insert(1, samples::unsigned_vote(1, 5)), Ok(false));
+        assert_eq!(votes.insert(1, samples::unsigned_vote(1, 4)), Err(DropReason::OldVote));
+        assert_eq!(votes.len(), 1);
     }
 }

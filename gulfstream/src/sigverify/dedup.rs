@@ -1,4 +1,6 @@
-//! Remembers what was seen a moment ago.
+//! Detects recently seen packets and messages: Agave's `Deduper`.
+//!
+//! Agave uses a Bloom filter that it resets periodically. Our entries expire one by one, so a retry always gets through.
 
 use std::{
     collections::VecDeque,
@@ -31,7 +33,7 @@ struct Entry {
 ///
 /// Entries are numbered as they arrive, and each bucket is a chain from its newest entry to older ones. Forgetting the
 /// oldest entry therefore touches no chain: a chain ends at the first number that is too old.
-pub(crate) struct Seen {
+pub(crate) struct Deduper {
     lasts: Duration,
     salted: DefaultHasher,
     entries: VecDeque<Entry>,
@@ -41,8 +43,8 @@ pub(crate) struct Seen {
     newest: Vec<u64>,
 }
 
-impl Seen {
-    /// An empty one, for slots of this duration.
+impl Deduper {
+    /// An empty deduper, for slots of this duration.
     pub(crate) fn new(slot: Duration, salt: &[u8; 32]) -> Self {
         let mut salted = DefaultHasher::new();
         salted.write(salt);
@@ -50,14 +52,16 @@ impl Seen {
     }
 
     /// Records these bytes, and returns whether they were new.
-    pub(crate) fn note(&mut self, now: Now, bytes: &[u8]) -> bool {
+    pub(crate) fn insert(&mut self, now: Now, bytes: &[u8]) -> bool {
         while self.entries.front().is_some_and(|entry| now.since(entry.at) >= self.lasts) {
             self.forget_oldest();
         }
+
         let mut hasher = self.salted.clone();
         hasher.write(bytes);
         let key = hasher.finish();
         let bucket = key as usize % BUCKETS;
+
         let mut number = self.newest[bucket];
         while number >= self.oldest {
             let entry = &self.entries[(number - self.oldest) as usize];
@@ -66,6 +70,7 @@ impl Seen {
             }
             number = entry.previous;
         }
+
         if self.entries.len() == SEEN_MAX {
             self.forget_oldest();
         }
@@ -96,20 +101,20 @@ mod tests {
 
     #[test]
     fn a_repetition_is_noticed_until_it_is_forgotten() {
-        let mut seen = Seen::new(SLOT, &[3; 32]);
-        assert!(seen.note(T0, &hash(1)));
-        assert!(!seen.note(T0.after(SLOT * SEEN_SLOTS / 2), &hash(1)));
-        assert!(seen.note(T0.after(SLOT * SEEN_SLOTS), &hash(1)));
+        let mut seen = Deduper::new(SLOT, &[3; 32]);
+        assert!(seen.insert(T0, &hash(1)));
+        assert!(!seen.insert(T0.after(SLOT * SEEN_SLOTS / 2), &hash(1)));
+        assert!(seen.insert(T0.after(SLOT * SEEN_SLOTS), &hash(1)));
     }
 
     #[test]
     fn when_full_the_oldest_is_forgotten() {
-        let mut seen = Seen::new(SLOT, &[3; 32]);
+        let mut seen = Deduper::new(SLOT, &[3; 32]);
         for number in 0..=SEEN_MAX {
-            assert!(seen.note(T0, &hash(number)));
+            assert!(seen.insert(T0, &hash(number)));
         }
         assert_eq!(seen.entries.len(), SEEN_MAX);
-        assert!((1..=SEEN_MAX).all(|number| !seen.note(T0, &hash(number))));
-        assert!(seen.note(T0, &hash(0)));
+        assert!((1..=SEEN_MAX).all(|number| !seen.insert(T0, &hash(number))));
+        assert!(seen.insert(T0, &hash(0)));
     }
 }

@@ -1,10 +1,11 @@
-//! Transactions that wait for this node to lead, best price first.
+//! Transactions that wait for our blocks, highest priority first: Agave's `TransactionStateContainer`.
 //!
 //! A leader that runs out of time never gets to the cheapest transactions, however long they wait. So those that a whole
 //! block has passed over share the next block with the best paying ones. After a block that ran out of compute units,
 //! the price alone decides, as in any fee market.
 
-use crate::{DropReason, VerifiedTransaction, submissions::signature_of};
+use crate::{DropReason, VerifiedTransaction, signature_of};
+use bytes::Bytes;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub const HELD_SLOTS: u32 = 300;
 type Rank = (u64, Reverse<u64>);
 
 /// A priority queue with a bounded size.
-pub(crate) struct Buffer {
+pub(crate) struct TransactionContainer {
     held_for: Duration,
     ranked: BoundedMap<Rank, VerifiedTransaction>,
     by_signature: BTreeMap<Signature, Rank>,
@@ -36,12 +37,14 @@ pub(crate) struct Buffer {
     is_turn_of_overdue: bool,
     /// Whether our latest block took any transaction. One that took none has passed over none.
     has_taken: bool,
+    /// How many transactions were taken since a block last ended.
+    taken: u64,
     /// Whether our latest block ran out of compute units.
     pub(crate) is_block_full: bool,
     pub(crate) is_strictly_by_price: bool,
 }
 
-impl Buffer {
+impl TransactionContainer {
     /// An empty buffer, for slots of this duration.
     pub(crate) fn new(slot: Duration) -> Self {
         Self {
@@ -54,22 +57,23 @@ impl Buffer {
             overdue: Vec::new(),
             is_turn_of_overdue: false,
             has_taken: false,
+            taken: 0,
             is_block_full: false,
             is_strictly_by_price: false,
         }
     }
 
     /// Whether it holds exactly these bytes.
-    pub(crate) fn holds(&self, packet: &[u8]) -> bool {
+    pub(crate) fn contains(&self, packet: &[u8]) -> bool {
         let rank = signature_of(packet).and_then(|signature| self.by_signature.get(&signature));
         rank.and_then(|rank| self.ranked.get(rank)).is_some_and(|held| held.packet() == packet)
     }
 
-    /// Offers a transaction that arrived at `since`. Returns the cheapest one, if that was evicted for it.
+    /// Stores a transaction that arrived at `since`. Returns the cheapest one, if that was evicted for it.
     ///
     /// # Errors
     /// Why it is not held.
-    pub(crate) fn offer(
+    pub(crate) fn insert(
         &mut self,
         since: Now,
         mut transaction: VerifiedTransaction,
@@ -78,18 +82,20 @@ impl Buffer {
         if self.by_signature.contains_key(&signature) {
             return Err(DropReason::Duplicate);
         }
+
         self.arrivals += 1;
         let rank = (transaction.price().priority(), Reverse(self.arrivals));
         transaction.held_since = Some(since);
         self.by_signature.insert(signature, rank);
         self.by_age.insert((since, rank));
+
         let Some((cheapest, evicted)) = self.ranked.insert(rank, transaction) else { return Ok(None) };
-        self.forget_rank(cheapest, &evicted);
+        self.unindex(cheapest, &evicted);
         if cheapest == rank { Err(DropReason::Outbid) } else { Ok(Some(evicted.signature())) }
     }
 
-    /// Takes the best paying one and the oldest overdue one in turns, if that is no larger than `bytes_max`.
-    pub(crate) fn take_next(&mut self, bytes_max: usize) -> Option<VerifiedTransaction> {
+    /// Takes the next transaction if it fits in `bytes_max`, alternating between the best and the oldest overdue.
+    pub(crate) fn pop(&mut self, bytes_max: usize) -> Option<VerifiedTransaction> {
         while self.overdue.pop_if(|rank| !self.ranked.contains_key(rank)).is_some() {}
         let (rank, transaction) = match self.overdue.last() {
             Some(rank) if self.is_turn_of_overdue => self.ranked.get_key_value(rank)?,
@@ -98,9 +104,11 @@ impl Buffer {
         if transaction.packet().len() > bytes_max {
             return None;
         }
+
         self.is_turn_of_overdue = !self.is_turn_of_overdue;
         self.has_taken = true;
-        self.remove(*rank)
+        self.taken += 1;
+        self.remove_rank(*rank)
     }
 
     pub(crate) fn begin_block(&mut self) {
@@ -110,32 +118,31 @@ impl Buffer {
         self.has_taken = false;
     }
 
-    /// Marks the transactions as overdue that were here for the whole block, and were never taken.
-    pub(crate) fn end_block(&mut self) {
+    /// Marks the transactions that waited through the whole block as overdue. Returns how many the block took.
+    pub(crate) fn end_block(&mut self) -> u64 {
         if self.is_block_full || self.is_strictly_by_price {
-            return self.overdue.clear();
+            self.overdue.clear();
+        } else if self.has_taken {
+            let passed_over = self.ranked.keys().filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);
+            self.overdue = passed_over.copied().collect();
+            self.overdue.sort_unstable_by_key(|(_, arrival)| *arrival);
         }
-        if !self.has_taken {
-            return;
-        }
-        let passed_over = self.ranked.keys().filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);
-        self.overdue = passed_over.copied().collect();
-        self.overdue.sort_unstable_by_key(|(_, arrival)| *arrival);
+        std::mem::take(&mut self.taken)
     }
 
-    /// Removes one that has landed.
-    pub(crate) fn forget(&mut self, signature: &Signature) {
+    /// Removes a transaction that has landed.
+    pub(crate) fn remove(&mut self, signature: &Signature) {
         if let Some(rank) = self.by_signature.get(signature) {
-            self.remove(*rank);
+            self.remove_rank(*rank);
         }
     }
 
-    /// Removes those held for too long, and returns them.
+    /// Removes the transactions that were held for too long, and returns them.
     pub(crate) fn expire(&mut self, now: Now) -> Vec<Signature> {
         let mut expired = Vec::new();
         while self.next_expiry().is_some_and(|expiry| now.reached(expiry)) {
             let (_, rank) = *self.by_age.first().expect("one expires");
-            expired.extend(self.remove(rank).map(|transaction| transaction.signature()));
+            expired.extend(self.remove_rank(rank).map(|transaction| transaction.signature()));
         }
         expired
     }
@@ -150,28 +157,25 @@ impl Buffer {
         self.oldest().map(|since| since.after(self.held_for))
     }
 
-    /// The best ones that have not been sent to another leader yet, at most `count`.
-    pub(crate) fn unforwarded(&self, count: usize) -> impl Iterator<Item = &VerifiedTransaction> {
-        let best_first = self.ranked.values().rev();
-        best_first.filter(|transaction| !transaction.forwarded).take(count)
-    }
+    /// Calls `forward` with the best `count` transactions that no other leader has yet. It returns whether it sent one.
+    pub(crate) fn forward_best(&mut self, count: usize, mut forward: impl FnMut(&Bytes) -> bool) {
+        let unforwarded = self.ranked.iter().rev().filter(|(_, transaction)| !transaction.forwarded);
+        let ranks: Vec<Rank> = unforwarded.take(count).map(|(rank, _)| *rank).collect();
 
-    /// Notes that one was sent to another leader.
-    pub(crate) fn mark_forwarded(&mut self, signature: &Signature) {
-        let rank = self.by_signature.get(signature);
-        if let Some(transaction) = rank.and_then(|rank| self.ranked.get_mut(rank)) {
-            transaction.forwarded = true;
+        for rank in ranks {
+            let transaction = self.ranked.get_mut(&rank).expect("the rank was just listed");
+            transaction.forwarded = forward(transaction.packet());
         }
     }
 
-    fn remove(&mut self, rank: Rank) -> Option<VerifiedTransaction> {
+    fn remove_rank(&mut self, rank: Rank) -> Option<VerifiedTransaction> {
         let transaction = self.ranked.remove(&rank)?;
-        self.forget_rank(rank, &transaction);
+        self.unindex(rank, &transaction);
         Some(transaction)
     }
 
-    /// Removes what leads to a transaction that is no longer held.
-    fn forget_rank(&mut self, rank: Rank, transaction: &VerifiedTransaction) {
+    /// Removes the index entries of a transaction that is no longer held.
+    fn unindex(&mut self, rank: Rank, transaction: &VerifiedTransaction) {
         self.by_signature.remove(&transaction.signature());
         if let Some(since) = transaction.held_since {
             self.by_age.remove(&(since, rank));
@@ -199,18 +203,22 @@ mod tests {
 
     #[test]
     fn when_full_the_cheapest_loses() {
-        let mut buffer = Buffer::new(SLOT);
+        let mut buffer = TransactionContainer::new(SLOT);
         for number in 0..BUFFER_MAX as u64 {
-            assert_eq!(buffer.offer(T0, samples::unsigned(number, 1_000)), Ok(None));
+            assert_eq!(buffer.insert(T0, samples::unsigned(number, 1_000)), Ok(None));
         }
         let newcomer = |price| samples::unsigned(u64::MAX - price, price);
-        assert_eq!(buffer.offer(T0, newcomer(1_000)), Err(DropReason::Outbid), "as cheap, but later");
-        assert_eq!(buffer.offer(T0, newcomer(0)), Err(DropReason::Outbid));
-        assert!(matches!(buffer.offer(T0, newcomer(2_000)), Ok(Some(_))));
-        assert_eq!(buffer.offer(T0, newcomer(2_000)), Err(DropReason::Duplicate));
+        assert_eq!(buffer.insert(T0, newcomer(1_000)), Err(DropReason::Outbid), "as cheap, but later");
+        assert_eq!(buffer.insert(T0, newcomer(0)), Err(DropReason::Outbid));
+        assert!(matches!(buffer.insert(T0, newcomer(2_000)), Ok(Some(_))));
+        assert_eq!(buffer.insert(T0, newcomer(2_000)), Err(DropReason::Duplicate));
         assert_eq!(buffer.len(), BUFFER_MAX);
-        assert!(buffer.holds(newcomer(2_000).packet()) && !buffer.holds(newcomer(0).packet()) && !buffer.holds(&[1]));
-        assert_eq!(buffer.take_next(9_999), Some(held(newcomer(2_000))));
+        assert!(
+            buffer.contains(newcomer(2_000).packet())
+                && !buffer.contains(newcomer(0).packet())
+                && !buffer.contains(&[1])
+        );
+        assert_eq!(buffer.pop(9_999), Some(held(newcomer(2_000))));
         assert_eq!((buffer.by_signature.len(), buffer.by_age.len()), (buffer.len(), buffer.len()));
         assert_eq!(buffer.expire(T0.after(SLOT * HELD_SLOTS)).len(), BUFFER_MAX - 1);
     }
@@ -222,12 +230,12 @@ mod tests {
 
     #[test]
     fn at_the_same_price_the_first_goes_first() {
-        let mut buffer = Buffer::new(SLOT);
+        let mut buffer = TransactionContainer::new(SLOT);
         for number in 1..4 {
-            assert_eq!(buffer.offer(T0, samples::unsigned(number, 5)), Ok(None));
+            assert_eq!(buffer.insert(T0, samples::unsigned(number, 5)), Ok(None));
         }
-        buffer.forget(&samples::unsigned(2, 5).signature());
-        let best = std::iter::from_fn(|| buffer.take_next(9_999)).map(|t| t.signature());
+        buffer.remove(&samples::unsigned(2, 5).signature());
+        let best = std::iter::from_fn(|| buffer.pop(9_999)).map(|t| t.signature());
         let expected = [1, 3].map(|number| samples::unsigned(number, 5).signature());
         assert_eq!(best.collect::<Vec<_>>(), expected);
         assert_eq!(buffer.next_expiry(), None);

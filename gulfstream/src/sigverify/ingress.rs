@@ -1,6 +1,8 @@
-//! Limits how much is accepted from each peer: token buckets, weighted by stake.
+//! Stake-weighted quality of service: a token bucket for each peer. Agave throttles streams in its QUIC server.
+//!
+//! Identities cost nothing to create, so all unstaked peers also share one bucket.
 
-use crate::Source;
+use crate::{IngressConfig, Source};
 use std::collections::BTreeMap;
 use sundog_types::{
     Now, Pubkey,
@@ -11,33 +13,6 @@ use sundog_types::{
 /// Peers with a bucket of their own, counted separately for those with stake and those without. When full, the peer
 /// that has been silent for longest loses its bucket, and starts with a full one when it sends again.
 pub const BUCKETS_MAX: usize = 4_096;
-
-/// How many transactions per second are accepted, before any signature is checked. Each bucket holds one second's
-/// worth. Anything above that is dropped; a client sends again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IngressConfig {
-    /// For all peers with stake together; each gets a share in proportion to its stake.
-    pub staked_per_second: u32,
-    /// For all peers without stake together.
-    pub unstaked_per_second: u32,
-    /// For one peer without stake; also the minimum for a peer with stake.
-    pub peer_per_second: u32,
-    /// For votes from all senders: transactions do not use up this budget.
-    pub votes_per_second: u32,
-}
-
-impl Default for IngressConfig {
-    /// Peers with stake may send more than a few cores can verify. Those without stake may send as much together,
-    /// since the clients of a localnet have none, and each of them about what a laptop confirms.
-    fn default() -> Self {
-        Self {
-            staked_per_second: 40_000,
-            unstaked_per_second: 40_000,
-            peer_per_second: 20_000,
-            votes_per_second: 4_000,
-        }
-    }
-}
 
 /// Decides which packets are accepted.
 pub(crate) struct Ingress {
@@ -64,7 +39,7 @@ impl Ingress {
     }
 
     /// Sets the stakes of the nodes.
-    pub(crate) fn weigh(&mut self, stakes: BTreeMap<Pubkey, u64>) {
+    pub(crate) fn set_stakes(&mut self, stakes: BTreeMap<Pubkey, u64>) {
         self.total_stake = stakes.values().fold(0, |sum: u64, stake| sum.saturating_add(*stake));
         self.stakes = stakes;
     }
@@ -133,7 +108,7 @@ mod tests {
             peer_per_second: 100,
             votes_per_second: 40,
         });
-        ingress.weigh([(key(1), 600), (key(2), 399), (key(3), 1)].into());
+        ingress.set_stakes([(key(1), 600), (key(2), 399), (key(3), 1)].into());
         ingress
     }
 

@@ -1,0 +1,118 @@
+//! Sends transactions to other leaders: Agave's `ForwardingStage`.
+//!
+//! It owns the leaders' addresses, the outgoing batches and the relay budget. Without that budget, any client could use
+//! our staked connections to flood a leader.
+
+use crate::{CHECK_BATCH_MAX, DropReason, Effect, leaders::UpcomingLeaders};
+use bytes::Bytes;
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use sundog_types::peer::{Addresses, Peer};
+use sundog_types::{Effects, Now, Pubkey};
+
+/// The packets on their way to other leaders.
+pub(crate) struct Forwarding {
+    addresses: BTreeMap<Pubkey, Addresses>,
+    budget: Budget,
+    /// Filled while one input is handled, and flushed at its end.
+    outbox: BTreeMap<(Pubkey, Port), (SocketAddr, Vec<Bytes>)>,
+}
+
+/// One of a leader's QUIC ports.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Port {
+    /// For transactions from our RPC, which we send like any other client.
+    Tpu,
+    /// For relayed transactions. The leader will not forward them again, so they cannot loop.
+    TpuForwards,
+}
+
+impl Forwarding {
+    pub(crate) fn new(relays_per_second: u64) -> Self {
+        let budget = Budget { per_second: relays_per_second, remaining: 0, refilled_at: None };
+        Self { addresses: BTreeMap::new(), budget, outbox: BTreeMap::new() }
+    }
+
+    pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
+        self.addresses = peers.iter().map(|peer| (peer.identity, peer.addresses)).collect();
+    }
+
+    /// Forwards a packet within the budget. It is charged once, however many leaders get it.
+    pub(crate) fn relay(&mut self, now: Now, leaders: &UpcomingLeaders, packet: &Bytes) -> Result<(), DropReason> {
+        self.budget.refill(now);
+        if self.budget.remaining == 0 {
+            return Err(DropReason::RelayBudget);
+        }
+
+        self.send(leaders, Port::TpuForwards, packet)?;
+        self.budget.remaining -= 1;
+        Ok(())
+    }
+
+    /// Queues a packet for each upcoming leader whose address we know. Fails if there is none.
+    pub(crate) fn send(&mut self, leaders: &UpcomingLeaders, port: Port, packet: &Bytes) -> Result<(), DropReason> {
+        let mut result = Err(DropReason::NoLeader);
+        for leader in leaders.targets() {
+            let address = self.addresses.get(&leader).and_then(|addresses| match port {
+                Port::Tpu => addresses.tpu_quic,
+                Port::TpuForwards => addresses.tpu_forwards_quic.or(addresses.tpu_quic),
+            });
+            let Some(address) = address else { continue };
+
+            let (_, packets) = self.outbox.entry((leader, port)).or_insert((address, Vec::new()));
+            packets.push(packet.clone());
+            result = Ok(());
+        }
+        result
+    }
+
+    /// Emits the queued packets, in batches of the size that a leader verifies at once.
+    pub(crate) fn flush(&mut self, out: &mut Effects<Effect>) {
+        for ((to, _), (addr, packets)) in std::mem::take(&mut self.outbox) {
+            for batch in packets.chunks(CHECK_BATCH_MAX) {
+                out.push(Effect::Forward { to, addr, transactions: batch.to_vec() });
+            }
+        }
+    }
+
+    pub(crate) fn check_invariants(&self) {
+        assert!(self.outbox.is_empty(), "no forwarded packet waits for the next input");
+    }
+}
+
+/// Agave's `DataBudget`, counted in transactions. Unused budget does not carry over, which limits bursts.
+struct Budget {
+    per_second: u64,
+    remaining: u64,
+    refilled_at: Option<Now>,
+}
+
+impl Budget {
+    fn refill(&mut self, now: Now) {
+        if self.refilled_at.is_none_or(|at| now.since(at) >= Duration::from_secs(1)) {
+            self.refilled_at = Some(now);
+            self.remaining = self.per_second;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_types::Slot;
+
+    #[test]
+    fn only_relayed_packets_that_have_a_leader_use_the_budget() {
+        let (now, packet, leader) = (Now::default(), Bytes::new(), Pubkey::from([2; 32]));
+        let mut leaders = UpcomingLeaders::new(Pubkey::default(), Duration::from_millis(400));
+        leaders.schedule = vec![(Slot::ZERO, leader)].into();
+        let mut forwarding = Forwarding::new(1);
+        assert_eq!(forwarding.relay(now, &leaders, &packet), Err(DropReason::NoLeader));
+
+        let tpu_quic = Some(SocketAddr::from(([127, 0, 0, 1], 8)));
+        forwarding.addresses.insert(leader, Addresses { tpu_quic, ..Addresses::default() });
+        assert_eq!(forwarding.relay(now, &leaders, &packet), Ok(()));
+        assert_eq!(forwarding.relay(now, &leaders, &packet), Err(DropReason::RelayBudget));
+        assert_eq!(forwarding.send(&leaders, Port::Tpu, &packet), Ok(()));
+        assert_eq!(forwarding.relay(now.after(Duration::from_secs(1)), &leaders, &packet), Ok(()));
+    }
+}

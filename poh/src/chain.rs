@@ -47,7 +47,7 @@ pub struct Step {
     pub hash: Hash,
 }
 
-/// A hash chain that ticks (protocol/poh.md#hash-chain).
+/// A hash chain that ticks (protocol/poh.md#hash-chain): Agave's `Poh`.
 ///
 /// With a number of hashes per tick, the last hash before the tick is kept for the tick: plain hashes
 /// stop there and records are refused. Without one, ticks come whenever they are asked for.
@@ -112,11 +112,16 @@ impl Chain {
         self.remaining == 1
     }
 
-    /// Mixes one value in. `None`, and nothing changes, when only the tick's own hash is left.
+    /// Mixes in a batch of transactions, given as its [`mixin`](crate::mixin()): Agave's `Poh::record`.
+    ///
+    /// Returns `None`, and changes nothing, if the tick must come first.
     pub fn record(&mut self, mixin: &Hash) -> Option<Step> {
+        // Verifiers require an exact number of hashes per tick, and the last of them is the tick itself.
         if self.remaining == 1 {
             return None;
         }
+
+        // Every later hash now depends on these transactions, which proves that they came first.
         self.hash = Sha256::new().chain_update(self.hash).chain_update(mixin).finalize().into();
         self.remaining -= 1;
         Some(self.step())

@@ -13,29 +13,39 @@
 //!  entries of a block --> verify_ticks (cheap, first) --> verify_entries (parallel) --> execute
 //! ```
 //!
-//! [`Chain`] is the hash chain with the rules of where a record fits before a tick. [`Recorder`] is
-//! the machine that paces a chain by the clock while this node leads or waits to lead. The verifier
-//! checks the chains of others: tick counts first, since they bound the work, then the hashes.
+//! Each hash is the SHA-256 of the previous one, so the chain must be produced in sequence but can be verified in parallel.
+//!
+//! | step | code | in Agave |
+//! |---|---|---|
+//! | Reduce a batch of transactions to one hash. | [`mixin()`] | `hash_transactions` |
+//! | Mix that hash into the chain. | [`Chain::record`] | `Poh::record` |
+//! | Tick by the clock while we lead, or are about to. | [`Recorder`] | `PohRecorder`, `PohService` |
+//! | Check a block's tick counts, which bound the work of the next step. | [`verify_ticks`] | `verify_ticks` |
+//! | Recompute its hashes. | [`verify_entries`] | `EntrySlice::verify` |
 //!
 //! # Example
-//! A leader makes one tick, and a follower verifies it.
+//! A leader records a transaction, and a follower verifies the entry.
 //! ```
-//! use sundog_poh::{Chain, next_hash};
+//! use solana_transaction::versioned::VersionedTransaction;
+//! use sundog_poh::{Chain, mixin, next_hash};
 //! use sundog_types::{Hash, entry::Entry};
 //!
+//! let transactions = vec![VersionedTransaction { signatures: vec![[7; 64].into()], ..Default::default() }];
 //! let start = Hash::default();
 //! let mut chain = Chain::new(start, Some(100));
-//! // The last of the 100 hashes is always left for the tick.
-//! chain.advance(1_000);
-//! let tick = chain.tick().unwrap();
-//! assert_eq!(tick.num_hashes, 100);
+//! chain.advance(29);
+//! let record = chain.record(&mixin(&transactions)).unwrap();
 //!
-//! let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
+//! let entry = Entry { num_hashes: record.num_hashes, hash: record.hash, transactions };
 //! assert_eq!(next_hash(start, &entry), entry.hash);
+//!
+//! // The entry used 30 of this tick's 100 hashes. Hashing stops in time for the tick.
+//! chain.advance(1_000);
+//! assert_eq!(chain.tick().unwrap().num_hashes, 70);
 //! ```
 //!
 //! # Invariants
-//! - Hashes between two ticks sum up to `hashes_per_tick`: the last one is always left for the tick.
+//! - The hashes between two ticks add up to `hashes_per_tick`, and the last one is always left for the tick.
 //! - One call of the recorder does a bounded number of hashes and ticks.
 //! - A record is only accepted into the slot and the generation it was meant for.
 //! - Verification never makes more hashes than the block may hold.
@@ -52,8 +62,8 @@ mod verify;
 
 pub use chain::{Chain, Step};
 pub use mixin::{mixin, mixin_of};
-pub use ports::{RecorderEffect, RecorderInput, Refusal};
-pub use recorder::{HASHES_PER_CALL_MAX, MIXINS_PER_RECORD_MAX, Metrics, Recorder, RecorderConfig, TICKS_PER_CALL_MAX};
+pub use ports::{RecorderConfig, RecorderEffect, RecorderInput, Refusal};
+pub use recorder::{HASHES_PER_CALL_MAX, MIXINS_PER_RECORD_MAX, Metrics, Recorder, TICKS_PER_CALL_MAX};
 pub use verify::{
     EntryFault, LOW_POWER_HASHES_PER_TICK_MAX, TickFault, TickPosition, hash_budget, next_hash, verify_entries,
     verify_tick_hash_count, verify_ticks,

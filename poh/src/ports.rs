@@ -1,7 +1,18 @@
-//! The inputs and effects of a recorder.
+//! The settings, inputs and effects of a recorder.
 
-use crate::RecorderConfig;
+use std::time::Duration;
 use sundog_types::{Hash, Now, Slot, TickHeight};
+
+/// How fast to tick.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecorderConfig {
+    /// Ticks in a slot. At least 1.
+    pub ticks_per_slot: u64,
+    /// Time from tick to tick. More than zero.
+    pub tick: Duration,
+    /// Hashes from tick to tick, at least 2; `None`: the clock alone decides, a tick is one hash.
+    pub hashes_per_tick: Option<u64>,
+}
 
 /// An input of a recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,7 @@
-//! Paces a chain by the clock, and puts records in it.
+//! Paces the hash chain by the clock, and records transactions in it.
 
-use crate::{
-    Chain, Step,
-    ports::{RecorderEffect, RecorderInput, Refusal},
-};
+use crate::ports::{RecorderConfig, RecorderEffect, RecorderInput, Refusal};
+use crate::{Chain, Step};
 use std::time::Duration;
 use sundog_types::{Effects, Hash, Machine, Now, Slot, TickHeight, metrics::Tally};
 
@@ -21,17 +19,6 @@ pub const MIXINS_PER_RECORD_MAX: usize = 64;
 /// Hashes that may fall due before the recorder wants to be called, so that a tick is never more than
 /// this much work behind its time.
 const HASHES_PER_WAKE: u64 = 4_096;
-
-/// How fast to tick.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RecorderConfig {
-    /// Ticks in a slot. At least 1.
-    pub ticks_per_slot: u64,
-    /// Time from tick to tick. More than zero.
-    pub tick: Duration,
-    /// Hashes from tick to tick, at least 2; `None`: the clock alone decides, a tick is one hash.
-    pub hashes_per_tick: Option<u64>,
-}
 
 /// Counters of a recorder.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,6 +48,9 @@ struct Run {
 }
 
 /// Paces the chain: makes each tick when it is due, hashes evenly in between, and records on demand.
+///
+/// It combines Agave's `PohService`, which hashes and ticks, with `PohRecorder`, which accepts records for the working
+/// bank. One owner does both, so the chain needs no lock.
 pub struct Recorder {
     config: RecorderConfig,
     run: Option<Run>,
@@ -100,7 +90,9 @@ impl Recorder {
             if run.height >= run.until {
                 return;
             }
-            let due = run.due(&self.config, run.height.next(), 0);
+
+            // Spread the hashes over the tick, so that the position of a record in the chain reflects its time.
+            let due = run.tick_deadline(&self.config, run.height.next());
             if let Some(hashes_per_tick) = self.config.hashes_per_tick {
                 let done = hashes_per_tick - run.chain.remaining();
                 let wanted = if now.reached(due) {
@@ -115,6 +107,7 @@ impl Recorder {
                     return;
                 }
             }
+
             if !now.reached(due) {
                 return;
             }
@@ -135,6 +128,7 @@ impl Recorder {
         self.catch_up(now, out);
     }
 
+    /// Mixes in all of the batches or none, because the leader commits or retries them together.
     fn record(
         &mut self,
         generation: u64,
@@ -142,14 +136,18 @@ impl Recorder {
         mixins: &[Hash],
         out: &mut Effects<RecorderEffect>,
     ) -> Result<Vec<Step>, Refusal> {
+        // After a reset, these transactions may have been executed on another fork.
         let run = self.run.as_mut().ok_or(Refusal::Asleep)?;
         if run.generation != generation {
             return Err(Refusal::OtherGeneration);
         }
+
         let room = self.config.hashes_per_tick.unwrap_or(u64::MAX) - 1;
         if mixins.len() > MIXINS_PER_RECORD_MAX || mixins.len() as u64 > room {
             return Err(Refusal::TooManyMixins);
         }
+
+        // An entry belongs to the slot of the tick that follows it.
         let ticks_per_slot = self.config.ticks_per_slot;
         if run.height >= run.until || run.height.next().slot(ticks_per_slot) > slot {
             return Err(Refusal::SlotOver);
@@ -157,8 +155,9 @@ impl Recorder {
         if run.height.next().slot(ticks_per_slot) < slot {
             return Err(Refusal::SlotNotBegun);
         }
+
+        // If too few hashes are left, tick a little early rather than stall the leader, unless that would end the slot.
         if !run.chain.has_room(mixins.len()) {
-            // Too close to the tick: it is made now, a little early, unless that would end the slot.
             if run.height.next() >= TickHeight::end_of(slot, ticks_per_slot).min(run.until) {
                 return Err(Refusal::SlotOver);
             }
@@ -167,28 +166,38 @@ impl Recorder {
             self.metrics.ticks += 1;
             self.metrics.early_ticks += 1;
         }
+
         Ok(run.chain.record_batches(mixins).expect("there is room after a tick"))
     }
 }
 
 impl Run {
-    /// When the chain should have made `hashes` more hashes than at the tick before the one at `height`;
-    /// with 0, when that tick itself is due.
-    fn due(&self, config: &RecorderConfig, height: TickHeight, hashes: u64) -> Now {
-        let ticks = u128::from(height.get().saturating_sub(self.origin.get()));
+    /// When the tick at `height` is due.
+    fn tick_deadline(&self, config: &RecorderConfig, height: TickHeight) -> Now {
+        self.after_origin(self.tick_offset_ns(config, height))
+    }
+
+    /// When the first `hashes` of the next tick's `hashes_per_tick` are due.
+    fn hash_deadline(&self, config: &RecorderConfig, hashes: u64, hashes_per_tick: u64) -> Now {
         let tick_ns = config.tick.as_nanos();
-        let mut due_ns = ticks.saturating_mul(tick_ns);
-        if let Some(hashes_per_tick) = config.hashes_per_tick.filter(|_| hashes > 0) {
-            let part = tick_ns * u128::from(hashes) / u128::from(hashes_per_tick);
-            due_ns = due_ns.saturating_sub(tick_ns).saturating_add(part);
-        }
+        let tick_start_ns = self.tick_offset_ns(config, self.height.next()).saturating_sub(tick_ns);
+        self.after_origin(tick_start_ns.saturating_add(tick_ns * u128::from(hashes) / u128::from(hashes_per_tick)))
+    }
+
+    /// Every deadline is measured from the origin, so that a late tick does not delay the following ones.
+    fn tick_offset_ns(&self, config: &RecorderConfig, height: TickHeight) -> u128 {
+        u128::from(height.get().saturating_sub(self.origin.get())).saturating_mul(config.tick.as_nanos())
+    }
+
+    /// Rounds up, so that the work is due by the time the timer fires.
+    fn after_origin(&self, due_ns: u128) -> Now {
         let due_us = u64::try_from(due_ns.div_ceil(1_000)).unwrap_or(u64::MAX);
         self.since.after(Duration::from_micros(due_us))
     }
 
-    /// Hashes that are due by `now` since the last tick, before the next one is.
+    /// How many hashes should have followed the last tick by `now`.
     fn hashes_due(&self, config: &RecorderConfig, now: Now) -> u64 {
-        let last = self.due(config, self.height, 0);
+        let last = self.tick_deadline(config, self.height);
         let passed_ns = now.since(last).as_nanos();
         let hashes_per_tick = u128::from(config.hashes_per_tick.unwrap_or(0));
         u64::try_from(passed_ns * hashes_per_tick / config.tick.as_nanos()).unwrap_or(u64::MAX)
@@ -244,12 +253,12 @@ impl Machine for Recorder {
 
     fn poll_timeout(&self) -> Option<Now> {
         let run = self.run.as_ref().filter(|run| run.height < run.until)?;
-        let next = run.height.next();
-        let tick_due = run.due(&self.config, next, 0);
+        let tick_due = run.tick_deadline(&self.config, run.height.next());
         let Some(hashes_per_tick) = self.config.hashes_per_tick else { return Some(tick_due) };
+
         let done = hashes_per_tick - run.chain.remaining();
         let wake = (done + HASHES_PER_WAKE).min(hashes_per_tick);
-        Some(tick_due.min(run.due(&self.config, next, wake)))
+        Some(tick_due.min(run.hash_deadline(&self.config, wake, hashes_per_tick)))
     }
 
     fn check_invariants(&self) {

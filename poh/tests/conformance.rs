@@ -1,4 +1,4 @@
-//! Golden vectors of the reference: poh.json whole, and the chains of entries.json.
+//! Agave's golden vectors: poh.json whole, and the chains of entries.json.
 
 use base64::Engine as _;
 use serde_json::Value;

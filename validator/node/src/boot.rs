@@ -211,7 +211,7 @@ impl Boot {
             turbine,
             sync: BulkSync::new(sync, root.slot(), &ledger),
             gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream"))
-                .with_instant_slots(config.policies.network.forwards_to_all_leaders),
+                .with_forwarding(config.policies.network.forwarding),
             consensus,
             producer: BlockProducer::new(led),
             replayer: Replayer::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),

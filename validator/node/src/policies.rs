@@ -3,6 +3,7 @@
 //! Only this file knows what instant mode means for a node (protocol/poh.md#instant-slots). Each part reads the policy
 //! that it implements. No policy changes which blocks or votes are valid.
 
+use sundog_gulfstream::ForwardingPolicy;
 use sundog_runtime::Bank;
 
 #[derive(Clone, Copy)]
@@ -40,8 +41,8 @@ pub(crate) struct VotePolicy {
 /// How transactions and shreds travel.
 #[derive(Clone, Copy)]
 pub(crate) struct NetworkPolicy {
-    /// Transactions go to every known leader, because a leader window may pass within milliseconds.
-    pub(crate) forwards_to_all_leaders: bool,
+    /// Which leaders get a transaction.
+    pub(crate) forwarding: ForwardingPolicy,
     /// In a small cluster, the leader sends its shreds to every node, without padding, and nobody retransmits.
     pub(crate) broadcasts_shreds_directly: bool,
 }
@@ -65,7 +66,7 @@ impl Policies {
             coalesces_batches: true,
         },
         votes: VotePolicy { broadcasts: false, throttles_gossip: false, verifies_fast_path_first: false },
-        network: NetworkPolicy { forwards_to_all_leaders: false, broadcasts_shreds_directly: false },
+        network: NetworkPolicy { forwarding: ForwardingPolicy::NEXT_LEADERS, broadcasts_shreds_directly: false },
         startup: StartupPolicy { gossips_eagerly: false, skips_interrupted_slots: false },
     };
 
@@ -78,7 +79,7 @@ impl Policies {
             coalesces_batches: false,
         },
         votes: VotePolicy { broadcasts: true, throttles_gossip: true, verifies_fast_path_first: true },
-        network: NetworkPolicy { forwards_to_all_leaders: true, broadcasts_shreds_directly: true },
+        network: NetworkPolicy { forwarding: ForwardingPolicy::ALL_LEADERS, broadcasts_shreds_directly: true },
         startup: StartupPolicy { gossips_eagerly: true, skips_interrupted_slots: true },
     };
 

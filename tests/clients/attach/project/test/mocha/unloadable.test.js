@@ -1,0 +1,4 @@
+/* global describe */
+describe('unloadable', () => {
+    throw new Error('cannot load');
+});

@@ -59,9 +59,6 @@ sundog_types::reasons! {
     }
 }
 
-/// What came in, or the reason why it was dropped.
-pub(crate) type Judged<T = ()> = Result<T, DropReason>;
-
 sundog_types::reasons! {
     /// Why a chunk, or a whole proof, was dropped.
     pub enum ChunkDrop {

@@ -5,6 +5,8 @@
 //! When the last one arrives, all are read from the table: if one was overwritten meanwhile, there is no proof.
 
 use crate::{
+    context::Context,
+    ports::Effect,
     table::Table,
     wire::{
         duplicate::{CHUNKS_MAX, DuplicateProof, DuplicateShred},
@@ -85,7 +87,8 @@ impl Reporter {
     }
 }
 
-/// Assembles chunks into proofs.
+/// Assembles chunks into proofs, like Agave's `DuplicateShredHandler`.
+#[doc(alias = "DuplicateShredHandler")]
 #[derive(Debug, Default)]
 pub struct Duplicates {
     /// The root and the last slot of interest.
@@ -103,6 +106,19 @@ impl Duplicates {
             reporter.set_root(root);
             !reporter.is_idle(root)
         });
+    }
+
+    /// Records a chunk that was just inserted at `index`, and reports the proof if that completes it.
+    pub(crate) fn handle_chunk(&mut self, cx: &mut Context, index: u16, chunk: &DuplicateShred, table: &Table) {
+        match self.take(table, index, chunk, &mut cx.metrics.chunks) {
+            Ok(Some(proof)) => {
+                cx.metrics.proofs_reported += 1;
+                let slot = Slot::new(chunk.slot);
+                cx.effects.push(Effect::Duplicate { from: chunk.from, slot, proof: Box::new(proof) });
+            }
+            Ok(None) => {}
+            Err(why) => cx.metrics.chunks[why] += 1,
+        }
     }
 
     /// Bytes held, at most.
@@ -132,6 +148,7 @@ impl Duplicates {
         if !inside {
             return Err(ChunkDrop::OutsideWindow);
         }
+
         self.make_room(table, &chunk.from)?;
         self.next += 1;
         let order = self.next;
@@ -140,6 +157,8 @@ impl Duplicates {
         if chunk.slot <= reporter.floor || reporter.reported.contains_key(&chunk.slot) {
             return Err(ChunkDrop::Reported);
         }
+
+        // A reporter has one proof per slot in progress, and the newest wins.
         let known = reporter.partial.get(&chunk.slot).map(|partial| (partial.wallclock, partial.num_chunks));
         match known {
             Some((wallclock, _)) if wallclock > chunk.wallclock => return Err(ChunkDrop::Older),
@@ -154,6 +173,7 @@ impl Duplicates {
             }
             None => {}
         }
+
         let partial = reporter.partial.entry(chunk.slot).or_insert(Partial {
             order,
             wallclock: chunk.wallclock,
@@ -167,8 +187,10 @@ impl Duplicates {
         if partial.places.iter().flatten().count() < num_chunks {
             return Ok(None);
         }
+
         let proof = join(table, chunk, partial);
         if proof == Err(ChunkDrop::Missing) {
+            // An earlier chunk was overwritten in the table, so start over from this one.
             partial.places[..].fill(None);
             partial.places[index] = Some(place);
             return Err(ChunkDrop::Missing);

@@ -2,32 +2,39 @@
 //!
 //! # Design
 //!
+//! Every node publishes signed values about itself: its addresses, its votes and the slots that it has. Gossip
+//! replicates them into every node's CRDS [table], where the newest value for each label wins. The [wire] format is
+//! Agave's, byte for byte.
+//!
 //! ```text
-//!  datagram --accept--> --check()--> Checked --> Gossip::handle
-//!            (limits)     (pool)                   |  limits   how much input is processed
-//!                                                  |  ping     who has proven where it listens
-//!                                                  |  table    newest value of each label, of each node
-//!   own votes, slots, proofs -----> publish ------>|  push     new values to a few peers, which pass them on; prunes
-//!   entrypoints, known peers ----> which to ask -->|  pull     filters of what we have; answers to those of others
-//!                                                  v
-//!                    Send | Peers (registry) | Vote | Slots | Duplicate | AnotherInstance | Trouble
+//!  datagram --> accept --> check() --> Gossip::handle
+//!            rate limits  signatures        |
+//!             +-----------------+-----------+------+-------------------+
+//!             v                 v                  v                   v
+//!      CrdsGossipPush     CrdsGossipPull       PingCache         HealthMonitor --> warnings
+//!      push, prune        request, response    ping, pong        clock skew, wrong chain
+//!             ^                 ^                  | verified contact infos
+//!             v                 v                  v
+//!           +----------------------------------------+ --> peers, votes
+//!  our -->  | ClusterInfo: the table, our own values | --> PeerSlots --> who has which slots
+//!  values   +----------------------------------------+ --> Duplicates --> duplicate block proofs
 //! ```
 //!
-//! Nodes publish signed values about themselves: where they listen, what they vote for, which slots they have. A value
-//! is filed under its label; of two with one label the newer stays. New values are pushed to a few peers at once
-//! ([`mod@push`]): these are chosen by stake and replaced gradually, and a peer that brings only what others brought
-//! sooner is asked to stop. What pushes miss is pulled: a node sends a Bloom filter of the hashes it has and gets the
-//! values that the filter lacks. Formats and rules are those of the reference (section 6), byte for byte.
+//! [`Gossip`] routes between these parts. Each owns its state, and none can reach the machine.
 //!
-//! A machine that knows nobody asks its [`entrypoints`], and peers of an earlier run if these are silent. It reports as
-//! [`trouble`] what isolates it and what it cannot fix itself: a wrong clock ([`clocks`]), another chain, silent
-//! entrypoints. If another instance with the same identity started later, the machine reports that, so that this one
-//! stops.
+//! | to see how a node | read | in Agave |
+//! |---|---|---|
+//! | chooses push peers | [`ActiveSet::receivers`](push::active::ActiveSet::receivers) | `PushActiveSet::get_nodes` |
+//! | prunes relayers | [`Received::select_prunes`](push::received::Received::select_prunes) | `ReceivedCache::prune` |
+//! | serves a pull request | [`Pull::answer`](pull::Pull::answer) | `CrdsGossipPull::generate_pull_responses` |
+//! | inserts a value | [`Table::offer`](table::Table::offer) | `Crds::insert` |
+//! | verifies an address | [`ping`] | `PingCache` |
+//! | tracks its peers' slots | [`peer_slots`] | `ClusterSlots` |
+//! | assembles duplicate proofs | [`duplicates`] | `DuplicateShredHandler` |
 //!
-//! [`peer_slots`] and [`duplicates`] extract what is new in others' values and pass it to the node: who has which
-//! slots, and proofs of duplicate slots, assembled from their chunks. After a restart under the same identity, others
-//! still hold the values of the earlier instance. So a machine listens for those first and continues after them, and
-//! republishes with a later wallclock whatever would lose against them.
+//! A new node pulls from its [`entrypoints`], and falls back on peers from its last run. After a restart, the cluster
+//! still holds its old values, so it continues from their indexes and wallclocks. If it sees a newer instance with the
+//! same identity, it tells its caller to stop.
 //!
 //! # Example
 //! A new node sends a pull request to its entrypoint. The caller owns the socket and the clock.
@@ -54,16 +61,13 @@
 //! ```
 //!
 //! # Invariants
-//! - Only [`check()`] makes a [`Checked`]: whatever the
-//!   machine sees has valid bounds and signatures.
-//! - What one datagram makes us send to addresses that have not answered a ping is no longer than the datagram
-//!   ([`ping`] has the rules), and a contact info that names such an address is not in the table.
-//! - All input is limited by address, by identity and by origin ([`limits`]), so that one peer can neither displace
-//!   others' values nor keep others from being served.
-//! - Known peers, strangers and pinged addresses do not compete for the right to have their datagrams processed; nor do
-//!   callers with and without stake compete for answers.
-//! - Our own values come from us alone: nothing from outside enters the table under our identity.
-//! - A value of a node with less stake never displaces one of a node with as much or more.
+//! - Only [`check()`] makes a [`Checked`], so the machine sees only sanitized messages with valid signatures.
+//! - A datagram never makes us send more than its own size to unverified addresses, and a contact info enters the
+//!   table only after its address has answered a ping.
+//! - Input is [rate limited](limits) by address, identity and origin, so one peer cannot crowd out another.
+//! - Verified, pinged and unverified peers have separate budgets. Unstaked callers cannot use up the pull budget.
+//! - A value with our identity enters the table only if this instance published it.
+//! - A node's values are evicted only for a node with more stake.
 //! - Everything that grows with what others send is bounded by named constants, in total by [`held::held_bytes_max`];
 //!   evictions and drops are counted by reason.
 //! - Same inputs, same seed: same effects.
@@ -74,20 +78,25 @@
 //! slots this node has, and what it does with the knowledge of who has them; where stakes come from; where known peers
 //! are stored; TCP, over which a node learns its public address before gossip begins.
 
-pub mod bloom;
 pub mod check;
 pub mod clocks;
+mod cluster_info;
 mod compat;
 pub mod config;
+mod context;
+mod crds_gossip_pull;
+mod crds_gossip_push;
 pub mod drops;
 pub mod duplicates;
 pub mod entrypoints;
 pub mod filters;
+mod health;
 pub mod limits;
 pub mod machine;
 pub mod metrics;
 pub mod peer_slots;
 pub mod ping;
+mod ping_cache;
 pub mod ports;
 pub mod prompt;
 mod publish;
@@ -95,6 +104,7 @@ pub mod pull;
 pub mod push;
 pub mod registry;
 pub mod roster;
+mod rounds;
 pub mod table;
 pub mod trouble;
 pub mod wire;
@@ -108,6 +118,7 @@ pub use metrics::Metrics;
 pub use ports::{Effect, Input};
 pub use roster::Roster;
 pub use trouble::{Trouble, TroubleKind};
+pub use wire::bloom;
 pub use wire::value::{CrdsData, CrdsValue};
 
 #[doc(hidden)]

@@ -6,6 +6,8 @@
 //! will need.
 
 use crate::{
+    context::Context,
+    ports::Effect,
     table::Table,
     wire::{
         slots::{CompressedSlots, EpochSlots},
@@ -64,7 +66,8 @@ impl Marks {
     }
 }
 
-/// Tracks which slots of which nodes were reported.
+/// Tracks which slots of which nodes were reported. Agave's `ClusterSlots` reads the same values.
+#[doc(alias = "ClusterSlots")]
 pub struct PeerSlots {
     /// `None`: nothing is reported yet.
     root: Option<u64>,
@@ -100,6 +103,26 @@ impl PeerSlots {
             reread_at: 0,
             unread: 0,
             ignored: 0,
+        }
+    }
+
+    /// Reports the new slots of a value that was just inserted.
+    pub(crate) fn handle_epoch_slots(&mut self, cx: &mut Context, value: &EpochSlots, table: &Table) {
+        let slots = self.read(table, value);
+        cx.metrics.slots_unread = self.unread;
+        cx.metrics.slots_ignored = self.ignored;
+
+        if !slots.is_empty() {
+            cx.metrics.slots_reported += slots.len() as u64;
+            cx.effects.push(Effect::Slots { from: value.from, slots });
+        }
+    }
+
+    /// Reports slots that were too far above the root when they arrived.
+    pub(crate) fn report_deferred(&mut self, cx: &mut Context, table: &Table) {
+        for (from, slots) in self.reread(table) {
+            cx.metrics.slots_reported += slots.len() as u64;
+            cx.effects.push(Effect::Slots { from, slots });
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::{
     check::Checked,
     trouble::Trouble,
-    wire::{duplicate::DuplicateProof, value::CrdsData},
+    wire::{duplicate::DuplicateProof, kinds::Vote, value::CrdsData},
 };
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
@@ -67,4 +67,10 @@ pub enum Effect {
     },
     /// Something that an operator should know; each kind at most once a minute.
     Trouble(Trouble),
+}
+
+impl Effect {
+    pub(crate) fn vote(vote: &Vote) -> Self {
+        Self::Vote { from: vote.from, transaction: vote.transaction.clone().into() }
+    }
 }

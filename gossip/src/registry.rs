@@ -17,6 +17,10 @@ pub enum AddressSpace {
 }
 
 impl AddressSpace {
+    pub(crate) const fn new(allow_private: bool) -> Self {
+        if allow_private { Self::Private } else { Self::Public }
+    }
+
     /// Whether we may send to this address.
     #[must_use]
     pub fn allows(self, address: &SocketAddr) -> bool {

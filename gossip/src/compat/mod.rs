@@ -3,6 +3,7 @@
 pub(crate) mod check;
 pub(crate) mod codec;
 pub mod known;
+mod machine;
 pub(crate) mod metrics;
 pub(crate) mod peers;
 mod push;

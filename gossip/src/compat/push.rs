@@ -50,7 +50,7 @@ impl Push {
     pub fn received(&mut self, now: Now, route: (&Pubkey, &Pubkey), before: u8, table: &Table) {
         let (origin, relayer) = route;
         if self.received.note(now, origin, relayer, before) {
-            self.judge(origin, table);
+            self.queue_prunes(origin, table);
         }
     }
 
@@ -93,6 +93,11 @@ impl Due {
 
 #[doc(hidden)]
 impl Received {
+    /// The earlier name of `select_prunes`.
+    pub fn judge(&mut self, origin: &Pubkey, own_stake: u64, stake: impl Fn(&Pubkey) -> u64) -> Vec<Pubkey> {
+        self.select_prunes(origin, own_stake, stake)
+    }
+
     /// How many origins are tracked.
     pub fn len(&self) -> usize {
         self.origins.len()

@@ -1,6 +1,6 @@
 //! How much memory a gossip machine takes at most, whatever others send.
 
-use super::{Gossip, WAITING_MAX};
+use super::WAITING_MAX;
 use crate::{
     clocks::CLOCKS_BYTES_MAX, duplicates::DUPLICATES_BYTES_MAX, limits::INTAKE_BYTES_MAX,
     peer_slots::peer_slots_bytes_max, ping::PINGS_BYTES_MAX, publish::PUBLISHER_BYTES_MAX, pull::PULL_BYTES_MAX,
@@ -24,31 +24,10 @@ const FIXED_BYTES_MAX: usize = WAITING_BYTES_MAX
     + CLOCKS_BYTES_MAX
     + PUBLISHER_BYTES_MAX;
 
-/// What [`Gossip::held_bytes`] never exceeds with these limits of the table.
+/// What [`crate::Gossip::held_bytes`] never exceeds with these limits of the table.
 #[must_use]
 pub const fn held_bytes_max(limits: &Limits) -> usize {
     // The list of peers grows by doubling.
     let registry = 2 * (limits.origins + 1) * size_of::<Peer>();
     limits.held_bytes_max() + peer_slots_bytes_max(limits.origins) + registry + FIXED_BYTES_MAX
-}
-
-impl Gossip {
-    /// Bytes held at most by everything that grows with what others send. Not included are what the settings give
-    /// (entrypoints, known peers) and the stakes, which the node shares with its other parts.
-    #[must_use]
-    pub fn held_bytes(&self) -> usize {
-        let waiting: usize = self.waiting.values().map(CrdsValue::held_bytes).sum();
-        self.table.held_bytes()
-            + waiting
-            + self.waiting.held_bytes()
-            + self.pings.held_bytes()
-            + self.intake.held_bytes()
-            + self.pull.held_bytes()
-            + self.push.held_bytes()
-            + self.peer_slots.held_bytes()
-            + self.duplicates.held_bytes()
-            + self.clocks.held_bytes()
-            + self.publisher.held_bytes()
-            + self.registry.held_bytes()
-    }
 }

@@ -123,9 +123,9 @@ impl Push {
         parcels(chosen, &values)
     }
 
-    /// Decides which relayers are to be sent a prune, since others bring an origin's values sooner.
-    pub(crate) fn judge(&mut self, origin: &Pubkey, table: &Table) {
-        for late in self.received.judge(origin, self.active.own_stake, |node| table.stake(node)) {
+    /// Queues a prune for each redundant relayer of an origin.
+    pub(crate) fn queue_prunes(&mut self, origin: &Pubkey, table: &Table) {
+        for late in self.received.select_prunes(origin, self.active.own_stake, |node| table.stake(node)) {
             self.due.note(late, *origin);
         }
     }

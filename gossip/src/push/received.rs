@@ -37,7 +37,7 @@ pub const PRUNES_PER_MESSAGE: usize = 32;
 /// Prune messages signed in one round. The rest is sent in the next.
 pub const PRUNES_PER_ROUND: usize = 64;
 
-/// The relayers of an origin are judged after this many first copies.
+/// The relayers of an origin are ranked after this many first copies.
 const FIRST_COPIES: u32 = 20;
 
 /// A copy counts for its relayer's score if fewer copies than this came before.
@@ -60,6 +60,7 @@ const KEPT_FOR_MISSED: usize = 6;
 const SPAN: Duration = Duration::from_secs(16);
 
 /// Tracks who relays which origins' values.
+#[doc(alias = "ReceivedCache")]
 pub struct Received {
     pub(crate) origins: Recent<Pubkey, Watched>,
 }
@@ -130,7 +131,7 @@ fn kept_for_missed(ranked: &[Relayer], values: u32) -> usize {
 
 impl Received {
     /// Notes that `relayer` brought a value of `origin` after `copies_before` other pushed copies. Returns whether it
-    /// is time to judge the origin's relayers.
+    /// is time to prune the origin's relayers.
     pub fn note(&mut self, now: Now, origin: &Pubkey, relayer: &Pubkey, copies_before: u8) -> bool {
         if self.origins.get(origin).is_none_or(|(at, _)| now.since(at) >= SPAN) {
             let watched = self.origins.remove(origin).unwrap_or_default();
@@ -141,16 +142,26 @@ impl Received {
         copies_before == 0 && watched.first_copies >= FIRST_COPIES
     }
 
-    /// Judges the relayers of an origin and starts counting again. Returns those that should stop, given our own stake
-    /// and that of all nodes.
-    pub fn judge(&mut self, origin: &Pubkey, own_stake: u64, stake: impl Fn(&Pubkey) -> u64) -> Vec<Pubkey> {
+    /// Selects the relayers of `origin` to prune, and resets their scores. Agave: `ReceivedCache::prune`.
+    ///
+    /// Relayers are ranked by how often they delivered a value first or second, then by stake. We keep at least two,
+    /// and more until they have 15% of the smaller of our stake and the origin's. Unlike Agave, we also keep up to six
+    /// if that is needed to receive 99% of the values. The rest are pruned.
+    pub fn select_prunes(&mut self, origin: &Pubkey, own_stake: u64, stake: impl Fn(&Pubkey) -> u64) -> Vec<Pubkey> {
         let Some((_, watched)) = self.origins.get_mut(origin) else { return Vec::new() };
         let values = std::mem::take(&mut watched.first_copies);
         let mut ranked = std::mem::take(&mut watched.relayers);
         ranked.sort_by_cached_key(|relayer| Reverse((relayer.score, stake(&relayer.node))));
-        let enough = u128::from(own_stake.min(stake(origin))) * KEPT_STAKE_PERCENT / 100;
-        let kept = kept_for_stake(&ranked, enough, stake).max(kept_for_missed(&ranked, values));
-        ranked.drain(..kept);
+
+        // Speed alone would let a few fast, unstaked nodes become our only path to the origin, and then censor it.
+        let min_ingress_stake = u128::from(own_stake.min(stake(origin))) * KEPT_STAKE_PERCENT / 100;
+        let needed_for_stake = kept_for_stake(&ranked, min_ingress_stake, stake);
+
+        // On a lossy network, two relayers often miss the same value, and a pull takes seconds to fetch it.
+        let needed_for_loss = kept_for_missed(&ranked, values);
+        ranked.drain(..needed_for_stake.max(needed_for_loss));
+
+        // The origin ignores prunes of its own values.
         ranked.into_iter().map(|relayer| relayer.node).filter(|node| node != origin).collect()
     }
 
@@ -234,8 +245,8 @@ mod tests {
     fn twenty(received: &mut Received, relayers: &[usize]) {
         for number in 1..=20 {
             for (before, relayer) in (0..).zip(relayers) {
-                let judged = received.note(NOW, &key(100), &key(*relayer), before);
-                assert_eq!(judged, number == 20 && before == 0, "value {number}, copy {before}");
+                let is_due = received.note(NOW, &key(100), &key(*relayer), before);
+                assert_eq!(is_due, number == 20 && before == 0, "value {number}, copy {before}");
             }
         }
     }
@@ -245,9 +256,9 @@ mod tests {
         let mut received = Received::default();
         twenty(&mut received, &[1, 2, 3, 100, 4]);
         assert_eq!(relayers_len(&received, &key(100)), 5);
-        assert_eq!(received.judge(&key(100), 0, |_| 0), [key(3), key(4)]);
+        assert_eq!(received.select_prunes(&key(100), 0, |_| 0), [key(3), key(4)]);
         assert_eq!(relayers_len(&received, &key(100)), 0, "begun anew");
-        assert!(received.judge(&key(55), 0, |_| 0).is_empty(), "never heard of");
+        assert!(received.select_prunes(&key(55), 0, |_| 0).is_empty(), "never heard of");
     }
 
     #[test]
@@ -263,12 +274,12 @@ mod tests {
             let mut received = Received::default();
             twenty(&mut received, &[1, 2, 3, 4, 5, 6]);
             let pruned: Vec<Pubkey> = pruned.iter().copied().map(key).collect();
-            assert_eq!(received.judge(&key(100), own, stake), pruned, "own stake {own}");
+            assert_eq!(received.select_prunes(&key(100), own, stake), pruned, "own stake {own}");
         }
     }
 
     /// Sends a thousand values of origin 100 through ten relayers that each lose `percent` percent. Returns how many
-    /// relayers stay each time they are judged.
+    /// relayers stay each time they are ranked.
     fn kept_where_lost(percent: u32) -> Vec<usize> {
         let mut rng = ChaCha8Rng::from_seed([5; 32]);
         let mut received = Received::default();
@@ -284,7 +295,7 @@ mod tests {
             }
             if due {
                 let heard = relayers_len(&received, &key(100));
-                kept.push(heard - received.judge(&key(100), 0, |_| 0).len());
+                kept.push(heard - received.select_prunes(&key(100), 0, |_| 0).len());
             }
         }
         kept
@@ -313,7 +324,7 @@ mod tests {
         }
         // Scores: 2 has 20, 1 and 3 have 10; among equals the one seen first stays. What 2 and 1 bring is not quite
         // enough, so 3 stays as well.
-        assert_eq!(received.judge(&key(100), 0, |_| 0), [4, 5].map(key));
+        assert_eq!(received.select_prunes(&key(100), 0, |_| 0), [4, 5].map(key));
     }
 
     #[test]
@@ -328,7 +339,7 @@ mod tests {
             received.note(NOW, &key(100), &key(901), 1);
         }
         assert_eq!(relayers_len(&received, &key(100)), RELAYERS_MAX);
-        let pruned = received.judge(&key(100), 0, |_| 0);
+        let pruned = received.select_prunes(&key(100), 0, |_| 0);
         assert_eq!(pruned.len(), RELAYERS_MAX - 2);
         assert!(!pruned.contains(&key(900)) && !pruned.contains(&key(901)));
     }

@@ -51,6 +51,7 @@ pub type Stakes = Arc<BTreeMap<Pubkey, u64>>;
 
 /// A value in the table.
 #[derive(Clone, Debug)]
+#[doc(alias = "VersionedCrdsValue")]
 pub struct Filed {
     pub value: CrdsValue,
     /// When it was taken in.
@@ -81,6 +82,7 @@ struct Need {
 }
 
 /// The newest value for each label.
+#[doc(alias = "Crds")]
 pub struct Table {
     me: Pubkey,
     limits: Limits,

@@ -1,6 +1,7 @@
 //! The messages of the gossip socket, byte for byte (protocol/gossip.md#messages).
 
 pub mod bits;
+pub mod bloom;
 pub mod codec;
 pub mod contact;
 pub mod duplicate;
@@ -10,7 +11,7 @@ pub mod retired;
 pub mod slots;
 pub mod value;
 
-use crate::bloom::Bloom;
+use bloom::Bloom;
 use bytes::Bytes;
 use codec::{DecodeError, Wire, layout};
 use std::ops::Range;

@@ -1,6 +1,6 @@
 //! Bloom filters over value hashes, as pull requests carry them (protocol/gossip.md#filters).
 
-use crate::wire::{bits::BitVec, codec::layout};
+use super::{bits::BitVec, codec::layout};
 use rand::RngCore;
 use sundog_types::Hash;
 

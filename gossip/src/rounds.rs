@@ -1,0 +1,91 @@
+//! The timers of the gossip loop, which Agave keeps as local variables of `ClusterInfo::gossip`.
+//!
+//! Each timer restarts when its work runs, so a node that was suspended does not make up for missed rounds in a burst.
+
+use crate::config::GossipConfig;
+use std::time::Duration;
+use sundog_types::Now;
+
+/// Purging visits every origin, and timeouts are many seconds long, so it does not run in every round.
+const PURGE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The round interval during a fast start. Discovery takes several rounds, and the first block waits for it.
+const FAST_ROUND_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The longest fast start, so that a staked node that is down cannot hold up the rest.
+const FAST_START_MAX: Duration = Duration::from_millis(400);
+
+pub(crate) struct Rounds {
+    round_interval: Duration,
+    refresh_interval: Duration,
+    started: Now,
+    pub(crate) is_starting_fast: bool,
+    pub(crate) next_round: Now,
+    next_refresh: Now,
+    next_purge: Now,
+}
+
+/// The occasional work that falls into a round.
+pub(crate) struct Round {
+    /// Our contact info and the active set are due for a refresh.
+    pub(crate) should_refresh: bool,
+    pub(crate) should_purge: bool,
+}
+
+impl Rounds {
+    pub(crate) const fn new(config: &GossipConfig, now: Now) -> Self {
+        Self {
+            round_interval: config.round_every,
+            refresh_interval: config.refresh_every,
+            started: now,
+            is_starting_fast: false,
+            next_round: now,
+            next_refresh: now,
+            next_purge: now,
+        }
+    }
+
+    /// Starts a round and schedules the next.
+    pub(crate) fn start(&mut self, now: Now, is_missing_staked_nodes: impl FnOnce() -> bool) -> Round {
+        if self.is_starting_fast {
+            self.is_starting_fast = now.since(self.started) < FAST_START_MAX && is_missing_staked_nodes();
+        }
+        self.next_round = now.after(if self.is_starting_fast { FAST_ROUND_INTERVAL } else { self.round_interval });
+
+        let should_refresh = now.reached(self.next_refresh);
+        if should_refresh {
+            self.next_refresh = now.after(self.refresh_interval);
+        }
+
+        let should_purge = now.reached(self.next_purge);
+        if should_purge {
+            self.next_purge = now.after(PURGE_INTERVAL);
+        }
+        Round { should_refresh, should_purge }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{cluster_info::tests::config, table::tests::START};
+
+    #[test]
+    fn a_fast_start_ends_when_all_staked_nodes_are_known_or_time_is_up() {
+        for (elapsed_ms, is_missing, interval_ms) in [(399, true, 5), (399, false, 100), (400, true, 100)] {
+            let mut rounds = Rounds { is_starting_fast: true, ..Rounds::new(&config(1), START) };
+            let now = START.after(Duration::from_millis(elapsed_ms));
+            rounds.start(now, || is_missing);
+            assert_eq!(rounds.next_round.since(now).as_millis(), interval_ms);
+        }
+    }
+
+    #[test]
+    fn missed_work_runs_only_once() {
+        let mut rounds = Rounds::new(&config(1), START);
+        let late = rounds.start(START.after(Duration::from_secs(60)), || false);
+        let next = rounds.start(rounds.next_round, || false);
+        assert!(late.should_refresh && late.should_purge);
+        assert!(!next.should_refresh && !next.should_purge);
+    }
+}

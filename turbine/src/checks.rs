@@ -2,8 +2,8 @@
 //! set. Verified roots are kept where unverified shreds cannot affect them.
 
 use crate::{
-    metrics::DropReason,
-    ports::{Judged, VerifyItem},
+    metrics::{DropReason, Refusal},
+    ports::VerifyItem,
     set_id::SetId,
     waiting::{Candidate, Check, Offered, Settled, Waiting, bytes_max},
 };
@@ -47,7 +47,7 @@ impl Checks {
 
     /// Takes a shred. Before its Merkle path is hashed come the checks that cost nothing: whether its signature is
     /// already verified, and if not, whether there is room to wait.
-    pub(crate) fn offer(&mut self, candidate: Candidate<Parsed>, leader: Pubkey) -> Judged<Offered> {
+    pub(crate) fn offer(&mut self, candidate: Candidate<Parsed>, leader: Pubkey) -> Result<Offered, Refusal> {
         let (set, signature) = (candidate.set, candidate.shred.signature());
         let roots = self.verified.get(&set).map_or(&[][..], Vec::as_slice);
         if let Some(root) = roots.iter().find(|root| root.signature() == signature) {
@@ -139,7 +139,7 @@ mod tests {
         Share::Staked(Pubkey::new_from_array([number; 32]))
     }
 
-    fn offer(checks: &mut Checks, shred: &Shred<Parsed>, share: Share) -> Judged<Offered> {
+    fn offer(checks: &mut Checks, shred: &Shred<Parsed>, share: Share) -> Result<Offered, Refusal> {
         let how = How::Turbine { layer: 0, from: Sender::Peer(Pubkey::default()) };
         let (set, id) = (SetId::of(shred.view()), shred.id());
         checks.offer(Candidate { set, id, shred: shred.clone(), how, share }, leader().identity())

@@ -2,48 +2,45 @@
 //!
 //! # Design
 //!
-//! ```text
-//!  leader:    batch -> Shredder -> FecSet --Own--> +---------+ --Send--> root of the shred's tree
-//!  network:   shred ------------------------Shred> |         | --Send--> children in the tree
-//!             answer, ping -------RepairResponse-> | Turbine | --SendRepair--> requests, pongs
-//!             request, pong -------RepairRequest-> |         | --SendServed--> shreds, pings
-//!  pool:      signatures ---------------Verified-> |         | --Verify--> pool
-//!  node:      Epoch, Peers, Root, Tip, Wanted ---> +---------+ --Store, Data, Complete, Dead, Duplicate--> node
+//! A leader cuts its block into shreds, in FEC sets of 32 data and 32 coding shreds. Each shred travels down its own
+//! stake-weighted tree, so the whole cluster shares the upload. Any 32 shreds of a set recover the rest, and repair
+//! fetches what is still missing.
 //!
-//!  inside:    filter -> checks (one signature for each FEC set) -> gather (sets -> slots -> ordered batches)
-//!                                                                  |    ^
-//!                                                     spread (tree)+    + recover (any 32 of 64)
-//!                                                     repair: what gather lacks, asked for when overdue
-//!                                                     serve: what the ledger holds, for whoever ponged
+//! ```text
+//!  our entries --> Shredder ---------------------------+--> BroadcastStage --> root of the tree
+//!                                                      v
+//!  tree parent --> ShredFilter --> ShredSigVerifier --> WindowService --> ledger, replay
+//!                      ^           one check per set    |   | insert, recover
+//!                      |                                |   +--> RetransmitStage --> our children
+//!  peers <-------> RepairService <-- missing shreds ----+
+//!  peers <-------> Serve <-- ledger
 //! ```
 //!
-//! Each part has its folder: [`gather`] makes ordered batches of shreds, [`spread`] sends shreds down the trees,
-//! [`repair`] asks other nodes for single shreds and answers them, [`sync`] fetches whole blocks for a node far behind.
-//! What happens to a shred when it arrives is in `intake.rs`.
+//! [`Turbine`] routes between these stages. Each owns its state, and none can reach the machine. Signature checks and
+//! recovery leave as [`Effect`]s for the caller's thread pool, and their results come back as [`Input`]s.
 //!
-//! [`Turbine`] is one state machine. It refuses what arrives as cheaply as possible: it looks at header fields first,
-//! then at whether the shred is already held or has no place, then at the Merkle path, and only then at a signature,
-//! which the pool checks once for each FEC set. The room for shreds that wait for this check is divided between
-//! senders, so a flood of forged shreds leaves room for honest ones. Only a verified shred can evict another: the FEC
-//! set farthest from replay goes, counted in slots from the root and in sets from the first of its slot, so that one
-//! leader's slots cannot take all the room.
+//! | to see how a node | read | in Agave |
+//! |---|---|---|
+//! | shreds entries | [`Shredder::shred`] | `Shredder` |
+//! | finds a shred's retransmit peers | [`ClusterNodes::retransmit_peers`] | `ClusterNodes::get_retransmit_addrs` |
+//! | recovers an FEC set | [`Codec::recover`] | `merkle::recover` |
+//! | requests missing shreds | [`repair`] | `RepairService` |
+//! | serves repair | [`Serve::answer`](repair::serve::Serve::answer) | `ServeRepair` |
+//! | proves a duplicate block | [`gather::proof`] | `duplicate_shred.rs` |
+//! | catches up from far behind | [`sync`] | no counterpart |
 //!
-//! **Decoding** runs on the pool, too, as soon as 32 of a set's 64 shreds are here. Recovered shreds are passed on like
-//! received ones. Of a set that does not decode to what was signed, all data shreds are repaired.
+//! **Floods.** The cheapest checks run first, and each sender gets a share of the verification queue, so forged shreds
+//! cannot crowd out honest ones. A full window evicts the FEC set that is farthest from replay.
 //!
-//! **Repair** goes through every slot that is being gathered, the nearest to the root first. A missing shred is
-//! requested 250 ms after it was due by the reference ticks of its neighbours; a whole slot is overdue when the clock
-//! is some slots ahead. A parent of which nothing is here is searched for with orphan requests, up to eleven ancestors
-//! at a time: a node far behind finds the whole chain this way, then fetches it from the root upwards. Peers that
-//! announced a slot are asked for it first; those that dropped it are not asked.
+//! **Repair** works upward from the root, and requests a shred 250 ms after its neighbors' reference ticks say that it
+//! was due. Orphan requests find unknown parents, up to eleven ancestors at a time. Peers that advertise the slot are
+//! asked first.
 //!
-//! **Contradictions** of a leader are reported as [`Effect::Duplicate`] with the two shreds, each kind once for a slot:
-//! two versions of an FEC set, a root signed twice, two erasure codes, a shred beyond the last, two parents, a broken
-//! chain between neighbouring sets. The first pair that convinces other nodes comes with its [`proof`](gather::proof).
-//! Two versions of a set are both passed on, so that everybody learns of them; the first is kept, and the slot is given
-//! up if it was not complete. A third version is dropped.
+//! **Equivocation** is reported as [`Effect::Duplicate`], once per slot and [`DuplicateReason`]. Two conflicting FEC
+//! sets are both retransmitted, so that every node sees the conflict, and a third is dropped. We keep the first, and
+//! abandon the slot if it was incomplete.
 //!
-//! **Timelines** show how the shreds of a slot arrived: [`Timeline`].
+//! A [`Timeline`] records when and how each shred of a slot arrived.
 //!
 //! # Example
 //! A leader shreds a batch into one FEC set. A validator that gets only the coding shreds recovers the data.
@@ -64,7 +61,7 @@
 //!
 //! # Invariants
 //! - Batches of a slot leave in order, from index 0, without gaps, and `Complete` comes after the last.
-//! - Nothing unsigned is kept, stored or passed on, or evicts anything. A shred is passed on at most once.
+//! - Nothing unsigned is kept, stored or retransmitted, or evicts anything. A shred is retransmitted at most once.
 //! - A resigned shred that came by Turbine carries the signature of this node's parent in its tree, where the epoch has
 //!   that rule and this node has stake; it leaves with this node's own.
 //! - An address that has not answered a ping gets at most a ping, which is shorter than its request.
@@ -75,27 +72,33 @@
 //! Sockets, clocks, the signature pool, the ledger's tables (it reads them through [`ShredSource`]), entries, banks,
 //! votes, and gossip (it says what proves a contradiction, not whom to tell).
 
+mod broadcast_stage;
 pub mod checks;
 mod compat;
 pub mod config;
+mod context;
 pub mod gather;
-mod intake;
 pub mod kernel;
 pub mod machine;
 pub mod metrics;
-mod padding;
 pub mod ports;
 #[doc(hidden)]
 pub mod prehashed;
 pub mod recover;
 pub mod repair;
+mod repair_service;
+mod retransmit_stage;
+mod sender;
 mod set_id;
 mod shares;
+mod shred_filter;
 pub mod shredder;
+mod sigverify_shreds;
 mod small_map;
 pub mod spread;
 pub mod sync;
 mod waiting;
+mod window_service;
 
 /// The most memory that a [`Turbine`] holds with the default capacities, in bytes, whatever arrives: some 440 MB if
 /// nothing is rooted for hours and all FEC sets are full, some 20 MB while blocks are rooted as they come. The part for

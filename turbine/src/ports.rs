@@ -2,7 +2,7 @@
 
 use crate::{
     gather::timeline::Timeline,
-    metrics::{Refusal, SendKind},
+    metrics::SendKind,
     recover::{RecoverError, RecoverJob},
     repair::serve::ServedKind,
     shredder::FecSet,
@@ -19,6 +19,8 @@ use sundog_types::{
     stakes::EpochStakes,
 };
 use thiserror::Error;
+
+pub use crate::sender::Sender;
 
 /// Who leads and who is staked in an epoch.
 #[derive(Clone, Debug)]
@@ -46,15 +48,6 @@ impl EpochInfo {
     pub fn leader(&self, slot: Slot) -> Option<Pubkey> {
         self.leaders.get(slot.since(self.first_slot)?.get())
     }
-}
-
-/// Who handed a shred to this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
-pub enum Sender {
-    /// A peer, authenticated by its connection.
-    Peer(Pubkey),
-    /// A sender that claims to be at this address, as in UDP packets. Nothing proves it.
-    Address(SocketAddr),
 }
 
 /// An input to Turbine.
@@ -294,6 +287,3 @@ pub enum Effect {
     /// All data shreds of a block that was asked for by its id, in order. They are neither gathered nor stored.
     Fetched { block: BlockRef, outline: Outline, shreds: Vec<Bytes> },
 }
-
-/// The outcome of judging something that arrived.
-pub(crate) type Judged<T> = Result<T, Refusal>;

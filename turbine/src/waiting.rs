@@ -7,8 +7,8 @@
 
 use crate::{
     gather::timeline::How,
-    metrics::DropReason,
-    ports::{Judged, VerifyItem},
+    metrics::{DropReason, Refusal},
+    ports::VerifyItem,
     set_id::SetId,
     shares::{Share, Shares},
 };
@@ -49,7 +49,7 @@ pub(crate) enum Offered {
 }
 
 /// The shreds that a check released, each with how it came, or why it is refused.
-pub(crate) type Settled = Vec<Judged<(Shred<Signed>, How)>>;
+pub(crate) type Settled = Vec<Result<(Shred<Signed>, How), Refusal>>;
 
 /// What is checked: a signature, the root, and who should have signed.
 type Key = (SetId, Signature, Hash, Pubkey);
@@ -111,7 +111,7 @@ impl<S> Waiting<S> {
     }
 
     /// Lets a shred wait until this signature is checked.
-    pub(crate) fn wait(&mut self, candidate: Candidate<S>, item: VerifyItem) -> Judged<Offered> {
+    pub(crate) fn wait(&mut self, candidate: Candidate<S>, item: VerifyItem) -> Result<Offered, Refusal> {
         let (share, key) = (candidate.share, (candidate.set, item.signature, item.root, item.leader));
         if !self.shreds.has_room(share) {
             return Err(DropReason::WaitingFull.into());

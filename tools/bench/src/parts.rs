@@ -118,7 +118,7 @@ pub fn tree() -> Vec<Part<'static>> {
         drawn += 1;
         let shred = ShredId { slot: Slot::new(9), index: ShredIndex::new(drawn as u32), kind: Kind::Data };
         let mut order = nodes.draw(&key(0), &shred, TreeRng::ChaCha8);
-        keep(nodes.hop(&mut order, &key(1 + drawn * 7 % (NODES - 1)), FANOUT));
+        keep(nodes.retransmit_peers(&mut order, &key(1 + drawn * 7 % (NODES - 1)), FANOUT));
     };
     vec![Part::new("own children among 3,000 nodes, 2,000 with stake", "shreds", 1, work)]
 }

@@ -6,11 +6,11 @@ pub(crate) mod repair;
 pub(crate) mod sync;
 
 use crate::{
-    DropReason, Metrics, ShredSource, Shredder, TreeCache, Turbine, TurbineConfig,
+    ClusterNodes, DropReason, Hop, Metrics, Order, ShredSource, Shredder, TreeCache, Turbine, TurbineConfig,
     kernel::erasure::{Backend, Kernel},
 };
 use std::sync::Arc;
-use sundog_types::{ShredIndex, Slot, shred, sign::Sign};
+use sundog_types::{Pubkey, ShredIndex, Slot, shred, sign::Sign};
 
 /// The number of layers in the retransmit tree, including the root.
 pub const PLACES: usize = 4;
@@ -64,6 +64,15 @@ impl Turbine {
     /// The earlier name of `is_mixed`.
     pub fn is_muddled(&self, slot: Slot) -> bool {
         self.is_mixed(slot)
+    }
+}
+
+#[doc(hidden)]
+impl ClusterNodes {
+    /// The earlier name of `retransmit_peers`.
+    #[must_use]
+    pub fn hop(&self, order: &mut Order, node: &Pubkey, fanout: usize) -> Option<Hop> {
+        self.retransmit_peers(order, node, fanout)
     }
 }
 

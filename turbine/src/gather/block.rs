@@ -2,8 +2,8 @@
 
 use crate::{
     gather::choice::{Belongs, Choice},
-    gather::conflict::{Claims, Conflict, judge_chain, judge_layout},
-    gather::set::{SET, Set},
+    gather::conflict::{Claims, Conflict},
+    gather::set::{SET, Set, chain_conflict, layout_conflict},
     gather::timeline::How,
     metrics::DropReason,
     ports::{DeadReason, Effect},
@@ -83,15 +83,19 @@ impl Block {
     ///
     /// # Errors
     /// Why it is not taken: it is already here, or does not fit.
-    pub(crate) fn judge(&mut self, shred: &Shred<Signed>, found: &mut Vec<Conflict>) -> Result<(), DropReason> {
+    pub(crate) fn check_conflicts(
+        &mut self,
+        shred: &Shred<Signed>,
+        found: &mut Vec<Conflict>,
+    ) -> Result<(), DropReason> {
         if !lies_in_standard_set(shred) {
             let set = self.sets.get(&shred.fec_set_index());
-            found.extend(set.and_then(|set| judge_layout(set, shred)).or_else(|| self.claims.judge_odd(shred)));
+            found.extend(set.and_then(|set| layout_conflict(set, shred)).or_else(|| self.claims.judge_odd(shred)));
             self.claims.note_odd(shred);
             return Err(DropReason::OddSet);
         }
         let index = shred.fec_set_index();
-        let belongs = self.choice.as_mut().map_or(Belongs::Surely, |choice| choice.judge(shred));
+        let belongs = self.choice.as_mut().map_or(Belongs::Surely, |choice| choice.classify(shred));
         if belongs == Belongs::No {
             return Err(DropReason::NotChosen);
         }
@@ -109,10 +113,10 @@ impl Block {
         };
         // A shred of another version says nothing about this one.
         if belongs == Belongs::Surely {
-            self.claims.judge(shred, found)?;
+            self.claims.check_conflicts(shred, found)?;
         }
         if !known {
-            found.extend(judge_chain(&self.sets, shred));
+            found.extend(chain_conflict(&self.sets, shred));
             found.extend(self.claims.judge_odd(shred));
         }
         Ok(())
@@ -162,8 +166,8 @@ impl Block {
     }
 
     /// Follows the chosen version from its end towards its first set, as far as its sets are here. Shreds that turn out
-    /// to belong to it go to `ripe`; sets of another version are dropped and returned.
-    pub(crate) fn follow(&mut self, ripe: &mut Vec<Shred<Signed>>) -> Vec<FecSetIndex> {
+    /// to belong to it go to `ready_to_store`; sets of another version are dropped and returned.
+    pub(crate) fn follow(&mut self, ready_to_store: &mut Vec<Shred<Signed>>) -> Vec<FecSetIndex> {
         let Some(choice) = self.choice.as_mut().filter(|_| self.status == Status::Gathering) else { return Vec::new() };
         let mut strays = Vec::new();
         while let Some((reached, root)) = choice.expected.first_key_value() {
@@ -173,7 +177,7 @@ impl Block {
             let expected = set.chained();
             choice.expected.insert(before, expected);
             match self.sets.get(&before) {
-                Some(set) if set.root() == expected => ripe.extend(set.held().cloned()),
+                Some(set) if set.root() == expected => ready_to_store.extend(set.held().cloned()),
                 Some(_) => strays.push(before),
                 None => {}
             }

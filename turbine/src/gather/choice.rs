@@ -61,7 +61,7 @@ impl Choice {
 
     /// Whether a shred belongs to the version that is gathered. If none is chosen yet, the first shred that ends a slot
     /// in a version that did not lose chooses that version.
-    pub(crate) fn judge(&mut self, shred: &Shred<Signed>) -> Belongs {
+    pub(crate) fn classify(&mut self, shred: &Shred<Signed>) -> Belongs {
         let (set, root) = (shred.fec_set_index(), shred.merkle_root());
         if self.lost.contains(&root) {
             return Belongs::No;
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
     use crate::{
         config::TurbineConfig,
-        gather::{Gather, timeline::How},
+        gather::{Assembler, timeline::How},
         ports::Effect,
         shredder::Shredder,
     };
@@ -131,9 +131,15 @@ mod tests {
         Version { bytes, shreds, id: shredder.chained_root() }
     }
 
-    fn gather() -> Gather {
+    fn gather() -> Assembler {
         let patience = Duration::ZERO;
-        Gather::new(TurbineConfig { slots_max: 100, sets_max: 100, marks_max: 100, patience, ..TurbineConfig::new(7) })
+        Assembler::new(TurbineConfig {
+            slots_max: 100,
+            sets_max: 100,
+            marks_max: 100,
+            patience,
+            ..TurbineConfig::new(7)
+        })
     }
 
     /// What was gathered: the data, the block id at the end, the roots of the stored shreds, and whether the slot died.
@@ -145,13 +151,13 @@ mod tests {
         dead: bool,
     }
 
-    fn feed<'a>(gather: &mut Gather, shreds: impl IntoIterator<Item = &'a Shred<Signed>>, to: &mut Outcome) {
+    fn feed<'a>(assembler: &mut Assembler, shreds: impl IntoIterator<Item = &'a Shred<Signed>>, to: &mut Outcome) {
         for shred in shreds {
             let mut out = Vec::new();
-            if gather.insert(NOW, shred, How::Own, &mut out) == Ok(true) {
+            if assembler.insert(NOW, shred, How::Own, &mut out) == Ok(true) {
                 to.stored.push(shred.merkle_root());
             }
-            to.stored.extend(std::mem::take(&mut gather.ripe).iter().map(Shred::<Signed>::merkle_root));
+            to.stored.extend(std::mem::take(&mut assembler.ready_to_store).iter().map(Shred::<Signed>::merkle_root));
             for effect in out {
                 match effect {
                     Effect::Data { batch, .. } => to.bytes.extend_from_slice(&batch),
@@ -166,16 +172,16 @@ mod tests {
     /// Feeds the shreds of both versions in random order, and repeatedly, as repair may bring them.
     fn mixed(seed: u64, chosen: &Version, other: &Version, tell_id: bool) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let mut gather = gather();
+        let mut assembler = gather();
         let before = &other.shreds[..rng.gen_range(0..other.shreds.len())];
         let mut first = Outcome::default();
-        feed(&mut gather, before, &mut first);
-        gather.choose(SLOT, tell_id.then_some(chosen.id), Some(other.id));
+        feed(&mut assembler, before, &mut first);
+        assembler.choose(SLOT, tell_id.then_some(chosen.id), Some(other.id));
         let mut outcome = Outcome::default();
         for _ in 0..8 {
             let mut all: Vec<_> = chosen.shreds.iter().chain(&other.shreds).collect();
             all.shuffle(&mut rng);
-            feed(&mut gather, all, &mut outcome);
+            feed(&mut assembler, all, &mut outcome);
         }
         assert_eq!(outcome.complete, Some(Some(chosen.id)), "seed {seed}");
         assert!(outcome.bytes == chosen.bytes && !outcome.dead, "seed {seed}: it is that version and no mix");
@@ -215,31 +221,32 @@ mod tests {
     #[test]
     fn a_version_that_was_chosen_wrongly_is_given_up_for_another() {
         let (right, wrong) = (version(100, 3, 1), version(200, 3, 1));
-        let mut gather = gather();
-        gather.choose(SLOT, None, Some(right.id));
+        let mut assembler = gather();
+        assembler.choose(SLOT, None, Some(right.id));
         let mut outcome = Outcome::default();
-        feed(&mut gather, &wrong.shreds, &mut outcome);
+        feed(&mut assembler, &wrong.shreds, &mut outcome);
         assert_eq!(outcome.complete, Some(Some(wrong.id)));
-        gather.choose(SLOT, Some(right.id), Some(wrong.id));
+        assembler.choose(SLOT, Some(right.id), Some(wrong.id));
         let mut outcome = Outcome::default();
-        feed(&mut gather, wrong.shreds.iter().chain(&right.shreds).rev(), &mut outcome);
-        feed(&mut gather, &right.shreds, &mut outcome);
+        feed(&mut assembler, wrong.shreds.iter().chain(&right.shreds).rev(), &mut outcome);
+        feed(&mut assembler, &right.shreds, &mut outcome);
         assert_eq!(outcome.complete, Some(Some(right.id)), "what is chosen has not lost");
-        gather.choose(SLOT, None, None);
+        assembler.choose(SLOT, None, None);
         let mut outcome = Outcome::default();
-        feed(&mut gather, &wrong.shreds, &mut outcome);
+        feed(&mut assembler, &wrong.shreds, &mut outcome);
         assert_eq!(outcome.complete, Some(Some(wrong.id)), "nothing is chosen, and nothing has lost");
     }
 
     #[test]
     fn choices_are_forgotten_with_the_root_and_of_too_many_the_farthest_first() {
-        let mut gather = gather();
-        let chosen = |gather: &mut Gather, slot: u64| gather.choose(Slot::new(slot), Some(Hash::default()), None);
-        (0..2 * CHOICES_MAX as u64).rev().for_each(|slot| chosen(&mut gather, 10 + slot));
-        let held = gather.held_bytes();
-        chosen(&mut gather, 1_000);
-        assert_eq!((held / CHOICE_BYTES, gather.held_bytes()), (CHOICES_MAX, held));
-        gather.set_root(Slot::new(10 + CHOICES_MAX as u64));
-        assert!(gather.held_bytes() < CHOICE_BYTES);
+        let mut assembler = gather();
+        let chosen =
+            |assembler: &mut Assembler, slot: u64| assembler.choose(Slot::new(slot), Some(Hash::default()), None);
+        (0..2 * CHOICES_MAX as u64).rev().for_each(|slot| chosen(&mut assembler, 10 + slot));
+        let held = assembler.held_bytes();
+        chosen(&mut assembler, 1_000);
+        assert_eq!((held / CHOICE_BYTES, assembler.held_bytes()), (CHOICES_MAX, held));
+        assembler.set_root(Slot::new(10 + CHOICES_MAX as u64));
+        assert!(assembler.held_bytes() < CHOICE_BYTES);
     }
 }

@@ -2,14 +2,12 @@
 
 use crate::{
     gather::proof::{layout, proves},
-    gather::set::{SET, Set},
     metrics::DropReason,
     ports::DuplicateReason,
 };
 use bytes::{Bytes, BytesMut};
-use std::collections::BTreeMap;
 use sundog_types::{
-    FecSetIndex, Signature, Slot,
+    Signature, Slot,
     shred::{Kind, Shred, Signed},
 };
 
@@ -86,7 +84,7 @@ impl Claims {
     }
 
     /// Checks a shred's parent and index against the claims. What contradicts them goes to `found`.
-    pub(crate) fn judge(&self, shred: &Shred<Signed>, found: &mut Vec<Conflict>) -> Result<(), DropReason> {
+    pub(crate) fn check_conflicts(&self, shred: &Shred<Signed>, found: &mut Vec<Conflict>) -> Result<(), DropReason> {
         let last = self.last.as_ref();
         if shred.kind() == Kind::Code {
             let beyond = last.is_some_and(|last| shred.fec_set_index().get() > last.index().get());
@@ -125,26 +123,7 @@ impl Claims {
     }
 }
 
-/// How the first shred of an FEC set breaks the chain of roots to the sets beside it (protocol/shreds.md#merkle-tree).
-pub(crate) fn judge_chain(sets: &BTreeMap<FecSetIndex, Set>, shred: &Shred<Signed>) -> Option<Conflict> {
-    let index = shred.fec_set_index().get();
-    let before = index.checked_sub(SET).and_then(|before| sets.get(&FecSetIndex::new(before)));
-    let after = index.checked_add(SET).and_then(|after| sets.get(&FecSetIndex::new(after)));
-    let broken = before.filter(|set| set.root() != shred.chained_merkle_root());
-    let broken = broken.or(after.filter(|set| set.chained() != shred.merkle_root()))?;
-    Some(Conflict::between(&broken.witness, shred, DuplicateReason::ChainedRoot))
-}
-
-/// How a shred that does not fit the aligned set at its index contradicts that set.
-pub(crate) fn judge_layout(set: &Set, shred: &Shred<Signed>) -> Option<Conflict> {
-    if set.root() != shred.merkle_root() {
-        return Some(Conflict::between(&set.witness, shred, DuplicateReason::ForkedSet));
-    }
-    let code = set.code().filter(|code| has_other_layout(code, shred))?;
-    Some(Conflict::between(code, shred, DuplicateReason::ErasureLayout))
-}
-
-fn has_other_layout(first: &Shred<Signed>, second: &Shred<Signed>) -> bool {
+pub(super) fn has_other_layout(first: &Shred<Signed>, second: &Shred<Signed>) -> bool {
     let both_code = first.kind() == Kind::Code && second.kind() == Kind::Code;
     both_code && layout(first.view()) != layout(second.view())
 }

@@ -1,4 +1,4 @@
-//! Gathers the shreds of many slots within fixed memory bounds.
+//! Assembles the shreds of many slots into blocks, within fixed memory bounds.
 
 pub mod arrivals;
 pub mod block;
@@ -39,7 +39,7 @@ const END: FecSetIndex = FecSetIndex::new(MAX_SHREDS_PER_SLOT);
 
 /// The slots above the root of which something is here.
 #[derive(Debug)]
-pub(crate) struct Gather {
+pub(crate) struct Assembler {
     pub(crate) root: Slot,
     config: TurbineConfig,
     pub(crate) blocks: BoundedMap<Slot, Block>,
@@ -54,14 +54,14 @@ pub(crate) struct Gather {
     /// The version to gather, for slots of which one was chosen.
     pub(crate) choices: BoundedMap<Slot, Choice>,
     /// Shreds found to belong to the chosen version of their slot only after they were taken.
-    pub(crate) ripe: Vec<Shred<Signed>>,
+    pub(crate) ready_to_store: Vec<Shred<Signed>>,
     /// The kinds of contradictions that were reported of a slot, and whether with a proof. Kept longer than the blocks,
     /// so that each is reported only once. At most as many as slots may be held.
     reported: BoundedMap<Slot, BTreeMap<DuplicateReason, bool>>,
     metrics: Metrics,
 }
 
-impl Gather {
+impl Assembler {
     pub(crate) fn new(config: TurbineConfig) -> Self {
         Self {
             root: Slot::ZERO,
@@ -72,7 +72,7 @@ impl Gather {
             held: Held::default(),
             marks: BoundedMap::new(config.marks_max, Evict::Highest),
             choices: BoundedMap::new(CHOICES_MAX, Evict::Highest),
-            ripe: Vec::new(),
+            ready_to_store: Vec::new(),
             reported: BoundedMap::new(config.slots_max, Evict::Highest),
             metrics: Metrics::default(),
         }
@@ -124,21 +124,21 @@ impl Gather {
         self.begin(now, slot);
         let block = self.blocks.get_mut(&slot).ok_or(DropReason::SlotsFull)?;
         let mut found = Vec::new();
-        let judged = block.judge(shred, &mut found);
-        let ruin = judged.err().and_then(|why| block.ruined_by(shred, why));
+        let outcome = block.check_conflicts(shred, &mut found);
+        let ruin = outcome.err().and_then(|why| block.ruined_by(shred, why));
         for conflict in found {
             self.report(slot, conflict, out);
         }
         if let Some(why) = ruin {
             self.kill(slot, why, out);
         }
-        if judged.is_err() && self.blocks.get(&slot).is_some_and(Block::is_empty) {
+        if outcome.is_err() && self.blocks.get(&slot).is_some_and(Block::is_empty) {
             self.forget(slot);
         }
-        judged.map(|()| self.take(now, shred, how, out))
+        outcome.map(|()| self.take(now, shred, how, out))
     }
 
-    /// Creates the slot's block if there is none. [`Gather::has_place`] has already said that there may be one.
+    /// Creates the slot's block if there is none. [`Assembler::has_place`] has already said that there may be one.
     fn begin(&mut self, now: Now, slot: Slot) {
         if self.blocks.contains_key(&slot) {
             return;
@@ -167,7 +167,7 @@ impl Gather {
         let started = block.parent.is_none();
         let keep = block.take(shred, how);
         let parent = block.parent.filter(|_| started);
-        let strays = block.follow(&mut self.ripe);
+        let strays = block.follow(&mut self.ready_to_store);
         self.metrics.stray_sets += std::mem::take(&mut block.strays);
         block.idle = 0;
         let soon = now.after(Duration::from_millis(50)).max(block.started.after(self.config.patience));
@@ -320,13 +320,13 @@ impl Gather {
     }
 
     /// A set of a slot that is being gathered.
-    pub(crate) fn gathered(&self, set: SetId) -> Option<&Set> {
+    pub(crate) fn fec_set(&self, set: SetId) -> Option<&Set> {
         self.blocks.get(&set.slot).filter(|block| block.status == Status::Gathering)?.set(set.index)
     }
 
     /// Checks the limits, and the newest slot against the indexes.
     pub(crate) fn check_invariants(&self) {
-        assert!(self.ripe.is_empty(), "turbine: shreds of a chosen version must be stored at once");
+        assert!(self.ready_to_store.is_empty(), "turbine: shreds of a chosen version must be stored at once");
         assert!(self.held.len() <= self.config.sets_max, "turbine: too many FEC sets are buffered");
         assert!(self.held.len() == 0 || !self.open.is_empty(), "turbine: only incomplete slots may buffer FEC sets");
         assert!(self.open.len() <= self.blocks.len(), "turbine: each incomplete slot must have a block");

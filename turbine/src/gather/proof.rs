@@ -81,16 +81,16 @@ pub fn conflicts(
     if !signed(first) || !signed(second) {
         return Err(NoProof::Unsigned);
     }
-    judge(first.view(), second.view(), root == other_root, first.differs_from(second))
+    classify(first.view(), second.view(), root == other_root, first.differs_from(second))
 }
 
 /// Whether two signed shreds of one slot and chain make a proof.
 pub(crate) fn proves(first: &Shred<Signed>, second: &Shred<Signed>) -> bool {
     let same_root = first.merkle_root() == second.merkle_root();
-    judge(first.view(), second.view(), same_root, first.differs_from(second)).is_ok()
+    classify(first.view(), second.view(), same_root, first.differs_from(second)).is_ok()
 }
 
-fn judge(first: View<'_>, second: View<'_>, same_root: bool, differ: bool) -> Result<ProofKind, NoProof> {
+fn classify(first: View<'_>, second: View<'_>, same_root: bool, differ: bool) -> Result<ProofKind, NoProof> {
     let same_set = first.fec_set_index() == second.fec_set_index();
     if same_set && !same_root {
         return Ok(ProofKind::ForkedSet);

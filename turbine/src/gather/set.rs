@@ -1,8 +1,13 @@
 //! One FEC set while it is gathered, and the mark that remains of it afterwards.
 
-use crate::{gather::conflict::Conflict, metrics::DropReason, ports::DuplicateReason};
+use crate::{
+    gather::conflict::{Conflict, has_other_layout},
+    metrics::DropReason,
+    ports::DuplicateReason,
+};
+use std::collections::BTreeMap;
 use sundog_types::{
-    Hash, Signature,
+    FecSetIndex, Hash, Signature,
     shred::{Kind, SHREDS_PER_KIND, Shred, Signed, View, variant::CODE_SHRED_SIZE},
 };
 
@@ -156,7 +161,8 @@ impl Set {
 
     /// Whether it lacks data shreds and has enough shreds to be decoded.
     pub(crate) fn is_recoverable(&self, infers_padding: bool) -> bool {
-        if infers_padding && !self.has_all_data() && !self.has_bad_code && crate::padding::suffice(self.held()) {
+        if infers_padding && !self.has_all_data() && !self.has_bad_code && crate::recover::padding::suffice(self.held())
+        {
             return true;
         }
         let enough = || self.held().count() >= SHREDS_PER_KIND;
@@ -174,4 +180,23 @@ impl Set {
             self.witness = self.witness.compact();
         }
     }
+}
+
+/// How the first shred of an FEC set breaks the chain of roots to the sets beside it (protocol/shreds.md#merkle-tree).
+pub(crate) fn chain_conflict(sets: &BTreeMap<FecSetIndex, Set>, shred: &Shred<Signed>) -> Option<Conflict> {
+    let index = shred.fec_set_index().get();
+    let before = index.checked_sub(SET).and_then(|before| sets.get(&FecSetIndex::new(before)));
+    let after = index.checked_add(SET).and_then(|after| sets.get(&FecSetIndex::new(after)));
+    let broken = before.filter(|set| set.root() != shred.chained_merkle_root());
+    let broken = broken.or(after.filter(|set| set.chained() != shred.merkle_root()))?;
+    Some(Conflict::between(&broken.witness, shred, DuplicateReason::ChainedRoot))
+}
+
+/// How a shred that does not fit the aligned set at its index contradicts that set.
+pub(crate) fn layout_conflict(set: &Set, shred: &Shred<Signed>) -> Option<Conflict> {
+    if set.root() != shred.merkle_root() {
+        return Some(Conflict::between(&set.witness, shred, DuplicateReason::ForkedSet));
+    }
+    let code = set.code().filter(|code| has_other_layout(code, shred))?;
+    Some(Conflict::between(code, shred, DuplicateReason::ErasureLayout))
 }

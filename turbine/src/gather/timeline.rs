@@ -4,7 +4,7 @@
 //! A [`Timeline`] is kept in the ledger as its [`Timeline::encode`] bytes: a version byte, the slot's facts, a table
 //! of senders, and the arrivals with variable-length numbers (7 bits in a byte, low first): some 7 bytes each.
 
-use crate::ports::Sender;
+use crate::sender::Sender;
 use std::net::{IpAddr, SocketAddr};
 use sundog_types::{
     Pubkey, Slot,

@@ -199,20 +199,21 @@ impl Ancestry {
             let descends = hashes.windows(2).all(|pair| pair[1].0 < pair[0].0);
             descends && hashes.first().is_none_or(|(first, _)| *first == slot)
         };
-        let judged = answer.and_then(|answer| if fits(&answer) { Ok(answer) } else { Err(DropReason::AncestorsWrong) });
+        let outcome =
+            answer.and_then(|answer| if fits(&answer) { Ok(answer) } else { Err(DropReason::AncestorsWrong) });
         if let Some(query) = self.queries.get_mut(&slot) {
             // Each peer has one answer, and a bad one counts as such.
             query.open.remove(&nonce);
-            for block in judged.iter().flat_map(|answer| &answer.hashes) {
+            for block in outcome.iter().flat_map(|answer| &answer.hashes) {
                 query.answers.get_or_insert_with(*block, Support::default).add(recipient.weight);
             }
         }
-        let agreed = self.judge(slot);
-        judged.map(|_| agreed)
+        let agreed = self.find_agreement(slot);
+        outcome.map(|_| agreed)
     }
 
     /// Ends a query if over half agree about its slot, or nobody is left to answer.
-    fn judge(&mut self, slot: Slot) -> Option<Effect> {
+    fn find_agreement(&mut self, slot: Slot) -> Option<Effect> {
         let query = self.queries.get(&slot)?;
         let hashes = query.agreed();
         let agreed = hashes.first().is_some_and(|(first, _)| *first == slot);

@@ -17,7 +17,7 @@ pub mod wire;
 pub use crate::config::REPAIR_BUDGET as BUDGET;
 use crate::{
     config::TurbineConfig,
-    gather::Gather,
+    gather::Assembler,
     gather::block::{Block, Due, Status},
     metrics::{DropReason, Metrics},
     ports::{Effect, RepairKind},
@@ -145,26 +145,26 @@ impl Repair {
     }
 
     /// Whether a tick could find anything to request.
-    pub(crate) fn has_work(&self, gather: &Gather) -> bool {
-        let unknown = |slot: &Slot| *slot >= self.from && !gather.blocks.contains_key(slot);
-        !self.peers.is_empty() && (gather.lacks_something_from(self.from) || self.wanted.iter().any(unknown))
+    pub(crate) fn has_work(&self, assembler: &Assembler) -> bool {
+        let unknown = |slot: &Slot| *slot >= self.from && !assembler.blocks.contains_key(slot);
+        !self.peers.is_empty() && (assembler.lacks_something_from(self.from) || self.wanted.iter().any(unknown))
     }
 
     /// Makes the requests that are due. `tip` is the slot that the clock says is current.
-    pub(crate) fn tick(&mut self, now: Now, tip: Slot, gather: &mut Gather, out: &mut Vec<Effect>) {
+    pub(crate) fn tick(&mut self, now: Now, tip: Slot, assembler: &mut Assembler, out: &mut Vec<Effect>) {
         self.tip = tip;
         self.expire(now);
-        let searches = self.searches(now, gather);
+        let searches = self.searches(now, assembler);
         let mut room = self.config.repair_budget.saturating_sub(searches.len());
         for ask in searches {
             self.send(now, ask, out);
         }
         let mut slots: Vec<Slot> = self.wanted.iter().copied().filter(|slot| *slot >= self.from).collect();
-        slots.extend(gather.open_from(self.from).take(LOOKED_AT));
+        slots.extend(assembler.open_from(self.from).take(LOOKED_AT));
         for share in [self.config.share(), self.config.repair_budget] {
             let mut window = 0;
             for slot in &slots {
-                let asks = self.lacks_of(now, *slot, gather, room.min(share));
+                let asks = self.lacks_of(now, *slot, assembler, room.min(share));
                 window += usize::from(!asks.is_empty());
                 room -= asks.len();
                 for ask in asks {
@@ -179,14 +179,14 @@ impl Repair {
     }
 
     /// Searches for unknown ancestors, and for wanted slots of which nothing is here.
-    fn searches(&mut self, now: Now, gather: &Gather) -> Vec<Ask> {
+    fn searches(&mut self, now: Now, assembler: &Assembler) -> Vec<Ask> {
         let late = self.config.late_slots();
         let due = |(slot, since): &(&Slot, &Now)| {
             slot.saturating_add(late) <= self.tip || now.since(**since) >= self.config.patience
         };
-        let orphans = gather.orphans.range(self.from..).filter(due).map(|(slot, _)| *slot);
-        let lowest = self.from.max(gather.root.next());
-        let unknown = |slot: &Slot| *slot >= lowest && !gather.blocks.contains_key(slot);
+        let orphans = assembler.orphans.range(self.from..).filter(due).map(|(slot, _)| *slot);
+        let lowest = self.from.max(assembler.root.next());
+        let unknown = |slot: &Slot| *slot >= lowest && !assembler.blocks.contains_key(slot);
         let wanted = self.wanted.iter().copied().filter(unknown);
         let mut asks = Vec::new();
         for slot in wanted.chain(orphans.take(LOOKED_AT)) {
@@ -204,12 +204,12 @@ impl Repair {
     }
 
     /// The requests that may be made for what a slot lacks, at most `room`.
-    fn lacks_of(&self, now: Now, slot: Slot, gather: &mut Gather, room: usize) -> Vec<Ask> {
+    fn lacks_of(&self, now: Now, slot: Slot, assembler: &mut Assembler, room: usize) -> Vec<Ask> {
         let late = slot.saturating_add(self.config.late_slots()) <= self.tip;
         let open = |block: &&mut Block| {
             block.status == Status::Gathering && (now.reached(block.retry_at) || late && block.idle == 0)
         };
-        let Some(block) = gather.blocks.get_mut(&slot).filter(open) else { return Vec::new() };
+        let Some(block) = assembler.blocks.get_mut(&slot).filter(open) else { return Vec::new() };
         let due = if late { Some(Due::All) } else { self.config.due(now.since(block.started)) };
         let (indexes, tail) = due.map(|due| block.missing(due, LISTED)).unwrap_or_default();
         let window = indexes.iter().map(|index| Ask::Window { slot, index: index.get().into() });

@@ -95,6 +95,7 @@ const fn rate(per_second: u32) -> Rate {
 }
 
 /// The repair server.
+#[doc(alias = "ServeRepair")]
 pub struct Serve {
     signer: Arc<dyn Sign>,
     source: Arc<dyn ShredSource>,

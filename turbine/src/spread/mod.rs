@@ -8,7 +8,7 @@
 //! tree, as everywhere, but depends on repair.
 
 pub mod relay;
-mod retransmitted;
+pub(crate) mod retransmitted;
 pub mod shuffle;
 pub mod tree;
 pub mod tree_cache;
@@ -17,9 +17,8 @@ use crate::{
     config::TurbineConfig,
     gather::timeline::How,
     ports::{EpochInfo, Route},
-    set_id::SetId,
     shares::Share,
-    spread::retransmitted::{MARKS_MAX, RETRANSMITTED_BYTES_MAX, Retransmitted, SLOTS_MAX},
+    spread::retransmitted::RETRANSMITTED_BYTES_MAX,
     spread::tree::{ClusterNodes, TreeRng, fanout},
     spread::tree_cache::{Contacts, ListOf, Stakes, TreeCache, TreeOf},
 };
@@ -33,7 +32,7 @@ use sundog_types::{
     Now, Pubkey, Slot,
     bounded::{BoundedMap, Evict},
     peer::Peer,
-    shred::{Gates, ShredId, View},
+    shred::{Gates, ShredId},
 };
 
 /// Epochs that are remembered: the current one, the next, and some earlier ones for late shreds. Full: the oldest is
@@ -62,10 +61,10 @@ pub(crate) struct Receiver {
     pub(crate) layer: u8,
 }
 
-/// The trees of the known epochs, and what was passed on in them.
+/// The leaders and tree nodes of each known epoch. Agave's cache of the same name also rebuilds them on a timer.
 #[derive(Debug)]
-pub(crate) struct Spread {
-    me: Pubkey,
+pub(crate) struct ClusterNodesCache {
+    pub(crate) me: Pubkey,
     config: TurbineConfig,
     trees: Arc<TreeCache>,
     /// The known epochs by their first slot.
@@ -73,10 +72,9 @@ pub(crate) struct Spread {
     contacts: Arc<Contacts>,
     /// Where the peers with stake are.
     hosts: BTreeSet<IpAddr>,
-    pub(crate) retransmitted: Retransmitted,
 }
 
-impl Spread {
+impl ClusterNodesCache {
     pub(crate) fn new(me: Pubkey, config: TurbineConfig, trees: Arc<TreeCache>) -> Self {
         Self {
             me,
@@ -85,7 +83,6 @@ impl Spread {
             epochs: BoundedMap::new(EPOCHS_MAX, Evict::Lowest),
             contacts: Arc::default(),
             hosts: BTreeSet::new(),
-            retransmitted: Retransmitted::new(MARKS_MAX, SLOTS_MAX),
         }
     }
 
@@ -145,23 +142,22 @@ impl Spread {
     }
 
     /// The node to which this node, as leader, sends a shred. `None`: there is no other node.
-    pub(crate) fn broadcast(&mut self, now: Now, shred: ShredId) -> Option<Receiver> {
+    pub(crate) fn broadcast_peer(&mut self, now: Now, shred: ShredId) -> Option<Receiver> {
         let (nodes, tree, _) = self.tree_of(now, shred, self.me)?;
         let to = self.trees.with_order(&nodes, &tree, |order| nodes.root(order))?;
         Some(self.receiver(&nodes, to, 0))
     }
 
-    /// This node's part in the tree of another leader's shred: how many hops it is from the root, and whom it sends the
-    /// shred to.
-    pub(crate) fn part(&mut self, now: Now, shred: ShredId) -> Option<(u8, Vec<Receiver>)> {
+    /// Our distance from the root of a shred's tree, and our children in it.
+    pub(crate) fn retransmit_peers(&mut self, now: Now, shred: ShredId) -> Option<(u8, Vec<Receiver>)> {
         let (nodes, tree, fanout) = self.tree_of(now, shred, self.leader(shred.slot)?)?;
-        let hop = self.trees.with_order(&nodes, &tree, |order| nodes.hop(order, &self.me, fanout))?;
+        let hop = self.trees.with_order(&nodes, &tree, |order| nodes.retransmit_peers(order, &self.me, fanout))?;
         let layer = hop.depth.saturating_add(1);
         Some((hop.depth, hop.children.into_iter().map(|child| self.receiver(&nodes, child, layer)).collect()))
     }
 
     /// The node that passes another leader's shred to this node. `None`: the leader itself does.
-    pub(crate) fn parent_of(&mut self, now: Now, shred: ShredId) -> Option<Pubkey> {
+    pub(crate) fn retransmit_parent(&mut self, now: Now, shred: ShredId) -> Option<Pubkey> {
         let (nodes, tree, fanout) = self.tree_of(now, shred, self.leader(shred.slot)?)?;
         self.trees.with_order(&nodes, &tree, |order| nodes.parent(order, &self.me, fanout))
     }
@@ -172,15 +168,9 @@ impl Spread {
         Some((self.nodes(now, shred.slot)?, TreeOf { leader, shred, rng: TreeRng::of(gates) }, fanout))
     }
 
-    /// Whether a shred that arrives through Turbine was already passed on. Costs no hashing.
-    pub(crate) fn was_sent(&self, shred: View<'_>) -> bool {
-        shred.leaf_index().is_none_or(|leaf| self.retransmitted.is_done(SetId::of(shred), leaf))
-    }
-
     /// Approximate bytes of memory held, without those of a shared cache.
     pub(crate) fn held_bytes(&self) -> usize {
-        let own_cache = if Arc::strong_count(&self.trees) == 1 { self.trees.held_bytes() } else { 0 };
-        self.retransmitted.held_bytes() + own_cache
+        if Arc::strong_count(&self.trees) == 1 { self.trees.held_bytes() } else { 0 }
     }
 
     fn receiver(&self, nodes: &ClusterNodes, to: Pubkey, layer: u8) -> Receiver {
@@ -211,20 +201,22 @@ impl Spread {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
+    use crate::{FecSet, Shredder, context::Context};
     use std::collections::BTreeMap;
     use sundog_types::{
         Epoch, ShredIndex,
         peer::{Addresses, Version},
         schedule::LeaderSchedule,
         shred::Kind,
+        sign::{Identity, Sign},
         stakes::{EpochStakes, VoteStake},
     };
 
     const CONFIG: TurbineConfig = TurbineConfig { fanout: Some(2), ..TurbineConfig::new(7) };
 
-    fn key(number: u8) -> Pubkey {
+    pub(crate) fn key(number: u8) -> Pubkey {
         Pubkey::from([number; 32])
     }
 
@@ -232,7 +224,7 @@ mod tests {
         Now { mono_us: ms * 1_000, unix_ms: ms }
     }
 
-    fn epoch(number: u64, stakes: Arc<EpochStakes>) -> EpochInfo {
+    pub(crate) fn epoch(number: u64, stakes: Arc<EpochStakes>) -> EpochInfo {
         let number_of = Epoch::new(number);
         EpochInfo {
             epoch: number_of,
@@ -264,54 +256,69 @@ mod tests {
         }
     }
 
+    pub(crate) fn signer() -> Arc<dyn Sign> {
+        Arc::new(Identity::new(solana_keypair::Keypair::new_from_array([1; 32])))
+    }
+
+    /// The cluster of [`stakes`] as one of its nodes sees it, and the only FEC set of a small block in slot 33.
+    pub(crate) fn cluster(me: u8) -> (Context, ClusterNodesCache, FecSet) {
+        let mut nodes = ClusterNodesCache::new(key(me), TurbineConfig::new(7), Arc::default());
+        nodes.set_epoch(epoch(1, stakes()));
+        nodes.set_peers(&Arc::new([1, 2, 3].map(|number| peer(number, &format!("192.0.2.{number}:1"))).to_vec()));
+
+        let mut shredder = Shredder::new(Slot::new(33), Slot::new(32), 7, Default::default()).unwrap();
+        let set = shredder.shred(b"entries", 0, true, &*signer()).unwrap().remove(0);
+        (Context { tip: Slot::new(32), ..Context::default() }, nodes, set)
+    }
+
     fn shred(index: u32) -> ShredId {
         ShredId { slot: Slot::new(33), index: ShredIndex::new(index), kind: Kind::Data }
     }
 
     #[test]
     fn the_oldest_epoch_makes_room_and_gaps_are_unknown() {
-        let mut spread = Spread::new(Pubkey::default(), CONFIG, Arc::default());
+        let mut cache = ClusterNodesCache::new(Pubkey::default(), CONFIG, Arc::default());
         for number in 0..EPOCHS_MAX as u64 {
-            spread.set_epoch(epoch(number, Arc::default()));
+            cache.set_epoch(epoch(number, Arc::default()));
         }
-        assert!(spread.gates(Slot::new(0)).is_some());
-        spread.set_epoch(epoch(20, Arc::default()));
-        assert_eq!(spread.epochs.len(), EPOCHS_MAX);
-        assert!(spread.gates(Slot::new(31)).is_none());
-        assert!(spread.gates(Slot::new(32)).is_some());
-        assert!(spread.gates(Slot::new(15 * 32)).is_none(), "between known epochs");
-        assert!(spread.leader(Slot::new(32)).is_none(), "nobody has stake");
+        assert!(cache.gates(Slot::new(0)).is_some());
+        cache.set_epoch(epoch(20, Arc::default()));
+        assert_eq!(cache.epochs.len(), EPOCHS_MAX);
+        assert!(cache.gates(Slot::new(31)).is_none());
+        assert!(cache.gates(Slot::new(32)).is_some());
+        assert!(cache.gates(Slot::new(15 * 32)).is_none(), "between known epochs");
+        assert!(cache.leader(Slot::new(32)).is_none(), "nobody has stake");
     }
 
     #[test]
     fn a_list_is_renewed_after_its_time_and_addresses_are_new_at_once() {
-        let mut spread = Spread::new(key(2), CONFIG, Arc::default());
-        spread.set_epoch(epoch(1, stakes()));
-        spread.set_peers(&Arc::new(vec![peer(2, "1.0.0.2:1"), peer(3, "1.0.0.3:1")]));
-        let nodes = spread.nodes(at(0), Slot::new(33)).unwrap();
+        let mut cache = ClusterNodesCache::new(key(2), CONFIG, Arc::default());
+        cache.set_epoch(epoch(1, stakes()));
+        cache.set_peers(&Arc::new(vec![peer(2, "1.0.0.2:1"), peer(3, "1.0.0.3:1")]));
+        let nodes = cache.nodes(at(0), Slot::new(33)).unwrap();
         assert_eq!(nodes.nodes().len(), 3);
-        spread.set_peers(&Arc::new(vec![peer(2, "1.0.0.2:1"), peer(3, "1.0.0.9:1"), peer(4, "1.0.0.4:1")]));
-        let same = spread.nodes(at(999), Slot::new(33)).unwrap();
+        cache.set_peers(&Arc::new(vec![peer(2, "1.0.0.2:1"), peer(3, "1.0.0.9:1"), peer(4, "1.0.0.4:1")]));
+        let same = cache.nodes(at(999), Slot::new(33)).unwrap();
         assert!(Arc::ptr_eq(&nodes, &same));
-        let moved = spread.receiver(&same, key(3), 1).addresses.and_then(|route| route.tvu);
+        let moved = cache.receiver(&same, key(3), 1).addresses.and_then(|route| route.tvu);
         assert_eq!(moved, Some("1.0.0.9:1".parse().unwrap()));
-        assert_eq!(spread.nodes(at(1_000), Slot::new(33)).unwrap().nodes().len(), 4);
+        assert_eq!(cache.nodes(at(1_000), Slot::new(33)).unwrap().nodes().len(), 4);
     }
 
     #[test]
     fn parents_and_children_of_all_nodes_agree_also_for_one_that_nobody_lists() {
         let trees = Arc::new(TreeCache::default());
         let peers = Arc::new((1..=9).map(|n| peer(n, &format!("1.0.0.{n}:1"))).collect::<Vec<_>>());
-        let spreads = (2..=9).map(|number| {
-            let mut spread = Spread::new(key(number), CONFIG, Arc::clone(&trees));
-            spread.set_epoch(epoch(1, stakes()));
-            spread.set_peers(&peers);
-            (key(number), spread)
+        let caches = (2..=9).map(|number| {
+            let mut cache = ClusterNodesCache::new(key(number), CONFIG, Arc::clone(&trees));
+            cache.set_epoch(epoch(1, stakes()));
+            cache.set_peers(&peers);
+            (key(number), cache)
         });
-        let mut spreads = spreads.collect::<BTreeMap<_, _>>();
-        let parts = spreads.iter_mut().map(|(key, spread)| (*key, spread.part(at(0), shred(3)).unwrap()));
+        let mut caches = caches.collect::<BTreeMap<_, _>>();
+        let parts = caches.iter_mut().map(|(key, cache)| (*key, cache.retransmit_peers(at(0), shred(3)).unwrap()));
         let parts = parts.collect::<BTreeMap<_, _>>();
-        let parents = spreads.iter_mut().map(|(key, spread)| (*key, spread.parent_of(at(0), shred(3))));
+        let parents = caches.iter_mut().map(|(key, cache)| (*key, cache.retransmit_parent(at(0), shred(3))));
         let parents = parents.collect::<BTreeMap<_, _>>();
         assert_eq!(parents.values().filter(|parent| parent.is_none()).count(), 1, "one root");
         for (key, (depth, children)) in &parts {
@@ -321,32 +328,34 @@ mod tests {
                 assert_eq!(depth + 1, child.layer);
             }
         }
-        let mut stranger = Spread::new(key(77), CONFIG, trees);
-        assert!(stranger.part(at(0), shred(3)).is_none(), "no epoch");
+        let mut stranger = ClusterNodesCache::new(key(77), CONFIG, trees);
+        assert!(stranger.retransmit_peers(at(0), shred(3)).is_none(), "no epoch");
         stranger.set_epoch(epoch(1, stakes()));
-        assert!(stranger.part(at(0), shred(3)).is_some(), "it counts itself in");
+        assert!(stranger.retransmit_peers(at(0), shred(3)).is_some(), "it counts itself in");
         assert!(!stranger.is_staked(Slot::new(33), &key(77)) && stranger.is_staked(Slot::new(33), &key(2)));
     }
 
     #[test]
     fn nothing_is_sent_to_ipv6() {
-        let mut spread = Spread::new(key(2), TurbineConfig { fanout: Some(9), ..CONFIG }, Arc::default());
-        spread.set_epoch(epoch(1, stakes()));
+        let mut cache = ClusterNodesCache::new(key(2), TurbineConfig { fanout: Some(9), ..CONFIG }, Arc::default());
+        cache.set_epoch(epoch(1, stakes()));
         let peers = [peer(2, "1.0.0.2:1"), peer(3, "[::1]:1"), peer(4, "1.0.0.4:1")];
-        spread.set_peers(&Arc::new(peers.to_vec()));
-        let sent = (0..40).filter_map(|index| spread.part(at(0), shred(index))).flat_map(|(_, children)| children);
+        cache.set_peers(&Arc::new(peers.to_vec()));
+        let sent =
+            (0..40).filter_map(|index| cache.retransmit_peers(at(0), shred(index))).flat_map(|(_, children)| children);
         let routes = sent.map(|child| (child.to, child.addresses.is_some())).collect::<BTreeMap<_, _>>();
         assert_eq!(routes, BTreeMap::from([(key(3), false), (key(4), true)]), "it keeps its place in the tree");
     }
 
     #[test]
     fn on_a_public_cluster_one_node_is_sent_to_at_an_address() {
-        let mut spread = Spread::new(key(2), TurbineConfig { one_node_per_address: true, ..CONFIG }, Arc::default());
-        spread.set_epoch(epoch(1, stakes()));
-        spread.set_peers(&Arc::new([1, 3, 4].map(|number| peer(number, "1.0.0.1:1")).to_vec()));
-        let nodes = spread.nodes(at(0), Slot::new(33)).unwrap();
+        let mut cache =
+            ClusterNodesCache::new(key(2), TurbineConfig { one_node_per_address: true, ..CONFIG }, Arc::default());
+        cache.set_epoch(epoch(1, stakes()));
+        cache.set_peers(&Arc::new([1, 3, 4].map(|number| peer(number, "1.0.0.1:1")).to_vec()));
+        let nodes = cache.nodes(at(0), Slot::new(33)).unwrap();
         assert_eq!(nodes.nodes().len(), 3, "4 left, it has no stake");
-        let sent_to = [1, 3, 4].map(|number| spread.receiver(&nodes, key(number), 0).addresses.is_some());
+        let sent_to = [1, 3, 4].map(|number| cache.receiver(&nodes, key(number), 0).addresses.is_some());
         assert_eq!(sent_to, [true, false, false]);
     }
 }

@@ -2,8 +2,8 @@
 //! such shreds only with the parent's signature.
 
 use crate::{
-    metrics::DropReason,
-    ports::{Judged, VerifyItem},
+    metrics::{DropReason, Refusal},
+    ports::VerifyItem,
     set_id::SetId,
     waiting::{Candidate, Check, Offered, Settled, Waiting, bytes_max},
 };
@@ -42,12 +42,12 @@ impl Relays {
     }
 
     /// Whether this id belongs to a check of a leader's signature instead of a retransmitter's.
-    pub(crate) const fn is_foreign(id: u64) -> bool {
+    pub(crate) const fn is_leader_check(id: u64) -> bool {
         id < FIRST_ID
     }
 
     /// Takes a shred that `parent` should have passed on.
-    pub(crate) fn offer(&mut self, candidate: Candidate<Signed>, parent: Pubkey) -> Judged<Offered> {
+    pub(crate) fn offer(&mut self, candidate: Candidate<Signed>, parent: Pubkey) -> Result<Offered, Refusal> {
         let signature = candidate.shred.retransmitter_signature().ok_or(DropReason::BadRetransmitter)?;
         let root = candidate.shred.merkle_root();
         if self.good.get(&(candidate.set, parent)) == Some(&(root, signature)) {
@@ -63,11 +63,11 @@ impl Relays {
         if valid {
             self.good.insert((set, parent), (root, signature));
         }
-        let judge = |Candidate { shred, how, .. }| match valid {
+        let release = |Candidate { shred, how, .. }| match valid {
             true => Ok((shred, how)),
             false => Err(DropReason::BadRetransmitter.into()),
         };
-        shreds.into_iter().map(judge).collect()
+        shreds.into_iter().map(release).collect()
     }
 
     pub(crate) fn set_root(&mut self, root: Slot) {
@@ -99,7 +99,7 @@ mod tests {
         shredder.shred(&[1], 0, true, &node(1)).unwrap().swap_remove(0).data
     }
 
-    fn offer(relays: &mut Relays, shred: Shred<Signed>, parent: Pubkey) -> Judged<Offered> {
+    fn offer(relays: &mut Relays, shred: Shred<Signed>, parent: Pubkey) -> Result<Offered, Refusal> {
         let how = How::Turbine { layer: 0, from: Sender::Peer(Pubkey::new_from_array([2; 32])) };
         let (set, id) = (SetId::of(shred.view()), shred.id());
         relays.offer(Candidate { set, id, shred, how, share: Share::Unstaked }, parent)
@@ -110,7 +110,7 @@ mod tests {
         let (mut relays, parent) = (Relays::new(), node(2).identity());
         let shreds: Vec<_> = set(5).into_iter().map(|shred| shred.resign(&node(2))).collect();
         let Ok(Offered::Ask(id, item)) = offer(&mut relays, shreds[0].clone(), parent) else { panic!("unknown yet") };
-        assert!(!Relays::is_foreign(id) && item.check(&Verifier::without_memory()));
+        assert!(!Relays::is_leader_check(id) && item.check(&Verifier::without_memory()));
         assert!(matches!(offer(&mut relays, shreds[1].clone(), parent), Ok(Offered::Waits)));
         assert_eq!(offer(&mut relays, shreds[1].clone(), parent).map(|_| ()), Err(DropReason::Seen.into()));
         assert_eq!(relays.settle(id, true).len(), 2);

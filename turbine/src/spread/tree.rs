@@ -185,22 +185,30 @@ impl ClusterNodes {
         order.at(0).map(|place| self.nodes[place].key)
     }
 
-    /// A node's part in the tree with this order, which must have been drawn from this list or from one with the same
-    /// digest. `None`: it is the shred's leader, or not in the list.
+    /// The peers that `node` retransmits a shred to, and its distance from the root. Returns `None` for the shred's
+    /// leader and for an unknown node. Agave: `ClusterNodes::get_retransmit_addrs`.
     ///
-    /// Most nodes have no children, and the whole order is not needed to find that out: a node that is not at one of
-    /// the first positions is in the last layer.
+    /// `order` is the shred's stake-weighted shuffle, from [`Self::draw`]. Position 0 is the root, and sends to the next
+    /// `fanout` positions. Every other node sends to one node in each of `fanout` neighborhoods of the next layer:
+    ///
+    /// ```text
+    /// fanout 3:   0 -> 1 2 3      1 -> 4 7 10      2 -> 5 8 11      3 -> 6 9 12
+    /// ```
     #[must_use]
-    pub fn hop(&self, order: &mut Order, node: &Pubkey, fanout: usize) -> Option<Hop> {
-        let place = *self.places.get(node).filter(|place| Some(**place) != order.leader)?;
-        let in_two_layers = fanout.saturating_mul(fanout).saturating_add(fanout).saturating_add(1);
-        let parents = if self.nodes.len() <= in_two_layers { fanout } else { self.nodes.len() };
-        let Some(position) = order.position_of(place, parents) else {
+    pub fn retransmit_peers(&self, order: &mut Order, node: &Pubkey, fanout: usize) -> Option<Hop> {
+        let index = *self.places.get(node).filter(|index| Some(**index) != order.leader)?;
+
+        // The shuffle is drawn lazily, and most nodes are leaves. If two layers hold the whole cluster, a node that is
+        // not in the first has no children, so we can stop drawing there.
+        let two_layers = fanout.saturating_mul(fanout).saturating_add(fanout).saturating_add(1);
+        let last_parent = if self.nodes.len() <= two_layers { fanout } else { self.nodes.len() };
+        let Some(position) = order.position_of(index, last_parent) else {
             return Some(Hop { depth: 2, children: Vec::new() });
         };
-        // The positions ascend, so no more of the order is drawn than needed.
+
+        // Child positions ascend, so the first one past the end of the cluster ends the list.
         let children = child_positions(position, fanout).map_while(|child| order.at(child));
-        let children = children.map(|place| self.nodes[place].key).collect();
+        let children = children.map(|index| self.nodes[index].key).collect();
         Some(Hop { depth: depth(position, fanout), children })
     }
 
@@ -417,8 +425,9 @@ mod tests {
         }
         for (position, place) in places.iter().enumerate() {
             let mut order = nodes.draw(&key(7), &id, TreeRng::ChaCha8);
-            let (node, far) = (nodes.nodes()[*place].key, nodes.hop(&mut whole, &nodes.nodes()[*place].key, 8));
-            assert_eq!(nodes.hop(&mut order, &node, 8), far, "drawn far before, or not");
+            let (node, far) =
+                (nodes.nodes()[*place].key, nodes.retransmit_peers(&mut whole, &nodes.nodes()[*place].key, 8));
+            assert_eq!(nodes.retransmit_peers(&mut order, &node, 8), far, "drawn far before, or not");
             assert_eq!(far.expect("it is listed").depth, depth(position, 8));
             assert!(position <= 8 || order.drawn.len() == 9, "whoever is not among the first has no children");
             assert_eq!(
@@ -426,8 +435,8 @@ mod tests {
                 parent_position(position, 8).map(|at| nodes.nodes()[places[at]].key)
             );
         }
-        assert!(nodes.hop(&mut whole, &key(7), 3).is_none(), "the leader");
-        assert!(nodes.hop(&mut whole, &key(70), 3).is_none(), "a stranger");
+        assert!(nodes.retransmit_peers(&mut whole, &key(7), 3).is_none(), "the leader");
+        assert!(nodes.retransmit_peers(&mut whole, &key(70), 3).is_none(), "a stranger");
     }
 
     #[test]

@@ -227,7 +227,7 @@ mod tests {
     }
 
     fn hop(cache: &TreeCache, nodes: &ClusterNodes, index: u32, node: u8, fanout: usize) -> Option<Hop> {
-        cache.with_order(nodes, &tree(index), |order| nodes.hop(order, &key(node), fanout))
+        cache.with_order(nodes, &tree(index), |order| nodes.retransmit_peers(order, &key(node), fanout))
     }
 
     #[test]

@@ -94,7 +94,7 @@ fn every_node_draws_the_trees_of_the_reference() {
 fn check_hops(cluster: &Cluster, nodes: &ClusterNodes, (id, rng): (ShredId, TreeRng), tree: &Value) {
     let fanout = number(tree, "fanout") as usize;
     for (node, key) in cluster.keys.iter().enumerate() {
-        let hop = nodes.hop(&mut nodes.draw(&cluster.leader, &id, rng), key, fanout);
+        let hop = nodes.retransmit_peers(&mut nodes.draw(&cluster.leader, &id, rng), key, fanout);
         let place = |key: &Pubkey| cluster.place_of(key);
         let children = hop.iter().flat_map(|hop| &hop.children).map(place).collect::<Vec<_>>();
         assert_eq!(children, indexes(&tree["children"][node]), "children of {node}");

@@ -1,5 +1,7 @@
 //! Recovers the missing shreds of an FEC set from any 32 of its 64 (protocol/shreds.md#erasure-code).
 
+pub(crate) mod padding;
+
 use crate::kernel::erasure::Kernel;
 use bytes::BytesMut;
 use sundog_types::{
@@ -55,7 +57,7 @@ impl RecoverJob {
     /// See [`RecoverError`].
     pub fn run(self) -> (u64, Result<Vec<Shred<Signed>>, RecoverError>) {
         if self.shreds.len() < SHREDS_PER_KIND {
-            return (self.id, crate::padding::restore(&self.shreds));
+            return (self.id, padding::restore(&self.shreds));
         }
         (self.id, Codec::new().recover(&self.shreds))
     }

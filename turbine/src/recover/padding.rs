@@ -3,10 +3,7 @@
 //! A leader fills a set's data shreds in order, so all that follow a short one are empty. A receiver can write those
 //! itself. They count as known shards of the erasure code, and the signed Merkle root shows whether they are right.
 
-use crate::{
-    FecSet,
-    recover::{Codec, RecoverError, SetHeader},
-};
+use super::{Codec, RecoverError, SetHeader};
 use bytes::BytesMut;
 use sundog_types::{
     ShredIndex,
@@ -26,12 +23,15 @@ fn is_short(shred: &Shred<Signed>) -> bool {
 
 /// The shreds that a receiver needs, with spares. The data goes up to one shred beyond the first short one, so that
 /// either marks where the padding begins. Half as many coding shreds follow. A set without padding is sent whole.
-pub(crate) fn needed(set: &FecSet) -> impl Iterator<Item = &Shred<Signed>> {
-    let (data, code) = match set.data.iter().position(is_short) {
+pub(crate) fn needed<'a>(
+    data: &'a [Shred<Signed>],
+    code: &'a [Shred<Signed>],
+) -> impl Iterator<Item = &'a Shred<Signed>> {
+    let (num_data, num_code) = match data.iter().position(is_short) {
         Some(short) if short + 1 < LAST => (short + 2, (short + 2).div_ceil(2)),
         _ => (SHREDS_PER_KIND, SHREDS_PER_KIND),
     };
-    set.data.iter().take(data).chain(set.code.iter().take(code))
+    data.iter().take(num_data).chain(code.iter().take(num_code))
 }
 
 /// Whether these shreds of one set, in leaf order, make 32 together with the padding that they imply.
@@ -116,7 +116,7 @@ fn empty_shred(sibling: &Shred<Signed>, place: usize, flags: u8) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Shredder, shredder::set_capacity};
+    use crate::{FecSet, Shredder, shredder::set_capacity};
     use solana_keypair::Keypair;
     use sundog_types::{Hash, Slot, sign::Identity};
 
@@ -146,7 +146,7 @@ mod tests {
             let full = set_capacity(last_in_slot) / SHREDS_PER_KIND;
             for bytes in [0, 1, full - 1, full, full + 1, 5 * full, set_capacity(last_in_slot) + 100] {
                 for set in sets(bytes, last_in_slot).iter().filter(|set| set.data.iter().any(is_short)) {
-                    let sent: Vec<_> = needed(set).cloned().collect();
+                    let sent: Vec<_> = needed(&set.data, &set.code).cloned().collect();
                     assert!(sent.len() <= 11, "{bytes} bytes take {} shreds", sent.len());
                     assert_restores(set, &sent);
                     for lost in 0..sent.len() {
@@ -159,7 +159,8 @@ mod tests {
 
     #[test]
     fn a_full_set_is_sent_whole_and_too_few_shreds_restore_nothing() {
-        assert_eq!(needed(&sets(set_capacity(false), false)[0]).count(), SHREDS_PER_SET);
+        let full = &sets(set_capacity(false), false)[0];
+        assert_eq!(needed(&full.data, &full.code).count(), SHREDS_PER_SET);
         let set = &sets(3_000, false)[0];
         let without_an_end = [&set.data[..3], &set.code[..3]].concat();
         let two_lost = [&set.data[2..5], &set.code[..1]].concat();

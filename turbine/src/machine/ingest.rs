@@ -1,0 +1,163 @@
+//! A shred's path through the stages: filter, verify, insert, retransmit, store, recover.
+//!
+//! Anyone can send us shreds, so the checks run from cheapest to most expensive:
+//!
+//! 1. The headers: shred version, slot, index, parent and erasure layout.
+//! 2. Whether we already have the shred, and whether the window has room for its FEC set.
+//! 3. Whether the sender has room in the verification queue.
+//! 4. The Merkle proof, which takes 7 hashes. For staked peers, the network thread has usually done these.
+//! 5. The leader's signature, which takes 50 microseconds per FEC set.
+//! 6. Our tree parent's signature, if the shred is resigned.
+//!
+//! Only a shred that passes all six can evict another.
+
+use super::Turbine;
+use crate::{
+    gather::timeline::How,
+    metrics::{DropReason, Refusal, SendKind},
+    recover::RecoverError,
+    retransmit_stage::should_retransmit_rejected,
+    set_id::SetId,
+    shredder::FecSet,
+    sigverify_shreds::Signer,
+    waiting::Candidate,
+};
+use bytes::Bytes;
+use sundog_types::shred::{DropReason as ShredDrop, Shred, Signed, View, hash_roots};
+
+impl Turbine {
+    /// Handles an unverified shred from the tree or from repair.
+    pub(super) fn receive_shred(&mut self, bytes: Bytes, source: How) -> Result<(), Refusal> {
+        let view = View::read(&bytes)?;
+        let (set, slot) = (SetId::of(view), view.slot());
+        let leader = self.filter.check(&self.cx, view, self.window.root(), &self.nodes)?;
+
+        // A leader is not part of its own trees, but it may have to repair its own block after a restart.
+        let is_from_tree = matches!(source, How::Turbine { .. });
+        if is_from_tree && leader == self.nodes.me {
+            return Err(DropReason::OwnSlot.into());
+        }
+
+        // Even if repair beat the tree to this shred, our children are still waiting for it.
+        let needs_retransmit = is_from_tree && !self.retransmit.was_sent(view);
+        if !needs_retransmit && self.window.block(slot).is_some_and(|block| block.has_seen(view)) {
+            return Err(DropReason::Seen.into());
+        }
+        self.window.assembler.has_place(set)?;
+
+        let shred = self.filter.prehashed.parse(bytes)?;
+        let candidate = Candidate { set, id: shred.id(), shred, how: source, share: self.nodes.share(slot, source) };
+        if let Some(shred) = self.sigverify.verify_leader(&mut self.cx, candidate, leader) {
+            self.verify_retransmitter(shred, source);
+        }
+        Ok(())
+    }
+
+    /// Resumes the shreds that were waiting for a signature check. The root may have passed them in the meantime.
+    pub(super) fn handle_verified(&mut self, id: u64, is_valid: bool) {
+        let (signer, released) = self.sigverify.finish(id, is_valid);
+        for outcome in released {
+            match outcome {
+                Ok((shred, source)) if signer == Signer::Leader && shred.slot() > self.window.root() => {
+                    self.verify_retransmitter(shred, source);
+                }
+                Ok((shred, source)) => self.insert_above_root(shred, source),
+                Err(why) => self.cx.metrics.refuse(why),
+            }
+        }
+    }
+
+    fn verify_retransmitter(&mut self, shred: Shred<Signed>, source: How) {
+        if self.broadcast.is_direct(&self.nodes) {
+            self.insert(shred, source);
+        } else if let Some(shred) = self.sigverify.verify_retransmitter(&mut self.cx, shred, source, &mut self.nodes) {
+            self.insert(shred, source);
+        }
+    }
+
+    pub(super) fn insert_above_root(&mut self, shred: Shred<Signed>, source: How) {
+        if shred.slot() > self.window.root() {
+            self.insert(shred, source);
+        } else {
+            self.cx.metrics.refuse(ShredDrop::SlotRooted);
+        }
+    }
+
+    /// Inserts a verified shred into the window, and sends it down its tree.
+    fn insert(&mut self, mut shred: Shred<Signed>, source: How) {
+        let Self { cx, nodes, window, retransmit, broadcast, .. } = self;
+        let uses_tree = !broadcast.is_direct(nodes);
+        if uses_tree && !matches!(source, How::Own | How::Stored) {
+            shred = retransmit.resign(shred);
+        }
+
+        let inserted = window.assembler.insert(cx.now, &shred, source, &mut cx.effects);
+        if let Err(why) = inserted {
+            cx.metrics.refuse(why);
+            // This peer holds the wrong block of a duplicate slot, so repair should ask someone else.
+            if let (DropReason::NotChosen, How::Repair { from }) = (why, source) {
+                self.repair.shreds.has_other_version(cx.now, from, &shred);
+            }
+            if !should_retransmit_rejected(why) {
+                return;
+            }
+        }
+
+        let mut layer = 0;
+        if uses_tree {
+            match source {
+                How::Own => broadcast.broadcast(cx, &shred, nodes),
+                How::Turbine { .. } => layer = retransmit.retransmit(cx, &shred, SendKind::Retransmit, nodes),
+                // Our children missed whatever we missed.
+                How::Recovered => layer = retransmit.retransmit(cx, &shred, SendKind::RetransmitRecovered, nodes),
+                // These are old enough that our children have repaired them too.
+                How::Repair { .. } | How::Stored | How::Synced { .. } => {}
+            }
+        }
+
+        let Ok(should_store) = inserted else { return };
+        let set = SetId::of(shred.view());
+        window.record_arrival(cx, &shred, source.in_layer(layer), nodes.leader(set.slot).unwrap_or_default());
+        window.store((should_store && source != How::Stored).then_some(shred));
+        if source != How::Recovered {
+            window.try_recover(cx, set);
+        }
+    }
+
+    pub(super) fn insert_recovered(&mut self, job: u64, outcome: Result<Vec<Shred<Signed>>, RecoverError>) {
+        let root = self.window.root();
+        let are_valid = |cx: &mut _, shreds: &[_]| self.filter.accepts_recovered(cx, shreds, root, &self.nodes);
+        let Some((set, shreds)) = self.window.finish_recovery(&mut self.cx, job, outcome, are_valid) else { return };
+
+        for shred in shreds {
+            self.insert(shred, How::Recovered);
+        }
+        self.window.try_recover(&mut self.cx, set);
+    }
+
+    /// Broadcasts and inserts an FEC set of our own block.
+    pub(super) fn insert_own(&mut self, mut set: FecSet) {
+        if self.broadcast.is_direct(&self.nodes) {
+            self.broadcast.broadcast_unpadded(&mut self.cx, &set, &mut self.nodes);
+            // Repair serves only data shreds, so the coding shreds have no further use.
+            set.code.clear();
+        }
+
+        for shred in set.data.into_iter().chain(set.code) {
+            self.insert(shred, How::Own);
+        }
+    }
+
+    /// Inserts shreds from our ledger. Their signatures were verified before they were stored.
+    pub(super) fn insert_stored(&mut self, shreds: Vec<Bytes>) {
+        let parsed: Vec<_> = shreds.into_iter().map(|bytes| Shred::raw(bytes).parse()).collect();
+        hash_roots(parsed.iter().flatten());
+
+        for shred in parsed {
+            match shred.and_then(Shred::trust_own_ledger) {
+                Ok(shred) => self.insert_above_root(shred, How::Stored),
+                Err(why) => self.cx.metrics.refuse(why),
+            }
+        }
+    }
+}

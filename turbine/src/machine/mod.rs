@@ -1,0 +1,363 @@
+//! The Turbine state machine. [`Turbine`] routes inputs between its stages, which own all of the state.
+//!
+//! This file has the queries and the dispatch, and `ingest.rs` follows a shred through the stages.
+
+mod ingest;
+
+use crate::{
+    broadcast_stage::BroadcastStage,
+    config::{TurbineConfig, Versions},
+    context::Context,
+    gather::{block::Status, timeline::How},
+    metrics::{Metrics, Refusal},
+    ports::{Effect, Input, RepairKind},
+    prehashed::Prehashed,
+    repair::{
+        peers::RepairPeer,
+        serve::{Serve, ServedKind, ShredSource},
+    },
+    repair_service::RepairService,
+    retransmit_stage::RetransmitStage,
+    shred_filter::ShredFilter,
+    sigverify_shreds::ShredSigVerifier,
+    spread::{ClusterNodesCache, tree_cache::TreeCache},
+    window_service::WindowService,
+};
+use bytes::Bytes;
+use rand::{RngCore as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use std::{net::SocketAddr, sync::Arc};
+use sundog_types::{
+    Effects, FecSetIndex, Hash, Machine, Now, Slot,
+    shred::{Parsed, SHREDS_PER_KIND, Shred},
+    sign::Sign,
+};
+
+/// Broadcasts, retransmits, assembles and repairs shreds, and serves repair to other nodes.
+pub struct Turbine {
+    config: TurbineConfig,
+    cx: Context,
+    nodes: ClusterNodesCache,
+    filter: ShredFilter,
+    sigverify: ShredSigVerifier,
+    window: WindowService,
+    retransmit: RetransmitStage,
+    broadcast: BroadcastStage,
+    repair: RepairService,
+    serve_repair: Serve,
+}
+
+impl Turbine {
+    /// A node without known peers or epochs, at root 0. `seed` feeds nonces, the choice of peers, and ping tokens.
+    #[must_use]
+    pub fn new(config: TurbineConfig, signer: Arc<dyn Sign>, source: Arc<dyn ShredSource>, seed: [u8; 32]) -> Self {
+        let mut rng = ChaCha8Rng::from_seed(seed);
+        let mut seeds = [[0; 32]; 4];
+        rng.fill_bytes(seeds.as_flattened_mut());
+        let [shreds_seed, ping_secret, ancestors_seed, blocks_seed] = seeds;
+
+        Self {
+            config,
+            cx: Context::default(),
+            nodes: ClusterNodesCache::new(signer.identity(), config, Arc::default()),
+            filter: ShredFilter::new(config.shred_version),
+            sigverify: ShredSigVerifier::new(config.waiting_max),
+            window: WindowService::new(config),
+            retransmit: RetransmitStage::new(Arc::clone(&signer)),
+            broadcast: BroadcastStage::default(),
+            repair: RepairService::new(&signer, config, [shreds_seed, ancestors_seed, blocks_seed]),
+            serve_repair: Serve::new(signer, source, ping_secret),
+        }
+    }
+
+    /// Sets whether the chain has instant slots. Its nodes write the padding of FEC sets themselves, and in a small
+    /// cluster they get the other shreds straight from the leader.
+    #[doc(hidden)]
+    pub const fn set_instant_slots(&mut self, is_instant: bool) {
+        self.broadcast.allows_direct = is_instant;
+        self.window.restores_padding = is_instant;
+    }
+
+    /// Shares the trees of a node that is about to start with others that see the same cluster.
+    pub fn share_trees(&mut self, trees: Arc<TreeCache>) {
+        self.nodes = ClusterNodesCache::new(self.nodes.me, self.config, trees);
+        self.retransmit.reset();
+    }
+
+    /// Sets the shred versions, so that shreds of blocks from before a restart of the cluster are accepted, too.
+    pub fn set_versions(&mut self, versions: Versions) {
+        self.filter.versions = versions;
+    }
+
+    /// Takes what [`crate::prehashed::prehash`] made of the next [`Input::Shred`]s. It changes no effect.
+    #[doc(hidden)]
+    pub fn expect(&mut self, shreds: Vec<Shred<Parsed>>) {
+        self.filter.prehashed = Prehashed(shreds.into());
+    }
+
+    /// The counters since the start, and what is held and under way now.
+    #[must_use]
+    pub fn metrics(&self) -> Metrics {
+        let metrics = self.sigverify.add_metrics(self.cx.metrics.clone());
+        self.repair.add_metrics(self.window.add_metrics(metrics))
+    }
+
+    /// The Merkle root of a complete block's last FEC set. Known while the slot is above the root.
+    #[must_use]
+    pub fn block_id(&self, slot: Slot) -> Option<Hash> {
+        if let Status::Complete(block_id) = self.slot_status(slot)? { block_id } else { None }
+    }
+
+    /// Whether one version of a slot was chosen, or one is known to have lost.
+    #[must_use]
+    pub fn is_chosen(&self, slot: Slot) -> bool {
+        self.window.assembler.choices.contains_key(&slot)
+    }
+
+    /// Incomplete slots from this one on whose shreds contradict each other, the lowest first. What is here may belong
+    /// to a version of which nobody has the rest, and what others have may not fit it. Slots of which a version was
+    /// chosen are left out.
+    pub fn mixed_from(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
+        self.window.assembler.open_from(slot).filter(|slot| self.window.assembler.is_mixed(*slot))
+    }
+
+    /// Whether a slot is incomplete and its shreds contradict each other, as in [`Self::mixed_from`].
+    #[must_use]
+    pub fn is_mixed(&self, slot: Slot) -> bool {
+        self.window.assembler.is_mixed(slot)
+    }
+
+    /// The parent of a slot, as its shreds name it. Known while the slot is above the root.
+    #[must_use]
+    pub fn parent(&self, slot: Slot) -> Option<Slot> {
+        self.window.block(slot)?.parent
+    }
+
+    /// How many data shreds a slot has. Known once its last one is here, while the slot is above the root.
+    #[must_use]
+    pub fn length(&self, slot: Slot) -> Option<u32> {
+        self.window.block(slot)?.claims.length()
+    }
+
+    /// The block id of a slot's parent, as its first FEC set names it. Known while the slot is above the root.
+    #[must_use]
+    pub fn parent_id(&self, slot: Slot) -> Option<Hash> {
+        self.window.block(slot)?.chained()
+    }
+
+    /// The Merkle roots of a complete block's FEC sets. `None` if some were forgotten for lack of room.
+    #[must_use]
+    pub fn set_roots(&self, slot: Slot) -> Option<Vec<Hash>> {
+        let block = self.window.block(slot)?;
+        let firsts = (0..block.claims.length()?).step_by(SHREDS_PER_KIND);
+        firsts.map(|first| Some(block.set(FecSetIndex::new(first))?.root())).collect()
+    }
+
+    /// The state of a slot. `None` if nothing of it is here, or it is not above the root.
+    #[must_use]
+    pub fn slot_status(&self, slot: Slot) -> Option<Status> {
+        self.window.block(slot).map(|block| block.status)
+    }
+
+    /// The peers that repair may ask, and how they have answered.
+    pub fn repair_peers(&self) -> impl Iterator<Item = &RepairPeer> {
+        self.repair.shreds.peers.iter()
+    }
+
+    /// Approximate bytes of memory that the machine holds: shreds and what is remembered of them. Never more than
+    /// [`HELD_BYTES_MAX`](crate::HELD_BYTES_MAX), whatever arrives. Each call counts everything, so do not call it
+    /// often.
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        self.sigverify.held_bytes() + self.window.held_bytes() + self.retransmit.held_bytes() + self.nodes.held_bytes()
+    }
+
+    fn dispatch(&mut self, input: Input) -> Result<(), Refusal> {
+        let Self { cx, nodes, window, repair, .. } = self;
+        match input {
+            Input::Shred { bytes, from } => self.receive_shred(bytes, How::Turbine { layer: 0, from })?,
+            Input::Verified { id, valid } => self.handle_verified(id, valid == [true]),
+            Input::Recovered { id, outcome } => self.insert_recovered(id, outcome),
+            Input::Own { set } => self.insert_own(set),
+            Input::OwnAgain { shreds } => self.broadcast.rebroadcast(cx, shreds, nodes),
+            Input::Stored { shreds } => self.insert_stored(shreds),
+            Input::Synced { from, shreds } => {
+                for shred in shreds {
+                    self.insert_above_root(shred, How::Synced { from });
+                }
+            }
+
+            Input::RepairRequest { from, bytes } => self.serve(from, &bytes)?,
+            Input::RepairResponse { from, bytes } => {
+                if let Some((shred, peer)) = repair.handle_response(cx, from, &bytes)? {
+                    self.receive_shred(shred, How::Repair { from: peer })?;
+                }
+            }
+            Input::RepairFrom(slot) => repair.shreds.from = slot,
+            Input::Announced { from, slots } => repair.shreds.peers.announce(from, &slots),
+            Input::Wanted(slots) => repair.shreds.set_wanted(slots),
+            Input::AskAncestors(slot) if slot <= window.root() => {}
+            Input::AskAncestors(slot) => repair.request_ancestor_hashes(cx, slot),
+            Input::Fetch(block) if block.slot <= window.root() => {}
+            Input::Fetch(block) => {
+                if let Some(leader) = nodes.leader(block.slot) {
+                    repair.request_block(cx, block, leader);
+                }
+            }
+
+            Input::Forget(slot) => {
+                self.sigverify.purge_slot(slot);
+                window.purge_slot(cx.now, slot);
+            }
+            Input::Choose { slot, block_id, lost, fetch } => {
+                cx.metrics.chosen += 1;
+                self.sigverify.purge_slot(slot);
+                window.choose_block(slot, block_id, lost);
+                if fetch {
+                    window.assembler.renew(cx.now, slot);
+                }
+            }
+
+            Input::Epoch(info) => nodes.set_epoch(info),
+            Input::Peers(peers) => {
+                nodes.set_peers(&peers);
+                repair.shreds.peers.set(&peers, nodes.me, self.config.shred_version);
+                self.serve_repair.set_peers(&peers);
+            }
+            Input::Tip(tip) => cx.tip = cx.tip.max(tip),
+            Input::Root(root) => {
+                cx.tip = cx.tip.max(root);
+                self.sigverify.set_root(root);
+                self.retransmit.set_root(root);
+                window.set_root(cx, root);
+                repair.set_root(root);
+            }
+        }
+        Ok(())
+    }
+
+    fn serve(&mut self, from: SocketAddr, request: &Bytes) -> Result<(), Refusal> {
+        let cx = &mut self.cx;
+        for (bytes, kind) in self.serve_repair.answer(cx.now, from, request)? {
+            cx.metrics.served_bytes += bytes.len() as u64;
+            match kind {
+                ServedKind::Shred | ServedKind::Proof => cx.metrics.served += 1,
+                ServedKind::Ancestors => cx.metrics.served_ancestors += 1,
+                ServedKind::Ping => cx.metrics.pings_sent += 1,
+            }
+            cx.effects.push(Effect::SendServed { to: from, bytes, kind });
+        }
+        Ok(())
+    }
+
+    /// Runs one input or timeout, and then the bookkeeping that any of them may need.
+    fn step(&mut self, now: Now, out: &mut Vec<Effect>, work: impl FnOnce(&mut Self)) {
+        let first_effect = out.len();
+        self.cx.now = now;
+        std::mem::swap(&mut self.cx.effects, out);
+
+        work(self);
+        self.window.flush(&mut self.cx, first_effect);
+        self.repair.update_timer(now, &self.window.assembler);
+
+        std::mem::swap(&mut self.cx.effects, out);
+        count_effects(&mut self.cx.metrics, &out[first_effect..]);
+    }
+}
+
+/// Counts the effects that are emitted from several places.
+fn count_effects(metrics: &mut Metrics, effects: &[Effect]) {
+    for effect in effects {
+        match effect {
+            Effect::SendRepair { kind, .. } if *kind != RepairKind::Pong => metrics.repair_requests += 1,
+            Effect::Complete { .. } => metrics.complete += 1,
+            Effect::Dead { .. } => metrics.dead += 1,
+            Effect::Duplicate { proof, .. } => {
+                metrics.conflicts += 1;
+                metrics.proofs += u64::from(proof.is_some());
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Machine for Turbine {
+    type Input = Input;
+    type Effect = Effect;
+
+    fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
+        self.step(now, out, |turbine| {
+            if let Err(why) = turbine.dispatch(input) {
+                turbine.cx.metrics.refuse(why);
+            }
+        });
+    }
+
+    fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
+        if self.repair.next_tick().is_some_and(|due| now.reached(due)) {
+            self.step(now, out, |turbine| turbine.repair.tick(&mut turbine.cx, &mut turbine.window.assembler));
+        }
+    }
+
+    fn poll_timeout(&self) -> Option<Now> {
+        self.repair.next_tick()
+    }
+
+    fn check_invariants(&self) {
+        self.sigverify.check_invariants();
+        self.window.check_invariants();
+        assert!(self.cx.tip >= self.window.root(), "turbine: the tip must not trail the root");
+        self.repair.check_invariants(&self.window.assembler);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Shredder;
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+    use sundog_types::{Pubkey, ShredIndex, sign::Identity};
+
+    struct EmptyLedger;
+
+    impl ShredSource for EmptyLedger {
+        fn data_shred(&self, _: Slot, _: ShredIndex) -> Option<Bytes> {
+            None
+        }
+
+        fn highest_data_shred(&self, _: Slot) -> Option<Bytes> {
+            None
+        }
+
+        fn parent(&self, _: Slot) -> Option<Slot> {
+            None
+        }
+    }
+
+    /// Corrupts a machine that has the first shred of slot 5.
+    #[track_caller]
+    fn assert_caught(invariant: &str, corrupt: fn(&mut Turbine)) {
+        let signer = Arc::new(Identity::new(solana_keypair::Keypair::new_from_array([7; 32])));
+        let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 1, Hash::default()).unwrap();
+        let shreds = shredder.shred(&[1; 5_000], 0, false, &*signer).unwrap()[0].data[..1].to_vec();
+        let mut turbine = Turbine::new(TurbineConfig::new(1), signer, Arc::new(EmptyLedger), [0; 32]);
+        turbine.handle(Now::default(), Input::Synced { from: Pubkey::default(), shreds }, &mut Vec::new());
+        turbine.check_invariants();
+        corrupt(&mut turbine);
+        let panic = catch_unwind(AssertUnwindSafe(|| turbine.check_invariants())).expect_err(invariant);
+        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+        assert!(message.unwrap().contains(invariant), "{message:?}");
+    }
+
+    #[test]
+    fn corrupt_state_violates_an_invariant() {
+        assert_caught("the tip must not trail the root", |turbine| turbine.window.assembler.root = Slot::new(1));
+        assert_caught("must have a block", |turbine| turbine.window.assembler.blocks.clear());
+        assert_caught("a missing parent must be above the root", |turbine| {
+            turbine.window.assembler.root = Slot::new(4)
+        });
+        assert_caught("repaired exactly while incomplete", |turbine| {
+            turbine.window.assembler.blocks.get_mut(&Slot::new(5)).unwrap().end(Status::Complete(None));
+        });
+    }
+}

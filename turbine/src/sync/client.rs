@@ -1,389 +1,319 @@
-//! The side that fetches. It decides whether to look for newer roots, what to request from whom, what to release, and
-//! when to stop.
+//! Decides when to sync, up to which slot, and when to hand back to Turbine and repair.
 //!
 //! ```text
-//!    Idle --behind by hearsay, or just started--> Probing --a root far ahead--> Syncing
-//!     ^                                              |                             |
-//!     +---------------- nobody is far ahead ---------+------- near the roots ------+
+//!    Idle --just started, or the tip is far ahead--> Probing --a root is far ahead--> Syncing
+//!     ^                                                 |                                |
+//!     +-------------- no root is far ahead -------------+--------- near the roots -------+
 //! ```
+//!
+//! This part owns the phase and its timers, and drives the downloader. An idle client keeps no link open.
 
 use super::{
-    check::CheckedBlock,
-    machine::Sync,
-    ports::{ChainState, Effect, LinkId},
+    config::SyncConfig,
+    connections::Connections,
+    context::Context,
+    downloader::Downloader,
+    ports::{ChainState, Effect},
     progress::Meter,
-    ranges::Release,
-    refusal::Refusal,
-    requests::Purpose,
 };
-use std::{net::SocketAddr, time::Duration};
-use sundog_types::{Now, Pubkey, Slot};
+use std::time::Duration;
+use sundog_types::{Now, Slot};
 
-/// The most dials after the start while nobody answers. So a node soon stops looking on a cluster where nobody offers
-/// bulk sync. It looks again when it hears that it is behind.
-const FIRST_DIALS: u32 = 16;
-/// Dials under way at a time.
-const DIALING_MAX: usize = 4;
-/// How long a node waits after it found no peer far ahead before it looks again, if there is still a reason to.
-const LOOK_AGAIN: Duration = Duration::from_secs(10);
-/// How long a node that no peer can help waits before it looks again.
-const STRANDED_AGAIN: Duration = Duration::from_secs(60);
-/// How long to wait for the leaders of the next epoch once all blocks before it are executed.
-const DRY: Duration = Duration::from_secs(2);
-/// How often a node whose fetch was cut short looks again, until it finds a peer that is far ahead.
-const RESUME_TRIES: u32 = 30;
-/// A node counts as caught up unless the slot that it hears of is ahead by more than this many times
-/// [`super::SyncConfig::behind_slots`]. Roots lag behind that slot.
-const LAG_TIMES: u64 = 4;
-/// Blocks released at once. The node's thread gathers them immediately, and has other work, too.
-const RELEASED_AT_ONCE: usize = 16;
-/// How long it waits before it releases more.
-const RELEASE_AGAIN: Duration = Duration::from_millis(1);
+/// Unanswered dials before the startup probe gives up. Agave does not serve bulk sync, so there may be no server.
+const STARTUP_DIALS_MAX: u32 = 16;
+/// The pause between probes. The tip is hearsay, and a false one must not keep us dialing.
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
+/// The pause when every peer has purged the blocks that we need. Only a new peer can change that.
+const STRANDED_PROBE_INTERVAL: Duration = Duration::from_secs(60);
+/// The stall timeout when nothing is in flight. Replay should yield the next leader schedule at once.
+const DRAINED_TIMEOUT: Duration = Duration::from_secs(2);
+/// Probes after an interrupted sync. The peers that were ahead may be banned for a while.
+const RESUME_PROBES: u32 = 30;
+/// Roots trail the tip, so we count as caught up within this many times [`SyncConfig::behind_slots`] of it.
+const TIP_LAG_FACTOR: u64 = 4;
+/// The pause between batches of released blocks, in which the node handles its other inputs.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(1);
 
-/// What the client is doing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Phase {
-    /// Nothing.
-    #[default]
+#[derive(Debug)]
+pub(super) struct Client {
+    config: SyncConfig,
+    phase: Phase,
+    probes: Probes,
+    catchup: Catchup,
+    pub(super) downloader: Downloader,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
     Idle,
-    /// Asks a few peers for their roots.
+    /// Asking a few peers for their roots.
     Probing,
-    /// Fetches blocks.
     Syncing,
 }
 
-/// The state of the latest fetch.
+/// What decides whether to probe.
 #[derive(Debug, Default)]
-pub(crate) struct Fetch {
-    meter: Meter,
-    /// When a block was last released or executed.
-    moved: Now,
-    /// When to release more, if there were more blocks than may be released at once.
-    more_at: Option<Now>,
-    /// The slot that repair was last given.
-    repair_from: Slot,
-    /// The highest root that any peer has claimed during the fetch.
-    highest: Slot,
-}
-
-/// What makes a node look for newer roots, and what keeps it from doing so again.
-#[derive(Debug, Default)]
-pub(crate) struct Search {
-    /// Whether the chain's state is known.
-    started: bool,
-    /// Whether the root of any peer was seen.
-    looked: bool,
-    dials: u32,
+struct Probes {
+    knows_own_chain: bool,
+    has_seen_a_root: bool,
+    startup_dials: u32,
     not_before: Option<Now>,
-    /// How often to look again after a fetch was cut short.
-    resume: u32,
+    retries_left: u32,
+    /// The slot at which we last reported being stranded, so that the operator is told only once.
     stranded_at: Option<Slot>,
 }
 
-impl Sync {
-    /// The highest root that a peer claims.
-    fn target(&self) -> Slot {
-        self.links.sources().map(|source| source.held.root).max().unwrap_or_default()
+/// The progress of the latest sync.
+#[derive(Debug, Default)]
+struct Catchup {
+    meter: Meter,
+    /// When a block was last released or replayed.
+    last_progress: Now,
+    next_release: Option<Now>,
+    /// The last [`Effect::RepairFrom`].
+    repair_from: Slot,
+    /// The highest root that any peer has claimed, including peers that are gone.
+    highest_target: Slot,
+}
+
+impl Client {
+    pub(super) fn new(config: SyncConfig) -> Self {
+        let downloader = Downloader::new(config);
+        Self { config, phase: Phase::Idle, probes: Probes::default(), catchup: Catchup::default(), downloader }
     }
 
-    fn is_behind(&self, of: Slot) -> bool {
-        of > self.chain.applied.saturating_add(self.config.behind_slots)
+    pub(super) fn is_syncing(&self) -> bool {
+        self.phase == Phase::Syncing
     }
 
-    fn has_reason(&self) -> bool {
-        let first = !self.search.looked && self.search.dials < FIRST_DIALS;
-        self.search.started && (first || self.search.resume > 0 || self.is_behind(self.chain.tip))
-    }
-
-    /// A peer to dial.
-    fn candidate(&mut self, now: Now) -> Option<(Pubkey, SocketAddr)> {
-        self.book.choose(now, |peer| self.links.dialed().any(|(_, link)| link.peer == *peer))
-    }
-
-    pub(super) fn has_candidate(&mut self, now: Now) -> bool {
-        self.candidate(now).is_some()
-    }
-
-    /// Decides what the client should do, and does it.
-    pub(super) fn steer(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let ready = self.search.not_before.is_none_or(|time| now.reached(time));
-        if self.phase == Phase::Idle && ready && self.has_reason() && self.has_candidate(now) {
+    /// Does whatever is possible now, which may span several phases.
+    pub(super) fn advance(&mut self, cx: &mut Context, net: &mut Connections) {
+        let may_probe = self.phase == Phase::Idle && self.probes.not_before.is_none_or(|time| cx.now.reached(time));
+        if may_probe && self.should_probe(&cx.chain) && net.can_dial(cx.now) {
             self.phase = Phase::Probing;
         }
         if self.phase == Phase::Probing {
-            self.dial(now, self.config.probe_peers, out);
-            self.probe(now, out);
+            self.dial(cx, net, self.config.probe_peers);
+            self.probe(cx, net);
         }
-        if self.is_syncing() {
-            self.dial(now, self.config.peers_max, out);
-            self.go_on(now, out);
+        if self.phase == Phase::Syncing {
+            self.dial(cx, net, self.config.peers_max);
+            self.sync(cx, net);
         }
-        self.fetch_wanted(now, out);
-        if self.phase == Phase::Idle && self.wants.is_empty() {
-            self.hang_up(now, out);
+
+        if !self.downloader.wanted.is_empty() {
+            self.dial(cx, net, self.config.probe_peers);
+            let may_rotate = !self.is_syncing();
+            self.downloader.request_wanted(cx, net, may_rotate);
+        }
+        if self.phase == Phase::Idle && self.downloader.wanted.is_empty() {
+            self.downloader.close_outbound_links(cx, net);
         }
     }
 
-    /// When the client has something to do even if no input arrives.
-    pub(super) fn wake_up(&self, now: Now) -> Option<Now> {
-        let free = self.book.next_free(now);
+    /// When [`Self::advance`] has work even if no input arrives.
+    pub(super) fn deadline(&self, cx: &Context, net: &Connections) -> Option<Now> {
+        let next_unban = net.peers.next_free(cx.now);
         match self.phase {
-            Phase::Idle if !self.has_reason() => None,
-            Phase::Idle => self.search.not_before.filter(|time| !now.reached(*time)).or(free),
-            Phase::Probing => free,
+            Phase::Idle if !self.should_probe(&cx.chain) => None,
+            Phase::Idle => self.probes.not_before.filter(|time| !cx.now.reached(*time)).or(next_unban),
+            Phase::Probing => next_unban,
             Phase::Syncing => {
-                let own = [Some(self.fetch.meter.due()), Some(self.stalls_at()), self.fetch.more_at, free];
-                own.into_iter().flatten().min()
+                let (report, stall) = (self.catchup.meter.due(), self.stall_deadline(&cx.chain));
+                [Some(report), Some(stall), self.catchup.next_release, next_unban].into_iter().flatten().min()
             }
         }
     }
 
-    pub(super) fn dial(&mut self, now: Now, most: usize, out: &mut Vec<Effect>) {
-        while self.book.dialing() < DIALING_MAX
-            && self.links.dialed().count() + self.book.dialing() < most
-            && let Some((peer, address)) = self.candidate(now)
-        {
-            self.book.dial(peer, address, now.after(self.config.handshake_timeout));
-            self.metrics.dials += 1;
-            self.search.dials = self.search.dials.saturating_add(u32::from(!self.search.looked));
-            out.push(Effect::Dial { peer, address });
-        }
-    }
-
-    fn hang_up(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let links: Vec<LinkId> = self.links.dialed().map(|(id, _)| id).collect();
-        for id in links {
-            self.lose(now, id, out);
-            out.push(Effect::Close { link: id });
-        }
-    }
-
-    /// Compares the roots of the peers that answered.
-    fn probe(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let greeted = self.links.sources().count();
-        let target = self.target();
-        if greeted > 0 && self.is_behind(target) {
-            return self.start(now, target, out);
-        }
-        let waits = self.links.dialed().filter(|(_, link)| link.held.is_none() || link.asked_peers).count();
-        let pending = self.book.dialing() + waits;
-        let enough = greeted >= self.config.probe_peers || !self.has_candidate(now);
-        if pending == 0 && enough {
-            self.search.looked |= greeted > 0;
-            self.search.resume = self.search.resume.saturating_sub(u32::from(greeted > 0));
-            self.search.not_before = (greeted > 0).then(|| now.after(LOOK_AGAIN));
-            self.phase = Phase::Idle;
-        }
-    }
-
-    fn start(&mut self, now: Now, target: Slot, out: &mut Vec<Effect>) {
-        (self.search.looked, self.search.resume) = (true, 0);
-        self.ranges.restart(self.chain.applied, self.chain.applied_id);
-        self.dispute = None;
-        let meter = Meter::new(now, self.chain.applied);
-        let repair_from = self.repair_from(target);
-        self.phase = Phase::Syncing;
-        self.fetch = Fetch { meter, moved: now, more_at: None, repair_from, highest: target };
-        out.push(Effect::RepairFrom(repair_from));
-        self.dial(now, self.config.peers_max, out);
-    }
-
-    /// The slot from which on repair works: the target, but at least `behind_slots` below the slot that the cluster
-    /// votes for. Otherwise a peer that claims too high a root would keep a node at the tip from repairing what Turbine
-    /// did not bring.
-    fn repair_from(&self, target: Slot) -> Slot {
-        match self.chain.tip {
-            Slot::ZERO => target,
-            heard => target.min(heard.saturating_sub(self.config.behind_slots)),
-        }
-    }
-
-    /// Ends the fetch. Waiting blocks are discarded.
-    fn stop(&mut self, not_before: Option<Now>, out: &mut Vec<Effect>) {
-        self.phase = Phase::Idle;
-        self.dispute = None;
-        self.search.not_before = not_before;
-        self.ranges.restart(self.chain.applied, self.chain.applied_id);
-        out.push(Effect::RepairFrom(Slot::ZERO));
-    }
-
-    /// Notes that the node's chain moved.
-    pub(super) fn advanced(&mut self, now: Now, old: ChainState) {
-        self.search.started = true;
+    pub(super) fn handle_chain_update(&mut self, cx: &Context, net: &mut Connections, old: &ChainState) {
+        self.probes.knows_own_chain = true;
         if !self.is_syncing() {
             return;
         }
-        if self.chain.applied > old.applied {
-            self.fetch.moved = now;
+
+        if cx.chain.applied > old.applied {
+            self.catchup.last_progress = cx.now;
         }
-        if self.chain.applied > self.ranges.next {
-            self.ranges.restart(self.chain.applied, self.chain.applied_id);
-            self.dispute = None;
+        // Turbine and repair have overtaken the download.
+        if cx.chain.applied > self.downloader.ranges.next {
+            self.downloader.restart(cx);
         }
-        for peer in self.ranges.root(self.chain.root) {
-            self.book.forgive(&peer);
+
+        // A rooted block is the only proof that its server was honest.
+        for peer in self.downloader.ranges.root(cx.chain.root) {
+            net.peers.forgive(&peer);
         }
     }
 
-    fn go_on(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let (target, applied) = (self.target(), self.chain.applied);
-        let alone = self.links.dialed().count() + self.book.dialing() == 0;
-        if alone && !self.has_candidate(now) {
-            self.search.resume = RESUME_TRIES;
-            return self.stop(None, out);
+    fn should_probe(&self, chain: &ChainState) -> bool {
+        let probes = &self.probes;
+        let is_starting = !probes.has_seen_a_root && probes.startup_dials < STARTUP_DIALS_MAX;
+        probes.knows_own_chain && (is_starting || probes.retries_left > 0 || self.is_far_ahead(chain.tip, chain))
+    }
+
+    fn is_far_ahead(&self, slot: Slot, chain: &ChainState) -> bool {
+        slot > chain.applied.saturating_add(self.config.behind_slots)
+    }
+
+    fn dial(&mut self, cx: &mut Context, net: &mut Connections, wanted: usize) {
+        let dials = net.dial(cx, wanted);
+        if !self.probes.has_seen_a_root {
+            self.probes.startup_dials = self.probes.startup_dials.saturating_add(dials);
         }
-        let greeted = self.links.sources().count() > 0;
-        if greeted && applied.saturating_add(self.config.near_slots) >= target {
-            self.finish(out);
-            return self.stop(Some(now.after(LOOK_AGAIN)), out);
+    }
+
+    /// One peer that is far ahead starts a sync, but it takes several to call it off.
+    fn probe(&mut self, cx: &mut Context, net: &mut Connections) {
+        let servers = net.links.sources().count();
+        let target = net.highest_root();
+        if servers > 0 && self.is_far_ahead(target, &cx.chain) {
+            self.start(cx, target);
+            return self.dial(cx, net, self.config.peers_max);
         }
-        if greeted && self.is_stranded(now, out) {
+
+        let is_waiting = net.is_connecting() || net.links.dialed().any(|(_, link)| link.asked_peers);
+        let has_asked_enough = servers >= self.config.probe_peers || !net.can_dial(cx.now);
+        if is_waiting || !has_asked_enough {
             return;
         }
-        if greeted {
-            self.ranges.cut(target);
-        }
-        let known_end = self.known_end(self.ranges.next);
-        self.ranges.plan(target, known_end, self.config.ranges_max);
-        self.ask_ranges(now, out);
-        self.release(now, out);
-        self.watch(now, target, out);
-    }
 
-    /// Ends a fetch near the roots of the remaining peers. These may know less than the peers that are being avoided;
-    /// if so, the node will look again.
-    fn finish(&mut self, out: &mut Vec<Effect>) {
-        let at = self.chain.applied;
-        let lag_max = self.config.behind_slots.saturating_mul(LAG_TIMES);
-        let lags = self.chain.tip > at.saturating_add(lag_max);
-        if lags || self.is_behind(self.fetch.highest) {
-            self.search.resume = RESUME_TRIES;
-        }
-        if !lags {
-            out.push(Effect::CaughtUp { at });
+        // A probe that reached nobody does not count.
+        self.phase = Phase::Idle;
+        self.probes.not_before = None;
+        if servers > 0 {
+            self.probes.has_seen_a_root = true;
+            self.probes.retries_left = self.probes.retries_left.saturating_sub(1);
+            self.probes.not_before = Some(cx.now.after(PROBE_INTERVAL));
         }
     }
 
-    /// Whether no peer has the next slot any more, and there is no other peer to ask.
-    fn is_stranded(&mut self, now: Now, out: &mut Vec<Effect>) -> bool {
-        let front = self.ranges.front();
-        let lowest = self.links.sources().map(|source| source.held.lowest).min().unwrap_or_default();
-        let pending = self.book.dialing() > 0 || self.links.dialed().any(|(_, link)| link.held.is_none());
-        if lowest <= front || pending || self.has_candidate(now) {
-            return false;
-        }
-        let applied = self.chain.applied;
-        if self.search.stranded_at != Some(applied) {
-            self.search.stranded_at = Some(applied);
-            out.push(Effect::Stranded { lowest, applied });
-        }
-        self.search.resume = RESUME_TRIES;
-        self.stop(Some(now.after(STRANDED_AGAIN)), out);
-        true
+    fn start(&mut self, cx: &mut Context, target: Slot) {
+        self.phase = Phase::Syncing;
+        self.probes.has_seen_a_root = true;
+        self.probes.retries_left = 0;
+        self.downloader.restart(cx);
+
+        let meter = Meter::new(cx.now, cx.chain.applied);
+        let repair_from = self.repair_from(target, &cx.chain);
+        self.catchup =
+            Catchup { meter, last_progress: cx.now, next_release: None, repair_from, highest_target: target };
+        cx.effects.push(Effect::RepairFrom(repair_from));
     }
 
-    /// The end of the unbroken run of known epochs that starts with the slot's own. If that epoch is not known, the
-    /// slot itself.
-    fn known_end(&self, slot: Slot) -> Slot {
-        let before = self.epochs.range(..=slot).next_back().map_or(slot, |(first, _)| *first);
-        let mut end = slot;
-        for (first, epoch) in self.epochs.range(before..) {
-            if *first > end {
-                break;
+    fn sync(&mut self, cx: &mut Context, net: &mut Connections) {
+        if net.outbound() == 0 && !net.can_dial(cx.now) {
+            self.probes.retries_left = RESUME_PROBES;
+            return self.stop(cx, None);
+        }
+
+        // The target means nothing until a handshake completes.
+        let target = net.highest_root();
+        let lowest_served = net.links.sources().map(|source| source.held.lowest).min();
+        if let Some(lowest) = lowest_served {
+            if cx.chain.applied.saturating_add(self.config.near_slots) >= target {
+                return self.stop_near_target(cx);
             }
-            end = end.max(epoch.end());
-        }
-        end
-    }
-
-    fn ask_ranges(&mut self, now: Now, out: &mut Vec<Effect>) {
-        for (from, end) in self.ranges.wanted() {
-            let checking: usize = self.checks.values().map(|check| check.bytes).sum();
-            let held = self.requests.bytes() + self.ranges.bytes().max(checking);
-            if from != self.ranges.front() && held + self.config.answer_bytes > self.config.bytes_max {
-                return;
+            if lowest > self.downloader.ranges.front() && !net.is_connecting() && !net.can_dial(cx.now) {
+                return self.stop_stranded(cx, lowest);
             }
-            let last = end.saturating_sub(1);
-            let able = self.links.sources().filter(|source| source.held.lowest <= from && source.held.root >= last);
-            let loads = able.map(|source| (self.requests.on(source.link), source));
-            let free = loads.filter(|(load, _)| *load < self.config.requests_per_peer);
-            let Some((_, source)) = free.min_by_key(|(load, source)| (*load, source.link)) else { continue };
-            let id = self.request(now, source, Purpose::Range { from, end }, out);
-            self.ranges.requested(from, id);
-            self.metrics.ranges_asked += 1;
+            self.downloader.ranges.cut(target);
+        }
+
+        self.downloader.request_ranges(cx, net, target);
+        let released = self.downloader.release(cx, net);
+        self.catchup.next_release = released.may_have_more.then(|| cx.now.after(RELEASE_INTERVAL));
+        if released.made_progress {
+            self.catchup.last_progress = cx.now;
+        }
+        self.report_progress(cx, target);
+
+        if cx.now.reached(self.stall_deadline(&cx.chain)) {
+            self.catchup.last_progress = cx.now;
+            self.downloader.recover_from_stall(cx, net, target);
         }
     }
 
-    /// Releases the blocks that are due, up to the limit for one call.
-    fn release(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let applied = self.chain.applied;
-        self.fetch.more_at = None;
-        for _ in 0..RELEASED_AT_ONCE {
-            if self.dispute.is_some() {
-                return;
-            }
-            // The next block after the executed one is always released, however many slots between them are empty.
-            let waits = self.ranges.tip.slot > applied;
-            let last = if waits { applied.saturating_add(self.config.window) } else { Slot::new(u64::MAX) };
-            match self.ranges.release(last) {
-                Release::Block(peer, block) => {
-                    self.fetch.moved = now;
-                    self.hand_on(peer, block, out);
-                }
-                Release::Mismatch(mismatch) => self.dispute(now, mismatch, out),
-                Release::Wait => return,
-            }
+    fn report_progress(&mut self, cx: &mut Context, target: Slot) {
+        self.catchup.highest_target = self.catchup.highest_target.max(target);
+
+        let repair_from = self.repair_from(target, &cx.chain);
+        if self.catchup.repair_from != repair_from {
+            self.catchup.repair_from = repair_from;
+            cx.effects.push(Effect::RepairFrom(repair_from));
         }
-        self.fetch.more_at = Some(now.after(RELEASE_AGAIN));
+        cx.effects.extend(self.catchup.meter.report(cx.now, cx.chain.applied, target).map(Effect::Progress));
     }
 
-    pub(super) fn hand_on(&mut self, from: Pubkey, block: CheckedBlock, out: &mut Vec<Effect>) {
-        self.metrics.blocks_released += 1;
-        out.push(Effect::Block { from, slot: block.slot, shreds: block.shreds });
-    }
-
-    /// Reports progress, and notices when nothing moves.
-    fn watch(&mut self, now: Now, target: Slot, out: &mut Vec<Effect>) {
-        self.fetch.highest = self.fetch.highest.max(target);
-        let repair_from = self.repair_from(target);
-        if std::mem::replace(&mut self.fetch.repair_from, repair_from) != repair_from {
-            out.push(Effect::RepairFrom(repair_from));
-        }
-        out.extend(self.fetch.meter.report(now, self.chain.applied, target).map(Effect::Progress));
-        if now.reached(self.stalls_at()) {
-            self.stalled(now, target, out);
+    /// The first slot that is left to repair. It stays below the tip, or a peer could switch off repair by claiming a
+    /// huge root.
+    fn repair_from(&self, target: Slot, chain: &ChainState) -> Slot {
+        match chain.tip {
+            Slot::ZERO => target,
+            tip => target.min(tip.saturating_sub(self.config.behind_slots)),
         }
     }
 
-    /// When to act because nothing moves. This is soon if nothing is under way that could change it.
-    fn stalls_at(&self) -> Now {
-        let dry = self.ranges.is_empty() && self.chain.applied >= self.ranges.tip.slot;
-        self.fetch.moved.after(if dry { DRY.min(self.config.stall) } else { self.config.stall })
+    fn stall_deadline(&self, chain: &ChainState) -> Now {
+        let ranges = &self.downloader.ranges;
+        let is_drained = ranges.is_empty() && chain.applied >= ranges.tip.slot;
+        let timeout = if is_drained { DRAINED_TIMEOUT.min(self.config.stall) } else { self.config.stall };
+        self.catchup.last_progress.after(timeout)
     }
 
-    /// Acts when nothing moves: either a peer lies, or execution is stuck.
-    fn stalled(&mut self, now: Now, target: Slot, out: &mut Vec<Effect>) {
-        self.fetch.moved = now;
-        self.metrics.rewinds += 1;
-        self.dispute = None;
-        if self.chain.applied < self.ranges.tip.slot {
-            return self.ranges.restart(self.chain.root, self.chain.root_id);
+    /// The peers that are still connected may be behind themselves. If there is any sign of that, we probe again.
+    fn stop_near_target(&mut self, cx: &mut Context) {
+        let lag_max = self.config.behind_slots.saturating_mul(TIP_LAG_FACTOR);
+        let is_caught_up = cx.chain.tip <= cx.chain.applied.saturating_add(lag_max);
+        if is_caught_up {
+            cx.effects.push(Effect::CaughtUp { at: cx.chain.applied });
         }
-        if let Some((from, peers)) = self.ranges.skippers() {
-            // They claimed that these slots were skipped, and nobody has shown a block after them.
-            self.ranges.rewind(from);
-            for peer in peers {
-                self.drop_peer(now, peer, Refusal::WrongBlock, out);
-            }
-        } else if let Some(link) = self.ranges.awaited().and_then(|id| self.requests.link(id)) {
-            self.refuse(now, link, Refusal::Silent, out);
-        } else {
-            // The peers that claim the most cannot show it.
-            let claimants = self.links.sources().filter(|source| source.held.root == target);
-            for source in claimants.collect::<Vec<_>>() {
-                self.refuse(now, source.link, Refusal::WrongBlock, out);
-            }
-            self.ranges.restart(self.chain.root, self.chain.root_id);
+
+        if !is_caught_up || self.is_far_ahead(self.catchup.highest_target, &cx.chain) {
+            self.probes.retries_left = RESUME_PROBES;
         }
+        self.stop(cx, Some(PROBE_INTERVAL));
+    }
+
+    /// Every peer has purged the next slot that we need.
+    fn stop_stranded(&mut self, cx: &mut Context, lowest: Slot) {
+        let applied = cx.chain.applied;
+        if self.probes.stranded_at.replace(applied) != Some(applied) {
+            cx.effects.push(Effect::Stranded { lowest, applied });
+        }
+
+        self.probes.retries_left = RESUME_PROBES;
+        self.stop(cx, Some(STRANDED_PROBE_INTERVAL));
+    }
+
+    /// Discards unreleased blocks, and gives every slot back to repair.
+    fn stop(&mut self, cx: &mut Context, pause: Option<Duration>) {
+        self.phase = Phase::Idle;
+        self.probes.not_before = pause.map(|pause| cx.now.after(pause));
+        self.downloader.restart(cx);
+        cx.effects.push(Effect::RepairFrom(Slot::ZERO));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sync::connections::tests::{CONFIG, connected};
+
+    #[test]
+    fn a_probe_starts_a_sync_or_hangs_up() {
+        for (root, phase, links) in
+            [(CONFIG.behind_slots, Phase::Idle, 0), (CONFIG.behind_slots + 1, Phase::Syncing, 2)]
+        {
+            let (mut cx, mut net) = connected(&[0, root]);
+            let mut client = Client { phase: Phase::Probing, ..Client::new(CONFIG) };
+            client.advance(&mut cx, &mut net);
+            assert_eq!((client.phase, net.outbound()), (phase, links));
+        }
+    }
+
+    #[test]
+    fn a_huge_claimed_root_does_not_switch_off_repair() {
+        let chain = ChainState { tip: Slot::new(1_000), ..ChainState::default() };
+        assert!(Client::new(CONFIG).repair_from(Slot::new(u64::MAX), &chain) < chain.tip);
     }
 }

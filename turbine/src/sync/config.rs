@@ -5,10 +5,8 @@ use std::time::Duration;
 use sundog_types::Hash;
 use thiserror::Error;
 
-/// The most slots in one request.
-pub const RANGE_SLOTS_MAX: u64 = 100;
-/// The most peers that one message names.
-pub const PEERS_MAX: usize = 64;
+pub use super::wire::{PEERS_MAX, RANGE_SLOTS_MAX};
+
 /// Bytes of blocks in one frame: the shred that reaches this is the frame's last.
 pub const FRAME_BYTES_AIM: usize = 4_000_000;
 

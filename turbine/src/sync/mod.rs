@@ -1,28 +1,25 @@
-//! Fetch finalised blocks in bulk from several peers at once: for a node that is far behind.
+//! Fetch finalized blocks in bulk from several peers at once: for a node that is far behind.
 //!
 //! # Design
 //!
 //! ```text
-//!                     +---------------------------- Sync ----------------------------+
-//!  TCP:   Opened ---> | links:    greeting, limits, keepalive, refusals by name      | --Send, Close--> TCP
-//!         Frame ----> |    |                                                         |
-//!                     |    +--questions--> server: queue, budget, parts of 4 MB      | --Load--> ledger
-//!  ledger: Loaded --> |    |                                                         |
-//!                     |    +--answers----> requests -> ranges -> release, in order   | --Check--> pool
-//!  pool:  Checked --> |                               |  who served what             | --Block--> gathering, execution
-//!  node:  Peers ----> | book: whom to dial, whom not  |                              | --Dial--> TCP
-//!         Chain ----> |                            dispute: whose block is wrong     | --RepairFrom, Progress,
-//!         Epoch, Dead |                                                              |   CaughtUp, Stranded--> node
-//!                     +--------------------------------------------------------------+
+//!                        requests
+//!  TCP <--> Connections <--------> Server <--> ledger
+//!           handshake,  <--------> Downloader --> blocks, in order
+//!           limits, bans responses  ^   ^
+//!                                   |   +--> BlockVerifier <--> thread pool
+//!  our chain's state -----------> Client --> RepairFrom, Progress, CaughtUp, Stranded
 //! ```
+//!
+//! Agave has no counterpart: a node that is far behind repairs every shred, or restarts from a snapshot.
 //!
 //! Turbine and repair carry the newest blocks shred by shred. A node that was away for an hour needs a million shreds
 //! that its peers have in order on their disks, so it requests them in bulk: over TCP, 100 slots at a time, from eight
-//! peers in parallel. [`Sync`] is both sides of that. The **server** answers requests and never dials. The **client**
+//! peers in parallel. [`BulkSync`] is both sides. The **server** answers requests and never dials. The **client**
 //! looks at the roots of three peers at the start, and again when the node hears that it is far behind. If they are
 //! more than 64 slots ahead, it fetches until it is within 32 of them, and hangs up: Turbine and repair take over.
 //!
-//! **Greeting.** The transport authenticates the other end. Both sides send protocol, genesis hash, shred version, what
+//! **Handshake.** The transport authenticates the other end. Both sides send protocol, genesis hash, shred version, what
 //! they hold and their role; then the side that dialed asks, and the other answers. A side that breaks a rule gets a
 //! last frame with the [`Refusal`]'s name, and the link closes. Every refusal is counted by reason.
 //!
@@ -33,7 +30,7 @@
 //! of the last executed one. The block right after the executed one is always released, however many slots between them
 //! are empty. Ranges of epochs whose leaders are not known yet wait: executing blocks makes the leaders known.
 //!
-//! **Lies.** A signature shows who made a block, not that the block was finalised. Therefore:
+//! **Malicious peers.** A signature shows who made a block, not that it was finalized. Therefore:
 //! - A peer must have a block in the slot that it claims as its root, or it is dropped. That alone exposes every false
 //!   claim that slots were skipped: some peer's root is beyond them, and the block there chains back.
 //! - Where the blocks of two peers do not link, all peers are asked for the parent that the later block names, by its
@@ -41,10 +38,10 @@
 //!   the peer that served it, and fetched again from others. If none can, the later block and the peer that served it
 //!   are dropped.
 //! - A peer that serves a wrong or dead block, or is silent for five seconds, is dropped and avoided for a time that
-//!   doubles with each offence. One that only has no room for more links is avoided for a fixed time. Peers are
+//!   doubles with each offense. One that only has no room for more links is avoided for a fixed time. Peers are
 //!   forgiven once blocks that they served are below the root.
 //! - When nothing moves for 20 seconds, the peers with the highest claim are dropped, and the target falls to what the
-//!   others claim. So a liar can delay a node but never stop it, as long as it can reach one honest peer.
+//!   others claim. So an attacker can delay a node but never stop it, as long as it can reach one honest peer.
 //!
 //! **Parents without a known id.** Genesis has no shreds: the first block names 32 zero bytes
 //! (protocol/shreds.md#fec-sets), or whatever its leader likes, so any chained root is accepted there. The same holds
@@ -58,29 +55,32 @@
 //!   size, and a frame. No memory is ever allocated for a length that a peer merely claims.
 //! - Without links, wanted blocks or a reason to look for peers, no timer is set: an idle node sleeps.
 
-mod answers;
-mod book;
 pub mod check;
 mod client;
 pub mod config;
-mod dispute;
+mod connections;
+mod context;
+mod downloader;
 mod links;
 pub mod machine;
 pub mod metrics;
+mod peers;
 pub mod ports;
 pub mod progress;
 mod ranges;
 pub mod refusal;
 mod requests;
 mod server;
+mod verifier;
 mod wanted;
 pub mod wire;
 
-pub use book::MARKS_MAX;
 pub use check::{CheckedBlock, Fault, RangeCheck, RangeChecked};
 pub use config::{FRAME_BYTES_AIM, PEERS_MAX, RANGE_SLOTS_MAX, SyncConfig, SyncConfigError};
-pub use machine::Sync;
+#[doc(inline)]
+pub use machine::Sync as BulkSync;
 pub use metrics::Metrics;
+pub use peers::MARKS_MAX;
 pub use ports::{ChainState, Effect, Input, LinkId, Load, LoadWhat, Loaded};
 pub use progress::Progress;
 pub use ranges::DONE_MAX;
@@ -90,4 +90,4 @@ pub use wanted::WANTED_MAX;
 pub use wire::{Held, Hello, Message, PROTOCOL, PeerEntry, Role, StoredBlock, WireError};
 
 #[doc(hidden)]
-pub use crate::compat::sync::effect;
+pub use {crate::compat::sync::effect, machine::Sync};

@@ -3,10 +3,11 @@
 use super::{
     StoredBlock,
     config::{FRAME_BYTES_AIM, RANGE_SLOTS_MAX, SyncConfig},
+    context::Context,
     links::Source,
     ports::LinkId,
     refusal::Refusal,
-    wire::Held,
+    wire::{Held, Message},
 };
 use crate::small_map::SmallMap;
 use std::{collections::BTreeSet, time::Duration};
@@ -61,19 +62,13 @@ impl Request {
     }
 }
 
-/// A single block to fetch.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Want {
-    pub(crate) tried: BTreeSet<Pubkey>,
-    pub(crate) under_way: bool,
-}
-
 /// All requests under way, by id. Limited by the number of links and of requests per link.
 #[derive(Debug)]
 pub(crate) struct Requests {
     patience: Duration,
     answer_bytes: usize,
     bytes_max: usize,
+    last_id: u64,
     /// Bytes of blocks that arrived earlier and are still held.
     pub(crate) elsewhere: usize,
     pub(crate) open: SmallMap<u64, Request>,
@@ -82,10 +77,26 @@ pub(crate) struct Requests {
 impl Requests {
     pub(crate) fn new(config: &SyncConfig) -> Self {
         let SyncConfig { answer_timeout, answer_bytes, bytes_max, .. } = *config;
-        Self { patience: answer_timeout, answer_bytes, bytes_max, elsewhere: 0, open: SmallMap::default() }
+        Self { patience: answer_timeout, answer_bytes, bytes_max, last_id: 0, elsewhere: 0, open: SmallMap::default() }
     }
 
-    pub(crate) fn start(&mut self, now: Now, id: u64, source: Source, purpose: Purpose) {
+    /// Sends a request, and returns its id.
+    pub(super) fn send(&mut self, cx: &mut Context, source: Source, purpose: Purpose) -> u64 {
+        self.last_id += 1;
+        let id = self.last_id;
+        self.start(cx.now, id, source, purpose);
+
+        let message = match purpose {
+            Purpose::Range { from, end } => Message::GetBlocks { id, from, count: end.get() - from.get() },
+            Purpose::Want(BlockKey { slot, id: block_id }) | Purpose::Dispute(BlockKey { slot, id: block_id }) => {
+                Message::GetBlock { id, slot, block_id }
+            }
+        };
+        cx.send(source.link, &message);
+        id
+    }
+
+    fn start(&mut self, now: Now, id: u64, source: Source, purpose: Purpose) {
         let Source { link, peer, held: Held { root, .. } } = source;
         let (next_part, last_part) = (now.after(self.patience), now.after(self.patience * PARTS_TIMES));
         let (blocks, bytes) = (Vec::new(), 0);

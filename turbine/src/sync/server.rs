@@ -1,11 +1,16 @@
-//! Answers requests from the ledger, within a budget.
+//! Serves blocks from the ledger, and announces new roots to clients.
+//!
+//! This part owns the request queue and the bandwidth budget, which keep a syncing peer from starving our own replay.
 
 use super::{
     StoredBlock,
-    config::{FRAME_BYTES_AIM, SyncConfig},
+    config::{FRAME_BYTES_AIM, RANGE_SLOTS_MAX, SyncConfig},
+    connections::Connections,
+    context::Context,
+    links::Links,
     ports::{Effect, LinkId, Load, LoadWhat, Loaded},
     refusal::Refusal,
-    wire::Message,
+    wire::{Held, Message},
 };
 use crate::small_map::SmallMap;
 use std::{
@@ -22,6 +27,8 @@ pub const LOADS_MAX: usize = 8;
 /// How long a request waits for the budget before it is refused with [`Refusal::Busy`]. Shorter than the requester's
 /// timeout.
 const WAIT: Duration = Duration::from_secs(4);
+/// The shortest time between announcements. Skipping one is harmless, because keepalives carry the root too.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A request of another node.
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +43,8 @@ struct Incoming {
 #[derive(Debug)]
 pub(crate) struct Server {
     bytes_per_second: u64,
+    response_bytes_max: usize,
+    last_announcement: Option<Now>,
     waiting: VecDeque<Incoming>,
     loading: SmallMap<u64, Incoming>,
     next_id: u64,
@@ -47,6 +56,8 @@ impl Server {
     pub(crate) fn new(config: &SyncConfig) -> Self {
         Self {
             bytes_per_second: config.served_bytes_per_second,
+            response_bytes_max: config.answer_bytes,
+            last_announcement: None,
             waiting: VecDeque::new(),
             loading: SmallMap::default(),
             next_id: 0,
@@ -54,7 +65,69 @@ impl Server {
         }
     }
 
-    pub(crate) fn ask(&mut self, now: Now, link: LinkId, id: u64, what: LoadWhat) -> Result<(), Refusal> {
+    /// Handles a message from a client.
+    pub(super) fn handle_request(
+        &mut self,
+        cx: &mut Context,
+        net: &mut Connections,
+        link: LinkId,
+        message: Message,
+    ) -> Result<(), Refusal> {
+        match message {
+            Message::Ping(held) => {
+                net.link_mut(link)?.held = Some(held);
+                cx.send(link, &Message::Pong(cx.held()));
+            }
+            Message::GetPeers => cx.send(link, &Message::Peers(net.recommend_peers())),
+            Message::GetBlocks { id, from, count } => {
+                if count == 0 || count > RANGE_SLOTS_MAX {
+                    return Err(Refusal::Malformed);
+                }
+
+                // A range holds only finalized blocks, so it ends at our root.
+                let Held { root, lowest, .. } = cx.held();
+                if from > root || from < lowest {
+                    cx.send(link, &Message::NotHeld { id, lowest });
+                    return Ok(());
+                }
+                let count = count.min((root.get() - from.get()).saturating_add(1));
+                self.enqueue(cx.now, link, id, LoadWhat::Range { from, count, bytes_max: self.response_bytes_max })?;
+            }
+            Message::GetBlock { id, slot, block_id } => {
+                self.enqueue(cx.now, link, id, LoadWhat::Block { slot, block_id })?
+            }
+            _ => return Err(Refusal::Unexpected),
+        }
+
+        self.start_reads(cx);
+        Ok(())
+    }
+
+    /// Sends what the ledger returned, unless the client has left.
+    pub(super) fn respond(&mut self, cx: &mut Context, links: &Links, loaded: Loaded) {
+        let blocks = loaded.blocks.len() as u64;
+        let Some((link, messages)) = self.finish_read(cx.now, loaded) else { return };
+
+        if links.open.contains_key(&link) {
+            cx.metrics.served_blocks += blocks;
+            messages.iter().for_each(|message| cx.send(link, message));
+        }
+        self.start_reads(cx);
+    }
+
+    /// Tells clients about a new root, so that their target moves with the cluster.
+    pub(super) fn announce_root(&mut self, cx: &mut Context, links: &Links) {
+        if self.last_announcement.is_some_and(|last| !cx.now.reached(last.after(ANNOUNCE_INTERVAL))) {
+            return;
+        }
+        self.last_announcement = Some(cx.now);
+
+        for (id, _) in links.open.iter().filter(|(_, link)| !link.dialed && link.held.is_some()) {
+            cx.send(*id, &Message::Announce { slot: cx.chain.root, block_id: cx.chain.root_id });
+        }
+    }
+
+    fn enqueue(&mut self, now: Now, link: LinkId, id: u64, what: LoadWhat) -> Result<(), Refusal> {
         let open = self.waiting.iter().chain(self.loading.values()).filter(|request| request.link == link).count();
         if open >= OPEN_PER_LINK {
             return Err(Refusal::TooManyMessages);
@@ -64,20 +137,20 @@ impl Server {
     }
 
     /// Starts the reads for which there is room and budget.
-    pub(crate) fn pump(&mut self, now: Now, out: &mut Vec<Effect>) {
+    pub(super) fn start_reads(&mut self, cx: &mut Context) {
         while self.loading.len() < LOADS_MAX
-            && self.spent.is_none_or(|spent| now.reached(spent))
+            && self.spent.is_none_or(|spent| cx.now.reached(spent))
             && let Some(request) = self.waiting.pop_front()
         {
             let id = self.next_id;
             self.next_id += 1;
             self.loading.insert(id, request);
-            out.push(Effect::Load(Load { id, what: request.what }));
+            cx.effects.push(Effect::Load(Load { id, what: request.what }));
         }
     }
 
     /// Takes the blocks that were read and cuts them into messages for the link that asked.
-    pub(crate) fn loaded(&mut self, now: Now, loaded: Loaded) -> Option<(LinkId, Vec<Message>)> {
+    fn finish_read(&mut self, now: Now, loaded: Loaded) -> Option<(LinkId, Vec<Message>)> {
         let Loaded { id, blocks, next, lowest } = loaded;
         let Incoming { link, id, what, .. } = self.loading.remove(&id)?;
         let bytes: u64 = blocks.iter().flat_map(|block| &block.shreds).map(|shred| shred.len() as u64).sum();

@@ -6,10 +6,7 @@
 //!   frame:    | tag u32 LE | fields: integers LE, counts u64 LE, option = 1 byte |
 //! ```
 
-use super::{
-    config::{PEERS_MAX, RANGE_SLOTS_MAX},
-    refusal::Refusal,
-};
+use super::refusal::Refusal;
 use bytes::Bytes;
 use serde::{Serialize, Serializer};
 use std::net::{IpAddr, SocketAddr};
@@ -22,6 +19,10 @@ use thiserror::Error;
 
 /// The version of this protocol. Nodes with different versions refuse each other.
 pub const PROTOCOL: u16 = 1;
+/// The most slots in one request.
+pub const RANGE_SLOTS_MAX: u64 = 100;
+/// The most peers that one message names.
+pub const PEERS_MAX: usize = 64;
 /// The most bytes of text that go with a refusal.
 pub const DETAIL_BYTES_MAX: usize = 256;
 

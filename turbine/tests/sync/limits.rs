@@ -7,8 +7,8 @@ use crate::sync::{
 use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_turbine::sync::{
-    ChainState, Effect, FRAME_BYTES_AIM, Hello, Input, LOADS_MAX, LinkId, LoadWhat, Loaded, Message, OPEN_PER_LINK,
-    PEERS_MAX, PeerEntry, Refusal, StoredBlock, Sync, SyncConfig, WANTED_MAX,
+    BulkSync, ChainState, Effect, FRAME_BYTES_AIM, Hello, Input, LOADS_MAX, LinkId, LoadWhat, Loaded, Message,
+    OPEN_PER_LINK, PEERS_MAX, PeerEntry, Refusal, StoredBlock, SyncConfig, WANTED_MAX,
 };
 use sundog_types::{
     Hash, Machine as _, Now, Pubkey, Slot,
@@ -17,7 +17,7 @@ use sundog_types::{
 };
 
 struct Alone {
-    sync: Sync,
+    sync: BulkSync,
     now: Now,
     out: Vec<Effect>,
 }
@@ -33,7 +33,7 @@ fn id(number: u8) -> Pubkey {
 impl Alone {
     fn new(config: SyncConfig) -> Self {
         let now = Now { mono_us: 5_000_000, unix_ms: 0 };
-        let mut alone = Self { sync: Sync::new(config, id(1), [3; 32]), now, out: Vec::new() };
+        let mut alone = Self { sync: BulkSync::new(config, id(1), [3; 32]), now, out: Vec::new() };
         let chain = ChainState { root: Slot::new(500), applied: Slot::new(540), ..ChainState::default() };
         alone.input(Input::Chain(chain));
         alone

@@ -1,4 +1,4 @@
-//! Sync machines in virtual time over reliable links with delay; some of them lie.
+//! BulkSync machines in virtual time over reliable links with delay; some of them lie.
 
 use crate::sync::ledger::{Ledger, SHRED_VERSION, SLOTS_PER_EPOCH, epoch};
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 use sundog_turbine::sync::{
-    ChainState, Effect, Held, Hello, Input, LinkId, LoadWhat, Loaded, Message, Refusal, Role, StoredBlock, Sync,
+    BulkSync, ChainState, Effect, Held, Hello, Input, LinkId, LoadWhat, Loaded, Message, Refusal, Role, StoredBlock,
     SyncConfig,
 };
 use sundog_types::{
@@ -61,7 +61,7 @@ pub enum Lie {
 }
 
 pub struct Node {
-    pub sync: Sync,
+    pub sync: BulkSync,
     pub key: Pubkey,
     pub address: SocketAddr,
     pub ledger: Ledger,
@@ -127,7 +127,7 @@ impl World {
             ChainState { root, root_id: applied_id, lowest: Slot::ZERO, highest: root, applied: root, applied_id, tip };
         let executed = ledger.0.iter().map(|(slot, block)| ((*slot, block.id), (block.parent, block.parent_id)));
         let node = Node {
-            sync: Sync::new(config(), key(place), [place as u8 + self.seed as u8; 32]),
+            sync: BulkSync::new(config(), key(place), [place as u8 + self.seed as u8; 32]),
             key: key(place),
             address: SocketAddr::from(([10, 0, 0, place as u8], 8_000)),
             executed: executed.collect(),
@@ -171,7 +171,7 @@ impl World {
             self.nodes[other].links.remove(&link);
             self.later(LATENCY, Event::Input(other, Input::Closed { link }));
         }
-        self.nodes[place].sync = Sync::new(config(), key(place), [place as u8 + self.seed as u8 + 50; 32]);
+        self.nodes[place].sync = BulkSync::new(config(), key(place), [place as u8 + self.seed as u8 + 50; 32]);
         let peers = Arc::new(self.nodes.iter().map(peer).collect());
         self.boot(place, &peers);
     }

@@ -21,12 +21,12 @@ const BAN_MAX: Duration = Duration::from_secs(600);
 #[derive(Clone, Copy, Debug)]
 struct Mark {
     until: Now,
-    offences: u32,
+    offenses: u32,
 }
 
 /// How badly a peer failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Offence {
+pub(crate) enum Offense {
     /// It has no room at the moment, or nothing to give: avoided for the same time each time.
     Unhelpful,
     /// It does not listen, goes away, is silent or lies: avoided for twice as long each time.
@@ -37,7 +37,7 @@ pub(crate) enum Offence {
 
 /// The peers that this node may dial.
 #[derive(Debug)]
-pub(crate) struct Book {
+pub(crate) struct SyncPeers {
     me: Pubkey,
     shred_version: u16,
     ban: Duration,
@@ -49,7 +49,7 @@ pub(crate) struct Book {
     rng: ChaCha8Rng,
 }
 
-impl Book {
+impl SyncPeers {
     pub(crate) fn new(me: Pubkey, shred_version: u16, ban: Duration, seed: [u8; 32]) -> Self {
         Self {
             me,
@@ -127,7 +127,7 @@ impl Book {
         let meant = self.dialing.iter().find(|(_, dial)| dial.0 == address).map(|(meant, _)| *meant);
         if let Some(meant) = meant {
             self.dialing.remove(&meant);
-            self.mark(now, meant, Offence::Bad);
+            self.mark(now, meant, Offense::Bad);
         }
         false
     }
@@ -151,22 +151,22 @@ impl Book {
     }
 
     /// Avoids a peer for a while.
-    pub(crate) fn mark(&mut self, now: Now, peer: Pubkey, offence: Offence) {
-        let offences = self.marks.get(&peer).map_or(0, |mark| mark.offences);
-        let growing = self.ban.saturating_mul(1 << offences.min(16)).min(BAN_MAX);
-        let (time, offences) = match offence {
-            Offence::Unhelpful => (self.ban, offences),
-            Offence::Bad => (growing, offences.saturating_add(1)),
-            Offence::Foreign => (BAN_MAX, offences),
+    pub(crate) fn mark(&mut self, now: Now, peer: Pubkey, offense: Offense) {
+        let offenses = self.marks.get(&peer).map_or(0, |mark| mark.offenses);
+        let growing = self.ban.saturating_mul(1 << offenses.min(16)).min(BAN_MAX);
+        let (time, offenses) = match offense {
+            Offense::Unhelpful => (self.ban, offenses),
+            Offense::Bad => (growing, offenses.saturating_add(1)),
+            Offense::Foreign => (BAN_MAX, offenses),
         };
         if self.marks.len() >= MARKS_MAX && !self.marks.contains_key(&peer) {
             let first = self.marks.iter().min_by_key(|(_, mark)| mark.until).map(|(peer, _)| *peer);
             first.and_then(|peer| self.marks.remove(&peer));
         }
-        self.marks.insert(peer, Mark { until: now.after(time), offences });
+        self.marks.insert(peer, Mark { until: now.after(time), offenses });
     }
 
-    /// Forgets a peer's offences, because a range of its blocks was executed.
+    /// Forgets a peer's offenses, because a range of its blocks was executed.
     pub(crate) fn forgive(&mut self, peer: &Pubkey) {
         self.marks.remove(peer);
     }
@@ -216,10 +216,10 @@ mod tests {
         Now { mono_us: seconds * 1_000_000, unix_ms: seconds * 1_000 }
     }
 
-    fn book(peers: Vec<Peer>) -> Book {
-        let mut book = Book::new(key(0), 7, BAN, [1; 32]);
-        book.set_registry(Arc::new(peers));
-        book
+    fn sync_peers(peers: Vec<Peer>) -> SyncPeers {
+        let mut sync_peers = SyncPeers::new(key(0), 7, BAN, [1; 32]);
+        sync_peers.set_registry(Arc::new(peers));
+        sync_peers
     }
 
     fn named(number: u16) -> PeerEntry {
@@ -230,59 +230,62 @@ mod tests {
     fn staked_peers_of_this_chain_come_first_and_this_node_never() {
         let other_chain = Peer { shred_version: 8, ..peer(4, 9) };
         let silent = Peer { addresses: Addresses::default(), ..peer(5, 9) };
-        let mut book = book(vec![peer(0, 9), peer(1, 0), peer(2, 5), other_chain, silent]);
-        book.learn(vec![named(3)]);
+        let mut sync_peers = sync_peers(vec![peer(0, 9), peer(1, 0), peer(2, 5), other_chain, silent]);
+        sync_peers.learn(vec![named(3)]);
         let mut order = Vec::new();
-        while let Some((peer, address)) = book.choose(now(1), |_| false) {
-            book.dial(peer, address, now(6));
+        while let Some((peer, address)) = sync_peers.choose(now(1), |_| false) {
+            sync_peers.dial(peer, address, now(6));
             order.push(peer);
         }
         assert_eq!(order, [key(2), key(1), key(3)]);
-        assert_eq!(book.overdue(now(6)).len(), 3);
-        assert!(book.dial_failed(&key(2)) && !book.dial_failed(&key(2)));
-        assert_eq!(book.choose(now(1), |peer| *peer == key(2)), None, "it is linked");
+        assert_eq!(sync_peers.overdue(now(6)).len(), 3);
+        assert!(sync_peers.dial_failed(&key(2)) && !sync_peers.dial_failed(&key(2)));
+        assert_eq!(sync_peers.choose(now(1), |peer| *peer == key(2)), None, "it is linked");
     }
 
     #[test]
     fn a_peer_that_fails_again_is_left_alone_twice_as_long_up_to_ten_minutes() {
-        let mut book = book(vec![peer(1, 5)]);
+        let mut sync_peers = sync_peers(vec![peer(1, 5)]);
         let mut time = 0;
         for wait in [10, 20, 40, 80, 160, 320, 600, 600] {
-            book.mark(now(time), key(1), Offence::Bad);
-            assert_eq!(book.next_free(now(time)), Some(now(time + wait)));
-            assert_eq!(book.choose(now(time + wait - 1), |_| false), None);
+            sync_peers.mark(now(time), key(1), Offense::Bad);
+            assert_eq!(sync_peers.next_free(now(time)), Some(now(time + wait)));
+            assert_eq!(sync_peers.choose(now(time + wait - 1), |_| false), None);
             time += wait;
-            assert!(book.choose(now(time), |_| false).is_some());
+            assert!(sync_peers.choose(now(time), |_| false).is_some());
         }
-        book.mark(now(time), key(1), Offence::Unhelpful);
-        assert_eq!(book.next_free(now(time)), Some(now(time + 10)), "want of room is no offence");
-        book.forgive(&key(1));
-        book.mark(now(time), key(1), Offence::Bad);
-        assert_eq!(book.next_free(now(time)), Some(now(time + 10)));
-        book.mark(now(time), key(1), Offence::Foreign);
-        assert_eq!(book.next_free(now(time)), Some(now(time + 600)));
+        sync_peers.mark(now(time), key(1), Offense::Unhelpful);
+        assert_eq!(sync_peers.next_free(now(time)), Some(now(time + 10)), "want of room is no offense");
+        sync_peers.forgive(&key(1));
+        sync_peers.mark(now(time), key(1), Offense::Bad);
+        assert_eq!(sync_peers.next_free(now(time)), Some(now(time + 10)));
+        sync_peers.mark(now(time), key(1), Offense::Foreign);
+        assert_eq!(sync_peers.next_free(now(time)), Some(now(time + 600)));
     }
 
     #[test]
     fn what_is_remembered_is_bounded() {
-        let mut book = book(vec![]);
-        book.learn((1..1_000).map(named).collect());
-        assert_eq!(book.learned.len(), PEERS_MAX);
+        let mut sync_peers = sync_peers(vec![]);
+        sync_peers.learn((1..1_000).map(named).collect());
+        assert_eq!(sync_peers.learned.len(), PEERS_MAX);
         for number in 0..MARKS_MAX as u16 + 10 {
-            book.mark(now(number.into()), key(number), Offence::Bad);
+            sync_peers.mark(now(number.into()), key(number), Offense::Bad);
         }
-        assert_eq!(book.marks.len(), MARKS_MAX);
-        assert!(!book.marks.contains_key(&key(9)) && book.marks.contains_key(&key(10)), "the oldest are forgotten");
+        assert_eq!(sync_peers.marks.len(), MARKS_MAX);
+        assert!(
+            !sync_peers.marks.contains_key(&key(9)) && sync_peers.marks.contains_key(&key(10)),
+            "the oldest are forgotten"
+        );
     }
 
     #[test]
     fn an_entry_that_leads_to_somebody_else_is_blamed_and_not_who_is_there() {
-        let mut book = book(vec![peer(1, 1), peer(2, 1)]);
-        book.dial(key(1), address(2), now(5));
-        assert!(!book.arrived(now(1), &key(2), address(2)));
-        assert!(book.marks.contains_key(&key(1)) && !book.marks.contains_key(&key(2)));
-        book.dial(key(2), address(2), now(5));
-        assert!(book.arrived(now(1), &key(2), address(2)));
-        assert_eq!(book.dialing(), 0);
+        let mut sync_peers = sync_peers(vec![peer(1, 1), peer(2, 1)]);
+        sync_peers.dial(key(1), address(2), now(5));
+        assert!(!sync_peers.arrived(now(1), &key(2), address(2)));
+        assert!(sync_peers.marks.contains_key(&key(1)) && !sync_peers.marks.contains_key(&key(2)));
+        sync_peers.dial(key(2), address(2), now(5));
+        assert!(sync_peers.arrived(now(1), &key(2), address(2)));
+        assert_eq!(sync_peers.dialing(), 0);
     }
 }

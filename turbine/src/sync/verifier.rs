@@ -1,0 +1,78 @@
+//! Sends downloaded blocks to the caller's thread pool for verification.
+//!
+//! This part owns the leader schedules and shred versions that a check needs, and the requests whose responses are
+//! being checked.
+
+use super::{
+    check::{Expect, RangeCheck},
+    context::Context,
+    ports::Effect,
+    requests::Request,
+};
+use crate::{config::Versions, ports::EpochInfo, small_map::SmallMap};
+use sundog_types::{
+    Slot,
+    bounded::{BoundedMap, Evict},
+    schedule::SCHEDULES_MAX,
+};
+
+#[derive(Debug)]
+pub(super) struct BlockVerifier {
+    pub(super) versions: Versions,
+    /// Keyed by first slot. When full, the oldest is forgotten.
+    pub(super) epochs: BoundedMap<Slot, EpochInfo>,
+    pub(super) pending: SmallMap<u64, Request>,
+}
+
+impl BlockVerifier {
+    pub(super) fn new(shred_version: u16) -> Self {
+        let epochs = BoundedMap::new(SCHEDULES_MAX, Evict::Lowest);
+        Self { versions: Versions::new(shred_version, Vec::new()), epochs, pending: SmallMap::default() }
+    }
+
+    pub(super) fn set_epoch(&mut self, epoch: EpochInfo) {
+        self.epochs.insert(epoch.first_slot, epoch);
+    }
+
+    pub(super) fn knows_leader(&self, slot: Slot) -> bool {
+        self.epochs.values().any(|epoch| epoch.leader(slot).is_some())
+    }
+
+    /// The first slot at or after `slot` without a leader schedule. We cannot verify blocks from there on.
+    pub(super) fn first_unknown_slot(&self, slot: Slot) -> Slot {
+        let before = self.epochs.range(..=slot).next_back().map_or(slot, |(first, _)| *first);
+        let mut end = slot;
+        for (first, epoch) in self.epochs.range(before..) {
+            if *first > end {
+                break;
+            }
+            end = end.max(epoch.end());
+        }
+        end
+    }
+
+    pub(super) fn start(&mut self, cx: &mut Context, id: u64, expect: Expect, mut request: Request) {
+        let overlaps = |epoch: &&EpochInfo| epoch.first_slot < expect.end && expect.from < epoch.end();
+        let epochs = self.epochs.values().filter(overlaps).cloned().collect();
+        let (versions, blocks) = (self.versions.clone(), std::mem::take(&mut request.blocks));
+
+        self.pending.insert(id, request);
+        cx.effects.push(Effect::Check(Box::new(RangeCheck { id, versions, expect, epochs, blocks })));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spread::tests::epoch;
+
+    #[test]
+    fn verification_stops_at_the_first_gap_in_the_leader_schedules() {
+        let mut verifier = BlockVerifier::new(7);
+        for number in [1, 2, 4] {
+            verifier.set_epoch(epoch(number, Default::default()));
+        }
+        let ends = [5, 40, 100, 128].map(|slot| verifier.first_unknown_slot(Slot::new(slot)).get());
+        assert_eq!(ends, [5, 96, 100, 160]);
+    }
+}

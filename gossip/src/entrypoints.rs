@@ -23,6 +23,8 @@ const ASK_EAGER: u32 = 25;
 const ASK_LAST: Duration = Duration::from_millis(7_500);
 /// How often an entrypoint is asked during a fast start: it may not have bound its port yet.
 const ASK_FAST: Duration = Duration::from_millis(15);
+/// How often a missing peer is asked when we need to reach every validator directly.
+const ASK_MISSED_EAGER: Duration = Duration::from_secs(1);
 
 /// An entrypoint is asked again when its node was silent for this long: a node publishes every 7.5 s, and values may
 /// get lost.
@@ -79,7 +81,7 @@ pub struct Entrypoints {
     missed_turn: usize,
     known_next: Now,
     /// How often one that is not in the table is asked, while other nodes are known.
-    pub(crate) missed_every: Duration,
+    missed_every: Duration,
     /// The known peer that was asked last because it is not in the table, until it pings.
     missed: Option<SocketAddr>,
     /// Since when no entrypoint's node is known.
@@ -109,6 +111,11 @@ impl Entrypoints {
             missed: None,
             silent_since: Some(now),
         }
+    }
+
+    /// Sets whether known peers that are missing from the table are asked more often.
+    pub(crate) const fn set_eager(&mut self, is_eager: bool) {
+        self.missed_every = if is_eager { ASK_MISSED_EAGER } else { ASK_LAST };
     }
 
     /// Brings the next request to each silent entrypoint forward.

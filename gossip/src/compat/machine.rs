@@ -1,10 +1,26 @@
 //! Released methods of the state machine.
 
-use crate::Gossip;
-use sundog_types::Pubkey;
+use crate::{Gossip, GossipConfig, config::ConfigError};
+use std::sync::Arc;
+use sundog_types::{Now, Pubkey, sign::Sign};
 
 #[doc(hidden)]
 impl Gossip {
+    /// Like [`Self::new`], for a node whose vote port takes Alpenglow's messages.
+    ///
+    /// # Errors
+    /// As for [`Self::new`].
+    pub fn for_alpenglow(
+        config: GossipConfig,
+        signer: Arc<dyn Sign>,
+        seed: [u8; 32],
+        now: Now,
+    ) -> Result<Self, ConfigError> {
+        let mut gossip = Self::new(config, signer, seed, now)?;
+        gossip.set_direct_votes(true);
+        Ok(gossip)
+    }
+
     /// The stake bucket and identity of each active peer.
     pub fn pushes_to(&self) -> impl Iterator<Item = (usize, Pubkey)> {
         self.pushed_to().map(|(bucket, peer, _)| (bucket, peer))

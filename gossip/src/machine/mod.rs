@@ -25,8 +25,8 @@ use crate::{
 };
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use std::{net::SocketAddr, sync::Arc, time::Duration};
-use sundog_types::{ConsensusKind, Effects, Machine, Now, Pubkey, machine::earliest, peer::Peer, sign::Sign};
+use std::{net::SocketAddr, sync::Arc};
+use sundog_types::{Effects, Machine, Now, Pubkey, machine::earliest, peer::Peer, sign::Sign};
 
 pub use crate::ping_cache::WAITING_MAX;
 #[doc(hidden)]
@@ -71,21 +71,12 @@ impl Gossip {
         })
     }
 
-    /// Like [`Self::new`], for a node whose vote port takes Alpenglow's messages.
-    ///
-    /// # Errors
-    /// As for [`Self::new`].
-    pub fn for_alpenglow(
-        config: GossipConfig,
-        signer: Arc<dyn Sign>,
-        seed: [u8; 32],
-        now: Now,
-    ) -> Result<Self, ConfigError> {
-        let mut gossip = Self::new(config, signer, seed, now)?;
-        gossip.cluster.publisher.consensus = ConsensusKind::Alpenglow;
-        // Votes go directly to each validator, so one that is missing here gets none of ours.
-        gossip.entrypoints.missed_every = Duration::from_secs(1);
-        Ok(gossip)
+    /// Prepares a new node for votes that are sent straight to every validator. It advertises a socket for them, and
+    /// looks for missing peers more often, because a validator that it does not know gets none of its votes.
+    #[doc(hidden)]
+    pub const fn set_direct_votes(&mut self, are_direct: bool) {
+        self.cluster.publisher.advertises_direct_votes = are_direct;
+        self.entrypoints.set_eager(are_direct);
     }
 
     /// Prepares for a cluster that starts all at once while a test suite waits. Rounds run more often until every

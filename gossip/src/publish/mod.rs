@@ -21,7 +21,7 @@ use earlier::Earlier;
 use slots::OwnSlots;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
-use sundog_types::{ConsensusKind, Now, Pubkey, Signature, Slot, peer::Addresses, sign::Sign};
+use sundog_types::{Now, Pubkey, Signature, Slot, peer::Addresses, sign::Sign};
 use votes::OwnVotes;
 
 /// The lowest slot we have.
@@ -50,8 +50,8 @@ pub struct Publisher {
     /// The wallclock and place of the newest chunk received from an earlier run.
     earlier_duplicate: Option<(u64, u16)>,
     pub earlier: Earlier,
-    /// Decides whether our vote port is also advertised for Alpenglow's messages.
-    pub(crate) consensus: ConsensusKind,
+    /// Whether our vote port is also advertised for votes that validators send straight to each other.
+    pub(crate) advertises_direct_votes: bool,
 }
 
 impl Publisher {
@@ -63,7 +63,7 @@ impl Publisher {
             signer,
             contact: config.contact,
             stake: None,
-            consensus: ConsensusKind::Tower,
+            advertises_direct_votes: false,
             votes: OwnVotes::default(),
             slots: OwnSlots::new(now),
             lowest: OwnLowest::default(),
@@ -105,7 +105,7 @@ impl Publisher {
     #[must_use]
     pub fn contact(&self, shred_version: u16) -> CrdsData {
         let Contact { addresses, version, outset_us } = &self.contact;
-        let alpenglow = if self.consensus.sends_votes_directly() { addresses.tpu_vote } else { None };
+        let alpenglow = if self.advertises_direct_votes { addresses.tpu_vote } else { None };
         let mut info = ContactInfo::with_alpenglow(self.me, *outset_us, shred_version, addresses, alpenglow);
         info.version = *version;
         CrdsData::ContactInfo(Box::new(info))

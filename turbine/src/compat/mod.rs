@@ -56,6 +56,11 @@ impl Turbine {
         turbine
     }
 
+    /// The earlier name of `set_direct_broadcast`.
+    pub const fn set_instant_slots(&mut self, is_instant: bool) {
+        self.set_direct_broadcast(is_instant);
+    }
+
     /// The earlier name of `mixed_from`.
     pub fn muddled_from(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
         self.mixed_from(slot)

@@ -70,12 +70,12 @@ impl Turbine {
         }
     }
 
-    /// Sets whether the chain has instant slots. Its nodes write the padding of FEC sets themselves, and in a small
-    /// cluster they get the other shreds straight from the leader.
+    /// Lets the leaders of a small cluster skip the tree and send to every node, leaving out the padding of FEC sets.
+    /// Receivers must rebuild that padding, so all nodes of a cluster need the same setting.
     #[doc(hidden)]
-    pub const fn set_instant_slots(&mut self, is_instant: bool) {
-        self.broadcast.allows_direct = is_instant;
-        self.window.restores_padding = is_instant;
+    pub const fn set_direct_broadcast(&mut self, is_allowed: bool) {
+        self.broadcast.allows_direct = is_allowed;
+        self.window.restores_padding = is_allowed;
     }
 
     /// Shares the trees of a node that is about to start with others that see the same cluster.

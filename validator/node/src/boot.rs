@@ -201,13 +201,14 @@ impl Boot {
         sync.set_versions(versions);
         let gulfstream = GulfstreamConfig { slot: self.genesis.slot_duration(), ..GulfstreamConfig::default() };
         let block_id = last_set_root(&ledger, &root)?;
-        let new_gossip = if root.consensus().sends_votes_directly() { Gossip::for_alpenglow } else { Gossip::new };
+        let mut gossip = Gossip::new(self.gossip(version, now), Arc::clone(signer), self.seed_for(b"gossip"), now)?;
+        gossip.set_direct_votes(root.consensus().sends_votes_directly());
         let mut node = Node {
             now,
             maintained: now,
             queue: Default::default(),
             out: Vec::new(),
-            gossip: new_gossip(self.gossip(version, now), Arc::clone(signer), self.seed_for(b"gossip"), now)?,
+            gossip,
             turbine,
             sync: BulkSync::new(sync, root.slot(), &ledger),
             gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream"))

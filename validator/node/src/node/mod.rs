@@ -256,7 +256,7 @@ impl Node {
     pub(crate) const fn apply_policies(&mut self) {
         let policies = self.config.policies;
         self.gossip.set_fast_start(policies.startup.gossips_eagerly);
-        self.turbine.set_instant_slots(policies.network.broadcasts_shreds_directly);
+        self.turbine.set_direct_broadcast(policies.network.broadcasts_shreds_directly);
     }
 
     /// Tells all parts of the root that the node starts from.

@@ -48,7 +48,7 @@ pub struct GossipConfig {
     pub packet_limits: PacketLimits,
     /// How many peers one value is pushed to.
     pub fanout: usize,
-    /// Pull filters are sized for at least this many hashes. The reference sizes them for 65,536, and one
+    /// Pull filters are sized for at least this many hashes. Agave sizes them for 65,536, and one
     /// implementation (Firedancer) refuses filters sized for fewer. A small value covers a small cluster with one
     /// datagram, which is why a fresh node knows everybody at once.
     pub pull_items_min: usize,

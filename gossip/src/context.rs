@@ -1,6 +1,6 @@
 //! What every part needs while it handles an input: the time, the random number generator, the counters and the outbox.
 //!
-//! Agave's threads each call `timestamp()` and own a generator. Sharing one of each makes a run repeatable from its seed.
+//! Agave's threads each call `timestamp()` and own a generator. Sharing one of each makes a seeded run repeatable.
 
 use crate::{drops::DropReason, metrics::Metrics, ports::Effect, wire::Protocol};
 use bytes::Bytes;

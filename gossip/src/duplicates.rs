@@ -302,7 +302,7 @@ mod tests {
             self.note(place, &chunk)
         }
 
-        /// Passes on a chunk as filed, though it may not be in the table.
+        /// Passes on a chunk as stored, though it may not be in the table.
         fn note(&mut self, place: u16, chunk: &DuplicateShred) -> Option<DuplicateProof> {
             let taken = self.duplicates.take(&self.table, place, chunk, &mut self.drops);
             taken.unwrap_or_else(|why| {

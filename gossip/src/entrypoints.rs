@@ -19,7 +19,7 @@ pub const KNOWN_MAX: usize = 512;
 const ASK_FIRST: Duration = Duration::from_millis(200);
 /// so many times,
 const ASK_EAGER: u32 = 25;
-/// and then less and less often, down to this (the reference's figure).
+/// and then less and less often, down to this (Agave's figure).
 const ASK_LAST: Duration = Duration::from_millis(7_500);
 /// How often an entrypoint is asked during a fast start: it may not have bound its port yet.
 const ASK_FAST: Duration = Duration::from_millis(15);

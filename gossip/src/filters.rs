@@ -2,7 +2,7 @@
 //!
 //! Hashes are divided into partitions by their first bits. There are so many partitions that our hashes in one of them
 //! fit the filter that shares a datagram with our contact info. Each round asks for one partition in eight, chosen at
-//! random, but for at least eight: that is what the reference sends however small its table is, and here it covers a
+//! random, but for at least eight: that is what Agave sends however small its table is, and here it covers a
 //! small table.
 
 use crate::{
@@ -20,7 +20,7 @@ pub const FILTERS_MAX: usize = 64;
 /// Each round asks for one partition in this many,
 const PARTITIONS_PER_FILTER: usize = 8;
 
-/// but for at least this many if there are so many: the reference has 64 partitions for a small table, and asks for one
+/// but for at least this many if there are so many: Agave has 64 partitions for a small table, and asks for one
 /// in eight.
 const FILTERS_MIN: usize = 8;
 
@@ -110,7 +110,7 @@ mod tests {
         let mut asked = BTreeSet::new();
         for round in 0..80 {
             let filters = build(&table, size, &mut rng);
-            assert_eq!((filters.len(), filters[0].mask_bits), (8, 6), "the reference's figures");
+            assert_eq!((filters.len(), filters[0].mask_bits), (8, 6), "Agave's figures");
             let covered = table.hashes().filter(|hash| filters.iter().any(|filter| filter.covers(hash)));
             assert!(covered.count() < table.hashes_len() / 6, "round {round}");
             for filter in &filters {

@@ -1,10 +1,10 @@
 //! How much input is processed: by address, by identity and by origin.
 //!
 //! Senders are of three sorts. An address that is proven, or that we sent a pull request, has a bucket of its own. One
-//! that we pinged, and that may be about to prove itself, has a small one. All others are strangers. The addresses of
-//! the last two sorts may be forged, since a forged request is enough to get an address pinged. So all pinged addresses
-//! share one more bucket, and all strangers another: no number of forged addresses takes capacity from known peers, and
-//! pinged addresses do not compete with strangers.
+//! that we pinged, and that may be about to prove itself, has a small one. All others are unverified peers. The
+//! addresses of the last two sorts may be forged, since a forged request is enough to get an address pinged. So all
+//! pinged addresses share one more bucket, and all unverified peers another: no number of forged addresses takes
+//! capacity from known peers, and pinged addresses do not compete with unverified peers.
 //!
 //! Nobody is punished for the content of a datagram, say a bad signature: whoever can forge an address could use that
 //! to get honest peers banned. Senders are limited by how much they send, whatever it is; and known peers that bring
@@ -42,7 +42,7 @@ pub struct PacketLimits {
     pub of_all: Rate,
     /// Pings from one host that are answered. An honest node pings once in 20 s at most.
     pub pings_of_host: Rate,
-    /// Pings from all strangers that are answered; each costs a signature.
+    /// Pings from all unverified peers that are answered; each costs a signature.
     pub pings_of_strangers: Rate,
     /// Pings from all proven hosts that are answered.
     pub pings_of_peers: Rate,
@@ -52,7 +52,7 @@ pub struct PacketLimits {
     pub prunes_of_peer: Rate,
     /// Contact infos of unknown nodes, named by one proven host, that cause a ping.
     pub introductions_of_peer: Rate,
-    /// The same for all strangers together.
+    /// The same for all unverified peers together.
     pub introductions_of_strangers: Rate,
     /// New votes of one node. With slots of 400 ms an honest one casts 2.5 a second.
     pub votes_of_origin: Rate,
@@ -96,7 +96,8 @@ pub const ORIGIN_KINDS_MAX: usize = 65_536;
 /// answer counts as unrequested.
 pub const REQUESTED_MAX: usize = 4_096;
 
-/// Addresses remembered as pinged. Full: the oldest is forgotten, and its pong counts against the strangers' limit.
+/// Addresses remembered as pinged. Full: the oldest is forgotten, and its pong counts against the unverified peers'
+/// limit.
 pub const PINGED_MAX: usize = 16_384;
 
 /// How long an answer or a pong is expected.
@@ -105,8 +106,8 @@ const EXPECTED_FOR: Duration = Duration::from_secs(20);
 /// Bytes of a ping or pong, which have one signature; useful values are hardly shorter.
 const SIGNED_BYTES: usize = 132;
 
-/// How many signatures a datagram of this length may contain. Strangers are charged by this, because checking a full
-/// datagram of small values costs ten times as much as checking a ping.
+/// How many signatures a datagram of this length may contain. Unverified peers are charged by this, because checking a
+/// full datagram of small values costs ten times as much as checking a ping.
 #[must_use]
 pub fn checks_of(bytes: usize) -> u32 {
     u32::try_from(bytes.div_ceil(SIGNED_BYTES)).unwrap_or(u32::MAX).max(1)
@@ -192,8 +193,8 @@ impl Intake {
     ///
     /// # Errors
     /// [`DropReason::Undecodable`] when it is longer than any datagram of the protocol, [`DropReason::AddressRate`],
-    /// [`DropReason::StrangerRate`] or [`DropReason::PacketRate`] when the host, all strangers or everybody sent too
-    /// much.
+    /// [`DropReason::StrangerRate`] or [`DropReason::PacketRate`] when the host, all unverified peers or everybody sent
+    /// too much.
     pub fn accept(&mut self, now: Now, sender: Sender, bytes: usize) -> Result<(), DropReason> {
         if bytes > PACKET_BYTES {
             return Err(DropReason::Undecodable);

@@ -218,7 +218,7 @@ impl PeerSlots {
         while let Some(origin) = self.rereading.first().copied().filter(|_| values > 0 && places > 0) {
             places -= 1;
             let label = Label { origin, kind: Kind::EpochSlots, index: u16::from(self.place) };
-            if let Some(CrdsData::EpochSlots(_, value)) = table.get(&label).map(|filed| filed.value.data()) {
+            if let Some(CrdsData::EpochSlots(_, value)) = table.get(&label).map(|stored| stored.value.data()) {
                 values -= 1;
                 let new = self.read(table, value);
                 if !new.is_empty() {

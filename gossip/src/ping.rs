@@ -27,11 +27,11 @@ pub use {
     sundog_types::ping::{PROOF_LASTS, Place},
 };
 
-/// Addresses remembered as proven, and as many as pinged: the reference's figure, 15 times the table's nodes. Full: the
+/// Addresses remembered as proven, and as many as pinged: Agave's figure, 15 times the table's nodes. Full: the
 /// oldest is forgotten and will be pinged again.
 pub const ADDRESSES_MAX: usize = 126_976;
 
-/// How often a silent address is pinged. The reference waits 20 s from the start; shorter waits at first make a start on
+/// How often a silent address is pinged. Agave waits 20 s from the start; shorter waits at first make a start on
 /// a lossy network quick.
 const PAUSE: PingPause = PingPause { first: Duration::from_millis(200), longest: Duration::from_secs(20) };
 

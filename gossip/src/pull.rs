@@ -25,7 +25,7 @@ pub use crate::{compat::wire::VALUES_BYTES, push::active::stake_bucket};
 const JITTER_MS: u64 = 3_750;
 
 /// Values older than this are sent whatever the caller's wallclock is. Pushes have arrived by then. The wallclock is
-/// that of the caller's contact info, up to 7.5 s old: in the reference it alone decides, so what pushes missed comes
+/// that of the caller's contact info, up to 7.5 s old: in Agave it alone decides, so what pushes missed comes
 /// seconds later.
 const UNDER_WAY_MS: u64 = 600;
 

@@ -56,7 +56,7 @@ pub enum Input {
     /// A datagram that arrived through Turbine, over QUIC or UDP. Shreds are judged by their leader's signature; the
     /// sender matters only when so many wait for verification that each sender is limited to its share.
     Shred { bytes: Bytes, from: Sender },
-    /// The data shreds of a block that bulk sync fetched from a peer and checked. They are gathered and stored, never
+    /// The data shreds of a block that bulk sync fetched from a peer and checked. They are assembled and stored, never
     /// passed on.
     Synced { from: Pubkey, shreds: Vec<Shred<Signed>> },
     /// Bulk sync fetches the slots below this one, so repair leaves them alone. With [`Slot::ZERO`], repair handles
@@ -70,13 +70,13 @@ pub enum Input {
     Verified { id: u64, valid: Vec<bool> },
     /// The answer to [`Effect::Recover`]: what [`RecoverJob::run`] returned.
     Recovered { id: u64, outcome: Result<Vec<Shred<Signed>>, RecoverError> },
-    /// A whole set of this node's own shreds as leader: gathered and stored like others, and sent to the roots of their
-    /// trees.
+    /// A whole set of this node's own shreds as leader: assembled and stored like others, and sent to the roots of
+    /// their trees.
     Own { set: FecSet },
     /// Shreds of this node's own block, read from the ledger, that too few nodes have. They are sent to the roots of
     /// their trees once more.
     OwnAgain { shreds: Vec<Bytes> },
-    /// Shreds read from the ledger after a restart. They were verified before they were stored; they are gathered, but
+    /// Shreds read from the ledger after a restart. They were verified before they were stored; they are assembled, but
     /// neither retransmitted nor stored again.
     Stored { shreds: Vec<Bytes> },
     /// An epoch became known, or changed.
@@ -92,7 +92,7 @@ pub enum Input {
     Announced { from: Pubkey, slots: Vec<Slot> },
     /// Slots to repair first, most important first: parents that replay lacks, slots that were voted for.
     Wanted(Vec<Slot>),
-    /// Forget what was gathered of a slot and fetch it again, in whatever version arrives, except one known to have
+    /// Forget what was assembled of a slot and fetch it again, in whatever version arrives, except one known to have
     /// lost.
     Forget(Slot),
     /// Ask a sample of peers for the bank hashes of a slot and its ancestors. If over half of them agree, the result
@@ -107,10 +107,10 @@ pub enum Input {
         block_id: Option<Hash>,
         /// The same root of the version that lost, if it was complete.
         lost: Option<Hash>,
-        /// Whether to repair the slot. Otherwise it is gathered only if it arrives.
+        /// Whether to repair the slot. Otherwise it is assembled only if it arrives.
         fetch: bool,
     },
-    /// Fetch the block with this id, whatever version of its slot is gathered. It comes as [`Effect::Fetched`].
+    /// Fetch the block with this id, whatever version of its slot is assembled. It comes as [`Effect::Fetched`].
     Fetch(BlockRef),
 }
 
@@ -284,6 +284,6 @@ pub enum Effect {
     /// How the shreds of a slot arrived. Sent when its block is complete, and again when the root passes it if more
     /// arrived since.
     Timeline { slot: Slot, timeline: Box<Timeline> },
-    /// All data shreds of a block that was asked for by its id, in order. They are neither gathered nor stored.
+    /// All data shreds of a block that was asked for by its id, in order. They are neither assembled nor stored.
     Fetched { block: BlockRef, outline: Outline, shreds: Vec<Bytes> },
 }

@@ -183,7 +183,7 @@ impl Publisher {
         }
     }
 
-    /// The label under which `data` will be filed.
+    /// The label under which `data` will be stored.
     #[must_use]
     pub fn label(&self, data: &CrdsData) -> Label {
         Label { origin: self.me, ..data.label() }

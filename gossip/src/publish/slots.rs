@@ -13,7 +13,7 @@ use sundog_types::{
     bounded::{BoundedMap, Evict, held_by},
 };
 
-/// Bytes of the epoch slots in one value (the reference's `MAX_CRDS_OBJECT_SIZE`).
+/// Bytes of the epoch slots in one value (Agave's `MAX_CRDS_OBJECT_SIZE`).
 pub const OBJECT_BYTES_MAX: usize = 928;
 
 /// Bytes of epoch slots around their parts: origin, number of parts, wallclock.

@@ -6,7 +6,7 @@
 //!
 //! If peers were drawn by stake alone, hardly one in a hundred would be without stake. Values of staked nodes would
 //! then reach the others through so few links that some would get them late. So a quarter of the places goes to peers
-//! drawn uniformly, which the reference does not do. Other nodes do not notice the difference, and none is sent more.
+//! drawn uniformly, which Agave does not do. Other nodes do not notice the difference, and none is sent more.
 
 use crate::table::ORIGINS_MAX;
 use rand::Rng as _;
@@ -31,7 +31,7 @@ pub const FIRST_MET_LEAVE: usize = 4;
 /// can be pruned and they stay noted while the table changes. Full: further ones are not noted, and their values are
 /// still pushed.
 ///
-/// The reference keeps a Bloom filter of up to 4 KB for each of the 300 peers. A set holds exactly what was pruned: no
+/// Agave keeps a Bloom filter of up to 4 KB for each of the 300 peers. A set holds exactly what was pruned: no
 /// origin is withheld by mistake, it costs nothing before the first prune, and one look-up finds all peers of a bucket
 /// that pruned an origin.
 pub const PRUNED_MAX: usize = 2 * ORIGINS_MAX;

@@ -3,7 +3,7 @@
 //! Every relayer of an origin's values has a score: how often it was the first or second to bring one. After twenty
 //! values that arrived first by push, the best relayers stay and the others are asked to stop.
 //!
-//! How many stay: the reference keeps two, or more until they have enough stake. Where datagrams are lost, two are too
+//! How many stay: Agave keeps two, or more until they have enough stake. Where datagrams are lost, two are too
 //! few: at 30 % loss both miss one value in eleven, which then comes by pull, seconds later. So we also count how many
 //! of the values a relayer brought at all, late or not, and keep further ones until hardly any value is missed by all
 //! of them: two without loss, three at 10 %, four at 30 %. Each node decides for itself whom it prunes, and a relayer
@@ -19,7 +19,7 @@ use sundog_types::{
 #[doc(hidden)]
 pub use crate::metrics::Copies;
 
-/// Origins whose relayers are watched: twice the nodes of a full table, as in the reference. Full: the origin that has
+/// Origins whose relayers are watched: twice the nodes of a full table, as in Agave. Full: the origin that has
 /// been silent longest is forgotten.
 pub const WATCHED_MAX: usize = 2 * ORIGINS_MAX;
 
@@ -31,7 +31,7 @@ pub const RELAYERS_MAX: usize = 50;
 /// but after twenty more values.
 pub const DUE_MAX: usize = 8_192;
 
-/// Origins named in one prune message: the reference's figure, and as many as fit in a datagram.
+/// Origins named in one prune message: Agave's figure, and as many as fit in a datagram.
 pub const PRUNES_PER_MESSAGE: usize = 32;
 
 /// Prune messages signed in one round. The rest is sent in the next.
@@ -104,7 +104,7 @@ impl Watched {
     }
 }
 
-/// How many relayers stay by the reference's rule, the best first: two, and more until those before them have enough
+/// How many relayers stay by Agave's rule, the best first: two, and more until those before them have enough
 /// stake.
 fn kept_for_stake(ranked: &[Relayer], enough: u128, stake: impl Fn(&Pubkey) -> u64) -> usize {
     let mut before = 0;

@@ -8,7 +8,7 @@ use sundog_types::{
     bounded::{Recent, held_by},
 };
 
-/// Nodes whose values are kept: the reference's figure, several times the largest known cluster.
+/// Nodes whose values are kept: Agave's figure, several times the largest known cluster.
 pub const ORIGINS_MAX: usize = 8_192;
 
 /// Values kept of all nodes together. One node may have [`VALUES_PER_ORIGIN`]; this limit leaves 32 for each of

@@ -127,7 +127,7 @@ impl Table {
     /// [`Offered::Full`].
     #[must_use]
     pub fn compare(&self, now: Now, value: &CrdsValue) -> Offered {
-        Offered::compare(now, value, self.get(&value.label()).map(|filed| &filed.value))
+        Offered::compare(now, value, self.get(&value.label()).map(|stored| &stored.value))
     }
 
     /// Takes a value in if it is newer than the one that is kept. A value of a node with less stake never displaces one
@@ -136,7 +136,7 @@ impl Table {
         let Label { origin: node, kind, index } = value.label();
         let known = self.origins.get(&node);
         let old = known.and_then(|origin| origin.values.get(&(kind, index)));
-        let outcome = Offered::compare(now, &value, old.map(|filed| &filed.value));
+        let outcome = Offered::compare(now, &value, old.map(|stored| &stored.value));
         if !outcome.is_taken() {
             return outcome;
         }
@@ -144,7 +144,7 @@ impl Table {
         let need = Need {
             origins: usize::from(known.is_none()),
             values: usize::from(old.is_none()),
-            bytes: bytes.saturating_sub(old.map_or(0, |filed| filed.bytes)),
+            bytes: bytes.saturating_sub(old.map_or(0, |stored| stored.bytes)),
         };
         if (old.is_none() && self.has_enough_values(&node)) || !self.make_room(now, &node, need) {
             return Offered::Full;
@@ -160,8 +160,8 @@ impl Table {
         if kind == Kind::ContactInfo {
             origin.seen = now;
         }
-        let filed = Filed { value, received: now, order, bytes, pushed: (0, 0) };
-        if let Some(old) = origin.values.insert((kind, index), filed) {
+        let stored = Filed { value, received: now, order, bytes, pushed: (0, 0) };
+        if let Some(old) = origin.values.insert((kind, index), stored) {
             self.forget_value(now, &old);
         }
         outcome
@@ -174,11 +174,11 @@ impl Table {
     }
 
     /// Forgets a value that its node does not have any more, except for its hash.
-    fn forget_value(&mut self, now: Now, filed: &Filed) {
-        let hash = filed.value.hash();
-        self.history.remove(filed.order);
-        self.prefixes.remove(&(hash_prefix(hash), filed.order));
-        self.bytes -= filed.bytes;
+    fn forget_value(&mut self, now: Now, stored: &Filed) {
+        let hash = stored.value.hash();
+        self.history.remove(stored.order);
+        self.prefixes.remove(&(hash_prefix(hash), stored.order));
+        self.bytes -= stored.bytes;
         if self.purged.len() == PURGED_MAX {
             self.purged.pop_front();
         }
@@ -193,8 +193,8 @@ impl Table {
             self.ascending.remove(node);
             self.by_stake.remove(&(self.stake(node), *node));
         }
-        if let Some(filed) = removed {
-            self.forget_value(now, &filed);
+        if let Some(stored) = removed {
+            self.forget_value(now, &stored);
         }
     }
 
@@ -228,7 +228,7 @@ impl Table {
     /// The values of one node, by kind and index.
     pub fn values_of(&self, node: &Pubkey) -> impl Iterator<Item = (Label, &Filed)> {
         let values = self.origins.get(node).into_iter().flat_map(|origin| origin.values.values());
-        values.map(|filed| (filed.value.label(), filed))
+        values.map(|stored| (stored.value.label(), stored))
     }
 
     /// Notes that a pulled value was refused: its hash goes into the next filters, so that it is not sent again.
@@ -262,7 +262,7 @@ impl Table {
         for (node, origin) in &self.origins {
             let lasts = self.lasts(node);
             if now.since(origin.seen) >= lasts {
-                let silent = origin.values.iter().filter(|(_, filed)| now.since(filed.received) >= lasts);
+                let silent = origin.values.iter().filter(|(_, stored)| now.since(stored.received) >= lasts);
                 old.extend(silent.map(|(place, _)| (*node, *place)));
             }
         }
@@ -306,8 +306,8 @@ impl Table {
     /// The lowest slot of which a node has shreds, by its own account; 0 if it has published none.
     #[must_use]
     pub fn lowest_slot(&self, node: &Pubkey) -> Slot {
-        let filed = self.get(&Label { origin: *node, kind: Kind::LowestSlot, index: 0 });
-        match filed.map(|filed| filed.value.data()) {
+        let stored = self.get(&Label { origin: *node, kind: Kind::LowestSlot, index: 0 });
+        match stored.map(|stored| stored.value.data()) {
             Some(CrdsData::LowestSlot(_, value)) => Slot::new(value.lowest),
             _ => Slot::ZERO,
         }
@@ -317,16 +317,16 @@ impl Table {
     /// relayer is not counted and gets the largest number, so that nobody gains by sending a value twice.
     pub fn count_copy(&mut self, label: &Label, relayer: &Pubkey) -> u8 {
         let origin = self.origins.get_mut(&label.origin);
-        let Some(filed) = origin.and_then(|origin| origin.values.get_mut(&(label.kind, label.index))) else {
+        let Some(stored) = origin.and_then(|origin| origin.values.get_mut(&(label.kind, label.index))) else {
             return u8::MAX;
         };
         let (head, _) = relayer.as_array().split_first_chunk::<4>().expect("a key has 32 bytes");
         let relayer = u32::from_le_bytes(*head);
-        let (first, copies) = filed.pushed;
+        let (first, copies) = stored.pushed;
         if copies > 0 && first == relayer {
             return u8::MAX;
         }
-        filed.pushed = (if copies == 0 { relayer } else { first }, copies.saturating_add(1));
+        stored.pushed = (if copies == 0 { relayer } else { first }, copies.saturating_add(1));
         copies
     }
 

@@ -144,12 +144,12 @@ proptest! {
         }
         prop_assert_eq!(table.len(), model.len());
         let all: Vec<_> = table.origins().flat_map(|node| table.values_of(node)).collect();
-        prop_assert!(all.iter().map(|(label, filed)| (*label, filed.value.clone())).eq(
+        prop_assert!(all.iter().map(|(label, stored)| (*label, stored.value.clone())).eq(
             model.iter().map(|(label, (value, _))| (*label, value.clone()))
         ));
         for (label, (value, at)) in &model {
-            let filed = table.get(label).expect("there");
-            prop_assert_eq!((&filed.value, filed.received), (value, *at));
+            let stored = table.get(label).expect("there");
+            prop_assert_eq!((&stored.value, stored.received), (value, *at));
         }
         let mut prefixes: Vec<u64> = model.values().map(|(value, _)| hash_prefix(value.hash())).collect();
         prefixes.sort_unstable();
@@ -176,7 +176,7 @@ proptest! {
         let mut before = Vec::new();
         for (wallclock, (number, kind)) in (1..).zip(steps) {
             let outcome = table.offer(START, value(number, kinds[kind as usize], wallclock));
-            let own: usize = table.values_of(&node(0)).map(|(_, filed)| filed.value.held_bytes()).sum();
+            let own: usize = table.values_of(&node(0)).map(|(_, stored)| stored.value.held_bytes()).sum();
             prop_assert!(table.bytes - own <= bytes && table.len() <= 9 + 4 && table.origins.len() <= 5);
             let gone = |node: &Pubkey| !table.origins.contains_key(node);
             let stake = table.stake(&node(number));

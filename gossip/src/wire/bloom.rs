@@ -4,7 +4,7 @@ use super::{bits::BitVec, codec::layout};
 use rand::RngCore;
 use sundog_types::Hash;
 
-/// Keys of a new filter. The reference chooses the length that [`FALSE_POSITIVES`] asks for, and then the number of
+/// Keys of a new filter. Agave chooses the length that [`FALSE_POSITIVES`] asks for, and then the number of
 /// keys nearest to the best for that length, which is 3.3 for any number of items. (The 8 in its sources only decides
 /// how many items it puts in a datagram.)
 pub const KEYS: usize = 3;

@@ -161,7 +161,7 @@ fn by_key(of: &mut Addresses) -> [&mut Option<SocketAddr>; 13] {
     ]
 }
 
-/// Reading makes the same checks as the reference does.
+/// Reading makes the same checks as Agave does.
 impl Wire for ContactInfo {
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let info = Self {
@@ -173,7 +173,7 @@ impl Wire for ContactInfo {
             addresses: read_short_list(reader)?,
             sockets: read_short_list(reader)?,
         };
-        // Extensions, records of unknown types, are skipped. That invalidates the signature, because the reference
+        // Extensions, records of unknown types, are skipped. That invalidates the signature, because Agave
         // verifies it over the re-encoded value.
         let extensions = u64::from(reader.compact_u16()?);
         reader.items(extensions, |reader| {

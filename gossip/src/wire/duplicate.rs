@@ -82,12 +82,12 @@ impl DuplicateProof {
             }
             bytes.extend_from_slice(&chunk.chunk);
         }
-        // Bytes after the second shred are ignored, as in the reference.
+        // Bytes after the second shred are ignored, as in Agave.
         Self::read(&mut Reader::new(&bytes)).ok()
     }
 }
 
 impl DuplicateShred {
-    /// What the reference writes into the retired type field: the code of a code shred.
+    /// What Agave writes into the retired type field: the code of a code shred.
     pub const UNUSED_TYPE: u8 = 90;
 }

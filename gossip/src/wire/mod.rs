@@ -72,7 +72,7 @@ impl CrdsFilter {
     }
 
     /// Whether the filter covers this hash. Only the bits of the mask that hold the partition's number matter, as in
-    /// the reference.
+    /// Agave.
     #[must_use]
     pub fn covers(&self, hash: &Hash) -> bool {
         let below = below(self.mask_bits);

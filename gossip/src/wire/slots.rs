@@ -127,7 +127,7 @@ impl Wire for CompressedSlots {
 
 /// Decompresses a bitmap of `count` bits, as far as the data goes. `None` if it is not DEFLATE.
 fn inflate(deflated: &[u8], count: u64) -> Option<Vec<u8>> {
-    // Output beyond this size is dropped, as in the reference.
+    // Output beyond this size is dropped, as in Agave.
     let room = usize::try_from(count.div_ceil(8)).ok()? + INFLATE_SPARE;
     let mut plain = Vec::with_capacity(room);
     Decompress::new(false).decompress_vec(deflated, &mut plain, FlushDecompress::Finish).ok()?;

@@ -80,7 +80,7 @@ macro_rules! kinds {
                 }
             }
 
-            /// The label under which it is filed.
+            /// The label under which it is stored.
             #[must_use]
             pub fn label(&self) -> Label {
                 let (kind, index) = match self {
@@ -135,7 +135,7 @@ kinds! {
     RestartHeaviestFork(RestartHeaviestFork) = 13, "restart_heaviest_fork";
 }
 
-/// The key under which a value is filed: a newer value replaces an older one with the same label.
+/// The key under which a value is stored: a newer value replaces an older one with the same label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Label {
     pub origin: Pubkey,
@@ -204,7 +204,7 @@ impl CrdsValue {
         Signature::from(*signature)
     }
 
-    /// The bytes that are signed: the data as we encode it, as in the reference. So a value in a non-canonical encoding
+    /// The bytes that are signed: the data as we encode it, as in Agave. So a value in a non-canonical encoding
     /// has no valid signature.
     #[must_use]
     pub fn signed_bytes(&self) -> &[u8] {

@@ -1,4 +1,4 @@
-//! One slot while it is gathered: turns FEC sets into ordered entry batches.
+//! One slot while it is assembled: turns FEC sets into ordered entry batches.
 
 use crate::{
     gather::choice::{Belongs, Choice},
@@ -41,7 +41,7 @@ pub(crate) const BLOCK_BYTES: usize = size_of::<Block>() + 64;
 /// Bytes of a shred that is kept.
 pub(crate) const SHRED_BYTES: usize = CODE_SHRED_SIZE + size_of::<Shred<Signed>>();
 
-/// A slot while it is gathered.
+/// A slot while it is assembled.
 #[derive(Debug, Default)]
 pub(crate) struct Block {
     pub(crate) parent: Option<Slot>,
@@ -245,7 +245,7 @@ impl Block {
         bytes.freeze()
     }
 
-    /// Ends the gathering: the slot is complete, or given up.
+    /// Ends the assembly: the slot is complete, or given up.
     pub(crate) fn end(&mut self, status: Status) {
         self.status = status;
         self.sets.values_mut().for_each(Set::release);

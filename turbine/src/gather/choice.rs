@@ -16,7 +16,7 @@ use sundog_types::{
 };
 
 /// Slots above the root with a chosen version that are remembered: enough for sixteen windows whose leaders fork all
-/// their slots. Full: the one farthest from the root is forgotten, and gathered in whatever version arrives.
+/// their slots. Full: the one farthest from the root is forgotten, and assembled in whatever version arrives.
 pub const CHOICES_MAX: usize = 64;
 /// Versions of one slot that are remembered as having lost. Full: the oldest is forgotten. If it comes again, it loses
 /// again.
@@ -25,7 +25,7 @@ const LOST_MAX: usize = 4;
 pub(crate) const CHOICE_BYTES: usize =
     size_of::<Choice>() + 64 + LOST_MAX * size_of::<Hash>() + MAX_SHREDS_PER_SLOT as usize / SHREDS_PER_KIND * 48;
 
-/// Whether a shred belongs to the version that is gathered.
+/// Whether a shred belongs to the version that is assembled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Belongs {
     /// It belongs to that version.
@@ -36,7 +36,7 @@ pub(crate) enum Belongs {
     No,
 }
 
-/// The version of a slot that is gathered.
+/// The version of a slot that is assembled.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Choice {
     /// The Merkle root of its last set. `None`: the first version that arrives, except those that lost.
@@ -59,8 +59,8 @@ impl Choice {
         self.lost.retain(|lost| Some(*lost) != block_id);
     }
 
-    /// Whether a shred belongs to the version that is gathered. If none is chosen yet, the first shred that ends a slot
-    /// in a version that did not lose chooses that version.
+    /// Whether a shred belongs to the version that is assembled. If none is chosen yet, the first shred that ends a
+    /// slot in a version that did not lose chooses that version.
     pub(crate) fn classify(&mut self, shred: &Shred<Signed>) -> Belongs {
         let (set, root) = (shred.fec_set_index(), shred.merkle_root());
         if self.lost.contains(&root) {
@@ -142,7 +142,8 @@ mod tests {
         })
     }
 
-    /// What was gathered: the data, the block id at the end, the roots of the stored shreds, and whether the slot died.
+    /// What was assembled: the data, the block id at the end, the roots of the stored shreds, and whether the slot
+    /// died.
     #[derive(Debug, Default, PartialEq, Eq)]
     struct Outcome {
         bytes: Vec<u8>,

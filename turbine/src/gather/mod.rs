@@ -43,7 +43,7 @@ pub(crate) struct Assembler {
     pub(crate) root: Slot,
     config: TurbineConfig,
     pub(crate) blocks: BoundedMap<Slot, Block>,
-    /// Slots that are being gathered.
+    /// Slots that are being assembled.
     open: BTreeSet<Slot>,
     /// Parents of which nothing is here, and since when that is known. At most as many as slots may be held.
     pub(crate) orphans: BoundedMap<Slot, Now>,
@@ -202,7 +202,7 @@ impl Assembler {
         }
     }
 
-    /// Notes that a slot is not gathered any more.
+    /// Notes that a slot is not assembled any more.
     fn close(&mut self, slot: Slot) {
         self.open.remove(&slot);
         self.let_go(slot, END);
@@ -241,7 +241,7 @@ impl Assembler {
         self.reported.insert(slot, reported);
     }
 
-    /// Gives up a slot that is being gathered.
+    /// Gives up a slot that is being assembled.
     pub(crate) fn kill(&mut self, slot: Slot, why: DeadReason, out: &mut Vec<Effect>) {
         let gathering = self.blocks.get_mut(&slot).filter(|block| block.status == Status::Gathering);
         if let Some(block) = gathering {
@@ -257,8 +257,8 @@ impl Assembler {
         self.search(now, slot);
     }
 
-    /// Drops everything held of a slot. From then on only the version with this block id is gathered, or, if that is
-    /// not known, any version except those that lost. If none is named as chosen or lost, any version is gathered.
+    /// Drops everything held of a slot. From then on only the version with this block id is assembled, or, if that is
+    /// not known, any version except those that lost. If none is named as chosen or lost, any version is assembled.
     pub(crate) fn choose(&mut self, slot: Slot, block_id: Option<Hash>, lost: Option<Hash>) {
         self.forget(slot);
         self.orphans.remove(&slot);
@@ -309,7 +309,7 @@ impl Assembler {
         self.choices.keep_from(&above);
     }
 
-    /// The slots being gathered, from this one on, the nearest to the root first.
+    /// The slots being assembled, from this one on, the nearest to the root first.
     pub(crate) fn open_from(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
         self.open.range(slot..).copied()
     }
@@ -319,7 +319,7 @@ impl Assembler {
         self.open_from(slot).next().is_some() || self.orphans.range(slot..).next().is_some()
     }
 
-    /// A set of a slot that is being gathered.
+    /// A set of a slot that is being assembled.
     pub(crate) fn fec_set(&self, set: SetId) -> Option<&Set> {
         self.blocks.get(&set.slot).filter(|block| block.status == Status::Gathering)?.set(set.index)
     }

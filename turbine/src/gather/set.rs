@@ -1,4 +1,4 @@
-//! One FEC set while it is gathered, and the mark that remains of it afterwards.
+//! One FEC set while it is assembled, and the mark that remains of it afterwards.
 
 use crate::{
     gather::conflict::{Conflict, has_other_layout},

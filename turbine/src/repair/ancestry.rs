@@ -9,7 +9,7 @@
 //! ```
 //!
 //! An answer is only as credible as the node that gives it: no leader signs the list. So over half of the peers must
-//! agree, as in the reference, and they must also have over half of the stake in the sample, which keeps many nodes
+//! agree, as in Agave, and they must also have over half of the stake in the sample, which keeps many nodes
 //! with little stake from deciding in a small cluster.
 
 use crate::{
@@ -24,7 +24,7 @@ use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{Hash, Now, Pubkey, Slot, sign::Sign};
 
-/// Peers asked about one slot, as in the reference.
+/// Peers asked about one slot, as in Agave.
 pub const SAMPLE: usize = 21;
 /// Slots that may be asked about at a time: two start in a second, and each ends after five. Full: new ones are
 /// refused.

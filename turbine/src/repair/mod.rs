@@ -1,6 +1,6 @@
 //! Requests the shreds that Turbine did not bring from other nodes (protocol/repair.md#when).
 //!
-//! A response is matched to its request by the nonce: 32 random bits that only the asked peer has seen. The reference
+//! A response is matched to its request by the nonce: 32 random bits that only the asked peer has seen. Agave
 //! accepts it from any address; here it must also come from the host that was asked, so that an attacker who guesses
 //! nonces also has to know that peer's address and forge it. The port is not compared: address translation may change
 //! it. Nothing else in a response is read before both checks pass.
@@ -59,7 +59,7 @@ const LOOKED_AT: usize = 512;
 const LISTED: usize = 2_048;
 /// Searches for unknown ancestors started in one tick.
 const SEARCHES: usize = 8;
-/// How long an answer is accepted. The reference accepts it for a minute; by then the shred was requested elsewhere.
+/// How long an answer is accepted. Agave accepts it for a minute; by then the shred was requested elsewhere.
 const OPEN_LIFE: Duration = Duration::from_secs(10);
 /// How long it is remembered that a request was made.
 const RECENT_LIFE: Duration = Duration::from_secs(5);

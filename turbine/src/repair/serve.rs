@@ -1,9 +1,9 @@
 //! Answers other nodes' repair requests from what the ledger holds (protocol/repair.md#requests).
 //!
 //! Cheaper checks come first. Header fields are free. Checking a signature draws on an allowance; peers that have
-//! answered a ping have one of their own, which strangers, who can be invented, cannot use up. Reading and sending
-//! draws on another. Nobody gets more than a share of an allowance. Nodes without stake together get at most half of
-//! what there is for peers that have answered a ping.
+//! answered a ping have one of their own, which unverified peers, who can be invented, cannot use up. Reading and
+//! sending draws on another. Nobody gets more than a share of an allowance. Nodes without stake together get at most
+//! half of what there is for peers that have answered a ping.
 
 use crate::{
     metrics::DropReason,
@@ -24,7 +24,7 @@ use sundog_types::{
     sign::Sign,
 };
 
-/// Bytes served in a second, as in the reference: about 10,000 shreds. Requests beyond that are dropped.
+/// Bytes served in a second, as in Agave: about 10,000 shreds. Requests beyond that are dropped.
 pub const SERVED_BYTES_PER_SECOND: u32 = 12_000_000;
 /// Bytes served to one peer in a second.
 pub const SERVED_BYTES_EACH: u32 = SERVED_BYTES_PER_SECOND / 4;

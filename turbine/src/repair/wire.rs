@@ -68,7 +68,7 @@ impl Ask {
     }
 
     /// Whether a shred (without its nonce) answers this request. Only slot and index are compared, at their fixed
-    /// offsets, as in the reference.
+    /// offsets, as in Agave.
     #[must_use]
     pub fn answered_by(&self, shred: &[u8]) -> bool {
         let mut fields = Reader::new(shred.get(65..).unwrap_or_default());

@@ -1,10 +1,10 @@
 //! Decides where a shred is sent: the tree of its slot's epoch, over the peers that gossip knows
 //! (protocol/tree.md#the-tree).
 //!
-//! Two things differ from the reference. The list of nodes is at most a second old, where the reference's is up to
+//! Two things differ from Agave. The list of nodes is at most a second old, where Agave's is up to
 //! five. Addresses are looked up when a shred is sent, so a peer that moved is found at once (on public clusters, where
 //! the list decides which addresses count, within that second). And shreds are sent only to IPv4 addresses, over UDP as
-//! in the reference and over QUIC too, because the sockets are IPv4: a node that has only IPv6 keeps its place in the
+//! in Agave and over QUIC too, because the sockets are IPv4: a node that has only IPv6 keeps its place in the
 //! tree, as everywhere, but depends on repair.
 
 pub mod relay;

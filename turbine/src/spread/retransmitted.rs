@@ -12,7 +12,7 @@ use sundog_types::{
 /// the clock's is closed, which frees its marks. Nothing more of a closed slot is passed on; its shreds spread by
 /// repair.
 pub const MARKS_MAX: usize = 65_536;
-/// Slots that are remembered, marked or closed: as many as may be gathered at a time. Full: the one farthest from the
+/// Slots that are remembered, marked or closed: as many as may be assembled at a time. Full: the one farthest from the
 /// clock's slot is forgotten.
 pub const SLOTS_MAX: usize = 16_384;
 /// Versions of a shred id that are passed on: two, so that everybody can prove that the leader signed both.
@@ -103,7 +103,7 @@ impl Retransmitted {
         }
     }
 
-    /// Forgets the root slot and those below it: they are not gathered any more, so nothing of them is passed on.
+    /// Forgets the root slot and those below it: they are not assembled any more, so nothing of them is passed on.
     pub(crate) fn set_root(&mut self, root: Slot) {
         self.slots = self.slots.split_off(&root.next());
         self.marks = self.slots.values().map(count).sum();

@@ -188,7 +188,7 @@ impl ClusterNodes {
     /// The peers that `node` retransmits a shred to, and its distance from the root. Returns `None` for the shred's
     /// leader and for an unknown node. Agave: `ClusterNodes::get_retransmit_addrs`.
     ///
-    /// `order` is the shred's stake-weighted shuffle, from [`Self::draw`]. Position 0 is the root, and sends to the next
+    /// `order` is the shred's stake-weighted shuffle, from [`Self::draw`]. Position 0 is the root. It sends to the next
     /// `fanout` positions. Every other node sends to one node in each of `fanout` neighborhoods of the next layer:
     ///
     /// ```text

@@ -19,7 +19,7 @@
 //! looks at the roots of three peers at the start, and again when the node hears that it is far behind. If they are
 //! more than 64 slots ahead, it fetches until it is within 32 of them, and hangs up: Turbine and repair take over.
 //!
-//! **Handshake.** The transport authenticates the other end. Both sides send protocol, genesis hash, shred version, what
+//! **Handshake.** The transport authenticates the peer. Both sides send protocol, genesis hash, shred version, what
 //! they hold and their role; then the side that dialed asks, and the other answers. A side that breaks a rule gets a
 //! last frame with the [`Refusal`]'s name, and the link closes. Every refusal is counted by reason.
 //!

@@ -18,20 +18,28 @@ const OUTPUT_BYTES_MAX: u64 = 16 * 1024;
 
 /// How long an interrupted app may take to clean up before it is killed.
 const CLEANUP_WAIT: Duration = Duration::from_secs(5);
+/// The same for an app that the search stops, which happens in many runs.
+const STOP_WAIT: Duration = Duration::from_millis(500);
+
+/// The failure of an app that its caller stopped.
+pub(crate) const STOPPED: &str = "stopped";
 
 /// Marks the processes of one run, so that those which start a group of their own are found too.
 const MARKER: &str = "_SUNDOG_RUN";
 
-/// The script of a group's leader. Its argument is the run's marker. Without `/proc`, it kills only the group.
-const GUARD: &str = r#"
-    trap '' INT
-    while read -r _; do kill -s INT 0; done
+/// Lets a guard survive a signal that is sent to a whole process tree.
+pub(crate) const IGNORE_SIGNALS: &str = "trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE";
+
+/// Kills every process whose environment has the script's argument. It does nothing without `/proc`.
+pub(crate) const KILL_MARKED: &str = r#"
     for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do
         process=${file%/environ}
         kill -s KILL "${process#/proc/}"
     done
-    kill -s KILL 0
 "#;
+
+/// The script of a group's leader. Its argument is the run's marker.
+const GUARD: [&str; 4] = [IGNORE_SIGNALS, "while read -r _; do kill -s INT 0; done", KILL_MARKED, "kill -s KILL 0"];
 
 /// How the app ended.
 pub(crate) struct Ending {
@@ -49,7 +57,7 @@ struct Group(Child);
 impl Group {
     fn start(run_id: &str) -> std::io::Result<Self> {
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", GUARD, "sh", &format!("{MARKER}={run_id}")]).process_group(0);
+        shell.args(["-c", &GUARD.join("\n"), "sh", &format!("{MARKER}={run_id}")]).process_group(0);
         shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Self)
     }
 
@@ -69,12 +77,13 @@ impl Drop for Group {
     }
 }
 
-/// Runs a command until it exits or its time is up.
+/// Runs a command until it exits, its time is up, or `stop` returns true.
 pub(crate) fn run(
     words: &[String],
     environment: &[(&str, String)],
     limit: Duration,
     interrupt: &Interrupt,
+    stop: &mut dyn FnMut() -> bool,
 ) -> anyhow::Result<Ending> {
     let (program, arguments) = words.split_first().context("there is no command")?;
     let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
@@ -87,11 +96,15 @@ pub(crate) fn run(
     let mut child = command.spawn().with_context(|| format!("cannot run `{program}`; check the command after `--`"))?;
 
     let deadline = Instant::now() + limit;
-    let status = wait(&mut child, || Instant::now() >= deadline || interrupt.is_asked())?;
+    let mut is_stopped = false;
+    let status = wait(&mut child, || {
+        is_stopped = stop();
+        is_stopped || Instant::now() >= deadline || interrupt.is_asked()
+    })?;
     if status.is_none() {
         // The test runner gets a chance to stop its browser or dev server in good order.
         group.interrupt();
-        let deadline = Instant::now() + CLEANUP_WAIT;
+        let deadline = Instant::now() + if is_stopped { STOP_WAIT } else { CLEANUP_WAIT };
         wait(&mut child, || Instant::now() >= deadline)?;
     }
     drop(group);
@@ -102,6 +115,7 @@ pub(crate) fn run(
         bail!("interrupted");
     }
     let failure = match status {
+        None if is_stopped => Some(STOPPED.to_owned()),
         None => Some(format!("timed out after {} s", limit.as_secs())),
         Some(status) => failure_of(status),
     };
@@ -109,7 +123,7 @@ pub(crate) fn run(
 }
 
 /// Waits for a process to exit. `None` if `gives_up` says so first.
-fn wait(child: &mut Child, gives_up: impl Fn() -> bool) -> std::io::Result<Option<ExitStatus>> {
+fn wait(child: &mut Child, mut gives_up: impl FnMut() -> bool) -> std::io::Result<Option<ExitStatus>> {
     while !gives_up() {
         std::thread::sleep(Duration::from_millis(10));
         if let Some(status) = child.try_wait()? {
@@ -141,7 +155,7 @@ mod tests {
 
     fn shell(script: &str, limit: Duration) -> Ending {
         let words = ["sh", "-c", script].map(str::to_owned);
-        run(&words, &[("GIVEN", "value".to_owned())], limit, &Interrupt::default()).expect("it runs")
+        run(&words, &[("GIVEN", "value".to_owned())], limit, &Interrupt::default(), &mut || false).expect("it runs")
     }
 
     #[test]
@@ -150,6 +164,13 @@ mod tests {
         assert_eq!(ending.failure.as_deref(), Some("exit code 3"));
         assert!(ending.output.ends_with("value\n") && ending.output.len() as u64 == OUTPUT_BYTES_MAX);
         assert_eq!(shell("sleep 600", Duration::ZERO).failure.as_deref(), Some("timed out after 0 s"));
+    }
+
+    #[test]
+    fn the_caller_can_stop_an_app_before_its_time_is_up() {
+        let words = ["sleep", "600"].map(str::to_owned);
+        let ending = run(&words, &[], Duration::from_secs(600), &Interrupt::default(), &mut || true).expect("it runs");
+        assert_eq!(ending.failure.as_deref(), Some(STOPPED));
     }
 
     #[test]

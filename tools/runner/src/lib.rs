@@ -18,12 +18,14 @@
 
 mod app;
 mod args;
+mod clusters;
 mod explain;
 mod pace;
 mod reduce;
 mod report;
 #[cfg(test)]
 mod samples;
+mod scratch;
 mod session;
 mod shard;
 mod trial;

@@ -26,6 +26,10 @@ impl Pace {
         Self { slot_ms: (!is_given).then_some(SHORTEST_SLOT_MS), is_settled: is_given }
     }
 
+    pub fn slot_time(&self) -> Duration {
+        Duration::from_millis(self.slot_ms.unwrap_or(LONGEST_SLOT_MS))
+    }
+
     /// The flag of `sundog localnet`.
     pub fn flag(&self) -> Option<String> {
         self.slot_ms.map(|ms| format!("--slot-ms={ms}"))

@@ -5,6 +5,26 @@ use std::{fmt, ops::RangeInclusive, str::FromStr};
 
 pub(crate) const SEND: &str = "sendTransaction";
 pub(crate) const FEES: &str = "getRecentPrioritizationFees";
+pub(crate) const HISTORY: &str = "getSignaturesForAddress";
+/// Stands for the method of a whole JSON-RPC batch.
+pub const BATCH: &str = "batch";
+/// Stands for the method of a gRPC connection.
+pub const GRPC: &str = "grpc";
+
+/// The methods with which an app follows slots or blocks.
+const FOLLOWS_SLOTS: [&str; 8] = [
+    "getSlot",
+    "getBlock",
+    "getBlocks",
+    "getBlocksWithLimit",
+    "slotSubscribe",
+    "slotsUpdatesSubscribe",
+    "rootSubscribe",
+    "blockSubscribe",
+];
+/// The methods that show an app other people's transactions, or lead it to them.
+const FOLLOWS_TRANSACTIONS: [&str; 6] =
+    [HISTORY, "getBlock", "getBlocks", "getBlocksWithLimit", "blockSubscribe", "logsSubscribe"];
 
 /// What can go wrong with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -33,10 +53,26 @@ pub enum Kind {
     Slow,
     /// The next leader misses its window.
     Skip,
+    /// HTTP 504. The send takes effect.
+    GatewayTimeout,
+    /// The request has no effect and gets no response. Its connection closes after 35 seconds.
+    Hang,
+    /// The open WebSockets deliver nothing more. New ones work.
+    Silence,
+    /// A Yellowstone connection breaks, and new ones have to wait.
+    StreamDrop,
+    /// A stranger's transactions appear in blocks and in the histories of the request's accounts.
+    Strangers,
+    /// After preflight, a stranger creates or funds an account that the transaction creates.
+    FrontRun,
+    /// From this send on, leaders resolve lookup tables in their root bank.
+    UnrootedTable,
+    /// HTTP 429 with a provider's error for a spent quota. The request has no effect.
+    Quota,
 }
 
 impl Kind {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 19] = [
         Self::RateLimit,
         Self::LostResponse,
         Self::Stale,
@@ -48,6 +84,14 @@ impl Kind {
         Self::Fork,
         Self::Slow,
         Self::Skip,
+        Self::GatewayTimeout,
+        Self::Hang,
+        Self::Silence,
+        Self::StreamDrop,
+        Self::Strangers,
+        Self::FrontRun,
+        Self::UnrootedTable,
+        Self::Quota,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -63,17 +107,25 @@ impl Kind {
             Self::Fork => "fork",
             Self::Slow => "slow",
             Self::Skip => "skip",
+            Self::GatewayTimeout => "gateway-timeout",
+            Self::Hang => "hang",
+            Self::Silence => "silence",
+            Self::StreamDrop => "stream-drop",
+            Self::Strangers => "strangers",
+            Self::FrontRun => "front-run",
+            Self::UnrootedTable => "unrooted-table",
+            Self::Quota => "quota",
         }
     }
 
     /// The lengths that it may have, in blocks or slots. `None` if it has no length.
     pub(crate) const fn lengths(self) -> Option<RangeInclusive<u32>> {
         match self {
-            Self::RateLimit | Self::BadGateway | Self::LostResponse | Self::Drop => None,
             // A longer fork would lock its leader out for a long time.
             Self::Fork | Self::Skip => Some(1..=64),
             Self::Stale | Self::Delay | Self::Slow | Self::Disconnect => Some(1..=200),
             Self::Congestion => Some(1..=1_000),
+            _ => None,
         }
     }
 
@@ -94,15 +146,32 @@ impl Kind {
         !matches!(self, Self::RateLimit | Self::BadGateway | Self::Slow | Self::Stale)
     }
 
+    /// Whether the gateway turns the request away, so that no node sees it.
+    pub const fn is_refusal(self) -> bool {
+        matches!(self, Self::RateLimit | Self::Quota | Self::BadGateway | Self::Hang)
+    }
+
+    pub(crate) const fn can_hit_member(self) -> bool {
+        matches!(self, Self::RateLimit | Self::Stale | Self::Drop | Self::Delay)
+    }
+
     pub(crate) fn applies_to(self, trigger: &Trigger) -> bool {
-        let is_subscription = trigger.method.ends_with("Subscribe");
+        let method = trigger.method.as_str();
+        let is_subscription = method.ends_with("Subscribe");
+        let is_http = !is_subscription && method != GRPC;
         match self {
-            Self::RateLimit | Self::BadGateway | Self::Slow => !is_subscription,
+            Self::RateLimit | Self::Quota | Self::BadGateway | Self::Slow | Self::Hang => is_http,
             // An app that asks for fees must be able to learn of congestion.
-            Self::Stale => !is_subscription && trigger.method != FEES,
-            Self::LostResponse | Self::Drop => trigger.method == SEND,
-            Self::Delay | Self::Congestion | Self::Fork | Self::Skip => trigger.is_first_send(),
-            Self::Disconnect => is_subscription || trigger.is_first_send(),
+            Self::Stale => is_http && method != FEES,
+            Self::LostResponse | Self::GatewayTimeout => method == SEND || method == BATCH,
+            Self::Drop => method == SEND,
+            Self::Delay | Self::Congestion | Self::Fork | Self::FrontRun | Self::UnrootedTable => {
+                trigger.is_first_send()
+            }
+            Self::Skip => trigger.is_first_send() || FOLLOWS_SLOTS.contains(&method),
+            Self::Strangers => trigger.is_first_send() || FOLLOWS_TRANSACTIONS.contains(&method),
+            Self::Disconnect | Self::Silence => is_subscription || trigger.is_first_send(),
+            Self::StreamDrop => method == GRPC,
         }
     }
 }
@@ -150,7 +219,7 @@ impl fmt::Display for Trigger {
     }
 }
 
-/// A fault at one request, written as `drop@sendTransaction:3` or `stale-24@getBalance:2.1`.
+/// A fault at one request, written as `drop@sendTransaction:3`, `stale-24@getBalance:2.1` or `drop@batch:0.1/2`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Fault {
@@ -167,6 +236,11 @@ impl Fault {
     pub const fn new(kind: Kind, length: u32, trigger: Trigger) -> Self {
         Self { kind, length, trigger, member: None }
     }
+
+    /// Whether its kind, length, trigger and member fit together. A fault on a batch also needs the right calls in it.
+    pub fn is_valid(&self) -> bool {
+        self.to_string().parse().as_ref() == Ok(self)
+    }
 }
 
 impl fmt::Display for Fault {
@@ -175,7 +249,8 @@ impl fmt::Display for Fault {
         if self.length > 0 {
             write!(f, "-{}", self.length)?;
         }
-        write!(f, "@{}", self.trigger)
+        write!(f, "@{}", self.trigger)?;
+        self.member.map_or(Ok(()), |member| write!(f, "/{member}"))
     }
 }
 
@@ -185,6 +260,11 @@ impl FromStr for Fault {
     fn from_str(text: &str) -> Result<Self, String> {
         let malformed = || "write a fault as drop@sendTransaction:3 or stale-24@getBalance:2.1".to_owned();
         let (what, request) = text.trim().split_once('@').ok_or_else(malformed)?;
+        let (request, member) = match request.split_once('/').map(|(request, member)| (request, member.parse())) {
+            Some((request, Ok(member @ 1..))) => (request, Some(member)),
+            Some(_) => return Err("count a batch's members from 1, as in drop@batch:0.1/2".to_owned()),
+            None => (request, None),
+        };
         let (method, position) = request.split_once(':').ok_or_else(malformed)?;
         let (transaction, nth) = position.split_once('.').unwrap_or((position, "1"));
         let (Ok(transaction), Ok(nth @ 1..)) = (transaction.parse(), nth.parse()) else { return Err(malformed()) };
@@ -203,10 +283,19 @@ impl FromStr for Fault {
             None if kind.lengths().is_some() => return Err(format!("`{name}` needs a length, as in {name}-20")),
             None => {}
         }
-        if !kind.applies_to(&trigger) {
+
+        if member.is_some() && method != BATCH {
+            return Err(format!("only a batch has members; remove the `/` and its number from {}", text.trim()));
+        }
+        if member.is_some() && !kind.can_hit_member() {
+            return Err(format!(
+                "`{name}` does not apply to one member of a batch; use rate-limit, stale, drop or delay"
+            ));
+        }
+        if member.is_none() && !kind.applies_to(&trigger) {
             return Err(format!("`{name}` does not apply to {}; choose another request", trigger.describe()));
         }
-        Ok(Self::new(kind, numbered.map_or(0, |(_, length)| length), trigger))
+        Ok(Self { kind, length: numbered.map_or(0, |(_, length)| length), trigger, member })
     }
 }
 
@@ -227,9 +316,23 @@ mod tests {
             "stale-24@getBalance:2.1",
             "rate-limit@getSlot:0.7",
             "disconnect-20@logsSubscribe:0.1",
+            "drop@batch:0.1/2",
+            "gateway-timeout@batch:0.1",
+            "stream-drop@grpc:0.1",
+            "skip-16@getSlot:0.1",
         ];
         for text in texts {
             assert_eq!(text.parse::<Fault>().expect("valid").to_string(), text);
+        }
+    }
+
+    #[test]
+    fn a_fault_is_valid_only_if_its_parts_fit() {
+        let on_send = |kind, length| Fault::new(kind, length, Trigger::first_send(1));
+        assert!(on_send(Kind::Drop, 0).is_valid() && on_send(Kind::Delay, 9).is_valid());
+        let on_member = Fault { member: Some(1), ..on_send(Kind::Drop, 0) };
+        for wrong in [on_send(Kind::Drop, 9), on_send(Kind::Delay, 0), on_send(Kind::StreamDrop, 0), on_member] {
+            assert!(!wrong.is_valid(), "{wrong}");
         }
     }
 
@@ -244,6 +347,10 @@ mod tests {
             ("stale@getSlot:1", "needs a length"),
             ("stale-201@getSlot:1", "from 1 to 200"),
             ("drop-3@sendTransaction:1", "has no length"),
+            ("drop@batch:0.1/0", "from 1"),
+            ("drop@sendTransaction:1/2", "only a batch has members"),
+            ("hang@batch:0.1/2", "does not apply to one member"),
+            ("hang@grpc:0.1", "does not apply to grpc #1"),
             ("fork-9@getSlot:1", "does not apply to getSlot #1 after transaction 1"),
         ];
         for (text, expected) in cases {

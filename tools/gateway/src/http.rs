@@ -202,12 +202,15 @@ impl Relay {
     ) -> Option<Response> {
         let (shared, length) = (Arc::clone(&self.shared), fault.length);
         match fault.kind {
-            Kind::RateLimit => return Some(self.refuse(StatusCode::TOO_MANY_REQUESTS)),
+            Kind::RateLimit | Kind::Quota => return Some(self.refuse(StatusCode::TOO_MANY_REQUESTS)),
             Kind::BadGateway => return Some(self.refuse(StatusCode::BAD_GATEWAY)),
             Kind::Stale => return self.read_stale(call, length).await,
             Kind::Drop | Kind::Delay => return self.divert(fault, call, transaction?.signature, permit).await,
             Kind::Fork => return self.send_to_fork(call, transaction?.signature, length).await,
-            Kind::Slow | Kind::LostResponse => {}
+            Kind::Slow | Kind::LostResponse | Kind::GatewayTimeout => {}
+            Kind::Hang | Kind::Silence | Kind::StreamDrop | Kind::Strangers | Kind::FrontRun | Kind::UnrootedTable => {
+                return None;
+            }
             Kind::Disconnect => shared.sockets.disconnect(shared.clock.deadline(length)).then_some(())?,
             Kind::Skip => {
                 let node = shared.blocking(move |shared| shared.leaders.skip(shared, length)).await??;
@@ -225,6 +228,10 @@ impl Relay {
         let response = self.forward(shared.pool.primary).await;
         if fault.kind == Kind::Slow {
             shared.clock.reach(shared.clock.deadline(length)).await;
+        }
+        if fault.kind == Kind::GatewayTimeout {
+            self.exchange.unseen = Some(self.exchange.outcome.clone());
+            return Some(self.refuse(StatusCode::GATEWAY_TIMEOUT));
         }
         if fault.kind == Kind::LostResponse {
             self.exchange.unseen = Some(std::mem::replace(&mut self.exchange.outcome, Outcome::Lost));

@@ -17,7 +17,7 @@ const STRESSED: [&str; 3] = ["production", "congested", "outage"];
 type Cell = (u32, &'static [u32]);
 
 /// Each fault's rate in the profiles of [`STRESSED`]. The guide has the same table.
-const RATES: [(Kind, [Cell; 3]); 11] = [
+const RATES: [(Kind, [Cell; 3]); 19] = [
     (Kind::RateLimit, [(8, &[]), (15, &[]), (10, &[])]),
     (Kind::BadGateway, [(4, &[]), (4, &[]), (30, &[])]),
     (Kind::Slow, [(5, &[8]), (15, &[8, 20]), (15, &[40])]),
@@ -29,6 +29,14 @@ const RATES: [(Kind, [Cell; 3]); 11] = [
     (Kind::Congestion, [(20, &[170]), (70, &[340]), (0, &[170])]),
     (Kind::Skip, [(15, &[16]), (15, &[16]), (50, &[48])]),
     (Kind::Fork, [(30, &[24]), (15, &[24]), (40, &[48])]),
+    (Kind::GatewayTimeout, [(10, &[]), (15, &[]), (30, &[])]),
+    (Kind::Hang, [(1, &[]), (1, &[]), (5, &[])]),
+    (Kind::Silence, [(10, &[]), (10, &[]), (30, &[])]),
+    (Kind::StreamDrop, [(30, &[]), (30, &[]), (50, &[])]),
+    (Kind::Strangers, [(10, &[]), (20, &[]), (10, &[])]),
+    (Kind::FrontRun, [(30, &[]), (50, &[]), (30, &[])]),
+    (Kind::UnrootedTable, [(50, &[]), (50, &[]), (50, &[])]),
+    (Kind::Quota, [(2, &[]), (4, &[]), (4, &[])]),
 ];
 
 /// How often one kind of fault happens.

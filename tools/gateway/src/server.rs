@@ -34,10 +34,13 @@ pub(crate) const HELD_MAX: usize = 1_024;
 /// Threads that wait for the cluster. Further waits queue.
 const BLOCKING_THREADS_MAX: usize = 64;
 
-/// The gateway's two ports. Both serve HTTP and WebSocket, but clients look for the WebSocket on the second.
+/// The gateway's ports. Two serve HTTP and WebSocket, but clients look for the WebSocket on the second. A free one
+/// serves gRPC.
 pub struct Listeners {
     listeners: [TcpListener; 2],
     addresses: [SocketAddr; 2],
+    grpc: TcpListener,
+    grpc_address: SocketAddr,
     _claim: Option<PortClaim>,
 }
 
@@ -53,7 +56,9 @@ impl Listeners {
         };
         let reached = if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip };
         let addresses = [port, websocket].map(|port| SocketAddr::new(reached, port));
-        Ok(Self { listeners: [bind(port)?, bind(websocket)?], addresses, _claim: claim })
+        let (listeners, grpc) = ([bind(port)?, bind(websocket)?], bind(0)?);
+        let grpc_address = SocketAddr::new(reached, grpc.local_addr()?.port());
+        Ok(Self { listeners, addresses, grpc, grpc_address, _claim: claim })
     }
 
     pub fn rpc_url(&self) -> String {
@@ -62,6 +67,11 @@ impl Listeners {
 
     pub fn websocket_url(&self) -> String {
         format!("ws://{}", self.addresses[1])
+    }
+
+    #[doc(hidden)]
+    pub fn grpc_url(&self) -> String {
+        format!("http://{}", self.grpc_address)
     }
 }
 

@@ -66,6 +66,7 @@ impl<'a> Clusters<'a> {
             let mut environment = vec![
                 ("SOLANA_RPC_URL", listeners.rpc_url()),
                 ("SOLANA_WS_URL", listeners.websocket_url()),
+                ("SOLANA_GRPC_URL", listeners.grpc_url()),
                 ("ANCHOR_PROVIDER_URL", listeners.rpc_url()),
                 ("PATH", format!("{}/bin:{}", self.scratch.display(), std::env::var("PATH").unwrap_or_default())),
             ];

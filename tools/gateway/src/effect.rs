@@ -26,6 +26,8 @@ pub struct Effect {
 impl Effect {
     /// The name of an instruction that creates an account.
     pub const CREATION: &'static str = "account creation";
+    /// The same for an associated token account.
+    pub const TOKEN_ACCOUNT_CREATION: &'static str = "token account creation";
 
     pub const fn new(name: &'static str, data: u64, accounts: u64) -> Self {
         Self { name, data, accounts }
@@ -95,7 +97,7 @@ fn name_of(program: &Pubkey, data: &[u8]) -> &'static str {
             _ => "token instruction",
         }
     } else if *program == ASSOCIATED_TOKEN {
-        Effect::CREATION
+        Effect::TOKEN_ACCOUNT_CREATION
     } else if program.to_string().starts_with("Memo") {
         MEMO
     } else {

@@ -79,6 +79,10 @@ impl Plan {
         Self::of(Source::Seeded { seed, profile, opening })
     }
 
+    pub const fn scope(&self) -> &Scope {
+        &self.scope
+    }
+
     /// The kinds of fault that can happen.
     pub fn kinds(&self) -> BTreeSet<Kind> {
         match &self.source {

@@ -5,9 +5,10 @@ use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind, parser::
 use std::{ops::Range, path::PathBuf};
 use sundog_cluster::LocalnetArgs;
 use sundog_gateway::fault::Fault;
-use sundog_terminal::invocation::quoted;
+use sundog_terminal::invocation::{Invocation, quoted};
 
 const DEFAULT_TIMEOUT_SECONDS: u64 = 300;
+const DEFAULT_SEEDS: Range<u64> = 0..6;
 
 /// Flags of `sundog localnet` that this command has itself.
 const OWN_FLAGS: [&str; 2] = ["rpc-port", "conditions"];
@@ -28,7 +29,7 @@ every run passed, 1 if one failed under conditions, and 2 if the calm run failed
 
 Examples:
   sundog test -- npm test
-  sundog test --seeds 0..50 --shard 2/8 --report reports -- pytest
+  sundog test --budget 600 --shard 2/8 --report reports -- pytest
   sundog test --inject drop@sendTransaction:3 -- npm test")]
 pub struct TestArgs {
     #[command(flatten)]
@@ -36,20 +37,36 @@ pub struct TestArgs {
     /// calm, production, congested, outage, or a TOML file.
     #[arg(long, value_name = "PROFILE", default_value = "production")]
     pub(crate) conditions: String,
-    /// The seeds to run after the calm run.
-    #[arg(long, value_name = "FROM..TO", default_value = "0..6", value_parser = seeds)]
-    pub(crate) seeds: Range<u64>,
-    /// Run one part of the seeds, such as 2/8.
+    /// Run random faults from these seeds. Default: planned faults for a suite, and 0..6 for a script.
+    #[arg(long, value_name = "FROM..TO", value_parser = seeds)]
+    pub(crate) seeds: Option<Range<u64>>,
+    /// The time for the whole search. Default for a suite: ten calm runs, and at least 120.
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    pub(crate) budget: Option<u64>,
+    /// A path or glob of the code that meets faults; a leading ! excludes. Can be repeated. Default: all but tests and
+    /// dependencies.
+    #[arg(long, value_name = "PATH")]
+    pub(crate) product: Vec<String>,
+    /// Run only this test. Can be repeated. --inject then counts the product's requests in the last one.
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
+    pub(crate) test: Vec<String>,
+    /// Never run a test without those before it.
+    #[arg(long)]
+    pub(crate) whole_suite: bool,
+    /// Also fail if a fault fails a test, although the product told the truth.
+    #[arg(long)]
+    pub(crate) strict: bool,
+    /// Run one part of the plan or the seeds, such as 2/8.
     #[arg(long, value_name = "I/N")]
     pub(crate) shard: Option<Shard>,
     /// Run once with exactly these faults, as a failure prints them.
     #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
-    #[arg(conflicts_with_all = ["conditions", "seeds", "shard", "keep_going", "reduce_seconds"])]
+    #[arg(conflicts_with_all = ["conditions", "seeds", "shard", "keep_going", "reduce_seconds", "budget"])]
     pub(crate) inject: Vec<Fault>,
     /// Fail a run that has warnings.
     #[arg(long)]
     pub(crate) deny_warnings: bool,
-    /// Run the remaining seeds after a failure.
+    /// Run the remaining seeds after a failure. A planned search always goes on.
     #[arg(long)]
     pub(crate) keep_going: bool,
     /// Write JUnit, JSON and an HTML timeline to this directory.
@@ -59,7 +76,7 @@ pub struct TestArgs {
     #[arg(long, value_name = "SECONDS", default_value_t = DEFAULT_TIMEOUT_SECONDS)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) timeout: u64,
-    /// The time to spend on reducing each failure.
+    /// The time to spend on reducing or confirming each failure.
     #[arg(long, value_name = "SECONDS", default_value_t = 90, value_parser = clap::value_parser!(u64).range(..=1_000_000))]
     pub(crate) reduce_seconds: u64,
     /// A fixed RPC port, such as 8899. Default: a free one.
@@ -70,10 +87,53 @@ pub struct TestArgs {
     pub(crate) command: Vec<String>,
 }
 
+pub(crate) fn inject_flag(faults: &[Fault]) -> String {
+    format!("--inject {}", faults.iter().map(Fault::to_string).collect::<Vec<_>>().join(","))
+}
+
 impl TestArgs {
+    pub(crate) fn seeds_or_default(&self) -> Range<u64> {
+        self.seeds.clone().unwrap_or(DEFAULT_SEEDS)
+    }
+
+    /// The flags that choose this command's tests and faults.
+    pub(crate) fn selection(&self) -> String {
+        match &self.seeds {
+            Some(seeds) => self.seeds_flags(seeds),
+            None if self.inject.is_empty() => {
+                format!("--conditions {} {}", quoted(&self.conditions), self.test_flags())
+            }
+            None => format!("{} {}", self.test_flags(), inject_flag(&self.inject)),
+        }
+    }
+
+    pub(crate) fn seeds_flags(&self, seeds: &Range<u64>) -> String {
+        format!(
+            "--conditions {} --seeds {}..{} {}",
+            quoted(&self.conditions),
+            seeds.start,
+            seeds.end,
+            self.test_flags()
+        )
+    }
+
+    pub(crate) fn test_flags(&self) -> String {
+        let mut words = Vec::from_iter(self.whole_suite.then(|| "--whole-suite".to_owned()));
+        words.extend(self.test.iter().map(|name| format!("--test {}", quoted(name))));
+        words.join(" ")
+    }
+
+    /// The line of an explanation that repeats a run, with the program named as the user called it.
+    pub(crate) fn repeat_line(&self, selection: &str) -> String {
+        let program = Invocation::of_this_process().reworded("`sundog test`");
+        format!("repeat   {}", self.command_line(selection).replacen("sundog test", program.trim_matches('`'), 1))
+    }
+
     /// A shell command that runs the same tests on the same cluster, with `selection` choosing the faults.
     pub(crate) fn command_line(&self, selection: &str) -> String {
-        let mut words = vec!["sundog test".to_owned(), selection.to_owned()];
+        let mut words = vec!["sundog test".to_owned(), selection.trim().to_owned()];
+        words.extend(self.product.iter().map(|path| format!("--product {}", quoted(path))));
+        words.extend(self.strict.then(|| "--strict".to_owned()));
         words.extend(self.deny_warnings.then(|| "--deny-warnings".to_owned()));
         words.extend((self.timeout != DEFAULT_TIMEOUT_SECONDS).then(|| format!("--timeout {}", self.timeout)));
         words.extend(self.rpc_port.map(|port| format!("--rpc-port {port}")));

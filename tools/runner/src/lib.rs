@@ -3,13 +3,16 @@
 //! # Design
 //!
 //! ```text
-//!   session -- Plan --> trial (a fresh localnet, its gateway, the app) --> Record --> warnings, explain --> report
-//!      `--> reduce: more trials, with fewer faults
+//!   session --> calm run --+-- a suite --> search: planner --> trial --> judge --> findings, coverage
+//!                          `-- a script -> seeds --> trial --> reduce
+//!
+//!   trial = clusters (fresh localnets behind gateways) + attach (the preload) + app
 //! ```
 //!
-//! Only `trial` and `app` start processes. Everything else is a function of the records.
+//! The planner and the judge are functions of a run's record and its tests' results.
 //!
 //! # Invariants
+//! - A run whose fault did not happen, or whose record has a gap, is never counted as covered.
 //! - A fault is named as a cause only if a run with just the named faults failed.
 //! - No process of a run outlives it, even if this one is killed.
 //!
@@ -18,14 +21,18 @@
 
 mod app;
 mod args;
+mod attach;
 mod clusters;
 mod explain;
+mod logbook;
 mod pace;
 mod reduce;
 mod report;
 #[cfg(test)]
 mod samples;
 mod scratch;
+mod search;
+mod seeds;
 mod session;
 mod shard;
 mod trial;

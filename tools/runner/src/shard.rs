@@ -1,7 +1,12 @@
-//! Splits a range of seeds among machines.
+//! Splits seeds or planned runs among machines.
 
 use serde::{Deserialize, Serialize};
-use std::{fmt, ops::Range, str::FromStr};
+use std::{
+    fmt,
+    hash::{DefaultHasher, Hash, Hasher as _},
+    ops::Range,
+    str::FromStr,
+};
 
 /// The most shards. A merge lists the missing ones.
 pub(crate) const SHARDS_MAX: u32 = 10_000;
@@ -14,6 +19,13 @@ pub struct Shard {
 }
 
 impl Shard {
+    /// Whether a piece of work belongs to this shard. Every machine with the same build agrees.
+    pub(crate) fn owns(self, work: impl Hash) -> bool {
+        let mut hasher = DefaultHasher::new();
+        work.hash(&mut hasher);
+        hasher.finish() % u64::from(self.count) + 1 == u64::from(self.index)
+    }
+
     /// Its part of the seeds. It is empty if there are more shards than seeds.
     pub fn of(self, seeds: &Range<u64>) -> Range<u64> {
         let length = u128::from(seeds.end - seeds.start);
@@ -49,6 +61,9 @@ mod tests {
         for (seeds, count) in [(0..50, 8), (7..10, 5), (u64::MAX - 9..u64::MAX, 3)] {
             let covered: Vec<u64> = (1..=count).flat_map(|index| Shard { index, count }.of(&seeds)).collect();
             assert_eq!(covered, Vec::from_iter(seeds));
+        }
+        for work in 0..20 {
+            assert_eq!((1..=3).filter(|index| Shard { index: *index, count: 3 }.owns(work)).count(), 1);
         }
         for wrong in ["0/8", "9/8", "2", "a/b", "1/0", "1/10001", "-1/2"] {
             assert!(wrong.parse::<Shard>().is_err(), "{wrong}");

@@ -1,14 +1,33 @@
-//! One run: a fresh localnet, a gateway with a plan, and the app.
+//! One run of the app, with the preload attached, on fresh clusters that follow a plan.
 
 use crate::{
     TestArgs, app,
-    clusters::{Clusters, Hosted, Lifetime},
+    attach::{
+        Attachment, Settings,
+        results::{Results, Status, Test},
+    },
+    clusters::{Clusters, Lifetime},
     scratch::Scratch,
     warnings::Warning,
 };
-use std::time::{Duration, Instant};
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
 use sundog_cluster::Interrupt;
-use sundog_gateway::{journal::Record, plan::Plan};
+use sundog_gateway::{fault::Kind, journal::Record, plan::Plan, scope::Scope};
+use sundog_terminal::invocation::meant;
+
+/// How long a blockhash lasts on the test validator: 150 blocks of 400 ms.
+const BLOCKHASH_TIME: Duration = Duration::from_secs(60);
+const BLOCKHASH_BLOCKS: u32 = 150;
+/// An app that holds a blockhash for less than this is safe with 150 of the shortest slots.
+const BRIEF_HOLD: Duration = Duration::from_secs(3);
+/// The faults after which an app may wait for a blockhash to expire.
+const AGING_FAULTS: [Kind; 7] =
+    [Kind::Drop, Kind::Delay, Kind::Congestion, Kind::Fork, Kind::Disconnect, Kind::Silence, Kind::UnrootedTable];
+/// How long the app may clean up after the watched test. A failed test often leaves a socket or a poll behind.
+const CLEANUP_TIME: Duration = Duration::from_secs(5);
 
 /// What a run showed.
 #[derive(Clone, Default)]
@@ -16,6 +35,7 @@ pub(crate) struct Trial {
     /// Why it failed. `None` if it passed.
     pub failure: Option<String>,
     pub record: Record,
+    pub results: Results,
     pub warnings: Vec<Warning>,
     /// The end of the app's output.
     pub output: String,
@@ -23,6 +43,86 @@ pub(crate) struct Trial {
     pub duration: Duration,
     /// Whether the cluster's stakes allow an abandoned block.
     pub can_fork: bool,
+    /// Whether the app or its watched test exceeded its time limit.
+    pub has_hung: bool,
+    /// Whether the search's time ran out before the watched test ended.
+    pub is_cut_short: bool,
+}
+
+impl Trial {
+    /// Whether everything that a verdict rests on was recorded.
+    pub const fn is_complete(&self) -> bool {
+        self.record.is_complete && !self.results.has_overflowed
+    }
+
+    pub fn ensure_complete(&self) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            self.is_complete(),
+            "the run could not be checked: it had too many transactions or tests to record, or a node did not respond; \
+             run fewer tests at once"
+        );
+        Ok(())
+    }
+}
+
+/// The tests to run. By default, all of them.
+#[derive(Clone, Default)]
+pub(crate) struct Selection {
+    names: Option<Vec<String>>,
+    files: Option<Vec<String>>,
+}
+
+impl Selection {
+    pub fn of(args: &TestArgs) -> Self {
+        let is_limited = !args.test.is_empty() && !args.whole_suite;
+        Self { names: is_limited.then(|| args.test.clone()), files: None }
+    }
+
+    pub fn of_tests<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Self {
+        let (mut names, mut files) = (Vec::new(), Vec::new());
+        for test in tests {
+            names.push(test.id.clone());
+            files.extend(test.file.clone());
+        }
+        files.dedup();
+        Self { names: Some(names), files: (!files.is_empty()).then_some(files) }
+    }
+}
+
+/// What to run.
+pub(crate) struct Setup {
+    pub plan: Plan,
+    pub selection: Selection,
+    /// The test that the run is for, and the time limit that replaces its own.
+    pub watched: Option<(String, Duration)>,
+    pub deadline: Option<Instant>,
+}
+
+/// Why the runner ended the app.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stop {
+    Done,
+    Hung,
+    OutOfTime,
+}
+
+impl Setup {
+    /// The tests that the user selected.
+    pub fn of(args: &TestArgs, plan: Plan) -> Self {
+        Self { plan, selection: Selection::of(args), watched: None, deadline: None }
+    }
+
+    fn reason_to_stop(&self, results: &Results) -> Option<Stop> {
+        let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        let (id, limit) = self.watched.as_ref()?;
+        match results.test(id) {
+            Some(test) if test.status != Status::Running => {
+                (is_late || test.since.elapsed() > CLEANUP_TIME).then_some(Stop::Done)
+            }
+            Some(test) if test.since.elapsed() > *limit => Some(Stop::Hung),
+            _ => is_late.then_some(Stop::OutOfTime),
+        }
+    }
 }
 
 /// What all runs of a command share.
@@ -30,25 +130,80 @@ pub(crate) struct Trials<'a> {
     args: &'a TestArgs,
     interrupt: &'a Interrupt,
     clusters: Clusters<'a>,
-    /// Dropped after the clusters, whose ledgers it holds.
+    attachment: Attachment,
+    root: PathBuf,
+    /// How long the app held a blockhash in the calm run, unless that was brief.
+    blockhash_held: Duration,
     _scratch: Scratch,
 }
 
 impl<'a> Trials<'a> {
     pub fn new(args: &'a TestArgs, interrupt: &'a Interrupt) -> anyhow::Result<Self> {
         let scratch = Scratch::new()?;
-        Ok(Self { args, interrupt, clusters: Clusters::new(args, interrupt, scratch.path())?, _scratch: scratch })
+        let clusters = Clusters::new(args, interrupt, scratch.path())?;
+        let attachment = Attachment::unpack(scratch.path())?;
+        let root = meant(Path::new(".")).canonicalize()?;
+        Ok(Self { args, interrupt, clusters, attachment, root, blockhash_held: Duration::ZERO, _scratch: scratch })
     }
 
-    pub fn run(&mut self, plan: &Plan) -> anyhow::Result<Trial> {
-        let (args, started) = (self.args, Instant::now());
-        let Hosted { ending, record, warnings, can_fork } =
-            self.clusters.host(plan, Lifetime::default(), &mut |environment| {
-                app::run(&args.command, environment, Duration::from_secs(args.timeout), self.interrupt, &mut || false)
+    /// How long it can take until a fault of this many blocks is over and a blockhash's expiry is finalized.
+    pub fn time_to_expire(&self, blocks: u32) -> Duration {
+        self.blockhash_held + self.clusters.slot_time() * (blocks + 2 * BLOCKHASH_BLOCKS)
+    }
+
+    /// An app that waits for an expiry would take a minute in each run, so such faults age blockhashes faster.
+    fn lifetime(&self, plan: &Plan) -> Lifetime {
+        if plan.kinds().iter().any(|kind| AGING_FAULTS.contains(kind)) {
+            Lifetime { blocks: BLOCKHASH_BLOCKS.into(), time: self.blockhash_held }
+        } else {
+            Lifetime { blocks: 0, time: BLOCKHASH_TIME }
+        }
+    }
+
+    pub fn run(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
+        let (started, timeout) = (Instant::now(), Duration::from_secs(self.args.timeout));
+        let settings = Settings {
+            root: &self.root,
+            product: &self.args.product,
+            tests: setup.selection.names.as_deref(),
+            files: setup.selection.files.as_deref(),
+            lift_timeouts: *setup.plan.scope() != Scope::Everything || setup.watched.is_some(),
+        };
+
+        let (mut results, mut stop) = (Results::default(), None);
+        let hosted = self.clusters.host(&setup.plan, self.lifetime(&setup.plan), &mut |environment| {
+            let (events, launched) = (self.attachment.begin(&settings)?, Instant::now());
+            let environment = [environment, &self.attachment.environment()].concat();
+            (results, stop) = (Results::default(), None);
+            let ending = app::run(&self.args.command, &environment, timeout, self.interrupt, &mut || {
+                // The last read reports a lasting error.
+                let _ = results.read(&events);
+                stop = setup.reason_to_stop(&results);
+                stop.is_some()
             })?;
 
-        let denied = (args.deny_warnings && !warnings.is_empty()).then(|| "warnings are denied".to_owned());
-        let failure = ending.failure.or(denied);
-        Ok(Trial { failure, record, warnings, output: ending.output, duration: started.elapsed(), can_fork })
+            stop = stop.or((launched.elapsed() >= timeout).then_some(Stop::Hung));
+            // An interrupted runner marks its open tests as failed, which would hide a hang.
+            if stop.is_none() {
+                results.read(&events)?;
+            }
+            Ok(ending)
+        })?;
+
+        if setup.plan.kinds().is_empty() && hosted.record.blockhash_held > BRIEF_HOLD {
+            self.blockhash_held = self.blockhash_held.max(hosted.record.blockhash_held);
+        }
+        let is_denied = self.args.deny_warnings && !hosted.warnings.is_empty();
+        Ok(Trial {
+            failure: hosted.ending.failure.or(is_denied.then(|| "warnings are denied".to_owned())),
+            record: hosted.record,
+            results,
+            warnings: hosted.warnings,
+            output: hosted.ending.output,
+            duration: started.elapsed(),
+            can_fork: hosted.can_fork,
+            has_hung: stop == Some(Stop::Hung),
+            is_cut_short: stop == Some(Stop::OutOfTime),
+        })
     }
 }

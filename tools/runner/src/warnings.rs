@@ -71,6 +71,10 @@ impl History<'_> {
         format!("transaction {} ({})", self.number, short(&self.transaction.signature))
     }
 
+    fn test(&self) -> Option<&str> {
+        self.first_send.origin.as_ref()?.test.as_deref()
+    }
+
     /// Whether the app knew by then that it had reached a commitment.
     fn was_known(&self, by: Stamp, level: Commitment) -> bool {
         self.told.iter().any(|(event, _, commitment)| event.ended.micros <= by.micros && *commitment >= level)
@@ -104,7 +108,7 @@ pub(crate) fn find(record: &Record) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for history in &analysis.histories {
         let found = [
-            analysis.landed_twice(history).or_else(|| gave_up(history)),
+            analysis.landed_twice(history).or_else(|| analysis.gave_up(history)),
             analysis.stale_read(history).or_else(|| stale_lookup(history)),
             analysis.rolled_back(history),
             analysis.missed_notification(history),
@@ -201,14 +205,16 @@ impl<'a> Analysis<'a> {
         history.transaction.writes.iter().filter_map(known).collect()
     }
 
-    fn landed_twice(&self, first: &History<'_>) -> Option<Finding> {
+    fn landed_twice(&self, first: &History<'a>) -> Option<Finding> {
         let (landing, doubted) = (first.landing.filter(|landing| landing.succeeded)?, first.doubted?);
         for second in &self.histories[first.number..] {
             let sent = second.first_send.began;
-            if first.was_known(sent, Commitment::Processed) {
+            if first.was_known(sent, Commitment::Processed) || self.saw_nonce_advance(first, sent) {
                 return None;
             }
-            let is_retry = second.transaction.intent == first.transaction.intent && doubted.micros <= sent.micros;
+            let is_retry = second.transaction.intent == first.transaction.intent
+                && second.test() == first.test()
+                && doubted.micros <= sent.micros;
             if let Some(again) = second.landing.filter(|again| is_retry && again.succeeded) {
                 let (first_name, second_name) = (first.name(), second.name());
                 let detail = format!(
@@ -219,6 +225,22 @@ impl<'a> Analysis<'a> {
             }
         }
         None
+    }
+
+    /// Whether the app had read an account that shows the outcome of a durable transaction, as nonce users do.
+    fn saw_nonce_advance(&self, history: &History<'a>, by: Stamp) -> bool {
+        let Some(landing) = history.landing.filter(|_| history.first_send.contents.has_durable_nonce) else {
+            return false;
+        };
+        let mut reads = self.written(history).into_iter().flat_map(|(_, account)| &account.reads);
+        reads.any(|(read, slot, _)| *slot >= landing.slot && read.ended.micros <= by.micros)
+    }
+
+    fn gave_up(&self, history: &History<'a>) -> Option<Finding> {
+        let is_unknown = history.told.is_empty() && !self.saw_nonce_advance(history, self.record.ended);
+        let landing = history.landing.filter(|_| history.doubted.is_some() && is_unknown)?;
+        let detail = format!("the app stopped waiting for {}, which landed in slot {}", history.name(), landing.slot);
+        Some((Mistake::GaveUp, detail, history.first_send.began))
     }
 
     fn stale_read(&self, history: &History<'a>) -> Option<Finding> {
@@ -301,12 +323,6 @@ impl<'a> Analysis<'a> {
     }
 }
 
-fn gave_up(history: &History<'_>) -> Option<Finding> {
-    let landing = history.landing.filter(|_| history.doubted.is_some() && history.told.is_empty())?;
-    let detail = format!("the app stopped waiting for {}, which landed in slot {}", history.name(), landing.slot);
-    Some((Mistake::GaveUp, detail, history.first_send.began))
-}
-
 /// A `getTransaction` that found nothing after the app knew better, and was not repeated.
 fn stale_lookup(history: &History<'_>) -> Option<Finding> {
     let (event, commitment) = history.not_found.last()?;
@@ -340,6 +356,17 @@ mod tests {
         check(&[sent("a", true), asked("a"), told("a", 5, Confirmed), sent("b", true)], &both, &[]);
         check(&[sent("a", true), sent("b", true)], &both, &[]);
         check(&[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)], &both[1..], &[]);
+    }
+
+    #[test]
+    fn equal_payments_with_a_durable_nonce_are_settled_by_reading_the_accounts() {
+        let facts = [sent("a", false), read(5, Confirmed), sent("b", false), read(6, Confirmed)];
+        let mut record = record(&facts, &[("a", 5), ("b", 6)]);
+        assert_eq!(find(&record).len(), 2);
+        for event in &mut record.events {
+            event.contents.has_durable_nonce = true;
+        }
+        assert_eq!(find(&record), []);
     }
 
     #[test]

@@ -23,11 +23,15 @@ pub(super) fn render(report: &Report) -> String {
     let shard = report.shard.map(|shard| format!(" (shard {shard})")).unwrap_or_default();
     let unfinished = if report.is_finished { "" } else { ", not finished" };
     let runs: String = report.runs.iter().map(render_run).collect();
+    let conclusion = match report.conclusion().join("\n").trim() {
+        "" => String::new(),
+        text => format!("<pre>{}</pre>\n", escape(text)),
+    };
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <title>Sundog report</title>\n<style>\n{STYLE}\n</style>\n\
-         <h1>{}{unfinished}</h1>\n<p><code>{}</code>{shard}</p>\n{runs}</html>\n",
+         <h1>{}{unfinished}</h1>\n<p><code>{}</code>{shard}</p>\n{conclusion}{runs}</html>\n",
         report.summary(),
         escape(&report.command)
     )

@@ -36,12 +36,16 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
     }
     let (report, incomplete) = join(reports).with_context(|| format!("cannot merge {}", directory.display()))?;
     report.write(&directory)?;
+    let conclusion = report.conclusion();
     for run in &report.runs {
         if let Some(why) = &run.failure {
             say(format_args!("{} FAILED: {why}", run.name));
-            run.cause.iter().for_each(|line| say(format_args!("  {line}")));
+            if conclusion.is_empty() {
+                run.cause.iter().for_each(|line| say(format_args!("  {line}")));
+            }
         }
     }
+    conclusion.iter().for_each(say);
     say(format_args!("{}\nreport: {}", report.summary(), report.path(&args.directory, "html").display()));
     ensure!(
         incomplete.is_empty(),
@@ -80,6 +84,8 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
         };
         ensure!(previous.replace(shard) != Some(shard), "shard {shard} is there twice; remove one");
         finished.extend(report.is_finished.then_some(shard.index));
+        merged.findings.merge(report.findings);
+        merged.coverage.merge(report.coverage);
         for mut run in report.runs {
             if run.name == "calm" {
                 run.name = format!("calm {shard}");
@@ -100,7 +106,7 @@ mod tests {
 
     fn shard(text: &str, failure: Option<&str>) -> Report {
         let run = Run { name: text.to_owned(), failure: failure.map(str::to_owned), ..Run::default() };
-        Report { command: "sundog test".into(), shard: text.parse().ok(), is_finished: true, runs: vec![run] }
+        Report { is_finished: true, runs: vec![run], ..Report::new("sundog test".into(), text.parse().ok()) }
     }
 
     #[test]

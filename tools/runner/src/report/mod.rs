@@ -1,10 +1,14 @@
 //! Reports: JSON that can be merged, JUnit for CI, and a timeline for people.
 
+pub(crate) mod coverage;
+pub(crate) mod findings;
 mod html;
 mod junit;
 pub(crate) mod merge;
 
-use crate::{Shard, explain::truth, session::count, trial::Trial};
+use crate::{Shard, explain::truth, trial::Trial};
+use coverage::Coverage;
+use findings::Findings;
 use serde::{Deserialize, Serialize};
 use std::{
     path::{Path, PathBuf},
@@ -29,6 +33,11 @@ pub(crate) struct Report {
     /// Whether the command ran to its end.
     pub is_finished: bool,
     pub runs: Vec<Run>,
+    /// These two are empty unless the search was planned.
+    #[serde(default)]
+    pub findings: Findings,
+    #[serde(default)]
+    pub coverage: Coverage,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -95,8 +104,15 @@ fn timeline(record: &Record) -> Vec<Row> {
 }
 
 impl Report {
-    pub const fn new(command: String, shard: Option<Shard>) -> Self {
-        Self { command, shard, is_finished: false, runs: Vec::new() }
+    pub fn new(command: String, shard: Option<Shard>) -> Self {
+        Self {
+            command,
+            shard,
+            is_finished: false,
+            runs: Vec::new(),
+            findings: Findings::default(),
+            coverage: Coverage::default(),
+        }
     }
 
     pub fn add(&mut self, mut run: Run) {
@@ -105,6 +121,9 @@ impl Report {
         if timelines >= if is_clean { CLEAN_TIMELINES_MAX } else { TIMELINES_MAX } {
             run.timeline = Vec::new();
         }
+        if run.failure.is_none() {
+            run.output = String::new();
+        }
         self.runs.push(run);
     }
 
@@ -112,7 +131,22 @@ impl Report {
         self.runs.iter().any(|run| run.failure.is_some())
     }
 
+    /// The coverage, the notes and the findings, between blank lines.
+    pub fn conclusion(&self) -> Vec<String> {
+        let lines = [self.coverage.lines(), self.findings.lines()].concat();
+        if lines.is_empty() { lines } else { [vec![String::new()], lines, vec![String::new()]].concat() }
+    }
+
     pub fn summary(&self) -> String {
+        if self.coverage != Coverage::default() {
+            let (findings, notes) = self.findings.counts();
+            return format!(
+                "{} and {} in {}",
+                count(findings, "finding"),
+                count(notes, "note"),
+                count(self.runs.len(), "run")
+            );
+        }
         let failed = self.runs.iter().filter(|run| run.failure.is_some()).count();
         let warnings = count(self.runs.iter().map(|run| run.warnings.len()).sum(), "warning");
         format!("{} passed, {failed} failed, {warnings}", self.runs.len() - failed)
@@ -156,15 +190,20 @@ pub fn write_search_report(
     report.write(directory).and(result)
 }
 
-/// Text as XML or HTML, without terminal colors and the control characters that XML forbids.
+pub(crate) fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Text as XML or HTML.
 fn escape(text: &str) -> String {
+    without_controls(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+/// Text without terminal colors and the control characters that XML forbids.
+pub(crate) fn without_controls(text: &str) -> String {
     let (mut escaped, mut chars) = (String::with_capacity(text.len()), text.chars());
     while let Some(c) = chars.next() {
         match c {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
             '\u{1b}' if chars.as_str().starts_with('[') => drop(chars.find(char::is_ascii_alphabetic)),
             '\n' | '\t' => escaped.push(c),
             '\u{fffe}' | '\u{ffff}' => {}

@@ -70,8 +70,8 @@ const LOCALNET: &[Group] = &[
 ];
 
 const TEST: &[Group] = &[
-    rows("What to run", "command --conditions --seeds --inject"),
-    rows("In CI", "--shard --report --keep-going --deny-warnings --timeout"),
+    rows("What to run", "command --conditions --product --test --budget --inject"),
+    rows("In CI", "--shard --report --strict --timeout"),
 ];
 
 const VALIDATOR: &[Group] = &[

@@ -1,0 +1,186 @@
+//! The results of tests and of calls into the product, which the preload appends to a file.
+
+use serde::Deserialize;
+use std::{
+    collections::BTreeMap,
+    io::{BufRead as _, BufReader, Read},
+    time::{Duration, Instant},
+};
+use sundog_gateway::origin::names_test;
+
+/// The longest line. The preload writes shorter ones, so a longer one is skipped as damaged.
+const LINE_BYTES_MAX: u64 = 8 * 1024;
+/// The memory for tests. Beyond it, the results are incomplete.
+const TEST_BYTES_MAX: usize = 8 << 20;
+/// The memory for calls. Later calls are judged by their test's result alone.
+const CALL_BYTES_MAX: usize = 4 << 20;
+/// Later problems are not reported.
+const PROBLEMS_MAX: usize = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Status {
+    Running,
+    Passed,
+    Failed,
+    Skipped,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Test {
+    pub id: String,
+    pub file: Option<String>,
+    pub status: Status,
+    /// When the runner learned of that status.
+    pub since: Instant,
+    pub duration: Duration,
+    pub error: Option<String>,
+    /// Whether an assertion failed it, as opposed to an exception.
+    pub is_assertion: bool,
+}
+
+/// How a call from a test into the product ended.
+#[derive(Clone, Debug)]
+pub(crate) struct CallResult {
+    /// Whether it threw, or returned an error.
+    pub has_failed: bool,
+    pub error: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "event", rename_all = "lowercase")]
+enum Line {
+    Runner { name: String },
+    Problem { message: String },
+    Start { test: String, file: Option<String> },
+    End { test: String, status: Status, ms: Option<u64>, error: Option<String>, is_assertion: Option<bool> },
+    Call { call: String, failed: bool, error: Option<String> },
+}
+
+/// What the preload has reported about one run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Results {
+    /// The test runner that it attached to.
+    pub runner: Option<String>,
+    /// In the order in which they started.
+    pub tests: Vec<Test>,
+    pub calls: BTreeMap<String, CallResult>,
+    pub problems: Vec<String>,
+    pub has_overflowed: bool,
+    test_bytes: usize,
+    call_bytes: usize,
+    /// The start of a line that is still being written.
+    partial: Vec<u8>,
+}
+
+impl Results {
+    /// Reads what was appended since the last call.
+    pub fn read(&mut self, file: impl Read) -> std::io::Result<()> {
+        let mut file = BufReader::new(file);
+        while (&mut file).take(LINE_BYTES_MAX).read_until(b'\n', &mut self.partial)? > 0 {
+            let is_whole = self.partial.ends_with(b"\n") || self.partial.len() as u64 >= LINE_BYTES_MAX;
+            if is_whole {
+                let text = std::mem::take(&mut self.partial);
+                if let Ok(line) = serde_json::from_slice(&text) {
+                    self.add(line, text.len());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, line: Line, bytes: usize) {
+        match line {
+            Line::Runner { name } => self.runner = Some(name),
+            Line::Problem { message } => {
+                if self.problems.len() < PROBLEMS_MAX && !self.problems.contains(&message) {
+                    self.problems.push(message);
+                }
+            }
+            Line::Start { test, file } => {
+                let Some(test) = self.entry(test, bytes) else { return };
+                (test.file, test.status, test.since) = (file, Status::Running, Instant::now());
+            }
+            Line::End { test, status, ms, error, is_assertion } => {
+                let Some(test) = self.entry(test, bytes) else { return };
+                (test.status, test.since) = (status, Instant::now());
+                (test.error, test.is_assertion) = (error, is_assertion.unwrap_or_default());
+                test.duration = Duration::from_millis(ms.unwrap_or_default());
+            }
+            Line::Call { call, failed, error } => {
+                self.call_bytes = self.call_bytes.saturating_add(bytes);
+                if self.call_bytes <= CALL_BYTES_MAX {
+                    self.calls.insert(call, CallResult { has_failed: failed, error });
+                }
+            }
+        }
+    }
+
+    fn entry(&mut self, id: String, bytes: usize) -> Option<&mut Test> {
+        self.test_bytes = self.test_bytes.saturating_add(bytes);
+        if self.test_bytes > TEST_BYTES_MAX {
+            self.has_overflowed = true;
+            return None;
+        }
+        if let Some(index) = self.tests.iter().rposition(|test| test.id == id) {
+            return Some(&mut self.tests[index]);
+        }
+
+        let (status, since, duration) = (Status::Running, Instant::now(), Duration::ZERO);
+        self.tests.push(Test { id, file: None, status, since, duration, error: None, is_assertion: false });
+        self.tests.last_mut()
+    }
+
+    pub fn test(&self, id: &str) -> Option<&Test> {
+        self.tests.iter().rfind(|test| test.id == id)
+    }
+
+    pub fn with_status(&self, status: Status) -> impl Iterator<Item = &Test> {
+        self.tests.iter().filter(move |test| test.status == status)
+    }
+
+    /// The tests that `--test NAME` selects.
+    pub fn named(&self, name: &str) -> Vec<&Test> {
+        self.tests.iter().filter(|test| names_test(name, &test.id)).collect()
+    }
+
+    /// The fewest last parts of an id that name no other test.
+    pub fn short_name<'a>(&self, id: &'a str) -> &'a str {
+        let mut names = id.rmatch_indices(" > ").map(|(at, separator)| &id[at + separator.len()..]);
+        names.find(|name| self.named(name).len() == 1).unwrap_or(id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn lines_are_read_however_they_are_cut_and_damaged_ones_are_skipped() {
+        let start = |id| json!({"event": "start", "test": id});
+        let end = json!({"event": "end", "test": "a.js > sol > pays", "status": "failed", "error": "€"});
+        let damage = "x".repeat(3 * LINE_BYTES_MAX as usize);
+        let text = format!("{}\n{damage}\n{}\n{end}\n", start("a.js > sol > pays"), start("a.js > spl > pays"));
+        for size in [1, 7, 64, usize::MAX] {
+            let mut results = Results::default();
+            for chunk in text.as_bytes().chunks(size) {
+                results.read(chunk).expect("in memory");
+            }
+            assert_eq!(Vec::from_iter(results.tests.iter().map(|test| test.status)), [Status::Failed, Status::Running]);
+            assert_eq!(results.short_name("a.js > sol > pays"), "sol > pays");
+        }
+    }
+
+    #[test]
+    fn full_results_stop_growing_and_say_so() {
+        let (mut results, bytes) = (Results::default(), CALL_BYTES_MAX / 4);
+        for number in 0..20 {
+            results.add(Line::Start { test: number.to_string(), file: None }, bytes);
+            results.add(Line::Call { call: number.to_string(), failed: false, error: None }, bytes);
+            results.add(Line::Problem { message: number.to_string() }, bytes);
+        }
+        assert_eq!((results.tests.len(), results.calls.len(), results.problems.len()), (8, 4, PROBLEMS_MAX));
+        assert!(results.has_overflowed);
+    }
+}

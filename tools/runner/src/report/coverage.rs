@@ -1,0 +1,94 @@
+//! Which faults each of the product's call sites met, and which it did not.
+
+use super::count;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeSet, fmt};
+use sundog_gateway::journal::Event;
+
+/// A line of the product, and a method that it calls.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Site {
+    pub line: String,
+    pub method: String,
+}
+
+impl Site {
+    pub fn of(request: &Event) -> Self {
+        let line = request.origin.as_ref().and_then(|origin| origin.site.clone());
+        Self { line: line.unwrap_or_else(|| "(unknown line)".to_owned()), method: request.method.clone() }
+    }
+}
+
+impl fmt::Display for Site {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.line, self.method)
+    }
+}
+
+/// The faults of one site, by name.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SiteCoverage {
+    pub site: Site,
+    pub tried: BTreeSet<String>,
+    /// A run was made, but the fault did not happen or the run could not be judged.
+    pub not_reached: BTreeSet<String>,
+    /// The time ran out first.
+    pub not_tried: BTreeSet<String>,
+}
+
+/// Sorted by site. The calm run's record and the planner's limit bound it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Coverage(Vec<SiteCoverage>);
+
+impl Coverage {
+    pub fn at(&mut self, site: &Site) -> &mut SiteCoverage {
+        let index = self.0.binary_search_by(|known| known.site.cmp(site)).unwrap_or_else(|index| {
+            self.0.insert(index, SiteCoverage { site: site.clone(), ..SiteCoverage::default() });
+            index
+        });
+        &mut self.0[index]
+    }
+
+    pub fn merge(&mut self, other: Self) {
+        for theirs in other.0 {
+            let ours = self.at(&theirs.site);
+            ours.tried.extend(theirs.tried);
+            ours.not_reached.extend(theirs.not_reached);
+            ours.not_tried.extend(theirs.not_tried);
+        }
+    }
+
+    /// A headline, and a line for each site.
+    pub fn lines(&self) -> Vec<String> {
+        let Some(width) = self.0.iter().map(|each| each.site.to_string().chars().count()).max() else {
+            return Vec::new();
+        };
+        let (mut lines, mut tried, mut planned) = (Vec::new(), 0, 0);
+        for each in &self.0 {
+            let missed = &each.not_reached - &each.tried;
+            let untried = &(&each.not_tried - &each.tried) - &missed;
+            tried += each.tried.len();
+            planned += each.tried.len() + missed.len() + untried.len();
+
+            let mut parts = Vec::new();
+            if !each.tried.is_empty() {
+                parts.push(Vec::from_iter(each.tried.clone()).join(", "));
+            }
+            if !missed.is_empty() {
+                parts.push(format!("not reached: {}", Vec::from_iter(missed).join(", ")));
+            }
+            if !untried.is_empty() {
+                parts.push(format!("{} not tried", untried.len()));
+            }
+            if parts.is_empty() {
+                parts.push("no fault planned".to_owned());
+            }
+            lines.push(format!("  {:<width$}  {}", each.site.to_string(), parts.join("; ")));
+        }
+
+        let reached = self.0.iter().filter(|each| !each.tried.is_empty()).count();
+        let sites = count(self.0.len(), "call site");
+        lines.insert(0, format!("coverage: {tried} of {}, at {reached} of {sites}", count(planned, "fault")));
+        lines
+    }
+}

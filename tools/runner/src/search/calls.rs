@@ -1,0 +1,100 @@
+//! Groups a test's requests by the call into the product that made them.
+
+use crate::{attach::results::CallResult, trial::Trial};
+use std::collections::{BTreeMap, BTreeSet};
+use sundog_gateway::{effect::Effect, journal::Event};
+
+/// One call from a test into the product.
+#[derive(Default)]
+pub(crate) struct Call<'a> {
+    pub requests: Vec<&'a Event>,
+    /// The first send of each of its transactions that succeeded on the chain.
+    pub landed: Vec<&'a Event>,
+    /// `None` if it has not returned, or the preload could not tell.
+    pub result: Option<&'a CallResult>,
+}
+
+impl<'a> Call<'a> {
+    /// Each test's calls, in the order of their first requests.
+    pub fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Vec<Self>> {
+        let mut tests: BTreeMap<&str, Vec<Self>> = BTreeMap::new();
+        let (mut indexes, mut signatures) = (BTreeMap::new(), BTreeSet::new());
+        for event in &trial.record.events {
+            let Some(origin) = event.origin.as_deref() else { continue };
+            let Some(test) = origin.product_test() else { continue };
+
+            let calls = tests.entry(test).or_default();
+            let index = *indexes.entry((test, &origin.call)).or_insert(calls.len());
+            if index == calls.len() {
+                let result = origin.call.as_ref().and_then(|id| trial.results.calls.get(id));
+                calls.push(Self { result, ..Self::default() });
+            }
+
+            calls[index].requests.push(event);
+            if let Some(transaction) = event.transaction()
+                && trial.record.landed.get(&transaction.signature).is_some_and(|landing| landing.succeeded)
+                && signatures.insert(&transaction.signature)
+            {
+                calls[index].landed.push(event);
+            }
+        }
+        tests
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.result.is_some_and(|result| result.has_failed)
+    }
+
+    pub fn last_send(&self) -> Option<&'a Event> {
+        self.requests.iter().copied().rfind(|event| event.transaction().is_some())
+    }
+
+    /// Whether it looked at the chain after sending. If not, it leaves confirmation to its caller.
+    pub fn checks_its_send(&self) -> bool {
+        self.requests
+            .iter()
+            .skip_while(|event| event.transaction().is_none())
+            .any(|event| event.transaction().is_none())
+    }
+}
+
+/// The effects of one kind that some calls had.
+#[derive(Default)]
+pub(crate) struct Tally<'a> {
+    pub count: usize,
+    /// Each transaction that repeated an earlier one's data or accounts, after that earlier one.
+    pub repeats: Vec<[&'a Event; 2]>,
+}
+
+impl<'a> Tally<'a> {
+    pub fn by_name<'b>(calls: impl IntoIterator<Item = &'b Call<'a>>) -> BTreeMap<&'static str, Self>
+    where
+        'a: 'b,
+    {
+        let mut tallies: BTreeMap<&str, Self> = BTreeMap::new();
+        let mut earlier: BTreeMap<u64, &Event> = BTreeMap::new();
+        for send in calls.into_iter().flat_map(|call| &call.landed) {
+            for Effect { name, data, accounts, .. } in &send.contents.effects {
+                let tally = tallies.entry(name).or_default();
+                tally.count += 1;
+                // A retry may have a new timestamp in its data, or a new reference among its accounts.
+                if let Some(first) = earlier.get(accounts).or(earlier.get(data)) {
+                    tally.repeats.push([first, send]);
+                }
+            }
+            for effect in &send.contents.effects {
+                earlier.extend([(effect.data, *send), (effect.accounts, *send)]);
+            }
+        }
+        tallies
+    }
+}
+
+/// Whether a test had as many effects of each kind in two runs.
+pub(crate) fn have_same_effects(first: &Trial, second: &Trial, test: &str) -> bool {
+    let [first, second] = [first, second].map(|trial| {
+        let calls = Call::by_test(trial).remove(test).unwrap_or_default();
+        Vec::from_iter(Tally::by_name(&calls).into_iter().map(|(name, tally)| (name, tally.count)))
+    });
+    first == second
+}

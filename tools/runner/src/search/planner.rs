@@ -1,0 +1,308 @@
+//! Turns the calm run into experiments: each fault that applies at each of the product's call sites, then pairs.
+
+use super::calls::Call;
+use crate::{attach::results::Status, report::coverage::Site, trial::Trial};
+use std::collections::{BTreeMap, BTreeSet};
+use sundog_gateway::{
+    Fact, Profile,
+    effect::Effect,
+    fault::{Fault, Kind},
+    journal::{Event, Record},
+};
+
+/// The most experiments of a search. No budget is long enough for more, and their sites are reported as untried.
+const EXPERIMENTS_MAX: usize = 10_000;
+/// The longest lag that is used to reach back before a write, in slots. A node that is 128 behind is unhealthy.
+const LAG_MAX: u64 = 120;
+/// The next run may be slower than the calm one by this many slots.
+const LAG_MARGIN: u64 = 24;
+
+/// When an experiment runs. Those that most often lose money come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Priority {
+    /// The product cannot tell whether its send took effect.
+    UnknownOutcome,
+    /// It loses sight of a transaction that it sent.
+    Confirmation,
+    LostTransaction,
+    /// One of the above, at a site that was already tried through another function of the product.
+    OtherCaller,
+    ChainCondition,
+    Transport,
+    /// Close to a fault that comes earlier.
+    Variant,
+    /// It takes over half a minute.
+    Lengthy,
+}
+
+/// One or two faults for one test.
+#[derive(Clone, Debug)]
+pub(crate) struct Experiment {
+    pub priority: Priority,
+    /// Where the last fault is to hit.
+    pub site: Site,
+    pub test: String,
+    /// An earlier test whose write a stale read is to miss.
+    pub after: Option<String>,
+    pub faults: Vec<Fault>,
+}
+
+impl Experiment {
+    /// The names of its faults.
+    pub fn label(&self) -> String {
+        let name =
+            |fault: &Fault| format!("{}{}", fault.kind.name(), if fault.member.is_some() { "/member" } else { "" });
+        self.faults.iter().map(name).collect::<Vec<_>>().join("+")
+    }
+}
+
+/// A request of the product, and its place in its call.
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    test: &'a str,
+    request: &'a Event,
+    /// The call's latest send before it.
+    send: Option<&'a Event>,
+}
+
+/// What makes experiments alike: the site, the faults, their priority, and whether a durable nonce is involved.
+type Likeness = (Site, String, Priority, bool);
+
+pub(crate) struct Planner<'a> {
+    profile: &'a Profile,
+    can_fork: bool,
+    /// The functions of the product through which each experiment is planned.
+    callers: BTreeMap<Likeness, BTreeSet<Option<String>>>,
+    calm_sites: BTreeSet<Site>,
+    total: usize,
+    planned: Vec<Experiment>,
+}
+
+impl<'a> Planner<'a> {
+    pub const fn new(profile: &'a Profile, can_fork: bool) -> Self {
+        Self { profile, can_fork, callers: BTreeMap::new(), calm_sites: BTreeSet::new(), total: 0, planned: Vec::new() }
+    }
+
+    /// Plans for the tests that passed the calm run.
+    pub fn plan(&mut self, calm: &Trial, is_wanted: impl Fn(&str) -> bool) -> Vec<Experiment> {
+        let (calls, writes) = (Call::by_test(calm), Writes::of(&calm.record));
+        let mut tests: Vec<_> = calm.results.with_status(Status::Passed).filter(|test| is_wanted(&test.id)).collect();
+        // A site goes to the first test that reaches it: the quickest one that does not expect an error.
+        let calls_of = |id: &str| calls.get(id).map_or(&[][..], Vec::as_slice);
+        tests.sort_by_cached_key(|test| (calls_of(&test.id).iter().any(Call::has_failed), test.duration));
+
+        for test in &tests {
+            for call in calls_of(&test.id) {
+                self.plan_call(&test.id, call, &writes);
+            }
+        }
+        for test in tests.iter().rev() {
+            self.plan_streams(&test.id, calm);
+        }
+        std::mem::take(&mut self.planned)
+    }
+
+    /// A gRPC stream has no origin, so it goes to a test that was running when it opened.
+    fn plan_streams(&mut self, test: &str, calm: &Trial) {
+        let is_only_test = calm.results.with_status(Status::Passed).count() == 1;
+        let mut is_running = is_only_test;
+        for request in &calm.record.events {
+            if let Some(origin) = &request.origin {
+                is_running = is_only_test || origin.test.as_deref() == Some(test);
+            } else if is_running && request.method == "grpc" {
+                self.add(Target { test, request, send: None }, Kind::StreamDrop, Priority::ChainCondition);
+            }
+        }
+    }
+
+    fn plan_call(&mut self, test: &str, call: &Call<'_>, writes: &Writes<'_>) {
+        let mut send = None;
+        for request in call.requests.iter().copied() {
+            let target = Target { test, request, send };
+            self.calm_sites.insert(Site::of(request));
+            if request.transaction().is_none() {
+                self.plan_read(target, writes);
+            } else if call.landed.iter().any(|landed| std::ptr::eq(*landed, request)) {
+                self.plan_send(target, call.checks_its_send());
+                send = Some(request);
+            }
+        }
+    }
+
+    fn plan_send(&mut self, target: Target<'_>, is_checked: bool) {
+        self.add(target, Kind::GatewayTimeout, Priority::UnknownOutcome);
+        self.add(target, Kind::Drop, Priority::LostTransaction);
+
+        let contents = &target.request.contents;
+        let creates = |name| contents.effects.iter().any(|effect| effect.name == name);
+        let conditions = [
+            (Kind::Delay, true),
+            (Kind::FrontRun, creates(Effect::TOKEN_ACCOUNT_CREATION) || creates(Effect::CREATION)),
+            (Kind::UnrootedTable, contents.has_lookup_tables),
+            // Only a call that waits for its transaction can be misled by these.
+            (Kind::Fork, is_checked && self.can_fork),
+            (Kind::Congestion, is_checked),
+        ];
+        for (kind, applies) in conditions {
+            if applies {
+                self.add(target, kind, Priority::ChainCondition);
+            }
+        }
+
+        self.add(target, Kind::LostResponse, Priority::Transport);
+        self.add(target, Kind::RateLimit, Priority::Transport);
+        self.add(target, Kind::Stale, Priority::Transport);
+        self.plan_variants(target);
+    }
+
+    fn plan_read(&mut self, target: Target<'_>, writes: &Writes<'_>) {
+        let is_confirming = target.send.is_some();
+        self.add(target, Kind::RateLimit, if is_confirming { Priority::Confirmation } else { Priority::Transport });
+
+        let own_write = writes.last_seen_by(target.request, None).filter(|write| write.test == target.test);
+        match own_write.zip(self.fault(target.request, Kind::Stale)) {
+            Some((write, stale)) => self.push(target, vec![write.hidden_by(stale)], Priority::Confirmation, None),
+            None => self.add(target, Kind::Stale, Priority::Transport),
+        }
+        // To a call whose transaction was lost, an older state of its account can look like a change.
+        if let Some(send) = target.send
+            && let Some(write) = writes.last_seen_by(target.request, Some(send))
+            && let Some((drop, stale)) = self.fault(send, Kind::Drop).zip(self.fault(target.request, Kind::Stale))
+        {
+            let after = (write.test != target.test).then_some(write.test);
+            self.push(target, vec![drop, write.hidden_by(stale)], Priority::Confirmation, after);
+        }
+
+        for kind in [Kind::Strangers, Kind::Skip, Kind::Disconnect, Kind::Silence] {
+            self.add(target, kind, Priority::ChainCondition);
+        }
+        self.plan_variants(target);
+    }
+
+    fn plan_variants(&mut self, target: Target<'_>) {
+        for kind in [Kind::BadGateway, Kind::Quota, Kind::Slow] {
+            self.add(target, kind, Priority::Variant);
+        }
+        self.add(target, Kind::Hang, Priority::Lengthy);
+    }
+
+    /// Plans a second fault for each request with which the product recovered from a fault on a send.
+    pub fn plan_pairs(&mut self, first: &Experiment, trial: &Trial) -> Vec<Experiment> {
+        let [fault @ Fault { kind: Kind::GatewayTimeout | Kind::Drop, .. }] = first.faults.as_slice() else {
+            return Vec::new();
+        };
+        for call in Call::by_test(trial).remove(first.test.as_str()).unwrap_or_default() {
+            let mut requests = call.requests.into_iter().skip_while(|request| request.fault.is_none());
+            let send = requests.next();
+            for request in requests.filter(|request| request.position.as_ref() != Some(&fault.trigger)) {
+                // Code that only an error reaches is the least tested.
+                let is_recovery = !self.calm_sites.contains(&Site::of(request));
+                let priority = if is_recovery { Priority::ChainCondition } else { Priority::Variant };
+                for kind in [Kind::Stale, Kind::RateLimit] {
+                    if let Some(second) = self.fault(request, kind) {
+                        self.push(
+                            Target { test: &first.test, request, send },
+                            vec![fault.clone(), second],
+                            priority,
+                            None,
+                        );
+                    }
+                }
+            }
+        }
+        std::mem::take(&mut self.planned)
+    }
+
+    /// A fault on a request, if it applies and the profile has it. In a batch, it hits only that member if it can.
+    fn fault(&self, request: &Event, kind: Kind) -> Option<Fault> {
+        let whole = Fault::new(kind, self.profile.longest(kind)?, request.position.clone()?);
+        let mut member = whole.clone();
+        member.member = request.member;
+        [member, whole].into_iter().find(Fault::is_valid)
+    }
+
+    fn add(&mut self, target: Target<'_>, kind: Kind, priority: Priority) {
+        if let Some(fault) = self.fault(target.request, kind) {
+            self.push(target, vec![fault], priority, None);
+        }
+    }
+
+    fn push(&mut self, target: Target<'_>, faults: Vec<Fault>, priority: Priority, after: Option<&str>) {
+        if self.total == EXPERIMENTS_MAX {
+            return;
+        }
+        let (site, test, after) = (Site::of(target.request), target.test.to_owned(), after.map(str::to_owned));
+        let mut experiment = Experiment { priority, site: site.clone(), test, after, faults };
+
+        let is_durable = target.send.into_iter().chain([target.request]).any(|send| send.contents.has_durable_nonce);
+        let callers = self.callers.entry((site, experiment.label(), priority, is_durable)).or_default();
+        if !callers.is_empty() {
+            // Callers of a shared helper handle its errors in their own ways, which matters most around a send.
+            experiment.priority = match priority {
+                Priority::UnknownOutcome | Priority::Confirmation | Priority::LostTransaction => Priority::OtherCaller,
+                Priority::ChainCondition => Priority::Transport,
+                Priority::Transport => Priority::Variant,
+                Priority::OtherCaller | Priority::Variant | Priority::Lengthy => return,
+            };
+        }
+        if callers.insert(target.request.origin.as_ref().and_then(|origin| origin.entry.clone())) {
+            self.total += 1;
+            self.planned.push(experiment);
+        }
+    }
+}
+
+/// The product's landed transactions, by signature and by each account that they wrote.
+struct Writes<'a>(BTreeMap<&'a str, Vec<(&'a Event, u64)>>);
+
+/// A write that a read reflects.
+#[derive(Clone, Copy)]
+struct Write<'a> {
+    test: &'a str,
+    slots_ago: u64,
+}
+
+impl Write<'_> {
+    /// Lengthens a stale read so that it reaches back before this write.
+    fn hidden_by(self, mut stale: Fault) -> Fault {
+        stale.length = stale.length.max((self.slots_ago + LAG_MARGIN) as u32);
+        stale
+    }
+}
+
+impl<'a> Writes<'a> {
+    fn of(record: &'a Record) -> Self {
+        let mut writes: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+        for event in &record.events {
+            let Some(transaction) = event.transaction() else { continue };
+            let Some(landing) = record.landed.get(&transaction.signature) else { continue };
+            for subject in transaction.writes.iter().chain([&transaction.signature]) {
+                writes.entry(subject).or_default().push((event, landing.slot));
+            }
+        }
+        Self(writes)
+    }
+
+    /// The newest write that a read saw, of those sent before `before`, if the product made it and a lag can hide it.
+    fn last_seen_by(&self, read: &Event, before: Option<&Event>) -> Option<Write<'a>> {
+        for fact in &read.facts {
+            let (subject, as_of) = match fact {
+                Fact::Read { address, slot, .. } => (address, *slot),
+                // A status poll expects to find nothing at first.
+                Fact::Told { signature, slot, .. } if read.method != "getSignatureStatuses" => {
+                    (signature, read.began.slot.max(*slot))
+                }
+                _ => continue,
+            };
+            let Some(writes) = self.0.get(subject.as_str()) else { continue };
+            let earlier = writes.partition_point(|(send, _)| send.began < before.unwrap_or(read).began);
+            if let Some((send, slot)) = writes[..earlier].iter().rfind(|(_, slot)| *slot <= as_of)
+                && let Some(test) = send.origin.as_deref().and_then(|origin| origin.product_test())
+                && as_of - slot + LAG_MARGIN <= LAG_MAX
+            {
+                return Some(Write { test, slots_ago: as_of - slot });
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,219 @@
+//! The planner and the judge, on runs that are written as text.
+
+use super::{judge::judge, planner::Planner};
+use crate::{
+    report::{
+        coverage::{Coverage, Site},
+        findings::{
+            Findings,
+            Verdict::{self, *},
+        },
+    },
+    samples::{read, sent, told},
+    trial::Trial,
+};
+use serde_json::{Value, json};
+use std::{path::Path, sync::Arc};
+use sundog_gateway::{
+    Commitment::Confirmed,
+    Landing, Profile, Stamp, Trigger,
+    effect::Effect,
+    fault::{Fault, Kind},
+    journal::Event,
+};
+
+/// Builds a run step by step. Each request takes a slot, and has its own line for each method.
+#[derive(Default)]
+struct Script {
+    trial: Trial,
+    test: usize,
+    call: usize,
+    transactions: u32,
+}
+
+/// Reads steps such as `pay 5 drop lost, status, return, pass`. Numbers are the amounts of a transaction's transfers.
+fn run(text: &str) -> Trial {
+    let mut script = Script::default();
+    script.report(&json!({"event": "start", "test": "t0"}));
+    for step in text.split(", ") {
+        script.step(&step.split(' ').collect::<Vec<_>>());
+    }
+    script.trial
+}
+
+impl Script {
+    fn report(&mut self, line: &Value) {
+        self.trial.results.read(format!("{line}\n").as_bytes()).expect("in memory");
+    }
+
+    fn step(&mut self, words: &[&str]) {
+        match words[0] {
+            "return" | "throw" => {
+                let (call, error) = (self.call.to_string(), words[1..].join(" "));
+                self.report(&json!({"event": "call", "call": call, "failed": words[0] == "throw", "error": error}));
+                self.call += 1;
+            }
+            "pass" | "fail" | "crash" => {
+                let (test, status) = (format!("t{}", self.test), if words[0] == "pass" { "passed" } else { "failed" });
+                self.report(
+                    &json!({"event": "end", "test": test, "status": status, "is_assertion": words[0] == "fail"}),
+                );
+                (self.test, self.transactions) = (self.test + 1, 0);
+            }
+            "wait" => self.trial.has_hung = true,
+            _ => self.request(words),
+        }
+    }
+
+    fn request(&mut self, words: &[&str]) {
+        let slot = self.trial.record.events.len() as u64 + 1;
+        self.transactions += u32::from(words[0] == "pay");
+        let signature = format!("s{}.{}", self.test, self.transactions);
+        let (method, fact) = match words[0] {
+            "pay" => ("sendTransaction", sent(&signature, true)),
+            "status" => ("getSignatureStatuses", told(&signature, slot, Confirmed)),
+            _ => ("getAccountInfo", read(slot, Confirmed)),
+        };
+        if words[0] == "pay" && !words.contains(&"lost") {
+            self.trial.record.landed.insert(signature, Landing { slot, succeeded: !words.contains(&"failed") });
+        }
+
+        let role = if words.contains(&"by-test") { "test" } else { "product" };
+        let (test, call, site) = (format!("t{}", self.test), self.call.to_string(), format!("{}.js:1", words[0]));
+        let origin = json!({"test": test, "role": role, "site": site, "call": call});
+        let position = Trigger { transaction: self.transactions, method: method.to_owned(), nth: 1 };
+        let mut event = Event::default();
+        (event.method, event.facts, event.began) = (method.to_owned(), vec![fact], Stamp { micros: slot, slot });
+        event.origin = serde_json::from_value(origin).ok().map(Arc::new);
+        for word in words {
+            event.contents.effects.extend(word.parse().map(|amount| Effect::new("SOL transfer", amount, 100 + amount)));
+            if let Ok(kind) = serde_json::from_value(json!(word)) {
+                event.fault = Some(Fault::new(kind, 0, position.clone()));
+                event.is_unanswered = matches!(kind, Kind::RateLimit | Kind::GatewayTimeout);
+            }
+        }
+        event.position = Some(position);
+        self.trial.record.events.push(event);
+    }
+}
+
+const PAYS: &str = "pay 5, status, return, pass";
+
+#[track_caller]
+fn check(calm: &str, faulted: &str, expected: Option<Verdict>) {
+    assert_eq!(judge(&run(calm), &run(faulted), "t0").map(|judgment| judgment.verdict), expected);
+}
+
+#[test]
+fn a_payment_that_lands_more_often_than_in_the_calm_run_was_paid_twice() {
+    check(PAYS, "pay 5 gateway-timeout, pay 5, status, return, pass", Some(PaidTwice));
+    check("pay 5 1, return, pass", "pay 5 1 gateway-timeout, pay 5 2, return, pass", Some(PaidTwice));
+    check(PAYS, "pay 5 drop lost, pay 5 1, status, return, pass", None);
+
+    let installments = "pay 5, return, pay 5, return, pay 5, return, pass";
+    check(installments, "pay 5 gateway-timeout, read, return, pay 5, return, pay 5, return, pass", None);
+    check(installments, "pay 5 gateway-timeout, pay 5, return, fail", Some(PaidTwice));
+    check(PAYS, "pay 5 gateway-timeout, status, return, pass, pay 5, return, pass", None);
+}
+
+#[test]
+fn success_without_the_calm_runs_effect_is_false() {
+    check(PAYS, "pay 5 drop lost, status, return, pass", Some(FalseSuccess));
+    check(PAYS, "pay 5 drop lost, status, return, read by-test, fail", Some(FalseSuccess));
+    check(PAYS, "pay 5 front-run failed, status, return, pass", Some(FalseSuccess));
+    check(PAYS, "read rate-limit, return, pass", Some(FalseSuccess));
+    check(PAYS, "pay 5 drop lost, status, throw expired, pass", Some(TruthfulError));
+    check("pay 5, return, status by-test, pass", "pay 5 drop lost, return, status by-test, crash", Some(TestFailed));
+}
+
+#[test]
+fn a_failure_is_false_only_if_that_calls_transaction_landed() {
+    check(PAYS, "pay 5 gateway-timeout, throw, crash", Some(FalseFailure));
+    check(PAYS, "pay 5 gateway-timeout, crash", Some(FalseFailure));
+    check(PAYS, "pay 5, status rate-limit, return, fail", Some(FalseFailure));
+    check(PAYS, "pay 5 rate-limit lost, throw, crash", Some(TruthfulError));
+    check(PAYS, "pay 5 delay, status, throw the fate of s0.1 is unknown, crash", Some(TruthfulError));
+    check(PAYS, "pay 5 congestion, status, return, fail", Some(TestFailed));
+
+    let two_calls = "pay 5, return, read, pay 6, return, pass";
+    check(two_calls, "pay 5, return, read rate-limit, throw, crash", Some(TruthfulError));
+    let two_steps = "pay 5, status, read, pay 6, return, pass";
+    check(two_steps, "pay 5, status, read rate-limit, throw, crash", Some(TruthfulError));
+}
+
+#[test]
+fn hangs_and_failures_on_valid_data_count_only_against_the_product() {
+    check(PAYS, "pay 5 drop lost, status, wait", Some(Hung));
+    check("pay 5, return, pass", "pay 5 drop lost, return, status by-test, wait", Some(TestFailed));
+    check("read, return, pass", "read strangers, throw, crash", Some(FailedOnValidData));
+    check("read, read, return, pass", "read stale, read, return, fail", Some(FailedOnValidData));
+    check("read, return, pass", "read stale, return, fail", Some(TestFailed));
+}
+
+#[test]
+fn strict_fails_truthful_errors_too() {
+    let failing = |is_strict| [Hung, TruthfulError, TestFailed, NoTimeout].map(|verdict| verdict.fails(is_strict));
+    assert_eq!((failing(false), failing(true)), ([true, false, false, false], [true, true, true, false]));
+}
+
+fn production() -> Profile {
+    Profile::load("production", Path::new("")).expect("built in")
+}
+
+#[test]
+fn the_plan_puts_sends_first_and_spares_test_code_and_failing_tests() {
+    let calm = run("broken, return, fail, set-up by-test, read, pay 5, status, return, pass, pay 5, return, pass");
+    let mut plan = Planner::new(&production(), true).plan(&calm, |_| true);
+    plan.sort_by_key(|experiment| experiment.priority);
+
+    let first: Vec<String> = plan[..3].iter().map(|experiment| experiment.faults[0].to_string()).collect();
+    assert_eq!(
+        first,
+        ["gateway-timeout@sendTransaction:1", "rate-limit@getSignatureStatuses:1.1", "drop@sendTransaction:1"]
+    );
+    for experiment in plan {
+        assert!(experiment.test == "t1" && experiment.site.line != "set-up.js:1", "{experiment:?}");
+    }
+}
+
+#[test]
+fn a_lost_send_is_paired_with_a_lag_that_reaches_an_earlier_tests_write() {
+    let calm = run("pay 5, nonce, return, pass, pay 5, nonce, return, pass");
+    let plan = Planner::new(&production(), true).plan(&calm, |_| true);
+    let pair = plan.iter().find(|experiment| experiment.label() == "drop+stale").expect("planned");
+    assert_eq!((pair.after.as_deref(), pair.test.as_str()), (Some("t0"), "t1"));
+    assert_eq!(pair.faults[1].to_string(), "stale-27@getAccountInfo:1.1");
+}
+
+#[test]
+fn code_that_only_an_error_reaches_gets_a_second_fault() {
+    let profile = production();
+    let mut planner = Planner::new(&profile, true);
+    let first = planner.plan(&run(PAYS), |_| true).remove(0);
+    let mut pairs = planner.plan_pairs(&first, &run("pay 5 gateway-timeout, status, recover, return, pass"));
+    pairs.sort_by_key(|experiment| experiment.priority);
+    assert_eq!((pairs[0].label().as_str(), pairs[0].site.line.as_str()), ("gateway-timeout+stale", "recover.js:1"));
+}
+
+#[test]
+fn the_plan_of_a_huge_product_is_bounded() {
+    let reads: String = (0..2_000).map(|number| format!("read{number}, ")).collect();
+    assert_eq!(Planner::new(&production(), true).plan(&run(&(reads + "pass")), |_| true).len(), 10_000);
+}
+
+#[test]
+fn shards_that_find_the_same_cause_merge_into_one_finding() {
+    let (calm, trial) = (run(PAYS), run("pay 5 gateway-timeout, throw, crash"));
+    let judgment = judge(&calm, &trial, "t0").expect("a finding");
+    let (mut findings, mut coverage) = (Findings::default(), Coverage::default());
+    for experiment in &Planner::new(&production(), true).plan(&calm, |_| true)[..2] {
+        let (mut found, mut covered) = (Findings::default(), Coverage::default());
+        found.add(super::finding_of(&judgment, experiment, Vec::new(), false));
+        covered.at(&experiment.site).tried.insert(experiment.label());
+        covered.at(&Site::default()).not_tried.insert(experiment.label());
+        findings.merge(found);
+        coverage.merge(covered);
+    }
+    assert_eq!(findings.lines(), ["", "1. false failure at pay.js:1", "  faults   drop, gateway-timeout"]);
+    assert_eq!(coverage.lines()[0], "coverage: 2 of 4 faults, at 1 of 2 call sites");
+}

@@ -1,0 +1,124 @@
+//! The seeded search: runs the whole command under random faults, and reduces each failure to its cause.
+
+use crate::{
+    TestArgs,
+    args::inject_flag,
+    attach::results::Status,
+    explain::explain,
+    logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
+    reduce::{Reduction, reduce},
+    report::{Run, count, coverage::Site},
+    search::judge::judge,
+    trial::{Setup, Trial, Trials},
+};
+use std::time::{Duration, Instant};
+use sundog_gateway::{Profile, fault::Fault, plan::Plan, scope::Scope};
+use sundog_terminal::say;
+
+/// A failure with more faults is repeated by its seed, to keep the command short.
+const REPEATED_FAULTS_MAX: usize = 16;
+
+pub(crate) struct Seeds<'a, 'b> {
+    pub args: &'a TestArgs,
+    pub trials: &'b mut Trials<'a>,
+    pub logbook: &'b mut Logbook<'a>,
+    /// The calm run of a suite whose requests have origins. A script is all product, and its exit code judges it.
+    pub suite: Option<Trial>,
+}
+
+impl Seeds<'_, '_> {
+    pub fn run(mut self, profile: &Profile) -> anyhow::Result<()> {
+        let (started, seeds) = (Instant::now(), self.args.seeds_or_default());
+        for seed in self.args.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)) {
+            if self.args.budget.is_some_and(|budget| started.elapsed().as_secs() >= budget) {
+                say(format_args!("the time ran out before seed {seed}; raise --budget, or use --shard"));
+                break;
+            }
+
+            let name = format!("seed {seed}");
+            let trial = self.trial(&name, Plan::of_seed(profile, seed))?;
+            self.logbook.keep(Run::of(&name, &trial, Vec::new()))?;
+            if trial.failure.is_none() {
+                print_details(&trial, &warning_lines(&trial));
+                continue;
+            }
+
+            self.investigate(seed, trial)?;
+            if !self.args.keep_going {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
+        show_progress(name);
+        let scope = if self.suite.is_some() { Scope::Product } else { Scope::Everything };
+        let mut trial = self.trials.run(&Setup::of(self.args, plan.within(scope)))?;
+        if let Some(calm) = &self.suite {
+            trial.ensure_complete()?;
+            let is_denied = self.args.deny_warnings && !trial.warnings.is_empty();
+            // Tests after a timeout or a crash did not run, so they did not pass.
+            let is_unfinished = trial.has_hung || trial.results.tests.len() < calm.results.tests.len();
+            let exit = trial.failure.take().filter(|_| is_denied || is_unfinished);
+            trial.failure = self.worst_finding(calm, &trial).or(exit);
+        } else if self.args.deny_warnings && trial.failure.is_none() {
+            trial.ensure_complete()?;
+        }
+        print_result(name, &trial);
+        Ok(trial)
+    }
+
+    fn worst_finding(&self, calm: &Trial, trial: &Trial) -> Option<String> {
+        let mut findings = Vec::new();
+        for test in calm.results.with_status(Status::Passed) {
+            let Some(judgment) = judge(calm, trial, &test.id) else { continue };
+            let text = format!("{} at {} in {}", judgment.verdict.name(), Site::of(judgment.request).line, test.id);
+            if judgment.verdict.fails(self.args.strict) {
+                findings.push((judgment.verdict, text));
+            } else {
+                say(format_args!("note: {text}"));
+            }
+        }
+        findings.into_iter().min().map(|(_, text)| text)
+    }
+
+    /// Reduces a failure, prints its cause, and puts that into the report in place of the last run.
+    fn investigate(&mut self, seed: u64, trial: Trial) -> anyhow::Result<()> {
+        let (started, first) = (Instant::now(), trial.record.faults().len());
+        let budget = Duration::from_secs(self.args.reduce_seconds);
+        let mut rerun = |faults: &[Fault]| {
+            let has_time = started.elapsed() < budget;
+            has_time.then(|| self.trial("  rerun", Plan::exactly(faults.to_vec()))).transpose()
+        };
+        let reduction = reduce(trial, &mut rerun)?;
+        let mut lines = vec![headline(seed, first, &reduction)];
+        lines.extend(explain(&reduction.trial.record));
+        lines.extend(warning_lines(&reduction.trial));
+
+        // `--inject` alone judges by the exit code, which a suite's finding may not change.
+        let is_injectable = self.suite.is_none() && (1..=REPEATED_FAULTS_MAX).contains(&reduction.faults.len());
+        let selection =
+            if is_injectable { inject_flag(&reduction.faults) } else { self.args.seeds_flags(&(seed..seed + 1)) };
+        lines.push(self.args.repeat_line(&selection));
+        print_details(&reduction.trial, &lines);
+
+        self.logbook.report.runs.pop();
+        self.logbook.keep(Run::of(&format!("seed {seed}"), &reduction.trial, lines))
+    }
+}
+
+fn headline(seed: u64, first: usize, reduction: &Reduction) -> String {
+    let Reduction { faults, failures, attempts, is_minimal, .. } = reduction;
+    let size = count(faults.len(), "fault");
+    let cause = match faults.len() {
+        0 => "failed without any fault, so the tests may be flaky".to_owned(),
+        _ if *attempts > 0 && *failures == 0 => format!("failed with {size}, so the tests may be flaky"),
+        _ if !is_minimal => format!("fails with {size} of {first}; more --reduce-seconds may find fewer"),
+        _ => format!("fails because of {size} of {first}"),
+    };
+    match attempts {
+        0 => format!("seed {seed} {cause} (no time was left to repeat it)"),
+        _ => format!("seed {seed} {cause} (reproduced {failures} of {attempts} times)"),
+    }
+}

@@ -1,6 +1,9 @@
 //! `sundog test` from end to end. The app is this test binary, so nothing else needs to be installed.
 
-use crate::program::{program, run, until};
+use crate::{
+    own_validators::node_pids,
+    program::{program, run, until},
+};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
@@ -36,7 +39,9 @@ fn a_failure_under_conditions_is_reduced_reported_and_repeated() {
     test.args(
         "test --validators 1 --fast --conditions flaky.toml --seeds 0..2 --shard 1/2 --report reports".split(' '),
     );
-    test.args(["--reduce-seconds", "600", "--"]).arg(std::env::current_exe().expect("a file")).args(["--exact", NAME]);
+    test.args(["--rpc-port", "0", "--reduce-seconds", "600", "--"])
+        .arg(std::env::current_exe().expect("a file"))
+        .args(["--exact", NAME]);
     let output = test.env(IS_APP, "1").current_dir(directory.path()).output().expect("it starts");
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
 
@@ -46,7 +51,7 @@ fn a_failure_under_conditions_is_reduced_reported_and_repeated() {
         "seed 0 fails because of 1 fault of",
         "(reproduced 3 of 3 times)",
         "told     HTTP 502",
-        " test --inject bad-gateway@getVersion:0.1 --validators=1 --fast -- ",
+        " test --inject bad-gateway@getVersion:0.1 --rpc-port 0 --validators=1 --fast -- ",
     ];
     for line in expected {
         assert!(said.contains(line), "`{line}` is missing from:\n{said}");
@@ -61,8 +66,8 @@ fn a_failure_under_conditions_is_reduced_reported_and_repeated() {
 
 #[test]
 fn tests_that_fail_without_faults_exit_with_code_2() {
-    let ended =
-        run(&["test", "--validators", "1", "--fast", "--", "sh", "-c", "echo broken; exit 7"].map(str::to_owned));
+    let ended = run(&["test", "--validators", "1", "--fast", "--rpc-port=0", "--", "sh", "-c", "echo broken; exit 7"]
+        .map(str::to_owned));
     assert_eq!(ended.status.code(), Some(2), "{}", ended.stderr);
     assert!(ended.stdout.contains("exit code 7\n  | broken") && !ended.stdout.contains("seed 0"), "{}", ended.stdout);
 }
@@ -103,7 +108,8 @@ fn a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_d
     let name = "conditions::a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_dropped_one";
     let faults = "drop@sendTransaction:1,drop@sendTransaction:2,delay-40@sendTransaction:3";
     let mut test = Command::new(program());
-    test.args(["test", "--validators", "2", "--inject", faults, "--"]).arg(std::env::current_exe().expect("a file"));
+    test.args(["test", "--validators", "2", "--rpc-port=0", "--inject", faults, "--"])
+        .arg(std::env::current_exe().expect("a file"));
     let output = test.args(["--exact", name]).env(IS_APP, "1").output().expect("it starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
 }
@@ -119,7 +125,7 @@ fn an_anchor_workspace_gets_its_wallet_and_ctrl_c_leaves_no_process_or_directory
     let script = r#"trap 'touch cleaned; exit' INT
         sleep 9999 & echo "$! $ANCHOR_PROVIDER_URL $ANCHOR_WALLET" >part; mv part started; wait"#;
     let mut test = Command::new(program());
-    test.args(["test", "--validators", "1", "--fast", "--", "sh", "-c", script]).current_dir(root);
+    test.args(["test", "--validators", "1", "--fast", "--rpc-port=0", "--", "sh", "-c", script]).current_dir(root);
     let mut runner = test.env("TMPDIR", &temporary).env_remove("ANCHOR_WALLET").spawn().expect("it starts");
     until("the app starts", || root.join("started").exists());
 
@@ -127,16 +133,14 @@ fn an_anchor_workspace_gets_its_wallet_and_ctrl_c_leaves_no_process_or_directory
     let [sleeper, url, path] = started.trim().splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{started}") };
     let params = json!([wallet.pubkey().to_string(), {"commitment": "confirmed"}]);
     let balance = Client::new(url).call("getBalance", &params);
-    let localnet = std::fs::read_dir(&temporary).expect("a directory").flatten().next().expect("a localnet").path();
-    let cluster: Value =
-        serde_json::from_slice(&std::fs::read(localnet.join("cluster.json")).expect("a file")).expect("JSON");
+    let nodes = node_pids(&temporary);
     signal(runner.id(), Signal::INT).expect("it runs");
 
     assert_eq!(runner.wait().expect("it ends").code(), Some(130));
     assert!(balance.expect("a balance")["value"].as_u64() > Some(0));
     assert_eq!(read_keypair(&root.join(path)).expect("the wallet").pubkey(), wallet.pubkey());
-    for pid in [sleeper.parse().expect("a process id"), cluster["nodes"][0]["pid"].as_u64().expect("it ran") as u32] {
+    for pid in [sleeper.parse().expect("a process id"), nodes[0]] {
         until("the process ends", || !is_running(pid));
     }
-    assert!(!localnet.exists() && root.join("cleaned").exists());
+    assert!(std::fs::read_dir(&temporary).expect("a directory").count() == 0 && root.join("cleaned").exists());
 }

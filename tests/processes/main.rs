@@ -23,6 +23,7 @@ mod latest;
 mod leaders;
 mod ledgers;
 mod light;
+mod own_validators;
 mod partitions;
 mod power_cuts;
 mod program;

@@ -48,5 +48,9 @@ pub use supervisor::{
 #[doc(hidden)]
 pub use {
     compat::start_gateway,
-    embedded::conditions::{AnchorSetup, open_gateway},
+    embedded::{
+        conditions::{AnchorSetup, open_gateway},
+        flag_line::FlagLine,
+        hosted, stand_in,
+    },
 };

@@ -32,6 +32,7 @@ mod http;
 #[doc(hidden)]
 pub mod journal;
 mod landing;
+mod listeners;
 #[doc(hidden)]
 pub mod origin;
 #[doc(hidden)]
@@ -55,9 +56,10 @@ pub use {
     fault::Trigger,
     journal::{Fact, Landing, Stamp},
     landing::Control,
+    listeners::Listeners,
     pool::Node,
     profile::Profile,
-    server::{Listeners, Output},
+    server::Output,
 };
 
 /// Locks a mutex. Its data stays usable after a panic elsewhere, because every update is a single step.

@@ -1,7 +1,7 @@
 //! Starts and ends the gateway.
 
 use crate::{
-    Control, Node,
+    Control, Listeners, Node,
     call::Call,
     clock::Clock,
     fault::Fault,
@@ -15,65 +15,14 @@ use crate::{
     setup::Setup,
     websocket::Sockets,
 };
-use anyhow::Context as _;
-use axum::{Extension, Router};
-use std::{
-    net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener},
-    sync::{Arc, Mutex, mpsc::SyncSender},
-    time::Duration,
-};
-use sundog_net::{capped::Capped, host, port_claim::PortClaim, sockets::bind_exclusively};
+use axum::Router;
+use std::sync::{Arc, Mutex, mpsc::SyncSender};
 use tokio::{runtime::Runtime, sync::Semaphore};
 
-/// Connections on each port. When it is full, the longest idle one is closed, or the newcomer gets a 429.
-const CONNECTIONS_MAX: usize = 1_024;
-/// How long an HTTP connection may be silent.
-const SILENCE: Duration = Duration::from_secs(60);
 /// Requests and transactions that faults may delay at once. Further ones meet no fault.
 pub(crate) const HELD_MAX: usize = 1_024;
 /// Threads that wait for the cluster. Further waits queue.
 const BLOCKING_THREADS_MAX: usize = 64;
-
-/// The gateway's ports. Two serve HTTP and WebSocket, but clients look for the WebSocket on the second. A free one
-/// serves gRPC.
-pub struct Listeners {
-    listeners: [TcpListener; 2],
-    addresses: [SocketAddr; 2],
-    grpc: TcpListener,
-    grpc_address: SocketAddr,
-    _claim: Option<PortClaim>,
-}
-
-impl Listeners {
-    /// Binds a port and the one above it, or `websocket`. Port 0 picks free ones.
-    pub fn bind(ip: IpAddr, port: u16, websocket: Option<u16>) -> anyhow::Result<Self> {
-        let claim = (port == 0).then(|| PortClaim::take(std::process::id() as u16)).transpose()?;
-        let port = claim.as_ref().map_or(port, |claim| claim.port(0));
-        let websocket = websocket.or(port.checked_add(1)).context("the WebSocket needs the port above --rpc-port")?;
-        let bind = |port| {
-            bind_exclusively(SocketAddr::new(ip, port))
-                .with_context(|| format!("cannot listen on port {port}; stop what uses it, or change --rpc-port"))
-        };
-        let reached = if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip };
-        let addresses = [port, websocket].map(|port| SocketAddr::new(reached, port));
-        let (listeners, grpc) = ([bind(port)?, bind(websocket)?], bind(0)?);
-        let grpc_address = SocketAddr::new(reached, grpc.local_addr()?.port());
-        Ok(Self { listeners, addresses, grpc, grpc_address, _claim: claim })
-    }
-
-    pub fn rpc_url(&self) -> String {
-        format!("http://{}", self.addresses[0])
-    }
-
-    pub fn websocket_url(&self) -> String {
-        format!("ws://{}", self.addresses[1])
-    }
-
-    #[doc(hidden)]
-    pub fn grpc_url(&self) -> String {
-        format!("http://{}", self.grpc_address)
-    }
-}
 
 /// What becomes of the traffic that the gateway sees.
 pub enum Output {
@@ -131,7 +80,7 @@ pub struct Gateway {
 impl Gateway {
     /// Starts to serve. `nodes` must hold a lagging node for each of the plan's lags.
     pub fn start(
-        listeners: Listeners,
+        mut listeners: Listeners,
         nodes: Vec<Node>,
         control: Box<dyn Control>,
         plan: Plan,
@@ -158,14 +107,7 @@ impl Gateway {
             pool,
             control,
         });
-        for listener in &listeners.listeners {
-            let listener = listener.try_clone()?;
-            listener.set_nonblocking(true)?;
-            let listener = tokio::net::TcpListener::from_std(listener)?;
-            let capped = Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default());
-            let router = Router::new().fallback(http::respond).with_state(Arc::clone(&shared));
-            runtime.spawn(host::serve(capped, move |_, seat| router.clone().layer(Extension(Arc::clone(seat)))));
-        }
+        listeners.serve(&Router::new().fallback(http::respond).with_state(Arc::clone(&shared)))?;
         Ok(Self { shared, _runtime: runtime, _listeners: listeners })
     }
 

@@ -25,7 +25,7 @@ const STOP_WAIT: Duration = Duration::from_millis(500);
 pub(crate) const STOPPED: &str = "stopped";
 
 /// Marks the processes of one run, so that those which start a group of their own are found too.
-const MARKER: &str = "_SUNDOG_RUN";
+pub(crate) const MARKER: &str = "_SUNDOG_RUN";
 
 /// Lets a guard survive a signal that is sent to a whole process tree.
 pub(crate) const IGNORE_SIGNALS: &str = "trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE";

@@ -26,13 +26,8 @@ impl Pace {
         Self { slot_ms: (!is_given).then_some(SHORTEST_SLOT_MS), is_settled: is_given }
     }
 
-    pub fn slot_time(&self) -> Duration {
-        Duration::from_millis(self.slot_ms.unwrap_or(LONGEST_SLOT_MS))
-    }
-
-    /// The flag of `sundog localnet`.
-    pub fn flag(&self) -> Option<String> {
-        self.slot_ms.map(|ms| format!("--slot-ms={ms}"))
+    pub const fn slot_ms(&self) -> Option<u64> {
+        self.slot_ms
     }
 
     /// Whether a new cluster keeps up. If not, the next one gets longer slots. Only the first runs are measured.
@@ -49,19 +44,8 @@ impl Pace {
         is_accepted
     }
 
-    /// Whether a failed run must be repeated with longer slots, because the machine became too busy during it: the
-    /// cluster made fewer than half of the blocks that its faults allowed.
-    pub fn rejects(&mut self, Progress { blocks, time }: Progress, faults: &[Fault]) -> bool {
-        let Some(slot_ms) = self.slot_ms else { return false };
-        let mut expected = time.as_millis() as u64 / slot_ms;
-        for fault in faults.iter().filter(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork)) {
-            expected = expected.saturating_sub(fault.length.into());
-        }
-        expected >= WATCHED_SLOTS && 2 * blocks < expected && self.slow_down()
-    }
-
     /// Doubles the slot time, if it can grow.
-    fn slow_down(&mut self) -> bool {
+    pub fn slow_down(&mut self) -> bool {
         let Some(slot_ms) = self.slot_ms.filter(|ms| *ms < LONGEST_SLOT_MS) else { return false };
         tell(format_args!("this machine does not keep up with {slot_ms} ms slots; trying {} ms", 2 * slot_ms));
         self.slot_ms = Some(2 * slot_ms);
@@ -75,6 +59,17 @@ impl Pace {
 pub(crate) struct Progress {
     blocks: u64,
     time: Duration,
+}
+
+impl Progress {
+    /// Whether the cluster made fewer than half of the blocks that its faults allowed.
+    pub fn is_starved(self, slot_ms: u64, faults: &[Fault]) -> bool {
+        let mut expected = self.time.as_millis() as u64 / slot_ms;
+        for fault in faults.iter().filter(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork)) {
+            expected = expected.saturating_sub(fault.length.into());
+        }
+        expected >= WATCHED_SLOTS && 2 * self.blocks < expected
+    }
 }
 
 /// Measures a cluster's progress from now on.
@@ -122,10 +117,10 @@ mod tests {
     fn slots_grow_until_the_cluster_keeps_up() {
         let mut pace = Pace::new(false);
         assert_eq!([7, 19, 20].map(|blocks| pace.note(blocks)), [false, false, true]);
-        assert_eq!((pace.flag().as_deref(), pace.is_settled), (Some("--slot-ms=200"), true));
+        assert_eq!((pace.slot_ms(), pace.is_settled), (Some(200), true));
         let mut starved = Pace::new(false);
         assert_eq!([0; 4].map(|blocks| starved.note(blocks)), [false, false, false, true]);
-        assert_eq!(Pace::new(true).flag(), None);
+        assert_eq!(Pace::new(true).slot_ms(), None);
     }
 
     #[test]
@@ -133,9 +128,10 @@ mod tests {
         let in_100_slots = |blocks| Progress { blocks, time: Duration::from_millis(100 * SHORTEST_SLOT_MS) };
         let skip = ["skip-48@sendTransaction:1".parse().expect("a fault")];
         let mut pace = Pace::new(false);
-        assert!(!pace.rejects(in_100_slots(50), &[]) && !pace.rejects(in_100_slots(30), &skip));
-        assert!(pace.rejects(in_100_slots(30), &[]));
-        assert_eq!(pace.flag().as_deref(), Some("--slot-ms=100"));
-        assert!(!Pace::new(true).rejects(in_100_slots(0), &[]));
+        let is_starved = |blocks, faults| in_100_slots(blocks).is_starved(SHORTEST_SLOT_MS, faults);
+        assert!(!is_starved(50, &[]) && !is_starved(30, &skip));
+        assert!(is_starved(30, &[]) && pace.slow_down());
+        assert_eq!(pace.slot_ms(), Some(100));
+        assert!(!Pace::new(true).slow_down());
     }
 }

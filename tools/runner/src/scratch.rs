@@ -4,16 +4,20 @@ use crate::app::{IGNORE_SIGNALS, KILL_MARKED};
 use anyhow::Context as _;
 use std::{
     ffi::OsString,
-    fs::Permissions,
+    fs::{self, File, Permissions},
+    io::Write as _,
     os::unix::{fs::PermissionsExt as _, process::CommandExt as _},
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
+use sundog_terminal::invocation::quoted;
 use tempfile::TempDir;
 
 /// A process that has this variable set to the directory is killed before the directory is removed.
 pub(crate) const MARKER: &str = "_SUNDOG_SCRATCH";
 
+/// Runs the script of a [`Cleanup`] that was never dropped.
+const CLEAN_UP: &str = r#"/bin/sh "${1#*=}/cleanup""#;
 /// A node that is still exiting can create a file during the first attempt.
 const REMOVE: &str = r#"for _ in 1 2 3 4 5 6 7 8 9 10; do rm -rf -- "${1#*=}" && break; sleep 1; done"#;
 
@@ -31,7 +35,7 @@ impl Scratch {
         marker.push(directory.path());
 
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", &[IGNORE_SIGNALS, "read -r _", KILL_MARKED, REMOVE].join("\n"), "sh"]).arg(marker);
+        shell.args(["-c", &[IGNORE_SIGNALS, "read -r _", KILL_MARKED, CLEAN_UP, REMOVE].join("\n"), "sh"]).arg(marker);
         shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         Ok(Self { guard: shell.spawn().context("cannot start /bin/sh")?, directory })
     }
@@ -45,5 +49,44 @@ impl Drop for Scratch {
     fn drop(&mut self) {
         // `wait` closes the pipe first.
         let _ = self.guard.wait();
+    }
+}
+
+/// Creates links and directories outside the scratch directory. They are removed when it is dropped, or by the guard.
+/// Only one may exist at a time.
+pub(crate) struct Cleanup {
+    script: PathBuf,
+}
+
+impl Cleanup {
+    pub fn new(scratch: &Path) -> Self {
+        Self { script: scratch.join("cleanup") }
+    }
+
+    /// A directory stays if something else has put a file into it.
+    pub fn create_directory(&self, path: &Path) -> std::io::Result<()> {
+        let missing = path.ancestors().take_while(|ancestor| !ancestor.exists());
+        let missing = Vec::from_iter(missing.map(|ancestor| quoted(&ancestor.to_string_lossy())));
+        // Directories go last, and the newest first.
+        self.add(&format!(r#"set -- {} "$@"; trap 'rmdir -- "$@"' EXIT"#, missing.join(" ")))?;
+        fs::create_dir_all(path)
+    }
+
+    pub fn create_link(&self, target: &Path, path: &Path) -> std::io::Result<()> {
+        self.add(&format!("[ -L {0} ] && rm -- {0}", quoted(&path.to_string_lossy())))?;
+        std::os::unix::fs::symlink(target, path)
+    }
+
+    fn add(&self, line: &str) -> std::io::Result<()> {
+        File::options().create(true).append(true).open(&self.script)?.write_all(format!("{line}\n").as_bytes())
+    }
+}
+
+impl Drop for Cleanup {
+    fn drop(&mut self) {
+        // If the shell cannot start, the script stays for the guard.
+        if self.script.exists() && Command::new("/bin/sh").arg(&self.script).process_group(0).output().is_ok() {
+            let _ = fs::remove_file(&self.script);
+        }
     }
 }

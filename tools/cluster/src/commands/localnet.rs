@@ -11,6 +11,7 @@ use super::{
 use crate::{
     Layout, Ledgers, LocalnetArgs,
     directory::{saves, search},
+    embedded::stand_in,
     events::{self, Problem},
     flags::test_validator,
     status::{self, diagnosis},
@@ -95,6 +96,14 @@ pub(crate) enum Verb {
 /// Runs `sundog localnet`.
 pub fn run(args: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let default_dir = Path::new(if args.as_test_validator { test_validator::DIR } else { USUAL_DIR });
+    if stand_in::is_active() {
+        let ledger = invocation::meant(args.dir.as_deref().unwrap_or(default_dir));
+        return match args.verb {
+            None | Some(Verb::Start) => stand_in::start(args, Some(&ledger)),
+            Some(Verb::Down | Verb::Order(OrderOrStop::StopAll)) => stand_in::stop(Some(&ledger), None),
+            Some(_) => anyhow::bail!("under `sundog test`, a suite can only start and stop its validator"),
+        };
+    }
     if let Some(verb) = args.verb.as_ref().filter(|_| !args.is_start_command()) {
         args.given.beside_command().into_iter().for_each(tell);
         let nearest = || if args.as_test_validator { search::nearest_of(&[default_dir]) } else { search::nearest() };

@@ -263,7 +263,7 @@ fn create(
 }
 
 /// Removes what a localnet has created, and nothing else. If this is cut short, the next start finishes it.
-fn reset(layout: &Layout) -> anyhow::Result<()> {
+pub fn reset(layout: &Layout) -> anyhow::Result<()> {
     for path in abandon(layout) {
         if path.is_dir() {
             fs::remove_dir_all(&path).with_context(|| format!("{} cannot be removed", path.display()))?;

@@ -43,20 +43,10 @@ impl OwnLocalnet {
         let child = command.arg(format!("--rpc-port={}", self.rpc_port)).args(flags).spawn();
         let child = self.child.insert(child.context("the localnet cannot be started")?);
         self.watchdog = Watchdog::guard(child)?;
-        let deadline = Instant::now() + START_WAIT;
-        while Instant::now() < deadline {
-            if let Ok(cluster) = Cluster::read(&self.layout.cluster()) {
-                let payer = files::read_keypair(&self.layout.dir.join(&cluster.faucet))?.pubkey().to_string();
-                if continues(&self.layout) && cluster.nodes.iter().all(|node| Client::new(&node.rpc).is_ready(&payer)) {
-                    return Ok(cluster);
-                }
-            }
-            if let Some(status) = child.try_wait()? {
-                bail!("the localnet exited before it was ready ({status}); see its output above");
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        bail!("the localnet was not ready within {} s; is the machine overloaded?", START_WAIT.as_secs())
+        await_ready(&self.layout, || match child.try_wait()? {
+            Some(status) => bail!("the localnet exited before it was ready ({status}); see its output above"),
+            None => Ok(()),
+        })
     }
 
     /// Stops it. Its directory stays.
@@ -81,6 +71,24 @@ impl OwnLocalnet {
         command.args(["localnet", "--dir"]).arg(&self.layout.dir).stdout(Stdio::null());
         command
     }
+}
+
+/// Waits until every node of a starting localnet is ready, or `check` fails.
+pub(super) fn await_ready(layout: &Layout, mut check: impl FnMut() -> anyhow::Result<()>) -> anyhow::Result<Cluster> {
+    let deadline = Instant::now() + START_WAIT;
+    while Instant::now() < deadline {
+        if continues(layout)
+            && let Ok(cluster) = Cluster::read(&layout.cluster())
+        {
+            let payer = files::read_keypair(&layout.dir.join(&cluster.faucet))?.pubkey().to_string();
+            if cluster.nodes.iter().all(|node| Client::new(&node.rpc).is_ready(&payer)) {
+                return Ok(cluster);
+            }
+        }
+        check()?;
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    bail!("the localnet was not ready within {} s; is the machine overloaded?", START_WAIT.as_secs())
 }
 
 impl Drop for OwnLocalnet {

@@ -5,7 +5,7 @@ use super::{
     remembered::{self, RunSettings},
 };
 use crate::{
-    Cluster, Layout, LocalnetArgs,
+    Cluster, FlagLine, Layout, LocalnetArgs,
     directory::urls::Urls,
     events::{self, Code, Problem},
     genesis::{accounts, plan::Plan},
@@ -68,7 +68,7 @@ pub fn fingerprint(flag: &str, values: impl IntoIterator<Item = impl AsRef<str>>
 /// The flags on the command line. It must be the first field of its struct, because clap consumes the values of each
 /// field that it parses.
 #[derive(Clone, Debug, Default)]
-pub struct Given(Flags);
+pub struct Given(Flags, FlagLine);
 
 impl Args for Given {
     fn augment_args(command: Command) -> Command {
@@ -83,7 +83,8 @@ impl Args for Given {
 impl FromArgMatches for Given {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut flags = Flags::new();
-        for arg in LocalnetArgs::augment_args(Command::new("localnet")).get_arguments() {
+        let command = LocalnetArgs::augment_args(Command::new("localnet"));
+        for arg in command.get_arguments() {
             let id = arg.get_id().as_str();
             let Some(name) = arg.get_long() else { continue };
             if matches.value_source(id) == Some(ValueSource::CommandLine) {
@@ -92,7 +93,7 @@ impl FromArgMatches for Given {
                 flags.insert(flag.clone(), fingerprint(&flag, values));
             }
         }
-        Ok(Self(flags))
+        Ok(Self(flags, FlagLine::of(&command, matches)))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -102,6 +103,10 @@ impl FromArgMatches for Given {
 }
 
 impl Given {
+    pub const fn line(&self) -> &FlagLine {
+        &self.1
+    }
+
     pub fn has(&self, flag: &str) -> bool {
         self.0.contains_key(flag)
     }

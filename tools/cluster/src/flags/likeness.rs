@@ -22,7 +22,7 @@ pub struct LikenessArgs {
     #[arg(long, value_name = "HASH", value_parser = hash, conflicts_with = "agave")]
     genesis_hash: Option<Hash>,
     /// Whether Surfpool's defaults apply: mainnet's rent, and the genesis hash of a fork's source.
-    #[arg(skip)]
+    #[arg(skip = crate::hosted::replaces(crate::surfpool::NAME))]
     pub(crate) as_surfpool: bool,
 }
 

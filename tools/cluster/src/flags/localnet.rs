@@ -1,11 +1,13 @@
 //! The flags that start a localnet.
 
 use super::{
-    chain_settings, feature_choice, ignored, no_op, notation, remembered::KeptFlag,
-    test_validator::is_called_as_test_validator,
+    chain_settings, feature_choice, ignored, no_op, notation,
+    remembered::KeptFlag,
+    test_validator::{self, is_called_as_test_validator},
 };
 use crate::{
     commands::localnet::Verb,
+    embedded::hosted,
     genesis::accounts::{self, AccountArgs},
     supervisor::{agave, ports},
 };
@@ -140,7 +142,7 @@ pub struct LocalnetArgs {
     pub(crate) fork: accounts::ForkArgs,
     #[command(flatten)]
     pub(crate) likeness: super::likeness::LikenessArgs,
-    #[arg(skip = is_called_as_test_validator())]
+    #[arg(skip = is_called_as_test_validator() || hosted::replaces(test_validator::NAME))]
     pub(crate) as_test_validator: bool,
     #[command(flatten)]
     pub(crate) without_effect: no_op::WithoutEffect,

@@ -11,7 +11,7 @@ pub const STAKE_SOL: u64 = 1_000_000;
 
 const LOG: &str = "validator.log";
 /// Its files, and their counterparts in a localnet. Links stay correct across resets and log rotation.
-const LINKS: [(&str, &str); 5] = [
+pub const LINKS: [(&str, &str); 5] = [
     ("validator-keypair.json", "node-0/identity.json"),
     ("vote-account-keypair.json", "node-0/vote-account.json"),
     ("stake-account-keypair.json", "node-0/stake-account.json"),

@@ -15,7 +15,7 @@ use crate::{
     Cluster, Layout, Ledgers, LocalnetArgs,
     commands::stop,
     directory::{self, Claim, gateway, urls::Urls},
-    embedded::conditions::Conditions,
+    embedded::{conditions::Conditions, hosted},
     events::Event,
     flags::remembered::RunSettings,
     genesis::{accounts::Console, workspace},
@@ -70,7 +70,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     let mut closed = Ok(());
     let ran = directory::prepare(args, layout, brought, &|line| terminal.warn(line)).and_then(|plan| {
         run.notices(args.quiet).iter().for_each(|line| terminal.warn(line));
-        let count = conditions.as_ref().map_or(0, Conditions::nodes_needed);
+        let count = conditions.as_ref().map_or_else(hosted::unstaked_nodes, Conditions::nodes_needed);
         let lagging = gateway::provide_nodes(layout, plan.stakes.len(), count)?;
         let mut localnet = Localnet::new(&claim, ports, plan, &interrupt)?;
         localnet.gateway = conditions.as_mut().map(|conditions| conditions.assign(&lagging, localnet.plan.slot_ms));

@@ -9,6 +9,7 @@ pub use ignored::set_aside_unknown_flags;
 
 use crate::{
     Cluster, Layout, Ledgers, LocalnetArgs,
+    embedded::stand_in,
     genesis::workspace::{self, MANIFEST},
     supervisor::control,
 };
@@ -71,6 +72,14 @@ fn localnet_args(flags: &[String]) -> anyhow::Result<LocalnetArgs> {
 pub fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let root = workspace::root();
     let flags = match &args.verb {
+        Verb::Start(start) if stand_in::is_active() => {
+            let mut line = start.translate(&root, &workspace::localnet_dir(&root))?;
+            line.notices.iter().for_each(tell);
+            // The runner chooses the slot time unless the suite did.
+            line.flags.retain(|flag| start.slot_time.is_some() || !flag.starts_with("--slot-ms="));
+            return stand_in::start(&localnet_args(&line.flags)?, None);
+        }
+        Verb::Stop { port } if stand_in::is_active() => return stand_in::stop(None, *port),
         Verb::Start(start) => {
             let directory = directory(&root, start.port);
             let line = start.translate(&root, &directory)?;

@@ -45,7 +45,7 @@ pub struct Start {
     host: Option<String>,
     /// Slot duration, in milliseconds. Default: 250.
     #[arg(long, short = 't', value_name = "MS")]
-    slot_time: Option<u64>,
+    pub(super) slot_time: Option<u64>,
     /// When a transaction is confirmed: at the end of the slot with `clock` (the default), or at once with `transaction`.
     #[arg(long, short, value_parser = ["clock", "transaction", "manual"], value_name = "MODE")]
     block_production_mode: Option<String>,

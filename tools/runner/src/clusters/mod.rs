@@ -1,19 +1,34 @@
-//! Gives each run its clusters.
+//! Gives each run its clusters: a default one, and one for each validator that the suite starts itself.
+//!
+//! ```text
+//!   app --> SOLANA_RPC_URL, 8899 -----------------> gateway --> default localnet
+//!    `----> stand-in on PATH --> run --> its ports: gateway --> localnet with the suite's flags
+//! ```
 
-use crate::{
-    TestArgs,
-    app::Ending,
-    pace::{Meter, Pace},
-    warnings::{self, Warning},
-};
+mod flags;
+mod leases;
+mod ledgers;
+mod ports;
+mod run;
+mod stand_ins;
+
+use crate::{TestArgs, app::Ending, pace::Pace, scratch, warnings::Warning};
+use ports::Ports;
+use run::{Habits, Run, Seen};
 use std::{
-    net::Ipv4Addr,
+    collections::BTreeSet,
+    os::unix::net::UnixListener,
     path::{Path, PathBuf},
+    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
-use sundog_cluster::{AnchorSetup, Cluster, Interrupt, OwnLocalnet, open_gateway};
-use sundog_gateway::{Listeners, Output, journal::Record, plan::Plan};
+use sundog_cluster::{AnchorSetup, FlagLine, Interrupt};
+use sundog_gateway::{journal::Record, plan::Plan};
 use sundog_terminal::tell;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// Notices that are remembered, so that each is printed once. Further ones may repeat.
+const NOTICES_MAX: usize = 256;
 
 /// How long a blockhash must last: this many blocks, plus this much time.
 #[derive(Clone, Copy, Debug, Default)]
@@ -34,73 +49,141 @@ pub(crate) struct Hosted {
     pub can_fork: bool,
 }
 
+/// What the runs of a command share.
 pub(crate) struct Clusters<'a> {
-    args: &'a TestArgs,
     interrupt: &'a Interrupt,
     scratch: PathBuf,
-    anchor: AnchorSetup,
-    pace: Pace,
+    environment: Vec<(&'static str, String)>,
+    user_flags: FlagLine,
+    /// The user's flags, and those of the Anchor workspace.
+    default_flags: FlagLine,
+    stand_ins: Option<UnixListener>,
+    ports: Mutex<Ports>,
+    pace: Mutex<Pace>,
+    notices: Mutex<BTreeSet<String>>,
+    /// What the earlier runs have shown.
+    habits: Habits,
+    slot_time: Duration,
 }
 
 impl<'a> Clusters<'a> {
     pub fn new(args: &'a TestArgs, interrupt: &'a Interrupt, scratch: &Path) -> anyhow::Result<Self> {
         let anchor = AnchorSetup::read()?;
         anchor.notices.iter().for_each(tell);
-        for name in ["bin", "ports"] {
-            std::fs::create_dir_all(scratch.join(name))?;
+        let user_flags = flags::parse(&args.localnet.words)?;
+        let default_flags = flags::parse(&[anchor.flags, args.localnet.words.clone()].concat())?;
+        let pace = Pace::new(args.localnet.sets_slots);
+
+        let bin = scratch.join("bin");
+        std::fs::create_dir_all(&bin)?;
+        let stand_ins = stand_ins::install(scratch).inspect_err(|error| {
+            tell(format_args!("a validator that the suite starts will get no faults ({error}); try a shorter TMPDIR"));
+        });
+
+        let ports = Ports::bind(args.rpc_port, ports::USUAL, scratch)?;
+        let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+        let mut environment = vec![
+            ("SOLANA_RPC_URL", ports.advertised.rpc_url()),
+            ("SOLANA_WS_URL", ports.advertised.websocket_url()),
+            ("SOLANA_GRPC_URL", ports.advertised.grpc_url()),
+            ("ANCHOR_PROVIDER_URL", ports.advertised.rpc_url()),
+            ("PATH", format!("{}:{}", bin.display(), path.display())),
+            (scratch::MARKER, scratch.display().to_string()),
+        ];
+        if std::env::var_os("ANCHOR_WALLET").is_none() {
+            environment.extend(anchor.wallet.map(|wallet| ("ANCHOR_WALLET", wallet)));
         }
-        Ok(Self { args, interrupt, scratch: scratch.to_owned(), anchor, pace: Pace::new(args.localnet.sets_slots) })
+
+        Ok(Self {
+            interrupt,
+            scratch: scratch.to_owned(),
+            environment,
+            slot_time: pace.slot_ms().map_or(user_flags.slot_time()?, Duration::from_millis),
+            user_flags,
+            default_flags,
+            stand_ins: stand_ins.ok(),
+            ports: Mutex::new(ports),
+            pace: Mutex::new(pace),
+            notices: Mutex::default(),
+            habits: Habits::default(),
+        })
     }
 
-    pub fn slot_time(&self) -> Duration {
-        self.pace.slot_time()
+    /// The slot time of the slowest cluster that the app used in its last run, or else of the default cluster.
+    pub const fn slot_time(&self) -> Duration {
+        self.slot_time
     }
 
-    /// Runs the app. A failure on a starved cluster says nothing about the app, so that run is repeated.
-    pub fn host(&mut self, plan: &Plan, _lifetime: Lifetime, app: &mut App<'_>) -> anyhow::Result<Hosted> {
-        loop {
-            let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), self.args.rpc_port.unwrap_or(0), None)?;
-            for url in [listeners.rpc_url(), listeners.websocket_url()] {
-                std::fs::write(self.scratch.join("ports").join(url.rsplit(':').next().unwrap_or_default()), "")?;
-            }
-            let mut environment = vec![
-                ("SOLANA_RPC_URL", listeners.rpc_url()),
-                ("SOLANA_WS_URL", listeners.websocket_url()),
-                ("SOLANA_GRPC_URL", listeners.grpc_url()),
-                ("ANCHOR_PROVIDER_URL", listeners.rpc_url()),
-                ("PATH", format!("{}/bin:{}", self.scratch.display(), std::env::var("PATH").unwrap_or_default())),
-            ];
-            if std::env::var_os("ANCHOR_WALLET").is_none() {
-                environment.extend(self.anchor.wallet.clone().map(|wallet| ("ANCHOR_WALLET", wallet)));
-            }
-            let localnet = self.start_localnet()?;
-            let gateway = open_gateway(&localnet.layout, listeners, plan.clone(), Output::Record)?;
-
-            let meter = Meter::start(&Cluster::read(&localnet.layout.cluster())?);
-            let ending = app(&environment)?;
-            let (progress, can_fork) = (meter.read(), gateway.can_fork());
-            let record = gateway.finish();
-            // A failure must not be blamed on the app if a node crashed under it.
-            for node in Cluster::read(&localnet.layout.cluster())?.nodes {
-                if let Some(why) = node.ended {
-                    anyhow::bail!("{} exited during the run: {why}", node.name);
-                }
-            }
-            if ending.failure.is_none() || !self.pace.rejects(progress, &record.faults()) {
-                return Ok(Hosted { ending, warnings: warnings::find(&record), record, can_fork });
-            }
-        }
-    }
-
-    fn start_localnet(&mut self) -> anyhow::Result<OwnLocalnet> {
+    /// Runs the app, and repeats a run whose result says nothing about the app.
+    pub fn host(&mut self, plan: &Plan, lifetime: Lifetime, app: &mut App<'_>) -> anyhow::Result<Hosted> {
         loop {
             anyhow::ensure!(!self.interrupt.is_asked(), "interrupted");
-            let (mut localnet, slot_flag) = (OwnLocalnet::new(Some(&self.scratch.join("localnet")))?, self.pace.flag());
-            let flags = self.anchor.flags.iter().chain(&self.args.localnet.words).chain(&slot_flag);
-            let cluster = localnet.start(&flags.map(String::as_str).collect::<Vec<_>>())?;
-            if self.pace.accepts(&cluster, self.interrupt) {
-                return Ok(localnet);
+            let (ending, mut seen) = Run::new(self, plan, lifetime).host(app)?;
+            if !self.habits.spawns && !seen.habits.spawns && stand_ins::has_started(&self.scratch) {
+                // The suite was done before its validator had begun, so it took the default cluster for that.
+                seen.habits = Habits { spawns: true, replaces_default: true, ..seen.habits };
+                lock(&self.ports).release_usual();
+            }
+
+            let must_repeat = self.prepare_repeat(&ending, &seen);
+            self.habits.spawns |= seen.habits.spawns;
+            self.habits.replaces_default |= seen.habits.replaces_default;
+            self.habits.uses_default |= seen.habits.uses_default;
+            self.slot_time = seen.slot_time.unwrap_or(self.slot_time);
+
+            if !must_repeat {
+                // A run that needed no cluster has missed nothing.
+                let mut empty = Record::default();
+                empty.is_complete = true;
+                let record = seen.record.unwrap_or(empty);
+                return Ok(Hosted { ending, record, warnings: seen.warnings, can_fork: seen.can_fork });
             }
         }
+    }
+
+    /// Whether the runner may have caused this result. If so, it removes the cause.
+    fn prepare_repeat(&self, ending: &Ending, seen: &Seen) -> bool {
+        let has_failed = ending.failure.is_some();
+        // Even without a request, an open port may have told the suite that its validator was ready.
+        if seen.habits.replaces_default && !self.habits.replaces_default && (seen.habits.uses_default || has_failed) {
+            tell("the suite starts its own validator; repeating the run without the default cluster");
+            return true;
+        }
+
+        // `anchor test`, for one, does not start its validator while the port is open.
+        let (port, output) = (ports::USUAL[0], ending.output.to_lowercase());
+        let wants_port = output.lines().any(|line| line.contains(&port.to_string()) && line.contains("in use"));
+        if has_failed && wants_port && !self.habits.uses_default && lock(&self.ports).release_usual() {
+            tell(format_args!("the suite needs port {port} to be free; repeating the run without it"));
+            return true;
+        }
+        has_failed && seen.has_starved && lock(&self.pace).slow_down()
+    }
+
+    fn notify(&self, notice: String) {
+        if is_new(&mut lock(&self.notices), &notice) {
+            tell(notice);
+        }
+    }
+}
+
+fn is_new(notices: &mut BTreeSet<String>, notice: &str) -> bool {
+    if notices.len() < NOTICES_MAX { notices.insert(notice.to_owned()) } else { !notices.contains(notice) }
+}
+
+/// A panic on another thread ends the command anyway, once the clusters have stopped.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_notices_beyond_the_limit_repeat() {
+        let mut notices = BTreeSet::new();
+        let mut count_new = || (0..=NOTICES_MAX).filter(|number| is_new(&mut notices, &number.to_string())).count();
+        assert_eq!([count_new(), count_new()], [NOTICES_MAX + 1, 1]);
     }
 }

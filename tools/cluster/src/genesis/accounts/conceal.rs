@@ -22,7 +22,8 @@ pub fn is_users_variable(value: &str) -> bool {
     name.is_some_and(|name| name.strip_prefix(PASSED_PREFIX).is_none_or(|index| index.parse::<usize>().is_err()))
 }
 
-fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
+/// Gives a command these arguments, with their URLs in its environment.
+pub fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
     let mut follows_flag = false;
     for (index, argument) in arguments.enumerate() {
         let text = argument.to_str().unwrap_or_default();

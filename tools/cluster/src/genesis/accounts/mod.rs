@@ -14,7 +14,7 @@ mod snapshot;
 
 pub use address::{address, wallet};
 pub use clone::resolved;
-pub use conceal::{is_users_variable, pass_arguments};
+pub use conceal::{is_users_variable, pass, pass_arguments};
 pub use dump::decode;
 pub use fork::{ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};

@@ -1,0 +1,160 @@
+//! `sundog test` on suites that start their own validators. The suite is this test binary, or a shell script.
+
+use crate::program::{program, until};
+use serde_json::{Value, json};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{
+    fs,
+    io::{BufRead as _, BufReader},
+    path::Path,
+    process::{Child, Command, Stdio},
+};
+use sundog_net::{client::Client, port_claim::PortClaim};
+use sundog_platform::kernel::process::{Signal, is_running, signal};
+use sundog_storage::files::{read_keypair, write_keypair};
+
+/// The runner's RPC port, above which ten more are free. Only the suite has this variable.
+const PORT: &str = "OWN_VALIDATORS_PORT";
+
+/// Runs the calling test again under `sundog test`, where it runs `suite` and returns `None`. Returns the output.
+fn under_runner(suite: fn(u16)) -> Option<String> {
+    if let Ok(port) = std::env::var(PORT) {
+        suite(port.parse().expect("a port"));
+        return None;
+    }
+    let (root, claim) = (tempfile::tempdir().expect("a directory"), PortClaim::take(6_700).expect("free ports"));
+    let port = claim.port(0).to_string();
+    let mut test = Command::new(program());
+    test.args(["test", "--validators", "1", "--rpc-port", &port, "--inject", "bad-gateway@getVersion:0.1", "--"]);
+    test.arg(std::env::current_exe().expect("a file"))
+        .args(["--exact", std::thread::current().name().expect("a test")]);
+    let output = test.env(PORT, port).current_dir(root.path()).output().expect("it starts");
+
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success() && !said.contains("not checked"), "{said}");
+    assert_eq!(fs::read_dir(root.path()).expect("a directory").count(), 0, "a ledger is left");
+    Some(said)
+}
+
+fn command(line: &str) -> Command {
+    let mut words = line.split(' ');
+    let mut command = Command::new(words.next().expect("a program"));
+    command.args(words).stdout(Stdio::piped());
+    command
+}
+
+fn client(port: u16) -> Client {
+    Client::new(&format!("http://127.0.0.1:{port}"))
+}
+
+fn ask(port: u16, method: &str) -> Value {
+    client(port).call(method, &json!([])).expect(method)
+}
+
+/// Starts a validator, and trusts the first response on its port.
+fn spawn_and_poll(command: &mut Command, port: u16) -> Child {
+    let validator = command.spawn().expect("it is on the PATH");
+    until("the validator responds", || client(port).call("getHealth", &json!([])).is_ok());
+    validator
+}
+
+fn assert_has_the_fault(port: u16) {
+    assert_eq!([0; 2].map(|_| client(port).call("getVersion", &json!([])).is_ok()), [false, true]);
+}
+
+#[test]
+fn a_validator_for_each_test_has_its_flags_and_the_faults_however_the_last_one_ended() {
+    under_runner(|port| {
+        for ending in [Signal::KILL, Signal::TERM, Signal::KILL] {
+            let (directory, mint) = (tempfile::tempdir().expect("a directory"), Keypair::new());
+            write_keypair(&directory.path().join("mint.json"), &mint, false).expect("written");
+            let mut start = command(&format!("solana-test-validator -r --mint mint.json --rpc-port {port}"));
+            let mut validator = spawn_and_poll(start.current_dir(directory.path()), port);
+
+            until("the ledger exists", || directory.path().join("test-ledger").exists());
+            assert!(client(port).is_ready(&mint.pubkey().to_string()), "another cluster responded");
+            let identity = read_keypair(&directory.path().join("test-ledger/validator-keypair.json")).expect("a key");
+            assert_eq!(ask(port, "getIdentity")["identity"], identity.pubkey().to_string());
+            assert_has_the_fault(port);
+
+            signal(validator.id(), ending).expect("it runs");
+            assert_eq!(validator.wait().expect("it ends").success(), ending == Signal::TERM);
+        }
+    });
+}
+
+#[test]
+fn validators_run_side_by_side_resume_and_report_their_errors() {
+    let said = under_runner(|default| {
+        let [first, second] = [default + 2, default + 4];
+        let line = format!("solana-test-validator --stakes 5,1 --slots-per-epoch 64 --rpc-port {first}");
+        let mut validator = command(&line).spawn().expect("it is on the PATH");
+        let code = |line: &str| command(line).output().expect("it runs").status.code();
+        assert_eq!(code(&format!("surfpool start --offline --daemon --port {second}")), Some(0));
+        let mut output = BufReader::new(validator.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
+        assert!(output.any(|line| line == format!("JSON RPC URL: http://127.0.0.1:{first}")));
+
+        for (port, slots) in [(default, 8_192), (first, 64), (second, 432_000)] {
+            assert_eq!(ask(port, "getEpochSchedule")["slotsPerEpoch"], slots);
+            assert_has_the_fault(port);
+        }
+        let missing = "solana-test-validator --rpc-port 0 -l other --account - missing.json";
+        assert_eq!([line.as_str(), missing].map(code), [Some(1); 2]);
+        assert_eq!(["surfpool --version", "solana-test-validator --wrong"].map(code), [Some(0), Some(2)]);
+        assert_eq!(["surfpool stop"; 2].map(code), [Some(0), Some(1)]);
+
+        let genesis = ask(first, "getGenesisHash");
+        validator.kill().and_then(|()| validator.wait()).expect("it ends");
+        let mut resumed = spawn_and_poll(&mut command(&line), first);
+        assert_eq!(ask(first, "getGenesisHash"), genesis);
+        resumed.kill().and_then(|()| resumed.wait()).expect("it ends");
+    });
+    let Some(said) = said else { return };
+    for notice in ["--validators does not apply", "another validator of this suite is using port", "missing.json"] {
+        assert_eq!(said.matches(notice).count(), 1, "{notice}: {said}");
+    }
+}
+
+/// The process ids of the nodes of a `sundog test` that has this `TMPDIR`.
+pub fn node_pids(temporary: &Path) -> Vec<u32> {
+    let entries = |directory: &Path| fs::read_dir(directory).expect("a directory").flatten().map(|entry| entry.path());
+    let mut pids = Vec::new();
+    for localnet in entries(temporary).flat_map(|scratch| entries(&scratch)) {
+        let Ok(text) = fs::read(localnet.join("cluster.json")) else { continue };
+        let cluster: Value = serde_json::from_slice(&text).expect("JSON");
+        pids.extend(
+            cluster["nodes"]
+                .as_array()
+                .expect("nodes")
+                .iter()
+                .map(|node| node["pid"].as_u64().expect("it runs") as u32),
+        );
+    }
+    pids
+}
+
+#[test]
+fn no_signal_leaves_a_ledger_or_a_process() {
+    let script =
+        "trap '' INT; solana-test-validator --rpc-port 0 --wait; echo $$ >part; mv part started; exec sleep 9999";
+    for ending in [Signal::INT, Signal::HUP, Signal::KILL] {
+        let [root, temporary] = [0; 2].map(|_| tempfile::tempdir().expect("a directory"));
+        let mut test = Command::new(program());
+        test.args(["test", "--validators", "1", "--fast", "--rpc-port", "0", "--", "sh", "-c", script]);
+        let mut runner = test.current_dir(root.path()).env("TMPDIR", temporary.path()).spawn().expect("it starts");
+        until("the suite has its validator", || root.path().join("started").exists());
+        let mut pids = node_pids(temporary.path());
+        pids.extend(fs::read_to_string(root.path().join("started")).expect("written").trim().parse::<u32>());
+        let had_ledger = root.path().join("test-ledger").exists();
+
+        // Ctrl-C is pressed again while the suite ignores the first.
+        until("the runner ends", || {
+            signal(runner.id(), ending).and_then(|()| runner.try_wait()).expect("a child").is_some()
+        });
+        assert!(!runner.wait().expect("it has ended").success() && had_ledger && pids.len() == 3, "{pids:?}");
+        until("the processes end", || !pids.iter().copied().any(is_running));
+        until("the files are removed", || fs::read_dir(temporary.path()).expect("a directory").count() == 0);
+        assert!(!root.path().join("test-ledger").exists());
+    }
+}

@@ -1,0 +1,345 @@
+//! The clusters of one run. Each has a thread that starts it, waits for its end, and reads its chain.
+
+use super::{
+    App, Clusters, Lifetime, POLL_INTERVAL, flags,
+    leases::{Held, Lease, Leases},
+    ledgers::Ledgers,
+    lock, ports,
+};
+use crate::{
+    app::{self, Ending},
+    pace::Meter,
+    scratch,
+    warnings::{self, Warning},
+};
+use anyhow::ensure;
+use std::{
+    net::{Shutdown, SocketAddr},
+    os::unix::net::UnixStream,
+    path::Path,
+    sync::{Arc, Mutex, mpsc::sync_channel},
+    thread::Scope,
+    time::{Duration, Instant},
+};
+use sundog_cluster::{
+    Cluster, FlagLine, Interrupt, Layout, continues,
+    hosted::HostedLocalnet,
+    open_gateway,
+    stand_in::{Reply, Request, Spawn},
+};
+use sundog_gateway::{Listeners, Output, journal::Record, plan::Plan};
+
+/// How long a client waits for the validator that its suite usually starts, before it gets the default cluster.
+const SPAWN_WAIT: Duration = Duration::from_secs(3);
+/// How long a stand-in may take to send its request.
+const REQUEST_WAIT: Duration = Duration::from_secs(30);
+/// How long a closed port may stay bound, because a child process has its socket until it calls `exec`.
+const REBIND_WAIT: Duration = Duration::from_secs(1);
+/// Once a run has this many warnings, those of its further clusters are dropped, and its record is incomplete.
+const WARNINGS_MAX: usize = 10_000;
+
+/// What the clusters of a run saw.
+#[derive(Default)]
+pub(super) struct Seen {
+    pub record: Option<Record>,
+    pub warnings: Vec<Warning>,
+    pub can_fork: bool,
+    pub habits: Habits,
+    /// Whether a cluster did not keep up with the runner's short slots.
+    pub has_starved: bool,
+    /// The longest slot time of a cluster that got requests.
+    pub slot_time: Option<Duration>,
+    /// A failure that must not be blamed on the app.
+    error: Option<anyhow::Error>,
+}
+
+/// How a suite gets its clusters.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Habits {
+    pub spawns: bool,
+    /// Whether it starts a validator on the default cluster's ports.
+    pub replaces_default: bool,
+    pub uses_default: bool,
+}
+
+impl Seen {
+    fn add(&mut self, mut record: Record) {
+        if self.warnings.len() < WARNINGS_MAX {
+            self.warnings.extend(warnings::find(&record));
+        } else {
+            record.is_complete = false;
+        }
+        match &mut self.record {
+            Some(earlier) if record.events.is_empty() => earlier.is_complete &= record.is_complete,
+            Some(earlier) if !earlier.events.is_empty() || !earlier.is_complete => earlier.append(record),
+            _ => self.record = Some(record),
+        }
+    }
+}
+
+pub(super) struct Run<'a> {
+    clusters: &'a Clusters<'a>,
+    plan: &'a Plan,
+    lifetime: Lifetime,
+    leases: Leases,
+    ledgers: Mutex<Ledgers>,
+    seen: Mutex<Seen>,
+    end: Interrupt,
+}
+
+/// Ends a run's threads even if the app's thread panics.
+struct EndOnDrop<'a>(&'a Interrupt);
+
+impl Drop for EndOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.ask();
+    }
+}
+
+impl<'a> Run<'a> {
+    pub fn new(clusters: &'a Clusters<'a>, plan: &'a Plan, lifetime: Lifetime) -> Self {
+        let (leases, seen, end) = Default::default();
+        Self { clusters, plan, lifetime, leases, ledgers: Mutex::new(Ledgers::new(&clusters.scratch)), seen, end }
+    }
+
+    /// Runs the app once, and returns when all of its clusters have ended.
+    pub fn host(self, app: &mut App<'_>) -> anyhow::Result<(Ending, Seen)> {
+        // The previous run's last requests must not reach this run's chain.
+        lock(&self.clusters.ports).held().drop_clients();
+        let (run, habits) = (&self, self.clusters.habits);
+        let ending = std::thread::scope(|scope| {
+            let _end = EndOnDrop(&run.end);
+            if !habits.replaces_default && (habits.uses_default || !habits.spawns) {
+                let (ready, is_ready) = sync_channel(1);
+                let held = run.lease_default()?;
+                scope.spawn(move || run.host_default(&held, &|_| ready.send(()).unwrap_or_default()));
+                ensure!(is_ready.recv().is_ok(), "interrupted");
+            }
+            scope.spawn(|| run.listen(scope));
+            app(&run.clusters.environment)
+        });
+
+        let mut seen = std::mem::take(&mut *lock(&self.seen));
+        if let Some(error) = seen.error.take() {
+            return Err(error);
+        }
+        ensure!(!self.clusters.interrupt.is_asked(), "interrupted");
+        Ok((ending?, seen))
+    }
+
+    /// Starts a cluster for each stand-in, and the default cluster if a client is waiting for it.
+    fn listen<'scope>(&'scope self, scope: &'scope Scope<'scope, '_>) {
+        let mut last_idle = Instant::now();
+        loop {
+            let has_ended = self.end.is_asked();
+            while let Some((stream, _)) = self.clusters.stand_ins.as_ref().and_then(|socket| socket.accept().ok()) {
+                scope.spawn(move || {
+                    if let Err(error) = self.respond(&stream) {
+                        Reply::Failed(format!("{error:#}")).send(&stream);
+                    }
+                    let _ = stream.shutdown(Shutdown::Both);
+                });
+            }
+            if has_ended {
+                return;
+            }
+
+            let expects_spawn = self.clusters.habits.replaces_default || lock(&self.seen).habits.replaces_default;
+            if !self.has_unserved_client() {
+                last_idle = Instant::now();
+            } else if (!expects_spawn || last_idle.elapsed() > SPAWN_WAIT)
+                && let Ok(held) = self.lease_default()
+            {
+                scope.spawn(move || self.host_default(&held, &|_| ()));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    fn has_unserved_client(&self) -> bool {
+        if self.leases.any(|lease| lease.is_main) || self.clusters.interrupt.is_asked() {
+            return false;
+        }
+        if lock(&self.seen).error.is_some() {
+            // The app fails now instead of at its time limit.
+            lock(&self.clusters.ports).held().drop_clients();
+            return false;
+        }
+        lock(&self.clusters.ports).held().has_client().unwrap_or(true)
+    }
+
+    fn lease_default(&self) -> anyhow::Result<Held<'_>> {
+        self.leases.take(Lease { is_default: true, is_main: true, ..Lease::default() })
+    }
+
+    fn is_canceled(&self, lease: &Lease) -> bool {
+        lease.is_over() || self.end.is_asked() || self.clusters.interrupt.is_asked()
+    }
+
+    fn host_default(&self, held: &Held<'_>, on_ready: &dyn Fn(&Cluster)) {
+        if let Err(error) = self.try_default(&held.lease, on_ready)
+            && !self.is_canceled(&held.lease)
+        {
+            lock(&self.seen).error.get_or_insert(error);
+        }
+    }
+
+    fn try_default(&self, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
+        loop {
+            let (mut flags, slot_ms) = (self.clusters.default_flags.clone(), lock(&self.clusters.pace).slot_ms());
+            flags::complete(&mut flags, slot_ms, self.lifetime)?;
+            let ledger = lock(&self.ledgers).create()?;
+            let mut localnet = self.start(&flags, ledger.path(), None, lease)?;
+
+            let cluster = Cluster::read(&localnet.layout.cluster())?;
+            if lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt) {
+                let listeners = lock(&self.clusters.ports).held().try_clone()?;
+                return self.serve(Started { localnet: &mut localnet, listeners, slot_ms }, lease, on_ready);
+            }
+        }
+    }
+
+    fn respond(&self, stream: &UnixStream) -> anyhow::Result<()> {
+        stream.set_nonblocking(false)?;
+        stream.set_read_timeout(Some(REQUEST_WAIT))?;
+        match Request::read(stream) {
+            Some(Request::Start(spawn)) => self.host_spawn(&spawn, stream).inspect_err(|error| {
+                // Suites often discard the validator's output.
+                self.clusters.notify(format!("the suite's {} did not start: {error:#}", spawn.program));
+            }),
+            Some(Request::Stop { ledger, port }) => {
+                let has_port = |lease: &Lease| port.is_none_or(|port| lease.ports.contains(&port));
+                let was_running =
+                    self.leases.end(|lease| !lease.is_default && lease.ledger == ledger && has_port(lease));
+                ensure!(was_running, "the suite has no such validator running");
+                Ok(())
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn host_spawn(&self, spawn: &Spawn, stream: &UnixStream) -> anyhow::Result<()> {
+        let is_main = lock(&self.clusters.ports).is_main(spawn);
+        lock(&self.seen).habits.spawns = true;
+        if is_main {
+            lock(&self.seen).habits.replaces_default = true;
+            lock(&self.clusters.ports).release_usual();
+        }
+
+        stream.set_nonblocking(true)?;
+        let owner = if spawn.is_daemon { None } else { Some(stream.try_clone()?) };
+        let (ports, ledger) = (ports::asked_by(spawn), spawn.ledger.clone());
+        let held = self.leases.take(Lease { is_main, ports, ledger, owner, ..Lease::default() })?;
+        if self.is_canceled(&held.lease) {
+            return Ok(());
+        }
+        let hosted = self.try_spawn(spawn, &held.lease, stream);
+        if self.is_canceled(&held.lease) { Ok(()) } else { hosted }
+    }
+
+    fn try_spawn(&self, spawn: &Spawn, lease: &Arc<Lease>, stream: &UnixStream) -> anyhow::Result<()> {
+        let mut notify = |notice| self.clusters.notify(notice);
+        let mut flags = flags::combine(&spawn.flags, &self.clusters.user_flags, &mut notify)?;
+        let listeners = self.bind(spawn)?;
+        let ledger = match &spawn.ledger {
+            Some(named) => lock(&self.ledgers).open(named, spawn.flags.has("reset"), &notify)?,
+            None => lock(&self.ledgers).create()?,
+        };
+
+        let mut slot_ms = None;
+        if !continues(&Layout::new(ledger.path())) {
+            if flags::allows_short_slots(&flags)? {
+                slot_ms = lock(&self.clusters.pace).slot_ms();
+            }
+            flags::complete(&mut flags, slot_ms, self.lifetime)?;
+        }
+        let mut localnet = self.start(&flags, ledger.path(), Some(spawn), lease)?;
+
+        let url = |scheme, port| format!("{scheme}://{}", SocketAddr::new(spawn.ip, port));
+        let (rpc, websocket) = match lease.ports[..] {
+            [rpc, websocket] if lease.is_main => (url("http", rpc), url("ws", websocket)),
+            _ => (listeners.rpc_url(), listeners.websocket_url()),
+        };
+        self.serve(Started { localnet: &mut localnet, listeners, slot_ms }, lease, &|cluster| {
+            Reply::Ready { rpc: rpc.clone(), websocket: websocket.clone(), node: cluster.nodes[0].rpc.clone() }
+                .send(stream);
+        })?;
+
+        if spawn.ledger.is_some() && !self.end.is_asked() {
+            localnet.close();
+            lock(&self.ledgers).keep(ledger);
+        }
+        Ok(())
+    }
+
+    fn bind(&self, spawn: &Spawn) -> anyhow::Result<Listeners> {
+        let deadline = Instant::now() + REBIND_WAIT;
+        loop {
+            let bound = lock(&self.clusters.ports).open(spawn);
+            if bound.is_ok() || Instant::now() > deadline {
+                return bound;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    fn start(
+        &self,
+        flags: &FlagLine,
+        ledger: &Path,
+        spawn: Option<&Spawn>,
+        lease: &Lease,
+    ) -> anyhow::Result<HostedLocalnet> {
+        let mut command = HostedLocalnet::command(flags, self.plan.lags().len(), spawn)?;
+        // It must outlive the app's processes, but not the scratch directory.
+        command.env_remove(app::MARKER).env(scratch::MARKER, &self.clusters.scratch);
+        let localnet = HostedLocalnet::start(command, Layout::new(ledger), &|| self.is_canceled(lease))?;
+
+        // The temporary path would make the same notice look new in each run.
+        let shown = lease.ledger.as_deref().unwrap_or(Path::new("localnet")).to_string_lossy();
+        for line in localnet.output().lines() {
+            self.clusters.notify(line.replace(&*ledger.to_string_lossy(), &shown));
+        }
+        Ok(localnet)
+    }
+
+    /// Runs a cluster's gateway until the lease or the run ends, and adds its record to the run's.
+    fn serve(&self, started: Started<'_>, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
+        let Started { localnet, listeners, slot_ms } = started;
+        let watched = Arc::clone(lease);
+        let listeners = listeners.closed_when(move || watched.is_over());
+        let cluster = Cluster::read(&localnet.layout.cluster())?;
+        let gateway = open_gateway(&localnet.layout, listeners, self.plan.clone(), Output::Record)?;
+        let meter = Meter::start(&cluster);
+        on_ready(&cluster);
+        while !lease.is_over() && !self.end.is_asked() {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        if self.clusters.interrupt.is_asked() {
+            return Ok(());
+        }
+
+        let (progress, can_fork) = (meter.read(), gateway.can_fork());
+        let record = gateway.finish();
+        let mut seen = lock(&self.seen);
+        if let Err(error) = localnet.check() {
+            seen.error.get_or_insert(error);
+        }
+        seen.has_starved |= slot_ms.is_some_and(|slot_ms| progress.is_starved(slot_ms, &record.faults()));
+        if !record.events.is_empty() {
+            seen.can_fork |= can_fork;
+            seen.habits.uses_default |= lease.is_default;
+            seen.slot_time = seen.slot_time.max(localnet.slot_time());
+        }
+        seen.add(record);
+        Ok(())
+    }
+}
+
+/// A ready localnet, and the ports for its gateway.
+struct Started<'a> {
+    localnet: &'a mut HostedLocalnet,
+    listeners: Listeners,
+    /// Its slot time, if the runner chose it.
+    slot_ms: Option<u64>,
+}

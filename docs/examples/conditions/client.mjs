@@ -34,20 +34,21 @@ import {
 
 export const POLL_MS = 100;
 const ATTEMPTS_MAX = 30;
+const TIMEOUT_MS = 30_000;
 
 const transport = createDefaultRpcTransport({ url: process.env.SOLANA_RPC_URL ?? 'http://127.0.0.1:8899' });
 
 /** Makes each request once. */
 export const plainRpc = createSolanaRpcFromTransport(transport);
 
-/** Repeats a request after an HTTP or network error. That is safe even for a send, because the bytes are the same. */
+/** Repeats a request after an error or a timeout. That is safe even for a send, because the bytes are the same. */
 export const rpc = createSolanaRpcFromTransport(retrying);
 
 /** @type {import('@solana/kit').RpcTransport} */
 async function retrying(request) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await transport(request);
+      return await transport({ ...request, signal: AbortSignal.timeout(TIMEOUT_MS) });
     } catch (error) {
       if (attempt === ATTEMPTS_MAX) throw error;
       const isHttp = isSolanaError(error, SOLANA_ERROR__RPC__TRANSPORT_HTTP_ERROR);

@@ -1,6 +1,6 @@
 //! The parts of a JSON-RPC request that the gateway cares about.
 
-use crate::fault::SEND;
+use crate::fault::{BATCH, SEND};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use solana_transaction::versioned::VersionedTransaction;
@@ -106,7 +106,7 @@ impl Call {
 
     /// Stands for a whole batch.
     pub fn batch() -> Self {
-        Self { id: Value::Null, method: "batch".to_owned(), params: Vec::new() }
+        Self { id: Value::Null, method: BATCH.to_owned(), params: Vec::new() }
     }
 
     fn of(call: Value) -> Option<Self> {

@@ -1,4 +1,4 @@
-//! The chain as the gateway's clock. Faults last for blocks, never for seconds.
+//! The chain as the gateway's clock. Faults last for blocks, except those that test an app's timeout.
 
 use crate::Stamp;
 use serde_json::json;
@@ -75,6 +75,14 @@ impl Clock {
     /// Ends every wait, now and from now on.
     pub fn release(&self) {
         self.tip.send_modify(|tip| tip.is_released = true);
+    }
+
+    pub fn is_released(&self) -> bool {
+        self.tip.borrow().is_released
+    }
+
+    pub async fn released(&self) {
+        self.reach(u64::MAX).await;
     }
 
     pub fn has_reached(&self, height: u64) -> bool {

@@ -12,7 +12,7 @@ pub const BATCH: &str = "batch";
 pub const GRPC: &str = "grpc";
 
 /// The methods with which an app follows slots or blocks.
-const FOLLOWS_SLOTS: [&str; 8] = [
+pub(crate) const FOLLOWS_SLOTS: [&str; 8] = [
     "getSlot",
     "getBlock",
     "getBlocks",
@@ -26,7 +26,7 @@ const FOLLOWS_SLOTS: [&str; 8] = [
 const FOLLOWS_TRANSACTIONS: [&str; 6] =
     [HISTORY, "getBlock", "getBlocks", "getBlocksWithLimit", "blockSubscribe", "logsSubscribe"];
 
-/// What can go wrong with a request.
+/// What can go wrong with a request. Seeds enable the kinds in turn, so their order decides which ones meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -53,16 +53,16 @@ pub enum Kind {
     Slow,
     /// The next leader misses its window.
     Skip,
+    /// The open WebSockets deliver nothing more. New ones work.
+    Silence,
+    /// A stranger's transactions appear in blocks and in the histories of the request's accounts.
+    Strangers,
     /// HTTP 504. The send takes effect.
     GatewayTimeout,
     /// The request has no effect and gets no response. Its connection closes after 35 seconds.
     Hang,
-    /// The open WebSockets deliver nothing more. New ones work.
-    Silence,
     /// A Yellowstone connection breaks, and new ones have to wait.
     StreamDrop,
-    /// A stranger's transactions appear in blocks and in the histories of the request's accounts.
-    Strangers,
     /// After preflight, a stranger creates or funds an account that the transaction creates.
     FrontRun,
     /// From this send on, leaders resolve lookup tables in their root bank.
@@ -84,11 +84,11 @@ impl Kind {
         Self::Fork,
         Self::Slow,
         Self::Skip,
+        Self::Silence,
+        Self::Strangers,
         Self::GatewayTimeout,
         Self::Hang,
-        Self::Silence,
         Self::StreamDrop,
-        Self::Strangers,
         Self::FrontRun,
         Self::UnrootedTable,
         Self::Quota,
@@ -107,11 +107,11 @@ impl Kind {
             Self::Fork => "fork",
             Self::Slow => "slow",
             Self::Skip => "skip",
+            Self::Silence => "silence",
+            Self::Strangers => "strangers",
             Self::GatewayTimeout => "gateway-timeout",
             Self::Hang => "hang",
-            Self::Silence => "silence",
             Self::StreamDrop => "stream-drop",
-            Self::Strangers => "strangers",
             Self::FrontRun => "front-run",
             Self::UnrootedTable => "unrooted-table",
             Self::Quota => "quota",
@@ -139,11 +139,6 @@ impl Kind {
             }
             Some(_) => Ok(()),
         }
-    }
-
-    /// Whether it never applies to a plain read.
-    pub(crate) const fn needs_transaction(self) -> bool {
-        !matches!(self, Self::RateLimit | Self::BadGateway | Self::Slow | Self::Stale)
     }
 
     /// Whether the gateway turns the request away, so that no node sees it.

@@ -3,20 +3,21 @@
 //! # Design
 //!
 //! ```text
-//!   app --> http, websocket --> primary node, lagging nodes
-//!                |   |   `----> landing: orders to the cluster, and competing transactions
+//!   app --> http, websocket, grpc --> primary node, lagging nodes
+//!                |   |   `----> landing: orders to the cluster, and other people's transactions
 //!              Plan  `--------> journal (parsed on its own thread) --> Record
 //! ```
 //!
-//! A `Plan` is a pure function from a request's position, such as "the third transaction", to a fault. Faults last for
-//! a number of blocks, so a slow machine meets the same faults as a fast one.
+//! A `Plan` is a pure function from a request's position, such as "the third transaction", to a fault. The dealer fits a
+//! seed's faults to what the app really asks. Faults last for a number of blocks, so a slow machine meets the same faults
+//! as a fast one.
 //!
 //! # Invariants
 //! - Every result that an app receives came from a node, except the signature of a transaction that it sent itself.
 //! - Without a fault, an HTTP request goes to the primary node and no notification is ahead of that node, so staleness
 //!   always has a fault as its cause.
 //! - Cheats, airdrops and their confirmations meet no fault, and neither does a request outside the plan's scope.
-//! - Every fault ends, and none cuts off a third of the stake.
+//! - An app that retries and reconnects gets past every fault, and none cuts off a third of the stake.
 //!
 //! # What this crate does not know
 //! How a localnet is started, and whether an app passed.
@@ -24,10 +25,12 @@
 mod call;
 mod clock;
 mod compat;
+mod dealer;
 #[doc(hidden)]
 pub mod effect;
 #[doc(hidden)]
 pub mod fault;
+mod grpc;
 mod http;
 #[doc(hidden)]
 pub mod journal;

@@ -29,7 +29,7 @@ const CLOSE_POLL: Duration = Duration::from_millis(20);
 type Condition = Arc<dyn Fn() -> bool + Send + Sync + RefUnwindSafe>;
 
 /// The gateway's ports. Two serve HTTP and WebSocket, but clients look for the WebSocket on the second. A free one
-/// serves gRPC.
+/// on loopback serves gRPC.
 pub struct Listeners {
     listeners: Vec<TcpListener>,
     addresses: [SocketAddr; 2],
@@ -48,8 +48,9 @@ impl Listeners {
         let bind = |port| bind_exclusively(SocketAddr::new(ip, port)).with_context(|| taken(port));
         let reached = if ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { ip };
         let addresses = [port, websocket].map(|port| SocketAddr::new(reached, port));
-        let (listeners, grpc) = (vec![bind(port)?, bind(websocket)?], bind(0)?);
-        let grpc_address = SocketAddr::new(reached, grpc.local_addr()?.port());
+        let listeners = vec![bind(port)?, bind(websocket)?];
+        let grpc = bind_exclusively((Ipv4Addr::LOCALHOST, 0).into()).context("there is no free port for gRPC")?;
+        let grpc_address = grpc.local_addr()?;
         Ok(Self { listeners, addresses, grpc, grpc_address, claim: claim.map(Arc::new), is_closed: None })
     }
 

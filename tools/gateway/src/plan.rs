@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use sundog_types::bounded::{BoundedMap, Evict};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Every kind of fault is enabled in at least one of this many consecutive seeds.
+/// Every kind of fault but `hang` is enabled in at least one of this many consecutive seeds.
 const SEEDS_PER_CYCLE: u64 = 3;
 /// A seed also enables each other kind, with a chance of one in this many.
 const EXTRA_ONE_IN: u64 = 4;
@@ -18,11 +18,46 @@ const SIGNATURES_MAX: usize = 65_536;
 /// Methods that are counted between two transactions. Beyond that, a count may start over.
 const METHODS_MAX: usize = 256;
 
+/// The faults that a seed's first transactions meet, one each.
+const OPENINGS: [Kind; 7] =
+    [Kind::LostResponse, Kind::Drop, Kind::Delay, Kind::Congestion, Kind::Disconnect, Kind::Fork, Kind::Skip];
+/// The faults that wait for the first request that suits them. Those that suit the fewest requests choose first.
+const DEBUTS: [Kind; 7] = [
+    Kind::UnrootedTable,
+    Kind::FrontRun,
+    Kind::StreamDrop,
+    Kind::Silence,
+    Kind::GatewayTimeout,
+    Kind::Strangers,
+    Kind::Skip,
+];
+/// These do so only in the second cycle of seeds. They suit an app's very first request, so an app that never retries
+/// would not get any further in any seed.
+const LATE_DEBUTS: [Kind; 7] =
+    [Kind::Disconnect, Kind::Hang, Kind::RateLimit, Kind::Quota, Kind::BadGateway, Kind::Stale, Kind::Slow];
+
 /// The faults of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     pub(crate) source: Source,
     pub(crate) scope: Scope,
+    pub(crate) dealing: Dealing,
+    /// Whether the app may ask for recent fees, so that congestion needs a history.
+    pub(crate) reads_fees: bool,
+}
+
+/// How far a run may depart from [`Plan::fault_at`], which knows only a request's position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Dealing {
+    Fixed,
+    /// A request draws only faults that can affect it.
+    Endless,
+    /// The same for a run that may be short. Each of the `debuts` hits the first request that suits it, and `hang`
+    /// happens at most once. The `urgent` debuts also displace an opening fault.
+    Short {
+        debuts: Vec<Kind>,
+        urgent: Vec<Kind>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +72,7 @@ impl Plan {
     pub const CALM: Self = Self::exactly(Vec::new());
 
     pub(crate) const fn of(source: Source) -> Self {
-        Self { source, scope: Scope::Everything }
+        Self { source, scope: Scope::Everything, dealing: Dealing::Fixed, reads_fees: true }
     }
 
     /// These faults and no others.
@@ -51,9 +86,16 @@ impl Plan {
         Self { scope, ..self }
     }
 
+    /// The same faults, with or without a fee history. An app that never asks for fees need not wait for one.
+    #[must_use]
+    pub fn with_fee_history(self, reads_fees: bool) -> Self {
+        Self { reads_fees, ..self }
+    }
+
     /// All of a profile's faults at once.
     pub const fn of_profile(profile: Profile) -> Self {
-        Self::of(Source::Seeded { seed: 0, profile, opening: Vec::new() })
+        let source = Source::Seeded { seed: 0, profile, opening: Vec::new() };
+        Self { source, scope: Scope::Everything, dealing: Dealing::Endless, reads_fees: true }
     }
 
     /// The subset of a profile's faults that a seed enables. A bug that needs one fault often hides behind another, so
@@ -63,20 +105,30 @@ impl Plan {
         profile.rates.retain(|_, rate| rate.percent > 0);
         let kinds: Vec<Kind> = profile.rates.keys().copied().collect();
         let cycle = SEEDS_PER_CYCLE.min(kinds.len() as u64);
-        // At these rates, a test with only a few transactions would miss some faults in every default seed.
-        let mut opening = Vec::new();
+        let (round, has_choice) = (seed / SEEDS_PER_CYCLE, kinds.len() > 1);
+
+        let mut turns = Vec::new();
         for (index, kind) in (0..).zip(kinds) {
-            let has_turn = index % cycle == seed % cycle;
-            if has_turn && kind.needs_transaction() {
-                opening.push(kind);
-            }
-            if !has_turn && !draw(seed, kind, "enabled").is_multiple_of(EXTRA_ONE_IN) {
+            // A client without a timeout waits a hang out, which makes its run much longer.
+            let is_rationed = kind == Kind::Hang && has_choice;
+            if index % cycle == seed % cycle && (!is_rationed || round % 2 == 1) {
+                turns.push(kind);
+            } else if is_rationed || !draw(seed, kind, "enabled").is_multiple_of(EXTRA_ONE_IN) {
                 profile.rates.remove(&kind);
             }
         }
-        let rotation = (seed / SEEDS_PER_CYCLE).checked_rem(opening.len() as u64).unwrap_or_default();
+
+        // At these rates, a test with only a few requests would miss some faults in every default seed.
+        let in_turn = |kinds: &[Kind]| Vec::from_iter(kinds.iter().copied().filter(|kind| turns.contains(kind)));
+        let (mut opening, mut debuts) = (in_turn(&OPENINGS), in_turn(&DEBUTS));
+        let rotation = round.checked_rem(opening.len() as u64).unwrap_or_default();
         opening.rotate_left(rotation as usize);
-        Self::of(Source::Seeded { seed, profile, opening })
+        let mut urgent = vec![Kind::UnrootedTable];
+        if round == 1 {
+            debuts.extend(in_turn(&LATE_DEBUTS));
+            urgent.push(Kind::FrontRun);
+        }
+        Self { dealing: Dealing::Short { debuts, urgent }, ..Self::of(Source::Seeded { seed, profile, opening }) }
     }
 
     pub const fn scope(&self) -> &Scope {
@@ -106,25 +158,48 @@ impl Plan {
         }
     }
 
-    /// The fault that a request meets. If it draws several, the lowest draw wins.
+    /// The fault that is planned for a position.
     pub fn fault_at(&self, trigger: &Trigger) -> Option<Fault> {
-        let (seed, profile, opening) = match &self.source {
-            Source::Exactly(faults) => return faults.iter().find(|fault| fault.trigger == *trigger).cloned(),
-            Source::Seeded { seed, profile, opening } => (*seed, profile, opening),
-        };
+        if let Source::Exactly(faults) = &self.source {
+            return faults.iter().find(|fault| fault.trigger == *trigger).cloned();
+        }
+        let kind = self.opening_at(trigger).or_else(|| self.drawn_at(trigger, |kind| kind.applies_to(trigger)))?;
+        self.fault_of(kind, trigger)
+    }
+
+    pub(crate) fn opening_at(&self, trigger: &Trigger) -> Option<Kind> {
+        let Source::Seeded { opening, .. } = &self.source else { return None };
+        opening.get((trigger.transaction as usize).wrapping_sub(1)).copied().filter(|_| trigger.is_first_send())
+    }
+
+    /// The kind that a request draws among those that suit it. If it draws several, the lowest draw wins.
+    pub(crate) fn drawn_at(&self, trigger: &Trigger, suits: impl Fn(Kind) -> bool) -> Option<Kind> {
+        let Source::Seeded { seed, profile, .. } = &self.source else { return None };
         let position = trigger.to_string();
         let mut drawn = Vec::new();
         for (kind, rate) in &profile.rates {
-            let number = draw(seed, *kind, &position);
-            if kind.applies_to(trigger) && number % 100 < u64::from(rate.percent) {
+            // These change the chain. If every poll drew them, a polling app would never see a healthy cluster.
+            let is_resting = matches!(kind, Kind::Skip | Kind::Strangers) && !trigger.nth.is_power_of_two();
+            let number = draw(*seed, *kind, &position);
+            if !is_resting && number % 100 < u64::from(rate.percent) && suits(*kind) {
                 drawn.push((number, *kind));
             }
         }
-        let first = opening.get((trigger.transaction as usize).wrapping_sub(1)).filter(|_| trigger.is_first_send());
-        let (number, kind) = first.map(|kind| (draw(seed, *kind, &position), *kind)).or(drawn.into_iter().min())?;
-        let lengths = &profile.rates[&kind].lengths;
-        let length = if lengths.is_empty() { 0 } else { lengths[(number / 100 % lengths.len() as u64) as usize] };
-        Some(Fault::new(kind, length, trigger.clone()))
+        drawn.into_iter().min().map(|(_, kind)| kind)
+    }
+
+    /// A fault with the length that the seed draws for it.
+    pub(crate) fn fault_of(&self, kind: Kind, trigger: &Trigger) -> Option<Fault> {
+        let Source::Seeded { profile, .. } = &self.source else { return None };
+        let length = self.choose(kind, &trigger.to_string(), &profile.rates.get(&kind)?.lengths);
+        Some(Fault::new(kind, length.unwrap_or(0), trigger.clone()))
+    }
+
+    /// The seed's choice among some options.
+    pub(crate) fn choose<T: Copy>(&self, kind: Kind, purpose: &str, options: &[T]) -> Option<T> {
+        let Source::Seeded { seed, .. } = &self.source else { return None };
+        let index = (draw(*seed, kind, purpose) / 100).checked_rem(options.len() as u64)?;
+        Some(options[index as usize])
     }
 }
 
@@ -180,10 +255,13 @@ mod tests {
     }
 
     #[test]
-    fn any_three_consecutive_seeds_enable_every_fault_in_different_subsets() {
+    fn any_three_consecutive_seeds_enable_every_fault_but_hang_which_one_in_six_has() {
         let kinds: Vec<_> = (0..50).map(|seed| Plan::of_seed(&production(), seed).kinds()).collect();
         for three in kinds.windows(3) {
-            assert_eq!(three.iter().flatten().collect::<BTreeSet<_>>().len(), Kind::ALL.len());
+            assert_eq!(three.iter().flatten().chain(&[Kind::Hang]).collect::<BTreeSet<_>>().len(), Kind::ALL.len());
+        }
+        for six in kinds.windows(6) {
+            assert_eq!(six.iter().filter(|kinds| kinds.contains(&Kind::Hang)).count(), 1);
         }
         assert!(kinds.iter().collect::<BTreeSet<_>>().len() > 35);
     }

@@ -60,6 +60,11 @@ impl Pool {
         &self.clients[node]
     }
 
+    /// A blocking client of the primary node that sees ledger slots and strict commitments, whatever cheats do.
+    pub fn ledger(&self) -> &Client {
+        &self.ledger_clients[self.primary]
+    }
+
     pub fn lagging_by(&self, slots: u32) -> Option<usize> {
         self.nodes.iter().position(|node| node.lag == slots)
     }

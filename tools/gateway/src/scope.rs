@@ -67,6 +67,11 @@ impl Positions {
         Position { in_test, in_scope: in_scope.filter(|_| self.scope.covers(origin)) }
     }
 
+    /// Counts a request that cannot have an origin, and so belongs to the run under every scope.
+    pub fn next_in_run(&mut self, method: &str) -> Option<Trigger> {
+        self.run.next(method, None)
+    }
+
     /// The position of the next new transaction from this origin, if that is in the scope.
     pub fn next_send(&mut self, origin: Option<&Origin>) -> Option<Trigger> {
         if !self.scope.covers(origin) {

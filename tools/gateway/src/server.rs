@@ -4,10 +4,11 @@ use crate::{
     Control, Listeners, Node,
     call::Call,
     clock::Clock,
-    fault::Fault,
-    http,
+    dealer::{Dealer, Target},
+    fault::{Fault, Kind},
+    grpc, http,
     journal::{Exchange, Journal, Record},
-    landing::{Leaders, Market},
+    landing::{self, Leaders, Market, RootBank, Stranger},
     lock,
     plan::Plan,
     pool::Pool,
@@ -16,11 +17,19 @@ use crate::{
     websocket::Sockets,
 };
 use axum::Router;
-use std::sync::{Arc, Mutex, mpsc::SyncSender};
-use tokio::{runtime::Runtime, sync::Semaphore};
+use std::{
+    sync::{Arc, Mutex, mpsc::SyncSender},
+    time::Duration,
+};
+use tokio::{
+    runtime::Runtime,
+    sync::{OwnedSemaphorePermit, Semaphore},
+};
 
 /// Requests and transactions that faults may delay at once. Further ones meet no fault.
 pub(crate) const HELD_MAX: usize = 1_024;
+/// How long released requests may take to reach the record. This outlasts a call to a node that does not respond.
+const RELEASE_WAIT: Duration = Duration::from_secs(15);
 /// Threads that wait for the cluster. Further waits queue.
 const BLOCKING_THREADS_MAX: usize = 64;
 
@@ -38,6 +47,7 @@ pub(crate) struct Shared {
     /// Whether the plan has no fault, so that requests need not be parsed on their way.
     pub is_calm: bool,
     pub positions: Mutex<Positions>,
+    pub dealer: Mutex<Dealer>,
     pub pool: Arc<Pool>,
     pub control: Box<dyn Control>,
     pub clock: Arc<Clock>,
@@ -46,18 +56,26 @@ pub(crate) struct Shared {
     pub sockets: Sockets,
     pub leaders: Leaders,
     pub market: Market,
+    pub stranger: Stranger,
+    pub root_bank: RootBank,
     pub held: Arc<Semaphore>,
 }
 
 impl Shared {
     /// Counts a call, notes its position in the exchange, and returns the fault that it meets.
-    pub fn fault_for(&self, call: &Call, signature: Option<&str>, exchange: &mut Exchange) -> Option<Fault> {
+    pub fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
         if self.setup.confirms_airdrop(call) {
             return None;
         }
-        let position = lock(&self.positions).next(&call.method, signature, exchange.origin.as_deref());
+        let signature = call.transaction().map(|transaction| transaction.signature);
+        let position = lock(&self.positions).next(&call.method, signature.as_deref(), exchange.origin.as_deref());
         exchange.position = position.in_test;
-        self.plan.fault_at(&position.in_scope?)
+        lock(&self.dealer).deal(&self.plan, &position.in_scope?, target)
+    }
+
+    /// A place for a fault, if there is room. The record stays open until it is given back.
+    pub fn hold(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.held).try_acquire_owned().ok()
     }
 
     /// Runs work that waits for the cluster on a thread of its own.
@@ -73,8 +91,8 @@ impl Shared {
 /// A running gateway. Dropping it closes its ports.
 pub struct Gateway {
     pub(crate) shared: Arc<Shared>,
-    _runtime: Runtime,
-    _listeners: Listeners,
+    runtime: Runtime,
+    listeners: Listeners,
 }
 
 impl Gateway {
@@ -96,6 +114,7 @@ impl Gateway {
         let shared = Arc::new(Shared {
             is_calm: plan.kinds().is_empty(),
             positions: Mutex::new(Positions::new(plan.scope.clone())),
+            dealer: Mutex::default(),
             plan,
             journal: Journal::start(output, Arc::clone(&pool), Arc::clone(&clock))?,
             clock,
@@ -103,12 +122,33 @@ impl Gateway {
             sockets: Sockets::default(),
             leaders: Leaders::new(&pool),
             market: Market::default(),
+            stranger: Stranger::default(),
+            root_bank: RootBank::default(),
             held: Arc::new(Semaphore::new(HELD_MAX)),
             pool,
             control,
         });
         listeners.serve(&Router::new().fallback(http::respond).with_state(Arc::clone(&shared)))?;
-        Ok(Self { shared, _runtime: runtime, _listeners: listeners })
+        Ok(Self { shared, runtime, listeners })
+    }
+
+    /// Relays [`Listeners::grpc_url`] to a node's Yellowstone URL. If that is empty, connections are closed at once.
+    pub fn relay_grpc(&self, url: &str) -> anyhow::Result<()> {
+        let _context = self.runtime.enter();
+        let listener = self.listeners.grpc.try_clone()?;
+        listener.set_nonblocking(true)?;
+        let node = url.trim_start_matches("http://").parse().ok();
+        self.runtime.spawn(grpc::serve(Arc::clone(&self.shared), tokio::net::TcpListener::from_std(listener)?, node));
+        Ok(())
+    }
+
+    /// If the plan has congestion, blocks until most recent blocks show its price. Call it before the app starts, when
+    /// the wait cannot time out a request or age a blockhash.
+    pub fn fill_fee_history(&self) {
+        if self.shared.plan.reads_fees && self.shared.plan.kinds().contains(&Kind::Congestion) {
+            let _context = self.runtime.enter();
+            landing::fill_fee_history(&self.shared);
+        }
     }
 
     /// Whether this cluster has a leader whose blocks can be abandoned without halting it.
@@ -118,10 +158,15 @@ impl Gateway {
 
     /// Ends all faults, lets transactions in flight land, and compares the traffic with the chain.
     pub fn finish(self) -> Record {
-        let Shared { clock, journal, .. } = &*self.shared;
+        let Shared { clock, journal, held, .. } = &*self.shared;
         let ended = clock.stamp();
         clock.release();
-        journal.conclude(ended)
+
+        let all_recorded = async { tokio::time::timeout(RELEASE_WAIT, held.acquire_many(HELD_MAX as u32)).await };
+        let is_whole = self.runtime.block_on(all_recorded).is_ok();
+        let mut record = journal.conclude(ended);
+        record.is_complete &= is_whole;
+        record
     }
 }
 

@@ -1,8 +1,12 @@
-//! Finds the accounts that a transaction writes through address lookup tables.
+//! Finds the accounts that a transaction uses through address lookup tables.
 
 use crate::{Transaction, pool::Pool};
 use serde_json::json;
-use sundog_types::bounded::{BoundedMap, Evict};
+use solana_message::VersionedMessage;
+use sundog_types::{
+    Pubkey,
+    bounded::{BoundedMap, Evict},
+};
 
 /// Tables that are remembered. A forgotten one is fetched again.
 pub(crate) const TABLES_MAX: usize = 256;
@@ -30,7 +34,21 @@ impl Tables {
     }
 }
 
-fn fetch(pool: &Pool, table: &str) -> Option<Vec<String>> {
+/// Every account of a message, in the order that its instructions refer to. This blocks.
+pub(crate) fn account_keys(pool: &Pool, message: &VersionedMessage) -> Option<Vec<Pubkey>> {
+    let (mut keys, mut readonly) = (message.static_account_keys().to_vec(), Vec::new());
+    for lookup in message.address_table_lookups().unwrap_or_default() {
+        let addresses = fetch(pool, &lookup.account_key.to_string())?;
+        for (indexes, list) in [(&lookup.writable_indexes, &mut keys), (&lookup.readonly_indexes, &mut readonly)] {
+            for index in indexes {
+                list.push(addresses.get(usize::from(*index))?.parse().ok()?);
+            }
+        }
+    }
+    Some([keys, readonly].concat())
+}
+
+pub(crate) fn fetch(pool: &Pool, table: &str) -> Option<Vec<String>> {
     let params = json!([table, {"commitment": "processed", "encoding": "jsonParsed"}]);
     let account = pool.client(pool.primary).call("getAccountInfo", &params).ok()?;
     let addresses = account["value"]["data"]["parsed"]["info"]["addresses"].as_array()?;

@@ -24,6 +24,8 @@ pub(crate) struct Seeds<'a, 'b> {
     pub logbook: &'b mut Logbook<'a>,
     /// The calm run of a suite whose requests have origins. A script is all product, and its exit code judges it.
     pub suite: Option<Trial>,
+    /// Whether the calm run asked for recent fees.
+    pub reads_fees: bool,
 }
 
 impl Seeds<'_, '_> {
@@ -54,7 +56,7 @@ impl Seeds<'_, '_> {
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
         let scope = if self.suite.is_some() { Scope::Product } else { Scope::Everything };
-        let mut trial = self.trials.run(&Setup::of(self.args, plan.within(scope)))?;
+        let mut trial = self.trials.run(&Setup::of(self.args, plan.within(scope).with_fee_history(self.reads_fees)))?;
         if let Some(calm) = &self.suite {
             trial.ensure_complete()?;
             let is_denied = self.args.deny_warnings && !trial.warnings.is_empty();

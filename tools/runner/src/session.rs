@@ -156,8 +156,8 @@ impl<'a> Session<'a> {
         let is_suite = self.is_suite(&calm)?;
         let Self { args, trials, logbook, profile } = self;
         if !is_suite || args.seeds.is_some() {
-            let suite = is_suite.then_some(calm);
-            return Seeds { args, trials, logbook, suite }.run(profile);
+            let (reads_fees, suite) = (calm.record.reads_fees(), is_suite.then_some(calm));
+            return Seeds { args, trials, logbook, suite, reads_fees }.run(profile);
         }
 
         let search = Search::new(args, trials, logbook, &calm);

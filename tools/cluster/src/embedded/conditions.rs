@@ -53,7 +53,8 @@ pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: O
     for _ in unstaked..lags.len() {
         control.order("add")?;
     }
-    let mut nodes = pool(&Cluster::read(&layout.cluster())?);
+    let cluster = Cluster::read(&layout.cluster())?;
+    let mut nodes = pool(&cluster);
     let deadline = Instant::now() + CATCH_UP_WAIT;
     for ((number, node), lag) in nodes.iter_mut().enumerate().filter(|(_, node)| node.stake == 0).zip(lags) {
         while Client::new(&node.rpc).call("getHealth", &serde_json::json!([])).is_err() {
@@ -66,7 +67,12 @@ pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: O
     for (number, node) in nodes.iter().enumerate().filter(|(_, node)| node.lag > 0) {
         control.order(&format!("lag {number} {}", node.lag))?;
     }
-    Gateway::start(listeners, nodes, Box::new(control), plan, output)
+
+    let gateway = Gateway::start(listeners, nodes, Box::new(control), plan, output)?;
+    let streaming = cluster.nodes.iter().rev().filter(|node| !node.grpc.is_empty()).max_by_key(|node| node.stake);
+    gateway.relay_grpc(streaming.map_or("", |node| &node.grpc))?;
+    gateway.fill_fee_history();
+    Ok(gateway)
 }
 
 /// The nodes as the gateway sees them, before any of them lags.

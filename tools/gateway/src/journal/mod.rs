@@ -5,8 +5,14 @@ mod keeper;
 mod reader;
 
 use crate::{
-    Commitment, Output, Transaction, Trigger, call::Call, clock::Clock, effect::Contents, fault::Fault, origin::Origin,
-    pool::Pool, tables::Tables,
+    Commitment, Output, Transaction, Trigger,
+    call::Call,
+    clock::Clock,
+    effect::Contents,
+    fault::{FEES, Fault},
+    origin::Origin,
+    pool::Pool,
+    tables::Tables,
 };
 use axum::body::Bytes;
 use follower::Follower;
@@ -55,7 +61,7 @@ pub enum Fact {
     Unsubscribed { address: String },
 }
 
-/// A request with its response, a notification, or a dropped WebSocket.
+/// A request with its response, a notification, a dropped WebSocket, or a gRPC connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Event {
@@ -69,11 +75,11 @@ pub struct Event {
     pub fault: Option<Fault>,
     /// What the app received, shortened.
     pub response: String,
-    /// What else its fault involved: the up-to-date response, the leader, the fork, or the congested account.
+    /// What else its fault involved: the up-to-date response, the leader, the fork, an account, or a table.
     pub detail: Option<String>,
     pub facts: Vec<Fact>,
     pub origin: Option<Arc<Origin>>,
-    /// Its request's position among those that the product made in its test.
+    /// Its request's position among those that the product made in its test. For gRPC, its position in the run.
     pub position: Option<Trigger>,
     /// Its place in a batch, from 1.
     pub member: Option<u32>,
@@ -139,6 +145,11 @@ impl Record {
         self.abandoned.clear();
     }
 
+    /// Whether the app may have asked for recent prioritization fees.
+    pub fn reads_fees(&self) -> bool {
+        !self.is_complete || self.events.iter().any(|event| event.method == FEES)
+    }
+
     /// The faults that happened, in order.
     pub fn faults(&self) -> Vec<Fault> {
         self.events.iter().filter_map(|event| event.fault.clone()).collect()
@@ -156,7 +167,11 @@ pub(crate) enum Outcome {
     Body(Bytes),
     TooLong,
     Status(u16),
+    /// HTTP 429 for a spent quota.
+    OverQuota,
     Lost,
+    /// The app hung up or ended while a fault held its request.
+    Abandoned,
 }
 
 /// An HTTP request and its response, unparsed.
@@ -170,6 +185,8 @@ pub(crate) struct Exchange {
     /// What the node responded, if the app did not get it.
     pub unseen: Option<Outcome>,
     pub node: Option<usize>,
+    /// The node of each member, if a batch was split.
+    pub member_nodes: Vec<Option<usize>>,
     pub fault: Option<Fault>,
     pub detail: Option<String>,
     pub origin: Option<Arc<Origin>>,
@@ -186,6 +203,7 @@ impl Exchange {
             fresh: None,
             unseen: None,
             node: None,
+            member_nodes: Vec::new(),
             fault: None,
             detail: None,
             origin: None,
@@ -193,9 +211,17 @@ impl Exchange {
         }
     }
 
+    /// Notes that the app got something else than the node's response.
+    pub fn withhold(&mut self, instead: Outcome) {
+        let response = std::mem::replace(&mut self.outcome, instead);
+        self.unseen.get_or_insert(response);
+    }
+}
+
+impl Outcome {
     /// The JSON-RPC response to each call, or null.
     pub fn replies(&self, calls: &[Call]) -> Vec<Value> {
-        match self.outcome.json() {
+        match self.json() {
             Value::Array(replies) => {
                 let reply_to = |call: &Call| replies.iter().find(|reply| reply["id"] == call.id).cloned();
                 calls.iter().map(|call| reply_to(call).unwrap_or_default()).collect()
@@ -203,9 +229,7 @@ impl Exchange {
             reply => vec![reply; calls.len()],
         }
     }
-}
 
-impl Outcome {
     fn json(&self) -> Value {
         if let Self::Body(body) = self { serde_json::from_slice(body).unwrap_or_default() } else { Value::Null }
     }
@@ -217,6 +241,7 @@ pub(crate) enum Traffic {
     FromApp { socket: u64, request: Box<Exchange> },
     FromNode { socket: u64, at: Stamp, text: Bytes },
     Dropped { socket: u64, at: Stamp },
+    Grpc(Box<Event>),
 }
 
 enum Work {

@@ -1,7 +1,12 @@
 //! Turns raw traffic into events and facts.
 
 use super::{Event, Exchange, Fact, Outcome, Stamp, Traffic};
-use crate::{Commitment, Transaction, call::Call, effect::Contents};
+use crate::{
+    Commitment, Transaction,
+    call::Call,
+    effect::Contents,
+    fault::{Fault, SEND},
+};
 use serde_json::Value;
 use std::{collections::VecDeque, time::Duration};
 use sundog_types::bounded::{BoundedMap, Evict};
@@ -62,11 +67,12 @@ impl Reader {
             Traffic::FromApp { socket, request } => Vec::from_iter(self.request(socket, *request)),
             Traffic::FromNode { socket, at, text } => Vec::from_iter(self.message(socket, at, &text)),
             Traffic::Dropped { socket, at } => vec![self.dropped(socket, at)],
+            Traffic::Grpc(event) => vec![*event],
         }
     }
 
     fn request(&mut self, socket: u64, exchange: Exchange) -> Option<Event> {
-        let Exchange { began: at, request, fault, origin, position, .. } = exchange;
+        let Exchange { began: at, request, fault, detail, origin, position, .. } = exchange;
         let mut call = Call::parse_all(&request).into_iter().next()?;
         if call.method.ends_with("Unsubscribe") {
             self.subscriptions.remove(&(socket, call.param(0).as_u64()?));
@@ -74,7 +80,7 @@ impl Reader {
         if !call.method.ends_with("Subscribe") {
             return None;
         }
-        let mut event = Event { fault, origin, position, ..event_of(&call, at, at) };
+        let mut event = Event { fault, detail, origin, position, ..event_of(&call, at, at) };
         match (call.method.as_str(), event.subject.clone()) {
             ("signatureSubscribe", Some(signature)) => event.facts.push(Fact::Asked { signature }),
             ("accountSubscribe" | "logsSubscribe", Some(address)) => event.facts.push(Fact::Subscribed { address }),
@@ -132,11 +138,16 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes) -> Vec<Eve
     let calls = Call::parse_all(&exchange.request);
     let is_batch = exchange.request.trim_ascii_start().starts_with(b"[");
     let mut events = Vec::new();
-    for (call, reply) in calls.iter().zip(exchange.replies(&calls)) {
+    let faulted = exchange.fault.as_ref().map_or(0, |fault| faulted_call(fault, &calls));
+    let unseen = exchange.unseen.as_ref().map(|unseen| unseen.replies(&calls)).unwrap_or_default();
+    for (index, (call, reply)) in calls.iter().zip(exchange.outcome.replies(&calls)).enumerate() {
         let mut event = event_of(call, exchange.began, exchange.ended);
-        (event.node, event.fault) = (exchange.node, exchange.fault.take());
+        event.node = exchange.member_nodes.get(index).copied().unwrap_or(exchange.node);
         event.response = summarize(&exchange.outcome, &reply);
-        event.detail = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json())).or(exchange.detail.take());
+        if index == faulted {
+            let fresh = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json()));
+            (event.fault, event.detail) = (exchange.fault.take(), fresh.or(exchange.detail.take()));
+        }
         (event.origin, event.position) = (exchange.origin.clone(), exchange.position.clone());
         event.member = is_batch.then_some(events.len() as u32 + 1);
         event.is_unanswered = !matches!(exchange.outcome, Outcome::Body(_) | Outcome::TooLong);
@@ -153,8 +164,7 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes) -> Vec<Eve
                 blockhashes.note_use(&decoded.message.recent_blockhash().to_string(), exchange.began);
             }
             // With `skipSigVerify`, the node may have replaced the signature.
-            let unseen = exchange.unseen.take().map(|unseen| unseen.json());
-            if let Some(accepted) = unseen.as_ref().unwrap_or(&reply)["result"].as_str() {
+            if let Some(accepted) = unseen.get(index).unwrap_or(&reply)["result"].as_str() {
                 accepted.clone_into(&mut transaction.signature);
             }
             event.subject = Some(transaction.signature.clone());
@@ -165,6 +175,14 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes) -> Vec<Eve
         events.push(event);
     }
     events
+}
+
+/// The call whose event carries a request's fault. For a whole batch that is the first send, where most is at stake.
+fn faulted_call(fault: &Fault, calls: &[Call]) -> usize {
+    match fault.member {
+        Some(member) => (member as usize).saturating_sub(1),
+        None => calls.iter().position(|call| call.method == SEND).unwrap_or(0),
+    }
 }
 
 /// What a read told the app.
@@ -207,6 +225,8 @@ fn facts_of(call: &Call, reply: &Value) -> Vec<Fact> {
 fn summarize(outcome: &Outcome, reply: &Value) -> String {
     match outcome {
         Outcome::Lost => "nothing: the connection closed".to_owned(),
+        Outcome::Abandoned => "nothing for as long as it waited".to_owned(),
+        Outcome::OverQuota => "HTTP 429, error -32429: max usage reached".to_owned(),
         Outcome::Status(429) => "HTTP 429, Retry-After: 1".to_owned(),
         Outcome::Status(status) => format!("HTTP {status}"),
         Outcome::TooLong => "a long response".to_owned(),

@@ -1,7 +1,7 @@
 //! Makes a leader miss its window, or build a block that the cluster abandons.
 
-use super::submit;
-use crate::{call::Call, pool::Pool, server::Shared};
+use super::{preflight, submit};
+use crate::{Commitment, call::Call, fault::SEND, pool::Pool, server::Shared};
 use serde_json::{Value, json};
 use std::sync::{
     Arc,
@@ -14,6 +14,8 @@ const ORDER_SLOTS: u64 = 6;
 const WINDOW_SLOTS: u64 = 4;
 /// The longest wait for a leader's window, in blocks. The transaction's blockhash must outlive it.
 const WINDOW_WAIT_BLOCKS: u32 = 100;
+/// The longest wait for skipped slots to be finalized, in blocks.
+const FINALITY_WAIT_BLOCKS: u32 = 40;
 /// How long a forked leader forwards no transactions, in slots: until the diverted one has expired.
 const MUTE_SLOTS: u32 = 250;
 
@@ -26,6 +28,8 @@ pub(crate) struct Leaders {
     is_busy: AtomicBool,
     /// Whether the minority node is on its own fork now.
     is_forked: AtomicBool,
+    /// Locked while a reader waits for skipped slots.
+    gap: tokio::sync::Mutex<()>,
 }
 
 impl Leaders {
@@ -38,8 +42,14 @@ impl Leaders {
         // With a fifth of the stake, it leads often, and the others have votes to spare.
         let distance = |node: &usize| (5 * u128::from(pool.nodes[*node].stake)).abs_diff(total);
         let minority = (0..pool.nodes.len()).filter(is_dispensable).min_by_key(distance);
-        let ledger = Client::new(&pool.nodes[pool.primary].rpc);
-        Self { ledger, minority, is_busy: AtomicBool::new(false), is_forked: AtomicBool::new(false) }
+        let ledger = pool.ledger().clone();
+        Self {
+            ledger,
+            minority,
+            is_busy: AtomicBool::new(false),
+            is_forked: AtomicBool::new(false),
+            gap: tokio::sync::Mutex::default(),
+        }
     }
 
     /// The node whose blocks a fork abandons, if the stakes allow one.
@@ -59,7 +69,7 @@ impl Leaders {
     }
 
     /// Makes the next leader skip its slots for a while. Returns its node.
-    pub fn skip(&self, Shared { pool, control, .. }: &Shared, slots: u32) -> Option<usize> {
+    fn skip(&self, Shared { pool, control, .. }: &Shared, slots: u32) -> Option<usize> {
         if self.is_busy.load(Ordering::Relaxed) {
             return None;
         }
@@ -67,6 +77,35 @@ impl Leaders {
         let node = pool.nodes.iter().position(|node| node.identity == leader && node.takes_faults)?;
         control.order(&format!("skip {node} --for {slots}slots")).ok()?;
         Some(node)
+    }
+
+    /// Makes leaders skip slots just before and soon after the slot that a call is about to learn. Returns one of them.
+    pub fn skip_around(&self, shared: &Shared, call: &Call, slots: u32) -> Option<usize> {
+        // These learn no slot, so nothing can be put behind it.
+        if matches!(call.method.as_str(), SEND | "getBlock") {
+            return self.skip(shared, slots);
+        }
+        let _gap = self.gap.blocking_lock();
+        let before = self.skipped(Commitment::Confirmed);
+        let node = self.skip(shared, slots)?;
+        shared.clock.wait_until(slots + ORDER_SLOTS as u32, || self.skipped(Commitment::Confirmed) > before);
+
+        self.skip(shared, slots);
+        if call.commitment() == Commitment::Finalized && !call.method.starts_with("slot") {
+            shared.clock.wait_until(FINALITY_WAIT_BLOCKS, || self.skipped(Commitment::Finalized) > before);
+        }
+        Some(node)
+    }
+
+    /// Waits for [`Self::skip_around`], so that a reader which times out and asks again still meets the gap.
+    pub async fn await_gap(&self) {
+        drop(self.gap.lock().await);
+    }
+
+    /// How many slots have no block.
+    fn skipped(&self, commitment: Commitment) -> Option<u64> {
+        let info = self.ledger.call("getEpochInfo", &json!([{"commitment": commitment.name()}])).ok()?;
+        info["absoluteSlot"].as_u64()?.checked_sub(info["blockHeight"].as_u64()?)
     }
 }
 
@@ -83,27 +122,6 @@ pub(crate) fn fork(shared: &Arc<Shared>, call: &Call, signature: &str, blocks: u
     let slot = fork.begin(params, signature)?;
     tokio::task::spawn_blocking(move || fork.shared.clock.wait_until(blocks, || false).then_some(fork));
     Some(format!("slot {slot} of node-{node}"))
-}
-
-/// Checks a `sendTransaction` call as a node would, without sending it. Returns the parameters that send it later, or
-/// `None` if the node would refuse it, so that the app gets the node's own error.
-fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
-    if call.option("skipPreflight") != true {
-        let config = json!({
-            "encoding": call.option("encoding"),
-            "commitment": call.commitment().name(),
-            "minContextSlot": call.option("minContextSlot"),
-            "sigVerify": call.option("skipSigVerify") != true,
-        });
-        let simulated = pool.client(pool.primary).call("simulateTransaction", &json!([call.param(0), config])).ok()?;
-        if !simulated["value"]["err"].is_null() {
-            return None;
-        }
-    }
-    let mut config = call.param(1).as_object().cloned().unwrap_or_default();
-    config.insert("skipPreflight".to_owned(), true.into());
-    config.remove("minContextSlot");
-    Some(json!([call.param(0), config]))
 }
 
 /// A fork of one leader. Dropping it brings the leader back.

@@ -3,8 +3,8 @@
 //! One bid fills a block. It claims thousands of precompile signatures, for which it pays and is charged compute units,
 //! and then fails at once. So the account is congested, and the machine is not.
 
-use super::submit;
-use crate::{Commitment, lock, pool::Pool, server::Shared};
+use super::{fund, latest_blockhash, submit};
+use crate::{Commitment, clock::POLL_INTERVAL, fault::FEES, lock, pool::Pool, server::Shared};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
@@ -12,7 +12,10 @@ use solana_keypair::Keypair;
 use solana_message::Message;
 use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program};
 use solana_signer::Signer as _;
-use std::sync::{Arc, Mutex};
+use std::{
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
 use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 
 /// What a bid pays per compute unit, in micro-lamports. Leaders rank by the whole fee, so at a lower price the base fee
@@ -25,8 +28,12 @@ const BACKLOG_MAX: u64 = 40;
 const BACKLOG_MIN: u64 = 8;
 /// The most accounts that a bid writes. Each one lowers its rank.
 const ACCOUNTS_MAX: usize = 4;
-/// The longest wait for the bidder's funds or its first bid, in blocks.
+/// The longest wait for the first bid, in blocks.
 const START_WAIT_BLOCKS: u32 = 40;
+/// The longest wait for the fee history before an app starts.
+const HISTORY_WAIT: Duration = Duration::from_secs(30);
+/// The share of recent blocks that then show the price. The margin is for blocks with the app's own cheap set-up.
+const HISTORY_PERCENT: usize = 55;
 const BIDDER_LAMPORTS: u64 = 1_000_000_000_000;
 
 /// The compute units that a bid requests: enough for its three compute budget instructions.
@@ -60,6 +67,11 @@ impl Market {
         }
     }
 
+    /// The compute unit price that a transaction needs now.
+    pub(super) fn price(&self) -> u64 {
+        if lock(&self.0).is_some() { PRICE } else { 0 }
+    }
+
     fn end_height(&self) -> u64 {
         lock(&self.0).as_ref().map_or(0, |congestion| congestion.end_height)
     }
@@ -82,17 +94,42 @@ pub(crate) fn congest(shared: &Arc<Shared>, accounts: &[String], blocks: u32) ->
         let accounts = keys.iter().map(Pubkey::to_string).collect();
         *current = Some(Congestion { accounts, end_height });
     }
-    let mut bidder =
-        Bidder { shared: Arc::clone(shared), key: Keypair::new(), keys, units: 0, bids: 0, waiting: Vec::new() };
+    let mut bidder = Bidder::new(shared, keys);
     bidder.start()?;
     tokio::task::spawn_blocking(move || bidder.run());
     Some(first)
 }
 
-/// Bids for some accounts. Dropping it ends the congestion.
+/// Keeps a bid for an unrelated account in every block of the run, and waits until the median fee shows that. Nodes
+/// report a block's lowest price for every account, so this works before the app's accounts are known.
+pub(crate) fn fill_fee_history(shared: &Arc<Shared>) {
+    let mut bidder = Bidder::new(shared, Vec::new());
+    let bidding = tokio::task::spawn_blocking(move || bidder.start().map(|()| bidder.run()));
+    let deadline = Instant::now() + HISTORY_WAIT;
+    while lacks_price(&shared.pool, &[], HISTORY_PERCENT) && !bidding.is_finished() && Instant::now() < deadline {
+        std::thread::sleep(4 * POLL_INTERVAL);
+    }
+}
+
+/// Waits until the median fee of congested accounts is their price, or until the deadline.
+pub(crate) fn await_price(shared: &Shared, accounts: &[String], deadline: Instant) {
+    while lacks_price(&shared.pool, accounts, 50) && !shared.clock.is_released() && Instant::now() < deadline {
+        std::thread::sleep(2 * POLL_INTERVAL);
+    }
+}
+
+/// Whether the node shows the price in no more than this share of recent blocks.
+fn lacks_price(pool: &Pool, accounts: &[String], percent: usize) -> bool {
+    let Ok(fees) = pool.client(pool.primary).call_as::<Vec<Value>>(FEES, &json!([accounts])) else { return false };
+    let priced = fees.iter().filter(|fee| fee["prioritizationFee"].as_u64() >= Some(PRICE)).count();
+    100 * priced <= percent * fees.len()
+}
+
+/// Bids for some accounts. Dropping it ends their congestion.
 struct Bidder {
     shared: Arc<Shared>,
     key: Keypair,
+    /// Empty if it only fills the fee history, by congesting its own account.
     keys: Vec<Pubkey>,
     /// What one account may use in a block.
     units: u64,
@@ -102,13 +139,18 @@ struct Bidder {
 }
 
 impl Bidder {
+    fn new(shared: &Arc<Shared>, keys: Vec<Pubkey>) -> Self {
+        Self { shared: Arc::clone(shared), key: Keypair::new(), keys, units: 0, bids: 0, waiting: Vec::new() }
+    }
+
+    fn end_height(&self) -> u64 {
+        if self.keys.is_empty() { u64::MAX } else { self.shared.market.end_height() }
+    }
+
     fn start(&mut self) -> Option<()> {
         let shared = Arc::clone(&self.shared);
         let Shared { pool, clock, .. } = &*shared;
-        let params = json!([self.key.pubkey().to_string(), BIDDER_LAMPORTS]);
-        let airdrop: String = pool.client(pool.primary).call_as("requestAirdrop", &params).ok()?;
-        let is_funded = || pool.commitment_of(pool.primary, &airdrop) >= Some(Commitment::Confirmed);
-        clock.wait_until(START_WAIT_BLOCKS, is_funded).then_some(())?;
+        fund(&shared, &self.key.pubkey(), BIDDER_LAMPORTS)?;
         let limit = account_limit(pool)?;
         // The feature gate for 200 ms slots halves the limit, and a bid above the limit never lands.
         for units in [limit, limit / 2] {
@@ -123,7 +165,7 @@ impl Bidder {
 
     fn run(mut self) {
         let shared = Arc::clone(&self.shared);
-        while !shared.clock.has_reached(shared.market.end_height()) {
+        while !shared.clock.has_reached(self.end_height()) {
             self.top_up();
             shared.clock.wait_until(1, || false);
         }
@@ -138,11 +180,11 @@ impl Bidder {
         let before = self.waiting.len();
         self.waiting.retain(|_| !statuses.next().is_some_and(is_confirmed));
         let landed = before - self.waiting.len();
-        let latest =
-            pool.client(pool.primary).call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
-        let blockhash = latest["value"]["blockhash"].as_str()?.parse().ok()?;
-        let blocks_left = self.shared.market.end_height().saturating_sub(self.shared.clock.height());
-        while (self.waiting.len() as u64) < blocks_left.clamp(BACKLOG_MIN, BACKLOG_MAX) {
+        let blockhash = latest_blockhash(pool)?;
+        let blocks_left = self.end_height().saturating_sub(self.shared.clock.height());
+        // The fee history can do without a block now and then.
+        let backlog_max = if self.keys.is_empty() { 2 * BACKLOG_MIN } else { BACKLOG_MAX };
+        while (self.waiting.len() as u64) < blocks_left.clamp(BACKLOG_MIN, backlog_max) {
             self.bids += 1;
             let bid = BASE64_STANDARD.encode(bid(&self.key, &self.keys, self.units, self.bids, blockhash));
             let params = json!([bid, {"encoding": "base64", "skipPreflight": true}]);
@@ -154,7 +196,9 @@ impl Bidder {
 
 impl Drop for Bidder {
     fn drop(&mut self) {
-        *lock(&self.shared.market.0) = None;
+        if !self.keys.is_empty() {
+            *lock(&self.shared.market.0) = None;
+        }
     }
 }
 

@@ -1,14 +1,32 @@
 //! What happens to a transaction between its acceptance and a block. Everything here blocks its thread.
 
+mod front_run;
 mod leaders;
 mod market;
+mod root_bank;
+mod stranger;
 
+pub(crate) use front_run::{creates_account, front_run};
 pub(crate) use leaders::{Leaders, fork};
-pub(crate) use market::{Market, congest};
+pub(crate) use market::{Market, await_price, congest, fill_fee_history};
+pub(crate) use root_bank::{RootBank, accept_unrooted, unrooted_table};
+pub(crate) use stranger::Stranger;
 
-use crate::{fault::SEND, pool::Pool, server::Shared};
-use serde_json::Value;
+use crate::{
+    Commitment,
+    call::Call,
+    fault::{Kind, SEND},
+    pool::Pool,
+    server::Shared,
+    tables::Tables,
+};
+use serde_json::{Value, json};
+use std::sync::Arc;
 use sundog_faults::{Diversion, DiversionStep};
+use sundog_types::{Hash, Pubkey};
+
+/// The longest wait for one of the gateway's own transactions, in blocks.
+const CONFIRM_WAIT_BLOCKS: u32 = 40;
 
 /// Gives orders to the cluster, in the words of `sundog localnet`.
 pub trait Control: Send + Sync {
@@ -20,10 +38,69 @@ pub trait Control: Send + Sync {
     fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()>;
 }
 
+/// Changes the chain around a call, with `skip`, `congestion` or `strangers`. Returns the leader or account involved.
+pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32) -> Option<String> {
+    let writes = || {
+        let mut transaction = call.transaction()?;
+        Tables::default().resolve(&shared.pool, &mut transaction);
+        Some(transaction.writes)
+    };
+    match kind {
+        Kind::Skip => shared.leaders.skip_around(shared, call, length).map(|node| format!("node-{node}")),
+        Kind::Congestion => congest(shared, &writes()?, length),
+        Kind::Strangers if call.method == SEND => stranger::visit(shared, &writes()?),
+        Kind::Strangers => stranger::visit_reader(shared, call),
+        _ => None,
+    }
+}
+
 /// Gives the primary node an order about one transaction. `None` if it cannot take it.
 pub(crate) fn divert(shared: &Shared, signature: &str, step: DiversionStep) -> Option<()> {
     let diversion = Diversion { signature: signature.parse().ok()?, step };
     shared.control.divert(shared.pool.primary, diversion).ok()
+}
+
+/// Checks a `sendTransaction` call as a node would, without sending it. Returns the parameters that send it later, or
+/// `None` if the node would refuse it, so that the app gets the node's own error.
+fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
+    if call.option("skipPreflight") != true {
+        let config = json!({
+            "encoding": call.option("encoding"),
+            "commitment": call.commitment().name(),
+            "minContextSlot": call.option("minContextSlot"),
+            "sigVerify": call.option("skipSigVerify") != true,
+        });
+        let simulated = pool.client(pool.primary).call("simulateTransaction", &json!([call.param(0), config])).ok()?;
+        if !simulated["value"]["err"].is_null() {
+            return None;
+        }
+    }
+    let mut config = call.param(1).as_object().cloned().unwrap_or_default();
+    config.insert("skipPreflight".to_owned(), true.into());
+    config.remove("minContextSlot");
+    Some(json!([call.param(0), config]))
+}
+
+/// Airdrops to one of the gateway's own keys, and waits for that.
+fn fund(shared: &Shared, key: &Pubkey, lamports: u64) -> Option<()> {
+    let params = json!([key.to_string(), lamports]);
+    let airdrop: String = shared.pool.client(shared.pool.primary).call_as("requestAirdrop", &params).ok()?;
+    confirm(shared, &airdrop).then_some(())
+}
+
+/// Waits for a transaction. Returns whether it was confirmed in time.
+fn confirm(Shared { pool, clock, .. }: &Shared, signature: &str) -> bool {
+    clock.wait_until(CONFIRM_WAIT_BLOCKS, || pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed))
+}
+
+fn latest_blockhash(pool: &Pool) -> Option<Hash> {
+    let latest = pool.client(pool.primary).call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
+    latest["value"]["blockhash"].as_str()?.parse().ok()
+}
+
+fn balance(pool: &Pool, key: &Pubkey) -> Option<u64> {
+    let params = json!([key.to_string(), {"commitment": "processed"}]);
+    pool.client(pool.primary).call("getBalance", &params).ok()?["value"].as_u64()
 }
 
 /// Sends a transaction through a node. Returns its signature if the node accepted it.

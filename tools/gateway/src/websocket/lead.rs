@@ -10,7 +10,7 @@ use sundog_types::bounded::{BoundedMap, Evict};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Subscriptions of one WebSocket whose commitment is remembered. A forgotten one counts as `processed`.
-const SUBSCRIPTIONS_MAX: usize = 1_024;
+pub(super) const SUBSCRIPTIONS_MAX: usize = 1_024;
 /// The longest wait for the primary node, in blocks.
 const WAIT_BLOCKS: u32 = 8;
 
@@ -29,7 +29,7 @@ impl Default for LeadLimit {
     }
 }
 
-fn key(id: &Value) -> u64 {
+pub(super) fn key(id: &Value) -> u64 {
     xxh3_64(id.to_string().as_bytes())
 }
 

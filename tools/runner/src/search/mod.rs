@@ -255,6 +255,7 @@ impl<'a, 'b> Search<'a, 'b> {
         let limit = self.time_limit(&experiment.test, patience.max(self.trials.time_to_expire(blocks)));
 
         let plan = Plan::exactly(experiment.faults.clone()).within(Scope::Test(experiment.test.clone()));
+        let plan = plan.with_fee_history(self.calm.record.reads_fees());
         let watched = Some((experiment.test.clone(), limit));
         Setup { plan, selection: rerun.selection.clone(), watched, deadline: self.deadline }
     }

@@ -1,120 +1,24 @@
 //! The gateway in front of mock nodes on loopback.
 
+mod chain;
+mod requests;
+mod rig;
+mod streams;
+
 use crate::{
-    Control, Fact, Listeners, Node, Output, Transaction,
+    Fact, Transaction,
     call::Call,
-    plan::Plan,
-    server::{Gateway, HELD_MAX},
+    server::HELD_MAX,
     tables::{TABLES_MAX, Tables},
 };
-use axum::{Router, body::Bytes};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use rig::Rig;
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{
-    io::{Read as _, Write as _},
-    net::{Ipv4Addr, TcpStream},
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
-use sundog_faults::{Diversion, DiversionStep};
-use sundog_net::{capped::Capped, client::Client};
+use sundog_faults::DiversionStep;
 use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
-use tokio::runtime::Runtime;
-
-/// What the nodes were told, in order: each diversion, and `None` for each transaction.
-type Log = Arc<Mutex<Vec<Option<DiversionStep>>>>;
-
-struct MockControl(Log);
-
-impl Control for MockControl {
-    fn order(&self, line: &str) -> anyhow::Result<()> {
-        anyhow::bail!("unexpected order: {line}")
-    }
-
-    fn undo(&self, line: &str) -> anyhow::Result<()> {
-        self.order(line)
-    }
-
-    fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()> {
-        assert_eq!(node, 0, "the primary node accepts the transaction");
-        self.0.lock().expect("not poisoned").push(Some(diversion.step));
-        Ok(())
-    }
-}
-
-/// A primary and a lagging node. A balance is the node's number, and a block passes with every look at the clock.
-struct Rig {
-    gateway: Gateway,
-    url: String,
-    log: Log,
-    _nodes: Runtime,
-}
-
-impl Rig {
-    fn new(faults: &[&str]) -> Self {
-        let (runtime, log) = (Runtime::new().expect("a runtime"), Log::default());
-        let height = Arc::new(AtomicU64::new(0));
-        let mut nodes = Vec::new();
-        for (number, lag) in [0, 9].into_iter().enumerate() {
-            let (log, height) = (Arc::clone(&log), Arc::clone(&height));
-            let respond = move |body: Bytes| async move {
-                let call: Value = serde_json::from_slice(&body).unwrap_or_default();
-                let result = match call["method"].as_str().unwrap_or_default() {
-                    "getEpochInfo" => json!({"absoluteSlot": 1, "blockHeight": height.fetch_add(1, Ordering::Relaxed)}),
-                    "getSlot" => json!(1),
-                    "getAccountInfo" => json!({"value": {"data": {"parsed": {"info": {"addresses": ["A", "B"]}}}}}),
-                    "requestAirdrop" => json!("AIRDROP"),
-                    "getSignatureStatuses" => json!({"value": [{"slot": 1, "confirmationStatus": "confirmed"}]}),
-                    "sendTransaction" if call["params"][1]["minContextSlot"] == 99 => {
-                        return json!({"id": call["id"], "error": {"code": -32016, "message": "no"}}).to_string();
-                    }
-                    "sendTransaction" => {
-                        log.lock().expect("not poisoned").push(None);
-                        json!(Call::parse_all(&body)[0].transaction().map(|transaction| transaction.signature))
-                    }
-                    _ => json!({"context": {"slot": 1}, "value": {"node": number}}),
-                };
-                json!({"jsonrpc": "2.0", "id": call["id"], "result": result}).to_string()
-            };
-            let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).expect("a port");
-            let rpc = format!("http://{}", listener.local_addr().expect("bound"));
-            let (capped, router) =
-                (Capped::new(listener, 64, Duration::from_secs(60), Arc::default()), Router::new().fallback(respond));
-            runtime.spawn(sundog_net::host::serve(capped, move |_, _| router.clone()));
-            nodes.push(Node { rpc, lag, stake: u64::from(lag == 0), ..Node::default() });
-        }
-        let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), 0, None).expect("free ports");
-        let url = listeners.rpc_url();
-        let plan = Plan::exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect());
-        let control = Box::new(MockControl(Arc::clone(&log)));
-        let gateway = Gateway::start(listeners, nodes, control, plan, Output::Record).expect("it starts");
-        Self { gateway, url, log, _nodes: runtime }
-    }
-
-    fn call(&self, method: &str, params: &Value) -> Option<Value> {
-        Client::patient(&self.url, Duration::from_secs(120)).call(method, params).ok()
-    }
-
-    /// The whole HTTP response to a body.
-    fn post(&self, body: &str) -> String {
-        let mut stream = TcpStream::connect(self.url.trim_start_matches("http://")).expect("it listens");
-        let head = format!("POST / HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
-        stream.write_all((head + body).as_bytes()).expect("written");
-        let mut response = String::new();
-        stream.read_to_string(&mut response).expect("read");
-        response
-    }
-
-    fn take_log(&self) -> Vec<Option<DiversionStep>> {
-        std::mem::take(&mut self.log.lock().expect("not poisoned"))
-    }
-}
 
 /// The parameters that send a transaction, and its signature.
 fn transaction(blockhash: u8, price: Option<u8>) -> (Value, String) {

@@ -1,0 +1,151 @@
+//! Fits a seed's faults to the app's requests, so that none is spent on a request that it cannot affect.
+
+use crate::{
+    Trigger,
+    fault::{BATCH, Fault, Kind},
+    plan::{Dealing, Plan},
+};
+use std::collections::BTreeSet;
+
+/// What a request offers to faults, beyond its method.
+#[derive(Clone, Default)]
+pub(crate) struct Target {
+    /// Whether a WebSocket is open that a fault may break.
+    pub has_socket: bool,
+    pub creates_account: bool,
+    /// Whether its transaction needs a table that is not rooted, and leaders would still take it.
+    pub needs_unrooted_table: bool,
+    /// For each member of a batch, whether it is a send.
+    pub members: Vec<bool>,
+}
+
+impl Target {
+    fn suits(&self, kind: Kind, trigger: &Trigger) -> bool {
+        match kind {
+            Kind::LostResponse | Kind::GatewayTimeout | Kind::Drop if trigger.method == BATCH => {
+                self.members.contains(&true)
+            }
+            _ if !kind.applies_to(trigger) => false,
+            Kind::Disconnect | Kind::Silence => self.has_socket,
+            Kind::FrontRun => self.creates_account,
+            Kind::UnrootedTable => self.needs_unrooted_table,
+            _ => true,
+        }
+    }
+
+    /// The members that a fault may hit. `None` stands for the whole request, which is hit half of the time.
+    fn places(&self, kind: Kind) -> Vec<Option<u32>> {
+        let mut places = Vec::new();
+        for (member, is_send) in (1..).zip(&self.members) {
+            if kind == Kind::Drop {
+                places.extend(is_send.then_some(Some(member)));
+            } else if kind.can_hit_member() {
+                places.extend([Some(member), None]);
+            }
+        }
+        places
+    }
+}
+
+/// Remembers which faults a run has had.
+#[derive(Default)]
+pub(crate) struct Dealer {
+    /// Each kind, and whether it hit a first send. A skip means one thing to a sender and another to an indexer, so
+    /// the one does not use up the other's debut.
+    dealt: BTreeSet<(Kind, bool)>,
+}
+
+impl Dealer {
+    /// The fault that a request meets.
+    pub fn deal(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
+        let planned = plan.fault_at(trigger);
+        // A fee query starts the congestion of the next send, so that must depend on the position alone.
+        if plan.dealing == Dealing::Fixed || planned.as_ref().is_some_and(|fault| fault.kind == Kind::Congestion) {
+            return planned;
+        }
+
+        let kind = self.pick(plan, trigger, target)?;
+        self.dealt.insert((kind, trigger.is_first_send()));
+        let member = plan.choose(kind, &format!("{trigger} member"), &target.places(kind)).flatten();
+        Some(Fault { member, ..plan.fault_of(kind, trigger)? })
+    }
+
+    fn pick(&self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Kind> {
+        let suits = |kind| kind != Kind::Congestion && target.suits(kind, trigger);
+        let Dealing::Short { debuts, urgent } = &plan.dealing else { return plan.drawn_at(trigger, suits) };
+        let has_hung = self.dealt.iter().any(|(kind, _)| *kind == Kind::Hang);
+        let suits = |kind| suits(kind) && !(kind == Kind::Hang && has_hung);
+
+        let is_new = |kind| !self.dealt.contains(&(kind, trigger.is_first_send()));
+        let debut = debuts.iter().copied().find(|kind| is_new(*kind) && suits(*kind));
+        if debut.is_some_and(|kind| urgent.contains(&kind)) {
+            return debut;
+        }
+        let opening = plan.opening_at(trigger).filter(|kind| suits(*kind));
+        opening.or(debut).or_else(|| plan.drawn_at(trigger, suits))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Profile, fault::SEND};
+
+    /// The faults of an app that calls one method this often, in all default seeds.
+    fn met(method: &str, calls: u32, target: &Target) -> Vec<Fault> {
+        let mut faults = Vec::new();
+        for seed in 0..6 {
+            let plan = Plan::of_seed(&Profile::named("production").expect("built in"), seed);
+            let mut dealer = Dealer::default();
+            for nth in 1..=calls {
+                let trigger = Trigger { transaction: u32::from(method == SEND), method: method.to_owned(), nth };
+                faults.extend(dealer.deal(&plan, &trigger, target));
+            }
+        }
+        assert!(faults.iter().all(Fault::is_valid), "{faults:?}");
+        faults
+    }
+
+    #[test]
+    fn an_app_with_a_single_request_meets_the_faults_that_suit_it() {
+        let plain = Target::default;
+        let cases = [
+            (SEND, plain(), "drop lost-response delay congestion gateway-timeout fork"),
+            (
+                SEND,
+                Target { creates_account: true, has_socket: true, ..plain() },
+                "front-run drop lost-response delay congestion fork",
+            ),
+            (SEND, Target { needs_unrooted_table: true, ..plain() }, "unrooted-table"),
+            ("getBalance", plain(), "hang rate-limit bad-gateway"),
+            ("getSlot", plain(), "skip"),
+            ("getBlock", plain(), "skip strangers"),
+            ("getSignaturesForAddress", plain(), "strangers"),
+            ("logsSubscribe", Target { has_socket: true, ..plain() }, "strangers silence disconnect"),
+            ("grpc", plain(), "stream-drop"),
+            (BATCH, Target { members: vec![true], ..plain() }, "gateway-timeout"),
+        ];
+        for (method, target, expected) in cases {
+            let names = Vec::from_iter(met(method, 1, &target).iter().map(|fault| fault.kind.name()));
+            assert!(expected.split(' ').all(|name| names.contains(&name)), "{method} met {names:?}");
+        }
+    }
+
+    #[test]
+    fn a_polling_app_meets_one_hang_and_few_skips() {
+        let faults = met("getSlot", 1_000, &Target::default());
+        let count = |kind| faults.iter().filter(|fault| fault.kind == kind).count();
+        assert_eq!(count(Kind::Hang), 1);
+        assert!((2..12).contains(&count(Kind::Skip)), "{}", count(Kind::Skip));
+    }
+
+    #[test]
+    fn a_batch_is_hit_as_a_whole_and_in_its_members_and_only_its_sends_are_dropped() {
+        let faults = met(BATCH, 200, &Target { members: vec![false, true], ..Target::default() });
+        let places =
+            |kind| BTreeSet::from_iter(faults.iter().filter(|fault| fault.kind == kind).map(|fault| fault.member));
+        assert_eq!(places(Kind::Drop), [Some(2)].into());
+        assert_eq!(places(Kind::Stale), [None, Some(1), Some(2)].into());
+        assert_eq!(places(Kind::LostResponse), [None].into());
+    }
+}

@@ -1,0 +1,87 @@
+//! Relays Yellowstone gRPC connections to a node as plain TCP, and drops them.
+
+use crate::{
+    dealer::Target,
+    fault::{GRPC, Kind},
+    journal::{Event, Traffic},
+    lock,
+    server::Shared,
+};
+use std::{
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+use tokio::{
+    net::{TcpListener, TcpStream},
+    sync::Semaphore,
+};
+
+/// Connections that are relayed at once. Further ones are closed.
+pub(crate) const CONNECTIONS_MAX: usize = 64;
+/// How long a connection works before it drops, in blocks. An app can only miss updates after it has had some.
+const WORKING_BLOCKS: u32 = 16;
+/// How long new connections wait after a drop, in blocks, so that even an instant reconnect leaves a gap.
+const OUTAGE_BLOCKS: u32 = 8;
+
+pub(crate) async fn serve(shared: Arc<Shared>, listener: TcpListener, node: Option<SocketAddr>) {
+    let streams = Arc::new(Streams { shared, node, reopen_height: AtomicU64::new(0) });
+    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    loop {
+        let Ok((app, _)) = listener.accept().await else {
+            // A shortage of file handles must not cause a busy loop.
+            tokio::time::sleep(crate::clock::POLL_INTERVAL).await;
+            continue;
+        };
+        let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
+        let streams = Arc::clone(&streams);
+        tokio::spawn(async move {
+            streams.serve(app).await;
+            drop(place);
+        });
+    }
+}
+
+struct Streams {
+    shared: Arc<Shared>,
+    node: Option<SocketAddr>,
+    /// The block height until which new connections wait.
+    reopen_height: AtomicU64,
+}
+
+impl Streams {
+    async fn serve(&self, mut app: TcpStream) -> Option<()> {
+        let Shared { clock, journal, plan, positions, dealer, .. } = &*self.shared;
+        let (began, position) = (clock.stamp(), lock(positions).next_in_run(GRPC)?);
+        let fault = lock(dealer).deal(plan, &position, &Target::default());
+        let (method, response) = (GRPC.to_owned(), "connected".to_owned());
+        let mut event =
+            Box::new(Event { began, ended: began, method, response, position: Some(position), ..Event::default() });
+
+        clock.reach(self.reopen_height.load(Ordering::Relaxed)).await;
+        let Some((fault, _held)) = fault.filter(|fault| fault.kind == Kind::StreamDrop).zip(self.shared.hold()) else {
+            journal.add(Traffic::Grpc(event)).await;
+            return self.relay(&mut app).await;
+        };
+
+        let is_dropped = tokio::select! {
+            () = clock.reach(clock.deadline(WORKING_BLOCKS)) => !clock.is_released(),
+            _ = self.relay(&mut app) => false,
+        };
+        if is_dropped {
+            self.reopen_height.store(clock.deadline(OUTAGE_BLOCKS), Ordering::Relaxed);
+            (event.fault, event.ended) = (Some(fault), clock.stamp());
+        }
+        journal.add(Traffic::Grpc(event)).await;
+        Some(())
+    }
+
+    /// Copies bytes until both ends have closed.
+    async fn relay(&self, app: &mut TcpStream) -> Option<()> {
+        let mut node = TcpStream::connect(self.node?).await.ok()?;
+        app.set_nodelay(true).and(node.set_nodelay(true)).ok()?;
+        tokio::io::copy_bidirectional(app, &mut node).await.ok().map(drop)
+    }
+}

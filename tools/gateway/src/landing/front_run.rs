@@ -1,0 +1,72 @@
+//! A stranger gets to an account between a transaction's preflight and its execution.
+
+use super::{balance, confirm, preflight, stranger::Manner};
+use crate::{call::Call, effect::ASSOCIATED_TOKEN, server::Shared, tables::account_keys};
+use serde_json::{Value, json};
+use solana_instruction::{AccountMeta, Instruction};
+use solana_message::VersionedMessage;
+use solana_sdk_ids::system_program;
+use solana_system_interface::instruction::transfer;
+use sundog_types::Pubkey;
+
+/// An instruction that creates its second account, in the order in which the stranger tries them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Creation {
+    TokenAccount,
+    /// `CreateAccount` or `CreateAccountWithSeed`, which fail if the address has lamports.
+    System,
+    IdempotentTokenAccount,
+}
+
+/// The creations of a sanitized message, each with the indexes of its accounts.
+fn creations(message: &VersionedMessage) -> Vec<(Creation, &[u8])> {
+    let mut found = Vec::new();
+    for instruction in message.instructions().iter().filter(|instruction| instruction.accounts.len() >= 2) {
+        let program = message.static_account_keys()[usize::from(instruction.program_id_index)];
+        let creation = match instruction.data.as_slice() {
+            [] | [0] if program == ASSOCIATED_TOKEN => Creation::TokenAccount,
+            [1] if program == ASSOCIATED_TOKEN => Creation::IdempotentTokenAccount,
+            [0 | 3, 0, 0, 0, ..] if program == system_program::ID => Creation::System,
+            _ => continue,
+        };
+        found.push((creation, instruction.accounts.as_slice()));
+    }
+    found.sort_by_key(|(creation, _)| *creation);
+    found
+}
+
+pub(crate) fn creates_account(message: &VersionedMessage) -> bool {
+    !creations(message).is_empty()
+}
+
+/// Runs a send's preflight, and then has the stranger create or fund an account that it creates. Returns what the
+/// stranger did, in words, and the parameters that send the transaction without another preflight.
+pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<(String, Value)> {
+    let Shared { pool, stranger, .. } = shared;
+    let message = Some(call.decode()?.message).filter(creates_account)?;
+    let (params, keys) = (preflight(pool, call)?, account_keys(pool, &message)?);
+
+    for (creation, indexes) in creations(&message) {
+        let accounts: Vec<Pubkey> = indexes.iter().map(|index| keys[usize::from(*index)]).collect();
+        let account = accounts[1];
+        if balance(pool, &account)? > 0 {
+            continue;
+        }
+
+        let payer = stranger.funded(shared)?;
+        let (deed, instruction) = if creation == Creation::System {
+            let rent: u64 = pool.ledger().call_as("getMinimumBalanceForRentExemption", &json!([0])).ok()?;
+            ("funded account", transfer(&payer, &account, rent.max(1)))
+        } else {
+            let mut metas = vec![AccountMeta::new(payer, true), AccountMeta::new(account, false)];
+            metas.extend(accounts[2..].iter().map(|key| AccountMeta::new_readonly(*key, false)));
+            ("created token account", Instruction::new_with_bytes(ASSOCIATED_TOKEN, &[0], metas))
+        };
+        // The node refuses this if the app's transaction also creates the mint.
+        if let Some(signature) = stranger.send(shared, vec![instruction], Manner::Checked) {
+            confirm(shared, &signature);
+            return Some((format!("{deed} {account}"), params));
+        }
+    }
+    None
+}

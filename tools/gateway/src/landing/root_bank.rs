@@ -1,0 +1,80 @@
+//! Leaders that resolve lookup tables in their root bank, as Agave's do.
+//!
+//! Such a leader discards a transaction whose table entries are not rooted yet, although preflight passes. Sundog's
+//! leaders would take it, so the gateway keeps it from them, and plays the part of the node's retries.
+
+use super::{preflight, submit};
+use crate::{call::Call, pool::Pool, server::Shared, tables};
+use serde_json::json;
+use solana_message::VersionedMessage;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+use sundog_types::Signature;
+
+/// The time between a node's retries, in blocks.
+const RETRY_BLOCKS: u32 = 5;
+/// A node retries until the blockhash expires.
+const RETRIES_MAX: u64 = 150 / RETRY_BLOCKS as u64;
+
+/// Whether leaders use their root bank. Once they do, they keep to it.
+#[derive(Default)]
+pub(crate) struct RootBank(AtomicBool);
+
+impl RootBank {
+    pub fn enforce(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    pub fn is_enforced(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// A table that has the entries which a message needs, but not yet at the root.
+pub(crate) fn unrooted_table(pool: &Pool, message: &VersionedMessage) -> Option<String> {
+    for lookup in message.address_table_lookups()? {
+        let table = lookup.account_key.to_string();
+        let highest = usize::from(*lookup.writable_indexes.iter().chain(&lookup.readonly_indexes).max()?);
+        if highest >= rooted_entries(pool, &table)? && highest < tables::fetch(pool, &table)?.len() {
+            return Some(table);
+        }
+    }
+    None
+}
+
+fn rooted_entries(pool: &Pool, table: &str) -> Option<usize> {
+    let params = json!([table, {"commitment": "finalized", "encoding": "jsonParsed"}]);
+    let account = pool.ledger().call("getAccountInfo", &params).ok()?;
+    let (root, info) = (account["context"]["slot"].as_u64()?.to_string(), &account["value"]["data"]["parsed"]["info"]);
+    // Entries cannot be used in the slot that added them.
+    if info["lastExtendedSlot"] == root {
+        return info["lastExtendedSlotStartIndex"].as_u64().map(|entries| entries as usize);
+    }
+    Some(info["addresses"].as_array().map_or(0, Vec::len))
+}
+
+/// Accepts a transaction that leaders would discard now, and retries it as often as the call allows. Returns its
+/// signature, or `None` if a node has to respond: to refuse it, or to sign it.
+pub(crate) fn accept_unrooted(shared: &Arc<Shared>, call: &Call) -> Option<String> {
+    let transaction = call.decode().filter(|transaction| transaction.signatures[0] != Signature::default())?;
+    let (params, held) = (preflight(&shared.pool, call)?, shared.hold()?);
+    let retries = call.option("maxRetries").as_u64().unwrap_or(RETRIES_MAX).min(RETRIES_MAX);
+
+    let (shared, message) = (Arc::clone(shared), transaction.message);
+    let retry = move |shared: &Arc<Shared>| {
+        let is_taken = shared.clock.is_released() || unrooted_table(&shared.pool, &message).is_none();
+        is_taken && submit(&shared.pool, shared.pool.primary, &params).is_some()
+    };
+    tokio::spawn(async move {
+        for _ in 0..retries {
+            shared.clock.reach(shared.clock.deadline(RETRY_BLOCKS)).await;
+            if shared.blocking(retry.clone()).await != Some(false) {
+                break;
+            }
+        }
+        drop(held);
+    });
+    Some(transaction.signatures[0].to_string())
+}

@@ -1,0 +1,208 @@
+//! A gateway with two mock nodes.
+
+use crate::{Control, Listeners, Node, Output, call::Call, lock, plan::Plan, scope::Scope, server::Gateway};
+use axum::{Router, body::Bytes};
+use futures_util::{SinkExt as _, StreamExt as _};
+use serde_json::{Value, json};
+use std::{
+    io::{Read as _, Write as _},
+    net::{Ipv4Addr, SocketAddr, TcpStream},
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+use sundog_faults::{Diversion, DiversionStep};
+use sundog_net::{capped::Capped, client::Client};
+use sundog_types::Hash;
+use tokio::{net::TcpListener, runtime::Runtime};
+
+/// What the nodes share. A block passes with every look at the clock.
+#[derive(Default)]
+pub(super) struct Chain {
+    /// What the nodes were told, in order: each diversion, and `None` for each transaction.
+    log: Vec<Option<DiversionStep>>,
+    pub sends: Vec<Call>,
+    pub orders: Vec<String>,
+    /// The root. Every lookup table got its second entry in slot 1.
+    pub root: u64,
+    pub fails_preflight: bool,
+    height: u64,
+}
+
+impl Chain {
+    /// Most reads return the node's number.
+    fn respond(&mut self, node: usize, request: &Value) -> Value {
+        if let Some(batch) = request.as_array() {
+            return batch.iter().map(|member| self.respond(node, member)).collect();
+        }
+        let Some(call) = Call::parse_all(request.to_string().as_bytes()).pop() else { return Value::Null };
+        let result = match call.method.as_str() {
+            "getEpochInfo" => {
+                self.height += 1;
+                json!({"absoluteSlot": self.height + 4 * self.orders.len() as u64, "blockHeight": self.height})
+            }
+            "getSlot" => json!(1),
+            "getSlotLeaders" => json!(["0"]),
+            "getAccountInfo" if call.option("commitment") == "finalized" && self.root == 0 => {
+                json!({"context": {"slot": 0}})
+            }
+            "getAccountInfo" => {
+                let info = json!({"addresses": ["A", "B"], "lastExtendedSlot": "1", "lastExtendedSlotStartIndex": 1});
+                json!({"context": {"slot": self.root}, "value": {"data": {"parsed": {"info": info}}}})
+            }
+            "getBalance" if call.param(0) != "A" => json!({"value": 0}),
+            "getMinimumBalanceForRentExemption" => json!(890_880),
+            "getLatestBlockhash" => json!({"value": {"blockhash": Hash::default().to_string()}}),
+            // Each transaction so far has had a block of its own.
+            "getRecentPrioritizationFees" => (0..150)
+                .map(|block| json!({"prioritizationFee": if block < self.sends.len() { 2_000_000 } else { 0 }}))
+                .collect(),
+            "requestAirdrop" => json!("AIRDROP"),
+            "getSignatureStatuses" => {
+                json!({"value": vec![json!({"slot": 1, "confirmationStatus": "confirmed"}); call.subjects().len()]})
+            }
+            "simulateTransaction" => json!({"value": {"err": self.fails_preflight.then_some("AccountNotFound")}}),
+            "sendTransaction" if call.option("minContextSlot") == 99 => {
+                return json!({"id": call.id, "error": {"code": -32016, "message": "no"}});
+            }
+            "sendTransaction" => {
+                self.log.push(None);
+                self.sends.push(call.clone());
+                json!(call.transaction().map(|transaction| transaction.signature))
+            }
+            _ => json!({"context": {"slot": 1}, "value": {"node": node}}),
+        };
+        json!({"jsonrpc": "2.0", "id": call.id, "result": result})
+    }
+}
+
+impl Control for Arc<Mutex<Chain>> {
+    fn order(&self, line: &str) -> anyhow::Result<()> {
+        lock(self).orders.push(line.to_owned());
+        Ok(())
+    }
+
+    fn undo(&self, line: &str) -> anyhow::Result<()> {
+        anyhow::bail!("unexpected undo: {line}")
+    }
+
+    fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()> {
+        assert_eq!(node, 0, "the primary node accepts the transaction");
+        lock(self).log.push(Some(diversion.step));
+        Ok(())
+    }
+}
+
+/// Gives each subscription its call's id, and then notifies all subscriptions so far.
+async fn serve_websocket(stream: tokio::net::TcpStream) -> Option<()> {
+    let (mut socket, mut ids) = (tokio_tungstenite::accept_async(stream).await.ok()?, Vec::new());
+    loop {
+        let id = Call::parse_all(&socket.next().await?.ok()?.into_data()).pop()?.id;
+        socket.send(json!({"id": id, "result": id}).to_string().into()).await.ok()?;
+        ids.push(id);
+        for id in &ids {
+            socket.send(json!({"params": {"subscription": id}}).to_string().into()).await.ok()?;
+        }
+    }
+}
+
+/// Stands in for gRPC, which the gateway does not parse.
+async fn echo(mut stream: tokio::net::TcpStream) -> Option<()> {
+    let (mut reader, mut writer) = stream.split();
+    tokio::io::copy(&mut reader, &mut writer).await.ok().map(drop)
+}
+
+fn bind(runtime: &Runtime) -> (SocketAddr, TcpListener) {
+    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
+    (listener.local_addr().expect("bound"), listener)
+}
+
+fn listen<F: Future<Output = Option<()>> + Send + 'static>(
+    runtime: &Runtime,
+    serve: fn(tokio::net::TcpStream) -> F,
+) -> SocketAddr {
+    let (address, listener) = bind(runtime);
+    runtime.spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(serve(stream));
+        }
+    });
+    address
+}
+
+pub(super) fn connect(url: &str) -> TcpStream {
+    let stream = TcpStream::connect(url.trim_start_matches("http://")).expect("it listens");
+    stream.set_read_timeout(Some(Duration::from_secs(120))).expect("not zero");
+    stream
+}
+
+/// A primary node, and one that lags by 9 slots.
+pub(super) struct Rig {
+    pub gateway: Gateway,
+    pub url: String,
+    pub grpc_url: String,
+    chain: Arc<Mutex<Chain>>,
+    _nodes: Runtime,
+}
+
+impl Rig {
+    pub fn new(faults: &[&str]) -> Self {
+        Self::within(Scope::Everything, faults)
+    }
+
+    pub fn within(scope: Scope, faults: &[&str]) -> Self {
+        let (runtime, chain) = (Runtime::new().expect("a runtime"), Arc::<Mutex<Chain>>::default());
+        let mut nodes = Vec::new();
+        for (number, lag) in [0, 9].into_iter().enumerate() {
+            let chain = Arc::clone(&chain);
+            let router = Router::new().fallback(move |body: Bytes| async move {
+                lock(&chain).respond(number, &serde_json::from_slice(&body).unwrap_or_default()).to_string()
+            });
+            let (address, listener) = bind(&runtime);
+            let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
+            runtime.spawn(sundog_net::host::serve(capped, move |_, _| router.clone()));
+            let (rpc, websocket) = (format!("http://{address}"), format!("ws://{}", listen(&runtime, serve_websocket)));
+            let (identity, stake) = (number.to_string(), u64::from(lag == 0));
+            nodes.push(Node { identity, rpc, websocket, lag, stake, takes_faults: true });
+        }
+
+        let listeners = Listeners::bind(Ipv4Addr::LOCALHOST.into(), 0, None).expect("free ports");
+        let (url, grpc_url) = (listeners.rpc_url(), listeners.grpc_url());
+        let plan = Plan::exactly(faults.iter().map(|fault| fault.parse().expect("a fault")).collect()).within(scope);
+        let control = Box::new(Arc::clone(&chain));
+        let gateway = Gateway::start(listeners, nodes, control, plan, Output::Record).expect("it starts");
+        gateway.relay_grpc(&format!("http://{}", listen(&runtime, echo))).expect("it listens");
+        Self { gateway, url, grpc_url, chain, _nodes: runtime }
+    }
+
+    pub fn call(&self, method: &str, params: &Value) -> Option<Value> {
+        Client::patient(&self.url, Duration::from_secs(120)).call(method, params).ok()
+    }
+
+    /// Sends a body, and does not wait for the response.
+    pub fn begin(&self, body: &str) -> TcpStream {
+        let mut stream = connect(&self.url);
+        let head = format!("POST / HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+        stream.write_all((head + body).as_bytes()).expect("written");
+        stream
+    }
+
+    /// The whole HTTP response to a body.
+    pub fn post(&self, body: &str) -> String {
+        let mut response = String::new();
+        self.begin(body).read_to_string(&mut response).expect("read");
+        response
+    }
+
+    pub fn chain(&self) -> MutexGuard<'_, Chain> {
+        lock(&self.chain)
+    }
+
+    pub fn take_log(&self) -> Vec<Option<DiversionStep>> {
+        std::mem::take(&mut self.chain().log)
+    }
+
+    #[track_caller]
+    pub fn until(&self, holds: impl FnMut() -> bool) {
+        assert!(self.gateway.shared.clock.wait_until(400, holds));
+    }
+}

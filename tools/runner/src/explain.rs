@@ -17,10 +17,11 @@ pub(crate) fn explain(record: &Record) -> Vec<String> {
     let mut lines = Vec::from_iter((left_out > 0).then(|| format!("({left_out} earlier faults are not shown)")));
     for (event, fault) in &faulted[left_out..] {
         let subject = event.subject.as_deref().map(|subject| format!(" ({})", short(subject))).unwrap_or_default();
-        lines.push(format!("asked    {}{subject}", fault.trigger.describe()));
+        let member = fault.member.map(|member| format!(", member {member}: {}", event.method)).unwrap_or_default();
+        lines.push(format!("asked    {}{member}{subject}", fault.trigger.describe()));
         lines.push(format!("told     {}", told(event, fault)));
         lines.push(format!("true     {}", truth(record, event, fault)));
-        lines.push(format!("fix      {}", fix(fault.kind)));
+        lines.push(format!("fix      {}", fix(event, fault.kind)));
     }
     lines
 }
@@ -33,9 +34,12 @@ fn told(event: &Event, fault: &Fault) -> String {
         response => response,
     };
     match fault.kind {
+        _ if event.is_unanswered => response.to_owned(),
         Kind::Slow => format!("{response}, {} blocks late", fault.length),
         Kind::Fork => format!("{response}, and then processed"),
         Kind::Disconnect => format!("{response}, and its WebSocket closed"),
+        Kind::Silence => format!("{response}, and then nothing more on its WebSocket"),
+        Kind::StreamDrop => format!("{response}, and then the connection broke"),
         _ => response.to_owned(),
     }
 }
@@ -44,8 +48,11 @@ fn told(event: &Event, fault: &Fault) -> String {
 pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
     let (length, detail) = (fault.length, event.detail.as_deref().unwrap_or_default());
     let what = match fault.kind {
-        Kind::RateLimit | Kind::BadGateway => "the request never reached a node".to_owned(),
-        Kind::Slow | Kind::LostResponse => "the request took effect".to_owned(),
+        Kind::Congestion | Kind::Skip | Kind::Fork | Kind::Strangers | Kind::FrontRun if detail.is_empty() => {
+            "the app ended while this request was held up".to_owned()
+        }
+        kind if kind.is_refusal() => "the request never reached a node".to_owned(),
+        Kind::Slow | Kind::LostResponse | Kind::GatewayTimeout => "the request took effect".to_owned(),
         Kind::Stale if detail.is_empty() => format!("that node was {length} slots behind"),
         Kind::Stale => format!("that node was {length} slots behind; a current one said {detail}"),
         Kind::Disconnect => format!("nothing was delivered for {length} blocks"),
@@ -56,10 +63,22 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         }
         Kind::Skip => format!("{detail} skipped its leader slots for {length} slots"),
         Kind::Fork => format!("the cluster abandoned that block, {detail}"),
+        Kind::Silence => "the WebSocket stayed open but was dead; a new one would have worked".to_owned(),
+        Kind::StreamDrop => {
+            format!("the Yellowstone stream dropped at slot {}, and the chain went on", event.ended.slot)
+        }
+        Kind::Strangers => {
+            format!("a stranger sent {} a version 0 transaction, a failed transfer and dust", short(detail))
+        }
+        Kind::FrontRun => format!("a stranger {detail} between preflight and execution"),
+        Kind::UnrootedTable if detail.is_empty() => {
+            "from then on, leaders discarded transactions whose lookup tables were not rooted".to_owned()
+        }
+        Kind::UnrootedTable => format!("leaders discarded it until lookup table {} was rooted", short(detail)),
         _ => detail.to_owned(),
     };
     let Some(Fact::Sent { transaction, .. }) = event.facts.first() else { return what };
-    let was_lost = matches!(fault.kind, Kind::Drop | Kind::RateLimit | Kind::BadGateway);
+    let was_lost = fault.kind == Kind::Drop || fault.kind.is_refusal();
     let subject = if was_lost { "another send of it" } else { "the transaction" };
     match record.landed.get(&transaction.signature) {
         Some(landing) if landing.succeeded => format!("{what}; {subject} landed in slot {}", landing.slot),
@@ -68,20 +87,82 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
     }
 }
 
-const fn fix(kind: Kind) -> &'static str {
+/// The usual fix, in terms of what the event's method offers.
+pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
+    let is_on_member = event.fault.as_ref().is_some_and(|fault| fault.member.is_some());
+    let is_funded = event.detail.as_ref().is_some_and(|deed| deed.starts_with("funded"));
     match kind {
+        Kind::RateLimit if is_on_member => "check each reply of a batch for an error, and repeat the calls that failed",
+        Kind::Quota => "check the HTTP status before the body, which has no id; back off, or use another provider",
+        Kind::Hang => "give every request a timeout, and then repeat the same request",
         Kind::RateLimit => "wait for Retry-After and ask again; an error is not an empty result",
         Kind::BadGateway => "retry with backoff; an error is not an empty result",
         Kind::Slow => "a timeout leaves the outcome unknown; allow more time, and repeat the same request",
-        Kind::LostResponse => "resend the same signed bytes; sign again only after the blockhash has expired",
-        Kind::Stale => "pass minContextSlot, or compare context.slot with the newest slot you saw, and retry",
+        Kind::LostResponse | Kind::GatewayTimeout => {
+            "resend the same signed bytes; sign again only after the blockhash has expired"
+        }
+        Kind::Stale => stale_fix(&event.method),
         Kind::Disconnect => "resubscribe, then fetch what you missed over HTTP",
         Kind::Drop => "resend the same signed bytes until they are confirmed or the blockhash expires",
         Kind::Delay => "wait until the block height passes lastValidBlockHeight before you give up or sign again",
         Kind::Congestion => "set a compute unit price from getRecentPrioritizationFees for the accounts you write",
+        Kind::Skip if event.transaction().is_none() => {
+            "expect slots without blocks; getBlocks lists those that have one"
+        }
         Kind::Skip => "expect slots without blocks, and measure expiry in block height",
         Kind::Fork => "wait for `confirmed` before you act on a result",
+        Kind::Silence => "replace a WebSocket that stays quiet or misses a pong, and poll over HTTP as well",
+        Kind::StreamDrop => "subscribe again with from_slot set to the last slot you saw, and ignore duplicates",
+        Kind::Strangers => {
+            "pass maxSupportedTransactionVersion when you fetch transactions or blocks, and check `err` and amounts"
+        }
+        Kind::FrontRun if is_funded => {
+            "check the status's `err`; then use a new address, or transfer, allocate and assign in place of create"
+        }
+        Kind::FrontRun => "check the status's `err`, and create token accounts with CreateIdempotent",
+        Kind::UnrootedTable => {
+            "wait until the table's last extension is finalized, or resend until the blockhash expires"
+        }
         _ => "retry",
+    }
+}
+
+/// Only some methods take `minContextSlot`, and only some return a context.
+fn stale_fix(method: &str) -> &'static str {
+    match method {
+        "getAccountInfo"
+        | "getBalance"
+        | "getMultipleAccounts"
+        | "getTokenAccountsByOwner"
+        | "getTokenAccountsByDelegate"
+        | "getLatestBlockhash"
+        | "isBlockhashValid"
+        | "getFeeForMessage"
+        | "simulateTransaction" => {
+            "pass minContextSlot, or compare context.slot with the newest slot you saw, and retry"
+        }
+        "getSlot"
+        | "getBlockHeight"
+        | "getEpochInfo"
+        | "getSlotLeader"
+        | "getTransactionCount"
+        | "getProgramAccounts"
+        | "getSignaturesForAddress"
+        | "getInflationReward" => "pass the newest slot you saw as minContextSlot, and retry",
+        "getSignatureStatuses"
+        | "getTokenAccountBalance"
+        | "getTokenSupply"
+        | "getTokenLargestAccounts"
+        | "getSupply"
+        | "getLargestAccounts"
+        | "getBlockProduction" => "compare context.slot with the newest slot you saw, and retry if it is older",
+        "sendTransaction" => "pass minContextSlot, and resend the same signed bytes if the node is behind",
+        "getBlock" | "getBlockTime" => {
+            "retry a block that is not available; its slot was skipped only if getBlocks lists a later one without it"
+        }
+        "getBlocks" | "getBlocksWithLimit" => "trust the list only up to its last slot, and ask again for the rest",
+        "getTransaction" => "null can mean that the node is behind; retry until a confirmed transaction is found",
+        _ => "expect an answer from a node that is behind, and ask again",
     }
 }
 
@@ -89,6 +170,26 @@ const fn fix(kind: Kind) -> &'static str {
 mod tests {
     use super::*;
     use crate::samples::{record, sent};
+
+    #[test]
+    fn the_fix_for_a_stale_read_names_only_what_its_method_has() {
+        let named = |method| ["minContextSlot", "context.slot"].map(|word| stale_fix(method).contains(word));
+        assert_eq!(["getBlock", "getTransaction", "getVoteAccounts"].map(named), [[false, false]; 3]);
+        assert_eq!(
+            ["getBalance", "getSlot", "getSignatureStatuses"].map(named),
+            [[true, true], [true, false], [false, true]]
+        );
+    }
+
+    #[test]
+    fn a_rate_limited_member_is_named_and_has_no_header_to_wait_for() {
+        let mut record = record(&[sent("signature", false)], &[]);
+        let event = &mut record.events[0];
+        (event.fault, event.method) = ("rate-limit@batch:0.1/2".parse().ok(), "sendTransaction".into());
+        let lines = explain(&record);
+        assert_eq!(lines[0], "asked    batch #1, member 2: sendTransaction");
+        assert!(lines[3].contains("each reply of a batch"), "{}", lines[3]);
+    }
 
     #[test]
     fn a_lost_response_is_explained_with_what_the_chain_says() {

@@ -2,12 +2,15 @@
 
 use crate::trial::Trial;
 use sundog_gateway::{
-    Trigger,
+    Stamp, Trigger,
     fault::{Fault, Kind},
+    journal::Event,
 };
 
 /// How many single faults are tried before the search.
-const SUSPECTS_MAX: usize = 4;
+const SUSPECTS_MAX: usize = 6;
+/// How long an app may take to end after its connections have closed.
+const EXIT_MICROS: u64 = 1_000_000;
 /// How many runs the smallest set gets, to see how reliably it fails.
 const REPEATS: u32 = 3;
 
@@ -52,22 +55,47 @@ pub(crate) fn reduce(trial: Trial, rerun: &mut Rerun<'_>) -> anyhow::Result<Redu
     Ok(reducer.best)
 }
 
-/// The likeliest single causes, best first: faults on a transaction that has a warning, and then the latest fault of
-/// each kind, because a test usually ends at its first failure.
+/// How likely a fault is to be the cause, most likely first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Suspicion {
+    /// The app was still waiting for that request when it ended.
+    Stuck,
+    Warned,
+    /// Its effect outlives the request, so the app may fail much later. The earliest comes first.
+    Lasting(Stamp),
+    Ordinary,
+    /// It only made the app wait.
+    Mild,
+}
+
+impl Suspicion {
+    fn of(trial: &Trial, event: &Event, fault: &Fault) -> Self {
+        match fault.kind {
+            Kind::Hang if trial.record.ended.micros <= event.ended.micros + EXIT_MICROS => Self::Stuck,
+            _ if trial.warnings.iter().any(|warning| warning.cause == event.began) => Self::Warned,
+            Kind::Skip if fault.trigger.is_first_send() => Self::Mild,
+            Kind::Slow | Kind::Hang => Self::Mild,
+            Kind::Skip | Kind::Silence | Kind::StreamDrop | Kind::Strangers | Kind::FrontRun | Kind::UnrootedTable => {
+                Self::Lasting(event.began)
+            }
+            _ => Self::Ordinary,
+        }
+    }
+}
+
+/// The likeliest single causes, best first, and one of each kind. Among equals the latest comes first, because a test
+/// usually ends at its first failure.
 fn suspects(trial: &Trial) -> Vec<Fault> {
     let faults = trial.record.faults();
     let mut suspects: Vec<Fault> = Vec::new();
-    let mut events: Vec<_> = trial.record.events.iter().filter(|event| event.fault.is_some()).rev().collect();
-    events.sort_by_key(|event| {
-        let has_warning = trial.warnings.iter().any(|warning| warning.cause == event.began);
-        // These only make an app wait a little.
-        let is_mild = event.fault.as_ref().is_some_and(|fault| matches!(fault.kind, Kind::Slow | Kind::Skip));
+    let mut faulted =
+        Vec::from_iter(trial.record.events.iter().rev().filter_map(|event| Some((event, event.fault.as_ref()?))));
+    faulted.sort_by_key(|(event, fault)| {
         // The polls that follow a transaction must not crowd out what happened to it.
-        let fault = event.fault.as_ref().map(|fault| &fault.trigger);
-        let position = fault.map(|trigger| (std::cmp::Reverse(trigger.transaction), !trigger.is_first_send()));
-        (!has_warning, is_mild, position)
+        let position = (std::cmp::Reverse(fault.trigger.transaction), !fault.trigger.is_first_send());
+        (Suspicion::of(trial, event, fault), position)
     });
-    for fault in events.into_iter().filter_map(|event| event.fault.as_ref()) {
+    for (_, fault) in faulted {
         if suspects.len() < SUSPECTS_MAX && suspects.iter().all(|suspect| suspect.kind != fault.kind) {
             suspects.push(without_retries(fault, &faults));
         }
@@ -79,9 +107,8 @@ fn suspects(trial: &Trial) -> Vec<Fault> {
 fn without_retries(fault: &Fault, all: &[Fault]) -> Fault {
     let mut moved = fault.clone();
     for earlier in all.iter().rev() {
-        let is_refusal = matches!(earlier.kind, Kind::RateLimit | Kind::BadGateway);
         let retry = Trigger { nth: earlier.trigger.nth.saturating_add(1), ..earlier.trigger.clone() };
-        if is_refusal && retry == moved.trigger {
+        if earlier.kind.is_refusal() && earlier.member.is_none() && retry == moved.trigger {
             moved.trigger.nth -= 1;
         }
     }
@@ -131,7 +158,7 @@ impl Reducer<'_, '_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_gateway::journal::{Event, Record};
+    use sundog_gateway::journal::Record;
 
     fn drops(numbers: impl IntoIterator<Item = u32>) -> Vec<Fault> {
         numbers.into_iter().map(|number| format!("drop@sendTransaction:{number}").parse().expect("a fault")).collect()
@@ -177,6 +204,16 @@ mod tests {
         let faults = ["rate-limit@getSlot:1.2", "bad-gateway@getSlot:1.3", "stale-9@getSlot:1.4"];
         let faults: Vec<Fault> = faults.iter().map(|fault| fault.parse().expect("a fault")).collect();
         assert_eq!(suspects(&trial(&faults, true))[0].to_string(), "stale-9@getSlot:1.2");
+    }
+
+    #[test]
+    fn a_lasting_fault_is_tried_before_later_ones_and_a_hang_only_if_the_app_ended_in_it() {
+        let faults = ["hang@getSlot:0.1", "silence@slotSubscribe:0.1", "drop@sendTransaction:1"];
+        let mut trial = trial(&faults.map(|fault| fault.parse().expect("a fault")), true);
+        let kinds = |trial: &Trial| Vec::from_iter(suspects(trial).iter().map(|fault| fault.kind));
+        assert_eq!(kinds(&trial), [Kind::Hang, Kind::Silence, Kind::Drop]);
+        trial.record.ended.micros = 2 * EXIT_MICROS;
+        assert_eq!(kinds(&trial), [Kind::Silence, Kind::Drop, Kind::Hang]);
     }
 
     #[test]

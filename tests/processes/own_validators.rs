@@ -111,7 +111,7 @@ fn validators_run_side_by_side_resume_and_report_their_errors() {
         resumed.kill().and_then(|()| resumed.wait()).expect("it ends");
     });
     let Some(said) = said else { return };
-    for notice in ["--validators does not apply", "another validator of this suite is using port", "missing.json"] {
+    for notice in ["--validators does not apply", "another validator of this suite is using port", "does not exist"] {
         assert_eq!(said.matches(notice).count(), 1, "{notice}: {said}");
     }
 }

@@ -35,6 +35,20 @@ impl Verdict {
         }
     }
 
+    /// The fix, if it is the same whatever the fault was.
+    pub const fn fix(self) -> Option<&'static str> {
+        match self {
+            Self::PaidTwice => {
+                Some("resend the same signed bytes; sign again only once a current node shows that they expired")
+            }
+            Self::FalseSuccess => Some("report success only once getSignatureStatuses shows `confirmed` and no `err`"),
+            Self::FalseFailure => {
+                Some("after a send, an error leaves the outcome unknown; poll the signature until it lands or expires")
+            }
+            _ => None,
+        }
+    }
+
     /// Whether it is a finding, which fails the command. Otherwise it is a note.
     pub fn fails(self, is_strict: bool) -> bool {
         self <= if is_strict { Self::TestFailed } else { Self::FailedOnValidData }

@@ -27,6 +27,7 @@ use std::{
 };
 use sundog_gateway::{
     Profile,
+    fault::{Fault, Kind},
     origin::{Role, names_test},
     plan::Plan,
     scope::Scope,
@@ -90,7 +91,7 @@ impl<'a, 'b> Search<'a, 'b> {
         say(format_args!("{planned} runs are planned, sends first, for up to {} s", budget.as_secs()));
 
         loop {
-            queue.make_contiguous().sort_by_key(|experiment| experiment.priority);
+            queue.make_contiguous().sort_by_cached_key(|experiment| self.priority_of(experiment));
             let Some(experiment) = queue.pop_front() else { break };
             match self.attempt(&experiment)? {
                 Some((trial, None)) => queue.extend(planner.plan_pairs(&experiment, &trial)),
@@ -110,6 +111,21 @@ impl<'a, 'b> Search<'a, 'b> {
             "no fault reached the product in time, so nothing was checked"
         );
         Ok(())
+    }
+
+    /// Once a line is known to take an error for a failure, further errors there would mostly show the same.
+    fn priority_of(&self, experiment: &Experiment) -> Priority {
+        let is_error =
+            |fault: &Fault| matches!(fault.kind, Kind::RateLimit | Kind::LostResponse | Kind::GatewayTimeout);
+        let is_known = self.logbook.report.findings.has(Verdict::FalseFailure, &experiment.site);
+        // Another caller may do worse, and sign again.
+        let is_other_send =
+            experiment.faults[0].kind == Kind::GatewayTimeout && experiment.priority == Priority::OtherCaller;
+        if is_known && !is_other_send && experiment.faults.iter().all(is_error) {
+            Priority::Variant
+        } else {
+            experiment.priority
+        }
     }
 
     fn plan(&mut self, planner: &mut Planner<'_>) -> anyhow::Result<VecDeque<Experiment>> {
@@ -295,6 +311,10 @@ impl<'a, 'b> Search<'a, 'b> {
         let flags = format!("{} {}", rerun.flags, inject_flag(&experiment.faults));
         let mut cause = vec![format!("test     {}", experiment.test)];
         cause.extend(explain(&trial.record));
+        if let Some(fix) = judgment.as_ref().and_then(|judgment| judgment.verdict.fix()) {
+            cause.retain(|line| !line.starts_with("fix "));
+            cause.push(format!("fix      {fix}"));
+        }
         if is_denied {
             cause.extend(warning_lines(trial));
         }

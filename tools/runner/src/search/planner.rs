@@ -22,9 +22,13 @@ const LAG_MARGIN: u64 = 24;
 pub(crate) enum Priority {
     /// The product cannot tell whether its send took effect.
     UnknownOutcome,
+    /// Its transaction is lost, and an old state suggests otherwise.
+    FalseEvidence,
     /// It loses sight of a transaction that it sent.
     Confirmation,
     LostTransaction,
+    /// It does not see what it has written.
+    ReadAfterWrite,
     /// One of the above, at a site that was already tried through another function of the product.
     OtherCaller,
     ChainCondition,
@@ -161,7 +165,7 @@ impl<'a> Planner<'a> {
 
         let own_write = writes.last_seen_by(target.request, None).filter(|write| write.test == target.test);
         match own_write.zip(self.fault(target.request, Kind::Stale)) {
-            Some((write, stale)) => self.push(target, vec![write.hidden_by(stale)], Priority::Confirmation, None),
+            Some((write, stale)) => self.push(target, vec![write.hidden_by(stale)], Priority::ReadAfterWrite, None),
             None => self.add(target, Kind::Stale, Priority::Transport),
         }
         // To a call whose transaction was lost, an older state of its account can look like a change.
@@ -170,7 +174,7 @@ impl<'a> Planner<'a> {
             && let Some((drop, stale)) = self.fault(send, Kind::Drop).zip(self.fault(target.request, Kind::Stale))
         {
             let after = (write.test != target.test).then_some(write.test);
-            self.push(target, vec![drop, write.hidden_by(stale)], Priority::Confirmation, after);
+            self.push(target, vec![drop, write.hidden_by(stale)], Priority::FalseEvidence, after);
         }
 
         for kind in [Kind::Strangers, Kind::Skip, Kind::Disconnect, Kind::Silence] {
@@ -239,10 +243,10 @@ impl<'a> Planner<'a> {
         if !callers.is_empty() {
             // Callers of a shared helper handle its errors in their own ways, which matters most around a send.
             experiment.priority = match priority {
-                Priority::UnknownOutcome | Priority::Confirmation | Priority::LostTransaction => Priority::OtherCaller,
+                _ if priority < Priority::OtherCaller => Priority::OtherCaller,
                 Priority::ChainCondition => Priority::Transport,
                 Priority::Transport => Priority::Variant,
-                Priority::OtherCaller | Priority::Variant | Priority::Lengthy => return,
+                _ => return,
             };
         }
         if callers.insert(target.request.origin.as_ref().and_then(|origin| origin.entry.clone())) {

@@ -29,11 +29,33 @@ impl fmt::Display for Site {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SiteCoverage {
     pub site: Site,
-    pub tried: BTreeSet<String>,
+    tried: BTreeSet<String>,
     /// A run was made, but the fault did not happen or the run could not be judged.
-    pub not_reached: BTreeSet<String>,
+    not_reached: BTreeSet<String>,
     /// The time ran out first.
-    pub not_tried: BTreeSet<String>,
+    not_tried: BTreeSet<String>,
+}
+
+/// A fault is in one set only, which is the furthest that any of its runs has come.
+impl SiteCoverage {
+    pub fn note_planned(&mut self, fault: &str) {
+        if !self.tried.contains(fault) && !self.not_reached.contains(fault) {
+            self.not_tried.insert(fault.to_owned());
+        }
+    }
+
+    pub fn note_not_reached(&mut self, fault: &str) {
+        self.not_tried.remove(fault);
+        if !self.tried.contains(fault) {
+            self.not_reached.insert(fault.to_owned());
+        }
+    }
+
+    pub fn note_tried(&mut self, fault: &str) {
+        self.not_tried.remove(fault);
+        self.not_reached.remove(fault);
+        self.tried.insert(fault.to_owned());
+    }
 }
 
 /// Sorted by site. The calm run's record and the planner's limit bound it.
@@ -52,9 +74,9 @@ impl Coverage {
     pub fn merge(&mut self, other: Self) {
         for theirs in other.0 {
             let ours = self.at(&theirs.site);
-            ours.tried.extend(theirs.tried);
-            ours.not_reached.extend(theirs.not_reached);
-            ours.not_tried.extend(theirs.not_tried);
+            theirs.tried.iter().for_each(|fault| ours.note_tried(fault));
+            theirs.not_reached.iter().for_each(|fault| ours.note_not_reached(fault));
+            theirs.not_tried.iter().for_each(|fault| ours.note_planned(fault));
         }
     }
 
@@ -65,8 +87,7 @@ impl Coverage {
         };
         let (mut lines, mut tried, mut planned) = (Vec::new(), 0, 0);
         for each in &self.0 {
-            let missed = &each.not_reached - &each.tried;
-            let untried = &(&each.not_tried - &each.tried) - &missed;
+            let (missed, untried) = (&each.not_reached, &each.not_tried);
             tried += each.tried.len();
             planned += each.tried.len() + missed.len() + untried.len();
 
@@ -75,7 +96,7 @@ impl Coverage {
                 parts.push(Vec::from_iter(each.tried.clone()).join(", "));
             }
             if !missed.is_empty() {
-                parts.push(format!("not reached: {}", Vec::from_iter(missed).join(", ")));
+                parts.push(format!("not reached: {}", Vec::from_iter(missed.clone()).join(", ")));
             }
             if !untried.is_empty() {
                 parts.push(format!("{} not tried", untried.len()));

@@ -94,12 +94,9 @@ impl<'a, 'b> Search<'a, 'b> {
             queue.make_contiguous().sort_by_cached_key(|experiment| self.priority_of(experiment));
             let Some(experiment) = queue.pop_front() else { break };
             match self.attempt(&experiment)? {
-                Some((trial, None)) => queue.extend(planner.plan_pairs(&experiment, &trial)),
+                Some((trial, None)) => queue.extend(self.announce(planner.plan_pairs(&experiment, &trial))),
                 Some((_, Some(_))) => {}
-                None => {
-                    skipped += 1;
-                    self.logbook.report.coverage.at(&experiment.site).not_tried.insert(experiment.label());
-                }
+                None => skipped += 1,
             }
         }
 
@@ -147,7 +144,15 @@ impl<'a, 'b> Search<'a, 'b> {
         if let Some(shard) = self.args.shard {
             experiments.retain(|experiment| shard.owns((&experiment.site, experiment.label())));
         }
-        Ok(experiments.into())
+        Ok(self.announce(experiments).into())
+    }
+
+    /// Lists experiments as untried, so that the coverage is right whenever the search ends.
+    fn announce(&mut self, experiments: Vec<Experiment>) -> Vec<Experiment> {
+        for experiment in &experiments {
+            self.logbook.report.coverage.at(&experiment.site).note_planned(&experiment.label());
+        }
+        experiments
     }
 
     /// Runs the one experiment of `--test NAME --inject FAULTS`.
@@ -289,10 +294,10 @@ impl<'a, 'b> Search<'a, 'b> {
         let hit = faulted.nth(experiment.faults.len() - 1).filter(|_| trial.is_complete()).map(Site::of);
         if let Some(site) = &hit {
             self.judged += 1;
-            report.coverage.at(site).tried.insert(label.clone());
+            report.coverage.at(site).note_tried(&label);
         }
         if hit.as_ref() != Some(&experiment.site) && self.args.inject.is_empty() {
-            report.coverage.at(&experiment.site).not_reached.insert(label.clone());
+            report.coverage.at(&experiment.site).note_not_reached(&label);
         }
 
         let name = format!("{label} at {}", hit.as_ref().unwrap_or(&experiment.site));

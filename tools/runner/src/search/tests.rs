@@ -209,8 +209,8 @@ fn shards_that_find_the_same_cause_merge_into_one_finding() {
     for experiment in &Planner::new(&production(), true).plan(&calm, |_| true)[..2] {
         let (mut found, mut covered) = (Findings::default(), Coverage::default());
         found.add(super::finding_of(&judgment, experiment, Vec::new(), false));
-        covered.at(&experiment.site).tried.insert(experiment.label());
-        covered.at(&Site::default()).not_tried.insert(experiment.label());
+        covered.at(&experiment.site).note_tried(&experiment.label());
+        covered.at(&Site::default()).note_planned(&experiment.label());
         findings.merge(found);
         coverage.merge(covered);
     }

@@ -9,7 +9,7 @@ import { test } from 'node:test';
 
 function shell(line) {
   const NODE_PATH = join(import.meta.dirname, '../web3js/node_modules');
-  const env = { ...process.env, NODE_PATH, NODE_TEST_CONTEXT: undefined };
+  const env = { ...process.env, NODE_PATH };
   const { status, stdout } = spawnSync('sh', ['-c', `${line} 2>&1`], { cwd: join(import.meta.dirname, 'project'), env });
   return { status, said: String(stdout) };
 }

@@ -91,6 +91,8 @@ pub(crate) fn run(
     let mut group = Group::start(&run_id).context("cannot start /bin/sh")?;
     let mut command = Command::new(program);
     command.args(arguments).envs(environment.iter().cloned()).current_dir(meant(Path::new(".")));
+    // If this command itself runs inside a test, the app must not take itself for a part of that test.
+    command.env_remove("NODE_TEST_CONTEXT").env_remove("_SUNDOG_RUNNING").env_remove("_SUNDOG_VITEST_WORKER");
     command.env(MARKER, run_id).process_group(i32::try_from(group.0.id())?);
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
     let mut child = command.spawn().with_context(|| format!("cannot run `{program}`; check the command after `--`"))?;

@@ -28,6 +28,8 @@ const AGING_FAULTS: [Kind; 7] =
     [Kind::Drop, Kind::Delay, Kind::Congestion, Kind::Fork, Kind::Disconnect, Kind::Silence, Kind::UnrootedTable];
 /// How long the app may clean up after the watched test. A failed test often leaves a socket or a poll behind.
 const CLEANUP_TIME: Duration = Duration::from_secs(5);
+/// On top of twice the calm run, for the waits for lagging nodes.
+const START_MARGIN: Duration = Duration::from_secs(30);
 
 /// What a run showed.
 #[derive(Clone, Default)]
@@ -112,7 +114,7 @@ impl Setup {
         Self { plan, selection: Selection::of(args), watched: None, deadline: None }
     }
 
-    fn reason_to_stop(&self, results: &Results) -> Option<Stop> {
+    fn reason_to_stop(&self, results: &Results, is_start_overdue: bool) -> Option<Stop> {
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
         let (id, limit) = self.watched.as_ref()?;
         match results.test(id) {
@@ -120,6 +122,7 @@ impl Setup {
                 (is_late || test.since.elapsed() > CLEANUP_TIME).then_some(Stop::Done)
             }
             Some(test) if test.since.elapsed() > *limit => Some(Stop::Hung),
+            None if is_start_overdue => Some(Stop::Hung),
             _ => is_late.then_some(Stop::OutOfTime),
         }
     }
@@ -134,6 +137,9 @@ pub(crate) struct Trials<'a> {
     root: PathBuf,
     /// How long the app held a blockhash in the calm run, unless that was brief.
     blockhash_held: Duration,
+    /// How long a watched test may take to start. Its hooks have no timeouts, and may wait for a test that is skipped.
+    start_limit: Option<Duration>,
+    /// Dropped after the clusters, whose ledgers it holds.
     _scratch: Scratch,
 }
 
@@ -143,7 +149,16 @@ impl<'a> Trials<'a> {
         let clusters = Clusters::new(args, interrupt, scratch.path())?;
         let attachment = Attachment::unpack(scratch.path())?;
         let root = meant(Path::new(".")).canonicalize()?;
-        Ok(Self { args, interrupt, clusters, attachment, root, blockhash_held: Duration::ZERO, _scratch: scratch })
+        Ok(Self {
+            args,
+            interrupt,
+            clusters,
+            attachment,
+            root,
+            blockhash_held: Duration::ZERO,
+            start_limit: None,
+            _scratch: scratch,
+        })
     }
 
     /// How long it can take until a fault of this many blocks is over and a blockhash's expiry is finalized.
@@ -178,7 +193,7 @@ impl<'a> Trials<'a> {
             let ending = app::run(&self.args.command, &environment, timeout, self.interrupt, &mut || {
                 // The last read reports a lasting error.
                 let _ = results.read(&events);
-                stop = setup.reason_to_stop(&results);
+                stop = setup.reason_to_stop(&results, launched.elapsed() > self.start_limit.unwrap_or(timeout));
                 stop.is_some()
             })?;
 
@@ -190,6 +205,7 @@ impl<'a> Trials<'a> {
             Ok(ending)
         })?;
 
+        self.start_limit.get_or_insert(2 * started.elapsed() + START_MARGIN);
         if setup.plan.kinds().is_empty() && hosted.record.blockhash_held > BRIEF_HOLD {
             self.blockhash_held = self.blockhash_held.max(hosted.record.blockhash_held);
         }

@@ -17,6 +17,8 @@ const CONFIRMS_SENDS: u8 = b'S';
 const SKIPS_SIGNATURES: u8 = b'V';
 const PACES_CONFIRMATIONS: u8 = b'P';
 const SKIPS_INSTRUCTION_PROFILES: u8 = b'N';
+/// This one comes last, and two little-endian bytes follow it.
+const BLOCKHASH_BLOCKS: u8 = b'B';
 
 /// The ways in which a chain departs from Solana's rules. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +53,9 @@ pub struct ChainSettings {
     /// Whether transaction profiles leave out their instructions. It is stored like `instant`.
     #[serde(skip)]
     pub skips_instruction_profiles: bool,
+    /// For how many blocks a blockhash is valid, instead of 150. It is stored only if set.
+    #[serde(skip)]
+    pub blockhash_blocks: Option<u16>,
 }
 
 /// How long a transaction can land on its blockhash.
@@ -58,8 +63,8 @@ pub struct ChainSettings {
 pub(crate) enum BlockhashLifetime {
     /// Solana's 150 blocks.
     Standard,
-    /// Long enough for a chain on which those pass within a second.
-    Extended,
+    /// Up to this many blocks, for a chain on which 150 pass within seconds.
+    Extended(u64),
 }
 
 /// How far the voters' timestamps may move the clock from the time that slots measure.
@@ -105,7 +110,12 @@ impl ChainSettings {
         };
         let mut rest = account.data();
         let usual: Self = bincode::deserialize_from(&mut rest).ok()?;
+        let (rest, blockhash_blocks) = match rest {
+            [letters @ .., BLOCKHASH_BLOCKS, low, high] => (letters, Some(u16::from_le_bytes([*low, *high]))),
+            letters => (letters, None),
+        };
         let settings = Self {
+            blockhash_blocks,
             instant: rest.contains(&INSTANT),
             reads_latest: rest.contains(&READS_LATEST),
             confirms_sends: rest.contains(&CONFIRMS_SENDS),
@@ -126,7 +136,11 @@ impl ChainSettings {
     }
 
     pub(crate) const fn blockhash_lifetime(self) -> BlockhashLifetime {
-        if self.instant { BlockhashLifetime::Extended } else { BlockhashLifetime::Standard }
+        match self.blockhash_blocks {
+            Some(blocks) => BlockhashLifetime::Extended(blocks as u64),
+            None if self.instant => BlockhashLifetime::Extended(u64::MAX),
+            None => BlockhashLifetime::Standard,
+        }
     }
 
     pub(crate) const fn clock_drift(self) -> ClockDrift {
@@ -147,6 +161,24 @@ impl ChainSettings {
         bytes.extend(self.skips_signatures.then_some(SKIPS_SIGNATURES));
         bytes.extend(self.paces_confirmations.then_some(PACES_CONFIRMATIONS));
         bytes.extend(self.skips_instruction_profiles.then_some(SKIPS_INSTRUCTION_PROFILES));
+        if let Some(blocks) = self.blockhash_blocks {
+            bytes.push(BLOCKHASH_BLOCKS);
+            bytes.extend(blocks.to_le_bytes());
+        }
         bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_blockhash_lifetime_is_mistaken_for_a_letter() {
+        for blocks in 0..=u16::MAX {
+            let settings =
+                ChainSettings { blockhash_blocks: Some(blocks), reads_latest: true, ..ChainSettings::default() };
+            assert_eq!(ChainSettings::decode(settings.to_account().as_ref()), Some(settings));
+        }
     }
 }

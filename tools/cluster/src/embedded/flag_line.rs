@@ -65,11 +65,6 @@ impl FlagLine {
         Self(flags)
     }
 
-    /// Whether `sundog localnet` has a flag with this name.
-    pub fn knows(name: &str) -> bool {
-        command().get_arguments().any(|arg| arg.get_long() == Some(name))
-    }
-
     pub fn has(&self, name: &str) -> bool {
         self.0.iter().any(|flag| flag.name == name)
     }

@@ -42,6 +42,9 @@ pub struct SettingsArgs {
     /// Truncate a transaction's logs at this size. Default: 10,000.
     #[arg(long, value_name = "BYTES", value_parser = limit, overrides_with = "log_messages_bytes_limit")]
     log_messages_bytes_limit: Option<u32>,
+    /// For how many blocks a blockhash is valid, so that short slots do not expire it early. Default: 150.
+    #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u16).range(150..=16_384))]
+    blockhash_blocks: Option<u16>,
     /// Confirm transactions within milliseconds. Leaders end their blocks early until every transaction is finalized.
     /// An idle chain keeps its usual pace.
     #[arg(long, conflicts_with = "clock")]
@@ -81,6 +84,7 @@ impl SettingsArgs {
         let mut settings = ChainSettings::default();
         settings.clock_catches_up = self.clock.unwrap_or(default_clock) == ClockRule::Wall || self.instant;
         settings.instant = self.instant;
+        settings.blockhash_blocks = self.blockhash_blocks;
         settings.compute_unit_limit = self.compute_unit_limit;
         settings.log_messages_bytes_limit = self.log_messages_bytes_limit;
         settings
@@ -142,9 +146,12 @@ impl SettingsArgs {
         let mut settings = self.settings(ClockRule::Solana);
         settings.clock_catches_up = false;
         notify("with --agave the Clock sysvar follows Solana's drift rule, so it lags after a stop or a sleep");
+        let why = " has no effect with --agave: agave-validator has no such setting";
         if settings.compute_unit_limit.take().is_some() {
-            let why = " has no effect with --agave: agave-validator has no such setting";
             notify(&events::warning(&Problem::ignored("--compute-unit-limit", why)));
+        }
+        if settings.blockhash_blocks.take().is_some() {
+            notify(&events::warning(&Problem::ignored("--blockhash-blocks", why)));
         }
         settings
     }
@@ -154,6 +161,7 @@ impl SettingsArgs {
         let differs = |asked: Option<u32>, kept| asked.is_some() && asked != kept;
         let flags = [
             ("--clock", self.clock.is_some_and(|rule| (rule == ClockRule::Wall) != kept.clock_catches_up)),
+            ("--blockhash-blocks", self.blockhash_blocks.is_some() && self.blockhash_blocks != kept.blockhash_blocks),
             ("--instant", self.instant && !kept.instant),
             ("--reads", self.reads.is_some_and(|reads| (reads == Reads::Latest) != kept.reads_latest)),
             ("--confirm-sends", self.confirm_sends && !kept.confirms_sends),

@@ -359,7 +359,7 @@ mod tests {
         let compared = "validators stakes fast slot-ms ticks-per-slot slots-per-epoch inflation fanout limit-ledger-size \
             limit-blockstore-size agave rules like alpenglow activate-feature deactivate-feature rpc-port bpf-program \
             upgradeable-program account account-dir snapshot airdrop airdrop-lamports mint faucet-sol url clock instant \
-            cheatcodes compute-unit-limit log-messages-bytes-limit reads confirm-sends \
+            cheatcodes compute-unit-limit log-messages-bytes-limit blockhash-blocks reads confirm-sends \
             skip-signature-verification pace-confirmations disable-instruction-profiling lamports-per-byte \
             genesis-hash inflation-fixed";
         let about_this_command = "dir reset seconds wait no-tui quiet";

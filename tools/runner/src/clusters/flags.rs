@@ -49,7 +49,7 @@ pub(super) fn complete(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lif
     if let Some(slot_ms) = slot_ms {
         flags.set("slot-ms", slot_ms);
     }
-    if let Some(blocks) = blockhash_blocks(flags, lifetime)?.filter(|_| FlagLine::knows(BLOCKHASH_FLAG)) {
+    if let Some(blocks) = blockhash_blocks(flags, lifetime)? {
         flags.set(BLOCKHASH_FLAG, blocks);
     }
     Ok(())

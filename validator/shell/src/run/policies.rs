@@ -4,6 +4,9 @@
 
 use sundog_runtime::Bank;
 
+/// For how many blocks a blockhash is valid on Solana.
+const STANDARD_BLOCKHASH_BLOCKS: u64 = 150;
+
 #[derive(Clone, Copy)]
 pub(crate) struct Policies {
     /// Status lookups fall back to the ledger, because a transaction can leave the status cache within seconds.
@@ -43,6 +46,10 @@ impl Policies {
 
     /// The policies of the chain that a bank belongs to.
     pub(crate) fn of(bank: &Bank) -> Self {
-        if bank.is_instant() { Self::INSTANT } else { Self::STANDARD }
+        if bank.is_instant() {
+            return Self::INSTANT;
+        }
+        // A client polls for a status for as long as its blockhash is valid.
+        Self { always_searches_history: bank.blockhash_age_max() > STANDARD_BLOCKHASH_BLOCKS, ..Self::STANDARD }
     }
 }

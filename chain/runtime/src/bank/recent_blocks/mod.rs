@@ -24,12 +24,17 @@ pub(super) struct RecentBlocks {
     open: BlockStatuses,
     /// Present with [`BlockhashLifetime::Extended`].
     archive: Option<BlockhashArchive>,
+    age_max: u64,
 }
 
 impl RecentBlocks {
     pub(super) fn new(queue: BlockhashQueue, statuses: StatusCache, lifetime: BlockhashLifetime) -> Self {
-        let archive = (lifetime == BlockhashLifetime::Extended).then(BlockhashArchive::default);
-        Self { queue, statuses, open: BlockStatuses::default(), archive }
+        let age_max = match lifetime {
+            BlockhashLifetime::Standard => PROCESSING_AGE_MAX,
+            BlockhashLifetime::Extended(blocks) => blocks.clamp(PROCESSING_AGE_MAX, ARCHIVED_AGE_MAX),
+        };
+        let archive = (age_max > PROCESSING_AGE_MAX).then(BlockhashArchive::default);
+        Self { queue, statuses, open: BlockStatuses::default(), archive, age_max }
     }
 
     /// Opens a block on top of this frozen one.
@@ -40,6 +45,7 @@ impl RecentBlocks {
             statuses: self.statuses.clone(),
             open: BlockStatuses::new(child.slot, child.block_height, Seeded::new(&child.parent_hash)),
             archive: self.archive.as_ref().map(|archive| archive.for_child(parent_height, &self.queue, &self.statuses)),
+            age_max: self.age_max,
         }
     }
 
@@ -94,7 +100,7 @@ impl RecentBlocks {
 
     /// For how many blocks a blockhash is valid.
     pub(super) const fn age_max(&self) -> u64 {
-        if self.archive.is_some() { ARCHIVED_AGE_MAX } else { PROCESSING_AGE_MAX }
+        self.age_max
     }
 
     /// The age of a known blockhash, in blocks. It may have expired.
@@ -176,18 +182,18 @@ mod tests {
 
     #[test]
     fn a_transaction_is_remembered_for_as_long_as_its_blockhash_is_valid() {
-        for (lifetime, height) in [(BlockhashLifetime::Standard, 151), (BlockhashLifetime::Extended, 600)] {
+        for (lifetime, height) in [(BlockhashLifetime::Standard, 151), (BlockhashLifetime::Extended(599), 600)] {
             let recent = fork(lifetime, height);
             assert!(recent.is_valid(&blockhash(1)));
             assert!(recent.has_landed(&blockhash(1), &MESSAGE));
             assert!(!recent.has_landed(&blockhash(1), &Hash::default()));
+            assert!(!fork(lifetime, height + 1).is_valid(&blockhash(1)));
         }
-        assert!(!fork(BlockhashLifetime::Standard, 152).is_valid(&blockhash(1)));
     }
 
     #[test]
     fn only_replay_under_the_extended_lifetime_accepts_an_unknown_blockhash() {
-        for (lifetime, accepts) in [(BlockhashLifetime::Standard, false), (BlockhashLifetime::Extended, true)] {
+        for (lifetime, accepts) in [(BlockhashLifetime::Standard, false), (BlockhashLifetime::Extended(599), true)] {
             let mut recent = fork(lifetime, 0);
             assert!(!recent.accepts_old(&blockhash(9)));
 

@@ -48,7 +48,7 @@ fn every_start_flag_is_classified_for_a_resume() {
         alpenglow activate-feature deactivate-feature bpf-program upgradeable-program account account-dir snapshot \
         airdrop airdrop-lamports mint faucet-sol config url clone maybe-clone clone-upgradeable-program clone-with-data \
         deep-clone-address-lookup-table clone-feature-set warp-slot clock instant cheatcodes compute-unit-limit \
-        log-messages-bytes-limit reads confirm-sends skip-signature-verification pace-confirmations \
+        log-messages-bytes-limit blockhash-blocks reads confirm-sends skip-signature-verification pace-confirmations \
         disable-instruction-profiling lamports-per-byte genesis-hash";
     let in_plan = "agave";
     let about_this_command = "dir reset forget seconds wait awaited no-tui quiet";

@@ -6,6 +6,8 @@ from dataclasses import dataclass, replace
 
 # Each feature with the share of plans that have it.
 FEATURES = {"alpenglow": 0.4, "instant": 0.5, "cheats": 0.5, "fork": 0.3, "conditions": 0.25, "limit": 0.3}
+# These have dice of their own, so that adding one keeps each seed's steps.
+INDEPENDENT_FEATURES = {"long-blockhash": 0.3}
 STEPS = 16
 NODES = (0, 1, 2)
 
@@ -111,8 +113,8 @@ class Plan:
     def parse(cls, text):
         first, *steps = [" ".join(part.split()) for part in text.split(";")]
         word, *features = first.split(" ")
-        if word != "start" or not set(features) <= set(FEATURES):
-            raise ValueError(f"a plan begins with `start` and any of: {' '.join(FEATURES)}")
+        if word != "start" or not set(features) <= {*FEATURES, *INDEPENDENT_FEATURES}:
+            raise ValueError(f"a plan begins with `start` and any of: {' '.join(FEATURES | INDEPENDENT_FEATURES)}")
 
         now = Situation(frozenset(features))
         for number, step in enumerate(steps, 1):
@@ -135,7 +137,9 @@ class Plan:
             if following := after(now, step):
                 now = following
                 steps.append(step)
-        return cls(now.features, (*steps, "finalize"))
+
+        more = {name for name, share in INDEPENDENT_FEATURES.items() if random.Random(f"{name}{seed}").random() < share}
+        return cls(now.features | more, (*steps, "finalize"))
 
     def pruned(self):
         """This plan without its impossible steps."""

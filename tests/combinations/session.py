@@ -48,6 +48,7 @@ class Session:
             "fork": ["--fork", self.source.url],
             "conditions": ["--conditions", profile],
             "limit": ["--limit-ledger-size", 1_000],
+            "long-blockhash": ["--blockhash-blocks", 600],
         }
 
         flags = ["--fast", "--faults"]

@@ -87,7 +87,7 @@ impl<'a, 'b> Search<'a, 'b> {
 
         let mut planner = Planner::new(profile, self.calm.can_fork);
         let mut queue = self.plan(&mut planner)?;
-        let (planned, mut skipped) = (queue.len(), 0);
+        let (planned, mut is_cut_short) = (queue.len(), false);
         say(format_args!("{planned} runs are planned, sends first, for up to {} s", budget.as_secs()));
 
         loop {
@@ -96,12 +96,12 @@ impl<'a, 'b> Search<'a, 'b> {
             match self.attempt(&experiment)? {
                 Some((trial, None)) => queue.extend(self.announce(planner.plan_pairs(&experiment, &trial))),
                 Some((_, Some(_))) => {}
-                None => skipped += 1,
+                None => is_cut_short = true,
             }
         }
 
-        if skipped > 0 {
-            say(format_args!("the time ran out with {skipped} of the runs left; raise --budget, or use --shard"));
+        if is_cut_short {
+            say("the time ran out; to try the rest, raise --budget or use --shard");
         }
         anyhow::ensure!(
             self.judged > 0 || planned == 0,

@@ -175,8 +175,10 @@ impl<'a> Injection<'a> {
     }
 
     async fn front_run(&mut self) -> Option<Response> {
-        let call = self.call.clone();
+        let (call, race) = (self.call.clone(), self.shared.stranger.race.lock().await);
         let (deed, params) = self.shared.blocking(move |shared| landing::front_run(shared, &call)).await??;
+        drop(race);
+
         self.relay.exchange.detail = Some(deed);
         let request = json!({"jsonrpc": "2.0", "id": self.call.id, "method": SEND, "params": params});
         Some(self.relay.forward_as(self.shared.pool.primary, request.to_string().into()).await)

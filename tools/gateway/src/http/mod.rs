@@ -176,6 +176,8 @@ impl Parsed {
                 self.reveal_congestion(call).await;
             } else if FOLLOWS_SLOTS.contains(&call.method.as_str()) {
                 self.shared.leaders.await_gap().await;
+            } else if call.method == SEND {
+                drop(self.shared.stranger.race.lock().await);
             }
         }
         match fault {

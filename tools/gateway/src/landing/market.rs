@@ -30,8 +30,8 @@ const BACKLOG_MIN: u64 = 8;
 const ACCOUNTS_MAX: usize = 4;
 /// The longest wait for the first bid, in blocks.
 const START_WAIT_BLOCKS: u32 = 40;
-/// The longest wait for the fee history before an app starts.
-const HISTORY_WAIT: Duration = Duration::from_secs(30);
+/// The longest wait for the fee history before an app starts. At 400 ms slots, it can take 35 seconds to fill.
+const HISTORY_WAIT: Duration = Duration::from_secs(60);
 /// The share of recent blocks that then show the price. The margin is for blocks with the app's own cheap set-up.
 const HISTORY_PERCENT: usize = 55;
 const BIDDER_LAMPORTS: u64 = 1_000_000_000_000;

@@ -34,6 +34,8 @@ pub(crate) struct Stranger {
     sent: AtomicU16,
     /// Locked during an airdrop. Several at once could cover the transfer that must fail.
     funding: Mutex<()>,
+    /// Locked while it front-runs. Sends wait for that, or the resend of an impatient app would win the race.
+    pub race: tokio::sync::Mutex<()>,
 }
 
 /// How a transaction is encoded and sent.
@@ -47,7 +49,12 @@ pub(super) enum Manner {
 
 impl Default for Stranger {
     fn default() -> Self {
-        Self { key: Keypair::new(), sent: AtomicU16::new(0), funding: Mutex::default() }
+        Self {
+            key: Keypair::new(),
+            sent: AtomicU16::new(0),
+            funding: Mutex::default(),
+            race: tokio::sync::Mutex::default(),
+        }
     }
 }
 

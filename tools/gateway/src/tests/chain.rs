@@ -72,6 +72,22 @@ fn a_stranger_gets_to_a_new_account_only_after_preflight_has_passed() {
 }
 
 #[test]
+fn a_resend_does_not_overtake_the_front_runner() {
+    let (rig, payer) = (Rig::new(&["front-run@sendTransaction:1"]), payer().pubkey());
+    let params = sending(create_account_with_seed(&payer, &ACCOUNT, &payer, "a", 1, 0, &OTHER), &[]);
+    let request = json!({"id": 1, "method": SEND, "params": params}).to_string();
+    rig.chain().is_stalled = true;
+    let _first = rig.begin(&request);
+    rig.until(|| rig.gateway.shared.stranger.race.try_lock().is_err());
+
+    let _resend = rig.begin(&request);
+    assert!(!rig.gateway.shared.clock.wait_until(3, || !rig.chain().sends.is_empty()));
+    rig.chain().is_stalled = false;
+    rig.until(|| rig.chain().sends.len() == 3);
+    assert_ne!(take_messages(&rig)[0].static_account_keys()[0], payer);
+}
+
+#[test]
 fn leaders_take_a_lookup_only_once_it_is_rooted_and_only_from_a_retry() {
     let rig = Rig::new(&["unrooted-table@sendTransaction:2", "lost-response@sendTransaction:2.2"]);
     let tables = [AddressLookupTableAccount { key: OTHER, addresses: vec![OTHER, ACCOUNT] }];

@@ -25,6 +25,8 @@ pub(super) struct Chain {
     /// The root. Every lookup table got its second entry in slot 1.
     pub root: u64,
     pub fails_preflight: bool,
+    /// Whether transactions stay unconfirmed.
+    pub is_stalled: bool,
     height: u64,
 }
 
@@ -57,6 +59,7 @@ impl Chain {
                 .map(|block| json!({"prioritizationFee": if block < self.sends.len() { 2_000_000 } else { 0 }}))
                 .collect(),
             "requestAirdrop" => json!("AIRDROP"),
+            "getSignatureStatuses" if self.is_stalled => json!({"value": [null]}),
             "getSignatureStatuses" => {
                 json!({"value": vec![json!({"slot": 1, "confirmationStatus": "confirmed"}); call.subjects().len()]})
             }

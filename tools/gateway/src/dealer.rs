@@ -2,10 +2,14 @@
 
 use crate::{
     Trigger,
-    fault::{BATCH, Fault, Kind},
-    plan::{Dealing, Plan},
+    fault::{BATCH, Fault, GRPC, Kind},
+    plan::{Dealing, Plan, Source},
+    scope::Scope,
 };
 use std::collections::BTreeSet;
+
+/// Subscription methods whose first call is recognized. A node has fewer, so further ones are not remembered.
+const STREAMS_MAX: usize = 32;
 
 /// What a request offers to faults, beyond its method.
 #[derive(Clone, Default)]
@@ -53,11 +57,34 @@ pub(crate) struct Dealer {
     /// Each kind, and whether it hit a first send. A skip means one thing to a sender and another to an indexer, so
     /// the one does not use up the other's debut.
     dealt: BTreeSet<(Kind, bool)>,
+    /// The subscription methods that the app has called, and `grpc`.
+    streams: BTreeSet<String>,
 }
 
 impl Dealer {
     /// The fault that a request meets.
     pub fn deal(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
+        let fault = self.deal_at(plan, trigger, target);
+        if plan.scope != Scope::Everything || !self.is_first_stream(&trigger.method) {
+            return fault;
+        }
+
+        // An app often connects while it sends, and either may win. So that a fault can be repeated, position 0.1 also
+        // stands for a method's first subscription when that comes after a transaction.
+        let first = Trigger { transaction: 0, ..trigger.clone() };
+        match (&plan.source, &plan.dealing) {
+            (Source::Exactly(_), _) => fault.or_else(|| plan.fault_at(&first)),
+            (_, Dealing::Fixed) => fault,
+            _ => Some(Fault { trigger: first, ..fault? }),
+        }
+    }
+
+    fn is_first_stream(&mut self, method: &str) -> bool {
+        let is_stream = method == GRPC || method.ends_with("Subscribe");
+        is_stream && self.streams.len() < STREAMS_MAX && self.streams.insert(method.to_owned())
+    }
+
+    fn deal_at(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
         let planned = plan.fault_at(trigger);
         // A fee query starts the congestion of the next send, so that must depend on the position alone.
         if plan.dealing == Dealing::Fixed || planned.as_ref().is_some_and(|fault| fault.kind == Kind::Congestion) {
@@ -129,6 +156,24 @@ mod tests {
             let names = Vec::from_iter(met(method, 1, &target).iter().map(|fault| fault.kind.name()));
             assert!(expected.split(' ').all(|name| names.contains(&name)), "{method} met {names:?}");
         }
+    }
+
+    #[test]
+    fn a_fault_on_a_first_subscription_repeats_whether_or_not_a_send_overtakes_it() {
+        let after = |transaction| Trigger { transaction, method: "accountSubscribe".to_owned(), nth: 1 };
+        let target = Target { has_socket: true, ..Target::default() };
+        let seeded = Plan::of_seed(&Profile::parse("faults.silence.percent = 1").expect("valid"), 0);
+        let fault = Dealer::default().deal(&seeded, &after(1), &target).expect("its debut");
+        for sent in [0, 1] {
+            let (plan, mut dealer) = (Plan::exactly(vec![fault.clone()]), Dealer::default());
+            assert_eq!([sent, 2].map(|sent| dealer.deal(&plan, &after(sent), &target)), [Some(fault.clone()), None]);
+        }
+    }
+
+    #[test]
+    fn made_up_subscription_methods_are_not_all_remembered() {
+        let mut dealer = Dealer::default();
+        assert_eq!((0..99).filter(|number| dealer.is_first_stream(&format!("{number}Subscribe"))).count(), STREAMS_MAX);
     }
 
     #[test]

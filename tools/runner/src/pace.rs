@@ -8,8 +8,8 @@ use sundog_gateway::fault::{Fault, Kind};
 use sundog_net::client::Client;
 use sundog_terminal::tell;
 
-/// With these slots, a blockhash expires after 7.5 seconds.
-const SHORTEST_SLOT_MS: u64 = 50;
+/// Three validators keep up with these slots on two cores.
+pub(crate) const SHORTEST_SLOT_MS: u64 = 50;
 const LONGEST_SLOT_MS: u64 = 400;
 /// How many slots a measurement watches, and how many of them must have a confirmed block.
 const WATCHED_SLOTS: u64 = 24;

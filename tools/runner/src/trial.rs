@@ -186,7 +186,7 @@ impl<'a> Trials<'a> {
         };
 
         let (mut results, mut stop) = (Results::default(), None);
-        let hosted = self.clusters.host(&setup.plan, self.lifetime(&setup.plan), &mut |environment| {
+        let hosted = self.clusters.host(&setup.plan, self.lifetime(&setup.plan), &mut |environment, is_void| {
             let (events, launched) = (self.attachment.begin(&settings)?, Instant::now());
             let environment = [environment, &self.attachment.environment()].concat();
             (results, stop) = (Results::default(), None);
@@ -194,7 +194,7 @@ impl<'a> Trials<'a> {
                 // The last read reports a lasting error.
                 let _ = results.read(&events);
                 stop = setup.reason_to_stop(&results, launched.elapsed() > self.start_limit.unwrap_or(timeout));
-                stop.is_some()
+                stop.is_some() || is_void()
             })?;
 
             stop = stop.or((launched.elapsed() >= timeout).then_some(Stop::Hung));

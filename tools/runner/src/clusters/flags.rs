@@ -1,6 +1,7 @@
 //! Combines the flags of the user, the suite and the runner.
 
 use super::Lifetime;
+use crate::pace::SHORTEST_SLOT_MS;
 use sundog_cluster::FlagLine;
 
 /// A blockhash's usual lifetime.
@@ -44,6 +45,16 @@ pub(super) fn allows_short_slots(flags: &FlagLine) -> anyhow::Result<bool> {
     Ok(!SLOT_FLAGS.iter().any(|name| flags.has(name)) && flags.slots_per_epoch()? >= EPOCH_SLOTS)
 }
 
+/// A suite tunes its slot time for the single node of the test validator. Three cannot keep up with the shortest ones.
+pub(super) fn fit_cluster_to_slots(flags: &mut FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<()> {
+    let slot_ms = flags.slot_time()?.as_millis();
+    if slot_ms < SHORTEST_SLOT_MS.into() && !["validators", "stakes", "agave"].iter().any(|name| flags.has(name)) {
+        notify(format!("the suite asks for {slot_ms} ms slots, so its cluster has one validator"));
+        flags.set("validators", 1);
+    }
+    Ok(())
+}
+
 /// Adds the runner's choices for a new genesis.
 pub(super) fn complete(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lifetime) -> anyhow::Result<()> {
     if let Some(slot_ms) = slot_ms {
@@ -69,6 +80,16 @@ mod tests {
 
     fn line(text: &str) -> FlagLine {
         FlagLine::parse(&Vec::from_iter(text.split_whitespace().map(str::to_owned))).expect("valid")
+    }
+
+    #[test]
+    fn a_suite_with_very_short_slots_gets_one_validator_unless_it_chose() {
+        for (text, is_single) in [("--ticks-per-slot 4", true), ("--fast", false), ("--slot-ms 25 --stakes 2,1", false)]
+        {
+            let mut flags = line(text);
+            fit_cluster_to_slots(&mut flags, &mut drop).expect("valid");
+            assert_eq!(flags.has("validators"), is_single, "{text}");
+        }
     }
 
     #[test]

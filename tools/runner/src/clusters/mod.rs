@@ -37,8 +37,8 @@ pub(crate) struct Lifetime {
     pub time: Duration,
 }
 
-/// Runs the app with these environment variables.
-pub(crate) type App<'a> = dyn FnMut(&[(&str, String)]) -> anyhow::Result<Ending> + 'a;
+/// Runs the app with these environment variables. The function says when the run is bound to be repeated.
+pub(crate) type App<'a> = dyn FnMut(&[(&str, String)], &dyn Fn() -> bool) -> anyhow::Result<Ending> + 'a;
 
 /// What the clusters of a run saw.
 pub(crate) struct Hosted {

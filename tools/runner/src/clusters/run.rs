@@ -116,7 +116,10 @@ impl<'a> Run<'a> {
                 ensure!(is_ready.recv().is_ok(), "interrupted");
             }
             scope.spawn(|| run.listen(scope));
-            app(&run.clusters.environment)
+            app(&run.clusters.environment, &|| {
+                let seen = lock(&run.seen).habits;
+                seen.replaces_default && seen.uses_default && !habits.replaces_default
+            })
         });
 
         let mut seen = std::mem::take(&mut *lock(&self.seen));
@@ -251,6 +254,7 @@ impl<'a> Run<'a> {
             if flags::allows_short_slots(&flags)? {
                 slot_ms = lock(&self.clusters.pace).slot_ms();
             }
+            flags::fit_cluster_to_slots(&mut flags, &mut notify)?;
             flags::complete(&mut flags, slot_ms, self.lifetime)?;
         }
         let mut localnet = self.start(&flags, ledger.path(), Some(spawn), lease)?;

@@ -1,4 +1,4 @@
-# Runs an app's tests under 48 seeds on eight machines. Copy it to .github/workflows/, and set the repository variable
+# Runs an app's tests under faults on eight machines. Copy it to .github/workflows/, and set the repository variable
 # SUNDOG_GIT to Sundog's Git URL.
 name: Production conditions
 on: [push, pull_request]
@@ -32,7 +32,7 @@ jobs:
       - uses: actions/download-artifact@v8
         with: {name: sundog, path: "${{ runner.temp }}"}
       - run: sudo install "$RUNNER_TEMP/sundog" /usr/local/bin/ && npm ci
-      - run: sundog test --seeds 0..48 --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report reports -- npm test
+      - run: sundog test --budget 600 --shard ${{ matrix.shard }}/${{ strategy.job-total }} --report reports -- npm test
       - if: always()
         uses: actions/upload-artifact@v7
         with: {name: "shard-${{ matrix.shard }}", path: reports}

@@ -1,4 +1,4 @@
-# Runs an app's tests under 48 seeds in eight pods. Needs Kubernetes 1.29 or later, a storage class with ReadWriteMany,
+# Runs an app's tests under faults in eight pods. Needs Kubernetes 1.29 or later, a storage class with ReadWriteMany,
 # and an image `app-tests:local` with your tests and `sundog` (COPY --from=sundog:local /usr/local/bin/sundog /usr/local/bin/).
 #
 #   kubectl apply -f kubernetes.yaml
@@ -46,7 +46,7 @@ spec:
           command:
             - sh
             - -c
-            - exec sundog test --seeds 0..48 --shard "$$((JOB_COMPLETION_INDEX + 1))/8" --report /reports -- npm test
+            - exec sundog test --budget 600 --shard "$$((JOB_COMPLETION_INDEX + 1))/8" --report /reports -- npm test
           resources:
             requests: {cpu: 2, memory: 1Gi}
             limits: {memory: 4Gi}

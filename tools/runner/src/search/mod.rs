@@ -189,6 +189,7 @@ impl<'a, 'b> Search<'a, 'b> {
         show_progress(&experiment.label());
         let trial = self.trials.run(&setup)?;
         if trial.is_cut_short {
+            print_outcome("out of time", &trial, &format!("{} at {}", experiment.label(), experiment.site));
             return Ok(None);
         }
 
@@ -308,7 +309,7 @@ impl<'a, 'b> Search<'a, 'b> {
             _ if hit.is_some() => "passed",
             _ => "not reached",
         };
-        say(format_args!("{outcome:<20} {:>5.1} s  {name}", trial.duration.as_secs_f64()));
+        print_outcome(outcome, trial, &name);
         if hit.is_none() && judgment.is_none() && !is_denied {
             return Ok(());
         }
@@ -335,6 +336,10 @@ impl<'a, 'b> Search<'a, 'b> {
         }
         self.logbook.keep(Run { failure: has_failed.then(|| outcome.to_owned()), ..Run::of(&name, trial, cause) })
     }
+}
+
+fn print_outcome(outcome: &str, trial: &Trial, name: &str) {
+    say(format_args!("{outcome:<20} {:>5.1} s  {name}", trial.duration.as_secs_f64()));
 }
 
 fn finding_of(judgment: &Judgment<'_>, experiment: &Experiment, cause: Vec<String>, is_strict: bool) -> Finding {

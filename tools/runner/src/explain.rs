@@ -23,7 +23,20 @@ pub(crate) fn explain(record: &Record) -> Vec<String> {
         lines.push(format!("true     {}", truth(record, event, fault)));
         lines.push(format!("fix      {}", fix(event, fault.kind)));
     }
+    lines.extend(unplanned_skip(record));
     lines
+}
+
+/// A busy machine skips slots without any fault, and the app may have ended because of that.
+fn unplanned_skip(record: &Record) -> Option<String> {
+    let last = record.events.last().filter(|event| event.response.starts_with("error -32007"))?;
+    let is_planned = record.faults().iter().any(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork));
+    (!is_planned).then(|| {
+        format!(
+            "note     the last {} met a slot that the cluster skipped by itself; expect slots without blocks",
+            last.method
+        )
+    })
 }
 
 fn told(event: &Event, fault: &Fault) -> String {
@@ -170,6 +183,15 @@ fn stale_fix(method: &str) -> &'static str {
 mod tests {
     use super::*;
     use crate::samples::{record, sent};
+
+    #[test]
+    fn a_skipped_slot_that_no_fault_caused_is_named() {
+        let mut record = record(&[sent("signature", true)], &[]);
+        record.events[0].response = "error -32007: Slot 128 was skipped".into();
+        assert!(explain(&record)[0].contains("skipped by itself"));
+        record.events[0].fault = "skip-16@sendTransaction:1".parse().ok();
+        assert_eq!(unplanned_skip(&record), None);
+    }
 
     #[test]
     fn the_fix_for_a_stale_read_names_only_what_its_method_has() {

@@ -155,6 +155,7 @@ impl<'a> Session<'a> {
 
         let is_suite = self.is_suite(&calm)?;
         let Self { args, trials, logbook, profile } = self;
+        trials.attachment.is_enabled = is_suite || !args.test.is_empty();
         if !is_suite || args.seeds.is_some() {
             let (reads_fees, suite) = (calm.record.reads_fees(), is_suite.then_some(calm));
             return Seeds { args, trials, logbook, suite, reads_fees }.run(profile);

@@ -133,7 +133,7 @@ pub(crate) struct Trials<'a> {
     args: &'a TestArgs,
     interrupt: &'a Interrupt,
     clusters: Clusters<'a>,
-    attachment: Attachment,
+    pub attachment: Attachment,
     root: PathBuf,
     /// How long the app held a blockhash in the calm run, unless that was brief.
     blockhash_held: Duration,

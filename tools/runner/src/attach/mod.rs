@@ -65,12 +65,14 @@ pub(crate) struct Settings<'a> {
 /// The unpacked preload and plugin.
 pub(crate) struct Attachment {
     directory: PathBuf,
+    /// Tracing slows an app down, so it is turned off once it has proved useless.
+    pub is_enabled: bool,
 }
 
 impl Attachment {
     /// Unpacks them in a temporary directory whose `bin` comes first in the app's `PATH`.
     pub fn unpack(directory: &Path) -> anyhow::Result<Self> {
-        let attachment = Self { directory: directory.to_owned() };
+        let attachment = Self { directory: directory.to_owned(), is_enabled: true };
         for (path, text) in FILES.iter().chain(&ENTRY_POINT) {
             attachment.write(path, text)?;
         }
@@ -116,6 +118,9 @@ impl Attachment {
 
     /// The variables that load them, on top of the user's own values.
     pub fn environment(&self) -> Vec<(&'static str, String)> {
+        if !self.is_enabled {
+            return Vec::new();
+        }
         let joined = |name: &'static str, separator: &str, ours: String| match std::env::var(name) {
             Ok(theirs) if !theirs.is_empty() => (name, format!("{ours}{separator}{theirs}")),
             _ => (name, ours),

@@ -24,9 +24,9 @@ pub(crate) enum Priority {
     UnknownOutcome,
     /// Its transaction is lost, and an old state suggests otherwise.
     FalseEvidence,
+    LostTransaction,
     /// It loses sight of a transaction that it sent.
     Confirmation,
-    LostTransaction,
     /// It does not see what it has written.
     ReadAfterWrite,
     /// One of the above, at a site that was already tried through another function of the product.

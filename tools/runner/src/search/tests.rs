@@ -169,7 +169,7 @@ fn the_plan_puts_sends_first_and_spares_test_code_and_failing_tests() {
     let first: Vec<String> = plan[..3].iter().map(|experiment| experiment.faults[0].to_string()).collect();
     assert_eq!(
         first,
-        ["gateway-timeout@sendTransaction:1", "rate-limit@getSignatureStatuses:1.1", "drop@sendTransaction:1"]
+        ["gateway-timeout@sendTransaction:1", "drop@sendTransaction:1", "rate-limit@getSignatureStatuses:1.1"]
     );
     for experiment in plan {
         assert!(experiment.test == "t1" && experiment.site.line != "set-up.js:1", "{experiment:?}");

@@ -1,4 +1,4 @@
-//! Findings and notes, grouped by cause: the same verdict at the same line is listed once.
+//! Findings and notes, grouped by cause.
 
 use super::coverage::Site;
 use serde::{Deserialize, Serialize};
@@ -69,7 +69,7 @@ pub(crate) struct Finding {
     pub callers: BTreeSet<String>,
 }
 
-/// Worst first. There is at most one for each experiment.
+/// One for each verdict and line, worst first. There is at most one for each experiment.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Findings(Vec<Finding>);
 
@@ -98,10 +98,10 @@ impl Findings {
         self.position(verdict, site).is_some()
     }
 
-    /// How many are findings, and how many are notes.
+    /// How many findings and notes are listed.
     pub fn counts(&self) -> (usize, usize) {
         let notes = self.0.iter().filter(|finding| finding.is_note).count();
-        (self.0.len() - notes, notes)
+        (self.groups().len(), notes)
     }
 
     /// Notes take a line each. Findings come last, where a terminal leaves them in view.
@@ -112,15 +112,35 @@ impl Findings {
             lines.push(format!("note: {} at {} ({})", note.verdict.name(), note.site.line, listed(&note.faults)));
         }
 
-        for (number, finding) in (1..).zip(self.0.iter().filter(|finding| !finding.is_note)) {
+        for (number, group) in (1..).zip(self.groups()) {
+            let first = group[0];
             lines.push(String::new());
-            lines.push(format!("{number}. {} at {}", finding.verdict.name(), finding.site.line));
-            if !finding.callers.is_empty() {
-                lines.push(format!("  through  {}", listed(&finding.callers)));
+            lines.push(format!("{number}. {} at {}", first.verdict.name(), first.site.line));
+            if !first.callers.is_empty() {
+                lines.push(format!("  through  {}", listed(&first.callers)));
             }
-            lines.push(format!("  faults   {}", listed(&finding.faults)));
-            lines.extend(finding.cause.iter().map(|line| format!("  {line}")));
+            lines.push(format!("  faults   {}", listed(&first.faults)));
+            lines.extend(first.cause.iter().map(|line| format!("  {line}")));
+            for other in &group[1..] {
+                lines.push(format!("  also at  {}, in {}", other.site.line, other.test));
+            }
         }
         lines
+    }
+
+    /// A product often repeats one mistake on many lines, which then fail alike on the same method and fault.
+    fn groups(&self) -> Vec<Vec<&Finding>> {
+        let mut groups: Vec<Vec<&Finding>> = Vec::new();
+        for finding in self.0.iter().filter(|finding| !finding.is_note) {
+            let is_alike = |first: &Finding| {
+                (first.verdict, &first.site.method) == (finding.verdict, &finding.site.method)
+                    && !first.faults.is_disjoint(&finding.faults)
+            };
+            match groups.iter_mut().find(|group| is_alike(group[0])) {
+                Some(group) => group.push(finding),
+                None => groups.push(vec![finding]),
+            }
+        }
+        groups
     }
 }

@@ -216,4 +216,10 @@ fn shards_that_find_the_same_cause_merge_into_one_finding() {
     }
     assert_eq!(findings.lines(), ["", "1. false failure at pay.js:1", "  faults   drop, gateway-timeout"]);
     assert_eq!(coverage.lines()[0], "coverage: 2 of 4 faults, at 1 of 2 call sites");
+
+    let experiment = Planner::new(&production(), true).plan(&calm, |_| true).remove(0);
+    let mut elsewhere = super::finding_of(&judgment, &experiment, Vec::new(), false);
+    elsewhere.site.line = "refund.js:9".to_owned();
+    findings.add(elsewhere);
+    assert_eq!((findings.counts(), findings.lines()[3].as_str()), ((1, 0), "  also at  refund.js:9, in t0"));
 }

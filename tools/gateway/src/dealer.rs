@@ -51,6 +51,11 @@ impl Target {
     }
 }
 
+/// A lag hides only what is new. An app's first lookup is of the newest block or transaction, before faults slow it down.
+fn is_first_lookup(trigger: &Trigger) -> bool {
+    trigger.nth == 1 && matches!(trigger.method.as_str(), "getBlock" | "getTransaction")
+}
+
 /// Remembers which faults a run has had.
 #[derive(Default)]
 pub(crate) struct Dealer {
@@ -94,7 +99,11 @@ impl Dealer {
         let kind = self.pick(plan, trigger, target)?;
         self.dealt.insert((kind, trigger.is_first_send()));
         let member = plan.choose(kind, &format!("{trigger} member"), &target.places(kind)).flatten();
-        Some(Fault { member, ..plan.fault_of(kind, trigger)? })
+        let mut fault = Fault { member, ..plan.fault_of(kind, trigger)? };
+        if kind == Kind::Stale && is_first_lookup(trigger) {
+            fault.length = plan.lags().pop_last()?;
+        }
+        Some(fault)
     }
 
     fn pick(&self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Kind> {
@@ -109,7 +118,8 @@ impl Dealer {
             return debut;
         }
         let opening = plan.opening_at(trigger).filter(|kind| suits(*kind));
-        opening.or(debut).or_else(|| plan.drawn_at(trigger, suits))
+        let stale = (is_first_lookup(trigger) && !plan.lags().is_empty()).then_some(Kind::Stale);
+        opening.or(debut).or(stale).or_else(|| plan.drawn_at(trigger, suits))
     }
 }
 
@@ -167,6 +177,16 @@ mod tests {
         for sent in [0, 1] {
             let (plan, mut dealer) = (Plan::exactly(vec![fault.clone()]), Dealer::default());
             assert_eq!([sent, 2].map(|sent| dealer.deal(&plan, &after(sent), &target)), [Some(fault.clone()), None]);
+        }
+    }
+
+    #[test]
+    fn a_first_lookup_meets_the_longest_lag_in_the_first_cycle_of_seeds() {
+        for method in ["getBlock", "getTransaction"] {
+            let plan = Plan::of_seed(&Profile::named("production").expect("built in"), 2);
+            let trigger = Trigger { transaction: 0, method: method.to_owned(), nth: 1 };
+            let fault = Dealer::default().deal(&plan, &trigger, &Target::default());
+            assert_eq!(fault, Some(Fault::new(Kind::Stale, 24, trigger)));
         }
     }
 

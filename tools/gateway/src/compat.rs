@@ -158,11 +158,17 @@ impl Record {
 }
 
 /// See [`server::Gateway`].
-pub struct Gateway(server::Gateway);
+pub struct Gateway(Option<server::Gateway>);
+
+impl Drop for Gateway {
+    fn drop(&mut self) {
+        drop(self.0.take());
+    }
+}
 
 impl From<server::Gateway> for Gateway {
     fn from(gateway: server::Gateway) -> Self {
-        Self(gateway)
+        Self(Some(gateway))
     }
 }
 
@@ -174,15 +180,16 @@ impl Gateway {
         plan: Plan,
         output: Output,
     ) -> anyhow::Result<Self> {
-        server::Gateway::start(listeners, nodes, control, (&plan).into(), output).map(Self)
+        server::Gateway::start(listeners, nodes, control, (&plan).into(), output).map(Self::from)
     }
 
     pub fn can_fork(&self) -> bool {
-        self.0.can_fork()
+        self.0.as_ref().is_some_and(server::Gateway::can_fork)
     }
 
-    pub fn finish(self) -> Record {
-        let journal::Record { events: current, ended, landed, abandoned, is_complete, .. } = self.0.finish();
+    pub fn finish(mut self) -> Record {
+        let gateway = self.0.take().expect("only `finish` and `drop` take it");
+        let journal::Record { events: current, ended, landed, abandoned, is_complete, .. } = gateway.finish();
         let mut events = Vec::new();
         for journal::Event { began, ended, method, subject, node, fault, response, detail, facts, .. } in current {
             let fault = fault.and_then(Fault::of);

@@ -43,6 +43,8 @@ pub(crate) struct Trial {
     pub output: String,
     /// Including the cluster's start and end.
     pub duration: Duration,
+    /// The app's own time, without the attempts that had to be repeated.
+    pub app_duration: Duration,
     /// Whether the cluster's stakes allow an abandoned block.
     pub can_fork: bool,
     /// Whether the app or its watched test exceeded its time limit.
@@ -185,7 +187,7 @@ impl<'a> Trials<'a> {
             lift_timeouts: *setup.plan.scope() != Scope::Everything || setup.watched.is_some(),
         };
 
-        let (mut results, mut stop) = (Results::default(), None);
+        let (mut results, mut stop, mut app_duration) = (Results::default(), None, Duration::ZERO);
         let hosted = self.clusters.host(&setup.plan, self.lifetime(&setup.plan), &mut |environment, is_void| {
             let (events, launched) = (self.attachment.begin(&settings)?, Instant::now());
             let environment = [environment, &self.attachment.environment()].concat();
@@ -197,7 +199,8 @@ impl<'a> Trials<'a> {
                 stop.is_some() || is_void()
             })?;
 
-            stop = stop.or((launched.elapsed() >= timeout).then_some(Stop::Hung));
+            app_duration = launched.elapsed();
+            stop = stop.or((app_duration >= timeout).then_some(Stop::Hung));
             // An interrupted runner marks its open tests as failed, which would hide a hang.
             if stop.is_none() {
                 results.read(&events)?;
@@ -217,6 +220,7 @@ impl<'a> Trials<'a> {
             warnings: hosted.warnings,
             output: hosted.ending.output,
             duration: started.elapsed(),
+            app_duration,
             can_fork: hosted.can_fork,
             has_hung: stop == Some(Stop::Hung),
             is_cut_short: stop == Some(Stop::OutOfTime),

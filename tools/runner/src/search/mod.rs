@@ -81,7 +81,7 @@ impl<'a, 'b> Search<'a, 'b> {
 
     /// Plans and runs the experiments. The budget includes the calm run.
     pub fn run(mut self, profile: &Profile) -> anyhow::Result<()> {
-        let default_budget = BUDGET_MIN.max(CALM_RUNS * self.calm.duration);
+        let default_budget = BUDGET_MIN.max(CALM_RUNS * self.calm.app_duration);
         let budget = self.args.budget.map_or(default_budget, Duration::from_secs);
         self.deadline = Some(Instant::now() + budget.saturating_sub(self.calm.duration + SHUTDOWN));
 

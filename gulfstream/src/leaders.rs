@@ -10,6 +10,9 @@ use sundog_types::{Now, Pubkey, Slot};
 /// If our slot is at most this far away, a forwarded transaction would reach the current leader too late to help.
 const HOLD_ONLY_SLOTS: u64 = 1;
 
+/// The consecutive slots that a leader is drawn for.
+const WINDOW_SLOTS: usize = 4;
+
 /// The known part of the leader schedule, and our position in it.
 pub(crate) struct UpcomingLeaders {
     me: Pubkey,
@@ -66,6 +69,19 @@ impl UpcomingLeaders {
     /// Whether we are leading, or are one of the leaders that a transaction goes to.
     pub(crate) fn includes_us(&self) -> bool {
         self.leading.is_some() || self.selected().contains(&self.me)
+    }
+
+    /// The slot of the block that we are producing, or else the current one by the clock.
+    pub(crate) fn slot(&self) -> Slot {
+        self.leading.unwrap_or(self.current_slot)
+    }
+
+    /// The first suitable leader from `first_slot` on, and the last slot of its window.
+    pub(crate) fn next_window(&self, first_slot: Slot, suits: impl Fn(&Pubkey) -> bool) -> Option<(Pubkey, Slot)> {
+        let start = self.schedule.iter().position(|(slot, leader)| *slot >= first_slot && suits(leader))?;
+        let (_, leader) = self.schedule[start];
+        let window = self.schedule[start..].iter().take(WINDOW_SLOTS).take_while(|(_, next)| *next == leader);
+        window.last().map(|(last_slot, _)| (leader, *last_slot))
     }
 
     fn selected(&self) -> Vec<Pubkey> {

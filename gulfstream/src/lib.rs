@@ -23,6 +23,7 @@
 //! | `container.rs` | transactions for our blocks, by [`price`] | `TransactionStateContainer` |
 //! | `vote_storage.rs` | votes for our blocks, by stake | `VoteStorage` |
 //! | `retry_pool.rs` | transactions from our RPC, until they land | `SendTransactionService` |
+//! | `bundles/` | atomic bundles, and their auction | Jito's block engine |
 //! | `pace.rs` | the load that followers can keep up with | |
 //!
 //! # Example
@@ -65,6 +66,8 @@
 //! Banks: whether a blockhash is still valid or a payer can pay. Sockets. Leaders beyond those that it is told.
 
 mod backlog;
+#[doc(hidden)]
+pub mod bundles;
 mod check;
 mod compat;
 mod container;

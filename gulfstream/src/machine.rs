@@ -1,5 +1,6 @@
 //! The machine: routes each transaction from verification to our own blocks, to other leaders, or to both.
 
+use crate::bundles::{self, Bundles};
 use crate::forwarding::{Forwarding, Port};
 use crate::pace::{self, Pace};
 use crate::retry_pool::{RETRIES_PER_CALL_MAX, RetryPool};
@@ -35,6 +36,9 @@ pub struct Gulfstream {
     pub stages: Stages,
     /// What happened to each transaction. The leader adds its steps here, too.
     pub trail: Trail,
+    /// Bundles take a way of their own.
+    #[doc(hidden)]
+    pub bundles: Bundles,
 }
 
 impl Gulfstream {
@@ -53,6 +57,7 @@ impl Gulfstream {
             metrics: Metrics::default(),
             stages: Stages::default(),
             trail: Trail::default(),
+            bundles: Bundles::new(me),
         }
     }
 
@@ -136,7 +141,8 @@ impl Gulfstream {
         self.votes.drain(bytes_max).take(max).collect()
     }
 
-    /// Takes back transactions that did not fit into the block. They keep their age, so that they still expire.
+    /// Takes back transactions that did not fit into the block. They keep their age, so that they still expire. Those
+    /// of a bundle have none, and are ignored: they must never land alone.
     pub fn give_back(&mut self, transactions: Vec<VerifiedTransaction>) {
         for transaction in transactions {
             if let Some(since) = transaction.held_since {
@@ -165,6 +171,18 @@ impl Gulfstream {
         self.sigverify.admit(now, source, packet)
     }
 
+    /// Takes a bundle or its rejection from another node. Clients send their bundles over RPC.
+    fn on_bundle_packet(&mut self, now: Now, source: Source, packet: &Bytes) {
+        let result = match source {
+            Source::Forwarded(_) if !self.sigverify.ingress.admit(now, source) => Err(DropReason::RateLimited),
+            Source::Forwarded(peer) => self.bundles.on_packet(now, peer, packet, self.leaders.slot()),
+            Source::Client(_) | Source::Vote => Err(DropReason::Malformed),
+        };
+        if let Err(why) = result {
+            self.count_dropped(None, why);
+        }
+    }
+
     /// Adds a transaction from RPC to the retry pool, and queues it for verification.
     fn on_submit(&mut self, now: Now, packet: Bytes, last_valid: Option<u64>, retries_max: Option<u64>) {
         self.metrics.submitted += 1;
@@ -185,6 +203,10 @@ impl Gulfstream {
     }
 
     fn on_verified(&mut self, now: Now, id: u64, results: Vec<Result<VerifiedTransaction, DropReason>>) {
+        if id >= bundles::FIRST_CHECK_ID {
+            return self.bundles.auction.on_verified(now, id, results);
+        }
+
         for (packet, result) in self.sigverify.queues.finish_batch(id).into_iter().zip(results) {
             let is_vote = packet.origin == Origin::Network(Source::Vote);
             self.stages.note(Stage::Check, now.since(packet.received_at), u32::from(!is_vote));
@@ -279,7 +301,8 @@ impl Gulfstream {
 
     fn set_leading(&mut self, now: Now, slot: Option<Slot>) {
         let previous = std::mem::replace(&mut self.leaders.leading, slot);
-        if slot.is_some() {
+        if let Some(slot) = slot {
+            self.bundles.on_leading(slot);
             self.transactions.begin_block();
         } else if let Some(ended) = previous {
             self.pace.produced(now, self.transactions.end_block());
@@ -325,11 +348,20 @@ impl Machine for Gulfstream {
         match input {
             Input::Packets { source, packets } => {
                 for packet in packets {
+                    if bundles::is_message(&packet) {
+                        self.on_bundle_packet(now, source, &packet);
+                        continue;
+                    }
                     let signature = signature_of(&packet).filter(|_| source != Source::Vote);
                     self.trail.mark(signature, Step::Received(source));
                     if let Err(why) = self.on_packet(now, source, packet) {
                         self.count_dropped(signature, why);
                     }
+                }
+            }
+            Input::Submit { packet, last_valid_block_height, .. } if bundles::is_message(&packet) => {
+                if let Err(why) = self.bundles.on_submit(now, &packet, last_valid_block_height) {
+                    self.count_dropped(None, why);
                 }
             }
             Input::Submit { packet, last_valid_block_height, retries_max } => {
@@ -342,9 +374,11 @@ impl Machine for Gulfstream {
                 let staked = peers.iter().filter(|peer| peer.stake > 0);
                 self.sigverify.ingress.set_stakes(staked.map(|peer| (peer.identity, peer.stake)).collect());
                 self.forwarding.set_peers(&peers);
+                self.bundles.set_peers(&peers);
             }
             Input::Tip { slot, block_height } => {
                 self.leaders.set_slot(now, slot);
+                self.bundles.on_tip(now, slot, block_height);
                 for signature in self.retry_pool.expire(block_height) {
                     self.count_lost(signature, DropReason::Expired);
                 }
@@ -355,6 +389,7 @@ impl Machine for Gulfstream {
 
             Input::Confirmed { after } => self.retry_pool.confirmed(self.pace.confirmed(now, after)),
             Input::Landed { block_height, signatures } => {
+                self.bundles.on_confirmed(&signatures);
                 self.pace.landed(signatures.len() as u64);
                 self.metrics.landed += self.retry_pool.landed(block_height, &signatures);
                 signatures.iter().for_each(|signature| self.transactions.remove(signature));
@@ -363,6 +398,7 @@ impl Machine for Gulfstream {
 
         out.extend(std::iter::from_fn(|| self.sigverify.queues.next_batch(now)));
         self.forwarding.flush(out);
+        self.bundles.flush(now, &self.leaders, out);
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
@@ -380,10 +416,13 @@ impl Machine for Gulfstream {
 
         out.extend(std::iter::from_fn(|| self.sigverify.queues.next_batch(now)));
         self.forwarding.flush(out);
+        self.bundles.on_timeout(now);
+        self.bundles.flush(now, &self.leaders, out);
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        earliest(earliest(self.retry_pool.next_due(), self.transactions.next_expiry()), self.sigverify.queues.due)
+        let transactions = earliest(self.retry_pool.next_due(), self.transactions.next_expiry());
+        earliest(earliest(transactions, self.sigverify.queues.due), self.bundles.poll_timeout(self.now))
     }
 
     fn check_invariants(&self) {
@@ -391,6 +430,7 @@ impl Machine for Gulfstream {
         self.forwarding.check_invariants();
         self.transactions.check_invariants();
         self.votes.check_invariants();
+        self.bundles.check_invariants();
         self.retry_pool.check_invariants(&self.metrics);
     }
 }

@@ -42,18 +42,23 @@ impl Price {
 #[must_use]
 pub fn price(transaction: &VersionedTransaction) -> Price {
     let message = &transaction.message;
-    let (units, priority_fee) = match message {
-        VersionedMessage::V1(message) => {
-            let requested = Requested::of(&message.config);
-            (requested.units.into(), requested.priority_fee)
-        }
-        _ => budget(message),
-    };
+    let (units, priority_fee) = requested(message);
     let signatures = transaction.signatures.len();
     let base_fee = LAMPORTS_PER_SIGNATURE * signatures as u64;
     Price {
         reward_lamports: (base_fee - burnt_part(base_fee)).saturating_add(priority_fee),
         cost_units: Cost::of(signatures, message.instructions(), write_locks(message), units, 0).units(),
+    }
+}
+
+/// The compute unit limit and the priority fee of a message.
+pub(crate) fn requested(message: &VersionedMessage) -> (u64, u64) {
+    match message {
+        VersionedMessage::V1(message) => {
+            let requested = Requested::of(&message.config);
+            (requested.units.into(), requested.priority_fee)
+        }
+        _ => budget(message),
     }
 }
 

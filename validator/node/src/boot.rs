@@ -35,7 +35,7 @@ use bytes::Bytes;
 use solana_keypair::Keypair;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_gossip::{Contact, Gossip, GossipConfig, KnownPeer, PacketLimits, table::Limits};
-use sundog_gulfstream::{Gulfstream, GulfstreamConfig};
+use sundog_gulfstream::{Gulfstream, GulfstreamConfig, bundles::CLIENT_ID};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
 use sundog_poh::RecorderConfig;
 use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
@@ -58,7 +58,7 @@ pub const VERSION: Version = version(Rules::V3_1);
 /// The version that nodes announce: the release whose behaviour they match, and which client they are (unlisted).
 #[must_use]
 pub const fn version(rules: Rules) -> Version {
-    Version { number: rules.version(), commit: 0, feature_set: rules.feature_set(), client: 99 }
+    Version { number: rules.version(), commit: 0, feature_set: rules.feature_set(), client: CLIENT_ID }
 }
 
 /// What a node starts from.

@@ -143,6 +143,13 @@ impl View {
         self.backlog.takes(handed_in, blocks_left)
     }
 
+    /// What became of the bundles from this node's RPC.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bundles(&self) -> &sundog_gulfstream::bundles::Statuses {
+        &self.vote_view.bundles
+    }
+
     /// The confirmed bank's slot and its ancestors above the finalized one, ascending.
     #[doc(hidden)]
     #[must_use]

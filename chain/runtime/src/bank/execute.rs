@@ -51,6 +51,17 @@ pub(super) struct Item {
     pub(super) result: Result<Outcome, TransactionError>,
 }
 
+impl Item {
+    pub(super) fn into_simulation(self) -> Simulation {
+        match self.result {
+            Ok(outcome) => {
+                Simulation { outcome: Ok(outcome.meta), loaded_bytes: outcome.loaded_bytes, accounts: outcome.after }
+            }
+            Err(error) => Simulation { outcome: Err(error), loaded_bytes: 0, accounts: Vec::new() },
+        }
+    }
+}
+
 impl Executed {
     /// The first transaction that cannot be part of a block, and why. In another leader's block, it makes the block
     /// invalid.
@@ -345,12 +356,7 @@ impl Bank {
             transaction.message.set_recent_blockhash(blockhash);
         }
         let mut executed = self.execute_with(vec![transaction], &[], ExecuteOptions::SIMULATION);
-        match executed.items.remove(0).result {
-            Ok(outcome) => {
-                Simulation { outcome: Ok(outcome.meta), loaded_bytes: outcome.loaded_bytes, accounts: outcome.after }
-            }
-            Err(error) => Simulation { outcome: Err(error), loaded_bytes: 0, accounts: Vec::new() },
-        }
+        executed.items.remove(0).into_simulation()
     }
 
     /// The fee of a message, in lamports. `None` if it is malformed, or if its blockhash is neither recent nor a usable

@@ -17,6 +17,8 @@
 
 mod admission;
 mod alpenglow;
+#[doc(hidden)]
+pub mod bundle;
 mod cheats;
 mod clock_offset;
 mod compat;

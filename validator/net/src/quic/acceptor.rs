@@ -19,7 +19,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_gulfstream::Source;
+use sundog_gulfstream::{Source, bundles};
 use sundog_platform::{clock::Clock, lock};
 use sundog_types::Pubkey;
 
@@ -212,7 +212,9 @@ impl Acceptor {
             }
         };
         match read {
-            Ok(Ok(bytes)) if bytes.is_empty() || bytes.len() > TRANSACTION_BYTES_MAX => return false,
+            Ok(Ok(bytes)) if bytes.is_empty() || bytes.len() > size_limit(&bytes) => return false,
+            // Only nodes send bundles.
+            Ok(Ok(bytes)) if bytes.len() > TRANSACTION_BYTES_MAX && !(self.stake_of)(&peer).known => return false,
             Ok(Ok(bytes)) => packets.push(Bytes::from(bytes)),
             Ok(Err(_)) | Err(_) => self.port.traffic.refuse(Refused::Stream),
         }
@@ -234,11 +236,16 @@ impl Acceptor {
     }
 }
 
+/// The most bytes in a stream that starts with these.
+fn size_limit(bytes: &[u8]) -> usize {
+    if bundles::is_message(bytes) { bundles::MESSAGE_BYTES_MAX } else { TRANSACTION_BYTES_MAX }
+}
+
 /// Reads a stream to its end, or until it is too long for a transaction. Reading in order is cheaper than the library's
 /// `read_to_end`, which sorts the chunks although there is usually just one.
 async fn read_transaction(stream: &mut RecvStream) -> Result<Vec<u8>, quinn::ReadError> {
     let mut bytes = Vec::new();
-    while bytes.len() <= TRANSACTION_BYTES_MAX
+    while bytes.len() <= size_limit(&bytes)
         && let Some(chunk) = stream.read_chunk(TRANSACTION_BYTES_MAX + 1, true).await?
     {
         bytes.reserve_exact(chunk.bytes.len());

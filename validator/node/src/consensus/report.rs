@@ -11,6 +11,8 @@ pub struct VoteView {
     pub(crate) account: Option<Pubkey>,
     pub(crate) holds: Vec<Hold>,
     pub(crate) report: Report,
+    /// It travels here because the released `View` cannot gain a field.
+    pub(crate) bundles: std::sync::Arc<sundog_gulfstream::bundles::Statuses>,
     pub(crate) confirmed_fork: Vec<Slot>,
     /// Whether the node may have confirmed a later block before it restarted.
     pub(crate) is_reconfirming: bool,

@@ -149,6 +149,9 @@ impl Machine for Node {
         self.gulfstream(None);
         self.drain();
         self.consensus(consensus::Input::LeaderTimeout);
+        if self.producer.block().is_some_and(|block| self.gulfstream.bundles.auction.is_ready(block.slot)) {
+            self.produce(producer::Input::Fill);
+        }
         self.produce(producer::Input::Flush);
         self.storage.handle_timeout(now, &mut self.out);
         if now.reached(self.maintained.after(MAINTAIN_EVERY)) {

@@ -18,7 +18,7 @@ use sundog_gossip::{
     CrdsData, Trouble,
     wire::{duplicate::DuplicateProof, kinds::SnapshotHashes},
 };
-use sundog_gulfstream::{Step, signature_of};
+use sundog_gulfstream::{Step, bundles, signature_of};
 use sundog_turbine::sync;
 use sundog_types::{Machine, Now, ShredIndex, Slot, peer::Peer, shred::View as ShredView};
 
@@ -280,7 +280,7 @@ impl Node {
         match effect {
             E::Check { id, packets } => self.out.push(Effect::Run(Job::CheckTransactions { id, packets })),
             E::Forward { to, addr, transactions } => {
-                for packet in &transactions {
+                for packet in transactions.iter().filter(|packet| !bundles::is_message(packet)) {
                     self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
                 }
                 self.out.push(Effect::SendTransactions { to, address: addr, transactions });

@@ -32,6 +32,7 @@ impl Node {
             account: self.config.vote_account(),
             holds: self.consensus.obstacles(chain).iter().map(Obstacle::hold).collect(),
             report: self.consensus.report(chain),
+            bundles: self.gulfstream.bundles.statuses(),
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
         };

@@ -1,5 +1,6 @@
 //! The block in production: its bank, and the one batch of transactions that is being executed or recorded.
 
+use super::bundle::{self, Winner};
 use super::ports::{Effect, ExecutedBatch, Out, ProducerView, Progress, Tick};
 use crate::{
     fee_payer::fee_payer_problem,
@@ -8,7 +9,7 @@ use crate::{
 };
 use solana_transaction_error::TransactionError;
 use std::time::Duration;
-use sundog_gulfstream::{DropReason, Gulfstream, Step, VerifiedTransaction};
+use sundog_gulfstream::{DropReason, Gulfstream, Step, VerifiedTransaction, bundles::Candidate};
 use sundog_runtime::{Bank, Executed};
 use sundog_types::{
     Hash, Now, Slot, TickHeight,
@@ -22,6 +23,7 @@ const BATCH_TRANSACTIONS: usize = 64;
 const BATCH_BYTES: usize = 28_000;
 /// The most bytes in an entry: the batch and its header.
 pub(super) const ENTRY_BYTES_MAX: usize = BATCH_BYTES + 48;
+const _: () = assert!(sundog_gulfstream::bundles::MESSAGE_BYTES_MAX <= BATCH_BYTES, "a bundle fits into one entry");
 /// The most rejections in a batch that name their fee payer, so that a flood of unfunded payers does not slow the leader.
 const DETAILED_MAX: usize = 16;
 /// The most transactions in a block: what other nodes can replay in a slot. Long transactions run out of shreds sooner.
@@ -39,6 +41,12 @@ pub(crate) struct WorkingBlock {
     /// `None` while a job has it.
     pub(crate) bank: Option<Box<Bank>>,
     recording: Option<Recording>,
+    /// The bundle that is being executed.
+    pub(super) bundle: Option<Candidate>,
+    /// The bundle that is being recorded.
+    winner: Option<Winner>,
+    /// Whether the last batch was a bundle.
+    follows_bundle: bool,
     /// Transactions that exceeded the cost limits, and wait for the next block.
     pub(crate) left: Vec<VerifiedTransaction>,
     /// The recorder refused a batch, so the next one waits for a tick.
@@ -98,14 +106,45 @@ impl WorkingBlock {
         entry
     }
 
-    /// The bank, if the block may take a batch while this many transactions wait.
-    pub(super) fn bank_for_batch(&self, waiting: usize) -> Option<&Bank> {
+    /// The bank, if the block may take a batch.
+    pub(super) fn bank_for_batch(&self, pool: &Gulfstream) -> Option<&Bank> {
         let is_full = self.contents.transactions.len() >= BLOCK_TRANSACTIONS || self.left.len() >= LEFT_MAX;
-        let waits = self.awaits_tick || self.is_coalescing && waiting < BATCH_TRANSACTIONS;
+        let has_whole_batch = pool.held() >= BATCH_TRANSACTIONS || pool.bundles.auction.is_ready(self.slot);
+        let waits = self.awaits_tick || self.is_coalescing && !has_whole_batch;
         if is_full || waits || self.has_last_tick || self.recording.is_some() { None } else { self.bank.as_deref() }
     }
 
-    pub(super) fn execute_batch(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+    /// Bundles go first, but alternate with other batches, so that they cannot starve votes.
+    pub(super) fn execute_next(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+        let yields = std::mem::take(&mut self.follows_bundle) && pool.held() > 0;
+        if !yields && self.slot <= view.vote_only_above {
+            self.bundle = pool.bundles.auction.take(self.slot);
+        }
+        let Some(candidate) = &self.bundle else { return self.execute_batch(view, pool, out) };
+
+        let bank = self.bank.take().expect("the block is ready for a batch");
+        self.follows_bundle = true;
+        self.taken = view.now;
+        out.run(Job::Execute { bank, transactions: candidate.transactions.clone() });
+    }
+
+    /// Asks for an entry for all of an executed bundle, or drops its result.
+    pub(super) fn record_bundle(
+        &mut self,
+        candidate: Candidate,
+        batch: ExecutedBatch,
+        pool: &mut Gulfstream,
+        out: &mut Out,
+    ) {
+        self.winner = bundle::settle(candidate, &batch, &mut pool.bundles.auction);
+        if self.winner.is_some() {
+            return self.record_batch(batch, pool, out);
+        }
+        self.bank = Some(batch.bank);
+        out.push(Effect::Progress(Progress::Idle));
+    }
+
+    fn execute_batch(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let transactions = if self.slot > view.vote_only_above {
             pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)
         } else {
@@ -160,6 +199,9 @@ impl WorkingBlock {
     /// Commits the batch, now that it is part of the hash chain, and returns its entry.
     pub(super) fn commit_batch(&mut self, now: Now, hashes: (u64, Hash), pool: &mut Gulfstream) -> Option<Entry> {
         let Recording { transactions, executed, rejections } = self.recording.take()?;
+        if let Some(winner) = self.winner.take() {
+            pool.bundles.auction.note_winner(now, &winner.candidate, &winner.written);
+        }
         let mut processed = Vec::with_capacity(transactions.len());
         let mut non_votes = 0;
         for (transaction, _) in transactions.into_iter().zip(rejections).filter(|(_, error)| error.is_none()) {
@@ -182,7 +224,10 @@ impl WorkingBlock {
     /// Returns the batch that waits for its entry to Gulf Stream, and whether there was one.
     pub(super) fn cancel_batch(&mut self, pool: &mut Gulfstream) -> bool {
         let Some(recording) = self.recording.take() else { return false };
-        pool.give_back(recording.transactions);
+        match self.winner.take() {
+            Some(winner) => pool.bundles.auction.give_back(winner.candidate, self.slot),
+            None => pool.give_back(recording.transactions),
+        }
         self.awaits_tick = true;
         true
     }
@@ -190,6 +235,9 @@ impl WorkingBlock {
     pub(super) fn abandon(&mut self, pool: &mut Gulfstream) {
         pool.give_back(std::mem::take(&mut self.left));
         self.cancel_batch(pool);
+        if let Some(candidate) = self.bundle.take() {
+            pool.bundles.auction.give_back(candidate, self.slot);
+        }
     }
 
     /// Takes the bank out to freeze it.

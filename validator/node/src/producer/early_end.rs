@@ -54,7 +54,7 @@ impl EarlyEnd {
     pub(super) fn deadline(&self, block: &WorkingBlock, view: &ProducerView<'_>, pool: &Gulfstream) -> Option<Now> {
         let may_end =
             view.config.policies.production.ends_blocks_early && block.is_idle() && self.ended != Some(block.slot);
-        if !may_end || pool.held() > 0 {
+        if !may_end || pool.held() > 0 || pool.bundles.auction.has_bids(block.slot) {
             return None;
         }
         let parent = &view.forks.get(block.parent)?.bank;

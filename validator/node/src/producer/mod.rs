@@ -8,6 +8,7 @@
 
 pub(crate) mod block;
 pub(crate) mod broadcast;
+mod bundle;
 mod early_end;
 pub(crate) mod ports;
 #[cfg(test)]
@@ -224,14 +225,20 @@ impl BlockProducer {
     /// Executes the next batch of transactions, if the bank is free and the slot has capacity.
     fn fill(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         let Some(block) = &mut self.block else { return };
-        let Some(bank) = block.bank_for_batch(pool.held()) else { return };
+        let Some(bank) = block.bank_for_batch(pool) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
         if self.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max()) {
-            block.execute_batch(view, pool, out);
+            block.execute_next(view, pool, out);
         }
     }
 
     fn executed(&mut self, mut batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
+        if let Some(block) = self.block.as_mut().filter(|block| block.slot == batch.bank.slot())
+            && let Some(candidate) = block.bundle.take()
+        {
+            return block.record_bundle(candidate, batch, pool, out);
+        }
+
         // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
         // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
         if batch.executed.first_rejected().is_some() && !self.quirks.defers_displaced_transactions {

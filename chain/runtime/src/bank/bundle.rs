@@ -1,0 +1,91 @@
+//! Judges a batch as a bundle, and measures its tip (protocol/bundles.md#execution).
+//!
+//! Executing a batch does not change the bank, so a bundle needs no rollback: the leader commits the batch or drops it.
+
+use super::{Bank, Executed, Simulation, execute::Item, groups::ExecuteOptions};
+use crate::genesis::minimum_lamports;
+use solana_account::Account;
+use solana_transaction::versioned::VersionedTransaction;
+use solana_transaction_error::TransactionError;
+use sundog_types::{Pubkey, executed::StatusMeta};
+
+/// Jito's tip accounts on mainnet, which many apps hard-code.
+pub const TIP_ACCOUNTS: [Pubkey; 8] = [
+    Pubkey::from_str_const("96gYZGLnJYVFmbjzopPSU6QiEV5fGqZNyN9nmNhvrZU5"),
+    Pubkey::from_str_const("HFqU5x63VTqvQss8hp11i4wVV8bD44PvwucfZ2bU7gRe"),
+    Pubkey::from_str_const("Cw8CFyM9FkoMi7K7Crf6HNQqf4uEMzpKw6QNghXLvLkY"),
+    Pubkey::from_str_const("ADaUMid9yfUytqMBgopwjb2DTLSokTSzL1zt6iGPaS49"),
+    Pubkey::from_str_const("DfXygSm4jCyNCybVYYK6DwvWqjKee8pbDmJGcLWNDXjh"),
+    Pubkey::from_str_const("ADuUkR4vqLUMWXxW9gh6D6L8pMSawimctcNZ5pGwDcEt"),
+    Pubkey::from_str_const("DttWaMuVvTiduZRnguLF7jNxTgiMBZ1hyAumKUiL2KRL"),
+    Pubkey::from_str_const("3AVi9Tg9Uo68tJfuvoKvqKNWKkC5wPdSSdeBnizKZ6jT"),
+];
+/// Jito's minimum tip.
+pub const TIP_LAMPORTS_MIN: u64 = 1_000;
+/// The owner of the tip accounts. It is not deployed, so tips stay where tests can see them.
+const TIP_PAYMENT_PROGRAM: Pubkey = Pubkey::from_str_const("T1pyyaTNZsKv2WcRAB8oVnk93mLJw2XzjtVYqCsaHqt");
+
+/// A bundle whose transactions all succeeded.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Success {
+    pub tip_lamports: u64,
+    /// The accounts that it writes, apart from tip accounts.
+    pub written: Vec<Pubkey>,
+}
+
+/// The first transaction of a bundle that failed, or that no block can hold.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Failure {
+    pub index: usize,
+    pub error: TransactionError,
+    /// The accounts that the transaction uses.
+    pub accounts: Vec<Pubkey>,
+}
+
+/// A tip account for a genesis. It is rent-exempt, so that it can receive the smallest tip.
+#[must_use]
+pub fn tip_account() -> Account {
+    Account { rent_epoch: u64::MAX, ..Account::new(minimum_lamports(0), 0, &TIP_PAYMENT_PROGRAM) }
+}
+
+/// The lamports that a transaction added to the tip accounts, directly or by CPI.
+#[must_use]
+pub fn tip_of(transaction: &VersionedTransaction, meta: &StatusMeta) -> u64 {
+    let keys = transaction.message.static_account_keys().iter().chain(&meta.loaded_addresses.writable);
+    let balances = keys.zip(meta.pre_balances.iter().zip(&meta.post_balances));
+    let tips = balances.filter(|(key, _)| TIP_ACCOUNTS.contains(key));
+    tips.map(|(_, (before, after))| after.saturating_sub(*before)).sum()
+}
+
+/// Decides whether an executed bundle may be committed.
+///
+/// # Errors
+/// If any of its transactions did not succeed.
+pub fn outcome(executed: &Executed) -> Result<Success, Failure> {
+    let mut success = Success::default();
+    for (index, item) in executed.items.iter().enumerate() {
+        let keys = item.transaction.message.static_account_keys();
+        let outcome = match &item.result {
+            Ok(outcome) => outcome,
+            Err(error) => return Err(Failure { index, error: error.clone(), accounts: keys.to_vec() }),
+        };
+        if let Err(error) = &outcome.meta.status {
+            let loaded = &outcome.meta.loaded_addresses;
+            let accounts = [keys, &loaded.writable, &loaded.readonly].concat();
+            return Err(Failure { index, error: error.clone(), accounts });
+        }
+
+        success.tip_lamports = success.tip_lamports.saturating_add(tip_of(&item.transaction, &outcome.meta));
+        success.written.extend(outcome.writes.iter().map(|(key, _)| *key).filter(|key| !TIP_ACCOUNTS.contains(key)));
+    }
+    Ok(success)
+}
+
+/// Executes transactions in order, each on the writes of those before it, and discards the result.
+#[must_use]
+pub fn simulate(bank: &Bank, transactions: Vec<VersionedTransaction>) -> Vec<Simulation> {
+    let executed = bank.execute_with(transactions, &[], ExecuteOptions::SIMULATION);
+    executed.items.into_iter().map(Item::into_simulation).collect()
+}

@@ -1,0 +1,138 @@
+//! Carries bundles whole from the node that accepted them to a Sundog leader (protocol/bundles.md).
+//!
+//! ```text
+//!  Submit --> Offers --- offer ---> Auction --> Check --> 50 ms of bids --> take()
+//!                ^                     |
+//!                +----- rejection -----+
+//! ```
+//!
+//! A bundle's transactions never enter the rest of Gulf Stream, so nothing can retry, forward or execute one alone.
+
+mod auction;
+mod offers;
+#[cfg(test)]
+mod tests;
+mod wire;
+
+pub(crate) use auction::FIRST_CHECK_ID;
+pub use auction::{Auction, Candidate};
+pub use offers::{PENDING_MAX, STATUSES_MAX, Status, Statuses};
+pub use wire::{Bid, MESSAGE_BYTES_MAX, Message, Rejection, TRANSACTIONS_MAX, is_message};
+
+use crate::{DropReason, Effect, leaders::UpcomingLeaders};
+use bytes::Bytes;
+use offers::Offers;
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use sundog_types::{Effects, Now, Pubkey, Signature, Slot, machine::earliest, peer::Peer};
+use wire::Body;
+
+/// Sundog's client id in gossip. No other client understands these messages.
+pub const CLIENT_ID: u16 = 99;
+/// How far an offer's last slot may be from our estimate of the current one: twice the schedule that a sender knows.
+const HORIZON_SLOTS: u64 = 64;
+
+/// Both ends of a bundle's way. A node that leads sends its own bundles to itself.
+pub struct Bundles {
+    me: Pubkey,
+    /// The TPU addresses of the Sundog nodes in gossip.
+    peers: BTreeMap<Pubkey, SocketAddr>,
+    offers: Offers,
+    /// Whether an offer may be due, because a bundle arrived or time has passed.
+    should_offer: bool,
+    pub auction: Auction,
+}
+
+impl Bundles {
+    pub(crate) fn new(me: Pubkey) -> Self {
+        Self { me, peers: BTreeMap::new(), offers: Offers::new(), should_offer: false, auction: Auction::new() }
+    }
+
+    /// What became of the bundles from our RPC.
+    #[must_use]
+    pub fn statuses(&self) -> Arc<Statuses> {
+        Arc::clone(&self.offers.statuses)
+    }
+
+    pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
+        let sundogs = peers.iter().filter(|peer| peer.version.client == CLIENT_ID);
+        self.peers = sundogs.filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?))).collect();
+    }
+
+    pub(crate) fn on_submit(&mut self, now: Now, packet: &Bytes, last_valid: Option<u64>) -> Result<(), DropReason> {
+        let Message { id, body: Body::Offer(bundle) } = Message::decode(packet)? else {
+            return Err(DropReason::Malformed);
+        };
+        self.offers.insert(now, id.ticket, bundle, last_valid);
+        self.should_offer = true;
+        Ok(())
+    }
+
+    pub(crate) fn on_packet(&mut self, now: Now, from: Pubkey, packet: &Bytes, slot: Slot) -> Result<(), DropReason> {
+        let message = Message::decode(packet)?;
+        if message.id.last_slot > slot.saturating_add(HORIZON_SLOTS) {
+            return Err(DropReason::NotLeadingSoon);
+        }
+        self.on_message(now, from, message)
+    }
+
+    pub(crate) fn on_tip(&mut self, now: Now, slot: Slot, block_height: u64) {
+        self.offers.expire(now, block_height);
+        // The clock may run ahead of our blocks, so only those expire bundles promptly.
+        self.auction.expire(slot.saturating_sub(HORIZON_SLOTS));
+        self.should_offer = true;
+    }
+
+    pub(crate) fn on_leading(&mut self, slot: Slot) {
+        self.auction.expire(slot);
+        self.should_offer = true;
+    }
+
+    pub(crate) fn on_confirmed(&mut self, signatures: &[Signature]) {
+        self.offers.on_confirmed(signatures);
+    }
+
+    pub(crate) fn on_timeout(&mut self, now: Now) {
+        self.auction.close_if_due(now);
+        self.should_offer = true;
+    }
+
+    /// Emits the offers, rejections and checks that are due.
+    pub(crate) fn flush(&mut self, now: Now, leaders: &UpcomingLeaders, out: &mut Effects<Effect>) {
+        if std::mem::take(&mut self.should_offer) {
+            let takes_bundles = |leader: &Pubkey| *leader == self.me || self.peers.contains_key(leader);
+            for (leader, offer) in self.offers.take_due(now, leaders, takes_bundles) {
+                self.send(now, leader, offer, out);
+            }
+        }
+        while let Some((sender, rejection)) = self.auction.outbox.pop() {
+            self.send(now, sender, rejection, out);
+        }
+        out.extend(std::iter::from_fn(|| self.auction.next_check()));
+    }
+
+    pub(crate) fn poll_timeout(&self, now: Now) -> Option<Now> {
+        if self.auction.outbox.is_empty() { earliest(self.offers.resend_at, self.auction.closes_at) } else { Some(now) }
+    }
+
+    pub(crate) fn check_invariants(&self) {
+        self.offers.check_invariants();
+        self.auction.check_invariants();
+    }
+
+    fn on_message(&mut self, now: Now, from: Pubkey, Message { id, body }: Message) -> Result<(), DropReason> {
+        match body {
+            Body::Offer(bundle) => self.auction.on_offer(now, (from, id), bundle)?,
+            Body::Rejected(rejection) => self.offers.on_rejected(from, id, rejection),
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, now: Now, to: Pubkey, message: Message, out: &mut Effects<Effect>) {
+        if to == self.me {
+            // If our own auction is full, the offer is repeated like a lost one.
+            let _ = self.on_message(now, to, message);
+        } else if let Some(addr) = self.peers.get(&to) {
+            out.push(Effect::Forward { to, addr: *addr, transactions: vec![message.encode()] });
+        }
+    }
+}

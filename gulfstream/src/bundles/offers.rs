@@ -1,0 +1,153 @@
+//! The bundles from our RPC, until they land or fail (protocol/bundles.md#forwarding).
+//!
+//! A transaction goes to two leaders at once. A bundle goes to one, and is valid only for that leader's window.
+//! Otherwise the second leader could land a bundle that the first has rejected, after its sender was told so.
+
+use super::wire::{Body, Bundle, Message, OfferId, Rejection};
+use crate::leaders::UpcomingLeaders;
+use std::collections::{BTreeMap, BTreeSet};
+use std::{sync::Arc, time::Duration};
+use sundog_types::bounded::{BoundedMap, Evict};
+use sundog_types::{Now, Pubkey, Signature, Slot, transaction::first_signature};
+
+/// Bundles that are pending at once: 10 MB at most. When it is full, a new one is [`Status::Overloaded`].
+pub const PENDING_MAX: usize = 512;
+/// Bundles whose status is kept. When it is full, the lowest ticket is forgotten.
+pub const STATUSES_MAX: usize = 4_096;
+/// A bundle on durable nonces never expires by itself. It must end within the five minutes for which clients poll.
+pub(super) const LIFETIME: Duration = Duration::from_secs(240);
+/// How often an offer is repeated, in case it or its rejection was lost.
+pub(super) const RESEND_EVERY: Duration = Duration::from_millis(400);
+/// Each missed window makes us aim one slot further ahead, up to this many: the network may be slower than the slots.
+const LEAD_SLOTS_MAX: u64 = 16;
+
+/// How far a bundle from our RPC has come.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Status {
+    /// None of the upcoming leaders runs Sundog.
+    NoLeader,
+    /// A leader may execute it up to this slot.
+    Offered { leader: Pubkey, last_slot: Slot },
+    /// One of its transactions is in a confirmed block, with the others or without them.
+    Confirmed,
+    /// A leader turned it down.
+    Rejected { leader: Pubkey, rejection: Arc<Rejection> },
+    /// It ran out of time, after it was offered for this many leader windows.
+    Expired { windows: u64 },
+    /// Too many bundles were pending.
+    Overloaded,
+}
+
+/// The status of recent bundles, by ticket.
+pub type Statuses = BoundedMap<u64, Status>;
+
+struct Pending {
+    bundle: Bundle,
+    since: Now,
+    last_valid_block_height: Option<u64>,
+    /// The leader that has it, and the last slot of that leader's window.
+    offered: Option<(Pubkey, Slot)>,
+    windows: u64,
+}
+
+pub(super) struct Offers {
+    pending: BTreeMap<u64, Pending>,
+    /// Shared with the published views, and copied only when it changes.
+    pub(super) statuses: Arc<Statuses>,
+    pub(super) resend_at: Option<Now>,
+}
+
+impl Offers {
+    pub(super) fn new() -> Self {
+        let statuses = Arc::new(BoundedMap::new(STATUSES_MAX, Evict::Lowest));
+        Self { pending: BTreeMap::new(), statuses, resend_at: None }
+    }
+
+    pub(super) fn insert(&mut self, now: Now, ticket: u64, bundle: Bundle, last_valid_block_height: Option<u64>) {
+        if self.pending.len() >= PENDING_MAX {
+            return self.finish(ticket, Status::Overloaded);
+        }
+        self.pending.insert(ticket, Pending { bundle, since: now, last_valid_block_height, offered: None, windows: 0 });
+        Arc::make_mut(&mut self.statuses).insert(ticket, Status::NoLeader);
+        self.resend_at.get_or_insert(now.after(RESEND_EVERY));
+    }
+
+    /// The offers to send now, each with its leader.
+    pub(super) fn take_due(
+        &mut self,
+        now: Now,
+        leaders: &UpcomingLeaders,
+        takes_bundles: impl Fn(&Pubkey) -> bool,
+    ) -> Vec<(Pubkey, Message)> {
+        let is_resend_due = self.resend_at.is_some_and(|due| now.reached(due));
+        if is_resend_due {
+            self.resend_at = (!self.pending.is_empty()).then(|| now.after(RESEND_EVERY));
+        }
+
+        let mut due = Vec::new();
+        for (ticket, pending) in &mut self.pending {
+            let lead_slots = pending.windows.saturating_sub(1).min(LEAD_SLOTS_MAX);
+            let first_slot = leaders.slot().saturating_add(lead_slots);
+            let still_open = pending.offered.filter(|(_, last_slot)| *last_slot >= first_slot);
+            let window = still_open.or_else(|| leaders.next_window(first_slot, &takes_bundles));
+
+            let is_new = window != pending.offered;
+            if is_new {
+                pending.offered = window;
+                pending.windows += u64::from(window.is_some());
+                let status =
+                    window.map_or(Status::NoLeader, |(leader, last_slot)| Status::Offered { leader, last_slot });
+                Arc::make_mut(&mut self.statuses).insert(*ticket, status);
+            }
+            if let Some((leader, last_slot)) = window.filter(|_| is_new || is_resend_due) {
+                let id = OfferId { ticket: *ticket, last_slot };
+                due.push((leader, Message { id, body: Body::Offer(pending.bundle.clone()) }));
+            }
+        }
+        due
+    }
+
+    /// Only the leader of the latest offer can end a bundle, because it could still land what an earlier one rejected.
+    pub(super) fn on_rejected(&mut self, leader: Pubkey, id: OfferId, rejection: Rejection) {
+        if self.pending.get(&id.ticket).is_some_and(|pending| pending.offered == Some((leader, id.last_slot))) {
+            self.finish(id.ticket, Status::Rejected { leader, rejection: Arc::new(rejection) });
+        }
+    }
+
+    pub(super) fn on_confirmed(&mut self, signatures: &[Signature]) {
+        if self.pending.is_empty() {
+            return;
+        }
+        let confirmed: BTreeSet<&Signature> = signatures.iter().collect();
+        self.finish_where(|pending| {
+            let mut ours = pending.bundle.packets.iter().filter_map(|packet| first_signature(packet));
+            ours.any(|signature| confirmed.contains(&signature)).then_some(Status::Confirmed)
+        });
+    }
+
+    pub(super) fn expire(&mut self, now: Now, block_height: u64) {
+        self.finish_where(|pending| {
+            let is_expired = pending.last_valid_block_height.is_some_and(|last| last < block_height);
+            (is_expired || now.since(pending.since) >= LIFETIME).then_some(Status::Expired { windows: pending.windows })
+        });
+    }
+
+    pub(super) fn check_invariants(&self) {
+        assert!(self.pending.len() <= PENDING_MAX, "the pending bundles are within their capacity");
+        assert!(self.pending.is_empty() || self.resend_at.is_some(), "a pending bundle is offered again");
+    }
+
+    fn finish_where(&mut self, outcome: impl Fn(&Pending) -> Option<Status>) {
+        self.pending.retain(|ticket, pending| {
+            let Some(status) = outcome(pending) else { return true };
+            Arc::make_mut(&mut self.statuses).insert(*ticket, status);
+            false
+        });
+    }
+
+    fn finish(&mut self, ticket: u64, status: Status) {
+        self.pending.remove(&ticket);
+        Arc::make_mut(&mut self.statuses).insert(ticket, status);
+    }
+}

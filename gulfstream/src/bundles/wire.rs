@@ -1,0 +1,180 @@
+//! The messages that Sundog nodes exchange about bundles, on the TPU port (protocol/bundles.md#messages).
+
+use crate::DropReason;
+use bytes::{Buf as _, BufMut as _, Bytes, TryGetError};
+use sundog_types::Slot;
+use sundog_types::transaction::{V1_BYTES_MAX, size_limit};
+
+/// No transaction starts like this: the first byte would be version 127.
+const MAGIC: &[u8; 7] = b"\xffbundle";
+const OFFER: u8 = 0;
+const FAILED: u8 = 1;
+const OUTBID: u8 = 2;
+
+/// The most transactions in a bundle, as on Jito.
+pub const TRANSACTIONS_MAX: usize = 5;
+/// The size of an offer of the largest transactions.
+pub const MESSAGE_BYTES_MAX: usize = MAGIC.len() + 1 + 3 * 8 + 1 + TRANSACTIONS_MAX * (2 + V1_BYTES_MAX);
+/// A longer reason is truncated when it is sent.
+const REASON_BYTES_MAX: usize = 512;
+
+/// Whether a packet claims to be a [`Message`] instead of a transaction.
+#[inline]
+#[must_use]
+pub fn is_message(packet: &[u8]) -> bool {
+    packet.starts_with(MAGIC)
+}
+
+/// Names one attempt to land a bundle, among those of one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct OfferId {
+    /// The sender's number for the bundle.
+    pub(super) ticket: u64,
+    /// The leader must not execute the bundle after this slot.
+    pub(super) last_slot: Slot,
+}
+
+/// What a bundle pays, and for how much.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Bid {
+    pub tip_lamports: u64,
+    /// The compute units that its transactions request.
+    pub units: u64,
+}
+
+/// Why a leader did not record a bundle.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rejection {
+    /// What went wrong, for the bundle's sender.
+    pub reason: String,
+    /// The bid of a bundle that ranked higher, and wrote an account of the transaction that failed.
+    pub winner: Option<Bid>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Bundle {
+    /// The tip that the sender saw in its simulation. The leader checks it.
+    pub(super) tip_lamports: u64,
+    pub(super) packets: Vec<Bytes>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Body {
+    Offer(Bundle),
+    Rejected(Rejection),
+}
+
+/// A bundle for a leader, or the leader's rejection of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Message {
+    pub(super) id: OfferId,
+    pub(super) body: Body,
+}
+
+impl Message {
+    /// A bundle from RPC, to encode for [`Input::Submit`](crate::Input::Submit). Its status is reported under `ticket`,
+    /// which must not repeat, even after a restart.
+    #[must_use]
+    pub const fn submission(ticket: u64, tip_lamports: u64, packets: Vec<Bytes>) -> Self {
+        Self { id: OfferId { ticket, last_slot: Slot::ZERO }, body: Body::Offer(Bundle { tip_lamports, packets }) }
+    }
+
+    /// The bytes of one QUIC stream.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let mut bytes = MAGIC.to_vec();
+        bytes.put_u64_le(self.id.ticket);
+        bytes.put_u64_le(self.id.last_slot.get());
+
+        match &self.body {
+            Body::Offer(bundle) => {
+                bytes.put_u8(OFFER);
+                bytes.put_u64_le(bundle.tip_lamports);
+                bytes.put_u8(u8::try_from(bundle.packets.len()).unwrap_or(u8::MAX));
+                for packet in &bundle.packets {
+                    put_field(&mut bytes, packet);
+                }
+            }
+            Body::Rejected(Rejection { reason, winner }) => {
+                bytes.put_u8(if winner.is_some() { OUTBID } else { FAILED });
+                if let Some(winner) = winner {
+                    bytes.put_u64_le(winner.tip_lamports);
+                    bytes.put_u64_le(winner.units);
+                }
+                let end = (0..=REASON_BYTES_MAX).rfind(|end| reason.is_char_boundary(*end)).unwrap_or(0);
+                put_field(&mut bytes, &reason.as_bytes()[..end]);
+            }
+        }
+        bytes.into()
+    }
+
+    /// Reads a message. The transactions in it are checked later, like any others.
+    ///
+    /// # Errors
+    /// If it is truncated, has trailing bytes, or exceeds a limit.
+    pub fn decode(packet: &Bytes) -> Result<Self, DropReason> {
+        if !is_message(packet) {
+            return Err(DropReason::Malformed);
+        }
+
+        let mut rest = packet.slice(MAGIC.len()..);
+        let id = OfferId { ticket: take_u64(&mut rest)?, last_slot: Slot::new(take_u64(&mut rest)?) };
+        let body = match rest.try_get_u8().map_err(truncated)? {
+            OFFER => take_offer(&mut rest)?,
+            FAILED => take_rejection(&mut rest, None)?,
+            OUTBID => {
+                let winner = Bid { tip_lamports: take_u64(&mut rest)?, units: take_u64(&mut rest)? };
+                take_rejection(&mut rest, Some(winner))?
+            }
+            _ => return Err(DropReason::Malformed),
+        };
+        if rest.is_empty() { Ok(Self { id, body }) } else { Err(DropReason::Malformed) }
+    }
+}
+
+fn take_offer(rest: &mut Bytes) -> Result<Body, DropReason> {
+    let tip_lamports = take_u64(rest)?;
+    let count = usize::from(rest.try_get_u8().map_err(truncated)?);
+    if !(1..=TRANSACTIONS_MAX).contains(&count) {
+        return Err(DropReason::Malformed);
+    }
+
+    let mut packets = Vec::with_capacity(count);
+    for _ in 0..count {
+        let packet = take_field(rest)?;
+        if packet.len() > size_limit(&packet) {
+            return Err(DropReason::TooLarge);
+        }
+        packets.push(packet);
+    }
+    Ok(Body::Offer(Bundle { tip_lamports, packets }))
+}
+
+fn take_rejection(rest: &mut Bytes, winner: Option<Bid>) -> Result<Body, DropReason> {
+    let reason = take_field(rest)?;
+    if reason.len() > REASON_BYTES_MAX {
+        return Err(DropReason::TooLarge);
+    }
+    let reason = String::from_utf8(reason.to_vec()).map_err(|_| DropReason::Malformed)?;
+    Ok(Body::Rejected(Rejection { reason, winner }))
+}
+
+fn put_field(bytes: &mut Vec<u8>, field: &[u8]) {
+    bytes.put_u16_le(u16::try_from(field.len()).unwrap_or(u16::MAX));
+    bytes.put_slice(field);
+}
+
+fn take_field(rest: &mut Bytes) -> Result<Bytes, DropReason> {
+    let length = usize::from(rest.try_get_u16_le().map_err(truncated)?);
+    if length <= rest.len() { Ok(rest.split_to(length)) } else { Err(DropReason::Malformed) }
+}
+
+fn take_u64(rest: &mut Bytes) -> Result<u64, DropReason> {
+    rest.try_get_u64_le().map_err(truncated)
+}
+
+const fn truncated(_: TryGetError) -> DropReason {
+    DropReason::Malformed
+}

@@ -1,0 +1,62 @@
+//! Decides whether an executed bundle goes into our block (protocol/bundles.md#execution).
+//!
+//! A bundle is a batch of its own, and so becomes one entry. The recorder takes or refuses an entry whole, which keeps a
+//! bundle atomic at the end of a slot under either consensus protocol.
+
+use super::ports::ExecutedBatch;
+use crate::fee_payer::fee_payer_problem;
+use sundog_gulfstream::bundles::{Auction, Candidate};
+use sundog_runtime::bank::bundle::{self, Failure, TIP_LAMPORTS_MIN};
+use sundog_types::Pubkey;
+
+/// A bundle that succeeded, and waits for its entry.
+pub(super) struct Winner {
+    pub(super) candidate: Candidate,
+    pub(super) written: Vec<Pubkey>,
+}
+
+/// Returns the bundle if it is to be recorded. Otherwise the auction gets it back, or reports its failure.
+pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &mut Auction) -> Option<Winner> {
+    let slot = batch.bank.slot();
+    if !batch.left.is_empty() {
+        auction.give_back(candidate, slot.next());
+        return None;
+    }
+
+    let success = match bundle::outcome(&batch.executed) {
+        Ok(success) => success,
+        Err(failure) => {
+            report(&candidate, batch, &failure, auction);
+            return None;
+        }
+    };
+
+    // The bid is only the sender's claim. A bundle that pays less must compete with what it does pay.
+    let paid = success.tip_lamports;
+    if paid >= candidate.bid.tip_lamports {
+        return Some(Winner { candidate, written: success.written });
+    }
+    if paid < TIP_LAMPORTS_MIN {
+        let reason = format!("it tipped {paid} lamports in slot {slot}, and the minimum is {TIP_LAMPORTS_MIN}");
+        auction.reject(&candidate, reason, &[]);
+    } else {
+        candidate.bid.tip_lamports = paid;
+        auction.give_back(candidate, slot);
+    }
+    None
+}
+
+fn report(candidate: &Candidate, batch: &ExecutedBatch, failure: &Failure, auction: &mut Auction) {
+    // A bundle is offered until it is confirmed, so it may be in an ancestor of our block. That fork can still lose.
+    let bank = &batch.bank;
+    if candidate.transactions.iter().all(|each| bank.signature_status(&each.signature()).is_some()) {
+        return;
+    }
+
+    // The bank has the right balances only for the first transaction.
+    let first = candidate.transactions.first().filter(|_| failure.index == 0);
+    let detailed = first.and_then(|first| fee_payer_problem(bank, first.transaction(), &failure.error));
+    let error = detailed.unwrap_or_else(|| failure.error.to_string());
+    let reason = format!("transaction {} failed in slot {}: {error}", failure.index + 1, bank.slot());
+    auction.reject(candidate, reason, &failure.accounts);
+}

@@ -124,6 +124,9 @@ async fn respond(
     peer: Arc<dyn Peer>,
     busy: Guard,
 ) -> Result<Response<Body>, Status> {
+    if let Some(why) = sundog_rpc::searcher_refusal(request.uri().path()) {
+        return Err(Status::unimplemented(why));
+    }
     let charge = peer.purse().take(CALL_BYTES).ok_or_else(over_budget)?;
     let call = Call(Arc::new(Mutex::new(CallState { charge, received: 0, largest_request: 0, subscription: None })));
     let mut request = request.map(|body| metered(body, call.clone()));

@@ -149,6 +149,11 @@ pub trait Chain: Send + Sync {
     fn cheater(&self) -> Option<&dyn crate::cheater::Cheater> {
         None
     }
+    /// What sends bundles, if the node accepts them.
+    #[doc(hidden)]
+    fn block_engine(&self) -> Option<&dyn crate::block_engine::BlockEngine> {
+        None
+    }
 
     /// How the slots of this chain's banks and history differ from the ledger's, which [`Self::leaders`], votes and
     /// [events](crate::ChainEvent) use.
@@ -358,6 +363,11 @@ pub trait BankView: Send + Sync {
     fn load_addresses(&self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError>;
     /// What a transaction would do if it landed now. Signatures are not checked.
     fn simulate(&self, transaction: &VersionedTransaction) -> Simulation;
+    /// The same for several transactions, each on the writes of those before it. `None` if the bank cannot do that.
+    #[doc(hidden)]
+    fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
+        None
+    }
 }
 
 /// The stored blocks, both rooted ones and those above the root.

@@ -28,6 +28,8 @@
 //! # What this crate does not know
 //! HTTP, WebSocket frames, sockets, clocks, how banks and ledgers work inside.
 
+#[doc(hidden)]
+pub mod block_engine;
 pub mod budget;
 pub mod chain;
 pub mod cheater;
@@ -55,6 +57,8 @@ pub use budget::{Budget, Purse};
 pub use chain::{BankView, Chain, History};
 pub use commitment::Commitment;
 pub use error::RpcError;
+#[doc(hidden)]
+pub use methods::providers::out_of_scope::searcher_refusal;
 pub use prices::Prices;
 pub use rpc::{Caller, Metrics, Reply, Rpc, Work};
 pub use subscriptions::{ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions};

@@ -78,7 +78,7 @@ impl Call {
     /// Whether it sends a transaction that needs no valid signatures.
     pub(crate) fn impersonates(&self) -> bool {
         let Self::Method { method, params: Some(params), .. } = self else { return false };
-        method == "sendTransaction" && params[1]["skipSigVerify"] == true
+        matches!(method.as_str(), "sendTransaction" | "sendBundle") && params[1]["skipSigVerify"] == true
     }
 
     /// The call that a value is. `None` if it has no fields, or an id that no call can have.

@@ -3,7 +3,7 @@
 use crate::{
     chain::{Chain, Health},
     commitment::Commitment,
-    methods::circulating_supply,
+    methods::{circulating_supply, providers::jito::tips::tip_floor},
 };
 use serde_json::{Value, json};
 use sundog_types::{peer::Peer, vote::is_simple_vote};
@@ -20,7 +20,7 @@ impl Page {
     /// The media type of its body.
     #[must_use]
     pub fn media_type(&self) -> &'static str {
-        if self.body.starts_with('{') { "application/json; charset=utf-8" } else { "text/plain; charset=utf-8" }
+        if self.body.starts_with(['{', '[']) { "application/json; charset=utf-8" } else { "text/plain; charset=utf-8" }
     }
 }
 
@@ -36,6 +36,11 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
             Some(block) => block.to_string(),
             None => return refusal(503, "this node has no confirmed block yet; try again in a moment"),
         },
+        "/api/v1/bundles/tip_floor" => match tip_floor(chain) {
+            Some(floor) => floor.to_string(),
+            None => return refusal(404, "this node accepts no bundles"),
+        },
+        "/api/v1/bundles/tip_stream" => return refusal(404, "tips are not streamed; poll /api/v1/bundles/tip_floor"),
         path if path.starts_with("/api") => {
             return refusal(404, "unknown path; /api/v1/openapi.json lists the available paths");
         }

@@ -7,6 +7,7 @@ use crate::{
     methods::{
         self, METHODS, Method,
         cheats::{fork, switches::Switches},
+        providers::{jito, out_of_scope},
     },
     params::Params,
     profiles::Profiles,
@@ -59,9 +60,28 @@ pub struct Work {
     parsed: Option<Charge>,
     /// Whether its sender is no foreign web page, which must neither impersonate nor spend the quota at a fork's source.
     is_local: bool,
+    /// Whether its URL makes each transaction a bundle of one.
+    is_bundle_only: bool,
+    /// The ids of those bundles.
+    bundle_ids: Vec<String>,
 }
 
 impl Work {
+    /// Applies the options that Jito's block engine takes from the request's URL. Call it before the first step.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn at_url(mut self, path: &str, query: &str) -> Self {
+        self.is_bundle_only = jito::send::apply_url(self.calls.as_mut_slice(), path, query);
+        self
+    }
+
+    /// The value of the response header `x-bundle-id`. A batch has a list.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bundle_id(&self) -> Option<String> {
+        (!self.bundle_ids.is_empty()).then(|| self.bundle_ids.join(","))
+    }
+
     /// Whether the next call waits for the cluster or for a fork's source, which takes seconds.
     #[must_use]
     pub fn will_wait(&self, chain: &dyn Chain) -> bool {
@@ -189,7 +209,16 @@ impl Rpc {
             *call = Call::Invalid { id: id.take(), error };
         }
         let text = Writer::new(purse, wanted);
-        Ok(Work { calls: calls.into_iter(), batch, text, status: 200, parsed, is_local: !caller.is_foreign })
+        Ok(Work {
+            calls: calls.into_iter(),
+            batch,
+            text,
+            status: 200,
+            parsed,
+            is_local: !caller.is_foreign,
+            is_bundle_only: false,
+            bundle_ids: Vec::new(),
+        })
     }
 
     /// Answers the next call. Returns `false` once there is none, or nobody waits any more.
@@ -224,12 +253,19 @@ impl Rpc {
                 let written = prepared.and_then(|()| Params::new(params)).and_then(|params| {
                     text.raw(between)?;
                     text.raw(r#"{"jsonrpc":"2.0","result":"#)?;
-                    self.run(chain, &method, params, text)?;
+                    if work.is_bundle_only && method == "sendTransaction" {
+                        self.count_call(&method)?;
+                        let receipt = jito::send::send_as_bundle(chain, params)?;
+                        text.json(&receipt.signatures[0].to_string())?;
+                        work.bundle_ids.push(receipt.id);
+                    } else {
+                        self.run(chain, &method, params, text)?;
+                    }
                     text.raw(r#","id":"#)?;
                     text.json(&id)?;
                     text.raw("}")
                 });
-                (id, written)
+                (id, written.map_err(|error| out_of_scope::refusal(&method).unwrap_or(error)))
             }
         };
         if let Err(error) = written {
@@ -243,12 +279,18 @@ impl Rpc {
         }
     }
 
-    fn run(&self, chain: &dyn Chain, method: &str, params: Params, text: &mut Writer) -> Result<(), RpcError> {
+    /// Returns the method's index in [`METHODS`].
+    fn count_call(&self, method: &str) -> Result<usize, RpcError> {
         let Some(index) = methods::find(method) else {
             count(&self.unknown);
             return Err(RpcError::method_not_found());
         };
         count(&self.calls[index]);
+        Ok(index)
+    }
+
+    fn run(&self, chain: &dyn Chain, method: &str, params: Params, text: &mut Writer) -> Result<(), RpcError> {
+        let index = self.count_call(method)?;
         self.switches.check(method)?;
         // Proofs, towers and forks are about consensus, which knows no time travel.
         let ledger_view = if method.starts_with("sundog_") { chain.ledger_view() } else { None };

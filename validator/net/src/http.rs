@@ -29,6 +29,8 @@ use tokio::sync::Semaphore;
 const BODY_BYTES_MAX: usize = 50 * 1024;
 /// How long a request body may take to arrive.
 const BODY_WAIT: Duration = Duration::from_secs(30);
+/// The response header that names the bundle of a transaction sent with `bundleOnly=true`.
+const BUNDLE_ID: &str = "x-bundle-id";
 /// Calls that run at the same time: one reads the disk while another encodes.
 pub const CALLS_MAX: usize = 2;
 
@@ -84,6 +86,10 @@ fn preflight(asked: &HeaderMap) -> Response {
 }
 
 async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Response {
+    let uri = request.uri().clone();
+    if let Some(why) = sundog_rpc::searcher_refusal(uri.path()) {
+        return (StatusCode::NOT_IMPLEMENTED, [(header::CONNECTION, "close")], why).into_response();
+    }
     let is_foreign = waiting::is_foreign(request.headers());
     let wants_ledger_view = request.headers().contains_key(crate::client::LEDGER_VIEW);
     let chain = shared.chain.ledger_view().filter(|_| wants_ledger_view).unwrap_or_else(|| Arc::clone(&shared.chain));
@@ -104,7 +110,7 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     };
     // Dropped with this future when the client disconnects; the work then ends, too.
     let waits = Arc::new(());
-    let mut stage = Stage::Read(body, Caller { is_foreign, may_send_large }, Arc::downgrade(&waits));
+    let mut stage = Stage::Read(uri, body, Caller { is_foreign, may_send_large }, Arc::downgrade(&waits));
     loop {
         let (rpc, chain, paid_by) = (Arc::clone(&shared.rpc), Arc::clone(&chain), Arc::clone(client));
         let will_wait = matches!(stage, Stage::Waits(_));
@@ -117,12 +123,14 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
             in_turn(shared, client, run).await
         };
         match next {
-            Ok(Stage::Answered(reply)) => {
+            Ok(Stage::Answered(reply, bundle_id)) => {
                 let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
                 let json = [(header::CONTENT_TYPE, "application/json; charset=utf-8")];
                 let later = (status == StatusCode::TOO_MANY_REQUESTS).then_some([(header::RETRY_AFTER, "1")]);
                 let length = [(header::CONTENT_LENGTH, reply.body.len())];
-                return (status, json, length, later, streamed(reply.body)).into_response();
+                let exposed = [(header::ACCESS_CONTROL_EXPOSE_HEADERS, BUNDLE_ID)];
+                let bundle = bundle_id.map(|id| ([(BUNDLE_ID, id)], exposed));
+                return (status, json, length, later, bundle, streamed(reply.body)).into_response();
             }
             Ok(Stage::Delayed(work, delay)) => {
                 delay.await;
@@ -147,13 +155,14 @@ fn is_malformed(error: &axum::Error) -> bool {
 
 /// How far a request has got.
 enum Stage {
-    Read(Bytes, Caller, Weak<()>),
+    Read(Uri, Bytes, Caller, Weak<()>),
     Begun(Work),
     /// Its next call waits for the cluster, so it must not take a turn.
     Waits(Work),
     /// Its next call has a better answer in a moment.
     Delayed(Work, Delay),
-    Answered(Reply),
+    /// The reply, and the value of [`BUNDLE_ID`].
+    Answered(Reply, Option<String>),
 }
 
 impl Stage {
@@ -161,23 +170,24 @@ impl Stage {
     fn go_on(self, rpc: &Rpc, chain: &dyn Chain, client: &Client) -> Self {
         let until = Instant::now() + TURN;
         let mut work = match self {
-            Self::Read(body, caller, wanted) => match rpc.begin_for(caller, &body, &client.purse, wanted) {
-                Ok(work) => work,
-                Err(reply) => return Self::Answered(reply),
+            Self::Read(uri, body, caller, wanted) => match rpc.begin_for(caller, &body, &client.purse, wanted) {
+                Ok(work) => work.at_url(uri.path(), uri.query().unwrap_or_default()),
+                Err(reply) => return Self::Answered(reply, None),
             },
             Self::Begun(work) => work,
             Self::Waits(mut work) => {
                 rpc.step(chain, &mut work);
                 return Self::Begun(work);
             }
-            Self::Delayed(..) | Self::Answered(_) => return self,
+            Self::Delayed(..) | Self::Answered(..) => return self,
         };
         while !work.will_wait(chain) {
             if let Some(delay) = work.delay(chain) {
                 return Self::Delayed(work, delay);
             }
             if !rpc.step(chain, &mut work) {
-                return Self::Answered(work.finish());
+                let bundle_id = work.bundle_id();
+                return Self::Answered(work.finish(), bundle_id);
             }
             if Instant::now() >= until {
                 return Self::Begun(work);

@@ -11,6 +11,7 @@ pub(crate) use cluster::get_version;
 mod epoch;
 mod inflation;
 mod proofs;
+pub(crate) mod providers;
 mod send;
 pub(crate) use send::{apply_default_signing, may_wait};
 mod supply;
@@ -32,6 +33,7 @@ use solana_clock::Clock;
 
 use Method::{Long, Profiling, Short, Switching};
 use cheats::switches::Switches;
+use providers::jito;
 
 /// How a method is run.
 pub(crate) enum Method {
@@ -57,6 +59,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("getBlockTime", Short(blocks::get_block_time)),
     ("getBlocks", Long(blocks::get_blocks)),
     ("getBlocksWithLimit", Long(blocks::get_blocks_with_limit)),
+    ("getBundleStatuses", Short(jito::statuses::get_bundle_statuses)),
     ("getClusterNodes", Short(cluster::get_cluster_nodes)),
     ("getEpochInfo", Short(epoch::get_epoch_info)),
     ("getEpochSchedule", Short(epoch::get_epoch_schedule)),
@@ -69,6 +72,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("getInflationGovernor", Short(inflation::get_inflation_governor)),
     ("getInflationRate", Short(inflation::get_inflation_rate)),
     ("getInflationReward", Long(inflation::get_inflation_reward)),
+    ("getInflightBundleStatuses", Short(jito::statuses::get_inflight_bundle_statuses)),
     ("getLargestAccounts", Short(accounts::get_largest_accounts)),
     ("getLatestBlockhash", Short(bank::get_latest_blockhash)),
     ("getLeaderSchedule", Long(epoch::get_leader_schedule)),
@@ -86,6 +90,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("getSlotLeaders", Short(epoch::get_slot_leaders)),
     ("getStakeMinimumDelegation", Short(bank::get_stake_minimum_delegation)),
     ("getSupply", Long(supply::get_supply)),
+    ("getTipAccounts", Short(jito::tips::get_tip_accounts)),
     ("getTokenAccountBalance", Short(tokens::get_token_account_balance)),
     ("getTokenAccountsByDelegate", Long(tokens::get_token_accounts_by_delegate)),
     ("getTokenAccountsByOwner", Long(tokens::get_token_accounts_by_owner)),
@@ -99,9 +104,12 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("isBlockhashValid", Short(bank::is_blockhash_valid)),
     ("minimumLedgerSlot", Short(blocks::minimum_ledger_slot)),
     ("requestAirdrop", Short(send::request_airdrop)),
+    ("sendBundle", Short(jito::send::send_bundle)),
     ("sendTransaction", Profiling(send::send_transaction)),
+    ("simulateBundle", Long(jito::simulate::simulate_bundle)),
     ("simulateTransaction", Long(send::simulate_transaction)),
     ("sundog_getAnchor", Short(proofs::get_anchor)),
+    ("sundog_getBundle", Short(jito::statuses::get_bundle)),
     ("sundog_getCertificate", Long(proofs::get_certificate)),
     ("sundog_getCheckpoint", Short(proofs::get_checkpoint)),
     ("sundog_getForks", Short(votes::get_forks)),

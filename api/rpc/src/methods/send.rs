@@ -41,7 +41,8 @@ pub(super) fn landing(chain: &dyn Chain) -> Option<&dyn Landing> {
 
 /// Whether a method may wait for the cluster on this chain.
 pub(crate) fn may_wait(chain: &dyn Chain, method: &str) -> bool {
-    matches!(method, "sendTransaction" | "simulateTransaction" | "requestAirdrop") && landing(chain).is_some()
+    matches!(method, "sendTransaction" | "simulateTransaction" | "sendBundle" | "simulateBundle" | "requestAirdrop")
+        && landing(chain).is_some()
 }
 
 /// The bank that a transaction is simulated on.
@@ -63,7 +64,7 @@ pub(super) fn newest(chain: &dyn Chain) -> Commitment {
 
 /// Turns `skipSigVerify` on in a call that does not name it, if that is the chain's default.
 pub(crate) fn apply_default_signing(chain: &dyn Chain, method: &str, params: &mut Option<Value>) {
-    let ("sendTransaction", Some(Value::Array(params))) = (method, params) else { return };
+    let ("sendTransaction" | "sendBundle", Some(Value::Array(params))) = (method, params) else { return };
     if params.is_empty() || !chain.cheater().and_then(Cheater::landing).is_some_and(Landing::skips_signatures) {
         return;
     }
@@ -74,7 +75,7 @@ pub(crate) fn apply_default_signing(chain: &dyn Chain, method: &str, params: &mu
 }
 
 /// Signs for the signers that a transaction lacks. A chain without cheatcodes ignores the option, as Agave does.
-fn impersonate(chain: &dyn Chain, decoded: &mut DecodedTransaction) -> Result<(), RpcError> {
+pub(super) fn impersonate(chain: &dyn Chain, decoded: &mut DecodedTransaction) -> Result<(), RpcError> {
     if let Some(landing) = chain.cheater().and_then(Cheater::landing) {
         landing.impersonate(&mut decoded.transaction)?;
         decoded.bytes = sundog_types::transaction::encode_transaction(&decoded.transaction);
@@ -175,7 +176,7 @@ fn preflight(chain: &dyn Chain, simulation: &Simulation, decoded: &DecodedTransa
 }
 
 /// A simulation in its wire format, without the parts that are only sent on request.
-fn simulation_result(
+pub(super) fn simulation_result(
     chain: &dyn Chain,
     simulation: &Simulation,
     decoded: &DecodedTransaction,

@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, fmt, time::Duration};
+use sundog_runtime::bank::bundle;
 use sundog_storage::{files, unflushed};
 
 /// Stakes of the first validators in SOL; further ones get the last value.
@@ -183,7 +184,7 @@ impl Plan {
 
 /// Makes the genesis of a plan, with its keys. Saves the plan first, since it says what the other files belong to.
 /// Those are flushed together while the nodes start, before the plan counts as tried.
-pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::Result<()> {
+pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyhow::Result<()> {
     files::write_json(&layout.plan(), plan)?;
     let faucet = match files::read_keypair(&layout.faucet()) {
         Ok(faucet) => faucet,
@@ -205,6 +206,9 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, brought: Brought) -> anyhow::R
         unflushed::write_keypair(&layout.of_node(node, "stake-account.json"), &stake_account)?;
         stake_accounts.insert(founder.vote.pubkey(), stake_account.pubkey());
         founders.push(founder);
+    }
+    for address in bundle::TIP_ACCOUNTS {
+        brought.accounts.entry(address).or_insert_with(bundle::tip_account);
     }
     let slot = Duration::from_millis(plan.slot_ms);
     let measured = || (!plan.features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64));

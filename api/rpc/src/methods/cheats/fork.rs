@@ -9,7 +9,7 @@ use crate::{
     cheater::Cheater,
     encoding::wire::decode_transaction,
     fork_source::{Scan, Selection},
-    methods::check_filters,
+    methods::{check_filters, providers::jito::simulate::SIMULATED_MAX},
 };
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -33,7 +33,8 @@ fn parse(text: &Value) -> Option<Pubkey> {
 /// The commitment at which a call must see its imports.
 fn commitment_of(method: &str, params: &Value) -> Commitment {
     let level = match method {
-        "requestAirdrop" => Some("confirmed"),
+        "requestAirdrop" | "sendBundle" => Some("confirmed"),
+        "simulateBundle" => params[1]["simulationBank"]["commitment"]["commitment"].as_str().or(Some("confirmed")),
         "sendTransaction" if params[1]["skipPreflight"] == true => Some("confirmed"),
         "sendTransaction" => params[1]["preflightCommitment"].as_str(),
         "getTokenAccountsByOwner" | "getTokenAccountsByDelegate" => params[2]["commitment"].as_str(),
@@ -57,7 +58,10 @@ fn named(chain: &dyn Chain, method: &str, params: &Value) -> Option<Vec<Pubkey>>
         | "requestAirdrop" => Some(vec![parse(&params[0])?]),
         "getTokenAccountsByOwner" | "getTokenAccountsByDelegate" => Some(vec![parse(&params[1]["mint"])?]),
         "getMultipleAccounts" => Some(params[0].as_array()?.iter().take(ADDRESSES_MAX).filter_map(parse).collect()),
-        "sendTransaction" | "simulateTransaction" => of_transaction(chain, params, commitment_of(method, params)),
+        "sendTransaction" | "simulateTransaction" => {
+            of_transaction(chain, &params[0], params[1]["encoding"] == "base64", commitment_of(method, params))
+        }
+        "sendBundle" | "simulateBundle" => of_bundle(chain, method, params),
         _ => None,
     }
 }
@@ -99,15 +103,34 @@ pub(crate) fn needs_source(chain: &dyn Chain, method: &str, params: Option<&Valu
 }
 
 /// A transaction's accounts and lookup tables, and the accounts in those tables once the bank has them.
-fn of_transaction(chain: &dyn Chain, params: &Value, commitment: Commitment) -> Option<Vec<Pubkey>> {
-    let is_base64 = params[1]["encoding"] == "base64";
+fn of_transaction(chain: &dyn Chain, text: &Value, is_base64: bool, commitment: Commitment) -> Option<Vec<Pubkey>> {
     let encoding = if is_base64 { UiTransactionEncoding::Base64 } else { UiTransactionEncoding::Base58 };
-    let message = decode_transaction(chain.node(), params[0].as_str()?, encoding).ok()?.transaction.message;
+    let message = decode_transaction(chain.node(), text.as_str()?, encoding).ok()?.transaction.message;
     let lookups = message.address_table_lookups().unwrap_or_default();
     let loaded = chain.bank(commitment).load_addresses(lookups).unwrap_or_default();
     let tables = lookups.iter().map(|lookup| lookup.account_key);
     let keys = message.static_account_keys().iter().copied();
     Some(keys.chain(tables).chain(loaded.writable).chain(loaded.readonly).take(ADDRESSES_MAX).collect())
+}
+
+/// The accounts of all transactions of a bundle, and those that its simulation is to show.
+fn of_bundle(chain: &dyn Chain, method: &str, params: &Value) -> Option<Vec<Pubkey>> {
+    let (texts, is_base64) = match method {
+        "sendBundle" => (&params[0], params[1]["encoding"] == "base64"),
+        _ => (&params[0]["encodedTransactions"], true),
+    };
+
+    let mut addresses = Vec::new();
+    for (index, text) in texts.as_array()?.iter().take(SIMULATED_MAX).enumerate() {
+        addresses.extend(of_transaction(chain, text, is_base64, commitment_of(method, params))?);
+        for list in ["preExecutionAccountsConfigs", "postExecutionAccountsConfigs"] {
+            let shown = params[1][list][index]["addresses"].as_array().into_iter().flatten();
+            addresses.extend(shown.take(ADDRESSES_MAX).filter_map(parse));
+        }
+    }
+    addresses.sort_unstable();
+    addresses.dedup();
+    Some(addresses)
 }
 
 /// Imports what a call needs.
@@ -116,7 +139,7 @@ pub(crate) fn prepare(chain: &dyn Chain, method: &str, params: Option<&Value>) -
     let commitment = commitment_of(method, params);
     let first = named(chain, method, params).unwrap_or_default();
     import_missing(cheater, &first, commitment)?;
-    if matches!(method, "sendTransaction" | "simulateTransaction") {
+    if matches!(method, "sendTransaction" | "simulateTransaction" | "sendBundle" | "simulateBundle") {
         // The accounts in a lookup table are known only once the table is here.
         let mut looked_up = named(chain, method, params).unwrap_or_default();
         looked_up.retain(|address| !first.contains(address));

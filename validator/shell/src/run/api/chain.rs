@@ -3,6 +3,8 @@
 use crate::run::{
     api::{
         airdrops::{self, Airdrops},
+        bank_facts::BankFacts,
+        bundles::Receipts,
         cheats::{Cheats, bank_at},
         history::{LedgerHistory, fork_at, winning_level},
         new_view::NewView,
@@ -13,15 +15,9 @@ use crate::run::{
     threads::lanes::Lane,
 };
 use bytes::Bytes;
-use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_keypair::Keypair;
-use solana_message::{
-    AddressLoader, VersionedMessage,
-    v0::{LoadedAddresses, MessageAddressTableLookup},
-};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
-use solana_transaction_error::AddressLoaderError;
 use std::{
     path::PathBuf,
     sync::{
@@ -38,21 +34,21 @@ use sundog_node::{Event, Input, View};
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_rpc::{
     BankView, Chain, ChainEvent, Commitment, History, Prices,
+    block_engine::BlockEngine,
     chain::{
-        AirdropRefusal, Health, Heights, Inflation, InflationRate, LatestBlockhash, NodeFacts, PerformanceSample,
-        SignatureStatus, Simulation, Submission, SubmitRefusal, VoteAccountFacts,
+        AirdropRefusal, Health, Heights, NodeFacts, PerformanceSample, SignatureStatus, Simulation, Submission,
+        SubmitRefusal,
     },
     cheater::Cheater,
     votes::{ForksFacts, TowerFacts},
 };
-use sundog_runtime::{Bank, GenesisConfig, Rules};
+use sundog_runtime::GenesisConfig;
 use sundog_storage::{rooted::Rooted, snapshots};
 use sundog_types::{
-    Epoch, Hash, Pubkey, Signature, Slot,
+    Hash, Pubkey, Signature, Slot,
     executed::{ExecutedTransaction, StatusMeta},
     peer::Peer,
     schedule::Leaders,
-    stakes::EpochStakes,
 };
 
 /// What an airdrop pays at most: as devnet's faucets do, enough for any test.
@@ -67,6 +63,7 @@ pub struct NodeChain {
     pub(crate) faucet: Option<Keypair>,
     pub(crate) cheats: Cheats,
     airdrops: Mutex<Airdrops>,
+    pub(super) bundles: Mutex<Receipts>,
     /// Transactions handed to the node so far.
     handed_in: AtomicU64,
     prices: Prices,
@@ -109,6 +106,7 @@ impl NodeChain {
             faucet,
             cheats,
             airdrops,
+            bundles: Mutex::new(Receipts::new()),
             handed_in,
             prices,
             snapshots: PathBuf::new(),
@@ -172,7 +170,7 @@ impl Chain for NodeChain {
 
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView> {
         let bank = Arc::clone(bank_at(&self.view(), commitment));
-        Arc::new(BankFacts { slot: bank.slot(), clock_slot: bank.slot(), bank })
+        Arc::new(BankFacts::new(bank))
     }
 
     fn builds_on_confirmed(&self) -> bool {
@@ -184,6 +182,10 @@ impl Chain for NodeChain {
     }
 
     fn evidence(&self) -> Option<&dyn Evidence> {
+        Some(self)
+    }
+
+    fn block_engine(&self) -> Option<&dyn BlockEngine> {
         Some(self)
     }
 
@@ -316,134 +318,6 @@ impl Chain for NodeChain {
     }
 }
 
-/// A bank as the RPC sees it.
-pub(crate) struct BankFacts {
-    bank: Arc<Bank>,
-    slot: Slot,
-    clock_slot: Slot,
-}
-
-impl BankFacts {
-    /// A bank with the number that clients know its block by.
-    pub(crate) fn numbered(bank: &Arc<Bank>) -> Self {
-        let timeline = bank.cheats().timeline();
-        let slot = timeline.map_or(bank.slot(), |timeline| timeline.number(bank.slot()));
-        let clock_slot = timeline.and_then(|timeline| timeline.paused_at()).map_or(slot, Slot::new);
-        Self { bank: Arc::clone(bank), slot, clock_slot }
-    }
-}
-
-impl BankView for BankFacts {
-    fn slot(&self) -> Slot {
-        self.slot
-    }
-
-    fn ledger_slot(&self) -> Slot {
-        self.bank.slot()
-    }
-
-    fn clock_slot(&self) -> Slot {
-        self.clock_slot
-    }
-
-    fn block_height(&self) -> u64 {
-        self.bank.block_height()
-    }
-
-    fn transaction_count(&self) -> u64 {
-        self.bank.transaction_count()
-    }
-
-    fn capitalization(&self) -> u64 {
-        self.bank.capitalization()
-    }
-
-    fn account(&self, address: &Pubkey) -> Option<AccountSharedData> {
-        self.bank.account(address).filter(|account| account.lamports() > 0)
-    }
-
-    fn accounts(&self, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.bank.visit(visit);
-    }
-
-    fn accounts_of(&self, owner: &Pubkey, visit: &mut dyn FnMut(&Pubkey, &AccountSharedData) -> bool) {
-        self.bank.visit_owned(owner, visit);
-    }
-
-    fn latest_blockhash(&self) -> LatestBlockhash {
-        let last_valid_block_height = self.bank.block_height() + self.bank.blockhash_age_max();
-        LatestBlockhash { hash: self.bank.last_blockhash(), last_valid_block_height }
-    }
-
-    fn last_valid_block_height(&self, blockhash: &Hash) -> Option<u64> {
-        self.bank.last_valid_block_height(blockhash).filter(|_| self.bank.is_blockhash_valid(blockhash))
-    }
-
-    fn fee_for_message(&self, message: &VersionedMessage) -> Option<u64> {
-        self.bank.fee_for_message(message)
-    }
-
-    fn minimum_balance(&self, data_len: usize) -> u64 {
-        self.bank.rent_minimum(data_len)
-    }
-
-    fn stake_minimum_delegation(&self) -> u64 {
-        self.bank.stake_minimum_delegation()
-    }
-
-    fn inflation(&self) -> Inflation {
-        let (inflation, now) = (self.bank.inflation(), self.bank.inflation_rate());
-        Inflation {
-            initial: inflation.initial,
-            terminal: inflation.terminal,
-            taper: inflation.taper,
-            foundation: inflation.foundation,
-            foundation_term: inflation.foundation_term,
-            now: InflationRate { total: now.total, validator: now.validator, foundation: now.foundation },
-        }
-    }
-
-    fn vote_accounts(&self) -> Vec<VoteAccountFacts> {
-        let epoch = self.bank.current_epoch_stakes();
-        let facts = |account: sundog_runtime::VoteAccount| VoteAccountFacts {
-            in_epoch: epoch.of_vote_account(&account.pubkey) > 0,
-            vote_account: account.pubkey,
-            node: account.node,
-            stake: account.stake,
-            commission: account.commission,
-            epoch_credits: account.epoch_credits,
-            votes: account.lockouts.iter().map(|(slot, count)| (Slot::new(*slot), *count)).collect(),
-            root: account.root.map(Slot::new),
-        };
-        self.bank.vote_accounts().into_iter().map(facts).collect()
-    }
-
-    fn commission_bps(&self, vote_account: &Pubkey) -> Option<u16> {
-        self.bank.commission_in_bps(vote_account)
-    }
-
-    fn epoch_stakes(&self, epoch: Epoch) -> Option<Arc<EpochStakes>> {
-        self.bank.epoch_stakes(epoch)
-    }
-
-    fn follows_3_1(&self) -> bool {
-        self.bank.rules() == Rules::V3_1
-    }
-
-    fn load_addresses(&self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError> {
-        AddressLoader::load_addresses(&*self.bank, lookups)
-    }
-
-    fn simulate(&self, transaction: &VersionedTransaction) -> Simulation {
-        let simulation = self.bank.simulate(transaction.clone(), None);
-        Simulation {
-            outcome: simulation.outcome,
-            loaded_accounts_data_size: simulation.loaded_bytes,
-            accounts: simulation.accounts,
-        }
-    }
-}
-
 /// What subscribers are told about an event.
 pub fn events(event: Event) -> Vec<ChainEvent> {
     match event {
@@ -485,6 +359,7 @@ pub(crate) mod tests {
     use sundog_ledger::MemoryStore;
     use sundog_net::faults::Faults;
     use sundog_platform::clock::Clock;
+    use sundog_runtime::Rules;
 
     /// The chain of a node that knows only its own identity.
     pub fn idle(identity: Pubkey) -> NodeChain {

@@ -4,10 +4,7 @@
 //! This is the only place where ledger slots become numbers for JSON-RPC. On other chains it changes nothing.
 
 use crate::run::api::{
-    chain::{BankFacts, NodeChain},
-    cheats::bank_at,
-    in_flight::InFlight,
-    landing::ClientLanding,
+    bank_facts::BankFacts, chain::NodeChain, cheats::bank_at, in_flight::InFlight, landing::ClientLanding,
     pacing::Pacer,
 };
 use crate::run::policies::Policies;
@@ -18,6 +15,7 @@ use sundog_ledger::{AddressRecord, Block, Located};
 use sundog_light::prove::Evidence;
 use sundog_rpc::{
     BankView, Chain, Commitment, History,
+    block_engine::BlockEngine,
     chain::{
         AddressWindow, AirdropRefusal, Delay, Health, Heights, NodeFacts, PerformanceSample, SignatureStatus,
         Simulation, Submission, SubmitRefusal,
@@ -90,6 +88,10 @@ impl Chain for ClientView {
 
     fn evidence(&self) -> Option<&dyn Evidence> {
         self.ledger.evidence()
+    }
+
+    fn block_engine(&self) -> Option<&dyn BlockEngine> {
+        self.ledger.block_engine()
     }
 
     fn cheater(&self) -> Option<&dyn Cheater> {

@@ -1,6 +1,8 @@
 //! The node as RPC and gRPC clients see it.
 
 pub(crate) mod airdrops;
+pub(crate) mod bank_facts;
+mod bundles;
 pub mod chain;
 pub(crate) mod cheats;
 pub(crate) mod client_view;

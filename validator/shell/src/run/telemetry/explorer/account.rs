@@ -4,7 +4,7 @@ use super::{
     row::{PAGE_ROWS, Row, RowBlock},
     standing::Forks,
 };
-use crate::run::api::{chain::BankFacts, cheats::bank_at};
+use crate::run::api::{bank_facts::BankFacts, cheats::bank_at};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

@@ -11,10 +11,7 @@ mod row;
 pub(crate) mod standing;
 
 use crate::run::{
-    api::{
-        chain::{BankFacts, NodeChain},
-        cheats::bank_at,
-    },
+    api::{bank_facts::BankFacts, chain::NodeChain, cheats::bank_at},
     telemetry::metrics::Sources,
 };
 use feed::Feed;

@@ -1,0 +1,124 @@
+//! The tip accounts, and what recent transactions paid to them.
+
+use super::engine;
+use crate::{
+    block_engine::BlockEngine,
+    chain::{AddressWindow, Chain},
+    commitment::Commitment,
+    error::RpcError,
+    methods::clock,
+    params::Params,
+};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use sundog_types::Pubkey;
+
+/// The tip floor covers this many of the latest transactions that name a tip account.
+const TIPS_MAX: usize = 100;
+/// The moving average takes the median of this many tips at a time, with a weight of one half.
+const TIPS_PER_PERIOD: usize = 10;
+const SECONDS_PER_DAY: i64 = 86_400;
+/// The last second of the year 9999. Time travel can go further, but the format cannot.
+const UNIX_SECONDS_MAX: i64 = 253_402_300_799;
+
+/// `getTipAccounts`
+pub(crate) fn get_tip_accounts(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    params.arity(0, 0)?;
+    Ok(engine(chain)?.tip_accounts().iter().map(Pubkey::to_string).collect())
+}
+
+/// `GET /api/v1/bundles/tip_floor`. It is read from confirmed blocks, so every node gives the same numbers.
+pub(crate) fn tip_floor(chain: &dyn Chain) -> Option<Value> {
+    let engine = chain.block_engine()?;
+    let mut tips = landed_tips(chain, engine);
+    if tips.is_empty() {
+        tips.push(engine.tip_lamports_min());
+    }
+    let now = clock(&*chain.bank(Commitment::Confirmed)).unwrap_or_default().unix_timestamp;
+    Some(json!([summarize(&tips, now)]))
+}
+
+/// The latest tips, oldest first.
+fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Vec<u64> {
+    let window = AddressWindow { before: None, until: None, at_least: Commitment::Confirmed, limit: TIPS_MAX };
+    let mut signatures = BTreeMap::new();
+    for account in engine.tip_accounts() {
+        for record in chain.history().signatures_of(account, &window) {
+            signatures.insert((record.slot, record.index), record.signature);
+        }
+    }
+
+    let mut tips = Vec::new();
+    for signature in signatures.values().skip(signatures.len().saturating_sub(TIPS_MAX)) {
+        let Some(found) = chain.history().transaction(signature) else { continue };
+        let tip = engine.tip_of(&found.record.transaction, &found.record.meta);
+        if tip >= engine.tip_lamports_min() {
+            tips.push(tip);
+        }
+    }
+    tips
+}
+
+fn summarize(tips: &[u64], unix_seconds: i64) -> Value {
+    let sol = |lamports: u64| Value::from(lamports as f64 / 1e9);
+    let mut floor = json!({ "time": rfc_3339(unix_seconds) });
+    for percent in [25, 50, 75, 95, 99] {
+        floor[format!("landed_tips_{percent}th_percentile")] = sol(percentile(tips, percent));
+    }
+
+    let medians = tips.rchunks(TIPS_PER_PERIOD).rev().map(|period| percentile(period, 50));
+    floor["ema_landed_tips_50th_percentile"] = sol(medians.reduce(u64::midpoint).unwrap_or(0));
+    floor
+}
+
+/// The nearest-rank percentile of at least one tip.
+fn percentile(tips: &[u64], percent: usize) -> u64 {
+    *tips.to_vec().select_nth_unstable((tips.len() * percent).div_ceil(100) - 1).1
+}
+
+fn rfc_3339(unix_seconds: i64) -> String {
+    let seconds = unix_seconds.clamp(0, UNIX_SECONDS_MAX);
+    let (mut year, mut month, mut days) = (1970, 1, seconds / SECONDS_PER_DAY);
+    loop {
+        let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+        let length = match month {
+            2 => 28 + i64::from(is_leap),
+            4 | 6 | 9 | 11 => 30,
+            _ => 31,
+        };
+        if days < length {
+            break;
+        }
+        days -= length;
+        year += month / 12;
+        month = month % 12 + 1;
+    }
+
+    let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
+    format!("{year}-{month:02}-{:02}T{hour:02}:{minute:02}:{second:02}Z", days + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_floor_is_in_sol_and_its_average_favors_the_latest_tips() {
+        let tips: Vec<u64> = (1..=30).map(|thousands| thousands * 1_000).collect();
+        let expected = json!({
+            "time": "2024-02-29T23:59:59Z",
+            "landed_tips_25th_percentile": 8e-6,
+            "landed_tips_50th_percentile": 15e-6,
+            "landed_tips_75th_percentile": 23e-6,
+            "landed_tips_95th_percentile": 29e-6,
+            "landed_tips_99th_percentile": 30e-6,
+            "ema_landed_tips_50th_percentile": 17.5e-6,
+        });
+        assert_eq!(summarize(&tips, 1_709_251_199), expected);
+    }
+
+    #[test]
+    fn any_clock_gives_a_valid_time() {
+        assert_eq!([i64::MIN, i64::MAX].map(rfc_3339), ["1970-01-01T00:00:00Z", "9999-12-31T23:59:59Z"]);
+    }
+}

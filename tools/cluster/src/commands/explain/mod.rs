@@ -1,6 +1,7 @@
 //! `sundog explain`: why a transaction failed, or where it went.
 
 mod arguments;
+mod bundle;
 mod servers;
 mod story;
 
@@ -24,9 +25,9 @@ const LISTED_MAX: usize = 30;
   sundog explain
   sundog explain SIGNATURE --idl target/idl/vault.json")]
 pub struct ExplainArgs {
-    /// The transaction. Without one, list the recent failed, dropped and preflight-rejected transactions.
-    #[arg(value_parser = signature)]
-    signature: Option<Signature>,
+    /// The transaction, or a bundle id. Without one, list the recent failed, dropped and preflight-rejected transactions.
+    #[arg(value_parser = subject)]
+    signature: Option<Subject>,
     /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -39,6 +40,17 @@ pub struct ExplainArgs {
     /// Print JSON.
     #[arg(long)]
     json: bool,
+}
+
+/// What is to be explained.
+#[derive(Clone)]
+enum Subject {
+    Transaction(Signature),
+    Bundle(String),
+}
+
+fn subject(text: &str) -> Result<Subject, &'static str> {
+    signature(text).map(Subject::Transaction).or_else(|why| bundle::id_in(text).map(Subject::Bundle).ok_or(why))
 }
 
 /// The signature in what was pasted, which may be an explorer's link.
@@ -56,6 +68,15 @@ impl ExplainArgs {
         let cluster = Cluster::read(&Layout::new(&member::directory(self.dir.as_deref())).cluster())?;
         Ok(cluster.own_awake().map(|node| (node.name.clone(), Remote::new(&node.metrics))).collect())
     }
+
+    /// The JSON-RPC URLs of the same nodes.
+    fn rpc_urls(&self) -> anyhow::Result<Vec<String>> {
+        if let Some(url) = &self.url {
+            return Ok(servers::rpc_urls(url));
+        }
+        let cluster = Cluster::read(&Layout::new(&member::directory(self.dir.as_deref())).cluster())?;
+        Ok(cluster.own_awake().map(|node| node.rpc.clone()).collect())
+    }
 }
 
 /// Runs `sundog explain`.
@@ -70,10 +91,15 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     warnings.into_iter().for_each(tell);
     let mut idls = WorkspaceIdls::new(idls);
     let nodes = args.nodes()?;
-    let (facts, lines) = match args.signature {
-        Some(signature) => {
-            let story = Story::of(&ask(&nodes, Question::Transaction(signature), &mut idls))?;
-            (story.json(), story.lines())
+    let (facts, lines) = match &args.signature {
+        Some(Subject::Transaction(signature)) => {
+            let story = Story::of(&ask(&nodes, Question::Transaction(*signature), &mut idls));
+            let report = bundle::find(&args.rpc_urls()?, &signature.to_string());
+            bundle::beside(story.map(|story| (story.json(), story.lines())), report)?
+        }
+        Some(Subject::Bundle(id)) => {
+            let report = bundle::find(&args.rpc_urls()?, id).context(bundle::UNKNOWN)?;
+            (json!({ "bundle": report }), bundle::lines(&report))
         }
         None => list(&nodes, &mut idls),
     };

@@ -9,8 +9,7 @@ const NODES_MAX: usize = 32;
 
 /// The servers to ask, each with its name. The URL is a dashboard's, or a node's for metrics or JSON-RPC.
 pub(super) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
-    let url = url.trim();
-    let url = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
+    let url = with_scheme(url);
     let mut remote = Remote::new(&url);
     if remote.notes().is_ok() {
         return Ok(vec![("the node".to_owned(), remote)]);
@@ -32,6 +31,20 @@ pub(super) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
         }
     }
     Ok(servers)
+}
+
+/// The JSON-RPC URLs of a node and its neighbors. There are none behind a dashboard's URL.
+pub(super) fn rpc_urls(url: &str) -> Vec<String> {
+    let url = with_scheme(url);
+    let client = Client::new(&url);
+    let Ok(identity) = client.call("getIdentity", &json!([])) else { return Vec::new() };
+    let ports = neighbors(&client.call("getClusterNodes", &json!([])).unwrap_or_default(), &identity["identity"]);
+    ports.iter().map(|port| format!("http://{}:{port}", host_of(&url))).chain([url.clone()]).collect()
+}
+
+fn with_scheme(url: &str) -> String {
+    let url = url.trim();
+    if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
 }
 
 /// The dashboard of the node behind a JSON-RPC client.

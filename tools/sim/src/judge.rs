@@ -78,6 +78,12 @@ fn executed(judge: &mut Checker, number: usize, host: &Host, (slot, hash): Block
 impl World {
     /// Tells the judge what a machine reported.
     pub(super) fn report(&mut self, host: usize, event: &Event) {
+        if let Event::BlockComplete { slot, block, .. } = event
+            && let Some(bundle) = self.bundles.first_broken(&block.transactions)
+        {
+            let seed = self.config.seed;
+            panic!("invariant violated with seed {seed} on node {host}: bundle {bundle} is not atomic in slot {slot}");
+        }
         self.report_to_votor(host, event);
         // Alpenglow confirms by certificates, which its own checker judges.
         if self.votor.is_none() || !matches!(event, Event::Confirmed { .. }) {

@@ -16,6 +16,7 @@
 //! Real time, sockets and disks, and any protocol's rules but those that the judge checks.
 
 mod bulk;
+mod bundles;
 mod cast;
 pub mod chaos;
 mod clock;

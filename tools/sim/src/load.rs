@@ -3,8 +3,11 @@
 use super::World;
 use bytes::Bytes;
 use rand::Rng as _;
+use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
+use sundog_gulfstream::bundles::Message;
 use sundog_node::{Done, Input};
+use sundog_types::transaction::encode_transaction;
 
 /// The shortest virtual time that a job takes, in microseconds.
 const WORK_US_MIN: u64 = 20;
@@ -24,6 +27,17 @@ impl World {
             self.hand_in(host, packet, conditions);
         }
         taken
+    }
+
+    /// Hands a bundle to a node as its RPC does, and returns its ticket. From now on, a block that holds only part of it
+    /// stops the run with a panic.
+    #[doc(hidden)]
+    pub fn submit_bundle(&mut self, host: usize, tip_lamports: u64, bundle: &[VersionedTransaction]) -> u64 {
+        let ticket = self.bundles.watch(bundle.iter().map(|each| each.signatures[0]).collect()) as u64;
+        let packets = bundle.iter().map(|each| Bytes::from(encode_transaction(each))).collect();
+        let packet = Message::submission(ticket, tip_lamports, packets).encode();
+        self.deliver(host, Duration::ZERO, Input::Submit { packet, last_valid_block_height: None, retries_max: None });
+        ticket
     }
 
     fn hand_in(&mut self, host: usize, packet: Bytes, (last_valid, retries_max): (Option<u64>, Option<u64>)) {

@@ -2,6 +2,7 @@
 
 use super::{
     Coverage, Fault, Host, Port, Wire, WorldConfig,
+    bundles::AtomicityChecker,
     config::UNIX_START_MS,
     engine::{Engine, Play},
     event::Event,
@@ -46,6 +47,7 @@ pub struct World {
     pub(super) rng: ChaCha8Rng,
     pub(super) links: Links,
     pub(super) judge: Checker,
+    pub(super) bundles: AtomicityChecker,
     /// Judges the votes of an Alpenglow chain.
     pub(super) votor: Option<votor::Checker>,
     /// Why the last recovery ended in a halt that the protocol permits, if it did.
@@ -122,6 +124,7 @@ impl World {
             genesis,
             rng,
             links: Links::default(),
+            bundles: AtomicityChecker::default(),
             wire: Wire::default(),
             work: Work::new(setup.alpenglow.unwrap_or_default(), cheat_authority),
             halt: None,

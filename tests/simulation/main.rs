@@ -12,6 +12,7 @@ mod clocks;
 mod crashes;
 mod diagnosis;
 mod epochs;
+mod failover;
 mod films;
 mod first_slot;
 mod found_out;

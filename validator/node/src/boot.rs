@@ -5,7 +5,7 @@ use crate::{
     checks::Checks,
     cluster::Cluster,
     compat::inactive::INACTIVE,
-    config::{Config, Voter},
+    config::{Config, Voter, is_hot_spare},
     consensus::{Consensus, alpenglow::Alpenglow, chain_view::Origin, tower::TowerBft},
     job::{
         load::last_shred,
@@ -168,11 +168,12 @@ impl Boot {
     ///
     /// # Errors
     /// As for [`Self::start`].
-    pub fn start_with(self, signer: Arc<dyn Sign>, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
+    pub fn start_with(mut self, signer: Arc<dyn Sign>, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
         let ledger = Ledger::new(Arc::clone(&self.store));
         let genesis_hash = self.genesis.hash();
         ledger.claim(&genesis_hash)?;
         let (root, restarts, restarted) = self.restarted_root(&ledger, signer.scheme())?;
+        self.stand_by_if_spare(&*signer, &root);
         let wait = self.wait(&ledger, &root)?;
         let config = self.config(signer, &root, restarts.forks.shred_version(&genesis_hash), now);
         let Config { identity, shred_version: version, ref signer, .. } = config;
@@ -233,6 +234,12 @@ impl Boot {
         let mut effects = Vec::new();
         node.start(&mut effects);
         Ok((node, effects))
+    }
+
+    fn stand_by_if_spare(&mut self, signer: &dyn Sign, root: &Bank) {
+        if let Some(Voter { account, .. }) = self.voter.take_if(|voter| is_hot_spare(&signer.identity(), voter, root)) {
+            tracing::info!(%account, "not voting: the vote account names another identity, so this node is a hot spare");
+        }
     }
 
     /// Restores the chain's consensus protocol. Also returns the slot of the last saved vote.

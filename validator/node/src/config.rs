@@ -49,3 +49,12 @@ impl Voter {
         self.keys.iter().find(|key| key.pubkey() == authorized).ok_or(authorized)
     }
 }
+
+/// Whether the vote account belongs to another validator. A hot spare has the account's keys, but must not use them.
+pub(crate) fn is_hot_spare(identity: &Pubkey, voter: &Voter, bank: &Bank) -> bool {
+    // After a vote account changes its validator, the old one keeps its duties for the epochs that are already fixed.
+    let stakes = bank.current_epoch_stakes();
+    let is_on_duty = stakes.by_vote_account.get(&voter.account).is_some_and(|staked| staked.node == *identity);
+    !is_on_duty
+        && bank.vote_accounts().iter().any(|account| account.pubkey == voter.account && account.node != *identity)
+}

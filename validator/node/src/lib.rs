@@ -32,6 +32,8 @@ mod cluster;
 mod compat;
 mod config;
 mod consensus;
+#[doc(hidden)]
+pub mod failover;
 mod fee_payer;
 #[cfg(test)]
 mod fixture;

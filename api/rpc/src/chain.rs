@@ -126,6 +126,11 @@ pub type Delay = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 pub trait Chain: Send + Sync {
     /// What never changes while the node runs.
     fn node(&self) -> &NodeFacts;
+    /// The current identity. After `set-identity`, [`Self::node`] still has the first one.
+    #[doc(hidden)]
+    fn identity(&self) -> Pubkey {
+        self.node().identity
+    }
     /// Whether the node keeps up.
     fn health(&self) -> Health;
     /// Every node known to gossip, this one included.

@@ -71,7 +71,7 @@ fn node_info(chain: &dyn Chain) -> Value {
     let [finalized, confirmed, processed] =
         [Commitment::Finalized, Commitment::Confirmed, Commitment::Processed].map(|level| chain.bank(level).slot());
     json!({
-        "identity": node.identity.to_string(),
+        "identity": chain.identity().to_string(),
         "voteAccount": chain.tower().vote_account,
         "version": node.version,
         "genesisHash": node.genesis_hash.to_string(),
@@ -96,7 +96,7 @@ fn peers(chain: &dyn Chain) -> Value {
             "rpc": peer.addresses.rpc,
         })
     };
-    json!({ "peers": chain.peers().iter().filter(|peer| peer.identity != chain.node().identity).map(facts).collect::<Value>() })
+    json!({ "peers": chain.peers().iter().filter(|peer| peer.identity != chain.identity()).map(facts).collect::<Value>() })
 }
 
 fn latest_block(chain: &dyn Chain) -> Option<Value> {

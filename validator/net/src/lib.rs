@@ -15,6 +15,8 @@
 //! # What this crate does not know
 //! The node, and the rules of any protocol.
 
+#[doc(hidden)]
+pub mod admin;
 pub mod bound;
 mod calls;
 pub mod capped;

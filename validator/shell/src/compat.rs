@@ -16,7 +16,7 @@ pub(crate) const NO_VOTE_PORT: &str = "`driver::run` has no port for Alpenglow's
 /// Runs a Tower BFT node until nobody can send it input any more, or its feed is closed. An Alpenglow node's first vote
 /// sends a reason to [`World::stop`] instead.
 pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: Vec<Effect>) {
-    Driver { world, votes: None }.run(node, recording, ends, effects);
+    Driver { world, votes: None, failover: None }.run(node, recording, ends, effects);
 }
 
 /// Released paths of storage code.

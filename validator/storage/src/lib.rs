@@ -22,6 +22,8 @@
 pub mod disk;
 pub mod durability;
 pub mod files;
+#[doc(hidden)]
+pub mod identity_files;
 pub mod keypair;
 pub mod known_peers;
 pub mod latency;

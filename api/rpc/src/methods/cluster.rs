@@ -86,7 +86,7 @@ fn genesis_certificate(reader: &mut Reader<'_>) -> Result<Value, ReadError> {
 /// `getIdentity`
 pub(super) fn get_identity(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
     params.arity(0, 0)?;
-    Ok(json!({ "identity": chain.node().identity.to_string() }))
+    Ok(json!({ "identity": chain.identity().to_string() }))
 }
 
 /// `sundog_getMetricsPort`

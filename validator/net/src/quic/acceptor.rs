@@ -62,11 +62,15 @@ impl Acceptor {
             let under_way = Arc::strong_count(&handshakes) - 1;
             let Some((incoming, number)) = self.greet(incoming, under_way) else { continue };
             let (acceptor, handshake) = (Arc::clone(&self), Arc::clone(&handshakes));
+            let mut identity = self.port.client.subscribe();
             tokio::spawn(async move {
                 let shaken = tokio::time::timeout(HANDSHAKE, incoming).await;
                 drop(handshake);
                 match shaken {
-                    Ok(Ok(connection)) => acceptor.admit(&connection, number).await,
+                    Ok(Ok(connection)) => tokio::select! {
+                        () = acceptor.admit(&connection, number) => {}
+                        _ = identity.changed() => Closing::Shutdown.close(acceptor.port.protocol, &connection),
+                    },
                     _ => acceptor.port.traffic.refuse(Refused::Handshake),
                 }
                 lock(&acceptor.guests).leave(number);

@@ -156,8 +156,13 @@ impl Dialer {
         let dialer = Arc::downgrade(self);
         let port = self.port.clone();
         self.runtime.spawn(async move {
+            let mut identity = port.client.subscribe();
             let connected = connect(&port, &dial.key).await;
             let Some(connection) = Self::settle(&dialer, &dial, connected) else { return };
+            tokio::select! {
+                _ = connection.closed() => {}
+                _ = identity.changed() => Closing::Shutdown.close(port.protocol, &connection),
+            }
             let why = connection.closed().await;
             if let Some(dialer) = dialer.upgrade() {
                 dialer.ended(&dial, &why);
@@ -270,7 +275,8 @@ impl Drop for Dialer {
 }
 
 async fn connect(port: &Port, key: &Key) -> Option<Connection> {
-    let connecting = port.endpoint.connect(key.to, "localhost").ok()?;
+    let config = port.client.borrow().clone();
+    let connecting = port.endpoint.connect_with(config, key.to, "localhost").ok()?;
     let connection = tokio::time::timeout(HANDSHAKE, connecting).await.ok()?.ok()?;
     let peer = tls::peer_identity(&connection);
     if peer.is_none() || key.expect.is_some_and(|expected| Some(expected) != peer) {

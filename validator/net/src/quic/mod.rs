@@ -28,6 +28,7 @@ use crate::{
 };
 use quinn::Endpoint;
 use std::{sync::Arc, time::Duration};
+use tokio::sync::watch;
 
 /// The protocol of shred datagrams (protocol/transport.md#shreds).
 pub const ALPN_TURBINE: &[u8] = b"solana-turbine";
@@ -73,6 +74,8 @@ pub enum QuicError {
 pub struct Port {
     protocol: Protocol,
     endpoint: Endpoint,
+    /// Changes with the identity. Every connection watches it, and closes then.
+    client: watch::Sender<quinn::ClientConfig>,
     limits: QuicLimits,
     traffic: Arc<Traffic>,
 }
@@ -90,7 +93,19 @@ impl Port {
         limits: QuicLimits,
     ) -> Result<Self, QuicError> {
         let endpoint = transport::endpoint(protocol, credentials, socket.into(), &limits)?;
-        Ok(Self { protocol, endpoint, limits, traffic })
+        let client = watch::Sender::new(transport::client_config(protocol, credentials)?);
+        Ok(Self { protocol, endpoint, client, limits, traffic })
+    }
+
+    /// Uses another identity from now on, and closes the connections of the old one.
+    ///
+    /// # Errors
+    /// If the certificate is refused.
+    #[doc(hidden)]
+    pub fn set_identity(&self, credentials: &Credentials) -> Result<(), QuicError> {
+        self.endpoint.set_server_config(Some(transport::server_config(self.protocol, credentials, &self.limits)?));
+        self.client.send_replace(transport::client_config(self.protocol, credentials)?);
+        Ok(())
     }
 
     /// Closes all connections with [`Closing::Shutdown`], so that peers know at once, and accepts no more.

@@ -87,15 +87,25 @@ pub(super) fn endpoint(
     socket: QuicSocket,
     limits: &QuicLimits,
 ) -> Result<Endpoint, QuicError> {
+    let server = server_config(protocol, credentials, limits)?;
+    let config = same_after_restart(protocol, credentials);
+    Ok(Endpoint::new_with_abstract_socket(config, Some(server), socket.open()?, Arc::new(quinn::TokioRuntime))?)
+}
+
+pub(super) fn server_config(
+    protocol: Protocol,
+    credentials: &Credentials,
+    limits: &QuicLimits,
+) -> Result<quinn::ServerConfig, QuicError> {
     let mut server = quinn::ServerConfig::with_crypto(credentials.server(protocol.alpn())?);
     server.transport_config(transport(protocol, Side::Accepts)).max_incoming(limits.connections_max).migration(false);
-    let runtime = Arc::new(quinn::TokioRuntime);
-    let config = same_after_restart(protocol, credentials);
-    let mut endpoint = Endpoint::new_with_abstract_socket(config, Some(server), socket.open()?, runtime)?;
+    Ok(server)
+}
+
+pub(super) fn client_config(protocol: Protocol, credentials: &Credentials) -> Result<quinn::ClientConfig, QuicError> {
     let mut client = quinn::ClientConfig::new(credentials.client(protocol.alpn())?);
     client.transport_config(transport(protocol, Side::Dials));
-    endpoint.set_default_client_config(client);
-    Ok(endpoint)
+    Ok(client)
 }
 
 /// Reset tokens (RFC 9000, 10.3) are derived from the identity's key, so that a restarted process can reset the

@@ -101,8 +101,8 @@ pub struct Owner {
 
 /// Every connection of bulk sync.
 pub struct SyncNet {
-    acceptor: TlsAcceptor,
-    connector: TlsConnector,
+    acceptor: Mutex<TlsAcceptor>,
+    connector: Mutex<TlsConnector>,
     links: Mutex<BTreeMap<LinkId, Handle>>,
     next: AtomicU64,
     places: Arc<Places>,
@@ -126,8 +126,8 @@ impl SyncNet {
         limits: SyncLimits,
     ) -> Result<Arc<Self>, SyncNetError> {
         let net = Arc::new(Self {
-            acceptor: credentials.tls_server(ALPN_SYNC)?.into(),
-            connector: credentials.tls_client(ALPN_SYNC)?.into(),
+            acceptor: Mutex::new(credentials.tls_server(ALPN_SYNC)?.into()),
+            connector: Mutex::new(credentials.tls_client(ALPN_SYNC)?.into()),
             links: Mutex::default(),
             next: AtomicU64::new(1),
             places: Places::new(limits.links_max, limits.per_address_max),
@@ -140,6 +140,18 @@ impl SyncNet {
         let listener = TcpListener::from_std(listener)?;
         tokio::spawn(Arc::clone(&net).accept(listener));
         Ok(net)
+    }
+
+    /// Uses another identity from now on, and cuts the links of the old one.
+    ///
+    /// # Errors
+    /// If the certificate is refused.
+    #[doc(hidden)]
+    pub fn set_identity(&self, credentials: &Credentials) -> Result<(), SyncNetError> {
+        *lock(&self.acceptor) = credentials.tls_server(ALPN_SYNC)?.into();
+        *lock(&self.connector) = credentials.tls_client(ALPN_SYNC)?.into();
+        std::mem::take(&mut *lock(&self.links)).into_values().for_each(Handle::cut);
+        Ok(())
     }
 
     /// Opens a link to a peer; answers `Opened` or `DialFailed`.
@@ -201,7 +213,8 @@ impl SyncNet {
 
     async fn accepted(self: Arc<Self>, stream: TcpStream, address: SocketAddr, _place: Place) {
         let _ = stream.set_nodelay(true);
-        let Ok(Ok(stream)) = timeout(HANDSHAKE, self.acceptor.accept(stream)).await else {
+        let handshake = lock(&self.acceptor).accept(stream);
+        let Ok(Ok(stream)) = timeout(HANDSHAKE, handshake).await else {
             return self.owner.traffic.sync.count(Fault::Handshake);
         };
         match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {
@@ -228,7 +241,8 @@ impl SyncNet {
         let connecting = async {
             let stream = TcpStream::connect(address).await.map_err(|_| Fault::Unreachable)?;
             let _ = stream.set_nodelay(true);
-            self.connector.connect(name, stream).await.map_err(|_| Fault::Handshake)
+            let handshake = lock(&self.connector).connect(name, stream);
+            handshake.await.map_err(|_| Fault::Handshake)
         };
         let stream = timeout(HANDSHAKE, connecting).await.map_err(|_| Fault::Unreachable)??;
         match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {

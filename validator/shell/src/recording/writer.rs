@@ -64,6 +64,10 @@ impl Writer {
         Ok(writer)
     }
 
+    pub(crate) const fn is_active(&self) -> bool {
+        self.file.is_some()
+    }
+
     fn write(&mut self, record: &Record) {
         let Some(file) = &mut self.file else { return };
         let mut write = || {

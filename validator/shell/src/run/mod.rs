@@ -1,6 +1,7 @@
 //! A running node: its threads, what it shares with them, and how it starts and ends.
 
 pub(crate) mod api;
+mod failover;
 pub(crate) mod peers;
 mod policies;
 pub(crate) mod process;

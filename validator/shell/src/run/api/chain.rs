@@ -156,6 +156,10 @@ impl Chain for NodeChain {
         &self.facts
     }
 
+    fn identity(&self) -> Pubkey {
+        self.shell.view.load().as_ref().map_or(self.facts.identity, |view| view.identity())
+    }
+
     fn health(&self) -> Health {
         self.view().health()
     }
@@ -303,7 +307,7 @@ impl Chain for NodeChain {
             Some(requested) => vec![requested],
             None => {
                 let peers = self.peers();
-                let rank = peers.iter().filter(|peer| peer.identity < self.facts.identity).count();
+                let rank = peers.iter().filter(|peer| peer.identity < self.identity()).count();
                 airdrops::blockhashes(&bank, rank, peers.len())
             }
         };

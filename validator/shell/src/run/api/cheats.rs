@@ -223,7 +223,7 @@ impl NodeChain {
         let whole = Payload::Apply(cheats);
         sundog_cheats::plan(&bank.cheat_state(), &whole)?;
         let Payload::Apply(cheats) = whole else { unreachable!("it was made above") };
-        let sender = u64::from_le_bytes(*self.node().identity.as_array().first_chunk().expect("8 of 32 bytes"));
+        let sender = u64::from_le_bytes(*self.identity().as_array().first_chunk().expect("8 of 32 bytes"));
         let (parts, last) = Payload::compressed(cheats, sender)?;
         check_fees(&bank, &bank.cheat_authority().unwrap_or_default(), parts.len() + 1)?;
         drop(bank);

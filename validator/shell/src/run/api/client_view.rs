@@ -62,6 +62,10 @@ impl Chain for ClientView {
         self.ledger.node()
     }
 
+    fn identity(&self) -> Pubkey {
+        self.ledger.identity()
+    }
+
     fn health(&self) -> Health {
         self.ledger.health()
     }

@@ -1,7 +1,7 @@
 //! Start-up, supervision and shutdown of a validator process.
 
 pub mod shell;
-mod startup;
+pub(crate) mod startup;
 pub mod supervision;
 pub(crate) mod transports;
 pub mod validator;

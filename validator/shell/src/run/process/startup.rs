@@ -14,7 +14,7 @@ use sundog_node::{Boot, GossipSettings, RestartOrder, Retention, SyncBounds, Tow
 use sundog_runtime::GenesisConfig;
 use sundog_storage::{
     files,
-    known_peers::KnownPeers,
+    identity_files::IdentityFiles,
     latency::Disk,
     store::{FjallStore, OpenError},
     tower_file::TowerFile,
@@ -41,6 +41,7 @@ impl<'a> Startup<'a> {
         let ledger_path = settings.ledger.as_deref().context("no ledger")?;
         files::make_directory(ledger_path)?;
         let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
+        IdentityFiles::new(ledger_path, identity.pubkey()).check_start()?;
         let genesis = Arc::new(tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path))?);
         let faucet = settings.faucet.as_deref().map(files::read_keypair).transpose()?;
         let voter = voter_of(settings, &identity)?;
@@ -54,13 +55,29 @@ impl<'a> Startup<'a> {
         Ok(Self { settings, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
     }
 
-    /// Everything that the node starts from.
-    pub fn boot(&self, addresses: Addresses, tower: Option<Vec<u8>>, known_peers: &KnownPeers) -> Boot {
-        let settings = self.settings;
+    pub fn template(&self, addresses: Addresses) -> BootTemplate {
+        let (genesis, store) = (Arc::clone(&self.genesis), Arc::clone(&self.store));
+        BootTemplate { settings: self.settings.clone(), genesis, store, restart: self.restart.clone(), addresses }
+    }
+}
+
+/// What a node of this process starts from, whatever its identity.
+pub struct BootTemplate {
+    pub settings: Settings,
+    genesis: Arc<GenesisConfig>,
+    store: Arc<FjallStore>,
+    restart: RestartOrder,
+    addresses: Addresses,
+}
+
+impl BootTemplate {
+    /// The caller adds the known peers and the start time in gossip.
+    pub fn boot(&self, identity: Arc<Keypair>, voter: Option<Voter>, tower: Option<Vec<u8>>) -> Boot {
+        let settings = &self.settings;
         Boot {
             genesis: Arc::clone(&self.genesis),
-            identity: Arc::clone(&self.identity),
-            voter: self.voter.clone(),
+            identity,
+            voter,
             store: Arc::<FjallStore>::clone(&self.store),
             tower,
             tower_policy: TowerPolicy {
@@ -68,13 +85,13 @@ impl<'a> Startup<'a> {
                 vote_without: settings.vote_without_tower(),
             },
             restart: self.restart.clone(),
-            addresses,
+            addresses: self.addresses,
             entrypoints: settings.entrypoints(),
             allow_private: settings.allow_private_addresses(),
             fanout: settings.turbine_fanout,
             gossip: GossipSettings {
-                known: known_peers.peers().to_vec(),
-                outset_us: Some(known_peers.outset_us()),
+                known: Vec::new(),
+                outset_us: None,
                 pull_items_min: settings.gossip_pull_items_min,
                 packet_limits: packet_limits(settings),
             },

@@ -12,6 +12,7 @@ use crate::{
             readers::{self, ClientConnections, Readers},
             streams,
         },
+        failover::Failover,
         peers::{joining, peer_keeper::Keeper},
         policies::Policies,
         process::{
@@ -37,6 +38,7 @@ use solana_signer::Signer as _;
 use std::{sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_ledger::Ledger;
 use sundog_net::{
+    admin::AdminPort,
     faults::{Faults, Rules},
     ip_echo,
     quic::{Dialer, Port},
@@ -44,12 +46,10 @@ use sundog_net::{
     sockets::Sockets,
     sync::SyncLimits,
 };
-use sundog_node::{Effect, Input, Node, SyncBounds, stored};
+use sundog_node::{Effect, Input, Node, SyncBounds, failover::Incumbent, stored};
 use sundog_platform::{clock::Clock, signals::Signals};
 use sundog_poh::Recorder;
-use sundog_storage::{
-    known_peers::KnownPeers, ledger_files::dirty, snapshots, store::FjallStore, tower_file::TowerFile, unflushed,
-};
+use sundog_storage::{known_peers::KnownPeers, ledger_files::dirty, snapshots, store::FjallStore, unflushed};
 use sundog_types::sign::Verifier;
 use tokio::{
     runtime::{Handle, Runtime},
@@ -100,24 +100,31 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Opti
     let (tower_file, tower) = tower_of(ledger_path, &identity, startup.voter.is_some())?;
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
-    let mut boot = startup.boot(bound.advertised(public), tower, &known_peers);
+    let template = startup.template(bound.advertised(public));
+    let mut boot = template.boot(Arc::clone(&startup.identity), startup.voter.clone(), tower);
+    boot.gossip.known = known_peers.peers().to_vec();
+    boot.gossip.outset_us = Some(known_peers.outset_us());
     let recorder = Recorder::new(boot.recorder());
     let now = clock.now();
     let recording = Writer::begin(ledger_path, settings.record_mib(), &mut boot, now)?;
     let (node, effects) = boot.start(now)?;
-    let role = if startup.voter.is_some() { "voting" } else { "following" };
+    let role = if Incumbent(&node).votes() { "voting" } else { "following" };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
 
     let readers = readers.insert(readers::runtime_for(Policies::of(node.slots().root_bank()))?).handle();
     let (lanes, ends) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
-    let parts = Parts { node: Begun { node, effects, ends, recording }, known_peers, recorder, tower_file };
+    let (failover, requests) = Failover::new(&startup, template, tower_file);
+    let admin = AdminPort::open(ledger_path, requests).await;
+    let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
+    let parts = Parts { node: Begun { node, effects, ends, recording, failover }, known_peers, recorder };
     let (mut running, failed) = parts.start(startup, shell, sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
     }
     let ended = wait_for_end(supervisor, &mut running.stop, failed).await;
+    drop(admin);
     running.end().await;
     if ended.is_ok() && !settings.wait_for_disk() && dirty::is_marked(ledger_path) {
         bail!("the last writes did not reach the disk; see the log, and check the ledger directory's disk");
@@ -154,12 +161,14 @@ struct Begun {
     effects: Vec<Effect>,
     ends: Ends,
     recording: Writer,
+    failover: Failover,
 }
 
 impl Begun {
     fn run(self, world: World, votes: Option<Arc<Dialer>>, watch: Watch) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("node".into()).spawn(move || {
-            Driver { world: &world, votes: votes.as_ref() }.run(self.node, self.recording, &self.ends, self.effects);
+            let driver = Driver { world: &world, votes: votes.as_ref(), failover: Some(self.failover) };
+            driver.run(self.node, self.recording, &self.ends, self.effects);
             drop(watch);
         })
     }
@@ -170,7 +179,6 @@ struct Parts {
     node: Begun,
     known_peers: KnownPeers,
     recorder: Recorder,
-    tower_file: TowerFile,
 }
 
 /// The running threads, and the ways to end them.
@@ -210,7 +218,7 @@ impl Running {
 impl Parts {
     /// Starts every thread and server. `readers`: the threads that serve RPC clients.
     fn start(
-        self,
+        mut self,
         startup: Startup<'_>,
         shell: Shell,
         sockets: Sockets,
@@ -224,12 +232,13 @@ impl Parts {
         let (fail, failed) = mpsc::channel(4);
         let watch = |what| Watch::new(what, feed.clone(), fail.clone());
 
-        let disk = startup.disk.clone();
+        let (disk, tower_file) = (startup.disk.clone(), Arc::clone(&self.node.failover.tower_file));
         let (writes, storage) =
-            storage_thread::start(Arc::clone(&store), self.tower_file, shell.clone(), disk, watch("storage"))?;
+            storage_thread::start_shared(Arc::clone(&store), tower_file, shell.clone(), disk, watch("storage"))?;
         let direct_votes = startup.genesis.consensus().sends_votes_directly();
         let Transports { udp, turbine, tpu, votes, sync, quic } =
             Transports::open(&shell, &startup.identity, &sockets, direct_votes, sync_limits(settings))?;
+        self.node.failover.quic.clone_from(&quic);
         let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?;
         let recorder = recorder::start(self.recorder, shell.clock, lanes.clone(), watch("Proof of History"))?;
         let world = World {

@@ -6,6 +6,7 @@ use crate::{
     recording::Writer,
     run::{
         api::feed::Feed,
+        failover::{Failover, Seat},
         process::shell::Shell,
         telemetry::notes::Scribe,
         threads::{
@@ -55,11 +56,12 @@ pub(crate) struct Driver<'a> {
     pub world: &'a World,
     /// Sends votes over QUIC, under a protocol that has no vote transactions.
     pub votes: Option<&'a Arc<Dialer>>,
+    pub failover: Option<Failover>,
 }
 
 impl Driver<'_> {
     /// Runs a node until nobody can send it input any more, or its feed is closed.
-    pub fn run(&self, node: Node, mut recording: Writer, ends: &Ends, mut effects: Vec<Effect>) {
+    pub fn run(mut self, node: Node, mut recording: Writer, ends: &Ends, mut effects: Vec<Effect>) {
         let World { shell, workers, feed, .. } = self.world;
         if let Err(error) = node.require_real_signatures(&shell.verifier) {
             return self.carry_out(Effect::Stop { why: error.to_string() });
@@ -73,6 +75,9 @@ impl Driver<'_> {
         let mut driven = Driven::new(node);
         let mut round = Round { now: shell.clock.now(), ..Round::default() };
         loop {
+            if let Some(failover) = &mut self.failover {
+                effects.retain_mut(|effect| failover.continuity.admit(effect));
+            }
             for effect in effects.drain(..) {
                 scribe.see(round.now.unix_ms, &effect);
                 match effect {
@@ -93,6 +98,21 @@ impl Driver<'_> {
                     workers.run(checks.drain(..checks.len().min(CHECKS_AT_ONCE)).collect());
                 }
             }
+
+            let seat = Seat { world: self.world, ends, driven: &mut driven, recording: &mut recording };
+            match self.failover.as_mut().map_or(Ok(None), |failover| failover.poll(round.now, seat)) {
+                Ok(None) => {}
+                Ok(Some(first)) => {
+                    effects = first;
+                    scribe = Scribe::new(&driven.node.identity(), Arc::clone(&shell.notes));
+                    continue;
+                }
+                Err(error) => {
+                    feed.close();
+                    return self.carry_out(Effect::Stop { why: format!("{error:#}") });
+                }
+            }
+
             let (now, Driven { node, saboteur }) = (shell.clock.now(), &driven);
             ends.set_client_interval(node.client_interval());
             let wait = saboteur.poll_timeout(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
@@ -137,8 +157,8 @@ impl Driver<'_> {
                 let _ = storage.send(Order::Tower { id, bytes });
             }
             Effect::Publish(view) => {
-                turbine.keep_warm(&view.peers, &feed.identity);
-                tpu.keep_warm(&view.peers, &feed.identity);
+                turbine.keep_warm(&view.peers, &view.identity());
+                tpu.keep_warm(&view.peers, &view.identity());
                 // In this order: subscribers read the view when they hear that it moved.
                 shell.view.store(Some(view));
                 if shell.faults.conduct().is_some_and(|conduct| conduct.has(&Fault::HangUp)) {
@@ -192,7 +212,7 @@ mod tests {
 
         let address = sockets.tpu_vote.local_addr().unwrap();
         let vote = Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() };
-        Driver { world: &world, votes: votes.as_ref() }.carry_out(vote);
+        Driver { world: &world, votes: votes.as_ref(), failover: None }.carry_out(vote);
         assert_eq!(stopped.try_recv().as_deref(), Ok(NO_VOTE_PORT));
     }
 }

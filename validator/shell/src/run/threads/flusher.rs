@@ -1,5 +1,6 @@
 //! Flushes the tower and the ledger in the background, for a node whose votes do not wait for the disk.
 
+use arc_swap::ArcSwap;
 use flume::{Receiver, RecvTimeoutError, Sender, bounded};
 use std::{io, sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_storage::{latency::Disk, ledger_files::dirty, store::FjallStore, tower_file::TowerFile};
@@ -14,7 +15,7 @@ pub(super) struct Flusher {
 
 impl Flusher {
     /// Marks the ledger as dirty. Call it before the node sends anything.
-    pub(super) fn start(store: Arc<FjallStore>, tower: TowerFile, disk: Disk) -> io::Result<Self> {
+    pub(super) fn start(store: Arc<FjallStore>, tower: Arc<ArcSwap<TowerFile>>, disk: Disk) -> io::Result<Self> {
         // Until a first flush is recorded, a torn write cannot be told from damage.
         dirty::mark(store.path()).and_then(|()| store.sync()).map_err(|error| {
             let place = store.path().display();
@@ -32,9 +33,9 @@ impl Flusher {
     }
 }
 
-fn run(store: &FjallStore, tower: &TowerFile, disk: &Disk, stopped: &Receiver<()>) -> io::Result<()> {
+fn run(store: &FjallStore, tower: &ArcSwap<TowerFile>, disk: &Disk, stopped: &Receiver<()>) -> io::Result<()> {
     // The tower goes first, because a node stops voting if its ledger has a vote that its tower lacks.
-    let flush = || disk.wait(|| tower.sync().and_then(|()| store.sync()));
+    let flush = || disk.wait(|| tower.load().sync().and_then(|()| store.sync()));
     let mut has_warned = false;
     loop {
         match stopped.recv_timeout(FLUSH_EVERY) {

@@ -318,6 +318,17 @@ impl Ends {
         !(taken.is_empty() && queues.is_closed)
     }
 
+    /// Removes matching inputs from the consensus lane, and returns whether there were any.
+    pub(crate) fn discard_answers(&self, is_unwanted: impl Fn(&Input) -> bool) -> bool {
+        let mut queues = lock(&self.shared.queues);
+        let lane = &mut queues.lanes[Lane::Consensus as usize];
+        let (unwanted, kept): (VecDeque<_>, _) = lane.drain(..).partition(is_unwanted);
+        *lane = kept;
+        drop(queues);
+        self.shared.room.notify_all();
+        !unwanted.is_empty()
+    }
+
     /// The shreds among the inputs last taken whose Merkle roots are known.
     pub(crate) fn prehashed(&self) -> Vec<Shred<Parsed>> {
         std::mem::take(&mut lock(&self.shared.queues).prehashed_taken)

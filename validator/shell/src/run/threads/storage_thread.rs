@@ -2,6 +2,7 @@
 
 use super::flusher::Flusher;
 use crate::run::process::{shell::Shell, watch::Watch};
+use arc_swap::ArcSwap;
 use flume::{Receiver, Sender, bounded};
 use std::sync::Arc;
 use sundog_faults::Fault;
@@ -43,12 +44,24 @@ pub fn start(
     disk: Disk,
     watch: Watch,
 ) -> std::io::Result<(Sender<Order>, std::thread::JoinHandle<()>)> {
+    let tower = Arc::new(ArcSwap::from_pointee(tower));
+    start_shared(store, tower, shell, disk, watch)
+}
+
+/// The same with a tower file that `set-identity` can replace.
+pub(crate) fn start_shared(
+    store: Arc<FjallStore>,
+    tower: Arc<ArcSwap<TowerFile>>,
+    shell: Shell,
+    disk: Disk,
+    watch: Watch,
+) -> std::io::Result<(Sender<Order>, std::thread::JoinHandle<()>)> {
     let (sender, orders) = bounded(WRITES_MAX);
-    let tower = tower.with_durability(store.durability());
+    tower.rcu(|file| TowerFile::clone(file).with_durability(store.durability()));
     // Only one thread waits for the disk: the storage thread, or, if promises need not be on disk, one that nobody
     // waits for.
     let (flusher, disk) = if store.is_left_to_system() {
-        (Some(Flusher::start(Arc::clone(&store), tower.clone(), disk)?), Disk::default())
+        (Some(Flusher::start(Arc::clone(&store), Arc::clone(&tower), disk)?), Disk::default())
     } else {
         (None, disk)
     };
@@ -72,7 +85,7 @@ pub fn start(
 }
 
 /// After a failed write, nothing more is written or answered: the node never tells others what is not durable.
-fn run(mut writer: Writer, tower: &TowerFile, shell: &Shell, orders: &Receiver<Order>) -> anyhow::Result<()> {
+fn run(mut writer: Writer, tower: &ArcSwap<TowerFile>, shell: &Shell, orders: &Receiver<Order>) -> anyhow::Result<()> {
     for order in orders {
         if let Some(conduct) = shell.faults.conduct() {
             writer.commit(false)?;
@@ -96,7 +109,7 @@ fn run(mut writer: Writer, tower: &TowerFile, shell: &Shell, orders: &Receiver<O
             }
             Order::Tower { id, bytes } => {
                 writer.commit(false)?;
-                writer.disk.wait(|| tower.save(&bytes))?;
+                writer.disk.wait(|| tower.load().save(&bytes))?;
                 Some(id)
             }
         };

@@ -3,7 +3,10 @@
 use crate::run::process::{shell::Shell, watch::Watch};
 use std::{
     collections::VecDeque,
-    sync::{Arc, Condvar, Mutex, PoisonError},
+    sync::{
+        Arc, Condvar, Mutex, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 use sundog_node::{Input, Job};
 use sundog_platform::lock;
@@ -29,6 +32,8 @@ struct Queue {
     batches: Mutex<Batches>,
     arrived: Condvar,
     room: Condvar,
+    /// Batches that are waiting or running.
+    unfinished: AtomicUsize,
 }
 
 /// The batches that wait for a thread.
@@ -118,6 +123,7 @@ impl Workers {
                     if !Job::run_all(jobs, &verifier).all(|done| lanes.answer(Input::Done(done))) {
                         return;
                     }
+                    queue.unfinished.fetch_sub(1, Ordering::Release);
                 }
             })?;
         }
@@ -126,8 +132,14 @@ impl Workers {
 
     /// Runs jobs one after the other. Their answers come through the consensus lane.
     pub fn run(&self, jobs: Vec<Job>) {
+        self.queue.unfinished.fetch_add(1, Ordering::Relaxed);
         // If the threads are gone, they have ended the process.
         self.queue.push(jobs);
+    }
+
+    /// Whether every job has been answered.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.queue.unfinished.load(Ordering::Acquire) == 0
     }
 }
 

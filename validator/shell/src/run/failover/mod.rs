@@ -1,0 +1,285 @@
+//! Carries out `set-identity`: replaces the node between two rounds, while its sockets, threads and RPC servers stay up.
+//!
+//! ```text
+//!   flush    every write of the old node reaches the disk, so its tower file is final
+//!   check    the node may refuse
+//!   commit   the files that decide what a restart does; until here, the old node can continue
+//!   boot     the old node's work is discarded, connections get the new key, and the successor starts
+//! ```
+
+mod quiesce;
+
+use crate::{
+    recording::Writer,
+    run::{
+        process::startup::{BootTemplate, Startup},
+        threads::{driver::World, lanes::Ends, round::Driven},
+    },
+};
+use anyhow::Context as _;
+use arc_swap::ArcSwap;
+use quiesce::Pipeline;
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{fmt::Write as _, path::PathBuf, sync::Arc, time::Duration};
+use sundog_net::{
+    admin::{Pending, Responder, Scope, SetIdentity},
+    quic::Port,
+    tls::Credentials,
+};
+use sundog_node::{
+    Effect, Input, Node, Voter,
+    failover::{Candidate, Continuity, Incumbent, Takeover},
+    stored,
+};
+use sundog_storage::{
+    files,
+    identity_files::{self, IdentityFiles},
+    store::FjallStore,
+    tower_file::TowerFile,
+};
+use sundog_types::{Now, store::Batch};
+
+/// How often a node checks whether its vote account still names the same validator.
+const ROLE_CHECK_EVERY: Duration = Duration::from_secs(1);
+/// The successor contacts this many peers at once, because its own entrypoints may be long gone.
+const ENTRYPOINTS_ADDED: usize = 2;
+
+/// The keys that a node runs with.
+#[derive(Clone)]
+struct Keys {
+    identity: Arc<Keypair>,
+    voter: Option<Voter>,
+}
+
+/// The state of the node's thread between two rounds.
+pub(crate) struct Seat<'a> {
+    pub world: &'a World,
+    pub ends: &'a Ends,
+    pub driven: &'a mut Driven,
+    pub recording: &'a mut Writer,
+}
+
+/// A change that the node has accepted.
+struct Successor {
+    keys: Keys,
+    credentials: Credentials,
+    tower: Option<Vec<u8>>,
+    takeover: Takeover,
+}
+
+/// Everything in the process that depends on the identity.
+pub(crate) struct Failover {
+    requests: flume::Receiver<Pending>,
+    /// A response that waits until RPC shows the new identity.
+    unanswered: Option<(Responder, String)>,
+    template: BootTemplate,
+    /// The vote account and authorized voters of the settings.
+    configured_voter: Option<Voter>,
+    keys: Keys,
+    ledger: PathBuf,
+    store: Arc<FjallStore>,
+    role_checked: Now,
+    /// Where the storage thread saves towers.
+    pub tower_file: Arc<ArcSwap<TowerFile>>,
+    pub quic: Vec<Port>,
+    pub continuity: Continuity,
+}
+
+impl Failover {
+    /// Also returns the queue for requests, which holds one.
+    pub fn new(startup: &Startup<'_>, template: BootTemplate, tower_file: TowerFile) -> (Self, flume::Sender<Pending>) {
+        let (sender, requests) = flume::bounded(1);
+        let failover = Self {
+            requests,
+            unanswered: None,
+            template,
+            configured_voter: startup.voter.clone(),
+            keys: Keys { identity: Arc::clone(&startup.identity), voter: startup.voter.clone() },
+            ledger: startup.ledger_path.to_owned(),
+            store: Arc::clone(&startup.store),
+            role_checked: Now::default(),
+            tower_file: Arc::new(ArcSwap::from_pointee(tower_file)),
+            quic: Vec::new(),
+            continuity: Continuity::default(),
+        };
+        (failover, sender)
+    }
+
+    /// Replaces the node if that is due, and returns the successor's first effects. After an error, no node may run.
+    pub fn poll(&mut self, now: Now, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
+        if let Some((respond, report)) = self.unanswered.take() {
+            let _ = respond.send(Ok(report));
+        }
+        let Ok((request, respond)) = self.requests.try_recv() else { return self.follow_vote_account(now, seat) };
+        let (old, new) = (self.keys.identity.pubkey(), request.identity.keypair().pubkey());
+        if old == new {
+            let _ = respond.send(Ok(format!("the identity is already {new}")));
+            return Ok(None);
+        }
+
+        let accepted = self.check(self.keys_of(&request), Some(&request), &seat);
+        let successor =
+            match accepted.and_then(|next| self.commit(&next, &request.scope, &seat.driven.node).map(|()| next)) {
+                Ok(successor) => successor,
+                Err(error) => {
+                    tracing::warn!(%new, "set-identity was refused: {error:#}");
+                    let _ = respond.send(Err(format!("the identity was not changed: {error:#}")));
+                    return Ok(None);
+                }
+            };
+
+        let report = self.report(&successor, &seat);
+        let effects =
+            self.boot(successor, &mut seat).with_context(|| format!("cannot continue as {new}; restart the node"))?;
+        tracing::warn!(%old, %new, "identity changed");
+        self.unanswered = Some((respond, report));
+        Ok(Some(effects))
+    }
+
+    /// Starts or stops voting when the vote account turns out to name this node, or another one.
+    fn follow_vote_account(&mut self, now: Now, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
+        if now.since(self.role_checked) < ROLE_CHECK_EVERY {
+            return Ok(None);
+        }
+        self.role_checked = now;
+        if !self.keys.voter.as_ref().is_some_and(|voter| Incumbent(&seat.driven.node).has_wrong_role(voter)) {
+            return Ok(None);
+        }
+
+        tracing::info!("the vote account has a new validator identity");
+        match self.check(self.keys.clone(), None, &seat) {
+            Ok(mut successor) => {
+                // Only an operator may permit voting without a tower.
+                successor.takeover.tower_policy.vote_without = self.template.settings.vote_without_tower();
+                self.boot(successor, &mut seat).map(Some)
+            }
+            Err(error) => {
+                tracing::error!("this node cannot follow that change until it is restarted: {error:#}");
+                self.keys.voter = None;
+                Ok(None)
+            }
+        }
+    }
+
+    fn keys_of(&self, request: &SetIdentity) -> Keys {
+        let identity = Arc::new(request.identity.keypair());
+        let mut voter = match &request.scope {
+            Scope::Process => self.configured_voter.clone(),
+            Scope::Localnet { vote_account } => {
+                let key = vote_account.as_ref().map(|secret| Arc::new(secret.keypair()));
+                key.map(|key| Voter { account: key.pubkey(), keys: vec![key] })
+            }
+        };
+        if let Some(voter) = &mut voter {
+            voter.keys.push(Arc::clone(&identity));
+        }
+        Keys { identity, voter }
+    }
+
+    /// Checks the keys, and makes their tower and led slots durable. Neither affects the old node.
+    fn check(&self, keys: Keys, request: Option<&SetIdentity>, seat: &Seat<'_>) -> anyhow::Result<Successor> {
+        let pipeline = Pipeline { world: seat.world, ends: seat.ends };
+        pipeline.write(Batch::default())?;
+
+        let (node, identity) = (&seat.driven.node, keys.identity.pubkey());
+        let tower_file = TowerFile::new(&self.ledger, &identity);
+        let tower = tower_file.load()?;
+        let takeover = Incumbent(node).check(Candidate {
+            identity,
+            voter: keys.voter.as_ref(),
+            tower: tower.as_deref(),
+            last_led: tower.as_ref().and_then(|tower| IdentityFiles::new(&self.ledger, identity).last_led(tower)),
+            require_tower: request.is_some_and(|request| request.require_tower),
+            require_vote_history: request.is_some_and(|request| request.require_vote_history),
+        })?;
+
+        let mut mark = Batch::default();
+        if let Some(slot) = takeover.led_through.max(node.ledger().last_led()?) {
+            sundog_ledger::put_led(&mut mark, slot);
+        }
+        pipeline.write(mark)?;
+        let flushed = tower_file.sync().and(self.tower_file.load().sync()).and(self.store.sync());
+        flushed.context("cannot flush the ledger directory; check its disk")?;
+        Ok(Successor { credentials: Credentials::new(&keys.identity)?, keys, tower, takeover })
+    }
+
+    /// Makes sure that no restart returns to the old identity.
+    fn commit(&self, successor: &Successor, scope: &Scope, node: &Node) -> anyhow::Result<()> {
+        let old = IdentityFiles::new(&self.ledger, node.identity());
+        let last_led = Incumbent(node).last_led();
+        if let (Some(slot), Some(tower)) = (last_led, self.tower_file.load().load()?) {
+            old.save_led(slot, &tower)?;
+        }
+        let committed = match scope {
+            Scope::Process if last_led.is_some() => old.retire(),
+            Scope::Process => Ok(()),
+            Scope::Localnet { .. } => {
+                let path = identity_files::active_keypair(&self.ledger);
+                files::write_keypair(&path, &successor.keys.identity, true).map_err(Into::into)
+            }
+        };
+        committed.inspect_err(|_| drop(old.clear()))
+    }
+
+    fn boot(&mut self, successor: Successor, seat: &mut Seat<'_>) -> anyhow::Result<Vec<Effect>> {
+        let Successor { keys, credentials, tower, takeover } = successor;
+        let (world, identity) = (seat.world, keys.identity.pubkey());
+        let mut boot = self.template.boot(Arc::clone(&keys.identity), keys.voter.clone(), tower);
+        boot.tower_policy = takeover.tower_policy;
+        boot.restart.wait_at = None;
+        boot.entrypoints.extend(takeover.peers.iter().take(ENTRYPOINTS_ADDED).map(|peer| peer.gossip));
+        boot.entrypoints.sort();
+        boot.entrypoints.dedup();
+        boot.gossip.known = takeover.peers;
+        boot.gossip.outset_us = Some(takeover.outset_us);
+
+        // A recording begins with the node's secret keys, so the successor gets none.
+        if std::mem::take(seat.recording).is_active() {
+            tracing::warn!("recording stopped, because the identity changed; restart the node to begin a new one");
+        }
+        self.continuity.retire(&seat.driven.node);
+        let pipeline = Pipeline { world, ends: seat.ends };
+        pipeline.discard_work(Incumbent(&seat.driven.node).root_batch(), boot.recorder())?;
+
+        IdentityFiles::new(&self.ledger, identity).clear()?;
+        self.tower_file
+            .store(Arc::new(TowerFile::new(&self.ledger, &identity).with_durability(self.store.durability())));
+        for port in &self.quic {
+            port.set_identity(&credentials)?;
+        }
+        world.sync.set_identity(&credentials)?;
+
+        let (node, effects) = boot.start(world.shell.clock.now())?;
+        for shreds in stored(node.ledger())? {
+            let _ = world.shell.lanes.answer(Input::Stored { shreds });
+        }
+        *seat.driven = Driven::new(node);
+        self.keys = keys;
+        Ok(effects)
+    }
+
+    /// What the operator is told.
+    fn report(&self, successor: &Successor, seat: &Seat<'_>) -> String {
+        let (old, takeover) = (self.keys.identity.pubkey(), &successor.takeover);
+        let mut text = format!("the identity is now {}", successor.keys.identity.pubkey());
+        let _ = match takeover.vote_account {
+            Some(account) => write!(text, ", which votes with {account}"),
+            None => write!(text, ", which does not vote"),
+        };
+        if let Some(slot) = takeover.lost_vote {
+            let wait =
+                if takeover.tower_policy.vote_without { "256 slots" } else { "until the next leader window ends" };
+            let _ =
+                write!(text, "\nwarning: no tower file has its vote in slot {slot}, so it waits {wait} before voting");
+        }
+        if matches!(self.tower_file.load().load(), Ok(Some(_))) {
+            let files = self.ledger.join(format!("tower-1_9-{old}.*"));
+            let _ = write!(text, "\nto move the old identity, copy {} to the next node's ledger", files.display());
+        }
+        if seat.recording.is_active() {
+            text.push_str("\nthe recording ends here, so that it does not hold the new key");
+        }
+        text
+    }
+}

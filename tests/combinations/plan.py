@@ -3,11 +3,14 @@
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from itertools import accumulate
 
 # Each feature with the share of plans that have it.
 FEATURES = {"alpenglow": 0.4, "instant": 0.5, "cheats": 0.5, "fork": 0.3, "conditions": 0.25, "limit": 0.3}
 # These have dice of their own, so that adding one keeps each seed's steps.
 INDEPENDENT_FEATURES = {"long-blockhash": 0.3}
+# Likewise, each of these is inserted once into its share of the plans.
+INDEPENDENT_STEPS = {"add-validator": 0.2, "fail-over": 0.3}
 STEPS = 16
 NODES = (0, 1, 2)
 
@@ -84,6 +87,8 @@ OPERATIONS = {
     "kill": Operation(2, lambda now, _: now.running, changes=ended),
     "power-cut": Operation(4, lambda now, _: True, ("", "after-journal"), ended),
     "resume": Operation(16, lambda now, _: not now.running, changes=lambda now, _: {"running": True}),
+    "add-validator": Operation(0, lambda now, _: now.whole),
+    "fail-over": Operation(0, lambda now, _: now.whole),
 }
 
 
@@ -137,6 +142,12 @@ class Plan:
             if following := after(now, step):
                 now = following
                 steps.append(step)
+
+        for name, share in INDEPENDENT_STEPS.items():
+            dice = random.Random(f"{name}{seed}")
+            if dice.random() < share:
+                situations = accumulate(steps, after, initial=Situation(now.features))
+                steps.insert(dice.choice([at for at, then in enumerate(situations) if after(then, name)]), name)
 
         more = {name for name, share in INDEPENDENT_FEATURES.items() if random.Random(f"{name}{seed}").random() < share}
         return cls(now.features | more, (*steps, "finalize"))

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import shutil
 import time
 from dataclasses import replace
 
@@ -13,6 +14,7 @@ from localnet import CONFIRMED, Localnet, address, keypair
 from model import GENESIS_BALANCES, SOL, SOURCE_BALANCE, Model, Payment
 from plan import OPERATIONS, Situation, after, split
 from solders.hash import Hash
+from solders.keypair import Keypair
 from solders.system_program import transfer
 from solders.transaction import Transaction
 from source import system_account
@@ -213,6 +215,36 @@ class Session:
         [node] = [node for node in self.localnet.cluster()["nodes"] if not node.get("pid")]
         self.localnet.order("restart", node["name"])
         self.wait_for_new_block("confirmed")
+
+    def add_validator(self, _):
+        code, output = self.localnet.run("localnet", "add", "--stake", 50)
+        has_traveled = self.node.slot() > self.node.ledger_slot("confirmed")
+        require(code == 0 or (has_traveled and "time travel" in output), "`add --stake` succeeds", output)
+
+    def fail_over(self, _):
+        """Moves node 1's first identity to a new node. Node 0 still needs only one other validator."""
+        directory = self.localnet.directory
+        staked, unstaked = directory / "node-1/identity.json", self.folder / "unstaked.json"
+        unstaked.write_text(keypair(f"unstaked {self.steps_taken}").to_json())
+        identity = str(Keypair.from_json(staked.read_text()).pubkey())
+
+        self.localnet.order("add")
+        *others, spare = self.localnet.cluster()["nodes"]
+        [primary] = [node for node in others if node["identity"] == identity]
+        slot = self.node.ledger_slot("confirmed")
+        until("a spare catches up", lambda: self.localnet.node(len(others)).ledger_slot("confirmed") > slot)
+
+        self.localnet.order("set-identity", primary["name"], unstaked)
+        for file in (directory / primary["ledger"]).glob("tower-*"):
+            shutil.copy(file, directory / spare["ledger"])
+        self.localnet.order("set-identity", spare["name"], "--require-tower", staked)
+
+        def last_vote():
+            config = {**CONFIRMED, "votePubkey": primary["vote_account"]}
+            return sum(account["lastVote"] for account in self.node.ledger_call("getVoteAccounts", config)["current"])
+
+        moved_at = self.node.ledger_slot("processed")
+        until("a moved identity votes", lambda: last_vote() > moved_at)
 
     def stop(self, _):
         self.localnet.stop()

@@ -10,6 +10,7 @@ mod conditions;
 mod epochs;
 mod explain;
 mod exports;
+mod failover;
 mod foreign_genesis;
 mod forking;
 mod gossip;

@@ -23,6 +23,7 @@ mod embedded;
 pub mod events;
 mod flags;
 pub mod genesis;
+mod staking;
 mod status;
 mod supervisor;
 pub mod surfpool;
@@ -47,6 +48,7 @@ pub use supervisor::{
 };
 #[doc(hidden)]
 pub use {
+    commands::set_identity::SetIdentityArgs,
     compat::start_gateway,
     embedded::{
         conditions::{AnchorSetup, open_gateway},

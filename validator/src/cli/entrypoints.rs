@@ -1,7 +1,7 @@
 //! Resolves entrypoints. One that resolves is enough: in Kubernetes or Compose, a node that is down has no DNS record.
 
 use anyhow::ensure;
-use clap::{ArgMatches, Args, Command, FromArgMatches};
+use clap::{ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use sundog_shell::config::Settings;
 
@@ -43,6 +43,8 @@ pub(super) fn resolve(names: &[String]) -> anyhow::Result<Vec<Vec<SocketAddr>>> 
 pub(super) struct UnresolvedSettings {
     settings: Settings,
     names: Option<Vec<String>>,
+    /// The ids of the arguments on the command line.
+    pub(super) given: Vec<String>,
 }
 
 impl UnresolvedSettings {
@@ -69,12 +71,16 @@ impl Args for UnresolvedSettings {
 
 impl FromArgMatches for UnresolvedSettings {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let mut flags = Self { settings: Settings::default(), names: None };
+        let mut flags = Self { settings: Settings::default(), names: None, given: Vec::new() };
         flags.update_from_arg_matches(matches)?;
         Ok(flags)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        // Clap also lists groups, which have the names of structs.
+        let arguments = matches.ids().map(ToString::to_string).filter(|id| id.starts_with(char::is_lowercase));
+        self.given = arguments.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine)).collect();
+
         let mut matches = matches.clone();
         if let Some(names) = matches.remove_many(ARGUMENT) {
             self.names = Some(names.collect());

@@ -1,9 +1,10 @@
 //! `sundog validator`.
 
 use super::entrypoints::UnresolvedSettings;
-use anyhow::Context as _;
-use clap::Args;
+use anyhow::{Context as _, ensure};
+use clap::{Args, Subcommand};
 use std::path::PathBuf;
+use sundog_cluster::SetIdentityArgs;
 use sundog_shell::{
     config::{self, Settings},
     run::validator::{self, Supervision},
@@ -38,6 +39,26 @@ pub struct ValidatorArgs {
     fault_rules: Option<String>,
     #[command(flatten)]
     settings: UnresolvedSettings,
+    #[command(subcommand)]
+    command: Option<Control>,
+}
+
+#[derive(Subcommand)]
+enum Control {
+    /// Change the identity of the running validator.
+    ///
+    /// The validator is found by its ledger directory. It keeps its vote account and
+    /// authorized voters, and votes only while the vote account names its identity.
+    #[command(after_help = "Examples:
+  sundog validator --ledger ledger set-identity unstaked.json
+  sundog validator set-identity -l ledger --require-tower staked.json")]
+    SetIdentity {
+        /// The validator's ledger directory. Default: the one in its settings.
+        #[arg(long, short, value_name = "DIR")]
+        ledger: Option<PathBuf>,
+        #[command(flatten)]
+        args: SetIdentityArgs,
+    },
 }
 
 /// Runs the validator until it is told to stop.
@@ -45,8 +66,16 @@ pub struct ValidatorArgs {
 /// # Errors
 /// If the settings, the ledger, the genesis or a port cannot be used.
 pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
+    ensure!(
+        args.command.is_none() || args.settings.given.iter().all(|id| id == "ledger" || id == "config"),
+        "only --ledger and --config can come before set-identity; its keypair and options follow it"
+    );
     let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
     let settings = args.settings.resolve()?.over(file).over(Settings::defaults());
+    if let Some(Control::SetIdentity { ledger, args }) = args.command {
+        let ledger = ledger.or(settings.ledger).context("pass the validator's ledger directory with --ledger")?;
+        return args.apply_to_ledger(&ledger).map(say);
+    }
     if args.print_config {
         let printed = config::documented(&settings).context("a setting is too large for TOML; use a smaller number")?;
         say(printed.trim_end());

@@ -5,6 +5,7 @@ use super::{
     cheats,
     member::USUAL_DIR,
     page,
+    set_identity::SetIdentityArgs,
     stop::{self, OrderOrStop},
     wait,
 };
@@ -14,6 +15,7 @@ use crate::{
     embedded::stand_in,
     events::{self, Problem},
     flags::test_validator,
+    staking,
     status::{self, diagnosis},
     supervisor::{
         control::{self, Request},
@@ -82,6 +84,21 @@ pub(crate) enum Verb {
         /// The name that was given to `save`.
         #[arg(value_parser = saves::name)]
         name: String,
+    },
+    /// Give a running node another identity, to rehearse a failover.
+    ///
+    /// The identity's vote account moves with it, but you copy the tower. The node stores the keypair in its ledger
+    /// directory, and restarts with it.
+    #[command(after_help = "Examples:
+  sundog localnet set-identity 2 unstaked.json
+  cp localnet/node-2/ledger/tower-* localnet/node-3/ledger
+  sundog localnet set-identity 3 --require-tower localnet/node-2/identity.json")]
+    SetIdentity {
+        /// Which node: 2 or node-2.
+        #[arg(value_parser = sundog_faults::notation::node)]
+        node: usize,
+        #[command(flatten)]
+        args: SetIdentityArgs,
     },
     /// Stop the localnet and keep its ledger, as `stop` does.
     Down,
@@ -152,6 +169,8 @@ impl Verb {
             Self::Logs { node, lines } => logs(layout, *node, *lines),
             Self::Save { name } => ask(format!("saving {name}"), Request::Save { name: name.clone() }),
             Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),
+            Self::SetIdentity { node, args } => args.apply_to_node(layout, *node).map(say),
+            Self::Order(OrderOrStop::AddStaked { sol }) => staking::add(layout, called, *sol),
             Self::Down | Self::Order(OrderOrStop::StopAll) => {
                 ask("stopping the nodes".to_owned(), Request::Down)?;
                 if let Some(notice) = stop::ledger_notice(layout) {

@@ -8,6 +8,7 @@ pub(crate) mod localnet;
 pub mod member;
 pub mod monitor;
 pub mod page;
+pub(crate) mod set_identity;
 pub mod shortcuts;
 pub(crate) mod stop;
 pub(crate) mod wait;

@@ -16,7 +16,7 @@ pub struct ClusterNode {
     pub identity: String,
     /// Its vote account, base58; absent for a node without stake.
     pub vote_account: Option<String>,
-    /// Its stake in SOL.
+    /// Its identity's stake in SOL: that of the genesis, or the active stake of a validator that was added later.
     pub stake: u64,
     /// The client that it runs; absent for Sundog.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -3,6 +3,7 @@
 pub(crate) mod cluster;
 pub(crate) mod gateway;
 pub(crate) mod layout;
+pub(crate) mod roster;
 pub(crate) mod saves;
 pub(crate) mod search;
 pub(crate) mod urls;

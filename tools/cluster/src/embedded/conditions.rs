@@ -49,14 +49,16 @@ impl Control for ControlChannel {
 pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: Output) -> anyhow::Result<Gateway> {
     let (control, lags) = (ControlChannel(layout.clone()), plan.lags());
     // A localnet that resumes still has the nodes of its last run.
-    let unstaked = Cluster::read(&layout.cluster())?.nodes.iter().filter(|node| node.stake == 0).count();
+    let unstaked = Cluster::read(&layout.cluster())?.nodes.iter().filter(|node| node.vote_account.is_none()).count();
     for _ in unstaked..lags.len() {
         control.order("add")?;
     }
     let cluster = Cluster::read(&layout.cluster())?;
     let mut nodes = pool(&cluster);
     let deadline = Instant::now() + CATCH_UP_WAIT;
-    for ((number, node), lag) in nodes.iter_mut().enumerate().filter(|(_, node)| node.stake == 0).zip(lags) {
+    for ((number, node), lag) in
+        nodes.iter_mut().enumerate().filter(|(at, _)| cluster.nodes[*at].vote_account.is_none()).zip(lags)
+    {
         while Client::new(&node.rpc).call("getHealth", &serde_json::json!([])).is_err() {
             ensure!(control::answers(layout), "the localnet has stopped");
             ensure!(Instant::now() < deadline, "node {number} did not catch up; is the machine overloaded?");

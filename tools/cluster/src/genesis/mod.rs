@@ -34,7 +34,7 @@ pub const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
 /// Decimal places of an amount in SOL.
 const FRACTION_DIGITS: usize = 9;
 /// What an identity starts with: votes cost 5,000 lamports each, so this lasts for weeks.
-const IDENTITY_SOL: u64 = 500;
+pub(crate) const IDENTITY_SOL: u64 = 500;
 
 /// Arguments of `sundog genesis`.
 #[derive(Args)]

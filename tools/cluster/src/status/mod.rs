@@ -8,8 +8,10 @@ use super::{
     Cluster, ClusterNode, Layout,
     directory::{
         gateway::GatewayInfo,
+        roster::Roster,
         urls::{self, Urls},
     },
+    staking,
     supervisor::agave,
 };
 use clap::Args;
@@ -117,6 +119,12 @@ pub struct StatusArgs {
     measure: u64,
 }
 
+/// The stake that the table does not show, because it runs on no node or is still warming up.
+fn stake_notices(layout: &Layout, cluster: &Cluster) -> Vec<String> {
+    let vacancies = Roster::read(layout, cluster.nodes.len()).map(|roster| roster.vacancies());
+    [vacancies.unwrap_or_default(), staking::pending(layout, cluster).unwrap_or_default()].concat()
+}
+
 /// Prints every node's figures.
 pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::Result<()> {
     let cluster = Cluster::read(&layout.cluster())?;
@@ -158,6 +166,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
                 end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
             ));
         }
+        stake_notices(layout, &cluster).iter().for_each(|line| say(called.reworded(line)));
         let (rpc, dashboard) = (Urls::new(&cluster, gateway.as_ref()).rpc, urls::dashboard(layout, &cluster));
         say(called.reworded(&format!("RPC: {rpc}   dashboard: {dashboard}")));
         if let Some(gateway) = &gateway {

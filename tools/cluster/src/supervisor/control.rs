@@ -14,7 +14,10 @@ use std::{
     time::Duration,
 };
 use sundog_faults::{Act, Diversion, LinkOrder, Order, Verb};
-use sundog_net::page::{Outcome, Remote};
+use sundog_net::{
+    admin::SetIdentity,
+    page::{Outcome, Remote},
+};
 
 /// Maximum length of a request line: ours are short, so a longer one comes from another program.
 const LINE_BYTES_MAX: u64 = 4_096;
@@ -67,6 +70,10 @@ pub enum Request {
     Divert { node: usize, diversion: Diversion },
     /// Add a node without stake.
     Add,
+    /// Add a validator, and delegate to it. The answer is the node's number.
+    AddStaked { sol: u64 },
+    /// Give a running node another identity.
+    SetIdentity { node: usize, request: SetIdentity },
     /// Save the state of all nodes.
     Save { name: String },
     /// Roll all nodes back to a saved state.
@@ -80,7 +87,7 @@ impl Request {
     pub fn order(&self) -> anyhow::Result<Option<Order>> {
         let verb = match self.clone() {
             Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } => return Ok(None),
-            Self::Divert { .. } => return Ok(None),
+            Self::Divert { .. } | Self::AddStaked { .. } | Self::SetIdentity { .. } => return Ok(None),
             Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
             Self::Kill { node } => Verb::Act(node, Act::Kill),
             Self::Stop { node } => Verb::Act(node, Act::Stop),
@@ -241,7 +248,10 @@ pub fn recorded_page(layout: &Layout) -> anyhow::Result<Remote> {
 
 /// Asks the process that runs the cluster.
 pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
-    let is_slow = matches!(request, Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. });
+    let is_slow = matches!(
+        request,
+        Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. } | Request::SetIdentity { .. }
+    );
     // A suspended localnet is reported after the usual time.
     let wait = if is_slow && answers(layout) { LEDGERS_WAIT } else { WAIT };
     let answer = match exchange(read(layout)?, request, wait) {

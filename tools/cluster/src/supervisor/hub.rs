@@ -3,7 +3,7 @@
 use super::{airdrop_button::Airdrop, control, lagging};
 use crate::{
     Cluster, Layout,
-    directory::{gateway::GatewayInfo, urls::Urls},
+    directory::{gateway::GatewayInfo, roster::Roster, urls::Urls},
     genesis::workspace,
 };
 use serde::Deserialize as _;
@@ -21,7 +21,10 @@ use sundog_platform::{
     usage::{Gauge, load_average},
 };
 use sundog_terminal::invocation::Invocation;
-use sundog_watch::{About, Answer, Batch, Journal, Member, Note, OverloadWatch, Question, State, What, Who};
+use sundog_types::Pubkey;
+use sundog_watch::{
+    About, Answer, Batch, Cause, Hold, Journal, Member, Note, OverloadWatch, Question, State, What, Who,
+};
 
 /// Notes that are kept: ten minutes of three nodes, in 5 MB.
 const NOTES_MAX: usize = 32_768;
@@ -51,8 +54,26 @@ struct Gathered {
     journal: Journal,
     cluster: Cluster,
     gateway: Option<GatewayInfo>,
+    /// The validators that a failover has left without a node.
+    vacant: Vec<(usize, Pubkey)>,
     /// When a reader last asked.
     read: Option<Instant>,
+}
+
+/// Adds what only the supervisor knows about stake to a node's report.
+fn amend_holds(state: &mut State, stake: u64, vacant: &[(usize, Pubkey)]) {
+    // An added validator has nothing to vote with until its stake is active.
+    let mut holds = Vec::from_iter(state.holds().filter(|hold| stake > 0 || hold.cause != Cause::VoteAccount));
+    if vacant.is_empty() && holds.len() == state.holds().count() {
+        return;
+    }
+    for (_, identity) in vacant {
+        holds.push(Hold {
+            cause: Cause::StakeOffline,
+            text: format!("gets no votes from {identity}, which runs on no node"),
+        });
+    }
+    state.why = Hold::lines(&holds);
 }
 
 impl Hub {
@@ -69,6 +90,7 @@ impl Hub {
             journal: Journal::new(about, NOTES_MAX),
             cluster: Cluster::default(),
             gateway: None,
+            vacant: Vec::new(),
             read: None,
         });
         let hub = Arc::new(Self {
@@ -103,7 +125,7 @@ impl Hub {
     /// Takes the localnet as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
     pub fn show(self: &Arc<Self>, cluster: &Cluster, gateway: Option<&GatewayInfo>) -> anyhow::Result<()> {
         lock(&self.gathered).gateway = gateway.cloned();
-        let Gathered { journal, cluster: known, .. } = &mut *lock(&self.gathered);
+        let Gathered { journal, cluster: known, vacant, .. } = &mut *lock(&self.gathered);
         if known == cluster {
             return Ok(());
         }
@@ -112,11 +134,16 @@ impl Hub {
             let hub = Arc::clone(self);
             thread::Builder::new().name("notes".into()).spawn(move || hub.follow(place))?;
         }
-        for (before, node) in known.nodes.iter().zip(&cluster.nodes) {
+        for (place, (before, node)) in known.nodes.iter().zip(&cluster.nodes).enumerate() {
+            journal.about.members[place] = Member::new(&node.identity.parse()?, node.stake).numbered(place);
+            if before.identity != node.identity {
+                journal.event(unix_ms(), format!("{} took the identity {}", node.name, node.identity));
+            }
             if before.pid.zip(node.pid).is_some_and(|(old, new)| old != new) {
                 journal.event(unix_ms(), format!("{} was restarted", node.name));
             }
         }
+        *vacant = Roster::read(&self.layout, cluster.nodes.len()).map(|roster| roster.vacant()).unwrap_or_default();
         journal.about.title = format!("localnet at {}", Urls::new(cluster, gateway).rpc);
         let down = (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].pid.is_none()).collect();
         journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
@@ -197,9 +224,14 @@ impl Hub {
                 let usage = gauge.read(pid, &self.layout.dir.join(&node.ledger));
                 notes.extend(usage.map(What::Usage).map(note));
             }
-            let Gathered { journal, gateway, .. } = &mut *lock(&self.gathered);
+            let Gathered { journal, gateway, cluster, vacant, .. } = &mut *lock(&self.gathered);
+            let is_first = (0..place).all(|other| cluster.awake(other).is_none());
+            let vacant = if is_first { &vacant[..] } else { &[] };
             let lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&place));
             for mut note in notes {
+                if let What::State(state) = &mut note.what {
+                    amend_holds(state, node.stake, vacant);
+                }
                 if lags_on_purpose && let What::State(state) = &mut note.what {
                     lagging::excuse(state);
                 }

@@ -10,6 +10,7 @@ pub(crate) mod damage;
 pub(crate) mod faults;
 pub(crate) mod hard_fork;
 pub(crate) mod hub;
+mod identities;
 pub(crate) mod interrupt;
 pub(crate) mod lagging;
 pub(crate) mod node_process;

@@ -1,7 +1,7 @@
 //! The nodes of a running localnet: starting, stopping and checking on them.
 
 use super::{
-    agave,
+    agave, identities,
     interrupt::Interrupt,
     node_process::NodeProcess,
     ports::{self, Ports},
@@ -12,14 +12,15 @@ use crate::{
     directory::{
         Claim,
         gateway::{ClusterFile, GatewayInfo},
+        roster::{self, Roster},
         saves,
     },
     events::{self, Code, Problem},
     genesis::plan::Plan,
 };
 use anyhow::{Context as _, bail};
-use solana_signer::Signer as _;
 use std::{
+    collections::BTreeMap,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::PathBuf,
     process::Command,
@@ -71,6 +72,8 @@ pub struct Localnet<'a> {
     program: PathBuf,
     pub ports: Ports,
     pub plan: Plan,
+    /// The active stake in SOL of each validator that was added, by the node that it was created with.
+    pub added_stakes: BTreeMap<usize, u64>,
     /// The execution settings in the genesis.
     pub settings: ChainSettings,
     /// The slot and bank hash of the restart that newly started nodes wait for, if there is one.
@@ -121,6 +124,7 @@ impl<'a> Localnet<'a> {
             program,
             ports,
             plan,
+            added_stakes: BTreeMap::new(),
             settings: ChainSettings::of(&genesis)?,
             wait,
             faults,
@@ -136,39 +140,36 @@ impl<'a> Localnet<'a> {
             news,
             interrupt,
         };
-        for stake in localnet.plan.stakes.clone() {
-            localnet.adopt(stake)?;
+        for _ in 0..localnet.plan.stakes.len() {
+            localnet.adopt();
         }
         while layout.of_node(localnet.running.len(), "identity.json").exists() {
-            localnet.adopt(0)?;
+            localnet.adopt();
         }
+        identities::refresh(&mut localnet, &[])?;
         Ok(localnet)
     }
 
-    /// Adds a node to the list; its keys are in its directory.
-    pub fn adopt(&mut self, stake: u64) -> anyhow::Result<()> {
+    /// Adds a node to the list, without its keys and stake.
+    pub fn adopt(&mut self) {
         let node = self.running.len();
         let name = Layout::node_name(node);
-        let key = |file: &str| files::read_keypair(&self.layout.of_node(node, file)).map(|k| k.pubkey().to_string());
         let is_agave = self.is_agave(node);
         self.cluster.nodes.push(ClusterNode {
             client: is_agave.then(|| agave::CLIENT.to_owned()),
-            identity: key("identity.json")?,
-            vote_account: if stake > 0 { Some(key("vote-account.json")?) } else { None },
-            stake,
             log: format!("{name}/validator.log"),
             ledger: format!("{name}/{}", if is_agave { agave::CLIENT } else { "ledger" }),
             name,
             ..ClusterNode::default()
         });
         self.running.push(Running::default());
-        Ok(())
     }
 
     /// Starts nodes side by side and waits for their addresses. Those that choose them themselves are not waited for.
     pub fn start(&mut self, nodes: &[usize]) -> anyhow::Result<()> {
         // No node may start while only some ledgers are restored.
         saves::Store::new(self.layout).finish_restore()?;
+        identities::refresh(self, nodes)?;
         // A node without a ledger needs an entrypoint that has one.
         let mut nodes = nodes.to_vec();
         nodes.sort_by_cached_key(|node| !FjallStore::is_at(&self.layout.of_node(*node, "ledger")));
@@ -249,13 +250,14 @@ impl<'a> Localnet<'a> {
         // The localnet outlives a failed node, whose error must not read as its own.
         command.env_remove(events::VARIABLE);
         command.args(["validator", "--stop-with-stdin", "--log"]).arg(file("validator.log"));
-        command.arg("--identity").arg(file("identity.json"));
+        command.arg("--identity").arg(roster::identity_file(self.layout, node));
         command.arg("--ledger").arg(file("ledger")).arg("--genesis").arg(self.genesis_of(node)?);
         // Else a node without a ledger would begin one of another chain.
         command.arg("--expected-genesis-hash").arg(&self.cluster.genesis_hash);
         command.arg("--faucet").arg(self.layout.faucet());
-        if self.cluster.nodes[node].stake > 0 {
-            command.arg("--vote-account").arg(file("vote-account.json"));
+        let roster = Roster::read(self.layout, self.running.len())?;
+        if let Some(vote_account) = roster.vote_account(&roster.current[node]) {
+            command.arg("--vote-account").arg(vote_account);
         }
         if let Some(entrypoint) = self.cluster.entrypoint(node) {
             command.arg("--entrypoint").arg(&entrypoint.gossip);

@@ -4,6 +4,7 @@ use super::nodes::Localnet;
 use crate::{
     Ledgers,
     events::{Code, Problem},
+    staking::Registration,
 };
 use anyhow::{bail, ensure};
 use solana_keypair::Keypair;
@@ -22,7 +23,10 @@ impl Localnet<'_> {
         let done = match verb {
             Verb::Partition(_) | Verb::Fault(_) | Verb::Link(_) | Verb::Heal => self.set_fault(verb)?,
             Verb::Act(node, act) => self.act(*node, *act)?,
-            Verb::Add => self.add()?,
+            Verb::Add => {
+                let node = self.add(None)?;
+                format!("node {node} was added as an unstaked node; its RPC is {}", self.cluster.nodes[node].rpc)
+            }
             Verb::HardFork(slot) => {
                 self.needs_own_nodes("it cannot roll back to the restart slot")?;
                 self.hard_fork(ledgers, *slot)?
@@ -94,13 +98,14 @@ impl Localnet<'_> {
         self.spread_addresses()
     }
 
-    fn add(&mut self) -> anyhow::Result<String> {
+    /// Starts a new node, with a stake in SOL or without, and returns its number.
+    pub fn add(&mut self, stake: Option<u64>) -> anyhow::Result<usize> {
         let node = self.running.len();
-        files::make_directory(&self.layout.node(node))?;
+        Registration::prepare(self.layout, &self.cluster, stake)?;
         files::write_keypair(&self.layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
-        self.adopt(0)?;
+        self.adopt();
         self.restart(node)?;
-        Ok(format!("node {node} was added as an unstaked node; its RPC is {}", self.cluster.nodes[node].rpc))
+        Ok(node)
     }
 
     /// Ends what a verb has begun, as far as it still lasts.

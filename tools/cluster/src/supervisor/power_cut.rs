@@ -38,7 +38,8 @@ pub(super) fn recover(localnet: &Localnet<'_>, ledgers: &dyn Ledgers, notify: &d
 
     let mut nodes = Vec::new();
     for node in &localnet.cluster.nodes {
-        nodes.push((node.identity.parse()?, node.stake));
+        // An added validator's stake is unknown until the chain runs, but it has a tower too.
+        nodes.push((node.identity.parse()?, node.stake.max(node.vote_account.is_some().into())));
     }
     let forks = HardForks::new(&Vec::from_iter(localnet.plan.hard_forks.iter().copied().map(Slot::new)));
     let notices = ledgers.recover(&paths, &nodes, &forks).context("cannot recover the ledgers")?;

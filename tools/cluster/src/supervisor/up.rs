@@ -4,6 +4,7 @@ use super::{
     advisories::Advisories,
     control::{self, PendingRequest, Request},
     hub::Hub,
+    identities,
     interrupt::Interrupt,
     nodes::Localnet,
     ports::Ports,
@@ -19,6 +20,7 @@ use crate::{
     events::Event,
     flags::remembered::RunSettings,
     genesis::{accounts::Console, workspace},
+    staking::Registrar,
 };
 use anyhow::bail;
 use std::{
@@ -76,7 +78,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
         localnet.gateway = conditions.as_mut().map(|conditions| conditions.assign(&lagging, localnet.plan.slot_ms));
         (localnet.faults, localnet.bind, localnet.cluster.page) = (has_faults, args.bind_address, page);
         localnet.record_mib = args.record;
-        power_cut::recover(&localnet, ledgers, &|line| terminal.warn(line))?;
+        recover(&mut localnet, ledgers, &terminal)?;
         localnet.fork_cache = fork.as_ref().map(|fork| fork.cache_path());
         localnet.fork_source = fork.map(|fork| fork.serve()).transpose()?;
         let session = Session {
@@ -89,6 +91,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
             unwritten: false,
             owes_ready: !args.awaited,
             advisories: Advisories::new(localnet.settings.clock_catches_up),
+            registrar: Registrar::default(),
             limit: args.seconds.map(|seconds| started + Duration::from_secs(seconds)),
             interrupt: &interrupt,
         };
@@ -105,6 +108,12 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     terminal.close();
     // A user who interrupts a start knows why it failed.
     if interrupt.is_asked() { closed } else { ran.and(closed) }
+}
+
+/// Repairs what the last run left unfinished. Identities come first, because they decide whose towers are reconciled.
+fn recover(localnet: &mut Localnet<'_>, ledgers: &dyn Ledgers, terminal: &Terminal) -> anyhow::Result<()> {
+    identities::recover(localnet, &|line| terminal.warn(line))?;
+    power_cut::recover(localnet, ledgers, &|line| terminal.warn(line))
 }
 
 /// The ports on the command line go to the gateway if there is one, and otherwise to the nodes.
@@ -142,6 +151,7 @@ struct Session<'a> {
     /// Whether the `ready` event is still to come. For a background localnet, the command that waits for it emits that.
     owes_ready: bool,
     advisories: Advisories,
+    registrar: Registrar,
     /// When it ends by itself, if a limit was given.
     limit: Option<Instant>,
     interrupt: &'a Interrupt,
@@ -207,6 +217,7 @@ impl Session<'_> {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => bail!("the control connection closed"),
             }
+            self.follow_stakes(localnet);
             self.look_after(localnet)?;
             self.hub.show(&localnet.cluster, localnet.gateway.as_ref())?;
             self.unwritten |= self.watch.ready && localnet.learn_addresses();
@@ -230,6 +241,8 @@ impl Session<'_> {
             (None, Request::Save { name }) => localnet.save(name),
             (None, Request::Restore { name }) => localnet.restore(name),
             (None, Request::Divert { node, diversion }) => localnet.divert(*node, *diversion),
+            (None, Request::AddStaked { sol }) => localnet.add(Some(*sol)).map(|node| node.to_string()),
+            (None, Request::SetIdentity { node, request }) => identities::set(localnet, *node, request),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
             (Some(order), _) => localnet.obey(&order, self.ledgers),
@@ -242,6 +255,17 @@ impl Session<'_> {
             self.terminal.say(message);
         }
         asked.answer(done.as_deref());
+    }
+
+    fn follow_stakes(&mut self, localnet: &mut Localnet<'_>) {
+        let stakes = self.registrar.poll(localnet.layout, &localnet.cluster);
+        if let Some(stakes) = stakes.filter(|stakes| *stakes != localnet.added_stakes) {
+            localnet.added_stakes = stakes;
+            self.unwritten |= identities::refresh(localnet, &[]).is_ok();
+        }
+        if let Some(warning) = self.registrar.warning.take() {
+            self.terminal.warn(&warning);
+        }
     }
 
     /// Reports which nodes have ended by themselves. The others go on; if none is left, the localnet ends.

@@ -61,7 +61,7 @@ const LOCALNET: &[Group] = &[
     lists(
         "More commands",
         &[
-            ("Nodes", "kill restart pause resume add"),
+            ("Nodes", "kill restart pause resume add set-identity"),
             ("Faults", "partition link lag skip equivocate flood heal"),
             ("State", "save restore export-snapshot record"),
             ("Cheatcodes", "set-account set-token-account write-program time-travel"),
@@ -78,7 +78,7 @@ const VALIDATOR: &[Group] = &[
     rows("Keys and storage", "--identity --vote-account --ledger"),
     rows("Join a cluster", "--entrypoint --genesis --expected-genesis-hash"),
     rows("Serve", "--bind-address --gossip-port --rpc-port --grpc-port"),
-    rows("Configure", "--config --log"),
+    rows("Operate", "--config --log set-identity"),
 ];
 
 const GENESIS: &[Group] = &[
@@ -147,6 +147,7 @@ sundog localnet lose 2 tower
 sundog localnet restart 2
 sundog localnet restart --hard-fork
 sundog localnet add
+sundog localnet add --stake 100
 sundog localnet heal
 sundog localnet partition 0,1 2 --for 30s
 sundog localnet equivocate 2 --to 1

@@ -1,0 +1,106 @@
+//! Keeps the added validators on the chain, and tracks their active stake.
+
+use super::{POLL_EVERY, Registration, account, client};
+use crate::{Cluster, Layout, genesis::LAMPORTS_PER_SOL};
+use anyhow::Context as _;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+use sundog_net::client::Client;
+use sundog_storage::files;
+
+/// How often the chain is checked while nothing is missing.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+const RESEND_AFTER: Duration = Duration::from_secs(5);
+/// A few refusals are normal: the stake program rejects everything while an epoch's rewards are paid.
+const WARN_AFTER_FAILURES: u32 = 20;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Funding,
+    Delegation,
+}
+
+/// Sends the transactions that the chain lacks.
+#[derive(Default)]
+pub struct Registrar {
+    due: Option<Instant>,
+    /// The last transaction of each node that is not registered yet.
+    sent: BTreeMap<usize, (Step, Instant)>,
+    failures: u32,
+    /// A lasting failure that has not been reported yet.
+    pub warning: Option<String>,
+}
+
+impl Registrar {
+    /// If a check is due, returns each added validator's active stake in SOL, by the node that it was created with.
+    pub fn poll(&mut self, layout: &Layout, cluster: &Cluster) -> Option<BTreeMap<usize, u64>> {
+        if self.due.is_some_and(|due| Instant::now() < due) {
+            return None;
+        }
+        let stakes = self.check(layout, cluster);
+        let is_waiting = stakes.is_ok() && self.failures == 0 && !self.sent.is_empty();
+        self.due = Some(Instant::now() + if is_waiting { POLL_EVERY } else { CHECK_EVERY });
+        stakes.ok()
+    }
+
+    fn check(&mut self, layout: &Layout, cluster: &Cluster) -> anyhow::Result<BTreeMap<usize, u64>> {
+        let mut stakes = BTreeMap::new();
+        for node in 0..cluster.nodes.len() {
+            let Some(registration) = Registration::read(layout, node)? else { continue };
+            let client = client(cluster)?;
+            stakes.insert(node, active_sol(&client, &registration)?);
+
+            let Some(step) = missing_step(&client, &registration)? else {
+                self.sent.remove(&node);
+                continue;
+            };
+            let is_in_flight =
+                self.sent.get(&node).is_some_and(|(last, at)| *last == step && at.elapsed() < RESEND_AFTER);
+            // A node that is still replaying its ledger lacks accounts that exist.
+            if is_in_flight || client.call("getHealth", &json!([])).is_err() {
+                continue;
+            }
+
+            if let Err(error) = send(&client, layout, &registration, step) {
+                self.failures = self.failures.saturating_add(1);
+                if self.failures == WARN_AFTER_FAILURES {
+                    self.warning = Some(format!("cannot delegate to node {node}: {error:#}; see `sundog explain`"));
+                }
+            } else {
+                self.failures = 0;
+                self.sent.insert(node, (step, Instant::now()));
+            }
+        }
+        Ok(stakes)
+    }
+}
+
+fn missing_step(client: &Client, registration: &Registration) -> anyhow::Result<Option<Step>> {
+    if !account(client, &registration.vote_account())?.is_null() {
+        return Ok(None);
+    }
+    Ok(Some(if account(client, &registration.stake_account())?.is_null() { Step::Funding } else { Step::Delegation }))
+}
+
+fn active_sol(client: &Client, registration: &Registration) -> anyhow::Result<u64> {
+    let config = json!({"commitment": "confirmed", "votePubkey": registration.vote_account().to_string()});
+    let lists = client.call("getVoteAccounts", &json!([config]))?;
+    let lamports = ["current", "delinquent"].into_iter().find_map(|list| lists[list][0]["activatedStake"].as_u64());
+    Ok(lamports.unwrap_or_default() / LAMPORTS_PER_SOL)
+}
+
+fn send(client: &Client, layout: &Layout, registration: &Registration, step: Step) -> anyhow::Result<Value> {
+    let faucet = files::read_keypair(&layout.faucet())?;
+    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
+    let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok()).context("no blockhash")?;
+    let transaction = match step {
+        Step::Funding => registration.funding(&faucet, blockhash),
+        Step::Delegation => registration.delegation(&faucet, blockhash),
+    };
+    let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
+    Ok(client.call("sendTransaction", &json!([BASE64_STANDARD.encode(bincode::serialize(&transaction)?), config]))?)
+}

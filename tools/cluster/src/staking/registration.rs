@@ -1,0 +1,172 @@
+//! The keys of an added validator, and the two transactions that put it on the chain.
+
+use super::{account, client};
+use crate::{
+    Cluster, Layout,
+    directory::roster::{IDENTITY, VOTE_ACCOUNT},
+    genesis::{IDENTITY_SOL, LAMPORTS_PER_SOL},
+};
+use anyhow::{Context as _, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use solana_address::Address;
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use solana_stake_interface::{
+    instruction as stake,
+    state::{Authorized, Lockup, StakeStateV2},
+};
+use solana_system_interface::instruction::transfer;
+use solana_transaction::Transaction;
+use solana_vote_interface::{
+    instruction::{self as vote, CreateVoteAccountConfig},
+    state::{VoteAuthorize, VoteInit, VoteStateV4, VoterWithBLSArgs},
+};
+use sundog_net::client::Client;
+use sundog_runtime::Rules;
+use sundog_storage::{disk, files};
+use sundog_types::Hash;
+
+const STAKE_ACCOUNT: &str = "stake-account.json";
+const TERMS: &str = "delegation.json";
+const TERMS_BYTES_MAX: u64 = 4_096;
+/// A vote account gets at most one in this many of the faucet's lamports for Alpenglow's admission tickets.
+const FAUCET_SHARE: u64 = 100;
+
+/// What the faucet pays for.
+#[derive(Serialize, Deserialize)]
+struct Terms {
+    sol: u64,
+    /// The balances include rent.
+    stake_lamports: u64,
+    vote_lamports: u64,
+    has_bls_key: bool,
+}
+
+/// A validator that was added with `--stake`.
+pub struct Registration {
+    pub sol: u64,
+    terms: Terms,
+    identity: Keypair,
+    vote: Keypair,
+    stake: Keypair,
+}
+
+impl Registration {
+    /// Writes the files of the next node, apart from its identity, which makes them count.
+    pub fn prepare(layout: &Layout, cluster: &Cluster, sol: Option<u64>) -> anyhow::Result<()> {
+        let node = cluster.nodes.len();
+        let terms = sol.map(|sol| Terms::quote(layout, cluster, sol)).transpose()?;
+        let [terms_file, vote_file, stake_file] =
+            [TERMS, VOTE_ACCOUNT, STAKE_ACCOUNT].map(|name| layout.of_node(node, name));
+        files::make_directory(&layout.node(node))?;
+        let Some(terms) = terms else {
+            // An interrupted `add --stake` may have left these.
+            let mut left = [terms_file, vote_file, stake_file].into_iter().filter(|path| path.exists());
+            return Ok(left.try_for_each(|path| disk::remove_file(&path))?);
+        };
+        files::write_keypair(&vote_file, &Keypair::new(), true)?;
+        files::write_keypair(&stake_file, &Keypair::new(), true)?;
+        Ok(files::write_json(&terms_file, &terms)?)
+    }
+
+    /// `None` unless the node was added with `--stake`.
+    pub fn read(layout: &Layout, node: usize) -> anyhow::Result<Option<Self>> {
+        let path = layout.of_node(node, TERMS);
+        let Some(text) = files::read_if_there(&path, TERMS_BYTES_MAX)? else { return Ok(None) };
+        let terms: Terms =
+            serde_json::from_slice(&text).with_context(|| format!("{} is damaged; delete it", path.display()))?;
+        let key = |name| files::read_keypair(&layout.of_node(node, name));
+        Ok(Some(Self {
+            sol: terms.sol,
+            terms,
+            identity: key(IDENTITY)?,
+            vote: key(VOTE_ACCOUNT)?,
+            stake: key(STAKE_ACCOUNT)?,
+        }))
+    }
+
+    pub fn vote_account(&self) -> Address {
+        self.vote.pubkey()
+    }
+
+    pub fn stake_account(&self) -> Address {
+        self.stake.pubkey()
+    }
+
+    /// Creates the stake account, with the faucet as its authority, and funds the identity. It can succeed only once.
+    pub(super) fn funding(&self, faucet: &Keypair, blockhash: Hash) -> Transaction {
+        let (payer, lamports) = (faucet.pubkey(), self.terms.stake_lamports);
+        let mut instructions = stake::create_account(
+            &payer,
+            &self.stake_account(),
+            &Authorized::auto(&payer),
+            &Lockup::default(),
+            lamports,
+        );
+        instructions.push(transfer(&payer, &self.identity.pubkey(), IDENTITY_SOL * LAMPORTS_PER_SOL));
+        Transaction::new_signed_with_payer(&instructions, Some(&payer), &[faucet, &self.stake], blockhash)
+    }
+
+    /// Creates the vote account, and delegates to it. It can succeed only once, so stake that the user deactivates stays so.
+    pub(super) fn delegation(&self, faucet: &Keypair, blockhash: Hash) -> Transaction {
+        let (payer, account) = (faucet.pubkey(), self.vote_account());
+        let node_pubkey = self.identity.pubkey();
+        let init = VoteInit { node_pubkey, authorized_voter: account, authorized_withdrawer: account, commission: 0 };
+        let config = CreateVoteAccountConfig { space: VoteStateV4::size_of() as u64, with_seed: None };
+        let mut instructions =
+            vote::create_account_with_config(&payer, &account, &init, self.terms.vote_lamports, config);
+
+        // Admission takes a BLS key, which the node derives from its authorized voter (protocol/epochs.md#admission).
+        if self.terms.has_bls_key {
+            let bls = solana_bls_signatures::Keypair::derive_from_signer(&self.vote, b"alpenglow")
+                .expect("a keypair can sign");
+            let proof = bls.proof_of_possession(Some(&[b"ALPENGLOW", account.as_ref()].concat()));
+            let key = VoterWithBLSArgs {
+                bls_pubkey: bls.public.to_bytes_compressed(),
+                bls_proof_of_possession: proof.to_bytes_compressed(),
+            };
+            instructions.push(vote::authorize(&account, &account, &account, VoteAuthorize::VoterWithBLS(key)));
+        }
+
+        instructions.push(stake::delegate_stake(&self.stake_account(), &payer, &account));
+        Transaction::new_signed_with_payer(
+            &instructions,
+            Some(&payer),
+            &[faucet, &self.vote, &self.identity],
+            blockhash,
+        )
+    }
+}
+
+impl Terms {
+    fn quote(layout: &Layout, cluster: &Cluster, sol: u64) -> anyhow::Result<Self> {
+        let (client, genesis) = (client(cluster)?, files::read_genesis(&layout.genesis())?);
+        // The stake program stamps a delegation with the shifted Clock, but consensus follows the ledger's epochs.
+        let epoch_of = |client: &Client| client.slot("confirmed").map(|slot| genesis.epoch_schedule.get_epoch(slot));
+        let shift = epoch_of(&client.clone().as_app())?.saturating_sub(epoch_of(&client)?);
+        ensure!(
+            shift <= 1,
+            "time travel has put the Clock {shift} epochs ahead, and new stake would wait that long; add validators \
+             before traveling, or start over with --reset"
+        );
+
+        let rent = |bytes: usize| client.call_as::<u64>("getMinimumBalanceForRentExemption", &json!([bytes]));
+        let faucet = account(&client, &files::read_keypair(&layout.faucet())?.pubkey())?;
+        let available = faucet["lamports"].as_u64().unwrap_or_default();
+
+        let founder = files::read_keypair(&layout.of_node(0, VOTE_ACCOUNT))?.pubkey();
+        let tickets =
+            genesis.accounts.get(&founder).map_or(0, |account| account.lamports).min(available / FAUCET_SHARE);
+        let vote_lamports = tickets.max(rent(VoteStateV4::size_of())?);
+
+        // One more SOL covers fees and the stake account's rent.
+        let affordable = (available.saturating_sub(vote_lamports) / LAMPORTS_PER_SOL).saturating_sub(IDENTITY_SOL + 1);
+        ensure!(
+            sol <= affordable,
+            "the faucet can delegate at most {affordable} SOL; lower --stake, or fund the faucet"
+        );
+        let stake_lamports = sol * LAMPORTS_PER_SOL + rent(StakeStateV2::size_of())?;
+        Ok(Self { sol, stake_lamports, vote_lamports, has_bls_key: Rules::of(&genesis) != Rules::V3_1 })
+    }
+}

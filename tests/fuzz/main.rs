@@ -164,6 +164,15 @@ fn mutated_transactions_of_every_version_are_survived() {
 }
 
 #[test]
+fn mutated_bundles_are_survived() {
+    survives(samples::bundles, PerByte(8), |bytes| {
+        let Ok(message) = sundog_gulfstream::bundles::Message::decode(bytes) else { return false };
+        assert_eq!(message.encode(), bytes);
+        true
+    });
+}
+
+#[test]
 fn mutated_timelines_are_survived() {
     // An arrival takes at least 3 bytes on the wire, and about 50 in memory.
     survives(samples::timelines, PerByte(64), |bytes| Timeline::decode(bytes).is_ok());

@@ -243,3 +243,18 @@ pub fn sync_messages() -> Vec<Vec<u8>> {
     ];
     messages.iter().map(|message| message.encode().to_vec()).collect()
 }
+
+/// Offers of one to five transactions, and both kinds of rejection.
+pub fn bundles() -> Vec<Vec<u8>> {
+    let packets: Vec<_> = transactions().into_iter().map(bytes::Bytes::from).collect();
+    let mut samples = Vec::new();
+    for count in 1..=5 {
+        let bundle = packets.iter().cycle().skip(count).take(count).cloned().collect();
+        samples.push(sundog_gulfstream::bundles::Message::submission(7, 1_000, bundle).encode().to_vec());
+    }
+
+    let header = samples[0][..23].to_vec();
+    samples.push([&header[..], &[1], b"\x06\0failed"].concat());
+    samples.push([&header[..], &[2; 17], b"\x06\0failed"].concat());
+    samples
+}

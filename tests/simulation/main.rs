@@ -4,6 +4,7 @@
 
 mod agreement;
 mod alpenglow;
+mod bundles;
 mod busy;
 mod catching_up;
 mod chaos;

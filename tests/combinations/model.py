@@ -18,6 +18,7 @@ class Payment:
     payer: str
     payee: str
     lamports: int
+    tip: int = 0
 
 
 @dataclass(frozen=True)
@@ -29,7 +30,7 @@ class State:
 
     def paid(self, payment):
         balances = dict(self.balances)
-        balances[payment.payer] -= payment.lamports + FEE
+        balances[payment.payer] -= payment.lamports + payment.tip + FEE
         balances[payment.payee] += payment.lamports
         return replace(self, balances=balances, payments=(*self.payments, payment))
 

@@ -11,6 +11,7 @@ FEATURES = {"alpenglow": 0.4, "instant": 0.5, "cheats": 0.5, "fork": 0.3, "condi
 INDEPENDENT_FEATURES = {"long-blockhash": 0.3}
 # Likewise, each of these is inserted once into its share of the plans.
 INDEPENDENT_STEPS = {"add-validator": 0.2, "fail-over": 0.3}
+BUNDLE_SHARE = 0.3
 STEPS = 16
 NODES = (0, 1, 2)
 
@@ -67,6 +68,8 @@ def ended(now, argument):
 
 OPERATIONS = {
     "pay": Operation(12, lambda now, _: now.confirms, ("a>b", "b>a", "a>c", "b>c")),
+    # Never drawn: `generate` turns some payments into bundles, which keeps each seed's other steps.
+    "bundle": Operation(0, lambda now, _: now.confirms, ("a>b", "b>a", "a>c", "b>c")),
     "cheat": Operation(4, lambda now, _: now.cheats, ("a", "b", "c")),
     "travel": Operation(4, lambda now, _: now.cheats, ("300", "20000")),
     "reset": Operation(4, lambda now, _: now.cheats and now.whole, is_watched=False),
@@ -149,6 +152,8 @@ class Plan:
                 situations = accumulate(steps, after, initial=Situation(now.features))
                 steps.insert(dice.choice([at for at, then in enumerate(situations) if after(then, name)]), name)
 
+        dice = random.Random(f"bundle{seed}")
+        steps = [step.replace("pay ", "bundle ") if dice.random() < BUNDLE_SHARE else step for step in steps]
         more = {name for name, share in INDEPENDENT_FEATURES.items() if random.Random(f"{name}{seed}").random() < share}
         return cls(now.features | more, (*steps, "finalize"))
 

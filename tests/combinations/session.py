@@ -15,12 +15,14 @@ from model import GENESIS_BALANCES, SOL, SOURCE_BALANCE, Model, Payment
 from plan import OPERATIONS, Situation, after, split
 from solders.hash import Hash
 from solders.keypair import Keypair
+from solders.pubkey import Pubkey
 from solders.system_program import transfer
 from solders.transaction import Transaction
 from source import system_account
 
 # Long enough for each side to lead, and so to build its own fork.
 PARTITION_S = 2.5
+TIP = 1_000
 
 
 class Session:
@@ -128,16 +130,42 @@ class Session:
         if self.follower:
             self.follower.may_refuse = True
 
+    def sign(self, payer, amounts):
+        """A transaction that pays each address its amount."""
+        blockhash = Hash.from_string(self.node.call("getLatestBlockhash", CONFIRMED)["value"]["blockhash"])
+        source = keypair(payer).pubkey()
+        instructions = [
+            transfer({"from_pubkey": source, "to_pubkey": Pubkey.from_string(to), "lamports": lamports})
+            for to, lamports in amounts.items()
+        ]
+        return Transaction.new_signed_with_payer(instructions, None, [keypair(payer)], blockhash)
+
+    def send_bundle(self, payer, payee, amounts, expected):
+        """Sends one tipped payment for each amount, and returns them once the bundle has the expected status."""
+        tip_account = self.node.call("getTipAccounts")[0]
+        transactions = [self.sign(payer, {address(payee): lamports, tip_account: TIP}) for lamports in amounts]
+        signatures = [str(transaction.signatures[0]) for transaction in transactions]
+        self.model.signatures += signatures
+        encoded = [base64.b64encode(bytes(transaction)).decode() for transaction in transactions]
+        bundle = self.node.call("sendBundle", encoded, {"encoding": "base64"})
+
+        def final_status():
+            [status] = self.node.call("getInflightBundleStatuses", [bundle])["value"]
+            return status["status"] != "Pending" and status
+
+        status = until("bundles land or fail", final_status)
+        report = self.node.call("sundog_getBundle", bundle)
+        require(status["status"] == expected, "exactly the valid bundles land", str(report))
+        sent = zip(signatures, amounts, strict=True)
+        return [Payment(signature, status["landed_slot"], payer, payee, lamports, TIP) for signature, lamports in sent]
+
     # The operations.
 
     def pay(self, wallets):
         payer, payee = wallets.split(">")
         # No two steps pay the same amount, so a restored chain cannot see one signature twice.
         lamports = SOL + self.steps_taken
-        accounts = {"from_pubkey": keypair(payer).pubkey(), "to_pubkey": keypair(payee).pubkey()}
-        blockhash = Hash.from_string(self.node.call("getLatestBlockhash", CONFIRMED)["value"]["blockhash"])
-        instructions = [transfer({**accounts, "lamports": lamports})]
-        transaction = Transaction.new_signed_with_payer(instructions, None, [keypair(payer)], blockhash)
+        transaction = self.sign(payer, {address(payee): lamports})
 
         config = {"encoding": "base64", "preflightCommitment": "confirmed"}
         signature = self.node.call("sendTransaction", base64.b64encode(bytes(transaction)).decode(), config)
@@ -149,6 +177,14 @@ class Session:
 
         slot = until("payments are confirmed", confirmed_status)["slot"]
         self.confirmed(self.model.state.paid(Payment(signature, slot, payer, payee, lamports)))
+
+    def bundle(self, wallets):
+        payer, payee = wallets.split(">")
+        lamports = SOL // 4 + self.steps_taken
+        self.send_bundle(payer, payee, [3 * lamports, 10_000 * lamports], "Failed")
+        first, second = self.send_bundle(payer, payee, [lamports, 2 * lamports], "Landed")
+        # The model has no state between the two, so no crash may leave one.
+        self.confirmed(self.model.state.paid(first).paid(second))
 
     def cheat(self, wallet):
         lamports = 50 * SOL + self.steps_taken

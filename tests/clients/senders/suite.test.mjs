@@ -1,0 +1,4 @@
+// The clients that production apps send through, with only their URLs changed.
+
+import './bundles.mjs';
+import './surfpool.mjs';

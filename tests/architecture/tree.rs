@@ -62,6 +62,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         Io::No,
         "protocols chain/ validator/node validator/telemetry validator/faults validator/watch tools/scenario",
     ),
+    ("tools/network", Io::No, "protocols chain/types"),
     ("tools/terminal", Io::Yes, "validator/os validator/net validator/telemetry validator/watch"),
     (
         "tools/cluster",

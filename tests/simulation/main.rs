@@ -29,6 +29,7 @@ mod liars;
 mod liveness;
 mod lost;
 mod lost_towers;
+mod network;
 mod oracle;
 mod outages;
 mod partitions;

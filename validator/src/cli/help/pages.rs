@@ -37,6 +37,7 @@ pub const GROUPED: &[(&str, &[Group])] = &[
     ("sundog surfpool start", SURFPOOL),
     ("sundog ledger", LEDGER),
     ("sundog sim", SIM),
+    ("sundog sim network", SIM_NETWORK),
     ("sundog scenario run", SCENARIO_RUN),
     ("sundog bench", BENCH),
 ];
@@ -102,7 +103,19 @@ const LEDGER: &[Group] = &[
 const SIM: &[Group] = &[
     rows("Run a cluster", "--seed --nodes --slots --loss --alpenglow --page"),
     rows("Search for violations", "--scenario --seeds --whole"),
-    rows("Study one protocol", "turbine gossip"),
+    rows("Measure a large cluster", "network turbine gossip"),
+];
+
+const SIM_NETWORK: &[Group] = &[
+    rows("Cluster", "--stakes --nodes --alpenglow --offline --slots"),
+    lists(
+        "More options",
+        &[
+            ("Network", "--latency --loss --bandwidth --jitter-ms"),
+            ("Blocks", "--fanout --erasure --block-size --replay-ms"),
+            ("Results", "--json --csv --page --shard"),
+        ],
+    ),
 ];
 
 const SCENARIO_RUN: &[Group] = &[

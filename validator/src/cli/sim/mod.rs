@@ -3,6 +3,7 @@
 mod chaos;
 mod gossip;
 mod monitor;
+mod network;
 pub(super) mod page;
 mod progress;
 mod report;
@@ -71,6 +72,8 @@ const ALWAYS_NODES: usize = 64;
 /// What to simulate instead of full validators.
 #[derive(Subcommand)]
 enum Sim {
+    /// Measure propagation, confirmation and finality on a mainnet-sized cluster.
+    Network(Box<network::NetworkArgs>),
     /// Run only Turbine and repair on up to 10,000 nodes, and measure block propagation.
     Turbine(turbine::TurbineArgs),
     /// Run only gossip on up to 10,000 nodes, and measure propagation and traffic.
@@ -91,6 +94,7 @@ fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
 
 pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     match &args.what {
+        Some(Sim::Network(args)) => return network::run(args),
         Some(Sim::Turbine(args)) => return turbine::run(args),
         Some(Sim::Gossip(args)) => return gossip::run(args),
         None => {}

@@ -23,7 +23,7 @@ pub fn for_arguments(mut command: Command, arguments: &[OsString]) -> Option<cla
     let has = |word: &str| arguments.iter().skip(1).any(|argument| argument == word);
     let is_long = !has("-h") && (has("--help") || has("help"));
     let command = if is_long {
-        with_long_help(command, "sundog", &examples::shared(), columns())
+        with_long_help(with_commands_by_task(command, columns()), "sundog", &examples::shared(), columns())
     } else {
         let unbuilt = command.clone();
         // Building adds the global options and the full names to each subcommand.
@@ -48,6 +48,15 @@ fn with_short_help(command: Command, built: &Command, inherited: &[Example], col
         Some(built) => with_short_help(child, built, &inherited, columns),
         None => child,
     })
+}
+
+/// Replaces clap's flat list of commands with the groups of `-h`.
+fn with_commands_by_task(command: Command, columns: usize) -> Command {
+    let commands = short::all_subcommands(&command, pages::SUNDOG, columns);
+    let options = short::heading(&command, "Options");
+    command.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{commands}\n\n{options}\n{{options}}{{after-help}}"
+    ))
 }
 
 fn with_long_help(command: Command, path: &str, inherited: &[Example], columns: usize) -> Command {

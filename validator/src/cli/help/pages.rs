@@ -42,7 +42,7 @@ pub const GROUPED: &[(&str, &[Group])] = &[
     ("sundog bench", BENCH),
 ];
 
-const SUNDOG: &[Group] = &[
+pub const SUNDOG: &[Group] = &[
     rows("Build and test an app", "localnet status airdrop explain test anchor"),
     rows("Rehearse failures", "scenario sim replay"),
     rows("Watch consensus", "monitor tower forks gossip"),

@@ -56,6 +56,30 @@ pub fn page(command: &Command, examples: &[Example], columns: usize) -> String {
     lines.join("\n")
 }
 
+/// A row for every subcommand, under its task. Each list of `-h` becomes a section of its own.
+pub fn all_subcommands(command: &Command, groups: &[Group], columns: usize) -> String {
+    let mut sections = Vec::new();
+    for group in groups {
+        for &(task, names) in [(group.heading, group.rows)].iter().chain(group.lists) {
+            let rows = expanded(command, names, groups).into_iter().filter_map(|name| row(command, name)).collect();
+            let lines = Section { heading: task, rows }.lines(columns);
+            if !lines.is_empty() {
+                sections.push(format!("{}\n{}", heading(command, task), lines.join("\n")));
+            }
+        }
+    }
+    sections.join("\n\n")
+}
+
+/// The names in a list, with [`pages::REST`] replaced by the subcommands that no group names.
+fn expanded<'a>(command: &'a Command, names: &'a str, groups: &[Group]) -> Vec<&'a str> {
+    if names != pages::REST {
+        return names.split_whitespace().collect();
+    }
+    let all = visible_subcommands(command).map(Command::get_name);
+    all.filter(|name| !groups.iter().flat_map(Group::names).any(|listed| listed == *name)).collect()
+}
+
 /// The summary, the examples and the usage.
 fn head(command: &Command, examples: &[Example], columns: usize) -> Vec<String> {
     let mut lines = wrapped(&command.get_about().map(ToString::to_string).unwrap_or_default(), columns);
@@ -73,7 +97,7 @@ fn head(command: &Command, examples: &[Example], columns: usize) -> Vec<String> 
     lines
 }
 
-fn heading(command: &Command, text: &str) -> String {
+pub fn heading(command: &Command, text: &str) -> String {
     let style = command.get_styles().get_header();
     format!("{style}{text}:{style:#}")
 }
@@ -97,12 +121,7 @@ impl Section {
     fn chosen(command: &Command, group: &Group, groups: &[Group]) -> Self {
         let mut rows = Vec::from_iter(group.rows.split_whitespace().filter_map(|name| row(command, name)));
         for (label, names) in group.lists {
-            let mut names = Vec::from_iter(names.split_whitespace());
-            if names == [pages::REST] {
-                names = visible_subcommands(command).map(Command::get_name).collect();
-                names.retain(|name| !groups.iter().flat_map(Group::names).any(|listed| listed == *name));
-            }
-            rows.push(((*label).to_owned(), names.join(", ")));
+            rows.push(((*label).to_owned(), expanded(command, names, groups).join(", ")));
         }
         Self { heading: group.heading, rows }
     }

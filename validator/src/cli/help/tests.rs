@@ -79,6 +79,18 @@ fn every_command_and_argument_is_described_in_the_long_help() {
 }
 
 #[test]
+fn the_long_help_lists_every_command_once_under_a_task() {
+    let arguments = ["sundog", "--help"].map(OsString::from);
+    let page = super::for_arguments(Cli::command(), &arguments).expect("help").to_string();
+    assert!(page.contains("\nRun validators:\n  validator ") && !page.contains("Commands:"), "{page}");
+    assert!(page.contains("--version") && page.contains("Examples:"), "{page}");
+    for command in short::visible_subcommands(&Cli::command()) {
+        let name = command.get_name();
+        assert_eq!(page.matches(&format!("\n  {name} ")).count(), 1, "{name} in:\n{page}");
+    }
+}
+
+#[test]
 fn every_example_uses_commands_and_flags_that_exist() {
     let mut tree = Cli::command();
     let mut all = examples::shared();

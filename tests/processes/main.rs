@@ -161,7 +161,7 @@ fn seven_nodes_with_a_fanout_of_two_use_three_layers_of_the_tree_and_the_timelin
     let page = localnet.shreds_page(1, slot);
     assert!(page.status.success() && page.stdout.contains(&format!("slot {slot}  leader node-")), "{}", page.stdout);
     let later = localnet.shreds_page(0, slot + 1_000_000);
-    assert!(!later.status.success() && later.stderr.contains("in the future"), "{}", later.stderr);
+    assert!(!later.status.success() && later.stderr.contains("has not reached it yet"), "{}", later.stderr);
     let nobody = localnet.shreds_page(7, slot);
     assert!(!nobody.status.success() && nobody.stderr.contains("--node takes one of node-0, "), "{}", nobody.stderr);
 

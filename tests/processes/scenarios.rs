@@ -103,7 +103,7 @@ step = [{ do = "spoil 1", expect = "node-0 reports dead_slot" }]"#;
         "A bad leader\n\nIts blocks are invalid.\n\nslot ",
         "spoil 1 transaction: node-1 signs invalid blocks",
         "node-0 marked slot ",
-        "holds: node-0 reports dead_slot",
+        "passed: node-0 reports dead_slot",
         "\nLesson for apps: Skipped slots are normal.\n\nok ",
     ];
     let offsets = parts.map(|part| story.find(part));

@@ -200,12 +200,12 @@ pub fn parts() -> anyhow::Result<Vec<Part<'static>>> {
     let mut freeze_above = freezing(&high, &transfers)?;
     let vote = executing(&scene.root, &votes)?;
     Ok(vec![
-        Part::new("transfers without common accounts, one core", "transfers", TRANSFERS, execute),
-        Part::timed("the same with the freeze of 5,000 accounts", "transfers", TRANSFERS, move || whole().1),
-        Part::timed("the freeze alone", "freezes", 1, move || freeze().0),
-        Part::new("transfers on 31 blocks that are not rooted", "transfers", TRANSFERS, above),
-        Part::timed("the freeze on them", "freezes", 1, move || freeze_above().0),
+        Part::new("independent transfers, one core", "transfers", TRANSFERS, execute),
+        Part::timed("independent transfers, with the bank freeze", "transfers", TRANSFERS, move || whole().1),
+        Part::timed("bank freeze with 5,000 accounts", "freezes", 1, move || freeze().0),
+        Part::new("transfers above 31 unrooted blocks", "transfers", TRANSFERS, above),
+        Part::timed("bank freeze above 31 unrooted blocks", "freezes", 1, move || freeze_above().0),
         Part::new("votes, one core", "votes", VOTES, vote),
-        Part::timed("the freeze of an empty block", "freezes", 1, move || empty().0),
+        Part::timed("bank freeze of an empty block", "freezes", 1, move || empty().0),
     ])
 }

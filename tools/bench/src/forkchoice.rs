@@ -192,7 +192,7 @@ pub fn run(stretch: Duration, json: bool) {
         let Rate { median, lowest, highest } = rate;
         say(format_args!("{name:<44} {median:>14.0} /s  ({lowest:.0} to {highest:.0})"));
     };
-    line("SHA-256 in one chain", report.sha256_chain);
+    line("sequential SHA-256", report.sha256_chain);
     line("strict verification of a signature", report.strict_verify);
     line("votes of 2,000 voters on 64 forks, singly", report.singly);
     line("the same in batches of 2,000", report.in_batches);

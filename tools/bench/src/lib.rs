@@ -11,6 +11,7 @@
 //! How the command line is dispatched.
 
 mod block;
+mod compat;
 mod execute;
 mod fill;
 mod forkchoice;
@@ -130,7 +131,10 @@ impl<'a> Part<'a> {
 /// One measured figure.
 #[derive(Debug, Serialize)]
 struct Figure {
+    /// The key for scripts, which never changes.
     name: &'static str,
+    /// The text for people.
+    label: &'static str,
     /// What is counted.
     unit: &'static str,
     /// Units per second, on one core unless the name says otherwise.
@@ -158,7 +162,8 @@ fn report(stretch: Duration, parts: Vec<Part<'_>>) -> Report {
     });
     let rates = turns::rates_of_all(stretch, works.collect());
     let figure = |(part, per_second): (&Part<'_>, Rate)| Figure {
-        name: part.name,
+        name: compat::json_name(part.name),
+        label: part.name,
         unit: part.unit,
         per_second,
         megabytes_per_second: (part.bytes > 0).then(|| per_second.median / part.count as f64 * part.bytes as f64 / 1e6),
@@ -181,9 +186,9 @@ fn calibration() -> Vec<Part<'static>> {
     };
     let strict = move || (0..VERIFIED).for_each(|_| keep(signature.verify(signer.pubkey().as_ref(), &[1; 64])));
     vec![
-        Part::new("calibration: SHA-256 in one chain, sha2", "hashes", HASHES, sha2),
-        Part::new("calibration: SHA-256 in one chain, ring", "hashes", HASHES, ring),
-        Part::new("calibration: strict verification", "signatures", VERIFIED, strict),
+        Part::new("calibration: sequential SHA-256, sha2", "hashes", HASHES, sha2),
+        Part::new("calibration: sequential SHA-256, ring", "hashes", HASHES, ring),
+        Part::new("calibration: Ed25519 verification", "signatures", VERIFIED, strict),
     ]
 }
 
@@ -235,7 +240,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
     for figure in report.calibration.iter().chain(&report.figures) {
         let bytes = figure.megabytes_per_second.map_or_else(String::new, |mb| format!("  {mb:.1} MB/s"));
         let Rate { median, lowest, highest } = figure.per_second;
-        let (name, unit) = (figure.name, figure.unit);
+        let (name, unit) = (figure.label, figure.unit);
         say(format_args!("{name:<50} {median:>12.0} {unit}/s  ({lowest:.0} to {highest:.0}){bytes}"));
     }
     Ok(())

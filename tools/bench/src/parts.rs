@@ -30,7 +30,7 @@ const SET_BYTES: usize = 30_816;
 /// One chain of hashes.
 pub fn poh() -> Vec<Part<'static>> {
     let mut chain = Chain::new(Hash::default(), None);
-    vec![Part::new("one chain", "hashes", 10_000, move || keep(chain.advance(10_000)))]
+    vec![Part::new("PoH hash rate", "hashes", 10_000, move || keep(chain.advance(10_000)))]
 }
 
 /// Verifying a block of ticks.
@@ -46,7 +46,9 @@ pub fn verify() -> anyhow::Result<Vec<Part<'static>>> {
         .collect();
     let budget = sundog_poh::hash_budget(TICKS as u64, Some(HASHES_PER_TICK));
     let mut parts = Vec::new();
-    for (name, threads) in [("64 ticks of 12,500, one core", 1), ("64 ticks of 12,500, all cores", 0)] {
+    for (name, threads) in
+        [("PoH verification of 64 ticks, one core", 1), ("PoH verification of 64 ticks, all cores", 0)]
+    {
         let (pool, entries) = (rayon::ThreadPoolBuilder::new().num_threads(threads).build()?, entries.clone());
         let check = move || pool.install(|| sundog_poh::verify_entries(Hash::default(), &entries, budget));
         let count = TICKS * HASHES_PER_TICK as usize;
@@ -68,7 +70,7 @@ fn sets(bytes: &[u8], signer: &dyn Sign) -> Vec<FecSet> {
 pub fn shred() -> Vec<Part<'static>> {
     let (signer, bytes) = (signer(), vec![7; SET_BYTES * 8]);
     let work = move || keep(sets(&bytes, &signer));
-    vec![Part::new("entries to signed FEC sets, shreds of both kinds", "shreds", 8 * 64, work).of_bytes(8 * SET_BYTES)]
+    vec![Part::new("building and signing data and coding shreds", "shreds", 8 * 64, work).of_bytes(8 * SET_BYTES)]
 }
 
 /// Recovering FEC sets with missing shreds.
@@ -81,7 +83,7 @@ pub fn recover() -> Vec<Part<'static>> {
     let codec = Codec::new();
     [
         ("all 32 data shreds missing", all_missing),
-        ("half of both kinds missing", half),
+        ("half of the data and coding shreds missing", half),
         ("one data shred missing", one_missing),
     ]
     .into_iter()
@@ -100,7 +102,7 @@ pub fn merkle() -> Vec<Part<'static>> {
         let views: Vec<_> = shreds.iter().map(|shred| shred.view()).collect();
         keep(merkle::root_over(&views));
     };
-    vec![Part::new("a tree over 64 shreds", "trees", 1, work)]
+    vec![Part::new("Merkle tree of 64 shreds", "trees", 1, work)]
 }
 
 /// Finding a node's children in the Turbine trees of a cluster, for every node in turn.
@@ -120,7 +122,7 @@ pub fn tree() -> Vec<Part<'static>> {
         let mut order = nodes.draw(&key(0), &shred, TreeRng::ChaCha8);
         keep(nodes.retransmit_peers(&mut order, &key(1 + drawn * 7 % (NODES - 1)), FANOUT));
     };
-    vec![Part::new("own children among 3,000 nodes, 2,000 with stake", "shreds", 1, work)]
+    vec![Part::new("Turbine children among 3,000 nodes, 2,000 staked", "shreds", 1, work)]
 }
 
 /// Checking transfer packets, with everything that a verifier can remember, and shreds whose set's root is known or
@@ -143,8 +145,8 @@ pub fn sigverify() -> Vec<Part<'static>> {
     let mut parts = vec![
         transfers("transfer packets, one core", 64, Verifier::without_memory()),
         transfers("transfer packets, one at a time", 1, Verifier::without_memory()),
-        transfers("transfer packets, one at a time, key kept", 1, Verifier::of_keys()),
-        transfers("transfer packets verified before", 64, Verifier::default()),
+        transfers("transfer packets, one at a time, cached key", 1, Verifier::of_keys()),
+        transfers("transfer packets, already verified", 64, Verifier::default()),
     ];
     parts.extend(shreds_verified());
     parts
@@ -170,8 +172,8 @@ fn shreds_verified() -> [Part<'static>; 3] {
         shreds.into_iter().for_each(|shred| keep(shred.trust(&root)));
     };
     [
-        Part::new("shreds, each the first of its set", "shreds", 64, first),
-        Part::new("shreds of a set whose root is verified", "shreds", 64, known),
-        Part::new("the same, hashed together", "shreds", 64, together),
+        Part::new("shreds with a new Merkle root", "shreds", 64, first),
+        Part::new("shreds with a verified Merkle root", "shreds", 64, known),
+        Part::new("shreds with a verified Merkle root, batched", "shreds", 64, together),
     ]
 }

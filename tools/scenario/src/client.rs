@@ -156,8 +156,8 @@ impl Client {
         named.refusal = stage.send(node, &named.transaction, how).err();
         let signature = named.transaction.signatures[0];
         Ok(named.refusal.as_ref().map_or_else(
-            || format!("{name} is accepted; its signature is {signature}"),
-            |why| format!("{name} is refused: {why}; its signature is {signature}"),
+            || format!("node-{node} accepted \"{name}\", signature {signature}"),
+            |why| format!("node-{node} refused \"{name}\", signature {signature}: {why}"),
         ))
     }
 
@@ -177,7 +177,7 @@ impl Client {
         let signature = transaction.signatures[0];
         let named = Named { payee: Pubkey::default(), transaction, last_valid, refusal: None };
         self.named.insert(cheating::NAME.to_owned(), named);
-        Ok(format!("{} is accepted; its signature is {signature}", cheating::NAME))
+        Ok(format!("the cheat was accepted, signature {signature}"))
     }
 
     /// Whether a transfer has met a fate on a node, and what was found.

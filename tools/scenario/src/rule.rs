@@ -1,6 +1,6 @@
 //! Rules, read from short sentences: a fact, where it holds, and when.
 
-use crate::{Level, Settings};
+use crate::{Level, Settings, cheating};
 use std::{fmt, str::FromStr};
 use sundog_faults::{Refusal, Span, in_words, notation, refuse};
 use sundog_telemetry::event::Code;
@@ -163,6 +163,18 @@ fn level(word: &str) -> Option<Level> {
 }
 
 impl Rule {
+    /// The rule for a timeline. It marks a transfer's name, which could otherwise pass for a word of the sentence.
+    pub(crate) fn narration(&self) -> String {
+        match (&self.fact, self.text.split_once(' ')) {
+            (Fact::Transfer(name, _), Some((first, rest)))
+                if first.eq_ignore_ascii_case(name) && name != cheating::NAME =>
+            {
+                format!("transfer \"{first}\" {rest}")
+            }
+            _ => self.text.clone(),
+        }
+    }
+
     /// A rule that needs no check of its own.
     pub(crate) fn unchecked(text: &str, fact: Fact) -> Self {
         Self { text: text.to_owned(), fact, node: None, is_denied: false, when: When::Unsaid }
@@ -229,6 +241,15 @@ in_words!(Rule, "finalized within 20 slots");
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_timeline_marks_the_name_of_a_transfer() {
+        let narration = |text: &str| text.parse::<Rule>().unwrap().narration();
+        assert_eq!(narration("gone is not processed on node-2"), "transfer \"gone\" is not processed on node-2");
+        for unchanged in ["node-2 is down", "cheat is finalized"] {
+            assert_eq!(narration(unchanged), unchanged);
+        }
+    }
 
     #[test]
     fn a_sentence_gives_the_fact_the_node_and_the_time() {

@@ -36,9 +36,11 @@ impl Step {
             },
             Deed::Order(Order { verb: Verb::Heal, .. }) => "the injected faults end".to_owned(),
             Deed::Order(Order { verb: Verb::Add, .. }) => "an unstaked node joins".to_owned(),
-            Deed::Sign(how) if how.nonce => format!("the app signs {} with a durable nonce", how.name),
-            Deed::Sign(how) => format!("the app signs {} with a blockhash from node-{}", how.name, how.node),
-            Deed::Send { name, node, .. } => format!("the app sends {name} to node-{node}"),
+            Deed::Sign(how) if how.nonce => format!("the app signs transfer \"{}\" with a durable nonce", how.name),
+            Deed::Sign(how) => {
+                format!("the app signs transfer \"{}\" with a blockhash from node-{}", how.name, how.node)
+            }
+            Deed::Send { name, node, .. } => format!("the app sends transfer \"{name}\" to node-{node}"),
             _ => return Some(command),
         };
         Some(format!("{command}: {meaning}"))

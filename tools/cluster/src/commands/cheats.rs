@@ -51,14 +51,32 @@ pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
         }
         *code = to_hex(&bytes);
     }
-    let (method, params) = call_of(cheating.cheat()?)?;
+    let cheat = cheating.cheat()?;
+    let (method, params) = call_of(cheat.clone())?;
     let client = client(layout)?;
     let result = progress::during("waiting for finality", || client.call(&format!("surfnet_{method}"), &params))?;
-    match result["absoluteSlot"].as_u64() {
-        Some(slot) => say(format_args!("applied; the Clock sysvar was at slot {slot}, in epoch {}", result["epoch"])),
-        None => say("applied"),
-    }
+    say(confirmation(&cheat, &result));
     Ok(())
+}
+
+/// Says what a cheat did. The clock's methods return the epoch info as their `result`.
+fn confirmation(cheat: &Cheat, result: &Value) -> String {
+    let clock = format!("slot {} (epoch {})", result["absoluteSlot"], result["epoch"]);
+    match cheat {
+        Cheat::SetAccount { address, change } if change.lamports == Some(0) => format!("removed account {address}"),
+        Cheat::SetAccount { address, .. } => format!("updated account {address}"),
+        Cheat::SetTokenAccount { owner, mint, .. } => format!("updated the token account of {owner} for mint {mint}"),
+        Cheat::TimeTravel(_) => format!("moved the clock to {clock}"),
+        Cheat::PauseClock => format!("paused the clock at {clock}"),
+        Cheat::ResumeClock => format!("resumed the clock at {clock}"),
+        Cheat::ResetAccount(address) => format!("reset account {address}"),
+        Cheat::WriteProgram { program, bytes, .. } => format!("wrote {} bytes to program {program}", bytes.len()),
+        Cheat::SetProgramAuthority { program, authority: Some(authority) } => {
+            format!("set the upgrade authority of {program} to {authority}")
+        }
+        Cheat::SetProgramAuthority { program, authority: None } => format!("made program {program} immutable"),
+        _ => "applied the cheat".to_owned(),
+    }
 }
 
 /// The code of `write-program`, from hex or a file. Only code at offset 0 has a header to check.

@@ -59,7 +59,7 @@ impl Member {
 
     fn absent(&self) -> anyhow::Error {
         let (dir, node) = (self.dir(), &self.node);
-        let (dir, name) = (dir.display(), if node.parse::<usize>().is_ok() { "node-" } else { "" });
+        let (dir, name) = (Layout::new(&dir).shown(), if node.parse::<usize>().is_ok() { "node-" } else { "" });
         anyhow!(
             "no localnet is running in {dir}; start one, pass its --dir, or read a stopped node with --ledger \
              {dir}/{name}{node}/ledger"

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    path::{Path, PathBuf},
+    path::{Component, Path, PathBuf},
 };
 use sundog_storage::snapshots::{self, root::Root};
 
@@ -16,6 +16,12 @@ impl Layout {
     /// The layout below a directory.
     pub fn new(dir: &Path) -> Self {
         Self { dir: dir.into() }
+    }
+
+    /// The directory for a message. A bare name gets `./`, so that `localnet` reads as a path.
+    pub(crate) fn shown(&self) -> String {
+        let is_bare = matches!(self.dir.components().next(), Some(Component::Normal(_)));
+        format!("{}{}", if is_bare { "./" } else { "" }, self.dir.display())
     }
 
     /// What other programs read: complete as soon as it appears.

@@ -31,7 +31,7 @@ impl OwnLocalnet {
         let layout =
             Layout::new(directory.or(temporary.as_ref().map(tempfile::TempDir::path)).expect("one of the two"));
         if crate::supervisor::control::answers(&layout) {
-            bail!("a localnet is already running in {}; use another directory", layout.dir.display());
+            bail!("a localnet is already running in {}; use another directory", layout.shown());
         }
         Ok(Self { layout, rpc_port: 0, child: None, watchdog: None, _temporary: temporary })
     }

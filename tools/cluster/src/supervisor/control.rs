@@ -211,7 +211,7 @@ pub fn answers(layout: &Layout) -> bool {
 
 /// The error of a command that finds no localnet.
 pub fn absent(layout: &Layout) -> Problem {
-    let cause = format!("no localnet is running in {}; ", layout.dir.display());
+    let cause = format!("no localnet is running in {}; ", layout.shown());
     Problem::new(Code::NotRunning).text(cause).text("start one with `sundog localnet`, or pass its ").flag("--dir")
 }
 

@@ -249,7 +249,7 @@ impl Run<'_> {
             _ => self.wait_for(rule)?,
         }
         self.report.note(&rule.to_string(), Verdict::Held);
-        self.log(format!("holds: {rule}"));
+        self.log(format!("passed: {}", rule.narration()));
         Ok(())
     }
 
@@ -308,7 +308,7 @@ impl Run<'_> {
         }
         self.note_failures()?;
         for verb in self.timers.due(self.clock.slot) {
-            self.log(format!("ends: {verb}"));
+            self.log(format!("ended: {verb}"));
             self.undo(&verb)?;
             self.gauge.faults_changed();
         }

@@ -178,7 +178,7 @@ fn sol(lamports: u64) -> String {
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// The columns: `chain` is the shred version, and `voted` the newest slot that the node voted for.
+/// The columns: `voted` is the newest slot that the node voted for.
 const HEAD: [Column; 11] = [
     Column::left("identity", 0),
     Column::right("stake", 2),
@@ -187,7 +187,7 @@ const HEAD: [Column; 11] = [
     Column::right("rpc", 5),
     Column::right("tpu", 8),
     Column::right("tvu", 10),
-    Column::right("chain", 9),
+    Column::right("shred version", 9),
     Column::right("seen", 4),
     Column::right("votes", 7),
     Column::right("voted", 3),
@@ -201,13 +201,12 @@ const WHOLE_FROM: usize = 110;
 pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
     let stake: u64 = seen.nodes.iter().filter_map(|row| row.stake).fold(0, u64::saturating_add);
     let stake = if stake > 0 { format!(", {} SOL", sol(stake)) } else { String::new() };
-    let first = seen.entrypoints.first().map_or_else(|| NOTHING.to_owned(), ToString::to_string);
-    let more = match seen.entrypoints.len() {
-        0 | 1 => String::new(),
-        all => format!(" and {} more", all - 1),
+    let entrypoints = match &seen.entrypoints[..] {
+        [only] => only.to_string(),
+        all => format!("{} entrypoints", all.len()),
     };
     let mut text = format!(
-        "{} node{}{stake}, shred version {}, after {:.1} s through {first}{more}\n\n",
+        "{} node{}{stake}, shred version {}; found in {:.1} s from {entrypoints}\n\n",
         seen.nodes.len(),
         if seen.nodes.len() == 1 { "" } else { "s" },
         seen.shred_version,
@@ -272,12 +271,12 @@ mod tests {
     #[test]
     fn the_page_has_a_line_for_each_node_by_stake_and_marks_spies() {
         let expected = "\
-3 nodes, 1600.5 SOL, shred version 7351, after 4.2 s through 127.0.0.1:8000
+3 nodes, 1600.5 SOL, shred version 7351; found in 4.2 s from 127.0.0.1:8000
 
-identity                                       stake  version        gossip           rpc   tpu         tvu  chain  seen  votes  voted
-8qbHbw2BbbTHBW1sbeqakYXVKRQM8Ne7pLK7m6CVfeR     1000  Sundog 3.1.12  127.0.0.1:8000  8001  8002  10.0.0.9:4   7351    1s     12   1002
-4vJ9JU1bJJE96FWSJKvHsmmFADCg4gpZQff4P3bkLKi    600.5  Agave 3.1.12   127.0.0.1:8010  8011  8012  10.0.0.9:4   7351    1s     12   1001
-CktRuQ2mttgRGkXJtyksdKHjUdc2C4TgDzyB98oEzy8 *      0  Sundog 3.1.12  127.0.0.1:9        -     -           -   7351    1s      0      -
+identity                                       stake  version        gossip           rpc   tpu         tvu  shred version  seen  votes  voted
+8qbHbw2BbbTHBW1sbeqakYXVKRQM8Ne7pLK7m6CVfeR     1000  Sundog 3.1.12  127.0.0.1:8000  8001  8002  10.0.0.9:4           7351    1s     12   1002
+4vJ9JU1bJJE96FWSJKvHsmmFADCg4gpZQff4P3bkLKi    600.5  Agave 3.1.12   127.0.0.1:8010  8011  8012  10.0.0.9:4           7351    1s     12   1001
+CktRuQ2mttgRGkXJtyksdKHjUdc2C4TgDzyB98oEzy8 *      0  Sundog 3.1.12  127.0.0.1:9        -     -           -           7351    1s      0      -
 * not participating in the chain: a spy, or a node that is starting
 ";
         let found = page(&three(), usize::MAX, usize::MAX);

@@ -51,7 +51,7 @@ fn header(shreds: &SlotShreds) -> String {
     let ways: Vec<_> = ways.collect();
     let _ = writeln!(
         text,
-        "{} shreds: {}; the first at {} UTC",
+        "{} shreds: {}; the first arrived at {} UTC",
         shreds.arrivals.len(),
         ways.join(", "),
         clock(shreds.first_unix_ms)
@@ -101,8 +101,8 @@ fn sets(shreds: &SlotShreds, width: usize) -> String {
         }
     }
     let mut text = String::from(
-        "r by Turbine, this node at the root of the shred's tree, 1 2 3 in that layer below it\n\
-         c recovered  p repair  s synced  o own  l stored: read back from the ledger  . never seen\n",
+        "r: straight from the leader  1-9: relayed that many times by Turbine\n\
+         c: recovered  p: repaired  s: bulk sync  o: produced here  l: from the ledger  .: never seen\n",
     );
     let beside = if width >= SET_COLUMNS { " | " } else { "\n        " };
     let _ = writeln!(text, "{:>6}  {:<32}{beside}coding", "set", "data");
@@ -128,7 +128,7 @@ fn histogram(shreds: &SlotShreds, width: usize) -> String {
         row[(arrival.at_ms / step) as usize] += 1;
     }
     let most = rows.values().flatten().copied().max().unwrap_or(0);
-    let mut text = format!("arrivals from +0 to +{last} ms, {step} ms per column, at most {most} in one\n");
+    let mut text = format!("arrivals from +0 to +{last} ms, {step} ms per column, peak {most}\n");
     for (way, row) in &rows {
         let bars: String = row.iter().map(|count| bar(*count, most)).collect();
         let _ = writeln!(text, "{:<9} |{bars}| {:>5}", way.name(), row.iter().sum::<usize>());
@@ -149,7 +149,7 @@ fn bar(count: usize, most: usize) -> char {
 
 /// A line for every arrival.
 fn table(shreds: &SlotShreds) -> String {
-    let mut text = format!("{:>7}  kind  {:>5}  {:<9}  {:>5}  from\n", "+ms", "index", "how", "layer");
+    let mut text = format!("{:>7}  kind    {:>5}  {:<9}  {:>5}  from\n", "+ms", "index", "how", "layer");
     for arrival in &shreds.arrivals {
         let layer = arrival.layer.map_or_else(|| "-".to_owned(), |layer| layer.to_string());
         let from = match (&arrival.name, &arrival.from) {
@@ -157,8 +157,9 @@ fn table(shreds: &SlotShreds) -> String {
             (None, Some(from)) => short(from),
             (None, None) => "-".to_owned(),
         };
-        let (at, kind, index, how) = (arrival.at_ms, arrival.kind, arrival.index, arrival.how.name());
-        let _ = writeln!(text, "{at:>7}  {kind}  {index:>5}  {how:<9}  {layer:>5}  {from}");
+        let kind = if arrival.kind == ShredKind::Data { "data" } else { "coding" };
+        let (at, index, how) = (arrival.at_ms, arrival.index, arrival.how.name());
+        let _ = writeln!(text, "{at:>7}  {kind:<6}  {index:>5}  {how:<9}  {layer:>5}  {from}");
     }
     text
 }
@@ -210,26 +211,26 @@ mod tests {
     fn a_small_slot_is_a_whole_page() {
         let expected = "\
 slot 77  leader 7XSvJnS8…  parent 75  complete after 31 ms
-5 shreds: 3 turbine, 1 recovered, 1 repair; the first at 22:13:20.123 UTC
+5 shreds: 3 turbine, 1 recovered, 1 repair; the first arrived at 22:13:20.123 UTC
 
-r by Turbine, this node at the root of the shred's tree, 1 2 3 in that layer below it
-c recovered  p repair  s synced  o own  l stored: read back from the ledger  . never seen
+r: straight from the leader  1-9: relayed that many times by Turbine
+c: recovered  p: repaired  s: bulk sync  o: produced here  l: from the ledger  .: never seen
    set  data                             | coding
      0  r1c............................. | ...2............................
     32  .p.............................. | ................................
 
-arrivals from +0 to +31 ms, 1 ms per column, at most 2 in one
+arrivals from +0 to +31 ms, 1 ms per column, peak 2
 turbine   |█ ▄                             |     3
 recovered |         ▄                      |     1
 repair    |                               ▄|     1
 complete                                  ^
 
-    +ms  kind  index  how        layer  from
-      0  data      0  turbine        0  4vJ9JU1b…
-      0  data      1  turbine        1  node-2
-      2  code      3  turbine        2  127.0.0.1:8001
-      9  data      2  recovered      -  -
-     31  data     33  repair         -  4vJ9JU1b…
+    +ms  kind    index  how        layer  from
+      0  data        0  turbine        0  4vJ9JU1b…
+      0  data        1  turbine        1  node-2
+      2  coding      3  turbine        2  127.0.0.1:8001
+      9  data        2  recovered      -  -
+     31  data       33  repair         -  4vJ9JU1b…
 ";
         assert_eq!(page(&small(), 100), expected);
     }
@@ -239,8 +240,8 @@ complete                                  ^
         let text = page(&small(), 59);
         assert!(text.lines().all(|line| line.chars().count() <= 59), "{text}");
         let expected = "\
-r by Turbine, this node at the root of the shred's tree, 1
-2 3 in that layer below it
+r: straight from the leader  1-9: relayed that many times
+by Turbine
 ";
         assert!(text.contains(expected), "{text}");
         let expected = "\
@@ -257,7 +258,7 @@ r by Turbine, this node at the root of the shred's tree, 1
     #[test]
     fn a_wide_page_has_a_column_for_each_millisecond() {
         let text = histogram(&small(), 200);
-        assert!(text.starts_with("arrivals from +0 to +31 ms, 1 ms per column, at most 2 in one\n"), "{text}");
+        assert!(text.starts_with("arrivals from +0 to +31 ms, 1 ms per column, peak 2\n"), "{text}");
         assert!(text.contains("turbine   |█ ▄                             |     3\n"), "{text}");
     }
 

@@ -2,7 +2,7 @@
 
 mod wallet;
 
-use super::asked::Asked;
+use super::{asked::Asked, plural::counted};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
@@ -199,14 +199,19 @@ fn prove(wallet: &mut Wallet, signature: &Signature, finalized: bool) -> anyhow:
     let (level, proof_bytes) =
         (if finalized { "finalized" } else { "confirmed" }, wallet.bytes.saturating_sub(header_bytes));
     let (slot, depth, hash, percent) = (block.voted.0, block.depth, block.header.hash(), block.percent);
-    let place = if depth == 0 { format!("of slot {slot}") } else { format!("{depth} below the block of slot {slot}") };
-    let mut lines = vec![format!("proven: it is in the {level} block {place}, bank hash {hash}")];
+    let place = if depth == 0 {
+        format!("of slot {slot}")
+    } else {
+        format!("that is {} before slot {slot}", counted(depth, "block"))
+    };
+    let mut lines = vec![format!("proven: the transaction is in the {level} block {place}, bank hash {hash}")];
     lines.extend(
         transfers
             .iter()
             .map(|(from, to, lamports)| format!("  it requests a transfer of {lamports} lamports from {from} to {to}")),
     );
-    lines.push(format!("  by votes of {percent} % of the stake, in {proof_bytes} bytes and {header_bytes} of headers"));
+    let (proof_size, header_size) = (kilobytes(proof_bytes), kilobytes(header_bytes));
+    lines.push(format!("  {percent} % of the stake voted; the proof is {proof_size}, plus {header_size} of headers"));
     lines.push("not proven: that it succeeded; `sundog light balance` shows the effect of its block".to_owned());
     let transfers: Vec<Value> = transfers
         .iter()
@@ -217,6 +222,10 @@ fn prove(wallet: &mut Wallet, signature: &Signature, finalized: bool) -> anyhow:
         "transfers": transfers, "proof_bytes": proof_bytes, "header_bytes": header_bytes,
     });
     Ok((facts, lines.join("\n")))
+}
+
+fn kilobytes(bytes: usize) -> String {
+    format!("{:.1} kB", bytes as f64 / 1e3)
 }
 
 /// The transfers of SOL between addresses that the message itself holds.
@@ -247,16 +256,15 @@ fn by_write_set(wallet: &mut Wallet, address: &Pubkey, mut slot: Option<u64>) ->
         .get(address)
         .map(|change| [&change.before, &change.after].map(|state| state.as_ref().map_or(0, |state| state.lamports)));
     let (proven, open) = match change {
-        Some([before, after]) => {
-            (format!("{after} lamports after slot {slot}, and {before} before"), "what later blocks did")
-        }
+        Some([before, after]) => (format!("{after} lamports after slot {slot}, and {before} before"), "later changes"),
         None => (format!("slot {slot} did not change the account"), "its balance; use --by all-accounts for that"),
     };
     let facts = json!({
         "by": "write-set", "slot": slot, "bank_hash": block.header.hash().to_string(), "changed": change.is_some(),
         "lamports_before": change.map(|both| both[0]), "lamports": change.map(|both| both[1]), "bytes": wallet.bytes,
     });
-    Ok((facts, format!("proven: {proven}\n  by the block's write set, in {} bytes\nnot proven: {open}", wallet.bytes)))
+    let size = kilobytes(wallet.bytes);
+    Ok((facts, format!("proven: {proven}\n  the proof is the block's write set ({size})\nnot proven: {open}")))
 }
 
 fn by_all_accounts(wallet: &mut Wallet, address: &Pubkey) -> anyhow::Result<Report> {
@@ -267,7 +275,8 @@ fn by_all_accounts(wallet: &mut Wallet, address: &Pubkey) -> anyhow::Result<Repo
     Ok((
         facts,
         format!(
-            "proven: {lamports} lamports after slot {slot}\n  by the sum of all accounts, in {bytes} bytes\nnot proven: what later blocks did"
+            "proven: {lamports} lamports after slot {slot}\n  the proof is the full account state ({})\nnot proven: later changes",
+            kilobytes(bytes)
         ),
     ))
 }

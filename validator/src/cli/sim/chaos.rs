@@ -115,15 +115,21 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr(if args.chaos.whole { "off" } else { "info" });
     let nodes = args.nodes.map(usize::from);
     let most = if args.chaos.whole { 16 } else { 200 };
-    ensure!(nodes.is_none_or(|nodes| (3..=most).contains(&nodes)), "chaos runs 3 to {most} nodes");
-    ensure!(args.slots.is_none_or(|slots| (50..=100_000).contains(&slots)), "chaos lasts 50 to 100,000 slots");
+    ensure!(
+        nodes.is_none_or(|nodes| (3..=most).contains(&nodes)),
+        "--validators must be between 3 and {most} with --chaos"
+    );
+    ensure!(
+        args.slots.is_none_or(|slots| (50..=100_000).contains(&slots)),
+        "--slots must be between 50 and 100,000 with --chaos"
+    );
     ensure!(
         !args.alpenglow || args.chaos.whole || args.page.is_none(),
         "under Alpenglow only full validators have a dashboard; add --whole, or omit --page"
     );
     for (flag, is_given) in [("--loss", args.loss.is_some()), ("--slots-per-epoch", args.slots_per_epoch.is_some())] {
         if is_given {
-            tell(format_args!("{flag} has no effect in chaos, which sets up its own cluster and network"));
+            tell(format_args!("{flag} has no effect with --chaos, which sets up its own cluster and network"));
         }
     }
     if args.seed.is_some() && args.chaos.seeds.is_some() {
@@ -151,7 +157,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     drop(heartbeat);
     match &outcome {
         _ if args.json => say_json(&SeedJson::new(&outcome, halt, halted_over_a_third)),
-        Outcome::Alone(outcome) => tell_alone(outcome),
+        Outcome::Alone(outcome) => tell_alone(outcome, scenario.consensus.as_ref().and_then(|alone| alone.twin)),
         Outcome::Whole(outcome) => tell_whole(outcome, halt),
         Outcome::Panicked { .. } => {}
     }
@@ -184,10 +190,7 @@ fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Sta
     if let Some(why) = halt {
         say(format_args!("halted, as the protocol permits: {why}"));
     } else if let Some((slots, allowed)) = recovered_in.zip(allowed) {
-        say(format_args!(
-            "every node had a new root {} after the faults ended, {allowed} allowed",
-            counted(slots, "slot")
-        ));
+        say(format_args!("all nodes recovered in {} (limit: {allowed})", counted(slots, "slot")));
     }
 }
 
@@ -197,16 +200,19 @@ fn tell_whole(outcome: &ChaosOutcome, halt: Option<Standstill>) {
     }
     let ChaosOutcome { slots, blocks, votes, crashes, cuts, .. } = outcome;
     let totals = [counted(slots, "slot"), counted(blocks, "block"), counted(votes, "vote")].join("  ");
-    say(format_args!("{totals}  {}  {}", counted(crashes, "crash"), counted(cuts, "cut")));
+    say(format_args!("{totals}  {}  {}", counted(crashes, "crash"), counted(cuts, "network cut")));
     say(format_args!("Byzantine leader fault: {}", outcome.lie.unwrap_or("none")));
     tell_ending(outcome.recovered_in, outcome.allowed, halt);
     say(format_args!("history {}", outcome.history));
 }
 
-fn tell_alone(outcome: &VotesOutcome) {
+/// `twin` is the Byzantine validator that runs a second instance, which is listed last.
+fn tell_alone(outcome: &VotesOutcome, twin: Option<usize>) {
     for (node, root) in outcome.roots.iter().enumerate() {
-        let stake = outcome.stakes.get(node).map_or_else(|| "a twin".to_owned(), ToString::to_string);
-        say(format_args!("node {node}  stake {stake:>7}  root {root:>5}"));
+        let original = twin.filter(|_| node >= outcome.stakes.len());
+        let stake = outcome.stakes.get(node).map_or_else(|| "-".to_owned(), ToString::to_string);
+        let remark = original.map(|original| format!("  (second instance of node-{original})")).unwrap_or_default();
+        say(format_args!("node-{node}  stake {stake:>7}  root {root:>5}{remark}"));
     }
     let VotesOutcome { slots, blocks, votes, switches, crashes, duplicates, .. } = outcome;
     let totals = [counted(slots, "slot"), counted(blocks, "block"), counted(votes, "vote")].join("  ");

@@ -74,9 +74,9 @@ const ALWAYS_NODES: usize = 64;
 enum Sim {
     /// Measure propagation, confirmation and finality on a mainnet-sized cluster.
     Network(Box<network::NetworkArgs>),
-    /// Run only Turbine and repair on up to 10,000 nodes, and measure block propagation.
+    /// Run only Turbine and repair on up to 50,000 nodes, and measure block propagation.
     Turbine(turbine::TurbineArgs),
-    /// Run only gossip on up to 10,000 nodes, and measure propagation and traffic.
+    /// Run only gossip on up to 50,000 nodes, and measure propagation and traffic.
     Gossip(gossip::GossipArgs),
 }
 

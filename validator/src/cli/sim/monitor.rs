@@ -35,9 +35,10 @@ impl Monitor {
     /// All seeds before `next` are done, and so many runs have broken a rule.
     pub fn end_round(&self, next: u64, broken: u64) {
         self.bar.set_position(next - self.first_seed);
-        self.bar.set_message(format!("{broken} broken"));
+        let violations = counted(broken, "violation");
+        self.bar.set_message(violations.clone());
         if let Some(heartbeat) = &self.heartbeat {
-            heartbeat.set(format!("searching: {} done, {broken} broken", counted(next - self.first_seed, "seed")));
+            heartbeat.set(format!("searching: {} done, {violations}", counted(next - self.first_seed, "seed")));
         }
     }
 

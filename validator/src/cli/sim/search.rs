@@ -176,15 +176,16 @@ impl Found<'_> {
             say(format_args!("halts: {within} with at most a third of the stake Byzantine, {over} with more"));
         }
         let variations = counted(variations, "variation");
+        let violations = counted(self.broken, "violation");
         // Branch coverage is recorded for Tower BFT only.
         if args.alpenglow {
-            return say(format_args!("{variations}  {} broken", self.broken));
+            return say(format_args!("{variations}  {violations}"));
         }
         let missed: Vec<&str> =
             self.branches.iter().filter(|(_, is_reached)| !**is_reached).map(|(name, _)| &**name).collect();
         let all = self.branches.len();
         let paths = counted(self.paths, "path");
-        say(format_args!("{} of {all} branches  {paths}  {variations}  {} broken", all - missed.len(), self.broken));
+        say(format_args!("{} of {all} branches  {paths}  {variations}  {violations}", all - missed.len()));
         if args.chaos.coverage && !missed.is_empty() {
             say(format_args!("not reached: {}", missed.join(" ")));
         }

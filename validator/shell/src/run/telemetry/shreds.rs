@@ -131,8 +131,10 @@ fn missing(ledger: &Ledger, slot: Slot) -> Result<String, LedgerError> {
         "the genesis block has no shreds; try a later slot".to_owned()
     } else if slot < lowest {
         format!("it has been purged from this node's ledger; try a slot from {lowest} to {root}")
+    } else if slot > root && ledger.shred_slots(slot, 1)?.is_empty() {
+        format!("this node has not reached it yet; wait, or try a slot up to its root, {root}")
     } else if slot > root {
-        format!("it is incomplete on this node, or in the future; this node's root is {root}, try again in a moment")
+        format!("its block is still arriving, or was skipped; try again, or try a slot up to the root, {root}")
     } else if ledger.slot_meta(slot)?.is_some() {
         "this node has the block, but did not record how its shreds arrived; try another node".to_owned()
     } else {

@@ -27,7 +27,7 @@ fn a_node_killed_from_outside_leaves_the_others_running_and_no_node_outlives_its
     let mut localnet = Localnet::start(&place, &["--fast", "--stakes", "100,", "1_000,", "600", "SOL"]);
     localnet.wait_until_ready();
     signal(pids(&localnet)[0], Signal::KILL);
-    let told = localnet.wait_for_line("node 0 exited unexpectedly");
+    let told = localnet.wait_for_line("node-0 exited unexpectedly");
     assert!(told.contains("SIGKILL") && told.contains("localnet restart 0 --dir '"), "{told}");
 
     let status = localnet.ask_json(&["status", "--json", "--measure", "1"]);

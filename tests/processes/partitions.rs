@@ -70,7 +70,7 @@ fn halves_finalize_nothing_a_minority_neither_and_healed_they_go_on_as_one() {
 
     for (groups, said) in [
         (&["0,1,2"][..], "one group"),
-        (&["0,1", "1,2"], "node 1 is listed twice"),
+        (&["0,1", "1,2"], "node-1 is listed twice"),
         (&["0", "3"], "there is no node 3"),
         (&["zero"], "`zero` is not a node"),
     ] {

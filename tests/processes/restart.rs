@@ -50,7 +50,7 @@ fn a_localnet_is_restarted_from_one_block_on_another_shred_version_and_keeps_wha
         assert_eq!(balance(&localnet, node, &someone, "finalized"), 7_000_000_000, "node {node} keeps the balance");
         let waited = localnet.log(node).iter().any(|line| line.contains("the cluster goes on"));
         // A node can be stopped just before it replays a block that the other two have confirmed.
-        let was_behind = said.contains(&format!("node {node} lacks that block and will catch up"));
+        let was_behind = said.contains(&format!("node-{node} lacks that block and will catch up"));
         assert_ne!(waited, was_behind, "node {node} waits for the others unless it lacks the block: {said}");
     }
 
@@ -88,7 +88,7 @@ fn a_hard_fork_keeps_a_payment_that_a_stopped_node_missed_and_names_it_when_a_sl
     localnet.ask(&["kill", "2"]);
     let waiting = hard_fork(&[]);
     assert!(waiting.stdout.contains("every confirmed block was kept"), "{}{}", waiting.stdout, waiting.stderr);
-    assert!(!waiting.status.success() && waiting.stderr.contains("start node 1 with"), "{}", waiting.stderr);
+    assert!(!waiting.status.success() && waiting.stderr.contains("start node-1 with"), "{}", waiting.stderr);
     localnet.ask(&["restart", "1"]);
     localnet.ask(&["restart", "2"]);
     until("every node has the payment", || (0..3).all(|node| balance(&localnet, node, &kept, "finalized") > 0));

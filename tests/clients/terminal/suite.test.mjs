@@ -48,7 +48,7 @@ for (const size of [[80, 24], [60, 20], [200, 60]]) {
     await press('2', /> node-2/);
     await press('k', /> node-2 .* down/);
     assert.equal(cluster().nodes[2].pid, null);
-    await press('k', /node 2 is not running/);
+    await press('k', /node-2 is not running/);
     await press('r', /> node-2 .* ok/);
     await press('p', /> node-2 .* paused/);
     await press('p', /> node-2 .* ok/);

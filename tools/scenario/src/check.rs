@@ -159,7 +159,7 @@ impl<'a> SoFar<'a> {
         };
         Network::default().apply(verb, self.nodes)?;
         if let Some(node) = verb.needs_down().filter(|node| !self.down.contains(node)) {
-            refuse!("node {node} must be down first; add a `stop {node}` step before this one");
+            refuse!("node-{node} must be down first; add a `stop {node}` step before this one");
         }
         match verb {
             Verb::Add => self.nodes += 1,

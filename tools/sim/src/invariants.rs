@@ -40,7 +40,7 @@ impl fmt::Display for Delivery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, node, input, event, virtual_us } = self;
         let time = Duration::from_micros(*virtual_us);
-        write!(f, "with seed {seed} on node {node} after {input} (event {event}, at {time:?})")
+        write!(f, "with seed {seed} on node-{node} after {input} (event {event}, at {time:?})")
     }
 }
 
@@ -145,7 +145,7 @@ mod tests {
     fn a_corruption_is_caught_at_the_input_that_caused_it_even_if_the_next_would_hide_it() {
         assert_eq!(
             violation(&[1, 2, 4], None),
-            "invariant violated with seed 7 on node 1 after an input (event 2, at 2ms): the sum is corrupt"
+            "invariant violated with seed 7 on node-1 after an input (event 2, at 2ms): the sum is corrupt"
         );
     }
 
@@ -153,7 +153,7 @@ mod tests {
     fn a_corruption_is_caught_at_the_timeout_that_caused_it() {
         assert_eq!(
             violation(&[2, 4], Some(Now { mono_us: 1_500, unix_ms: 1 })),
-            "invariant violated with seed 7 on node 1 after a timeout (event 2, at 1.5ms): the sum is corrupt"
+            "invariant violated with seed 7 on node-1 after a timeout (event 2, at 1.5ms): the sum is corrupt"
         );
     }
 }

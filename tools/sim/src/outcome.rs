@@ -69,7 +69,7 @@ impl World {
                 let hash = host.blocks.get(slot).copied();
                 let (other, known) = *rooted.entry(*slot).or_insert((number, hash));
                 if known.is_some() && hash.is_some() && known != hash {
-                    return Some(format!("slot {slot}: node {other} rooted {known:?}, node {number} {hash:?}"));
+                    return Some(format!("slot {slot}: node-{other} rooted {known:?}, node-{number} {hash:?}"));
                 }
             }
         }
@@ -77,7 +77,7 @@ impl World {
             let chain = host.rooted_chain(host.root());
             let mut others = rooted.range(*chain.first()?..=host.root());
             let (slot, (other, _)) = others.find(|(slot, _)| chain.binary_search(slot).is_err())?;
-            Some(format!("slot {slot}: node {other} rooted it, and it is not on the chain of node {number}"))
+            Some(format!("slot {slot}: node-{other} rooted it, and it is not on the chain of node-{number}"))
         })
     }
 }

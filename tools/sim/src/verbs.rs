@@ -14,7 +14,7 @@ impl World {
         let mut faults = self.faults.clone();
         faults.apply(verb, self.hosts.len())?;
         if let Some(node) = verb.needs_down().filter(|node| self.hosts[*node].node.is_some()) {
-            refuse!("node {node} must be down first; `stop {node}` stops it");
+            refuse!("node-{node} must be down first; `stop {node}` stops it");
         }
         self.set_faults(faults);
         match *verb {

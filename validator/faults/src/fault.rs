@@ -168,7 +168,7 @@ impl NodeFault {
     pub(crate) fn check(&self, nodes: usize) -> Result<(), Refusal> {
         match &self.fault {
             Fault::Equivocate { to } if to.contains(&self.node) => {
-                refuse!("node {} keeps the first of its duplicate blocks; pass other nodes to --to", self.node)
+                refuse!("node-{} keeps the first of its duplicate blocks; pass other nodes to --to", self.node)
             }
             Fault::Equivocate { .. } | Fault::Flood { .. } | Fault::Lag { .. } if nodes < 2 => {
                 refuse!("`{self}` needs a second node; `add` one")

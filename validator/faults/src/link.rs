@@ -103,7 +103,7 @@ impl LinkOrder {
 
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         if let Some(node) = self.ends.0.0.filter(|_| self.ends.0 == self.ends.1) {
-            refuse!("node {node} has no link to itself; specify two different nodes");
+            refuse!("node-{node} has no link to itself; specify two different nodes");
         }
         if self.protocols == [Flow::Sync] && !self.only_blocks() {
             refuse!(

@@ -108,7 +108,7 @@ impl Network {
         for node in groups.iter().flatten() {
             match grouped.get_mut(*node) {
                 None => refuse!("there is no node {node}; nodes are 0 to {}", nodes.saturating_sub(1)),
-                Some(grouped) if *grouped => refuse!("node {node} is listed twice; a node can only be in one group"),
+                Some(grouped) if *grouped => refuse!("node-{node} is listed twice; a node can only be in one group"),
                 Some(grouped) => *grouped = true,
             }
         }
@@ -280,7 +280,7 @@ mod tests {
         };
         refused(&[&[0, 1, 2]], "one group");
         refused(&[], "one group");
-        refused(&[&[0, 1], &[1, 2]], "node 1 is listed twice");
+        refused(&[&[0, 1], &[1, 2]], "node-1 is listed twice");
         refused(&[&[0], &[3]], "there is no node 3; nodes are 0 to 2");
     }
 

@@ -56,7 +56,7 @@ pub fn run(args: &ReplayArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off,sundog_shell=warn");
     let dir = member::directory(args.dir.as_deref());
     let (files, mut all) = (files(&dir, args.node), Vec::new());
-    let of = args.node.map(|node| format!(" of node {node}")).unwrap_or_default();
+    let of = args.node.map(|node| format!(" of node-{node}")).unwrap_or_default();
     ensure!(
         !files.is_empty(),
         "{} contains no recording{of}; create one with `sundog localnet --record`",

@@ -61,7 +61,7 @@ pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: O
     {
         while Client::new(&node.rpc).call("getHealth", &serde_json::json!([])).is_err() {
             ensure!(control::answers(layout), "the localnet has stopped");
-            ensure!(Instant::now() < deadline, "node {number} did not catch up; is the machine overloaded?");
+            ensure!(Instant::now() < deadline, "node-{number} did not catch up; is the machine overloaded?");
             std::thread::sleep(Duration::from_millis(20));
         }
         node.lag = lag;

@@ -81,7 +81,7 @@ impl Localnet<'_> {
     /// Refuses what only works if every node is Sundog's.
     pub fn needs_own_nodes(&self, what: &str) -> anyhow::Result<()> {
         match (0..self.running.len()).find(|node| self.is_agave(*node)) {
-            Some(node) => bail!("node {node} runs Agave, and {what}; start this localnet without --agave to do that"),
+            Some(node) => bail!("node-{node} runs Agave, and {what}; start this localnet without --agave to do that"),
             None => Ok(()),
         }
     }

@@ -56,7 +56,7 @@ impl Localnet<'_> {
         if wrong {
             let journal = journal_paths(&self.layout.of_node(node, "ledger"))?.into_iter().next();
             let journal =
-                journal.with_context(|| format!("node {node} has no ledger; let it run for a moment first"))?;
+                journal.with_context(|| format!("node-{node} has no ledger; let it run for a moment first"))?;
             *corrupted = Some((journal.clone(), flip(&journal, fs::read(&journal)?)?));
         } else if let Some((journal, flipped)) = corrupted.take()
             && let Some(bytes) = fs::read(&journal).ok().filter(|bytes| hash(bytes) == flipped)
@@ -76,6 +76,6 @@ impl Localnet<'_> {
             tower.move_aside()?;
             self.running[node].old_tower.iter().filter(|_| what == File::Votes).try_for_each(|old| tower.save(old))?;
         }
-        Ok(format!("node {node} has lost its {}; a backup is in {}", word(&what), ledger.display()))
+        Ok(format!("node-{node} has lost its {}; a backup is in {}", word(&what), ledger.display()))
     }
 }

@@ -70,7 +70,7 @@ impl Localnet<'_> {
             if !order.only_blocks() {
                 bail!(
                     Problem::new(Code::InvalidArgument)
-                        .text(format!("node {node} runs Agave, so its outgoing traffic can only be blocked; pass "))
+                        .text(format!("node-{node} runs Agave, so its outgoing traffic can only be blocked; pass "))
                         .flag("--block")
                         .text(", or set the fault ")
                         .flag("--one-way")
@@ -104,23 +104,23 @@ impl Localnet<'_> {
         match (halt, paused) {
             (true, true) => bail!(
                 Problem::new(Code::NodePaused)
-                    .text(format!("node {node} is already paused; "))
+                    .text(format!("node-{node} is already paused; "))
                     .command(&[&"resume", &node])
                     .fixes_it()
                     .text(" resumes it")
             ),
-            (false, false) => bail!(Problem::new(Code::NodeRunning).text(format!("node {node} is not paused"))),
+            (false, false) => bail!(Problem::new(Code::NodeRunning).text(format!("node-{node} is not paused"))),
             (true, false) => {
                 signal(pid, Signal::STOP)?;
                 self.cluster.network.paused.push(node);
-                Ok(format!("node {node} is paused"))
+                Ok(format!("node-{node} is paused"))
             }
             (false, true) => {
                 // When it wakes, it finds the rules that it has missed.
                 self.send_rules(node);
                 self.wake(node)?;
                 self.wait_for_rules(node)?;
-                Ok(format!("node {node} has resumed"))
+                Ok(format!("node-{node} has resumed"))
             }
         }
     }
@@ -175,13 +175,13 @@ impl Localnet<'_> {
         self.needs_faults().and(self.exists(node))?;
         let takes_orders = !self.is_agave(node) && !self.paused(node);
         let Some(process) = self.running[node].process.as_mut().filter(|_| takes_orders) else {
-            bail!("node {node} is down, is paused or runs Agave, so it cannot divert a transaction");
+            bail!("node-{node} is down, is paused or runs Agave, so it cannot divert a transaction");
         };
         process.tell(&(serde_json::to_string(&diversion)? + "\n"));
         // A node reads its lines in order, so the number of the next rules acknowledges the diversion.
         self.order += 1;
         self.send_rules(node);
-        self.wait_for_rules(node).map(|()| format!("node {node} has the order"))
+        self.wait_for_rules(node).map(|()| format!("node-{node} has the order"))
     }
 
     /// Tells all nodes the addresses of one that has just started, if there are faults that depend on them.
@@ -218,7 +218,7 @@ impl Localnet<'_> {
             std::thread::sleep(ASK_EVERY);
         }
         bail!(
-            "node {node} has not applied the fault rules after {} s; see its log, or restart it",
+            "node-{node} has not applied the fault rules after {} s; see its log, or restart it",
             FOLLOW_WAIT.as_secs()
         )
     }

@@ -104,7 +104,7 @@ pub struct Localnet<'a> {
 
 /// The error of a command that needs a running node.
 pub fn node_down(node: usize) -> Problem {
-    let problem = Problem::new(Code::NodeDown).text(format!("node {node} is not running; "));
+    let problem = Problem::new(Code::NodeDown).text(format!("node-{node} is not running; "));
     problem.command(&[&"restart", &node]).fixes_it().text(" starts it")
 }
 
@@ -212,12 +212,12 @@ impl<'a> Localnet<'a> {
             }
             self.check(node)?;
             if self.interrupt.is_asked() {
-                bail!("node {node} was interrupted during startup");
+                bail!("node-{node} was interrupted during startup");
             }
             if Instant::now() > deadline {
                 let seconds = BIND_WAIT.as_secs();
                 let log = self.layout.of_node(node, "validator.log");
-                bail!("node {node} did not bind its sockets within {seconds} s; see {}", log.display());
+                bail!("node-{node} did not bind its sockets within {seconds} s; see {}", log.display());
             }
             std::thread::sleep(Duration::from_millis(5));
         }
@@ -332,7 +332,7 @@ impl<'a> Localnet<'a> {
         self.mark_ended(node, why.clone());
         self.running[node].failed = true;
         let log = self.layout.of_node(node, "validator.log");
-        let message = format!("node {node} exited unexpectedly: {why}; its log is {}", log.display());
+        let message = format!("node-{node} exited unexpectedly: {why}; its log is {}", log.display());
         self.news.push(format!("{message}; `sundog localnet restart {node}` brings it back"));
         bail!(message);
     }

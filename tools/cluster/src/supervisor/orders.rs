@@ -55,13 +55,13 @@ impl Localnet<'_> {
             self.needs_faults().and(self.exists(*node))?;
             ensure!(
                 !self.is_agave(*node),
-                "node {node} runs Agave, which does not support this fault; choose another node"
+                "node-{node} runs Agave, which does not support this fault; choose another node"
             );
         }
         match verb.needs_down().filter(|node| self.running[*node].process.is_some()) {
             Some(node) => bail!(
                 Problem::new(Code::NodeRunning)
-                    .text(format!("node {node} must be down first; "))
+                    .text(format!("node-{node} must be down first; "))
                     .command(&[&"stop", &node])
                     .fixes_it()
                     .text(" stops it")
@@ -76,11 +76,11 @@ impl Localnet<'_> {
             Act::Kill | Act::PowerCut { .. } | Act::Stop => {
                 self.end(node, act != Act::Stop)?;
                 let ended = if act == Act::Stop { "stopped" } else { "killed" };
-                Ok(format!("node {node} was {ended}"))
+                Ok(format!("node-{node} was {ended}"))
             }
             Act::Restart { vote_without_tower } => {
                 self.running[node].votes_without_tower = vote_without_tower;
-                self.restart(node).map(|()| format!("node {node} has started and will catch up"))
+                self.restart(node).map(|()| format!("node-{node} has started and will catch up"))
             }
             Act::Pause | Act::Resume => self.halt(node, act == Act::Pause),
             Act::Lose { what } => self.lose(node, what),

@@ -304,7 +304,7 @@ impl Session<'_> {
         }
         match localnet.failed()[..] {
             [] => Ok(()),
-            [node, ..] => bail!("node {node} exited unexpectedly; see `sundog localnet logs {node}`"),
+            [node, ..] => bail!("node-{node} exited unexpectedly; see `sundog localnet logs {node}`"),
         }
     }
 }

@@ -80,12 +80,12 @@ impl Checker {
                 self.in_slot(slot).filter(|(_, voters)| voters.contains(&node)).map(|(vote, _)| *vote).collect();
             let clash = own.iter().find(|earlier| contradicts(**earlier, vote) || contradicts(vote, **earlier));
             demand(clash.is_none(), NO_CONFLICT, || {
-                format!("node {node} cast {} and then {}", words(clash.copied().unwrap_or(vote)), words(vote))
+                format!("node-{node} cast {} and then {}", words(clash.copied().unwrap_or(vote)), words(vote))
             })?;
             demand(self.is_justified(node, vote), JUSTIFIED, || {
                 self.log_votes_around(slot);
                 tracing::debug!(?vote, parent = ?self.parent_of(vote), "unjustified");
-                format!("node {node} cast {} without a reason", words(vote))
+                format!("node-{node} cast {} without a reason", words(vote))
             })?;
         }
         self.record(node, vote)
@@ -132,7 +132,7 @@ impl Checker {
             Claim::Skip(slot) => self.can_skip(slot),
         };
         demand(is_backed, BACKED, || {
-            format!("node {node} sent a {} certificate for slot {} with too few votes", claim.name(), claim.slot())
+            format!("node-{node} sent a {} certificate for slot {} with too few votes", claim.name(), claim.slot())
         })
     }
 
@@ -142,7 +142,7 @@ impl Checker {
     /// If the votes that were sent do not finalize it.
     pub fn finalized(&self, node: usize, block: BlockRef) -> Verdict {
         demand(self.can_finalize(block), BACKED, || {
-            format!("node {node} finalized slot {} with too few votes", block.slot)
+            format!("node-{node} finalized slot {} with too few votes", block.slot)
         })
     }
 

@@ -102,7 +102,7 @@ impl HardFork {
 /// Tells the user to start these nodes.
 #[must_use]
 pub fn start_command(nodes: &[usize]) -> String {
-    let steps = nodes.iter().map(|node| format!("node {node} with `sundog localnet restart {node}`"));
+    let steps = nodes.iter().map(|node| format!("node-{node} with `sundog localnet restart {node}`"));
     format!("start {}", Vec::from_iter(steps).join(" and "))
 }
 

@@ -85,7 +85,7 @@ impl Recovery<'_> {
         drop(hold(path)?);
         let aside = renew::renew(path, Some(&self.ledgers[source]))?;
         self.void_tower(node, &StoppedLedger::new(open(path)?))?;
-        Ok(format!("node {node} continues from a copy of node {source}'s ledger; you can delete {}", aside.display()))
+        Ok(format!("node-{node} continues from a copy of node-{source}'s ledger; you can delete {}", aside.display()))
     }
 
     fn void_tower(&self, node: usize, ledger: &StoppedLedger) -> anyhow::Result<()> {

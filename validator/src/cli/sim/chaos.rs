@@ -196,7 +196,7 @@ fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Sta
 
 fn tell_whole(outcome: &ChaosOutcome, halt: Option<Standstill>) {
     for (node, (stake, root)) in outcome.stakes.iter().zip(&outcome.roots).enumerate() {
-        say(format_args!("node {node}  stake {stake:>5}  root {root:>5}"));
+        say(format_args!("node-{node}  stake {stake:>5}  root {root:>5}"));
     }
     let ChaosOutcome { slots, blocks, votes, crashes, cuts, .. } = outcome;
     let totals = [counted(slots, "slot"), counted(blocks, "block"), counted(votes, "vote")].join("  ");

@@ -132,7 +132,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     } else {
         for (number, node) in outcome.nodes.iter().enumerate() {
             say(format_args!(
-                "node {number}  stake {:>5}  root {:>5}  blocks {:>5}  skipped {:>4}  dead {:>3}",
+                "node-{number}  stake {:>5}  root {:>5}  blocks {:>5}  skipped {:>4}  dead {:>3}",
                 node.stake, node.root, node.blocks, node.skipped, node.dead
             ));
         }

@@ -24,5 +24,5 @@ jobs:
       - uses: actions/checkout@v6
       - run: rustup toolchain install 1.95 --profile minimal --component clippy && rustup default 1.95
       - run: cargo lint
-      - run: ./localnet.sh --fast --wait && ./localnet.sh status && ./localnet.sh down
+      - run: ./localnet.sh start --fast && ./localnet.sh status && ./localnet.sh stop
       - run: cargo test --release --workspace

@@ -72,7 +72,7 @@ fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended()
 
     let twice = run(&localnet.arguments(&["--rpc-port", "0"]));
     assert!(!twice.status.success(), "two localnets cannot run in one directory");
-    assert!(twice.stderr.contains("running in") && twice.stderr.contains("sundog localnet down"), "{}", twice.stderr);
+    assert!(twice.stderr.contains("running in") && twice.stderr.contains("sundog localnet stop"), "{}", twice.stderr);
 
     let ports = |localnet: &Localnet| {
         let bound = localnet.bound(2);
@@ -183,7 +183,7 @@ fn a_taken_port_is_named_with_what_to_do() {
     let refused = run(&["localnet", "--dir", dir, "--fast", "--rpc-port", &port_text].map(str::to_owned));
     assert!(!refused.status.success());
     assert!(refused.stderr.contains(&port_text), "the port is named: {}", refused.stderr);
-    assert!(refused.stderr.contains("node 0"), "the node is named: {}", refused.stderr);
+    assert!(refused.stderr.contains("node-0"), "the node is named: {}", refused.stderr);
     assert!(refused.stderr.contains("--rpc-port"), "the remedy is named: {}", refused.stderr);
 }
 

@@ -17,6 +17,13 @@ fn flags_that_chaos_does_not_use_are_named() {
 }
 
 #[test]
+fn both_spellings_of_chaos_give_the_same_run() {
+    let taught = run(&["sim", "--chaos", "--seed", "3", "--slots", "50"].map(str::to_owned)).stdout;
+    assert!(taught.contains("(second instance of node-"), "{taught}");
+    assert_eq!(taught, chaos("--seed 3 --slots 50").stdout);
+}
+
+#[test]
 fn a_search_names_branches_only_when_asked() {
     let plain = chaos("--slots 50 --seeds 0..1").stdout;
     assert!(plain.starts_with("1 seed  ") && !plain.contains("tree_full"), "{plain}");

@@ -14,9 +14,9 @@ use sundog_terminal::{invocation::meant, say, say_json};
 Examples:
   sundog export postgres://indexer@localhost/chain
   sundog export 'host=db dbname=chain sslmode=verify-full'
-  sundog export nats://localhost:4222 --url http://127.0.0.1:8903
+  sundog export nats://localhost:4222 --grpc-url http://127.0.0.1:8903
   sundog export ./parquet --from-slot 100 --to-slot 500")]
-#[command(mut_arg("url", |url| url.help("Stream from the node at this gRPC URL instead")))]
+#[command(mut_arg("url", |url| url.long("grpc-url").alias("url").help("Stream from the node at this gRPC URL instead")))]
 pub struct ExportArgs {
     /// postgres://USER:PASSWORD@HOST/DATABASE or libpq settings, nats://HOST, or a directory for Parquet files.
     #[arg(env = "SUNDOG_EXPORT_TO", hide_env_values = true)]

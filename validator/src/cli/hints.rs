@@ -40,6 +40,7 @@ fn for_missing_command(word: &str) -> Option<String> {
         "reset" | "clean" => "to erase the ledger, stop the localnet and run `sundog localnet start --reset`",
         "fund" | "faucet" => "to fund a wallet, use `sundog airdrop 10 ADDRESS`",
         "explorer" | "open" | "watch" => "`sundog localnet dashboard` opens the dashboard",
+        "shreds" => "`sundog ledger shreds SLOT` shows how a block's shreds arrived",
         "deploy" | "program" => {
             "use `solana program deploy --url localhost FILE`, or load the program at genesis with `sundog localnet \
              start --reset --bpf-program ADDRESS FILE`"

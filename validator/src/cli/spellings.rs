@@ -7,7 +7,7 @@ use sundog_cluster::{LocalnetArgs, surfpool};
 
 const LOCALNET: &str = "localnet";
 /// These commands of `sundog localnet` also work without that word.
-const FORWARDED: [&str; 5] = ["start", "up", "stop", "down", "dashboard"];
+const FORWARDED: [&str; 6] = ["start", "up", "stop", "down", "dashboard", "logs"];
 /// These exist at both levels. Under the name `solana-test-validator`, they mean the localnet's, with its defaults.
 const SHORTCUTS: [&str; 2] = ["status", "airdrop"];
 
@@ -65,6 +65,42 @@ fn move_start_to_end(arguments: &mut [OsString]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::CommandFactory as _;
+
+    /// The subcommands of a line, and the raw values of their arguments.
+    fn meaning(line: &str) -> Vec<String> {
+        let words = normalized(["sundog"].into_iter().chain(line.split(' ')).map(OsString::from).collect());
+        let mut matches = crate::cli::Cli::command().try_get_matches_from(words).expect(line);
+        let mut meaning = Vec::new();
+        while let Some((name, inner)) = matches.remove_subcommand() {
+            meaning.push(name);
+            for id in inner.ids() {
+                meaning.push(format!("{id} {:?}", inner.get_raw(id.as_str()).map(Vec::from_iter)));
+            }
+            matches = inner;
+        }
+        meaning
+    }
+
+    #[test]
+    fn both_names_of_a_command_or_flag_mean_the_same() {
+        for (taught, other) in [
+            ("localnet logs 2", "logs 2"),
+            ("localnet dashboard", "localnet page"),
+            ("localnet save-dashboard a", "localnet record a"),
+            ("localnet --validators 4 --fanout 2 --dir a", "localnet --nodes 4 --turbine-fanout 2 --ledger a"),
+            ("localnet --clone-from localhost", "localnet --url localhost"),
+            ("validator --fanout 2", "validator --turbine-fanout 2"),
+            ("export a --grpc-url b", "export a --url b"),
+            ("ledger shreds 1 --metrics-url a", "ledger shreds 1 --url a"),
+            ("sim --validators 4 --save-dashboard a", "sim --nodes 4 --page a"),
+            ("sim --chaos --seeds 0..1 --resume a", "sim --chaos --seeds 0..1 --progress a"),
+            ("sim turbine --nodes 10 --fanout 2", "sim turbine --validators 10 --turbine-fanout 2"),
+            ("sim gossip --nodes 10", "sim gossip --validators 10"),
+        ] {
+            assert_eq!(meaning(taught), meaning(other));
+        }
+    }
 
     #[test]
     fn start_takes_its_options_on_either_side_and_needs_no_localnet_before_it() {

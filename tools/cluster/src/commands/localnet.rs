@@ -58,12 +58,13 @@ pub(crate) enum Verb {
     /// Open the dashboard in a browser.
     ///
     /// It prints the dashboard's URL, with the token that enables its controls. Without a terminal, it opens nothing.
-    #[command(visible_alias = "page")]
+    #[command(alias = "page")]
     Dashboard,
     /// Save the dashboard's last few minutes as an HTML file.
     ///
-    /// The file opens in a browser, without a localnet. To record inputs for `sundog replay`, use --record instead.
-    Record(page::RecordArgs),
+    /// The file opens in a browser, without a localnet.
+    #[command(alias = "record")]
+    SaveDashboard(page::RecordArgs),
     /// Print a node's log.
     Logs {
         /// Which node: 2 or node-2.
@@ -101,6 +102,7 @@ pub(crate) enum Verb {
         args: SetIdentityArgs,
     },
     /// Stop the localnet and keep its ledger, as `stop` does.
+    #[command(hide = true)]
     Down,
     #[command(flatten)]
     Order(OrderOrStop),
@@ -165,7 +167,7 @@ impl Verb {
             Self::Status(args) => status::run(layout, called, args),
             Self::Airdrop(args) => airdrop::run(layout, args),
             Self::Dashboard => page::open(layout),
-            Self::Record(args) => page::record(layout, args),
+            Self::SaveDashboard(args) => page::record(layout, args),
             Self::Logs { node, lines } => logs(layout, *node, *lines),
             Self::Save { name } => ask(format!("saving {name}"), Request::Save { name: name.clone() }),
             Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),

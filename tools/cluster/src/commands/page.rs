@@ -1,4 +1,4 @@
-//! `sundog localnet dashboard` and `sundog localnet record`.
+//! `sundog localnet dashboard` and `sundog localnet save-dashboard`.
 
 use crate::{
     Layout,
@@ -24,7 +24,7 @@ pub(crate) const ASK_EVERY: Duration = Duration::from_millis(500);
 /// How long an interrupted recording still collects details, failed transactions first.
 const LAST_DETAILS: Duration = Duration::from_secs(2);
 
-/// Arguments of `sundog localnet record`.
+/// Arguments of `sundog localnet save-dashboard`.
 #[derive(Args)]
 pub(crate) struct RecordArgs {
     /// The file to write.

@@ -79,7 +79,7 @@ impl Drop for Claim<'_> {
 /// What to tell somebody who wants to start a localnet where one runs.
 pub fn taken(layout: &Layout) -> Problem {
     let cause = format!("a localnet is already running in {}; stop it with ", layout.shown());
-    or_another_directory(Problem::new(Code::AlreadyRunning).text(cause).command(&[&"down"]).fixes_it())
+    or_another_directory(Problem::new(Code::AlreadyRunning).text(cause).stop_command().fixes_it())
 }
 
 fn cannot_resume(cause: &str) -> Problem {

@@ -130,6 +130,11 @@ impl Problem {
         self.part(text.to_string(), None)
     }
 
+    /// The command that stops the localnet. Events call it `down`, because the packages take `stop` to mean one node.
+    pub(crate) fn stop_command(self) -> Self {
+        self.part("`sundog localnet stop`".to_owned(), Some(Argument::Command(vec!["down".to_owned()])))
+    }
+
     pub(crate) fn flag(self, flag: &str) -> Self {
         self.flag_as(flag, flag)
     }

@@ -36,11 +36,11 @@ pub struct LocalnetArgs {
     /// The localnet's directory. Default: ./localnet.
     ///
     /// Under the name `solana-test-validator`, the default is ./test-ledger. Commands for a running localnet also look
-    /// in the directories above.
-    #[arg(long, short = 'l', visible_alias = "ledger", value_name = "DIR", global = true)]
+    /// in the directories above. The test validator's --ledger means the same.
+    #[arg(long, short = 'l', alias = "ledger", value_name = "DIR", global = true)]
     pub(crate) dir: Option<PathBuf>,
     /// Number of validators, up to 32. Default: 3.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
+    #[arg(long, alias = "nodes", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
     pub(crate) validators: Option<u16>,
     /// Validator stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, then 100 for each additional validator,
     /// scaled up if the genesis has other stake.
@@ -56,10 +56,10 @@ pub struct LocalnetArgs {
     /// and the same DIR reuses them if they are still free.
     #[arg(long, value_name = "PORT", default_value_t = ports::RPC_PORT)]
     pub(crate) rpc_port: u16,
-    /// WebSocket port of node 0. Default: its JSON-RPC port + 1, where clients look for it.
+    /// WebSocket port of node-0. Default: its JSON-RPC port + 1, where clients look for it.
     #[arg(long, value_name = "PORT", conflicts_with = "agave")]
     pub(crate) websocket_port: Option<u16>,
-    /// The UDP port on which node 0 takes transactions over QUIC, or 0 for a free one. `getClusterNodes` reports it.
+    /// The UDP port on which node-0 takes transactions over QUIC, or 0 for a free one. `getClusterNodes` reports it.
     #[arg(long, value_name = "PORT", conflicts_with = "agave")]
     pub(crate) tpu_quic_port: Option<u16>,
     /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
@@ -87,7 +87,7 @@ pub struct LocalnetArgs {
     #[arg(allow_negative_numbers = true, overrides_with = "inflation_fixed")]
     pub(crate) inflation_fixed: Option<f64>,
     /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, alias = "turbine-fanout", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) fanout: Option<u16>,
     /// Number of data shreds that each node keeps; an empty block has 64. The oldest blocks are purged first, and the
     /// last 512 slots are always kept. With no value: 10,000. Default: keep the last 20,000 slots.
@@ -114,9 +114,8 @@ pub struct LocalnetArgs {
     /// until stopped.
     #[arg(long)]
     pub(crate) seconds: Option<u64>,
-    /// Start in the background and return when all nodes are ready, or fail after this many seconds. If a localnet is
-    /// already running in DIR, wait for that one, and warn about flags that it lacks. Stop it with
-    /// `sundog localnet stop`.
+    /// How long `start` waits for all nodes to be ready. Default: 60. Without a command, it acts as `start`, but only
+    /// warns if a running localnet lacks the given flags.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60", conflicts_with = "seconds")]
     pub(crate) wait: Option<u64>,
     /// Another process is waiting for this localnet and reads only its warnings and errors.

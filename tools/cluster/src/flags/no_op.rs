@@ -39,7 +39,7 @@ const FLAGS: &[Flag] = &[
         ..flag(
             "geyser-plugin-config",
             (1, 99),
-            "Geyser plugins are not supported; each node serves Yellowstone gRPC, node 0 on 8903",
+            "Geyser plugins are not supported; each node serves Yellowstone gRPC, node-0 on 8903",
         )
     },
     flag("gossip-host", (1, 1), "localnet nodes discover each other automatically"),

@@ -290,7 +290,7 @@ impl Session<'_> {
         }
         if localnet.running.iter().all(|running| running.process.is_none()) {
             self.terminal.warn(
-                "no nodes are running; `sundog localnet restart 0` starts one, and `sundog localnet down` stops the \
+                "no nodes are running; `sundog localnet restart 0` starts one, and `sundog localnet stop` stops the \
                  localnet",
             );
         }

@@ -178,7 +178,7 @@ fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, R
     if headers.get(TOKEN_HEADER).map(Sha256::digest) != Some(Sha256::digest(control.token())) {
         return Err((
             StatusCode::FORBIDDEN,
-            "The token is missing or from a different run; `sundog localnet page` prints the link.",
+            "The token is missing or from a different run; `sundog localnet dashboard` prints the link.",
         ));
     }
     Ok(json(&control.act(order)))

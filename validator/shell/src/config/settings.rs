@@ -149,6 +149,7 @@ settings! {
     allow_private_addresses: bool as "BOOL" = true;
     /// Number of children per node in the Turbine tree, at least 1. All nodes in a cluster must use the same value, or
     /// they compute different trees and shreds are lost. Default: 200, the protocol's value.
+    #[arg(long = "fanout", visible_alias = "turbine-fanout")]
     turbine_fanout: usize as "COUNT";
     /// Number of slots below the root to keep in the ledger; older blocks are purged.
     ledger_slots: u64 as "SLOTS" = 20_000;

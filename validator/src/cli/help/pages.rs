@@ -64,7 +64,7 @@ const LOCALNET: &[Group] = &[
         &[
             ("Nodes", "kill restart pause resume add set-identity"),
             ("Faults", "partition link lag skip equivocate flood heal"),
-            ("State", "save restore export-snapshot record"),
+            ("State", "save restore export-snapshot save-dashboard"),
             ("Cheatcodes", "set-account set-token-account write-program time-travel"),
         ],
     ),
@@ -101,8 +101,8 @@ const LEDGER: &[Group] = &[
 ];
 
 const SIM: &[Group] = &[
-    rows("Run a cluster", "--seed --nodes --slots --loss --alpenglow --page"),
-    rows("Search for violations", "--scenario --seeds --whole"),
+    rows("Run a cluster", "--seed --validators --slots --loss --alpenglow --save-dashboard"),
+    rows("Search for violations", "--chaos --seeds --whole"),
     rows("Measure a large cluster", "network turbine gossip"),
 ];
 
@@ -147,11 +147,11 @@ sundog airdrop 10 wallet.json
 sundog localnet status --json
 sundog localnet airdrop 10 ADDRESS
 sundog localnet dashboard
-sundog localnet record incident.html --seconds 30
+sundog localnet save-dashboard incident.html --seconds 30
 sundog localnet logs 2 -n 1000
 sundog localnet save funded
 sundog localnet restore funded
-sundog localnet down
+sundog localnet stop
 sundog localnet stop 2 --for 10s
 sundog localnet kill 2 --for 10s
 sundog localnet pause 2 --for 20 slots

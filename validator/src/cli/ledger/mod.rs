@@ -65,8 +65,8 @@ enum Verb {
 #[command(after_help = "Examples:
   sundog ledger shreds 120
   sundog ledger shreds 120 --node node-2 --width 160
-  sundog ledger shreds 120 --url http://127.0.0.1:8902 --json")]
-#[command(mut_arg("url", |url| url.help("Query the node at this metrics URL instead")))]
+  sundog ledger shreds 120 --metrics-url http://127.0.0.1:8902 --json")]
+#[command(mut_arg("url", |url| url.long("metrics-url").alias("url").help("Query the node at this metrics URL instead")))]
 struct ShredsArgs {
     /// The slot to show.
     slot: u64,
@@ -113,10 +113,12 @@ fn from_node(url: &str, slot: u64) -> anyhow::Result<SlotShreds> {
     let (status, text) = Client::new(base).page(&page)?;
     match status {
         200 => serde_json::from_str(&text).with_context(|| {
-            format!("{page} returned an unexpected response; --url must be a node's metrics endpoint")
+            format!("{page} returned an unexpected response; --metrics-url must be a node's metrics endpoint")
         }),
         404 if text.starts_with("slot ") => bail!("{}", text.trim_end()),
-        _ => bail!("{page} returned {status}; --url must be a Sundog node's metrics endpoint, http://HOST:PORT"),
+        _ => {
+            bail!("{page} returned {status}; --metrics-url must be a Sundog node's metrics endpoint, http://HOST:PORT")
+        }
     }
 }
 
@@ -125,7 +127,8 @@ fn from_directory(path: &Path, slot: Slot) -> anyhow::Result<SlotShreds> {
     if !FjallStore::is_at(path) {
         bail!("{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger", path.display());
     }
-    let store = FjallStore::open(path).context("to query a running node, use --node or --url instead of --ledger")?;
+    let store =
+        FjallStore::open(path).context("to query a running node, use --node or --metrics-url instead of --ledger")?;
     Ok(SlotShreds::read(&Ledger::new(Arc::new(store)), slot)?)
 }
 

@@ -1,4 +1,4 @@
-//! `sundog sim --scenario chaos`.
+//! `sundog sim --chaos`.
 
 use super::{SimArgs, page, search};
 use crate::cli::heartbeat::Heartbeat;
@@ -32,10 +32,13 @@ fn search_name(name: &str) -> anyhow::Result<Chaos> {
 pub struct ChaosArgs {
     /// Search for rule violations under partitions, crashes, delays and Byzantine validators generated from the seed. If
     /// one is found, print its seed and exit with code 1.
-    #[arg(long, value_name = "chaos", value_parser = search_name)]
+    #[arg(long, group = "search")]
+    chaos: bool,
+    /// The released spelling of --chaos.
+    #[arg(long, group = "search", hide = true, value_name = "chaos", value_parser = search_name)]
     scenario: Option<Chaos>,
     /// Range of seeds to run on all CPUs, as FROM..TO with TO excluded. Default: only --seed.
-    #[arg(long, requires = "scenario", value_parser = range)]
+    #[arg(long, requires = "search", value_parser = range)]
     pub(super) seeds: Option<Range<u64>>,
     /// Run one part of --seeds, such as 2/8.
     #[arg(long, requires = "seeds", value_name = "I/N")]
@@ -43,19 +46,19 @@ pub struct ChaosArgs {
     /// Write the result to this directory, for `sundog merge`.
     #[arg(long, requires = "seeds", value_name = "DIR")]
     pub(super) report: Option<PathBuf>,
-    /// Run full validators, with banks, shreds and disks, which is much slower. --nodes defaults to 4 or 5, depending
-    /// on the seed.
-    #[arg(long, requires = "scenario", conflicts_with = "without")]
+    /// Run full validators, with banks, shreds and disks, which is much slower. The seed picks 4 or 5 of them;
+    /// --validators allows up to 16.
+    #[arg(long, requires = "search", conflicts_with = "without")]
     pub(super) whole: bool,
     /// Use instant slots, as `sundog localnet --instant` does. Full validators also get a stream of transfers.
-    #[arg(long, requires = "scenario")]
+    #[arg(long, requires = "search")]
     instant: bool,
     /// Disable a consensus check, to confirm that the search finds the violations it prevents.
-    #[arg(long, requires = "scenario", value_enum)]
+    #[arg(long, requires = "search", value_enum)]
     without: Option<Without>,
     /// The scenario file to write. With --seeds: the smallest scenario that violates the same rule, seed-N.toml by
     /// default. With one seed: its steps, unshrunk.
-    #[arg(long, requires = "scenario", value_name = "FILE")]
+    #[arg(long, requires = "search", value_name = "FILE")]
     pub(super) out: Option<PathBuf>,
     /// Maximum number of runs to spend on shrinking. Default: 5000, or 300 with --whole.
     #[arg(long, requires = "seeds", value_name = "RUNS")]
@@ -66,7 +69,7 @@ pub struct ChaosArgs {
     pub(super) keep_going: bool,
     /// Save the search's progress to this file, and resume from it if it exists. The end of --seeds may be raised
     /// between runs.
-    #[arg(long, requires = "seeds", value_name = "FILE")]
+    #[arg(long = "resume", alias = "progress", requires = "seeds", value_name = "FILE")]
     pub(super) progress: Option<PathBuf>,
     /// List the consensus branches that the search did not reach, by their names in the code.
     #[arg(long, requires = "seeds", conflicts_with = "alpenglow", hide_short_help = true)]
@@ -75,7 +78,7 @@ pub struct ChaosArgs {
 
 impl ChaosArgs {
     pub(super) const fn is_asked_for(&self) -> bool {
-        self.scenario.is_some()
+        self.chaos || self.scenario.is_some()
     }
 
     /// The seeds of this shard.
@@ -84,7 +87,8 @@ impl ChaosArgs {
         Some(self.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)))
     }
 
-    /// The flags that decide what a seed plays, each followed by a space.
+    /// The flags that decide what a seed plays, each followed by a space. Saved searches and shard reports are matched
+    /// by this text, so it keeps the released names.
     pub(super) fn flags(&self, args: &SimArgs) -> String {
         let without = self.without.and_then(|check| check.to_possible_value());
         let flags = [
@@ -125,7 +129,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     );
     ensure!(
         !args.alpenglow || args.chaos.whole || args.page.is_none(),
-        "under Alpenglow only full validators have a dashboard; add --whole, or omit --page"
+        "under Alpenglow only full validators have a dashboard; add --whole, or omit --save-dashboard"
     );
     for (flag, is_given) in [("--loss", args.loss.is_some()), ("--slots-per-epoch", args.slots_per_epoch.is_some())] {
         if is_given {

@@ -21,7 +21,7 @@ Examples:
 pub struct GossipArgs {
     /// Number of nodes; each value adds a row. Up to 1,000 nodes store every node's values; larger clusters store the
     /// values of 50 nodes.
-    #[arg(long, value_delimiter = ',', default_values_t = [100, 1_000, 5_000, 10_000], value_parser = clap::value_parser!(u16).range(10..=50_000))]
+    #[arg(long, alias = "validators", value_delimiter = ',', default_values_t = [100, 1_000, 5_000, 10_000], value_parser = clap::value_parser!(u16).range(10..=50_000))]
     nodes: Vec<u16>,
     /// Percentage of datagrams lost; each value adds a row.
     #[arg(long, value_delimiter = ',', default_values_t = [0, 10, 30], value_parser = clap::value_parser!(u32).range(0..=90))]

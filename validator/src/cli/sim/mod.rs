@@ -23,7 +23,7 @@ use sundog_types::{Slot, alpenglow::Scheme};
 #[derive(Args)]
 #[command(
     args_conflicts_with_subcommands = true,
-    after_help = "Examples:\n  sundog sim --seed 7 --nodes 3 --slots 40 --loss 10\n  sundog sim --scenario chaos --seed 567 --page out.html\n  sundog sim --scenario chaos --nodes 5 --seeds 0..2000\n  sundog sim --scenario chaos --whole --seeds 0..100\n  sundog sim turbine --nodes 2000 --fanout 200 --loss 5\n  sundog sim gossip --nodes 1000 --loss 30"
+    after_help = "Examples:\n  sundog sim --seed 7 --validators 3 --slots 40 --loss 10\n  sundog sim --chaos --seed 567 --save-dashboard out.html\n  sundog sim --chaos --validators 5 --seeds 0..2000\n  sundog sim --chaos --whole --seeds 0..100\n  sundog sim turbine --nodes 2000 --fanout 200 --loss 5\n  sundog sim gossip --nodes 1000 --loss 30"
 )]
 pub struct SimArgs {
     #[command(subcommand)]
@@ -31,16 +31,16 @@ pub struct SimArgs {
     /// Seed for all randomness. Default: 1.
     #[arg(long)]
     seed: Option<u64>,
-    /// Number of validators. Default: 3, or 4 to 6 in chaos, depending on the seed. The first three have stakes of
-    /// 1000, 600 and 400 and the rest have 100; in chaos, stakes are random.
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=200))]
+    /// Number of validators, up to 200 if memory allows. Default: 3. Their stakes are 1000, 600, 400, then 100 each.
+    /// With --chaos, stakes are random, and the seed picks 4 to 6 validators by default.
+    #[arg(long = "validators", alias = "nodes", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=200))]
     nodes: Option<u16>,
-    /// Run until every node has rooted this slot. Default: 40. In chaos, the number of slots with faults: 200 by
+    /// Run until every node has rooted this slot. Default: 40. With --chaos, the number of slots with faults: 200 by
     /// default, or 100 with --whole.
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=100_000_000))]
     slots: Option<u64>,
     /// Save the run to this file, as a standalone dashboard that opens in a browser.
-    #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
+    #[arg(long = "save-dashboard", alias = "page", value_name = "FILE", conflicts_with = "seeds")]
     page: Option<PathBuf>,
     /// Run Alpenglow instead of Tower BFT.
     #[arg(long, conflicts_with = "without")]
@@ -87,7 +87,7 @@ fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
     anyhow::ensure!(
         nodes <= ALWAYS_NODES || needed_mb * 1_000_000 <= memory_bytes.unwrap_or(USUAL_MEMORY_BYTES) / 2,
         "{nodes} full validators need about {needed_mb} MB, more than half of this machine's memory; run fewer, or \
-         run consensus only with --scenario chaos"
+         run consensus only with --chaos"
     );
     Ok(())
 }

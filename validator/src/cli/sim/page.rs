@@ -1,4 +1,4 @@
-//! `sundog sim --page`: a simulated history as one file for the browser.
+//! `sundog sim --save-dashboard`: a simulated history as one file for the browser.
 
 use crate::sim::World;
 use solana_signer::Signer as _;

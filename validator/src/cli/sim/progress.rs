@@ -1,4 +1,4 @@
-//! `--progress FILE`: how far a search has come, so that one of many hours may be stopped and continued.
+//! `--resume FILE`: how far a search has come, so that one of many hours may be stopped and continued.
 
 use super::SimArgs;
 use crate::sim::search::Search;

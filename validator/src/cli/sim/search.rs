@@ -1,4 +1,4 @@
-//! `sundog sim --scenario chaos --seeds A..B`. Trials are taken in a fixed order, so the number of processors changes
+//! `sundog sim --chaos --seeds A..B`. Trials are taken in a fixed order, so the number of processors changes
 //! nothing but the time.
 
 use super::{SimArgs, monitor::Monitor, progress::Progress};

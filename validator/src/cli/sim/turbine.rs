@@ -18,10 +18,10 @@ Examples:
   sundog sim turbine --write docs/essays/turbine.md  (full table, about ten minutes)")]
 pub struct TurbineArgs {
     /// Number of nodes; each value adds a row.
-    #[arg(long, value_delimiter = ',', default_values_t = [20, 200, 2_000, 10_000], value_parser = clap::value_parser!(u16).range(2..=50_000))]
+    #[arg(long, alias = "validators", value_delimiter = ',', default_values_t = [20, 200, 2_000, 10_000], value_parser = clap::value_parser!(u16).range(2..=50_000))]
     nodes: Vec<u16>,
     /// Turbine fanout; each value adds a row.
-    #[arg(long, value_delimiter = ',', default_values_t = [200, 2], value_parser = clap::value_parser!(u16).range(1..=2_000))]
+    #[arg(long, alias = "turbine-fanout", value_delimiter = ',', default_values_t = [200, 2], value_parser = clap::value_parser!(u16).range(1..=2_000))]
     fanout: Vec<u16>,
     /// Percentage of datagrams lost; each value adds a row.
     #[arg(long, value_delimiter = ',', default_values_t = [0, 5, 15], value_parser = clap::value_parser!(u32).range(0..=90))]

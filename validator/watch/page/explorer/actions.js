@@ -20,8 +20,8 @@ function abilitiesOf({ past, source }) {
 /** @param {Context} context @returns {string | undefined} Why no command can be sent. */
 export function hindrance({ past, source }) {
   if (!source.isLive) return 'This is a recording, so nothing can be changed.';
-  if (!past.about.acts) return 'This is a single node’s view. Run `sundog localnet page` to change the localnet and see its faults.';
-  if (!source.token) return 'The buttons need the link with the token: `sundog localnet page` prints it.';
+  if (!past.about.acts) return 'This is a single node’s view. Run `sundog localnet dashboard` to change the localnet and see its faults.';
+  if (!source.token) return 'The buttons need the link with the token: `sundog localnet dashboard` prints it.';
   return undefined;
 }
 

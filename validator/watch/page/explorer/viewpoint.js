@@ -125,5 +125,5 @@ export function comparison(context, { place, heads, answers, cellsOf }) {
     h('table', { class: 'comparison', 'aria-label': 'Each node’s view' },
       h('thead', {}, h('tr', {}, ['node', ...heads].map((head) => h('th', { scope: 'col' }, head)))),
       h('tbody', {}, nodes.map(row))),
-    isSingleNode(context) && remark('This is one node’s dashboard. To compare nodes, run `sundog localnet page`.'));
+    isSingleNode(context) && remark('This is one node’s dashboard. To compare nodes, run `sundog localnet dashboard`.'));
 }

@@ -29,7 +29,7 @@ const CLUSTERS: [(&str, &str, &str); 4] = [
 pub struct CloneArgs {
     /// The cluster to clone from: a URL, or `mainnet-beta`, `testnet`, `devnet`, `localhost`, or the first letter of
     /// one. `env:NAME` reads the URL from that environment variable, which keeps an API key out of `ps`.
-    #[arg(long, short, value_name = "URL")]
+    #[arg(long, short, visible_alias = "clone-from", value_name = "URL")]
     url: Option<String>,
     /// Clone these accounts. Can be repeated.
     #[arg(long = "clone", short = 'c', num_args = 1.., value_name = "ADDRESS", requires = "url")]

@@ -7,7 +7,7 @@ pub const ENV_PREFIX: &str = "env:";
 /// How the names of the variables that [`pass_arguments`] sets begin.
 const PASSED_PREFIX: &str = "SUNDOG_URL_";
 /// The flags that take the URL of another cluster. Their short form is `-u`.
-const URL_FLAGS: [&str; 3] = ["--fork", "--url", "--rpc-url"];
+const URL_FLAGS: [&str; 4] = ["--fork", "--url", "--clone-from", "--rpc-url"];
 /// Short flags without a value, which may precede `u` in one word.
 const SWITCHES: [char; 3] = ['q', 'r', 'y'];
 
@@ -57,15 +57,16 @@ mod tests {
 
     #[test]
     fn every_spelling_of_a_url_flag_moves_its_value_to_the_environment() {
-        let line = "--fork KEY --url=KEY -u KEY -ruKEY --rpc-url KEY --fork-cache file --fork env:MINE -lup";
+        let line =
+            "--fork KEY --url=KEY -u KEY -ruKEY --rpc-url KEY --fork-cache file --fork env:MINE -lup --clone-from KEY";
         let mut command = Command::new("sundog");
         pass(&mut command, line.split(' ').map(OsString::from));
         let shown: Vec<_> =
             command.get_args().map(|word| word.to_string_lossy().replace("env:SUNDOG_URL_", "$")).collect();
         assert_eq!(
             shown.join(" "),
-            "--fork $1 --url=$2 -u $4 -ru$5 --rpc-url $7 --fork-cache file --fork env:MINE -lup"
+            "--fork $1 --url=$2 -u $4 -ru$5 --rpc-url $7 --fork-cache file --fork env:MINE -lup --clone-from $14"
         );
-        assert_eq!(command.get_envs().filter(|(_, value)| value.is_some_and(|value| value == "KEY")).count(), 5);
+        assert_eq!(command.get_envs().filter(|(_, value)| value.is_some_and(|value| value == "KEY")).count(), 6);
     }
 }

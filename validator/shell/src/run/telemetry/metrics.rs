@@ -534,7 +534,7 @@ pub(crate) mod tests {
             ("3", 404, "purged from this node's ledger; try a slot from 5 to 9"),
             ("5", 404, "did not record how its shreds arrived"),
             ("7", 404, "skipped"),
-            ("11", 404, "this node's root is 9"),
+            ("11", 404, "has not reached it yet; wait, or try a slot up to its root, 9"),
             ("10", 500, "cannot decode"),
             ("-1", 400, "-1 is not a slot"),
             ("18446744073709551616", 400, "is not a slot"),

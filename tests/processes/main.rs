@@ -8,6 +8,7 @@ mod catching_up;
 mod cheats;
 mod conditions;
 mod epochs;
+mod essays;
 mod explain;
 mod exports;
 mod failover;

@@ -194,7 +194,7 @@ fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Sta
     if let Some(why) = halt {
         say(format_args!("halted, as the protocol permits: {why}"));
     } else if let Some((slots, allowed)) = recovered_in.zip(allowed) {
-        say(format_args!("all nodes recovered in {} (limit: {allowed})", counted(slots, "slot")));
+        say(format_args!("all honest nodes recovered in {} (limit: {allowed})", counted(slots, "slot")));
     }
 }
 

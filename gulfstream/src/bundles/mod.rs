@@ -53,6 +53,11 @@ impl Bundles {
         Arc::clone(&self.offers.statuses)
     }
 
+    /// Takes over the bundles that RPC accepted under the node's previous identity.
+    pub const fn inherit(&mut self, predecessor: &mut Self) {
+        std::mem::swap(&mut self.offers, &mut predecessor.offers);
+    }
+
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
         let sundogs = peers.iter().filter(|peer| peer.version.client == CLIENT_ID);
         self.peers = sundogs.filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?))).collect();

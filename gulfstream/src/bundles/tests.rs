@@ -137,6 +137,15 @@ fn without_a_sundog_leader_a_bundle_waits_until_its_blockhash_or_its_time_runs_o
 }
 
 #[test]
+fn a_pending_bundle_survives_a_change_of_identity() {
+    let (mut old, mut new) = (Bench::new(&[SUNDOG]), Bench::new(&[SUNDOG]));
+    old.submit(None);
+    new.machine.bundles.inherit(&mut old.machine.bundles);
+    assert!(matches!(new.status(), Status::Offered { .. }));
+    assert_eq!(new.wait(RESEND_EVERY), [(SUNDOG, offer(3))]);
+}
+
+#[test]
 fn only_the_leader_of_the_latest_offer_can_reject_a_bundle() {
     let mut bench = Bench::new(&[SUNDOG, SUNDOG]);
     bench.submit(None);

@@ -217,6 +217,12 @@ impl Node {
         self.turbine.expect(shreds);
     }
 
+    /// Takes over the bundles of the node that this one replaces. RPC stays up, and its clients still poll their ids.
+    #[doc(hidden)]
+    pub const fn inherit_bundles(&mut self, predecessor: &mut Self) {
+        self.gulfstream.bundles.inherit(&mut predecessor.gulfstream.bundles);
+    }
+
     /// Writes what a later start profits from. The node must not be given another input.
     pub fn shut_down(&self, out: &mut Effects<Effect>) {
         out.extend(self.roots.last_write(self.slots()).map(|batch| Effect::Write { batch, durable: None }));

@@ -250,7 +250,8 @@ impl Failover {
         }
         world.sync.set_identity(&credentials)?;
 
-        let (node, effects) = boot.start(world.shell.clock.now())?;
+        let (mut node, effects) = boot.start(world.shell.clock.now())?;
+        node.inherit_bundles(&mut seat.driven.node);
         for shreds in stored(node.ledger())? {
             let _ = world.shell.lanes.answer(Input::Stored { shreds });
         }

@@ -202,6 +202,11 @@ pub trait Chain: Send + Sync {
     /// The lowest price per compute unit, in micro-lamports, at which a transaction that writes any of `accounts` could
     /// land, for each of the recent blocks, oldest first ([`Prices`](crate::Prices)).
     fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)>;
+    /// What transactions paid in each of the same blocks.
+    #[doc(hidden)]
+    fn block_prices(&self) -> Vec<(Slot, Arc<crate::BlockPrices>)> {
+        crate::Prices::default().blocks(self.history(), self.bank(Commitment::Confirmed).slot())
+    }
     /// The highest slots of which the node has passed on or stored shreds.
     fn heights(&self) -> Heights;
     /// The node's votes that still bind.

@@ -59,6 +59,8 @@ pub use commitment::Commitment;
 pub use error::RpcError;
 #[doc(hidden)]
 pub use methods::providers::out_of_scope::searcher_refusal;
+#[doc(hidden)]
+pub use prices::BlockPrices;
 pub use prices::Prices;
 pub use rpc::{Caller, Metrics, Reply, Rpc, Work};
 pub use subscriptions::{ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions};

@@ -249,6 +249,7 @@ impl Rpc {
                 if work.is_local {
                     methods::apply_default_signing(chain, &method, &mut params);
                 }
+                methods::providers::fees::list_named_params(&method, &mut params);
                 let prepared = if work.is_local { fork::prepare(chain, &method, params.as_ref()) } else { Ok(()) };
                 let written = prepared.and_then(|()| Params::new(params)).and_then(|params| {
                     text.raw(between)?;

@@ -4,10 +4,10 @@ use super::to_json;
 use crate::{
     chain::{Chain, Health},
     error::RpcError,
-    params::{Params, parse_addresses},
+    params::Params,
 };
 use serde_json::{Value, json};
-use solana_rpc_client_types::response::{RpcContactInfo, RpcPerfSample, RpcPrioritizationFee, RpcVersionInfo};
+use solana_rpc_client_types::response::{RpcContactInfo, RpcPerfSample, RpcVersionInfo};
 use sundog_types::peer::Peer;
 use sundog_types::{
     alpenglow,
@@ -16,8 +16,6 @@ use sundog_types::{
 
 /// The most performance samples returned.
 const PERFORMANCE_SAMPLES_MAX: usize = 720;
-/// The most accounts in one request for fees.
-const FEE_ACCOUNTS_MAX: usize = 128;
 /// The clients that have an assigned id, in the order of their ids.
 const CLIENTS: [&str; 14] = [
     "SolanaLabs",
@@ -156,16 +154,6 @@ pub(super) fn get_recent_performance_samples(chain: &dyn Chain, mut params: Para
         sample_period_secs: sample.seconds,
     });
     to_json(samples.collect::<Vec<_>>())
-}
-
-/// `getRecentPrioritizationFees`
-pub(super) fn get_recent_prioritization_fees(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    params.arity(0, 1)?;
-    let texts: Vec<String> = params.config(0)?;
-    let accounts = parse_addresses(&texts, FEE_ACCOUNTS_MAX)?;
-    let fees = chain.prioritization_fees(&accounts);
-    let fees = fees.iter().map(|(slot, fee)| RpcPrioritizationFee { slot: slot.get(), prioritization_fee: *fee });
-    to_json(fees.collect::<Vec<_>>())
 }
 
 /// `getMaxRetransmitSlot`

@@ -2,6 +2,7 @@
 
 mod answers;
 mod fake;
+mod fees;
 mod hostile;
 mod instructions;
 mod limits;

@@ -33,7 +33,7 @@ use sundog_net::traffic::Refused;
 use sundog_node::{Event, Input, View};
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_rpc::{
-    BankView, Chain, ChainEvent, Commitment, History, Prices,
+    BankView, BlockPrices, Chain, ChainEvent, Commitment, History, Prices,
     block_engine::BlockEngine,
     chain::{
         AirdropRefusal, Health, Heights, NodeFacts, PerformanceSample, SignatureStatus, Simulation, Submission,
@@ -255,6 +255,10 @@ impl Chain for NodeChain {
     fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
         let confirmed = self.view().confirmed.slot();
         self.prices.recent(&self.history, confirmed, accounts)
+    }
+
+    fn block_prices(&self) -> Vec<(Slot, Arc<BlockPrices>)> {
+        self.prices.blocks(&self.history, self.view().confirmed.slot())
     }
 
     fn tower(&self) -> TowerFacts {

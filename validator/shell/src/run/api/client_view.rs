@@ -14,7 +14,7 @@ use sundog_cheats::{Cheat, Timeline};
 use sundog_ledger::{AddressRecord, Block, Located};
 use sundog_light::prove::Evidence;
 use sundog_rpc::{
-    BankView, Chain, Commitment, History,
+    BankView, BlockPrices, Chain, Commitment, History,
     block_engine::BlockEngine,
     chain::{
         AddressWindow, AirdropRefusal, Delay, Health, Heights, NodeFacts, PerformanceSample, SignatureStatus,
@@ -154,6 +154,11 @@ impl Chain for ClientView {
     fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
         let fees = self.ledger.prioritization_fees(accounts).into_iter();
         fees.filter_map(|(slot, fee)| Some((self.number(slot)?, fee))).collect()
+    }
+
+    fn block_prices(&self) -> Vec<(Slot, Arc<BlockPrices>)> {
+        let blocks = self.ledger.block_prices().into_iter();
+        blocks.filter_map(|(slot, block)| Some((self.number(slot)?, block))).collect()
     }
 
     fn heights(&self) -> Heights {

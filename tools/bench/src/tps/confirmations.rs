@@ -1,6 +1,6 @@
 //! Finds out which transactions are confirmed, and when. Asking costs the node time, so it is asked once for each block.
 
-use super::carrier::Sent;
+use super::{carrier::Sent, latencies::Latencies};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -21,7 +21,7 @@ pub(super) struct Confirmations {
     /// Each with its age when it was last asked about.
     pending: Vec<(Sent, Duration)>,
     /// From sending to confirmed, of those that succeeded.
-    pub latencies: Vec<Duration>,
+    pub latencies: Latencies,
     /// When the last of them was confirmed.
     pub last: Option<Instant>,
     pub failed: usize,
@@ -33,8 +33,9 @@ impl Confirmations {
         self.pending.extend(sent.map(|sent| (sent, Duration::ZERO)));
     }
 
-    pub(super) const fn is_settled(&self) -> bool {
-        self.pending.is_empty()
+    /// How many have neither landed nor expired.
+    pub(super) const fn pending(&self) -> usize {
+        self.pending.len()
     }
 
     /// Asks about all that are due. `last_valid` is that of the newest blockhash, and so tells the chain's height.
@@ -56,7 +57,7 @@ impl Confirmations {
             for (sent, status) in some.iter().zip(statuses) {
                 match status {
                     Some(Ok(())) => {
-                        self.latencies.push(now - sent.at);
+                        self.latencies.add(now - sent.at);
                         self.last = self.last.max(Some(now));
                     }
                     Some(Err(_)) => self.failed += 1,

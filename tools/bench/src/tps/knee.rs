@@ -7,6 +7,8 @@ use serde::Serialize;
 pub(super) const RATE_MAX: u32 = 200_000;
 /// The most runs of a search.
 pub(super) const RUNS_MAX: usize = 24;
+/// The most rates that are held. The last one is under half of the knee.
+const HOLDS_MAX: usize = 8;
 /// The latency within which 99 of 100 transactions must be confirmed.
 const LATENCY_MS_MAX: u64 = 1_000;
 
@@ -18,6 +20,23 @@ pub(super) struct Knee {
     pub runs: Vec<Report>,
     /// How the cluster behaves at twice that rate.
     pub twice: Option<Report>,
+    /// The highest rate that also lasted through a long run.
+    pub sustained_knee: Option<u32>,
+    pub holds: Vec<Report>,
+}
+
+impl Knee {
+    /// Holds the knee, and then rates that are each a tenth lower, until one lasts.
+    pub(super) fn confirm(&mut self, mut hold: impl FnMut(u32) -> anyhow::Result<Report>) -> anyhow::Result<()> {
+        let mut rate = self.knee;
+        while rate > 0 && self.sustained_knee.is_none() && self.holds.len() < HOLDS_MAX {
+            let report = hold(rate)?;
+            self.sustained_knee = strain(&report).is_none().then_some(rate);
+            self.holds.push(report);
+            rate = rate * 9 / 10;
+        }
+        Ok(())
+    }
 }
 
 /// Why a run was too much for the cluster, if it was.
@@ -57,7 +76,8 @@ fn find(first: u32, mut run: impl FnMut(u32) -> anyhow::Result<Report>) -> anyho
             break;
         }
     }
-    Ok(Knee { knee, runs, twice: (knee > 0).then(|| run(2 * knee)).transpose()? })
+    let twice = (knee > 0).then(|| run(2 * knee)).transpose()?;
+    Ok(Knee { knee, runs, twice, sustained_knee: None, holds: Vec::new() })
 }
 
 #[cfg(test)]
@@ -82,6 +102,16 @@ mod tests {
             let Knee { knee, twice, .. } = search(limit, sign);
             assert!(knee <= limit && knee * 11 >= limit * 10, "{knee} for {limit}");
             assert_eq!(twice.map(|report| report.rate_asked), Some(2 * knee));
+        }
+    }
+
+    #[test]
+    fn a_knee_that_does_not_last_is_lowered_until_it_does() {
+        for (lasting, expected) in [(1_000, (Some(1_000), 1)), (850, (Some(810), 3)), (0, (None, HOLDS_MAX))] {
+            let mut found = search(1_000, |report| report.confirmed = 0);
+            let hold = |rate| Ok(Report { slots_skipped: u64::from(rate > lasting), ..Report::default() });
+            found.confirm(hold).expect("no run fails");
+            assert_eq!((found.sustained_knee, found.holds.len()), expected);
         }
     }
 

@@ -4,7 +4,9 @@ mod budgeted;
 mod carrier;
 mod confirmations;
 mod knee;
+mod latencies;
 mod load;
+mod minutes;
 mod nodes;
 mod report;
 mod sender;
@@ -17,6 +19,7 @@ use carrier::{Batch, Carrier};
 use clap::{Args, value_parser};
 use confirmations::Confirmations;
 use load::{Load, Users};
+use minutes::Minutes;
 use nodes::Reading;
 use report::{By, Report};
 use sender::{Sender, Taken};
@@ -43,6 +46,9 @@ const REFRESH: Duration = Duration::from_millis(500);
 /// Batches that were sent and are not followed yet, some seconds' worth. When full, the sender waits.
 const UNFOLLOWED_MAX: usize = 16_384;
 
+/// The longest run.
+const SECONDS_MAX: u64 = 3_600;
+
 /// Arguments of `sundog bench tps`.
 #[derive(Args)]
 pub struct TpsArgs {
@@ -68,8 +74,8 @@ pub struct TpsArgs {
     /// Transactions to send per second.
     #[arg(long, default_value_t = 500, value_parser = value_parser!(u32).range(1..=i64::from(knee::RATE_MAX)))]
     rate: u32,
-    /// How long to send transactions, in seconds.
-    #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(1..=600))]
+    /// How long to send transactions, in seconds. Each whole minute gets its own line.
+    #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(1..=SECONDS_MAX))]
     seconds: u64,
     /// Raise the rate from --rate until latency or losses are too high, print that rate, then try twice as much.
     #[arg(long)]
@@ -77,6 +83,10 @@ pub struct TpsArgs {
     /// With --find, search this many times and report the median.
     #[arg(long, default_value_t = 1, requires = "find", value_parser = value_parser!(u8).range(1..=9))]
     searches: u8,
+    /// With --find, confirm the knee by holding it this long, and lower it until it lasts. 0 skips that.
+    #[arg(long, value_name = "SECONDS", default_value_t = 120, requires = "find")]
+    #[arg(value_parser = value_parser!(u64).range(..=SECONDS_MAX))]
+    hold: u64,
     /// Start the localnet under Alpenglow.
     #[arg(long, conflicts_with = "url")]
     alpenglow: bool,
@@ -97,7 +107,7 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, json: bool) -> anyhow::Resu
     let _entered = runtime.enter();
     let mut bench = Bench::new(args, url, faucet)?;
     if !args.find {
-        let report = bench.run(args.rate)?;
+        let report = bench.run(args.rate, args.seconds, json)?;
         if json {
             say_json(&report)
         } else {
@@ -105,13 +115,18 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, json: bool) -> anyhow::Resu
         }
         return Ok(());
     }
-    let found = knee::median(args.searches, args.rate, |rate| {
-        let report = bench.run(rate)?;
+    let mut run = |rate, seconds| {
+        let report = bench.run(rate, seconds, json)?;
         if !json {
             say(format_args!("{rate} tx/s: {}\n  {report}", knee::strain(&report).unwrap_or("sustained")));
         }
         Ok(report)
-    })?;
+    };
+    let mut found = knee::median(args.searches, args.rate, |rate| run(rate, args.seconds))?;
+    if args.hold > 0 {
+        found.confirm(|rate| run(rate, args.hold))?;
+    }
+
     match &found.twice {
         None => {
             anyhow::bail!("the cluster cannot sustain {} transactions per second; start with a lower --rate", args.rate)
@@ -121,6 +136,12 @@ fn measure(args: &TpsArgs, url: &str, faucet: &Path, json: bool) -> anyhow::Resu
             "the knee is at {} tx/s; at twice that rate, {:.0} tx/s are confirmed, with p99 {} ms",
             found.knee, twice.confirmed_per_second, twice.latency_ms_p99
         )),
+    }
+    if let Some(last) = found.holds.last().filter(|_| !json) {
+        match found.sustained_knee {
+            Some(rate) => say(format_args!("the sustained knee is at {rate} tx/s, held for {} s", args.hold)),
+            None => say(format_args!("no rate down to {} tx/s lasted for {} s", last.rate_asked, args.hold)),
+        }
     }
     Ok(())
 }
@@ -144,7 +165,8 @@ impl<'a> Bench<'a> {
             cluster.filter(|cluster| genesis == cluster.genesis_hash).map_or_else(Vec::new, |cluster| cluster.nodes);
         let per_second = if args.find { u64::from(knee::RATE_MAX) * knee::RUNS_MAX as u64 } else { args.rate.into() };
         let payers = args.payers.unwrap_or(args.load.payers()) as usize;
-        let transactions = per_second * args.seconds * u64::from(args.searches);
+        let held = if args.find { u64::from(knee::RATE_MAX) * args.hold } else { 0 };
+        let transactions = per_second * args.seconds * u64::from(args.searches) + held;
         let (users, rounds) = Users::new(args.load, faucet.pubkey(), payers, transactions)?;
         setup::create(&client, &faucet, &rounds)?;
         let carrier = match args.by {
@@ -154,31 +176,38 @@ impl<'a> Bench<'a> {
         Ok(Self { args, client, carrier, users, nodes })
     }
 
-    fn run(&mut self, rate: u32) -> anyhow::Result<Report> {
+    fn run(&mut self, rate: u32, seconds: u64, json: bool) -> anyhow::Result<Report> {
         let Self { args, client, carrier, users, nodes } = self;
         let (before, tip) = (Reading::of(nodes), Tip::ask(client)?);
-        let (first_slot, started, time) = (tip.slot, Instant::now(), Duration::from_secs(args.seconds));
+        let (first, started, time) = (tip.clone(), Instant::now(), Duration::from_secs(seconds));
         let deadline = started + time + if args.by != By::Quic { DRAIN_TAKEN } else { DRAIN };
         let ((newer, tips), (under_way, unfollowed)) = (flume::bounded(8), flume::bounded(UNFOLLOWED_MAX));
         let sender = Sender { users, carrier, tip, tips, under_way };
+        let mut minutes = Minutes::new(nodes, started, time, !json);
         let (seen, (sent, taken)) = std::thread::scope(|scope| {
             let sending = scope.spawn(|| sender.run(rate, time));
-            (follow(client, unfollowed, newer, deadline), sending.join().expect("sending does not panic"))
+            (follow(client, unfollowed, newer, deadline, &mut minutes), sending.join().expect("sending does not panic"))
         });
-        let (mut seen, last_slot, elapsed) = (seen?, client.slot("confirmed")?, started.elapsed());
+
+        let (seen, last, elapsed) = (seen?, Tip::ask(client)?, started.elapsed());
         let after = Reading::of(nodes);
-        let blocks: Vec<u64> =
-            client.call_as("getBlocks", &json!([first_slot + 1, last_slot, {"commitment": "confirmed"}]))?;
-        seen.latencies.sort_unstable();
-        let (confirmed, slots) = (seen.latencies.len(), last_slot.saturating_sub(first_slot));
-        let percentile = |p: usize| seen.latencies.get(confirmed * p / 100).map_or(0, |time| time.as_millis() as u64);
-        let node_us = after.cpu_since(&before).filter(|_| confirmed > 0).map(|s| s * 1e6 / confirmed as f64);
+        // Heights count the blocks, because a long run's first ones may be purged by now.
+        let (slots, blocks) = (last.slot.saturating_sub(first.slot), last.last_valid.saturating_sub(first.last_valid));
+        let (confirmed, percentile) = (seen.latencies.count(), |percent| seen.latencies.percentile_ms(percent));
+        let unconfirmed = [
+            ("refused", taken.refused),
+            ("unanswered", taken.unanswered),
+            ("failed", seen.failed),
+            ("expired", seen.expired),
+            ("pending", seen.pending()),
+        ];
+        let node_us = after.us_per_transaction_since(&before, confirmed);
         let verification_us = yardstick::verification_us();
         Ok(Report {
             by: args.by,
             load: args.load,
             rate_asked: rate,
-            seconds: args.seconds,
+            seconds,
             sent,
             taken: (args.by != By::Quic).then_some(Taken { expired: seen.expired, ..taken }),
             confirmed,
@@ -189,13 +218,16 @@ impl<'a> Bench<'a> {
             latency_ms_p90: percentile(90),
             latency_ms_p99: percentile(99),
             slots,
-            slots_skipped: slots.saturating_sub(blocks.len() as u64),
+            slots_skipped: slots.saturating_sub(blocks),
             slots_per_second: slots as f64 / elapsed.as_secs_f64(),
             node_us_per_transaction: node_us,
             node_verifications_per_transaction: node_us.map(|us| us / verification_us),
             verification_us,
             client_cpu_percent: after.client_percent_since(&before, elapsed),
             stages: after.stages_since(&before),
+            unconfirmed: unconfirmed.into_iter().filter(|(_, count)| *count > 0).collect(),
+            node_drops: after.drops_since(&before),
+            minutes: minutes.ended,
         })
     }
 }
@@ -206,10 +238,12 @@ fn follow(
     sent: flume::Receiver<Batch>,
     tips: flume::Sender<Tip>,
     deadline: Instant,
+    minutes: &mut Minutes<'_>,
 ) -> anyhow::Result<Confirmations> {
     let (mut seen, mut slot, mut asked) = (Confirmations::default(), 0, Instant::now());
-    while Instant::now() < deadline && !(sent.is_disconnected() && sent.is_empty() && seen.is_settled()) {
+    while Instant::now() < deadline && !(sent.is_disconnected() && sent.is_empty() && seen.pending() == 0) {
         seen.follow(sent.drain().flatten().map(|(sent, _)| sent));
+        minutes.update(Instant::now(), &seen.latencies);
         if client.slot("confirmed")? == slot && asked.elapsed() < REFRESH {
             std::thread::sleep(ASK_EVERY);
             continue;

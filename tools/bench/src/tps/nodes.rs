@@ -1,10 +1,14 @@
 //! What the nodes of a localnet tell of a run: their processor time, and how long transactions waited where.
 
 use serde::Serialize;
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 use sundog_cluster::ClusterNode;
-use sundog_net::{client::Client, scrape::stage_counts};
-use sundog_platform::usage::cpu_seconds;
+use sundog_gulfstream::DropReason;
+use sundog_net::{
+    client::Client,
+    scrape::{self, stage_counts},
+};
+use sundog_platform::usage::{cpu_seconds, memory_bytes};
 use sundog_types::stages::{Counts, Stage, median};
 
 /// The median time in a stage.
@@ -20,24 +24,56 @@ pub(super) struct Reading {
     cpu_seconds: Option<f64>,
     client_cpu_seconds: Option<f64>,
     stages: [Counts; Stage::COUNT],
+    drops: BTreeMap<&'static str, u64>,
+    /// Of the largest node.
+    pub memory_bytes: Option<u64>,
+    pub disk_bytes: Option<u64>,
 }
 
 impl Reading {
     pub(super) fn of(nodes: &[ClusterNode]) -> Self {
         let mut stages = [Counts::default(); Stage::COUNT];
+        let (mut drops, mut disk_bytes) = (BTreeMap::new(), None);
         for page in nodes.iter().filter_map(|node| Client::new(&node.metrics).get(&node.metrics).ok()) {
             for (stage, sums) in Stage::ALL.into_iter().zip(&mut stages) {
                 sums.iter_mut().zip(stage_counts(&page, stage)).for_each(|(sum, count)| *sum += count);
             }
+            for reason in DropReason::ALL.iter().map(|reason| reason.name()) {
+                *drops.entry(reason).or_default() +=
+                    scrape::count(&page, "gulfstream_dropped", Some(reason)).unwrap_or(0);
+            }
+            if let Some(bytes) = scrape::value(&page, "ledger_bytes") {
+                *disk_bytes.get_or_insert(0) += bytes;
+            }
         }
+
+        let memory_bytes = nodes.iter().filter_map(|node| memory_bytes(node.pid?)).max();
         let all: Option<f64> = nodes.iter().map(|node| node.pid.and_then(cpu_seconds)).sum();
         let mean = all.filter(|_| !nodes.is_empty()).map(|all| all / nodes.len() as f64);
-        Self { cpu_seconds: mean, client_cpu_seconds: cpu_seconds(std::process::id()), stages }
+        Self {
+            cpu_seconds: mean,
+            client_cpu_seconds: cpu_seconds(std::process::id()),
+            stages,
+            drops,
+            memory_bytes,
+            disk_bytes,
+        }
     }
 
-    /// The processor time of a node since an earlier reading, seconds.
-    pub(super) fn cpu_since(&self, before: &Self) -> Option<f64> {
-        Some(self.cpu_seconds? - before.cpu_seconds?)
+    /// A node's CPU time since an earlier reading, for each transaction that was confirmed meanwhile.
+    pub(super) fn us_per_transaction_since(&self, before: &Self, confirmed: usize) -> Option<f64> {
+        let seconds = self.cpu_seconds? - before.cpu_seconds?;
+        (confirmed > 0).then(|| seconds * 1e6 / confirmed as f64)
+    }
+
+    /// The copies of transactions that Gulf Stream dropped since an earlier reading, by reason.
+    pub(super) fn drops_since(&self, before: &Self) -> BTreeMap<&'static str, u64> {
+        let mut drops = self.drops.clone();
+        drops.retain(|reason, count| {
+            *count = count.saturating_sub(before.drops.get(reason).copied().unwrap_or(0));
+            *count > 0
+        });
+        drops
     }
 
     /// The share of all cores that this process has used since an earlier reading.

@@ -1,9 +1,9 @@
 //! The results of a run.
 
-use super::{load::Load, nodes::StageTime, sender::Taken};
+use super::{load::Load, minutes::Minute, nodes::StageTime, sender::Taken};
 use clap::ValueEnum;
 use serde::Serialize;
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 /// How transactions are sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize)]
@@ -51,6 +51,11 @@ pub(super) struct Report {
     /// The share of this machine's cores that the benchmark's own client used, in percent.
     pub client_cpu_percent: Option<f64>,
     pub stages: Vec<StageTime>,
+    /// Every send that was not confirmed, by outcome. `pending` ones were still valid when the wait ended.
+    pub unconfirmed: BTreeMap<&'static str, usize>,
+    /// What the nodes dropped, by reason. A transaction has several copies, so it may land all the same.
+    pub node_drops: BTreeMap<&'static str, u64>,
+    pub minutes: Vec<Minute>,
 }
 
 impl fmt::Display for Report {
@@ -68,6 +73,14 @@ impl fmt::Display for Report {
         write!(f, "  slots {} (skipped {})  {:.2} slots/s", self.slots, self.slots_skipped, self.slots_per_second)?;
         if self.failed > 0 {
             write!(f, "  failed {}", self.failed)?;
+        }
+        if !self.unconfirmed.is_empty() {
+            write!(f, "\n  not confirmed:")?;
+            self.unconfirmed.iter().try_for_each(|(outcome, count)| write!(f, "  {outcome} {count}"))?;
+        }
+        if !self.unconfirmed.is_empty() && !self.node_drops.is_empty() {
+            write!(f, "\n  copies that the nodes dropped:")?;
+            self.node_drops.iter().try_for_each(|(reason, count)| write!(f, "  {reason} {count}"))?;
         }
         if !self.stages.is_empty() {
             write!(f, "\n  median time in each stage:")?;

@@ -45,6 +45,13 @@ pub fn load_average() -> Option<(f64, usize)> {
     System::load_average()
 }
 
+/// The bytes that a user can still write to the file system of a path, and its size.
+#[doc(hidden)]
+pub fn disk_space(path: &Path) -> Option<(u64, u64)> {
+    let system = rustix::fs::statvfs(path).ok()?;
+    Some((system.f_bavail.saturating_mul(system.f_frsize), system.f_blocks.saturating_mul(system.f_frsize)))
+}
+
 /// The space that a directory takes.
 pub fn disk_bytes(directory: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(directory) else { return 0 };

@@ -25,6 +25,7 @@ pub(crate) enum Code {
     NodeRunning,
     NodePaused,
     NoSuchSave,
+    LowDiskSpace,
     /// Any other error, or a code from a newer localnet.
     #[serde(other)]
     Failed,

@@ -7,6 +7,7 @@ mod airdrop_button;
 pub(crate) mod clock_wait;
 pub(crate) mod control;
 pub(crate) mod damage;
+mod disk_guard;
 pub(crate) mod faults;
 pub(crate) mod hard_fork;
 pub(crate) mod hub;

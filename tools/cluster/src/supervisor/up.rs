@@ -3,6 +3,7 @@
 use super::{
     advisories::Advisories,
     control::{self, PendingRequest, Request},
+    disk_guard::DiskGuard,
     hub::Hub,
     identities,
     interrupt::Interrupt,
@@ -31,6 +32,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::page::Source;
+use sundog_platform::usage::disk_space;
 use sundog_terminal::{invocation::Invocation, live, say, tell};
 
 /// How long to wait for a request before checking on the nodes.
@@ -92,6 +94,7 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
             owes_ready: !args.awaited,
             advisories: Advisories::new(localnet.settings.clock_catches_up),
             registrar: Registrar::default(),
+            disk: DiskGuard::default(),
             limit: args.seconds.map(|seconds| started + Duration::from_secs(seconds)),
             interrupt: &interrupt,
         };
@@ -152,6 +155,7 @@ struct Session<'a> {
     owes_ready: bool,
     advisories: Advisories,
     registrar: Registrar,
+    disk: DiskGuard,
     /// When it ends by itself, if a limit was given.
     limit: Option<Instant>,
     interrupt: &'a Interrupt,
@@ -218,6 +222,11 @@ impl Session<'_> {
                 Err(RecvTimeoutError::Disconnected) => bail!("the control connection closed"),
             }
             self.follow_stakes(localnet);
+            if let Some((free_bytes, total_bytes)) = disk_space(&localnet.layout.dir)
+                && let Some(warning) = self.disk.check(free_bytes, total_bytes)?
+            {
+                self.terminal.warn(&warning);
+            }
             self.look_after(localnet)?;
             self.hub.show(&localnet.cluster, localnet.gateway.as_ref())?;
             self.unwritten |= self.watch.ready && localnet.learn_addresses();

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getTransferSolInstruction } from '@solana-program/system';
 import {
-  appendTransactionMessageInstruction,
+  appendTransactionMessageInstructions,
   createDefaultRpcTransport,
   createSolanaRpcFromTransport,
   createTransactionMessage,
@@ -45,7 +45,7 @@ export const plainRpc = createSolanaRpcFromTransport(transport);
 export const rpc = createSolanaRpcFromTransport(retrying);
 
 /** @type {import('@solana/kit').RpcTransport} */
-async function retrying(request) {
+export async function retrying(request) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await transport({ ...request, signal: AbortSignal.timeout(TIMEOUT_MS) });
@@ -74,17 +74,19 @@ export async function recentPrice({ source, destination }) {
  * Signs a payment with a new blockhash. Each call makes a different transaction, and each can land.
  * @param {Payment} payment
  * @param {bigint} [price] in micro-lamports per compute unit; by default the recent price
+ * @param {Payment} [tip] a second transfer in the same transaction
  * @returns {Promise<Signed>}
  */
-export async function sign(payment, price) {
+export async function sign(payment, price, tip) {
   const unitPrice = price ?? (await recentPrice(payment));
   const { value: lifetime } = await rpc.getLatestBlockhash().send();
+  const transfers = (tip ? [payment, tip] : [payment]).map((transfer) => getTransferSolInstruction(transfer));
   const transaction = await pipe(
     createTransactionMessage({ version: 0 }),
     (message) => setTransactionMessageFeePayerSigner(payment.source, message),
     (message) => setTransactionMessageLifetimeUsingBlockhash(lifetime, message),
     (message) => setTransactionMessageComputeUnitPrice(unitPrice, message),
-    (message) => appendTransactionMessageInstruction(getTransferSolInstruction(payment), message),
+    (message) => appendTransactionMessageInstructions(transfers, message),
     signTransactionMessageWithSigners,
   );
   const signed = {

@@ -12,6 +12,8 @@ const APPS = [
   ['stale-balance', 'stale-60@getBalance:1.1', /shows 0 SOL instead of 1[^]*warning {2}stale read/],
   ['missed-deposit', 'disconnect-60@sendTransaction:1', /is missing[^]*warning {2}missed notification/],
   ['swallowed-error', 'rate-limit@getBalance:0.3', /shows 0 lamports[^]*HTTP 429/],
+  ['separate-tip', 'unbundled-40@sendBundle:1', /5 tips for 4 payments[^]*warning {2}wasted tip/],
+  ['bundle-fallback', 'unbundled-40@sendBundle:1', /received 2 SOL instead of 1[^]*warning {2}landed twice/],
 ];
 
 /** Runs `sundog test` with one fault. */
@@ -39,6 +41,13 @@ describe('under production conditions', { concurrency: 2 }, () => {
     const { code, said } = await inject('fork-24@sendTransaction:1', 'trust-processed/naive-websocket.mjs');
     assert.equal(code, 1, said);
     assert.match(said, /received 0 SOL instead of 1[^]*the cluster abandoned that block/);
+  });
+
+  test('a careful sender outlasts a lost auction, a late bundle and the rate limit', async () => {
+    const faults = 'rate-limit@sendBundle:1,delay-20@sendBundle:2,lost-auction@sendBundle:3';
+    const { code, said } = await inject(faults, 'bundle-fallback/corrected.mjs');
+    assert.equal(code, 0, said);
+    assert.match(said, /3 faults/);
   });
 
   test('a block is abandoned under Alpenglow too', async () => {

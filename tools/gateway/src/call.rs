@@ -1,11 +1,14 @@
 //! The parts of a JSON-RPC request that the gateway cares about.
 
-use crate::fault::{BATCH, SEND};
+use crate::{
+    effect::is_tip,
+    fault::{BATCH, SEND, SEND_BUNDLE},
+};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use solana_transaction::versioned::VersionedTransaction;
 use std::collections::BTreeSet;
-use sundog_types::{Pubkey, Signature, transaction};
+use sundog_types::{Pubkey, Signature, bundle::{self, BundleId}, transaction};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The longest encoded transaction that is decoded. Base58 takes quadratic time.
@@ -42,7 +45,7 @@ impl Commitment {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
     pub signature: String,
-    /// A hash of its payer and instructions, without the compute budget. Signing again does not change it.
+    /// A hash of its payer and instructions, without the compute budget and tips. Signing again does not change it.
     pub intent: u64,
     /// The accounts that it writes, signers first.
     pub writes: Vec<String>,
@@ -56,7 +59,7 @@ impl Transaction {
         let mut intent = format!("{} {:?}", keys.first()?, message.address_table_lookups());
         for instruction in message.instructions() {
             let program = keys.get(usize::from(instruction.program_id_index))?;
-            if *program == solana_sdk_ids::compute_budget::ID {
+            if *program == solana_sdk_ids::compute_budget::ID || is_tip(keys, instruction) {
                 continue;
             }
             intent += &format!(" {program} {:?}", instruction.data);
@@ -112,7 +115,11 @@ impl Call {
     fn of(call: Value) -> Option<Self> {
         let Value::Object(mut call) = call else { return None };
         let method = call.get("method")?.as_str()?.to_owned();
-        let params = if let Some(Value::Array(params)) = call.remove("params") { params } else { Vec::new() };
+        let params = match call.remove("params") {
+            Some(Value::Array(params)) => params,
+            Some(named @ Value::Object(_)) => vec![named],
+            _ => Vec::new(),
+        };
         Some(Self { id: call.remove("id").unwrap_or_default(), method, params })
     }
 
@@ -148,13 +155,61 @@ impl Call {
 
     /// The same in full, and sanitized.
     pub fn decode(&self) -> Option<VersionedTransaction> {
-        let text = self.param(0).as_str().filter(|text| self.method == SEND && text.len() <= ENCODED_BYTES_MAX)?;
-        let bytes = match self.option("encoding").as_str() {
-            Some("base64") => BASE64_STANDARD.decode(text).ok()?,
-            None | Some("base58" | "binary") => bs58::decode(text).into_vec().ok()?,
-            Some(_) => return None,
-        };
-        let decoded = transaction::decode_whole_transaction(&bytes).ok()?.transaction;
-        decoded.sanitize().is_ok().then_some(decoded)
+        if self.method == SEND { decode(self.param(0), self.option("encoding")) } else { None }
     }
+
+    pub fn is_send(&self) -> bool {
+        matches!(self.method.as_str(), SEND | SEND_BUNDLE)
+    }
+
+    /// Turns a `sendTransaction` into a bundle of one, as `bundleOnly=true` does.
+    pub fn wrap_in_bundle(&mut self) {
+        if let Some(transaction) = self.params.first_mut().filter(|_| self.method == SEND) {
+            *transaction = Value::Array(vec![transaction.take()]);
+            SEND_BUNDLE.clone_into(&mut self.method);
+        }
+    }
+
+    /// What it sends, singly or as a bundle. Empty if any part is malformed.
+    pub fn decode_all(&self) -> Vec<VersionedTransaction> {
+        match self.param(0).as_array() {
+            Some(texts) if self.method == SEND_BUNDLE && texts.len() <= bundle::TRANSACTIONS_MAX => {
+                Option::from_iter(texts.iter().map(|text| decode(text, self.option("encoding")))).unwrap_or_default()
+            }
+            _ => Vec::from_iter(self.decode()),
+        }
+    }
+
+    pub fn signatures(&self) -> Vec<String> {
+        self.decode_all().iter().filter_map(Transaction::of).map(|transaction| transaction.signature).collect()
+    }
+
+    /// The id of the bundle that it sends.
+    pub fn bundle_id(&self) -> Option<String> {
+        let transactions = if self.method == SEND_BUNDLE { self.decode_all() } else { Vec::new() };
+        let signatures = Vec::from_iter(transactions.iter().map(|transaction| transaction.signatures[0]));
+        (!signatures.is_empty()).then(|| BundleId::of(&signatures).to_string())
+    }
+
+    /// The accounts whose price a fee query asks for, in any provider's format.
+    pub fn priced_accounts(&self) -> Vec<String> {
+        let query = self.param(0);
+        if let Some(draft) = decode(&query["transaction"], &query["options"]["transactionEncoding"]) {
+            return Transaction::of(&draft).map(|draft| draft.writes).unwrap_or_default();
+        }
+        let lists = [query, &query["lockedWritableAccounts"], &query["accountKeys"]];
+        let accounts = lists.into_iter().filter_map(Value::as_array).flatten();
+        accounts.filter_map(Value::as_str).map(str::to_owned).collect()
+    }
+}
+
+fn decode(text: &Value, encoding: &Value) -> Option<VersionedTransaction> {
+    let text = text.as_str().filter(|text| text.len() <= ENCODED_BYTES_MAX)?;
+    let bytes = match encoding.as_str() {
+        Some("base64") => BASE64_STANDARD.decode(text).ok()?,
+        None | Some("base58" | "binary") => bs58::decode(text).into_vec().ok()?,
+        Some(_) => return None,
+    };
+    let decoded = transaction::decode_whole_transaction(&bytes).ok()?.transaction;
+    decoded.sanitize().is_ok().then_some(decoded)
 }

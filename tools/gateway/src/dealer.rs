@@ -135,7 +135,7 @@ mod tests {
             let plan = Plan::of_seed(&Profile::named("production").expect("built in"), seed);
             let mut dealer = Dealer::default();
             for nth in 1..=calls {
-                let trigger = Trigger { transaction: u32::from(method == SEND), method: method.to_owned(), nth };
+                let trigger = Trigger { transaction: u32::from(method.starts_with("send")), method: method.to_owned(), nth };
                 faults.extend(dealer.deal(&plan, &trigger, target));
             }
         }
@@ -154,6 +154,7 @@ mod tests {
                 "front-run drop lost-response delay congestion fork",
             ),
             (SEND, Target { needs_unrooted_table: true, ..plain() }, "unrooted-table"),
+            ("sendBundle", plain(), "lost-auction unbundled delay lost-response"),
             ("getBalance", plain(), "hang rate-limit bad-gateway"),
             ("getSlot", plain(), "skip"),
             ("getBlock", plain(), "skip strangers"),

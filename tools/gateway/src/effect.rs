@@ -1,8 +1,8 @@
 //! What a transaction does, in a form that can be compared between runs whose keys and amounts differ.
 
-use solana_message::VersionedMessage;
+use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, system_program};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, bundle::TIP_ACCOUNTS};
 use xxhash_rust::xxh3::xxh3_64;
 
 pub(crate) const ASSOCIATED_TOKEN: Pubkey = Pubkey::from_str_const("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL");
@@ -41,9 +41,16 @@ pub struct Contents {
     pub effects: Vec<Effect>,
     pub has_durable_nonce: bool,
     pub has_lookup_tables: bool,
+    /// Whether it transfers lamports to a tip account. Like a fee, that is not one of its effects.
+    pub has_tip: bool,
 }
 
 impl Contents {
+    /// Whether it exists only to pay for the rest of a bundle.
+    pub fn is_only_tip(&self) -> bool {
+        self.has_tip && self.effects.is_empty()
+    }
+
     /// Reads a sanitized message.
     pub(crate) fn of(message: &VersionedMessage) -> Self {
         let keys = message.static_account_keys();
@@ -62,6 +69,8 @@ impl Contents {
             let name = name_of(program, data);
             if name == NONCE_ADVANCE {
                 contents.has_durable_nonce = true;
+            } else if is_tip(keys, instruction) {
+                contents.has_tip = true;
             } else if *program != compute_budget::ID {
                 let accounts = Vec::from_iter(instruction.accounts.iter().map(|index| &names[usize::from(*index)]));
                 let accounts = xxh3_64(format!("{program} {:?} {accounts:?}", data.first()).as_bytes());
@@ -77,6 +86,14 @@ impl Contents {
     }
 }
 
+/// Whether an instruction of a sanitized message with these static keys is a transfer to a tip account.
+pub(crate) fn is_tip(keys: &[Pubkey], instruction: &CompiledInstruction) -> bool {
+    let recipient = instruction.accounts.get(1).and_then(|index| keys.get(usize::from(*index)));
+    recipient.is_some_and(|recipient| TIP_ACCOUNTS.contains(recipient))
+        && name_of(instruction.program_id(keys), &instruction.data) == SOL_TRANSFER
+}
+
+const SOL_TRANSFER: &str = "SOL transfer";
 const MEMO: &str = "memo";
 const NONCE_ADVANCE: &str = "nonce advance";
 
@@ -85,7 +102,7 @@ fn name_of(program: &Pubkey, data: &[u8]) -> &'static str {
     if *program == system_program::ID {
         match data.first() {
             Some(0 | 3) => Effect::CREATION,
-            Some(2 | 11) => "SOL transfer",
+            Some(2 | 11) => SOL_TRANSFER,
             Some(4) => NONCE_ADVANCE,
             _ => "system instruction",
         }

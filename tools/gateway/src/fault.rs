@@ -4,12 +4,19 @@ use serde::Deserialize;
 use std::{fmt, ops::RangeInclusive, str::FromStr};
 
 pub(crate) const SEND: &str = "sendTransaction";
+/// Also stands for a `sendTransaction` with `bundleOnly=true`.
+pub const SEND_BUNDLE: &str = "sendBundle";
 pub(crate) const FEES: &str = "getRecentPrioritizationFees";
 pub(crate) const HISTORY: &str = "getSignaturesForAddress";
 /// Stands for the method of a whole JSON-RPC batch.
 pub const BATCH: &str = "batch";
 /// Stands for the method of a gRPC connection.
 pub const GRPC: &str = "grpc";
+
+/// The methods from which an app learns the price of compute units.
+pub(crate) const FEE_QUERIES: [&str; 3] = [FEES, "getPriorityFeeEstimate", "qn_estimatePriorityFees"];
+/// The methods of Jito's block engine, which is one service and not a pool of nodes.
+pub const BLOCK_ENGINE: [&str; 4] = [SEND_BUNDLE, "getBundleStatuses", "getInflightBundleStatuses", "getTipAccounts"];
 
 /// The methods with which an app follows slots or blocks.
 pub(crate) const FOLLOWS_SLOTS: [&str; 8] = [
@@ -69,10 +76,14 @@ pub enum Kind {
     UnrootedTable,
     /// HTTP 429 with a provider's error for a spent quota. The request has no effect.
     Quota,
+    /// A bundle is accepted, and loses its auction.
+    LostAuction,
+    /// A bundle fails, and a stranger later lands the transactions that tip, as can happen after an abandoned block.
+    Unbundled,
 }
 
 impl Kind {
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::RateLimit,
         Self::LostResponse,
         Self::Stale,
@@ -92,6 +103,8 @@ impl Kind {
         Self::FrontRun,
         Self::UnrootedTable,
         Self::Quota,
+        Self::LostAuction,
+        Self::Unbundled,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -115,6 +128,8 @@ impl Kind {
             Self::FrontRun => "front-run",
             Self::UnrootedTable => "unrooted-table",
             Self::Quota => "quota",
+            Self::LostAuction => "lost-auction",
+            Self::Unbundled => "unbundled",
         }
     }
 
@@ -122,7 +137,7 @@ impl Kind {
     pub(crate) const fn lengths(self) -> Option<RangeInclusive<u32>> {
         match self {
             // A longer fork would lock its leader out for a long time.
-            Self::Fork | Self::Skip => Some(1..=64),
+            Self::Fork | Self::Skip | Self::Unbundled => Some(1..=64),
             Self::Stale | Self::Delay | Self::Slow | Self::Disconnect => Some(1..=200),
             Self::Congestion => Some(1..=1_000),
             _ => None,
@@ -154,13 +169,17 @@ impl Kind {
         let method = trigger.method.as_str();
         let is_subscription = method.ends_with("Subscribe");
         let is_http = !is_subscription && method != GRPC;
+        let is_for_provider = is_http && !BLOCK_ENGINE.contains(&method);
         match self {
-            Self::RateLimit | Self::Quota | Self::BadGateway | Self::Slow | Self::Hang => is_http,
+            Self::RateLimit | Self::BadGateway | Self::Slow | Self::Hang => is_http,
+            Self::Quota => is_for_provider,
             // An app that asks for fees must be able to learn of congestion.
-            Self::Stale => is_http && method != FEES,
-            Self::LostResponse | Self::GatewayTimeout => method == SEND || method == BATCH,
+            Self::Stale => is_for_provider && !FEE_QUERIES.contains(&method),
+            Self::LostResponse | Self::GatewayTimeout => matches!(method, SEND | SEND_BUNDLE | BATCH),
             Self::Drop => method == SEND,
-            Self::Delay | Self::Congestion | Self::Fork | Self::FrontRun | Self::UnrootedTable => {
+            Self::LostAuction | Self::Unbundled => trigger.is_first_bundle_send(),
+            Self::Delay => trigger.is_first_send() || trigger.is_first_bundle_send(),
+            Self::Congestion | Self::Fork | Self::FrontRun | Self::UnrootedTable => {
                 trigger.is_first_send()
             }
             Self::Skip => trigger.is_first_send() || FOLLOWS_SLOTS.contains(&method),
@@ -175,7 +194,7 @@ impl Kind {
 /// slower machine does not shift the requests of later transactions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Trigger {
-    /// How many different transactions the app has sent, including this one.
+    /// How many different transactions and bundles the app has sent, including this one.
     pub transaction: u32,
     pub method: String,
     /// Which call of the method since then, from 1.
@@ -192,10 +211,14 @@ impl Trigger {
         self.method == SEND && self.nth == 1
     }
 
+    pub(crate) fn is_first_bundle_send(&self) -> bool {
+        self.method == SEND_BUNDLE && self.nth == 1
+    }
+
     /// The request in words.
     pub fn describe(&self) -> String {
         let Self { transaction, method, nth } = self;
-        if self.is_first_send() {
+        if self.is_first_send() || self.is_first_bundle_send() {
             format!("{method} #{transaction}")
         } else if method == SEND {
             format!("resend #{} after transaction {transaction}", nth - 1)
@@ -210,7 +233,7 @@ impl Trigger {
 impl fmt::Display for Trigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.method, self.transaction)?;
-        if self.is_first_send() { Ok(()) } else { write!(f, ".{}", self.nth) }
+        if self.is_first_send() || self.is_first_bundle_send() { Ok(()) } else { write!(f, ".{}", self.nth) }
     }
 }
 
@@ -264,7 +287,7 @@ impl FromStr for Fault {
         let (transaction, nth) = position.split_once('.').unwrap_or((position, "1"));
         let (Ok(transaction), Ok(nth @ 1..)) = (transaction.parse(), nth.parse()) else { return Err(malformed()) };
         let trigger = Trigger { transaction, method: method.to_owned(), nth };
-        if !is_method_name(method) || method == SEND && transaction == 0 {
+        if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && transaction == 0 {
             return Err(malformed());
         }
 
@@ -315,6 +338,8 @@ mod tests {
             "gateway-timeout@batch:0.1",
             "stream-drop@grpc:0.1",
             "skip-16@getSlot:0.1",
+            "lost-auction@sendBundle:1",
+            "rate-limit@sendBundle:1.2",
         ];
         for text in texts {
             assert_eq!(text.parse::<Fault>().expect("valid").to_string(), text);
@@ -345,6 +370,8 @@ mod tests {
             ("drop@batch:0.1/0", "from 1"),
             ("drop@sendTransaction:1/2", "only a batch has members"),
             ("hang@batch:0.1/2", "does not apply to one member"),
+            ("unbundled-4@sendTransaction:1", "does not apply to sendTransaction #1"),
+            ("stale-9@getBundleStatuses:1", "does not apply to getBundleStatuses #1"),
             ("hang@grpc:0.1", "does not apply to grpc #1"),
             ("fork-9@getSlot:1", "does not apply to getSlot #1 after transaction 1"),
         ];

@@ -2,7 +2,7 @@
 
 use crate::{
     Profile, Trigger,
-    fault::{Fault, Kind, SEND, is_method_name},
+    fault::{Fault, Kind, SEND, SEND_BUNDLE, is_method_name},
     scope::Scope,
 };
 use std::collections::BTreeSet;
@@ -22,7 +22,9 @@ const METHODS_MAX: usize = 256;
 const OPENINGS: [Kind; 7] =
     [Kind::LostResponse, Kind::Drop, Kind::Delay, Kind::Congestion, Kind::Disconnect, Kind::Fork, Kind::Skip];
 /// The faults that wait for the first request that suits them. Those that suit the fewest requests choose first.
-const DEBUTS: [Kind; 7] = [
+const DEBUTS: [Kind; 9] = [
+    Kind::LostAuction,
+    Kind::Unbundled,
     Kind::UnrootedTable,
     Kind::FrontRun,
     Kind::StreamDrop,
@@ -169,7 +171,8 @@ impl Plan {
 
     pub(crate) fn opening_at(&self, trigger: &Trigger) -> Option<Kind> {
         let Source::Seeded { opening, .. } = &self.source else { return None };
-        opening.get((trigger.transaction as usize).wrapping_sub(1)).copied().filter(|_| trigger.is_first_send())
+        let kind = *opening.get((trigger.transaction as usize).checked_sub(1)?)?;
+        (trigger.is_first_send() || trigger.is_first_bundle_send() && kind.applies_to(trigger)).then_some(kind)
     }
 
     /// The kind that a request draws among those that suit it. If it draws several, the lowest draw wins.
@@ -229,9 +232,9 @@ impl Numbering {
         self.transactions
     }
 
-    /// Counts a request. `signature` is that of the transaction which it sends. Malformed requests have no position.
+    /// Counts a request. `signature` identifies the transaction or bundle which it sends. Malformed requests have no position.
     pub fn next(&mut self, method: &str, signature: Option<&str>) -> Option<Trigger> {
-        if !is_method_name(method) || method == SEND && signature.is_none() {
+        if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && signature.is_none() {
             return None;
         }
         let signature = signature.map(|signature| xxh3_64(signature.as_bytes()));

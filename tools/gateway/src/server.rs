@@ -67,7 +67,7 @@ impl Shared {
         if self.setup.confirms_airdrop(call) {
             return None;
         }
-        let signature = call.transaction().map(|transaction| transaction.signature);
+        let signature = call.bundle_id().or_else(|| call.signatures().pop());
         let position = lock(&self.positions).next(&call.method, signature.as_deref(), exchange.origin.as_deref());
         exchange.position = position.in_test;
         lock(&self.dealer).deal(&self.plan, &position.in_scope?, target)

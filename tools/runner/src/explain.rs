@@ -3,7 +3,7 @@
 use crate::warnings::short;
 use sundog_gateway::{
     Fact,
-    fault::{Fault, Kind},
+    fault::{BLOCK_ENGINE, Fault, Kind},
     journal::{Event, Record},
 };
 
@@ -70,6 +70,8 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         Kind::Stale => format!("that node was {length} slots behind; a current one said {detail}"),
         Kind::Disconnect => format!("nothing was delivered for {length} blocks"),
         Kind::Drop => "this send and the node's retries reached no leader".to_owned(),
+        Kind::LostAuction => "the bundle lost its auction".to_owned(),
+        Kind::Unbundled => "the bundle failed, and a stranger rebroadcast the transaction with its tip".to_owned(),
         Kind::Delay => format!("this send was held up for {length} blocks on its way to the leaders"),
         Kind::Congestion => {
             format!("competing bids used all compute units of account {} for up to {length} blocks", short(detail))
@@ -91,12 +93,13 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
         _ => detail.to_owned(),
     };
     let Some(Fact::Sent { transaction, .. }) = event.facts.first() else { return what };
-    let was_lost = fault.kind == Kind::Drop || fault.kind.is_refusal();
-    let subject = if was_lost { "another send of it" } else { "the transaction" };
+    let was_lost = matches!(fault.kind, Kind::Drop | Kind::LostAuction) || fault.kind.is_refusal();
+    let sent = if event.bundle_index.is_some() { "its first transaction" } else { "the transaction" };
+    let subject = if was_lost { "another send of it" } else { sent };
     match record.landed.get(&transaction.signature) {
         Some(landing) if landing.succeeded => format!("{what}; {subject} landed in slot {}", landing.slot),
         Some(landing) => format!("{what}; {subject} failed in slot {}", landing.slot),
-        None => format!("{what}; the transaction did not land"),
+        None => format!("{what}; {sent} did not land"),
     }
 }
 
@@ -106,6 +109,11 @@ pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
     let is_funded = event.detail.as_ref().is_some_and(|deed| deed.starts_with("funded"));
     match kind {
         Kind::RateLimit if is_on_member => "check each reply of a batch for an error, and repeat the calls that failed",
+        Kind::RateLimit if BLOCK_ENGINE.contains(&event.method.as_str()) => {
+            "back off and ask again; Jito allows one request a second, status polls included"
+        }
+        Kind::LostAuction => "a bundle id is only a receipt; poll its status, and resend the same signed bytes",
+        Kind::Unbundled => "tip inside the transaction that matters, and check its signature even if the bundle failed",
         Kind::Quota => "check the HTTP status before the body, which has no id; back off, or use another provider",
         Kind::Hang => "give every request a timeout, and then repeat the same request",
         Kind::RateLimit => "wait for Retry-After and ask again; an error is not an empty result",

@@ -1,7 +1,7 @@
 //! Records for tests. Every transaction is the same payment to `shop`.
 
 use sundog_gateway::{
-    Commitment, Fact, Landing, Stamp, Transaction,
+    Commitment, Fact, Landing, Stamp, Transaction, Trigger,
     journal::{Event, Record},
 };
 
@@ -41,4 +41,13 @@ pub fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
         record.landed.insert((*signature).to_owned(), Landing { slot: *slot, succeeded: true });
     }
     record
+}
+
+/// Makes one bundle of these sends. The last one tips.
+pub fn bundle_with_tip(sends: &mut [Event]) {
+    let (began, last) = (sends[0].began, sends.len() - 1);
+    for (index, send) in sends.iter_mut().enumerate() {
+        (send.began, send.bundle_index, send.contents.has_tip) = (began, Some(index as u8), index == last);
+        send.position = Some(Trigger { transaction: 1, method: "sendBundle".to_owned(), nth: 1 });
+    }
 }

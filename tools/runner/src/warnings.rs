@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use sundog_gateway::{
     Commitment, Fact, Landing, Stamp, Transaction,
+    fault::Kind,
     journal::{Event, Record},
 };
 
@@ -19,6 +20,7 @@ pub(crate) enum Mistake {
     StaleRead,
     RolledBack,
     MissedNotification,
+    WastedTip,
 }
 
 impl Mistake {
@@ -29,6 +31,7 @@ impl Mistake {
             Self::StaleRead => "stale read",
             Self::RolledBack => "rolled back",
             Self::MissedNotification => "missed notification",
+            Self::WastedTip => "wasted tip",
         }
     }
 }
@@ -107,8 +110,14 @@ pub(crate) fn find(record: &Record) -> Vec<Warning> {
     let analysis = Analysis::of(record);
     let mut warnings = Vec::new();
     for history in &analysis.histories {
+        let send = history.first_send;
+        let outcome = if send.contents.is_only_tip() {
+            wasted_tip(record, send).map(|detail| (Mistake::WastedTip, detail, send.began))
+        } else {
+            analysis.landed_twice(history).or_else(|| analysis.gave_up(history))
+        };
         let found = [
-            analysis.landed_twice(history).or_else(|| analysis.gave_up(history)),
+            outcome,
             analysis.stale_read(history).or_else(|| stale_lookup(history)),
             analysis.rolled_back(history),
             analysis.missed_notification(history),
@@ -122,6 +131,20 @@ pub(crate) fn find(record: &Record) -> Vec<Warning> {
     }
     warnings.truncate(WARNINGS_MAX);
     warnings
+}
+
+/// Describes a separate tip that landed without the other transactions of its bundle.
+pub(crate) fn wasted_tip(record: &Record, tip: &Event) -> Option<String> {
+    let landing_of = |send: &Event| record.landed.get(&send.transaction()?.signature);
+    let landing = landing_of(tip).filter(|landing| landing.succeeded && tip.contents.is_only_tip())?;
+    let start = record.events.partition_point(|event| event.began < tip.began);
+    let mut request = record.events[start..].iter().take_while(|event| event.began == tip.began).peekable();
+    // Without this fault, the same tip may have paid for another bundle.
+    request.peek()?.fault.as_ref().filter(|fault| fault.kind == Kind::Unbundled)?;
+    let missing = request.find(|event| event.is_bundled_with(tip) && landing_of(event) != Some(landing))?;
+
+    let (tip, missing) = (short(&tip.transaction()?.signature), short(&missing.transaction()?.signature));
+    Some(format!("the tip {tip} landed in slot {} without {missing}, which it was meant to pay for", landing.slot))
 }
 
 type Finding = (Mistake, String, Stamp);
@@ -175,7 +198,21 @@ impl<'a> Analysis<'a> {
             history.doubted.get_or_insert(event.ended);
             history.last_asked = event.began;
         }
+        analysis.share_within_bundles();
         analysis
+    }
+
+    /// An app may confirm a bundle by any one of its signatures.
+    fn share_within_bundles(&mut self) {
+        let landed_together = |first: &History<'_>, second: &History<'_>| {
+            first.first_send.is_bundled_with(second.first_send) && first.landing == second.landing
+        };
+        for bundle in self.histories.chunk_by_mut(landed_together) {
+            let told = bundle.iter().map(|history| &history.told).find(|told| !told.is_empty()).cloned();
+            for history in bundle.iter_mut().filter(|history| history.told.is_empty()) {
+                history.told = told.clone().unwrap_or_default();
+            }
+        }
     }
 
     fn note_account(&mut self, event: &'a Event, fact: &'a Fact) {
@@ -422,5 +459,16 @@ mod tests {
         let facts: Vec<Fact> = names.iter().map(|name| sent(name, false)).collect();
         let landed: Vec<_> = names.iter().map(|name| (name.as_str(), 1)).collect();
         assert_eq!(find(&record(&facts, &landed)).len(), WARNINGS_MAX);
+    }
+
+    #[test]
+    fn one_signature_confirms_a_bundle_and_a_tip_that_lands_without_it_is_wasted() {
+        let facts = [sent("a", true), sent("tip", true), asked("a"), told("tip", 9, Commitment::Confirmed)];
+        for (landed, expected) in [(&[("a", 9), ("tip", 9)][..], None), (&[("tip", 9)], Some(Mistake::WastedTip))] {
+            let mut record = record(&facts, landed);
+            crate::samples::bundle_with_tip(&mut record.events[..2]);
+            record.events[0].fault = "unbundled-4@sendBundle:1".parse().ok();
+            assert_eq!(find(&record).first().map(|warning| warning.mistake), expected);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Serves a batch one member at a time, as providers do, so that its members can fare differently.
 
 use super::{injection::Injection, relay::Relay};
-use crate::{call::Call, fault::Fault};
+use crate::fault::Fault;
 use axum::{http::StatusCode, response::Response};
 use futures_util::future::BoxFuture;
 use serde_json::Value;
@@ -13,7 +13,7 @@ const JOINED_BYTES_MAX: usize = 32 << 20;
 pub(super) fn serve(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFuture<'_, Response> {
     Box::pin(async move {
         let primary = relay.shared.pool.primary;
-        let calls = Call::parse_all(&relay.exchange.request);
+        let calls = relay.exchange.calls();
         let members: Vec<Value> = serde_json::from_slice(&relay.exchange.request).unwrap_or_default();
         // Only a node knows what to say to a malformed member.
         if members.len() != calls.len() || relay.hold().is_none() {

@@ -53,6 +53,9 @@ impl<'a> Injection<'a> {
     /// `None` if the fault cannot happen now, in which case the request has had no effect yet.
     async fn inject(&mut self, &Fault { kind, length, .. }: &Fault) -> Option<Response> {
         match kind {
+            Kind::RateLimit if self.relay.is_for_block_engine(self.call) => {
+                Some(self.instead(Outcome::EngineBusy, provider::engine_busy(&self.call.id)))
+            }
             Kind::RateLimit => Some(self.instead(Outcome::Status(429), provider::rate_limit(&self.call.id))),
             Kind::Quota => Some(self.instead(Outcome::OverQuota, provider::quota())),
             Kind::BadGateway => Some(self.relay.refuse(StatusCode::BAD_GATEWAY)),
@@ -77,7 +80,8 @@ impl<'a> Injection<'a> {
             // These would hand the transaction to a leader that takes it.
             Kind::Stale | Kind::Drop | Kind::Delay | Kind::Fork | Kind::FrontRun if self.barred_by.is_some() => None,
             Kind::Stale => self.read_stale(length).await,
-            Kind::Drop => self.divert(None).await,
+            Kind::Drop | Kind::LostAuction => self.divert(None).await,
+            Kind::Unbundled => self.unbundle(length).await,
             Kind::Delay => self.divert(Some(length)).await,
             Kind::Fork => self.send_to_fork(length).await,
             Kind::FrontRun => self.front_run().await,
@@ -139,8 +143,9 @@ impl<'a> Injection<'a> {
     }
 
     /// Has the primary node accept a transaction, and lose every copy that it forwards, or delay it by some blocks.
+    /// A bundle goes by its first signature.
     async fn divert(&mut self, delay: Option<u32>) -> Option<Response> {
-        let (shared, signature, held) = (&self.shared, self.call.transaction()?.signature, self.shared.hold()?);
+        let (shared, signature, held) = (&self.shared, self.call.signatures().into_iter().next()?, self.shared.hold()?);
         order_diversion(shared, &signature, delay.map_or(DiversionStep::Lose, |_| DiversionStep::Delay)).await?;
         if let Some(blocks) = delay {
             // This starts first, because with `--confirm-sends` the node's response waits for the transaction.
@@ -158,9 +163,23 @@ impl<'a> Injection<'a> {
             () = shared.clock.released(), if delay.is_none() => return Some(provider::cut()),
         };
         let reply = self.relay.exchange.outcome.replies(std::slice::from_ref(self.call)).remove(0);
-        if reply["result"] != signature.as_str() {
+        if reply["result"] != signature.as_str() && self.call.bundle_id().is_none_or(|id| reply["result"] != id) {
             order_diversion(shared, &signature, DiversionStep::Cancel).await;
             self.relay.exchange.fault = None;
+        }
+        Some(response)
+    }
+
+    /// Lets a bundle fail, and sends the transactions that tip by themselves some blocks later.
+    async fn unbundle(&mut self, blocks: u32) -> Option<Response> {
+        let (shared, call, held) = (Arc::clone(&self.shared), self.call.clone(), self.shared.hold()?);
+        let response = self.divert(None).await?;
+        if self.relay.exchange.fault.is_some() {
+            tokio::spawn(async move {
+                shared.clock.reach(shared.clock.deadline(blocks)).await;
+                shared.blocking(move |shared| landing::rebroadcast_tips(&shared.pool, &call)).await;
+                drop(held);
+            });
         }
         Some(response)
     }

@@ -10,7 +10,7 @@ pub(crate) use provider::refusal;
 use crate::{
     call::Call,
     dealer::Target,
-    fault::{FEES, FOLLOWS_SLOTS, Fault, Kind, SEND},
+    fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, SEND, SEND_BUNDLE},
     journal::Exchange,
     landing,
     origin::Origin,
@@ -70,7 +70,8 @@ pub(crate) async fn respond(
     }
 
     // Sends are always counted, because the position of a gRPC connection depends on them.
-    let is_plain = shared.is_calm && origin.is_none() && !str::from_utf8(&body).is_ok_and(|text| text.contains(SEND));
+    let may_send = str::from_utf8(&body).is_ok_and(|text| text.contains(SEND) || text.contains(SEND_BUNDLE));
+    let is_plain = shared.is_calm && origin.is_none() && !may_send;
     let exchange = Exchange { origin, ..Exchange::new(shared.clock.stamp(), body) };
     let (app, _is_waiting) = watch::channel(());
     let mut relay = Relay::new(Arc::clone(&shared), head, exchange, app);
@@ -95,7 +96,7 @@ struct Parsed {
 
 impl Parsed {
     fn new(relay: Relay) -> Self {
-        let calls = Call::parse_all(&relay.exchange.request);
+        let calls = relay.exchange.calls();
         let whole = calls.first().map(|call| if relay.is_batch() { Call::batch() } else { call.clone() });
         Self { shared: Arc::clone(&relay.shared), relay, calls, whole }
     }
@@ -135,10 +136,11 @@ impl Parsed {
         }
 
         let response = self.relay.forward(shared.pool.primary).await;
-        if self.calls.iter().any(|call| call.method == SEND || setup::is_setup(call)) {
+        if self.calls.iter().any(|call| call.is_send() || setup::is_setup(call)) {
             let airdrops = self.signatures_from("requestAirdrop");
             shared.setup.exempt(&airdrops);
-            shared.setup.defer([airdrops, self.signatures_from(SEND)].concat());
+            let bundled = self.calls.iter().filter(|call| call.method == SEND_BUNDLE).flat_map(Call::signatures);
+            shared.setup.defer([airdrops, self.signatures_from(SEND), bundled.collect()].concat());
         }
         response
     }
@@ -172,7 +174,7 @@ impl Parsed {
         }
 
         if !fault.as_ref().is_some_and(|fault| fault.kind.is_refusal()) {
-            if call.method == FEES {
+            if FEE_QUERIES.contains(&call.method.as_str()) {
                 self.reveal_congestion(call).await;
             } else if FOLLOWS_SLOTS.contains(&call.method.as_str()) {
                 self.shared.leaders.await_gap().await;
@@ -205,7 +207,7 @@ impl Parsed {
         let fault = self.shared.plan.fault_at(&next).filter(|fault| fault.kind == Kind::Congestion)?;
         self.relay.hold()?;
 
-        let accounts: Vec<String> = call.subjects().into_iter().map(str::to_owned).collect();
+        let accounts = call.priced_accounts();
         let (blocks, deadline) = (fault.length, Instant::now() + PRICE_WAIT);
         let reveal = move |shared: &Arc<Shared>| {
             landing::congest(shared, &accounts, blocks).inspect(|_| landing::await_price(shared, &accounts, deadline))

@@ -21,6 +21,13 @@ pub(super) fn rate_limit(id: &Value) -> Response {
     (StatusCode::TOO_MANY_REQUESTS, headers, json_body(body.into())).into_response()
 }
 
+/// The rate limit of Jito's block engine.
+pub(super) fn engine_busy(id: &Value) -> Response {
+    let error = json!({"code": -32097, "message": "Network congested. Endpoint is globally rate limited."});
+    let body = json!({"jsonrpc": "2.0", "error": error, "id": id}).to_string();
+    (StatusCode::TOO_MANY_REQUESTS, json_body(body.into())).into_response()
+}
+
 /// A spent quota. Providers send neither the call's `id` nor `Retry-After` with it.
 pub(super) fn quota() -> Response {
     let body = r#"{"jsonrpc":"2.0","error":{"code":-32429,"message":"max usage reached"}}"#;

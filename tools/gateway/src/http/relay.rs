@@ -3,6 +3,7 @@
 use super::{RECORDED_BYTES_MAX, provider};
 use crate::{
     call::Call,
+    fault::BLOCK_ENGINE,
     journal::{Exchange, Outcome, Traffic},
     landing,
     server::Shared,
@@ -29,9 +30,10 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub fn new(shared: Arc<Shared>, mut head: Parts, exchange: Exchange, app: watch::Sender<()>) -> Self {
+    pub fn new(shared: Arc<Shared>, mut head: Parts, mut exchange: Exchange, app: watch::Sender<()>) -> Self {
         // The node may get another body than the app sent.
         head.headers.remove(header::CONTENT_LENGTH);
+        exchange.is_bundle_only = head.uri.query().unwrap_or_default().split('&').any(|pair| pair.eq_ignore_ascii_case("bundleOnly=true"));
         Self { shared, exchange, head, app, held: None }
     }
 
@@ -43,6 +45,10 @@ impl Relay {
 
     pub fn is_batch(&self) -> bool {
         self.exchange.request.trim_ascii_start().starts_with(b"[")
+    }
+
+    pub fn is_for_block_engine(&self, call: &Call) -> bool {
+        BLOCK_ENGINE.contains(&call.method.as_str()) || self.head.uri.path().starts_with("/api/v1/")
     }
 
     /// Lets a fault hold the request. `None` if too many are held already.

@@ -1,5 +1,6 @@
 //! Records what the app asked, what it was told, and what was true.
 
+mod bundles;
 mod follower;
 mod keeper;
 mod reader;
@@ -9,7 +10,7 @@ use crate::{
     call::Call,
     clock::Clock,
     effect::Contents,
-    fault::{FEES, Fault},
+    fault::{FEE_QUERIES, Fault},
     origin::Origin,
     pool::Pool,
     tables::Tables,
@@ -83,6 +84,8 @@ pub struct Event {
     pub position: Option<Trigger>,
     /// Its place in a batch, from 1.
     pub member: Option<u32>,
+    /// Its transaction's place in a bundle, from 0. A bundle has one event for each transaction.
+    pub bundle_index: Option<u8>,
     /// What is in the transaction that it sends.
     pub contents: Contents,
     /// Whether the app got an HTTP error, or nothing.
@@ -92,6 +95,11 @@ pub struct Event {
 }
 
 impl Event {
+    /// Whether both belong to one `sendBundle` call.
+    pub fn is_bundled_with(&self, other: &Self) -> bool {
+        self.bundle_index.and(other.bundle_index).is_some() && (self.began, self.member) == (other.began, other.member)
+    }
+
     /// The transaction that it sends.
     pub fn transaction(&self) -> Option<&Transaction> {
         if let Some(Fact::Sent { transaction, .. }) = self.facts.first() { Some(transaction) } else { None }
@@ -147,7 +155,7 @@ impl Record {
 
     /// Whether the app may have asked for recent prioritization fees.
     pub fn reads_fees(&self) -> bool {
-        !self.is_complete || self.events.iter().any(|event| event.method == FEES)
+        !self.is_complete || self.events.iter().any(|event| FEE_QUERIES.contains(&event.method.as_str()))
     }
 
     /// The faults that happened, in order.
@@ -169,6 +177,8 @@ pub(crate) enum Outcome {
     Status(u16),
     /// HTTP 429 for a spent quota.
     OverQuota,
+    /// HTTP 429 from the block engine.
+    EngineBusy,
     Lost,
     /// The app hung up or ended while a fault held its request.
     Abandoned,
@@ -179,6 +189,8 @@ pub(crate) struct Exchange {
     pub began: Stamp,
     pub ended: Stamp,
     pub request: Bytes,
+    /// Whether its URL has `bundleOnly=true`.
+    pub is_bundle_only: bool,
     pub outcome: Outcome,
     /// What the primary node responded to the same request, if a lagging node served it.
     pub fresh: Option<Outcome>,
@@ -199,6 +211,7 @@ impl Exchange {
             began,
             ended: began,
             request,
+            is_bundle_only: false,
             outcome: Outcome::Lost,
             fresh: None,
             unseen: None,
@@ -209,6 +222,14 @@ impl Exchange {
             origin: None,
             position: None,
         }
+    }
+
+    pub fn calls(&self) -> Vec<Call> {
+        let mut calls = Call::parse_all(&self.request);
+        if self.is_bundle_only {
+            calls.iter_mut().for_each(Call::wrap_in_bundle);
+        }
+        calls
     }
 
     /// Notes that the app got something else than the node's response.
@@ -333,7 +354,7 @@ fn record(mut queue: mpsc::Receiver<Work>, pool: &Arc<Pool>, clock: Arc<Clock>) 
 
     drop(queue);
     follower.settle();
-    keeper.events.sort_unstable_by_key(|event| (event.began, event.member));
+    keeper.events.sort_unstable_by_key(|event| (event.began, event.member, event.bundle_index));
     keeper.events.shrink_to_fit();
     let _ = reply.send(Record {
         events: keeper.events,

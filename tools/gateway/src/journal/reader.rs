@@ -1,11 +1,11 @@
 //! Turns raw traffic into events and facts.
 
-use super::{Event, Exchange, Fact, Outcome, Stamp, Traffic};
+use super::{Event, Exchange, Fact, Outcome, Stamp, Traffic, bundles::Bundles};
 use crate::{
     Commitment, Transaction,
     call::Call,
     effect::Contents,
-    fault::{Fault, SEND},
+    fault::{BLOCK_ENGINE, Fault},
 };
 use serde_json::Value;
 use std::{collections::VecDeque, time::Duration};
@@ -22,6 +22,7 @@ pub(super) struct Reader {
     /// By WebSocket and subscription id.
     subscriptions: BoundedMap<(u64, u64), Call>,
     pub blockhashes: Blockhashes,
+    bundles: Bundles,
 }
 
 /// Measures how long the app holds on to a blockhash.
@@ -56,6 +57,7 @@ impl Default for Reader {
             requested: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
             subscriptions: BoundedMap::new(SUBSCRIPTIONS_MAX, Evict::Lowest),
             blockhashes: Blockhashes::default(),
+            bundles: Bundles::default(),
         }
     }
 }
@@ -63,7 +65,7 @@ impl Default for Reader {
 impl Reader {
     pub fn read(&mut self, traffic: Traffic) -> Vec<Event> {
         match traffic {
-            Traffic::Http(exchange) => http_events(*exchange, &mut self.blockhashes),
+            Traffic::Http(exchange) => http_events(*exchange, &mut self.blockhashes, &mut self.bundles),
             Traffic::FromApp { socket, request } => Vec::from_iter(self.request(socket, *request)),
             Traffic::FromNode { socket, at, text } => Vec::from_iter(self.message(socket, at, &text)),
             Traffic::Dropped { socket, at } => vec![self.dropped(socket, at)],
@@ -134,8 +136,8 @@ fn event_of(call: &Call, began: Stamp, ended: Stamp) -> Event {
     Event { began, ended, method: shorten(&call.method), subject, ..Event::default() }
 }
 
-fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes) -> Vec<Event> {
-    let calls = Call::parse_all(&exchange.request);
+fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &mut Bundles) -> Vec<Event> {
+    let calls = exchange.calls();
     let is_batch = exchange.request.trim_ascii_start().starts_with(b"[");
     let mut events = Vec::new();
     let faulted = exchange.fault.as_ref().map_or(0, |fault| faulted_call(fault, &calls));
@@ -149,30 +151,41 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes) -> Vec<Eve
             (event.fault, event.detail) = (exchange.fault.take(), fresh.or(exchange.detail.take()));
         }
         (event.origin, event.position) = (exchange.origin.clone(), exchange.position.clone());
-        event.member = is_batch.then_some(events.len() as u32 + 1);
+        event.member = is_batch.then_some(index as u32 + 1);
         event.is_unanswered = !matches!(exchange.outcome, Outcome::Body(_) | Outcome::TooLong);
         event.is_refused = reply["error"].is_object();
 
         if let Some(blockhash) = reply["result"]["value"]["blockhash"].as_str() {
             blockhashes.note_fetch(blockhash, exchange.began);
         }
-        if let Some(decoded) = call.decode()
-            && let Some(mut transaction) = Transaction::of(&decoded)
-        {
+        let (sent, bundle_id) = (call.decode_all(), call.bundle_id());
+        if sent.is_empty() {
+            let is_about_bundles = BLOCK_ENGINE.contains(&call.method.as_str());
+            event.facts = if is_about_bundles { bundles.facts_of(call, &reply) } else { facts_of(call, &reply) };
+            events.push(event);
+            continue;
+        }
+
+        for (place, decoded) in (0..).zip(&sent) {
+            let Some(mut transaction) = Transaction::of(decoded) else { continue };
+            let mut event = Event { fault: event.fault.take(), ..event.clone() };
             event.contents = Contents::of(&decoded.message);
             if !event.contents.has_durable_nonce && !event.is_refused {
                 blockhashes.note_use(&decoded.message.recent_blockhash().to_string(), exchange.began);
             }
-            // With `skipSigVerify`, the node may have replaced the signature.
-            if let Some(accepted) = unseen.get(index).unwrap_or(&reply)["result"].as_str() {
+            if bundle_id.is_some() {
+                event.bundle_index = Some(place);
+            } else if let Some(accepted) = unseen.get(index).unwrap_or(&reply)["result"].as_str() {
+                // With `skipSigVerify`, the node may have replaced the signature.
                 accepted.clone_into(&mut transaction.signature);
             }
             event.subject = Some(transaction.signature.clone());
             event.facts = vec![Fact::Sent { transaction, is_acknowledged: reply["result"].is_string() }];
-        } else {
-            event.facts = facts_of(call, &reply);
+            events.push(event);
         }
-        events.push(event);
+        if let Some(id) = bundle_id {
+            bundles.add(id, call.signatures());
+        }
     }
     events
 }
@@ -181,7 +194,7 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes) -> Vec<Eve
 fn faulted_call(fault: &Fault, calls: &[Call]) -> usize {
     match fault.member {
         Some(member) => (member as usize).saturating_sub(1),
-        None => calls.iter().position(|call| call.method == SEND).unwrap_or(0),
+        None => calls.iter().position(Call::is_send).unwrap_or(0),
     }
 }
 
@@ -227,6 +240,7 @@ fn summarize(outcome: &Outcome, reply: &Value) -> String {
         Outcome::Lost => "nothing: the connection closed".to_owned(),
         Outcome::Abandoned => "nothing for as long as it waited".to_owned(),
         Outcome::OverQuota => "HTTP 429, error -32429: max usage reached".to_owned(),
+        Outcome::EngineBusy => "HTTP 429, error -32097: Network congested".to_owned(),
         Outcome::Status(429) => "HTTP 429, Retry-After: 1".to_owned(),
         Outcome::Status(status) => format!("HTTP {status}"),
         Outcome::TooLong => "a long response".to_owned(),
@@ -296,7 +310,7 @@ mod tests {
         let reply = json!([{"id": 2, "result": statuses}, {"id": 1, "result": {"context": {"slot": 5}, "value": 3}}]);
         let mut exchange = Exchange::new(Stamp::default(), request.to_string().into());
         exchange.outcome = Outcome::Body(reply.to_string().into());
-        let events = http_events(exchange, &mut Blockhashes::default());
+        let events = http_events(exchange, &mut Blockhashes::default(), &mut Bundles::default());
         assert_eq!(events[0].response, "3 at slot 5");
         assert_eq!(events[0].facts, [Fact::Read { address: "A".into(), slot: 5, commitment: Commitment::Finalized }]);
         let told = Fact::Told { signature: "T".into(), slot: 8, commitment: Commitment::Processed };

@@ -23,7 +23,7 @@ use crate::{
 use serde_json::{Value, json};
 use std::sync::Arc;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_types::{Hash, Pubkey};
+use sundog_types::{Hash, Pubkey, bundle::TIP_ACCOUNTS};
 
 /// The longest wait for one of the gateway's own transactions, in blocks.
 const CONFIRM_WAIT_BLOCKS: u32 = 40;
@@ -58,6 +58,17 @@ pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32
 pub(crate) fn divert(shared: &Shared, signature: &str, step: DiversionStep) -> Option<()> {
     let diversion = Diversion { signature: signature.parse().ok()?, step };
     shared.control.divert(shared.pool.primary, diversion).ok()
+}
+
+/// Sends those of a bundle's transactions that name a tip account. Whoever sees an abandoned block may rebroadcast any
+/// part of it, and this part hurts the sender most.
+pub(crate) fn rebroadcast_tips(pool: &Pool, call: &Call) {
+    let config = json!({"encoding": call.option("encoding"), "skipPreflight": true});
+    for (index, transaction) in call.decode_all().iter().enumerate() {
+        if transaction.message.static_account_keys().iter().any(|key| TIP_ACCOUNTS.contains(key)) {
+            submit(pool, pool.primary, &json!([call.param(0)[index], config]));
+        }
+    }
 }
 
 /// Checks a `sendTransaction` call as a node would, without sending it. Returns the parameters that send it later, or

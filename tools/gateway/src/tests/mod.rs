@@ -1,5 +1,6 @@
 //! The gateway in front of mock nodes on loopback.
 
+mod bundles;
 mod chain;
 mod requests;
 mod rig;

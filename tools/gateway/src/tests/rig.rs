@@ -72,6 +72,8 @@ impl Chain {
                 self.sends.push(call.clone());
                 json!(call.transaction().map(|transaction| transaction.signature))
             }
+            "sendBundle" if self.fails_preflight => return json!({"id": call.id, "error": {"code": -32602}}),
+            "sendBundle" => json!(call.bundle_id()),
             _ => json!({"context": {"slot": 1}, "value": {"node": node}}),
         };
         json!({"jsonrpc": "2.0", "id": call.id, "result": result})

@@ -11,6 +11,8 @@ pub(crate) enum Verdict {
     PaidTwice,
     FalseSuccess,
     FalseFailure,
+    /// A bundle's separate tip landed without the rest of it.
+    WastedTip,
     Hung,
     FailedOnValidData,
     /// A call reported a transport error or an expiry, and landed nothing.
@@ -27,6 +29,7 @@ impl Verdict {
             Self::PaidTwice => "paid twice",
             Self::FalseSuccess => "false success",
             Self::FalseFailure => "false failure",
+            Self::WastedTip => "wasted tip",
             Self::Hung => "hung",
             Self::FailedOnValidData => "failed on valid data",
             Self::TruthfulError => "truthful error",
@@ -45,6 +48,7 @@ impl Verdict {
             Self::FalseFailure => {
                 Some("after a send, an error leaves the outcome unknown; poll the signature until it lands or expires")
             }
+            Self::WastedTip => Some("put the tip into the transaction that it pays for"),
             _ => None,
         }
     }

@@ -8,7 +8,7 @@ use sundog_gateway::{effect::Effect, journal::Event};
 #[derive(Default)]
 pub(crate) struct Call<'a> {
     pub requests: Vec<&'a Event>,
-    /// The first send of each of its transactions that succeeded on the chain.
+    /// The first send of each of its transactions that succeeded on the chain, apart from separate tips.
     pub landed: Vec<&'a Event>,
     /// `None` if it has not returned, or the preload could not tell.
     pub result: Option<&'a CallResult>,
@@ -33,6 +33,7 @@ impl<'a> Call<'a> {
             calls[index].requests.push(event);
             if let Some(transaction) = event.transaction()
                 && trial.record.landed.get(&transaction.signature).is_some_and(|landing| landing.succeeded)
+                && !event.contents.is_only_tip()
                 && signatures.insert(&transaction.signature)
             {
                 calls[index].landed.push(event);
@@ -46,7 +47,7 @@ impl<'a> Call<'a> {
     }
 
     pub fn last_send(&self) -> Option<&'a Event> {
-        self.requests.iter().copied().rfind(|event| event.transaction().is_some())
+        self.requests.iter().copied().rfind(|event| event.transaction().is_some() && !event.contents.is_only_tip())
     }
 
     /// Whether it looked at the chain after sending. If not, it leaves confirmation to its caller.

@@ -5,7 +5,7 @@ use crate::{
     attach::results::{Status, Test},
     report::findings::Verdict,
     trial::Trial,
-    warnings::short,
+    warnings::{short, wasted_tip},
 };
 use sundog_gateway::{
     Fact,
@@ -38,6 +38,7 @@ pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<J
         let hit = Hit { case: &case, call, calm: case.calm_calls.get(index).unwrap_or(&absent), faulted, request };
         judgments.extend(hit.judge());
     }
+    judgments.extend(case.wasted_tip());
     judgments.into_iter().min_by_key(|judgment| judgment.verdict).or_else(|| case.lost_stream())
 }
 
@@ -68,6 +69,12 @@ impl<'a> Case<'a> {
             return Some(Judgment { verdict: Verdict::PaidTwice, request: pair[0], detail });
         }
         None
+    }
+
+    fn wasted_tip(&self) -> Option<Judgment<'a>> {
+        let mut requests = self.calls.iter().flat_map(|call| call.requests.iter().copied());
+        let (request, detail) = requests.find_map(|send| Some((send, wasted_tip(&self.trial.record, send)?)))?;
+        Some(Judgment { verdict: Verdict::WastedTip, request, detail })
     }
 
     /// A gRPC stream has no origin, so only the test's result speaks for it.

@@ -135,7 +135,9 @@ impl<'a> Planner<'a> {
 
     fn plan_send(&mut self, target: Target<'_>, is_checked: bool) {
         self.add(target, Kind::GatewayTimeout, Priority::UnknownOutcome);
-        self.add(target, Kind::Drop, Priority::LostTransaction);
+        for kind in [Kind::Drop, Kind::Unbundled, Kind::LostAuction] {
+            self.add(target, kind, Priority::LostTransaction);
+        }
 
         let contents = &target.request.contents;
         let creates = |name| contents.effects.iter().any(|effect| effect.name == name);
@@ -192,7 +194,7 @@ impl<'a> Planner<'a> {
 
     /// Plans a second fault for each request with which the product recovered from a fault on a send.
     pub fn plan_pairs(&mut self, first: &Experiment, trial: &Trial) -> Vec<Experiment> {
-        let [fault @ Fault { kind: Kind::GatewayTimeout | Kind::Drop, .. }] = first.faults.as_slice() else {
+        let [fault @ Fault { kind: Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction, .. }] = first.faults.as_slice() else {
             return Vec::new();
         };
         for call in Call::by_test(trial).remove(first.test.as_str()).unwrap_or_default() {

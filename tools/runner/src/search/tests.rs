@@ -9,7 +9,7 @@ use crate::{
             Verdict::{self, *},
         },
     },
-    samples::{read, sent, told},
+    samples::{bundle_with_tip, read, sent, told},
     trial::Trial,
 };
 use serde_json::{Value, json};
@@ -60,6 +60,7 @@ impl Script {
                 );
                 (self.test, self.transactions) = (self.test + 1, 0);
             }
+            "bundled" => bundle_with_tip(&mut self.trial.record.events),
             "wait" => self.trial.has_hung = true,
             _ => self.request(words),
         }
@@ -114,6 +115,20 @@ fn a_payment_that_lands_more_often_than_in_the_calm_run_was_paid_twice() {
     check(installments, "pay 5 gateway-timeout, read, return, pay 5, return, pay 5, return, pass", None);
     check(installments, "pay 5 gateway-timeout, pay 5, return, fail", Some(PaidTwice));
     check(PAYS, "pay 5 gateway-timeout, status, return, pass, pay 5, return, pass", None);
+}
+
+#[test]
+fn a_bundle_is_judged_by_its_payment_and_by_a_tip_that_lands_alone() {
+    let calm = "pay 5, bundled, status, return, pass";
+    check(calm, "pay 5 unbundled lost, pay, bundled, status, throw expired, crash", Some(WastedTip));
+    check(calm, "pay 5 unbundled lost, pay, bundled, status, return, pass", Some(FalseSuccess));
+    check(calm, "pay 5 unbundled, bundled, status, pay 5, status, return, pass", Some(PaidTwice));
+    check(calm, "pay 5 lost-auction lost, pay lost, bundled, status, pay 5, status, return, pass", None);
+
+    let profile = Profile::load("production", Path::new("")).expect("built in");
+    let planned = Planner::new(&profile, true).plan(&run(calm), |_| true);
+    let labels = Vec::from_iter(planned.iter().map(|experiment| experiment.label()));
+    assert_eq!(labels[..6], ["gateway-timeout", "unbundled", "lost-auction", "delay", "lost-response", "rate-limit"]);
 }
 
 #[test]

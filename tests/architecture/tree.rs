@@ -69,7 +69,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         Io::Yes,
         "poh chain/ api/rpc validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway",
     ),
-    ("tools/gateway", Io::Yes, "chain/types validator/faults validator/net validator/storage"),
+    ("tools/gateway", Io::Yes, "chain/types chain/runtime api/rpc validator/faults validator/net validator/storage"),
     ("tools/runner", Io::Yes, "validator/net validator/storage tools/terminal tools/gateway tools/cluster"),
     ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/cluster"),
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),

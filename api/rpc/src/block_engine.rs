@@ -2,8 +2,22 @@
 
 use crate::chain::SubmitRefusal;
 use solana_transaction::versioned::VersionedTransaction;
-use std::time::Duration;
+use std::{fmt::Write as _, time::Duration};
 use sundog_types::{Pubkey, Signature, executed::StatusMeta};
+
+/// The most transactions in a bundle.
+pub const TRANSACTIONS_MAX: usize = 5;
+
+/// A bundle's id: the SHA-256 of the base58 signatures joined by commas, in hexadecimal.
+#[must_use]
+pub fn id_of(signatures: &[Signature]) -> String {
+    let texts: Vec<String> = signatures.iter().map(Signature::to_string).collect();
+    let mut id = String::new();
+    for byte in ring::digest::digest(&ring::digest::SHA256, texts.join(",").as_bytes()).as_ref() {
+        write!(id, "{byte:02x}").expect("writing to a string does not fail");
+    }
+    id
+}
 
 /// What is kept of a bundle that RPC accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

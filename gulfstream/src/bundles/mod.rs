@@ -58,6 +58,11 @@ impl Bundles {
         std::mem::swap(&mut self.offers, &mut predecessor.offers);
     }
 
+    /// Fails a submission in place of offering it, as if it had lost its auction.
+    pub fn forfeit(&mut self, submission: &Message) {
+        self.offers.finish(submission.id.ticket, Status::Forfeited);
+    }
+
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
         let sundogs = peers.iter().filter(|peer| peer.version.client == CLIENT_ID);
         self.peers = sundogs.filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?))).collect();

@@ -37,6 +37,8 @@ pub enum Status {
     Expired { windows: u64 },
     /// Too many bundles were pending.
     Overloaded,
+    /// A fault made it lose its auction.
+    Forfeited,
 }
 
 /// The status of recent bundles, by ticket.
@@ -146,7 +148,7 @@ impl Offers {
         });
     }
 
-    fn finish(&mut self, ticket: u64, status: Status) {
+    pub(super) fn finish(&mut self, ticket: u64, status: Status) {
         self.pending.remove(&ticket);
         Arc::make_mut(&mut self.statuses).insert(ticket, status);
     }

@@ -2,8 +2,8 @@
 
 use crate::DropReason;
 use bytes::{Buf as _, BufMut as _, Bytes, TryGetError};
-use sundog_types::Slot;
-use sundog_types::transaction::{V1_BYTES_MAX, size_limit};
+use sundog_types::transaction::{V1_BYTES_MAX, first_signature, size_limit};
+use sundog_types::{Signature, Slot};
 
 /// No transaction starts like this: the first byte would be version 127.
 const MAGIC: &[u8; 7] = b"\xffbundle";
@@ -79,6 +79,13 @@ impl Message {
     #[must_use]
     pub const fn submission(ticket: u64, tip_lamports: u64, packets: Vec<Bytes>) -> Self {
         Self { id: OfferId { ticket, last_slot: Slot::ZERO }, body: Body::Offer(Bundle { tip_lamports, packets }) }
+    }
+
+    /// The signature of the first transaction, if it holds a bundle.
+    #[must_use]
+    pub fn first_signature(&self) -> Option<Signature> {
+        let Body::Offer(bundle) = &self.body else { return None };
+        first_signature(bundle.packets.first()?)
     }
 
     /// The bytes of one QUIC stream.

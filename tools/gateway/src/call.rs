@@ -8,7 +8,8 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 use solana_transaction::versioned::VersionedTransaction;
 use std::collections::BTreeSet;
-use sundog_types::{Pubkey, Signature, bundle::{self, BundleId}, transaction};
+use sundog_rpc::block_engine::{TRANSACTIONS_MAX, id_of};
+use sundog_types::{Pubkey, Signature, transaction};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The longest encoded transaction that is decoded. Base58 takes quadratic time.
@@ -173,7 +174,7 @@ impl Call {
     /// What it sends, singly or as a bundle. Empty if any part is malformed.
     pub fn decode_all(&self) -> Vec<VersionedTransaction> {
         match self.param(0).as_array() {
-            Some(texts) if self.method == SEND_BUNDLE && texts.len() <= bundle::TRANSACTIONS_MAX => {
+            Some(texts) if self.method == SEND_BUNDLE && texts.len() <= TRANSACTIONS_MAX => {
                 Option::from_iter(texts.iter().map(|text| decode(text, self.option("encoding")))).unwrap_or_default()
             }
             _ => Vec::from_iter(self.decode()),
@@ -188,7 +189,7 @@ impl Call {
     pub fn bundle_id(&self) -> Option<String> {
         let transactions = if self.method == SEND_BUNDLE { self.decode_all() } else { Vec::new() };
         let signatures = Vec::from_iter(transactions.iter().map(|transaction| transaction.signatures[0]));
-        (!signatures.is_empty()).then(|| BundleId::of(&signatures).to_string())
+        (!signatures.is_empty()).then(|| id_of(&signatures))
     }
 
     /// The accounts whose price a fee query asks for, in any provider's format.

@@ -135,7 +135,8 @@ mod tests {
             let plan = Plan::of_seed(&Profile::named("production").expect("built in"), seed);
             let mut dealer = Dealer::default();
             for nth in 1..=calls {
-                let trigger = Trigger { transaction: u32::from(method.starts_with("send")), method: method.to_owned(), nth };
+                let trigger =
+                    Trigger { transaction: u32::from(method.starts_with("send")), method: method.to_owned(), nth };
                 faults.extend(dealer.deal(&plan, &trigger, target));
             }
         }

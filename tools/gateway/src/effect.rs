@@ -2,7 +2,8 @@
 
 use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction};
 use solana_sdk_ids::{compute_budget, system_program};
-use sundog_types::{Pubkey, bundle::TIP_ACCOUNTS};
+use sundog_runtime::bank::bundle::TIP_ACCOUNTS;
+use sundog_types::Pubkey;
 use xxhash_rust::xxh3::xxh3_64;
 
 pub(crate) const ASSOCIATED_TOKEN: Pubkey = Pubkey::from_str_const("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL");

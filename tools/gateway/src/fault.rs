@@ -179,9 +179,7 @@ impl Kind {
             Self::Drop => method == SEND,
             Self::LostAuction | Self::Unbundled => trigger.is_first_bundle_send(),
             Self::Delay => trigger.is_first_send() || trigger.is_first_bundle_send(),
-            Self::Congestion | Self::Fork | Self::FrontRun | Self::UnrootedTable => {
-                trigger.is_first_send()
-            }
+            Self::Congestion | Self::Fork | Self::FrontRun | Self::UnrootedTable => trigger.is_first_send(),
             Self::Skip => trigger.is_first_send() || FOLLOWS_SLOTS.contains(&method),
             Self::Strangers => trigger.is_first_send() || FOLLOWS_TRANSACTIONS.contains(&method),
             Self::Disconnect | Self::Silence => is_subscription || trigger.is_first_send(),

@@ -92,7 +92,10 @@ fn suspects(trial: &Trial) -> Vec<Fault> {
         Vec::from_iter(trial.record.events.iter().rev().filter_map(|event| Some((event, event.fault.as_ref()?))));
     faulted.sort_by_key(|(event, fault)| {
         // The polls that follow a transaction must not crowd out what happened to it.
-        let position = (std::cmp::Reverse(fault.trigger.transaction), !fault.trigger.is_first_send() && event.bundle_index.is_none());
+        let position = (
+            std::cmp::Reverse(fault.trigger.transaction),
+            !fault.trigger.is_first_send() && event.bundle_index.is_none(),
+        );
         (Suspicion::of(trial, event, fault), position)
     });
     for (_, fault) in faulted {

@@ -24,8 +24,17 @@ const BLOCKHASH_BLOCKS: u32 = 150;
 /// An app that holds a blockhash for less than this is safe with 150 of the shortest slots.
 const BRIEF_HOLD: Duration = Duration::from_secs(3);
 /// The faults after which an app may wait for a blockhash to expire.
-const AGING_FAULTS: [Kind; 9] =
-    [Kind::Drop, Kind::Delay, Kind::Congestion, Kind::Fork, Kind::Disconnect, Kind::Silence, Kind::UnrootedTable, Kind::LostAuction, Kind::Unbundled];
+const AGING_FAULTS: [Kind; 9] = [
+    Kind::Drop,
+    Kind::Delay,
+    Kind::Congestion,
+    Kind::Fork,
+    Kind::Disconnect,
+    Kind::Silence,
+    Kind::UnrootedTable,
+    Kind::LostAuction,
+    Kind::Unbundled,
+];
 /// How long the app may clean up after the watched test. A failed test often leaves a socket or a poll behind.
 const CLEANUP_TIME: Duration = Duration::from_secs(5);
 /// On top of twice the calm run, for the waits for lagging nodes.

@@ -33,7 +33,8 @@ impl Relay {
     pub fn new(shared: Arc<Shared>, mut head: Parts, mut exchange: Exchange, app: watch::Sender<()>) -> Self {
         // The node may get another body than the app sent.
         head.headers.remove(header::CONTENT_LENGTH);
-        exchange.is_bundle_only = head.uri.query().unwrap_or_default().split('&').any(|pair| pair.eq_ignore_ascii_case("bundleOnly=true"));
+        exchange.is_bundle_only =
+            head.uri.query().unwrap_or_default().split('&').any(|pair| pair.eq_ignore_ascii_case("bundleOnly=true"));
         Self { shared, exchange, head, app, held: None }
     }
 

@@ -23,7 +23,8 @@ use crate::{
 use serde_json::{Value, json};
 use std::sync::Arc;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_types::{Hash, Pubkey, bundle::TIP_ACCOUNTS};
+use sundog_runtime::bank::bundle::TIP_ACCOUNTS;
+use sundog_types::{Hash, Pubkey};
 
 /// The longest wait for one of the gateway's own transactions, in blocks.
 const CONFIRM_WAIT_BLOCKS: u32 = 40;

@@ -13,7 +13,8 @@ use solana_system_interface::instruction::transfer;
 use solana_transaction::Transaction;
 use sundog_faults::DiversionStep::{Cancel, Lose};
 use sundog_net::client::Client;
-use sundog_types::{Hash, Pubkey, bundle::TIP_ACCOUNTS, transaction::encode_transaction};
+use sundog_runtime::bank::bundle::TIP_ACCOUNTS;
+use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 
 const SHOP: Pubkey = Pubkey::new_from_array([2; 32]);
 

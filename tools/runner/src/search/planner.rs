@@ -194,7 +194,9 @@ impl<'a> Planner<'a> {
 
     /// Plans a second fault for each request with which the product recovered from a fault on a send.
     pub fn plan_pairs(&mut self, first: &Experiment, trial: &Trial) -> Vec<Experiment> {
-        let [fault @ Fault { kind: Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction, .. }] = first.faults.as_slice() else {
+        let [fault @ Fault { kind: Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction, .. }] =
+            first.faults.as_slice()
+        else {
             return Vec::new();
         };
         for call in Call::by_test(trial).remove(first.test.as_str()).unwrap_or_default() {

@@ -1,13 +1,13 @@
-//! Loses or delays single transactions on their way from this node's RPC to the leaders.
+//! Loses or delays single transactions and bundles on their way from this node's RPC to the leaders.
 //!
 //! This node may be a leader itself, which a provider's RPC node never is. So Gulf Stream is told to only forward a
 //! diverted transaction, and not to keep it for this node's own blocks.
 
-use crate::Effect;
+use crate::{Effect, Input};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use sundog_faults::{Diversion, DiversionStep};
-use sundog_gulfstream::{Gulfstream, signature_of};
+use sundog_gulfstream::{Gulfstream, bundles::Message, signature_of};
 use sundog_types::{Effects, Now, Pubkey, Signature, bounded::Recent};
 
 /// Transactions that are diverted at once. When it is full, the oldest diversion ends and its delayed copies are lost.
@@ -29,17 +29,21 @@ struct Route {
     /// Sends that were announced and have not reached the node yet.
     announced: u32,
     delayed: Vec<(Pubkey, SocketAddr, Bytes)>,
+    /// The delayed submission of a bundle that starts with this transaction.
+    bundle: Option<Input>,
 }
 
 pub(super) struct Diversions {
     routes: Recent<Signature, Route>,
     /// Delayed copies whose time has come. They leave in the same round.
     due: Vec<Effect>,
+    /// The same for bundles, which enter the node in that round.
+    pub(super) due_bundles: Vec<Input>,
 }
 
 impl Default for Diversions {
     fn default() -> Self {
-        Self { routes: Recent::new(DIVERTED_MAX), due: Vec::new() }
+        Self { routes: Recent::new(DIVERTED_MAX), due: Vec::new(), due_bundles: Vec::new() }
     }
 }
 
@@ -56,6 +60,7 @@ impl Diversions {
                 for (to, address, packet) in route.delayed.drain(..) {
                     self.due.push(Effect::SendTransactions { to, address, transactions: vec![packet] });
                 }
+                self.due_bundles.extend(route.bundle.take());
                 // The loss of a later send goes on.
                 route.fate.take_if(|fate| *fate == Fate::Delayed);
             }
@@ -68,7 +73,7 @@ impl Diversions {
     }
 
     /// Notes that RPC accepted a transaction. A send that no order announced gets through.
-    pub(super) fn note_send(&mut self, packet: &[u8], gulfstream: &mut Gulfstream) {
+    fn note_send(&mut self, packet: &[u8], gulfstream: &mut Gulfstream) {
         if self.routes.is_empty() {
             return;
         }
@@ -81,13 +86,39 @@ impl Diversions {
         self.store(signature, route, gulfstream);
     }
 
+    /// Fails or holds back a bundle from RPC if an order announced its first transaction. Returns any other input.
+    pub(super) fn admit(&mut self, input: Input, gulfstream: &mut Gulfstream) -> Option<Input> {
+        let Input::Submit { packet, .. } = &input else { return Some(input) };
+        let Ok(bundle) = Message::decode(packet) else {
+            self.note_send(packet, gulfstream);
+            return Some(input);
+        };
+        let is_announced =
+            |signature: &Signature| self.routes.get(signature).is_some_and(|(_, route)| route.announced > 0);
+        let Some(signature) = bundle.first_signature().filter(is_announced) else { return Some(input) };
+
+        let mut route = self.routes.remove(&signature).expect("it is announced");
+        route.announced -= 1;
+        let admitted = match route.fate.take() {
+            Some(Fate::Lost) => {
+                gulfstream.bundles.forfeit(&bundle);
+                None
+            }
+            Some(Fate::Delayed) => route.bundle.replace(input),
+            None => Some(input),
+        };
+        self.store(signature, route, gulfstream);
+        admitted
+    }
+
     fn store(&mut self, signature: Signature, route: Route, gulfstream: &mut Gulfstream) {
         gulfstream.set_forward_only(signature, route.fate.is_some());
-        if route.fate.is_none() && route.delayed.is_empty() {
+        if route.fate.is_none() && route.delayed.is_empty() && route.bundle.is_none() {
             return;
         }
         // Only the order of the notes matters here, not their time.
-        if let Some((evicted, _)) = self.routes.note(Now::default(), signature, route) {
+        if let Some((evicted, route)) = self.routes.note(Now::default(), signature, route) {
+            self.due_bundles.extend(route.bundle);
             gulfstream.set_forward_only(evicted, false);
         }
     }
@@ -118,7 +149,7 @@ impl Diversions {
 #[cfg(test)]
 mod tests {
     use super::{DiversionStep::*, *};
-    use sundog_gulfstream::GulfstreamConfig;
+    use sundog_gulfstream::{GulfstreamConfig, bundles::Status};
 
     struct Sender {
         diversions: Diversions,
@@ -183,6 +214,25 @@ mod tests {
         assert_eq!((sender.forwards(1, 4), sender.delivered()), (false, 0));
         sender.order(1, Deliver);
         assert_eq!((sender.delivered(), sender.delivered(), sender.forwards(1, 2)), (2, 0, false));
+    }
+
+    #[test]
+    fn a_diverted_bundle_fails_or_enters_late_and_its_transaction_can_still_go_alone() {
+        for (step, status, late) in [(Lose, Some(&Status::Forfeited), 0), (Delay, None, 1)] {
+            let mut sender = Sender::new();
+            sender.order(1, step);
+            let admitted = [7, 8].map(|ticket| {
+                let packet = Message::submission(ticket, 1_000, vec![packet(1), packet(2)]).encode();
+                let input = Input::Submit { packet, last_valid_block_height: None, retries_max: None };
+                sender.diversions.admit(input, &mut sender.gulfstream).is_some()
+            });
+            assert_eq!((admitted, sender.gulfstream.bundles.statuses().get(&7)), ([false, true], status));
+
+            sender.send(1);
+            assert!(sender.forwards(1, 2) && sender.diversions.due_bundles.is_empty());
+            sender.order(1, Deliver);
+            assert_eq!((sender.diversions.due_bundles.len(), sender.diversions.routes.is_empty()), (late, true));
+        }
     }
 
     #[test]

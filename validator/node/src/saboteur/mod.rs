@@ -91,14 +91,15 @@ impl Saboteur {
             }
             Input::Done(done) => self.block.1.iter().for_each(|lie| lie.spoil(done)),
             Input::Shred { bytes, .. } => self.flooder.see(bytes),
-            Input::Submit { packet, .. } => self.diversions.note_send(packet, &mut node.gulfstream),
             Input::Sync(sync::Input::Frame { link, .. }) if self.refuses_sync() => {
                 return out.push(Effect::Sync(sync::Effect::Close { link: *link }));
             }
             _ => {}
         }
         let from = out.len();
-        if let Some(input) = self.lag.admit(now, input) {
+        if let Some(input) = self.diversions.admit(input, &mut node.gulfstream)
+            && let Some(input) = self.lag.admit(now, input)
+        {
             node.handle(now, input, out);
         }
         self.tamper(node, from, out);
@@ -107,7 +108,7 @@ impl Saboteur {
     /// Does what is due, if anything is.
     pub fn handle_timeout(&mut self, node: &mut Node, now: Now, out: &mut Effects<Effect>) {
         let from = out.len();
-        while let Some(input) = self.lag.release(now) {
+        while let Some(input) = self.lag.release(now).or_else(|| self.diversions.due_bundles.pop()) {
             node.handle(now, input, out);
         }
         if node.poll_timeout().is_some_and(|due| now.reached(due)) {

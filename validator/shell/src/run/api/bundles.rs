@@ -122,6 +122,7 @@ fn progress(receipt: &Receipt, status: Option<&Status>) -> Progress {
         Some(Status::Expired { windows }) => Progress::Failed(format!(
             "it expired after {windows} leader window(s): the leaders were unreachable, or their blocks were full or skipped"
         )),
+        Some(Status::Forfeited) => Progress::Failed("an injected fault made it lose its auction".to_owned()),
         Some(Status::Overloaded) => Progress::Failed("the node had too many pending bundles".to_owned()),
         _ => Progress::Pending("the node has just received it".to_owned()),
     }

@@ -6,7 +6,7 @@ pub(crate) mod statuses;
 pub(crate) mod tips;
 
 use crate::{
-    block_engine::BlockEngine,
+    block_engine::{BlockEngine, TRANSACTIONS_MAX},
     chain::{BankView, Chain, Simulation},
     cheater::Landing,
     encoding::wire::{DecodedTransaction, decode_transaction},
@@ -15,9 +15,6 @@ use crate::{
 };
 use solana_rpc_client_types::config::UiTransactionEncoding;
 use std::collections::BTreeSet;
-
-/// The most transactions in a bundle.
-const TRANSACTIONS_MAX: usize = 5;
 
 /// Whose rules apply. Surfpool executes whatever is sent before it responds, and so does a chain that stands in for it.
 fn follows_surfpool(chain: &dyn Chain) -> bool {

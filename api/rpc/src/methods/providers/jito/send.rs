@@ -5,7 +5,7 @@ use super::{
     TRANSACTIONS_MAX, decode, engine, follows_surfpool, invalid_transaction, sanitize_and_simulate, verify_signatures,
 };
 use crate::{
-    block_engine::{BlockEngine, Receipt},
+    block_engine::{BlockEngine, Receipt, id_of},
     chain::{BankView, Chain, Simulation},
     commitment::Commitment,
     encoding::wire::DecodedTransaction,
@@ -17,7 +17,7 @@ use crate::{
 use serde_json::Value;
 use solana_rpc_client_types::config::{RpcSendTransactionConfig, UiTransactionEncoding};
 use solana_transaction_error::TransactionError;
-use std::{collections::BTreeSet, fmt::Write as _};
+use std::collections::BTreeSet;
 use sundog_types::{Pubkey, Signature, vote::is_simple_vote};
 
 /// A transaction that names an address with this prefix must not be front-run.
@@ -131,16 +131,6 @@ fn receipt_of(
         was_viable: simulations.iter().all(|simulation| simulation.error().is_none()),
         last_valid_block_height: blockhashes.filter_map(|hash| bank.last_valid_block_height(hash)).min(),
     }
-}
-
-/// The SHA-256 of the base58 signatures joined by commas, in hexadecimal.
-fn id_of(signatures: &[Signature]) -> String {
-    let texts: Vec<String> = signatures.iter().map(Signature::to_string).collect();
-    let mut id = String::new();
-    for byte in ring::digest::digest(&ring::digest::SHA256, texts.join(",").as_bytes()).as_ref() {
-        write!(id, "{byte:02x}").expect("writing to a string does not fail");
-    }
-    id
 }
 
 /// A bundle that fails here may succeed on the leader's newer state. It bids at least the minimum, which the leader checks.

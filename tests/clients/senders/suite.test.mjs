@@ -1,4 +1,5 @@
 // The clients that production apps send through, with only their URLs changed.
 
 import './bundles.mjs';
+import './fees.mjs';
 import './surfpool.mjs';

@@ -1,0 +1,1 @@
+export { createHelius } from 'helius-sdk';

@@ -86,6 +86,8 @@ pub(crate) struct Broadcast {
     held: VecDeque<FecSet>,
     /// Set if the last call left over sets that may leave.
     again: Option<Now>,
+    /// The FEC sets that the closed batches of the newest block make.
+    closed_sets: usize,
 }
 
 impl Batch {
@@ -119,6 +121,7 @@ impl Broadcast {
     pub(super) fn open(&mut self, block: Position, ticks_per_slot: u64) {
         self.interrupt(ticks_per_slot);
         self.open = Some(Batch::new(block, 0));
+        self.closed_sets = 0;
     }
 
     /// Ends a block that gets no more entries: an empty batch closes its slot, so that nobody waits for more of it
@@ -203,7 +206,13 @@ impl Broadcast {
 
     fn close(&mut self, batch: Batch, last_in_slot: bool) {
         assert!(self.queue.len() < UNDER_WAY_MAX, "a batch is at least a set, and two slots have no more");
+        self.closed_sets += Shredder::sets_for(batch.bytes, last_in_slot);
         self.queue.push_back(Batch { last_in_slot, ..batch });
+    }
+
+    /// The data shreds of the newest block, including those that are still being made.
+    pub(super) const fn data_shreds(&self) -> u32 {
+        (self.closed_sets * SHREDS_PER_KIND) as u32
     }
 
     /// When the open batch must be closed, or left-over sets must be sent.

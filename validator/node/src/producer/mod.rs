@@ -166,7 +166,9 @@ impl BlockProducer {
                 let block = self.freezing.as_mut().expect("only a frozen block is completed");
                 // Its last FEC set may be made before or after its bank is frozen.
                 let last_root = self.broadcast.last_root(block.slot);
-                out.push(Effect::Completed(Box::new(block.complete(view.now, id, last_root, &mut pool.stages))));
+                let mut completed = block.complete(view.now, id, last_root, &mut pool.stages);
+                completed.tally.shreds = self.broadcast.data_shreds();
+                out.push(Effect::Completed(Box::new(completed)));
             }
             Input::Release => self.freezing = None,
             Input::Disown(slot) => drop(self.disowned.insert(slot, ())),

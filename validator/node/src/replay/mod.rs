@@ -220,7 +220,8 @@ impl Replayer {
             }
             return;
         }
-        let meta = meta_of(&bank, tally);
+        // A last index says that every shred is stored, and the last ones of our block may not be made yet.
+        let meta = meta_of(&bank, if frozen.mine { Default::default() } else { tally });
         out.write(|batch| sundog_ledger::put_meta(batch, slot, &meta));
         let stored = sundog_ledger::Block { slot, meta, transactions: contents.transactions };
         let stored = Arc::new(FrozenBlock::new(stored, bank.details(contents.entries)));

@@ -176,6 +176,9 @@ pub fn by_genesis(
     flags.extend(super::inflation::unmet(args, plan.inflation, &genesis.inflation));
     flags.extend(args.likeness.unmet(genesis));
     flags.extend(args.given.changed(GENESIS_FLAGS, &plan.genesis_flags));
+    if args.hashes_per_tick.is_some_and(|asked| asked != genesis.hashes_per_tick().unwrap_or(0)) {
+        flags.push("--hashes-per-tick".to_owned());
+    }
     if args.settings.cheatcodes && !genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
         flags.push("--cheatcodes".to_owned());
     }
@@ -320,7 +323,7 @@ mod tests {
             --clock solana|--compute-unit-limit 9|--airdrop KEY|--mint KEY|--faucet-sol 7|--warp-slot 9|--config a.yml|\
             --maybe-clone KEY -ul|--clone-feature-set -ul|--clone KEY -ul|--rpc-port 8899|--bind-address 0.0.0.0|--faults|\
             --record|--fork localhost|--websocket-port 21400|--tpu-quic-port 21500|--lamports-per-byte 5080|\
-            --genesis-hash KEY|--inflation-fixed 0.1";
+            --genesis-hash KEY|--inflation-fixed 0.1|--hashes-per-tick 999999";
         for line in lines.replace("KEY", SOMEONE).split('|') {
             let (flag, said) = (line.split(' ').next().expect("a flag"), warnings(&running, line));
             assert!(said.contains(&format!("ignored: {flag};")), "{line}: {said}");
@@ -356,7 +359,8 @@ mod tests {
     /// A new flag must be compared with a running localnet too, or `--wait` would ignore it.
     #[test]
     fn every_flag_is_accounted_for() {
-        let compared = "validators stakes fast slot-ms ticks-per-slot slots-per-epoch inflation fanout limit-ledger-size \
+        let compared = "validators stakes fast slot-ms ticks-per-slot hashes-per-tick \
+            slots-per-epoch inflation fanout limit-ledger-size \
             limit-blockstore-size agave rules like alpenglow activate-feature deactivate-feature rpc-port bpf-program \
             upgradeable-program account account-dir snapshot airdrop airdrop-lamports mint faucet-sol url clock instant \
             cheatcodes compute-unit-limit log-messages-bytes-limit blockhash-blocks reads confirm-sends \

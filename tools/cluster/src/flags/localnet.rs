@@ -74,6 +74,10 @@ pub struct LocalnetArgs {
     /// Slot duration in ticks of 6.25 ms: 8 ticks are 50 ms. The minimum is 20 ms.
     #[arg(long, value_name = "TICKS", value_parser = clap::value_parser!(u64).range(2..=1_600), conflicts_with_all = ["fast", "slot_ms"])]
     pub(crate) ticks_per_slot: Option<u64>,
+    /// Proof of History hashes per tick; 0 hashes once and sleeps. Slots stretch if a leader cannot hash that fast.
+    /// Default: what 1/50 of a core manages, or 32 with --instant.
+    #[arg(long, value_name = "HASHES", value_parser = notation::hashes_per_tick)]
+    pub(crate) hashes_per_tick: Option<u64>,
     /// Slots per epoch, at least 32. As in Agave, a cluster halts when its leader schedule runs out: after a full epoch
     /// without a new root, or 128 slots if epochs are shorter. Default: 8,192.
     #[arg(long, value_parser = crate::genesis::epoch_slots)]

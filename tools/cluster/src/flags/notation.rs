@@ -46,6 +46,14 @@ fn stake(text: &str) -> Result<u64, String> {
     Ok(lamports / LAMPORTS_PER_SOL)
 }
 
+/// Parses `--hashes-per-tick`. The last hash of a tick cannot record transactions, so one is too few.
+pub fn hashes_per_tick(text: &str) -> Result<u64, &'static str> {
+    match text.trim().replace(['_', ','], "").parse() {
+        Ok(hashes @ (0 | 2..=1_000_000)) => Ok(hashes),
+        _ => Err("expected 2 to 1,000,000, or 0 to pace ticks by sleeping"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

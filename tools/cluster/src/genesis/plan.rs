@@ -43,6 +43,9 @@ pub struct Plan {
     pub stake_scale: Option<u64>,
     pub slot_ms: u64,
     pub slots_per_epoch: u64,
+    /// What `--hashes-per-tick` asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hashes_per_tick: Option<u64>,
     #[serde(default)]
     pub inflation: InflationKind,
     #[serde(flatten)]
@@ -123,12 +126,17 @@ impl Plan {
             (None, None) => kept_features.map(|kept| kept.rules).unwrap_or_default(),
         };
         let features = args.features.choice(rules, kept_features)?;
+        let slot_ms = slot_ms.unwrap_or_else(|| kept.map_or(features.default_slot_ms(), |kept| kept.slot_ms));
+        if args.hashes_per_tick.is_some_and(|hashes| hashes > 0) {
+            check_hash_rate_is_free(&features, slot_ms)?;
+        }
         // A block has as many coding shreds as data shreds.
         let data_shreds = args.limit_ledger_size.or(args.limit_blockstore_size.map(|shreds| shreds.div_ceil(2)));
         Ok(Self {
             stakes,
             stake_scale,
-            slot_ms: slot_ms.unwrap_or_else(|| kept.map_or(features.default_slot_ms(), |kept| kept.slot_ms)),
+            slot_ms,
+            hashes_per_tick: args.hashes_per_tick.or_else(|| kept?.hashes_per_tick),
             slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
             inflation: args
                 .inflation
@@ -182,6 +190,18 @@ impl Plan {
     }
 }
 
+/// Refuses `--hashes-per-tick` on a chain that would override it.
+fn check_hash_rate_is_free(features: &FeatureChoice, slot_ms: u64) -> anyhow::Result<()> {
+    let why = if features.is_alpenglow() {
+        " needs Tower BFT, because Alpenglow has no Proof of History clock; omit it or --alpenglow"
+    } else if features.takes_mainnet_hash_rate(Duration::from_millis(slot_ms)) {
+        " conflicts with the slot-time feature gates, which set the hash rate; omit it or --like mainnet"
+    } else {
+        return Ok(());
+    };
+    bail!(Problem::invalid("--hashes-per-tick", why))
+}
+
 /// Makes the genesis of a plan, with its keys. Saves the plan first, since it says what the other files belong to.
 /// Those are flushed together while the nodes start, before the plan counts as tried.
 pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyhow::Result<()> {
@@ -219,7 +239,10 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyho
         slots_per_epoch: plan.slots_per_epoch,
         inflation: plan.inflation,
         features: plan.features.clone(),
-        hashes_per_tick: chain_settings::instant_hashes_per_tick(&brought).or_else(measured),
+        hashes_per_tick: match plan.hashes_per_tick {
+            Some(0) => None,
+            asked => asked.or(chain_settings::instant_hashes_per_tick(&brought)).or_else(measured),
+        },
         brought,
     }
     .build_with(|vote| stake_accounts[vote])?;
@@ -233,6 +256,20 @@ pub mod tests {
     /// Parses a command line without its `sundog localnet`.
     pub fn parsed(line: &[&str]) -> Result<LocalnetArgs, String> {
         sundog_terminal::invocation::parse(line).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn hashes_per_tick_reach_the_genesis_or_are_refused() {
+        for (asked, expected) in [("12,500", Some(12_500)), ("0", None)] {
+            let directory = tempfile::tempdir().unwrap();
+            let layout = Layout::new(directory.path());
+            make_genesis(&layout, &plan(&["--hashes-per-tick", asked], None), Brought::default()).unwrap();
+            assert_eq!(files::read_genesis(&layout.genesis()).unwrap().hashes_per_tick(), expected);
+        }
+        assert!(["1", "1000001", "many"].iter().all(|wrong| parsed(&["--hashes-per-tick", wrong]).is_err()));
+        for other in ["--alpenglow", "--like=mainnet"] {
+            assert!(Plan::of(&parsed(&["--hashes-per-tick=9", other]).unwrap(), None).is_err(), "{other}");
+        }
     }
 
     pub fn plan(line: &[&str], kept: Option<&Plan>) -> Plan {

@@ -44,7 +44,8 @@ const NAMED: [&str; 5] =
 
 #[test]
 fn every_start_flag_is_classified_for_a_resume() {
-    let in_genesis = "validators stakes fast slot-ms ticks-per-slot slots-per-epoch inflation inflation-fixed rules like \
+    let in_genesis = "validators stakes fast slot-ms ticks-per-slot hashes-per-tick \
+        slots-per-epoch inflation inflation-fixed rules like \
         alpenglow activate-feature deactivate-feature bpf-program upgradeable-program account account-dir snapshot \
         airdrop airdrop-lamports mint faucet-sol config url clone maybe-clone clone-upgradeable-program clone-with-data \
         deep-clone-address-lookup-table clone-feature-set warp-slot clock instant cheatcodes compute-unit-limit \

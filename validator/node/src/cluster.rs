@@ -30,6 +30,10 @@ impl Cluster {
 
     /// Replaces the peers. Returns true the first time that they make a supermajority.
     pub(crate) fn set_peers(&mut self, peers: Arc<Vec<Peer>>, me: Pubkey, stakes: &EpochStakes) -> bool {
+        for peer in peers.iter().filter(|peer| peer.identity != me && !self.is_in_gossip(&peer.identity)) {
+            let address = peer.addresses.gossip.map(tracing::field::display);
+            tracing::info!(peer = %peer.identity, address, stake = peer.stake, "gossip found a new peer");
+        }
         self.peers = peers;
         if self.saw_supermajority {
             return false;

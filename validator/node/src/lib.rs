@@ -25,6 +25,7 @@
 //! # What this crate does not know
 //! Any protocol's rules: they live in the machines that it composes. Nor sockets, threads, clocks and files.
 
+mod activity;
 mod boot;
 mod boot_error;
 mod checks;
@@ -91,6 +92,7 @@ pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
 
 #[doc(hidden)]
 pub use {
+    activity::{Activity, Forwards},
     boot_error::ForgeableSignatures,
     compat::wait::{Look, Wait},
     restart::agree,

@@ -1,6 +1,7 @@
 //! What readers see of a node: an immutable view, replaced whole.
 
 use crate::{
+    activity::Activity,
     consensus::{
         obstacle::Obstacle,
         report::{Report, VoteView},
@@ -201,6 +202,7 @@ impl View {
             self.turbine.families(),
             self.sync.families(),
             self.gulfstream.families(),
+            self.activity().families(),
         ]
         .concat()
     }
@@ -328,6 +330,7 @@ pub(crate) struct Publisher {
     gossip_since: Option<Now>,
     samples: Samples,
     pub(crate) replay_times: Histogram,
+    pub(crate) activity: Activity,
     /// The causes of the obstacles that are in the log and still last.
     logged: Vec<Cause>,
 }

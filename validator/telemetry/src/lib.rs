@@ -30,6 +30,8 @@ mod network;
 mod note;
 mod overload;
 mod question;
+#[doc(hidden)]
+pub mod trace;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};
 pub use failures::{Failure, FailureKind, Failures};

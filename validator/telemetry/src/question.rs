@@ -1,8 +1,8 @@
 //! What nodes are asked when somebody looks, and a recording that has the answers ready.
 
-use crate::{Batch, Diagnosis, Glance, What, Who};
+use crate::{Batch, Diagnosis, Glance, What, Who, trace::Journey};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
@@ -12,6 +12,9 @@ use sundog_types::{Signature, Slot};
 
 /// The most bytes of answers in a recording, before it is packed. Transactions come before shreds, newer before older.
 const ANSWER_BYTES_MAX: usize = 32 << 20;
+
+/// The newest blocks whose entries a recording has. Their hashes do not compress.
+const POH_BLOCKS_MAX: usize = 64;
 
 /// A question to every node. As text, it is a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,7 +92,13 @@ impl Recording {
         let transactions =
             blocks.clone().filter_map(|(_, last)| last.as_ref()?.parse().ok()).map(Question::Transaction);
         for question in first.chain(transactions).chain(blocks.map(|(slot, _)| Question::Shreds(slot))) {
-            let json = serde_json::to_string(&ask(question)).expect("facts serialise");
+            let answered = ask(question);
+            if let Question::Transaction(signature) = question {
+                let journey = json!(Journey::new(&answered, &batch.about.members).for_dashboard()).to_string();
+                bytes += journey.len();
+                answers.insert(format!("trace/{signature}"), journey);
+            }
+            let json = serde_json::to_string(&answered).expect("facts serialise");
             bytes += json.len();
             answers.insert(question.to_string(), json);
             if bytes >= ANSWER_BYTES_MAX {
@@ -97,6 +106,22 @@ impl Recording {
             }
         }
         Self { diagnoses: diagnoses(&batch), batch, answers }
+    }
+
+    /// Adds what the PoH and Gulf Stream views show. `explore` answers a path below `/watch/explore/`.
+    #[doc(hidden)]
+    pub fn add_mechanisms(&mut self, mut explore: impl FnMut(&str) -> Vec<Answer>) {
+        self.answers.insert("explore/gulfstream".to_owned(), json!(explore("gulfstream")).to_string());
+
+        let slots = self.batch.notes.iter().filter_map(|note| match note.what {
+            What::Block { key, .. } => Some(key.0),
+            _ => None,
+        });
+        for slot in BTreeSet::from_iter(slots).into_iter().rev().take(POH_BLOCKS_MAX) {
+            let mut answers = explore(&format!("poh/{slot}"));
+            answers.truncate(1);
+            self.answers.insert(format!("explore/poh/{slot}"), json!(answers).to_string());
+        }
     }
 }
 

@@ -33,6 +33,10 @@ pub enum Subject {
     Holdings(Pubkey),
     /// The commands that a localnet accepts.
     Abilities,
+    /// The ticks and entries of a block.
+    Poh(Slot),
+    /// The recent forwards, and the leader schedule around them.
+    GulfStream,
 }
 
 /// Which transactions a feed lists.
@@ -114,11 +118,12 @@ impl FromStr for Lookup {
                 before: parameters.take("before", "`before` must be a signature")?,
             },
             ("holdings", text) => Subject::Holdings(address(text)?),
+            ("poh", slot) => Subject::Poh(Slot::new(slot.parse().or(Err("the slot must be a whole number"))?)),
+            ("gulfstream", "") => Subject::GulfStream,
             ("abilities", "") => Subject::Abilities,
             _ => {
-                return Err(
-                    "ask for feed, block/SLOT, account/ADDRESS, history/ADDRESS, holdings/ADDRESS or abilities",
-                );
+                return Err("ask for feed, block/SLOT, account/ADDRESS, history/ADDRESS, holdings/ADDRESS, poh/SLOT, \
+                     gulfstream or abilities");
             }
         };
         let node = parameters.take("node", "`node` must be a member's id")?.map(Who);

@@ -26,7 +26,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_telemetry::{Answer, Batch, Diagnosis, Glance, Question};
+use sundog_telemetry::{Answer, Batch, Glance, Question, trace::Journey};
 
 /// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
 const TOKEN_HEADER: &str = "x-sundog-token";
@@ -89,7 +89,7 @@ struct Follower {
 }
 
 impl Follower {
-    fn diagnose(&mut self, site: &dyn Site) -> Diagnosis {
+    fn catch_up(&mut self, site: &dyn Site) -> &Glance {
         let mut more = true;
         while more {
             let batch = site.notes(self.next);
@@ -97,7 +97,7 @@ impl Follower {
             more = batch.more;
             self.glance.take(batch);
         }
-        self.glance.diagnosis()
+        &self.glance
     }
 }
 
@@ -154,8 +154,11 @@ async fn answer(
     let work = move || match (&head.method, head.uri.path().strip_prefix("/watch/")) {
         (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
-        (&Method::GET, Some("diagnosis")) => Ok(json(&sundog_platform::lock(&follower).diagnose(&*site))),
+        (&Method::GET, Some("diagnosis")) => Ok(json(&sundog_platform::lock(&follower).catch_up(&*site).diagnosis())),
         (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(&*site, &head.uri),
+        (&Method::GET, Some(path)) if let Some(signature) = path.strip_prefix("trace/") => {
+            trace(&*site, &follower, signature)
+        }
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
             Some(next) => Ok(json(&site.notes(next))),
             None => Ok(json(&site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
@@ -163,6 +166,12 @@ async fn answer(
         _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
     };
     tokio::task::spawn_blocking(work).await.or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
+}
+
+fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str) -> Result<Response, Refusal> {
+    let signature = signature.parse().or(Err((StatusCode::NOT_FOUND, "the signature must be 64 bytes in base58")))?;
+    let members = sundog_platform::lock(follower).catch_up(site).about.members.clone();
+    Ok(json(&Journey::new(&site.ask(Question::Transaction(signature)), &members).for_dashboard()))
 }
 
 fn explore(site: &dyn Site, uri: &Uri) -> Result<Response, Refusal> {

@@ -1,6 +1,7 @@
 //! The state of consensus as RPC clients see it. It is copied as it is, and turned into text only on request.
 
 use super::{alpenglow::report::AlpenglowReport, tower::report::TowerReport};
+use crate::activity::Activity;
 use sundog_telemetry::Hold;
 use sundog_types::{Pubkey, Slot};
 
@@ -16,6 +17,7 @@ pub struct VoteView {
     pub(crate) confirmed_fork: Vec<Slot>,
     /// Whether the node may have confirmed a later block before it restarted.
     pub(crate) is_reconfirming: bool,
+    pub(crate) activity: Activity,
 }
 
 #[derive(Clone)]

@@ -136,6 +136,7 @@ impl Machine for Node {
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         self.set_time(now);
+        self.publisher.activity.begin_input(&input);
         self.route_input(input);
         self.finish(out);
     }
@@ -344,6 +345,7 @@ impl Node {
         let clock = self.clock_slot(self.now);
         self.turbine(sundog_turbine::Input::Tip(clock));
         self.announce_leaders(clock);
+        self.publisher.activity.log_forwards(clock);
         self.report_standing();
         for vote in self.omissions.release() {
             self.consensus(consensus::Input::Cast(vote));

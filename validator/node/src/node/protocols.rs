@@ -280,8 +280,14 @@ impl Node {
         match effect {
             E::Check { id, packets } => self.out.push(Effect::Run(Job::CheckTransactions { id, packets })),
             E::Forward { to, addr, transactions } => {
+                let mut count = 0;
                 for packet in transactions.iter().filter(|packet| !bundles::is_message(packet)) {
                     self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
+                    count += 1;
+                }
+                if count > 0 {
+                    let clock = self.clock_slot(self.now);
+                    self.publisher.activity.record_forward(self.now, clock, to, count);
                 }
                 self.out.push(Effect::SendTransactions { to, address: addr, transactions });
             }

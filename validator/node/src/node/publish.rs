@@ -12,6 +12,10 @@ use sundog_types::{Slot, StakeThreshold};
 impl Node {
     /// Publishes a new view, if something has changed or one is due.
     pub(super) fn publish(&mut self) {
+        // Blocks from the ledger would get the time of the restart.
+        if !self.ledger_replay.is_running() {
+            self.publisher.activity.record_effects(self.now, &self.out);
+        }
         if !self.publisher.begin_view(self.now, self.config.identity, &self.gossip) {
             return;
         }
@@ -35,6 +39,7 @@ impl Node {
             bundles: self.gulfstream.bundles.statuses(),
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
+            activity: self.publisher.activity.clone(),
         };
         View {
             fork: Arc::new(forks.chain_to(processed.slot())),

@@ -199,6 +199,7 @@ impl Collector for Sources {
             catching_up(&view),
             gossip_families(&view),
             view.gulfstream.families(),
+            view.activity().families(),
             view.counters.families(),
         ];
         machines.into_iter().flatten().try_for_each(|family| page.counters(family))

@@ -3,6 +3,7 @@
 pub mod explain;
 pub(crate) mod explorer;
 pub(crate) mod exposition;
+pub mod mechanisms;
 pub mod metrics;
 pub mod notes;
 pub mod pages;

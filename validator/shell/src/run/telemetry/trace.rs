@@ -6,6 +6,7 @@ use crate::run::telemetry::{
         explain, explain_with,
     },
     explorer::standing::{Forks, LostFork, Standing},
+    mechanisms,
     shreds::{ArrivedBy, ShredKind, SlotShreds},
 };
 use serde::Serialize;
@@ -13,7 +14,11 @@ use solana_transaction_error::TransactionError;
 use sundog_gulfstream::{DropReason, Mark, Source, Step};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::{View, fee_payer_problem};
-use sundog_telemetry::{Failure, FailureKind, Failures, Who, explanation::Explanation};
+use sundog_telemetry::{
+    Failure, FailureKind, Failures, Who,
+    explanation::Explanation,
+    trace::{BlockVotes, PohPosition},
+};
 use sundog_types::{Signature, Slot, executed::ExecutedTransaction, shred::Shred};
 
 /// What a node knows of a transaction.
@@ -35,6 +40,9 @@ struct Rejection {
 #[derive(Debug, Serialize)]
 struct TracedStep {
     at: u64,
+    kind: &'static str,
+    /// The slot in which it was executed, or the next slot of the leader that it was forwarded to.
+    slot: Option<u64>,
     /// They stand between the names of the node and of the peer.
     words: String,
     peer: Option<Who>,
@@ -56,6 +64,12 @@ struct TracedBlock {
     /// The data shred in which it begins, and when that left if this node made it.
     shred: Option<u32>,
     left_at: Option<u64>,
+    fec_set: Option<u32>,
+    leader: Option<Who>,
+    has_certificates: bool,
+    poh: Option<PohPosition>,
+    turbine: Option<serde_json::Value>,
+    consensus: Option<BlockVotes>,
     error: Option<String>,
     logs: Vec<String>,
     explanation: Explanation,
@@ -79,6 +93,8 @@ impl Trace {
         for (slot, index) in ledger.positions(signature)? {
             let Some(executed) = ledger.transaction_at(slot, index)? else { continue };
             let shred = shred_with(ledger, slot, signature)?;
+            let stakes = view.processed.epoch_stakes(view.leaders.epoch(slot));
+            let stakes = stakes.unwrap_or_else(|| view.processed.current_epoch_stakes());
             blocks.push(TracedBlock {
                 slot: slot.get(),
                 fate: fate(forks.standing(slot)?),
@@ -88,12 +104,18 @@ impl Trace {
                 details: instruction_details(&executed),
                 shred,
                 left_at: shred.and_then(|shred| left_at(ledger, slot, shred)),
+                fec_set: shred.map(mechanisms::fec_set),
+                leader: mechanisms::leader(ledger, view, slot),
+                has_certificates: view.processed.consensus().has_certificates(),
+                poh: mechanisms::poh_position(ledger, slot, index)?,
+                turbine: shred.and_then(|shred| mechanisms::delivery(ledger, slot, shred)),
+                consensus: view.activity().votes().votes_on(slot.get(), &stakes),
                 explanation: explain_with(&executed, Some(&view.processed)),
                 error: executed.meta.status.err().map(|error| error.to_string()),
                 logs: executed.meta.logs.unwrap_or_default(),
             });
         }
-        Ok(Self { steps: firsts.into_iter().map(step).collect(), blocks, rejection: None })
+        Ok(Self { steps: firsts.into_iter().map(|mark| step(mark, view)).collect(), blocks, rejection: None })
     }
 
     /// The same trace with what these failures say about the transaction: its preflight rejection, and why it was dropped
@@ -114,7 +136,14 @@ impl Trace {
                     let blame = if Failure::is_expiry(why) { 1 } else { 2 };
                     self.steps.insert(
                         0,
-                        TracedStep { at: failure.at, words: format!("dropped it: {why}"), peer: None, blame },
+                        TracedStep {
+                            at: failure.at,
+                            kind: "dropped",
+                            slot: None,
+                            words: format!("dropped it: {why}"),
+                            peer: None,
+                            blame,
+                        },
                     );
                 }
             }
@@ -172,10 +201,14 @@ pub fn lasting_failures(failures: &Failures, ledger: &Ledger) -> Vec<Failure> {
     lasting
 }
 
-fn step(mark: &Mark) -> TracedStep {
+fn step(mark: &Mark, view: &View) -> TracedStep {
     let (words, peer, blame) = match &mark.step {
         Step::Submitted => ("received it over RPC".into(), None, 0),
         Step::Received(Source::Forwarded(peer)) => ("received it from".into(), Some(peer), 0),
+        // A node sends the transactions from its RPC as any client does.
+        Step::Received(Source::Client(Some(peer))) if view.peers.iter().any(|known| known.identity == *peer) => {
+            ("received it from".into(), Some(peer), 0)
+        }
         Step::Received(_) => ("received it from a client".into(), None, 0),
         Step::Forwarded(leader) => ("forwarded it to the leader".into(), Some(leader), 0),
         Step::Held => ("queued it for its own block".into(), None, 0),
@@ -190,7 +223,16 @@ fn step(mark: &Mark) -> TracedStep {
             (format!("dropped it: {}", why.words()), None, if is_incidental { 1 } else { 2 })
         }
     };
-    TracedStep { at: mark.unix_ms, words, peer: peer.map(Who::of), blame }
+    let (kind, slot) = match &mark.step {
+        Step::Submitted => ("submitted", None),
+        Step::Received(_) => ("received", None),
+        Step::Forwarded(leader) => ("forwarded", mechanisms::leader_slot(view, leader, mark.unix_ms)),
+        Step::Held => ("held", None),
+        Step::Executed(slot) => ("executed", Some(*slot)),
+        Step::Dropped(DropReason::Duplicate) => ("duplicate", None),
+        Step::Rejected(_) | Step::Dropped(_) => ("dropped", None),
+    };
+    TracedStep { at: mark.unix_ms, kind, slot: slot.map(Slot::get), words, peer: peer.map(Who::of), blame }
 }
 
 const fn fate(standing: Standing) -> &'static str {

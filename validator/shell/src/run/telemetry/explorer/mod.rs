@@ -12,7 +12,7 @@ pub(crate) mod standing;
 
 use crate::run::{
     api::{bank_facts::BankFacts, chain::NodeChain, cheats::bank_at},
-    telemetry::metrics::Sources,
+    telemetry::{mechanisms, metrics::Sources},
 };
 use feed::Feed;
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ impl Explorer {
             }
             Subject::History { address, before } => account::history(&forks, address, *before, commitment)?,
             Subject::Holdings(address) => holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address),
-            _ => return Ok(None),
+            subject => return mechanisms::describe(subject, forks.ledger, view),
         }))
     }
 }

@@ -1,0 +1,235 @@
+//! What `sundog trace` needs and the ledger lacks: the votes that arrived, and the transactions that were forwarded.
+//!
+//! It is read from the node's effects, and decides nothing. Every view holds a copy, which shares nearly all its memory.
+
+use crate::{
+    job::Done,
+    ports::{Effect, Event, Input},
+    view::View,
+};
+use std::{collections::VecDeque, sync::Arc};
+use sundog_ledger::FrozenBlock;
+use sundog_telemetry::{
+    BlockKey, Who,
+    trace::{Milestone, Record, Route, VoteKind, VoteLog},
+};
+use sundog_types::{
+    Now, Pubkey, Slot, alpenglow,
+    metrics::Family,
+    vote::{VoteOnWire, is_simple_vote, parse_vote},
+};
+
+/// Three minutes of forwarding to two leaders in every slot. The oldest row is evicted.
+const FORWARDS_MAX: usize = 1_024;
+
+/// The transactions that a node sent to one leader during one slot, retries included.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Forwards {
+    /// When the first of them left, in milliseconds since the Unix epoch.
+    pub at: u64,
+    pub slot: Slot,
+    pub to: Pubkey,
+    pub transactions: u64,
+}
+
+mod counters {
+    sundog_types::metrics! {
+        /// Totals since the node started.
+        pub struct Counters {
+            /// Transactions forwarded to upcoming leaders, counted once for each leader and attempt
+            gulfstream_forwarded { forwarded }
+            /// Proof of History hashes in complete blocks, by whether this node recorded or verified them
+            poh_hashes by role {
+                hashes_recorded = recorded,
+                hashes_verified = verified,
+            }
+            /// Proof of History ticks in complete blocks
+            poh_ticks { ticks }
+        }
+    }
+}
+
+/// A node's recent votes and forwards.
+#[doc(hidden)]
+#[derive(Clone, Default)]
+pub struct Activity {
+    votes: VoteLog,
+    forwards: Arc<VecDeque<Forwards>>,
+    /// How many of the newest rows are of the current slot. They are logged when it ends.
+    open_rows: usize,
+    counters: counters::Counters,
+    /// Whether the current input is a vote from gossip.
+    is_gossip_input: bool,
+}
+
+impl View {
+    /// The node's recent votes and forwards.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn activity(&self) -> &Activity {
+        &self.vote_view.activity
+    }
+}
+
+impl Activity {
+    /// The blocks and votes that the node saw.
+    #[must_use]
+    pub const fn votes(&self) -> &VoteLog {
+        &self.votes
+    }
+
+    /// The recent forwards, oldest first.
+    #[must_use]
+    pub fn forwards(&self) -> &VecDeque<Forwards> {
+        &self.forwards
+    }
+
+    /// How many transactions were forwarded since the node started.
+    #[must_use]
+    pub const fn forwarded(&self) -> u64 {
+        self.counters.forwarded
+    }
+
+    /// The counters, as metrics.
+    #[must_use]
+    pub fn families(&self) -> Vec<Family> {
+        self.counters.families()
+    }
+
+    pub(crate) fn begin_input(&mut self, input: &Input) {
+        self.is_gossip_input = matches!(input, Input::Done(done) if is_gossip_vote(done));
+    }
+
+    /// Records the effects of one input.
+    pub(crate) fn record_effects(&mut self, now: Now, effects: &[Effect]) {
+        for effect in effects {
+            if let Effect::Event(event) = effect {
+                self.record_event(now.unix_ms, event);
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn record_event(&mut self, at: u64, event: &Event) {
+        let reached = |slot: &Slot, milestone| Record::Reached { slot: slot.get(), milestone };
+        let record = match event {
+            Event::BlockComplete { block, .. } => return self.record_block(at, block),
+            Event::Voted { vote, .. } => tower_vote(vote, Route::Own),
+            Event::VoteSeen { vote, .. } if self.is_gossip_input => tower_vote(vote, Route::Gossip),
+            Event::VoteSeen { vote, .. } => tower_vote(vote, Route::Direct),
+            Event::Ballot { voter, vote, mine } => ballot(voter, *vote, if *mine { Route::Own } else { Route::Direct }),
+            Event::Confirmed { slot } => reached(slot, Milestone::Confirmed),
+            Event::Rooted { slot } => reached(slot, Milestone::Rooted),
+            Event::Finalized { slot } => reached(slot, Milestone::Finalized),
+            Event::Certified { block, fast: true } => reached(&block.slot, Milestone::FastCertificate),
+            Event::Certified { block, fast: false } => reached(&block.slot, Milestone::SlowCertificate),
+            _ => return,
+        };
+        self.votes.push(at, record);
+    }
+
+    fn record_block(&mut self, at: u64, block: &FrozenBlock) {
+        let key = (block.slot, block.meta.bank_hash).into();
+        self.votes.push(at, Record::Block { key, parent: block.meta.parent.get() });
+        for executed in block.transactions.iter().filter(|executed| is_simple_vote(&executed.transaction)) {
+            if let Some(vote) = parse_vote(&executed.transaction).filter(|_| executed.meta.status.is_ok()) {
+                self.votes.push(at, tower_vote(&vote.voted, Route::Block));
+            }
+        }
+
+        let (ticks, hashes) = ticks_and_hashes(block);
+        self.counters.ticks += ticks;
+        if is_produced(block) {
+            self.counters.hashes_recorded += hashes;
+        } else {
+            self.counters.hashes_verified += hashes;
+        }
+    }
+
+    #[inline(never)]
+    pub(crate) fn record_forward(&mut self, now: Now, slot: Slot, to: Pubkey, transactions: u64) {
+        self.counters.forwarded += transactions;
+        self.log_forwards(slot);
+
+        let rows = Arc::make_mut(&mut self.forwards);
+        if let Some(row) = rows.iter_mut().rev().take(self.open_rows).find(|row| row.to == to) {
+            row.transactions += transactions;
+            return;
+        }
+        if rows.len() == FORWARDS_MAX {
+            rows.pop_front();
+        }
+        rows.push_back(Forwards { at: now.unix_ms, slot, to, transactions });
+        self.open_rows += 1;
+    }
+
+    /// Logs one line for each leader once the clock has left the slot, so that load cannot flood the log.
+    pub(crate) fn log_forwards(&mut self, clock: Slot) {
+        if self.forwards.back().is_some_and(|row| row.slot != clock) {
+            for row in self.forwards.iter().rev().take(std::mem::take(&mut self.open_rows)) {
+                tracing::info!(slot = %row.slot, leader = %row.to, txs = row.transactions, "gulf stream forwarded");
+            }
+        }
+    }
+}
+
+/// Logs the work of Proof of History and Turbine on a block that this node produced.
+pub(crate) fn log_production(block: &FrozenBlock, data_shreds: u32) {
+    if is_produced(block) {
+        let (slot, (ticks, hashes)) = (block.slot, ticks_and_hashes(block));
+        tracing::info!(%slot, ticks, entries = block.details.entries.len(), hashes, "poh recorded");
+        let fec_sets = data_shreds as usize / sundog_types::shred::SHREDS_PER_KIND;
+        tracing::info!(%slot, data_shreds, fec_sets, "turbine broadcast");
+    }
+}
+
+/// Only a block that was assembled from shreds has a last index.
+const fn is_produced(block: &FrozenBlock) -> bool {
+    block.meta.last_index.is_none()
+}
+
+fn ticks_and_hashes(block: &FrozenBlock) -> (u64, u64) {
+    let entries = &block.details.entries;
+    (entries.len() as u64 - block.entries, entries.iter().map(|entry| entry.num_hashes).sum())
+}
+
+fn is_gossip_vote(done: &Done) -> bool {
+    match done {
+        Done::Numbered(_, done) => is_gossip_vote(done),
+        done => matches!(done, Done::Vote(_)),
+    }
+}
+
+fn tower_vote(vote: &VoteOnWire, route: Route) -> Record {
+    let block = (Slot::new(vote.last_slot().unwrap_or_default()), vote.hash).into();
+    Record::Vote { voter: Who::of(&vote.vote_account), block, kind: VoteKind::Tower, route }
+}
+
+fn ballot(voter: &Pubkey, vote: alpenglow::Vote, route: Route) -> Record {
+    let kind = match vote {
+        alpenglow::Vote::Notarize(_) => VoteKind::Notarize,
+        alpenglow::Vote::NotarizeFallback(_) => VoteKind::NotarizeFallback,
+        alpenglow::Vote::Finalize(_) => VoteKind::Finalize,
+        alpenglow::Vote::Skip(_) | alpenglow::Vote::SkipFallback(_) => VoteKind::Skip,
+    };
+    Record::Vote { voter: Who::of(voter), block: BlockKey(vote.slot().get(), 0), kind, route }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forwards_are_summed_by_slot_and_leader_and_the_oldest_are_evicted() {
+        let mut activity = Activity::default();
+        for slot in (0..FORWARDS_MAX as u64).map(Slot::new) {
+            for leader in [1, 2, 1, 2] {
+                activity.record_forward(Now::default(), slot, [leader; 32].into(), 3);
+            }
+        }
+        assert_eq!((activity.forwards.len(), activity.forwarded()), (FORWARDS_MAX, 12 * FORWARDS_MAX as u64));
+        assert!(activity.forwards.iter().all(|row| row.transactions == 6 && row.slot.get() >= FORWARDS_MAX as u64 / 2));
+    }
+}

@@ -1,0 +1,22 @@
+//! One transaction's path through Gulf Stream, Proof of History, Turbine, gossip and consensus.
+//!
+//! ```text
+//!   Gulf Stream's marks --.
+//!   the ledger -----------+--> each node's report --> Journey --> `trace`, `explain`, the dashboard
+//!   the VoteLog ----------'
+//! ```
+
+mod entries;
+mod journey;
+mod report;
+mod shred_steps;
+mod step;
+#[cfg(test)]
+mod tests;
+mod vote_log;
+mod vote_steps;
+
+pub use entries::{PohEntry, PohPosition, PohSlot};
+pub use journey::{Journey, Status};
+pub use step::{Mechanism, Names, Step, Tone, counted, grouped};
+pub use vote_log::{BlockVotes, Milestone, Record, Route, VoteKind, VoteLog};

@@ -1,0 +1,52 @@
+//! Journeys from made-up reports. Those of real nodes are tested in the shell.
+
+use super::*;
+use crate::{Answer, Member};
+use serde_json::{Value, json};
+
+fn member(number: u8) -> Member {
+    Member::new(&[number + 1; 32].into(), 1).numbered(number.into())
+}
+
+fn journey(reports: &[Value]) -> Journey {
+    let answer = |(number, facts): (u8, &Value)| Answer { node: member(number).id, facts: facts.clone() };
+    Journey::new(&Vec::from_iter((0..).zip(reports).map(answer)), &[0, 1, 2].map(member))
+}
+
+#[test]
+fn a_forward_that_never_arrived_is_where_a_transaction_stopped() {
+    let forward = json!({"at": 5, "kind": "forwarded", "words": "forwarded it to the leader", "peer": member(1).id});
+    let lost = journey(&[json!({"steps": [forward]}), json!({})]);
+    assert_eq!(lost.summary, "It stopped at node-0, which forwarded it, but no leader has taken it.");
+    assert_eq!((lost.status, lost.steps[0].detail.as_str()), (Status::Pending, "has not arrived"));
+    assert_eq!(lost.silent, ["node-2"]);
+}
+
+#[test]
+fn a_confirmed_block_outranks_a_later_one_on_another_fork() {
+    let block = |slot, fate| json!({"blocks": [{"slot": slot, "fate": fate}]});
+    let forked = journey(&[block(8, "open"), block(4, "confirmed"), block(4, "open")]);
+    assert_eq!((forked.status, forked.slot), (Status::Confirmed, Some(4)));
+    assert!(forked.steps.last().unwrap().text.ends_with("slot 8, on a fork that lost"));
+    assert_eq!(journey(&[block(8, "open"), block(8, "abandoned")]).summary, "It was rolled back with slot 8.");
+}
+
+#[test]
+fn malformed_reports_and_senders_that_name_each_other_do_no_harm() {
+    assert_eq!(journey(&[json!(7), json!({"steps": "none"})]).status, Status::Unknown);
+    let from = |number| json!({"blocks": [{"turbine": {"how": "turbine", "from": member(number).identity}}]});
+    assert!(journey(&[from(1), from(0)]).steps.iter().all(|step| step.text.len() < 80));
+}
+
+#[test]
+fn a_later_expiry_does_not_hide_why_a_transaction_was_dropped() {
+    let marks =
+        json!([{"at": 1, "blame": 3, "words": "found no funds"}, {"at": 2, "blame": 2, "words": "let it expire"}]);
+    let dropped = journey(&[json!({"steps": marks})]);
+    assert_eq!((dropped.steps.len(), dropped.summary.as_str()), (1, "It stopped at node-0, which found no funds."));
+}
+
+#[test]
+fn numbers_are_grouped_and_nouns_agree_with_them() {
+    assert_eq!([1, 1_002_030].map(|number| counted(number, "hash")), ["1 hash", "1,002,030 hashes"]);
+}

@@ -8,7 +8,7 @@ from itertools import accumulate
 # Each feature with the share of plans that have it.
 FEATURES = {"alpenglow": 0.4, "instant": 0.5, "cheats": 0.5, "fork": 0.3, "conditions": 0.25, "limit": 0.3}
 # These have dice of their own, so that adding one keeps each seed's steps.
-INDEPENDENT_FEATURES = {"long-blockhash": 0.3}
+INDEPENDENT_FEATURES = {"long-blockhash": 0.3, "trace": 0.3}
 # Likewise, each of these is inserted once into its share of the plans.
 INDEPENDENT_STEPS = {"add-validator": 0.2, "fail-over": 0.3}
 BUNDLE_SHARE = 0.3

@@ -53,6 +53,7 @@ class Session:
             "conditions": ["--conditions", profile],
             "limit": ["--limit-ledger-size", 1_000],
             "long-blockhash": ["--blockhash-blocks", 600],
+            "trace": [],
         }
 
         flags = ["--fast", "--faults"]
@@ -177,6 +178,11 @@ class Session:
 
         slot = until("payments are confirmed", confirmed_status)["slot"]
         self.confirmed(self.model.state.paid(Payment(signature, slot, payer, payee, lamports)))
+
+        if "trace" in self.now.features:
+            code, output = self.localnet.run("trace", signature, "--until", "confirmed")
+            is_whole = all(words in output for words in ("over RPC", "mixing in", "FEC set", "voted"))
+            require(code == 0 and is_whole, "`trace` follows a payment through every mechanism", output)
 
     def bundle(self, wallets):
         payer, payee = wallets.split(">")

@@ -48,7 +48,7 @@ pub use supervisor::{
 };
 #[doc(hidden)]
 pub use {
-    commands::set_identity::SetIdentityArgs,
+    commands::{mechanisms, set_identity::SetIdentityArgs},
     compat::start_gateway,
     embedded::{
         conditions::{AnchorSetup, open_gateway},

@@ -15,6 +15,8 @@ pub mod json;
 pub mod live;
 pub mod progress;
 pub mod screen;
+#[doc(hidden)]
+pub mod style;
 pub mod table;
 
 use std::{

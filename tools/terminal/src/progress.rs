@@ -27,6 +27,12 @@ impl Spinner {
         self.0.set_message(step);
     }
 
+    /// Prints a line to standard output, above the spinner.
+    #[doc(hidden)]
+    pub fn say(&self, line: impl std::fmt::Display) {
+        self.0.suspend(|| crate::say(line));
+    }
+
     /// Prints a line to standard error, above the spinner.
     pub fn tell(&self, line: impl std::fmt::Display) {
         self.0.suspend(|| crate::tell(line));

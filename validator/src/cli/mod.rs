@@ -25,7 +25,9 @@ use std::process::ExitCode;
 use sundog_cluster::{
     LocalnetArgs,
     events::{self, Event, Problem},
-    explain, genesis, monitor, shortcuts, surfpool,
+    explain, genesis,
+    mechanisms::{gulfstream, poh, trace, turbine},
+    monitor, shortcuts, surfpool,
 };
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
@@ -79,6 +81,16 @@ enum Command {
     Light(light::LightArgs),
     /// Export finalized blocks to PostgreSQL, NATS JetStream or Parquet files, exactly once.
     Export(export::ExportArgs),
+    /// Follow one transaction through all five mechanisms.
+    Trace(trace::TraceArgs),
+    /// Show Gulf Stream's forwards beside the leader schedule.
+    #[command(alias = "gulf-stream")]
+    Gulfstream(gulfstream::GulfstreamArgs),
+    /// Show a block's Proof of History: its ticks, entries and hashes.
+    Poh(poh::PohArgs),
+    /// Show how a block's shreds reached every node.
+    #[command(alias = "shreds")]
+    Turbine(turbine::TurbineArgs),
     /// Join gossip as a spy and list the nodes, or draw the push graph.
     Gossip(gossip::GossipArgs),
     /// Show a node's tower: its votes, and when their lockouts expire.
@@ -150,6 +162,10 @@ pub fn main() -> ExitCode {
         Command::Ledger(args) => ledger::run(&args),
         Command::Light(args) => light::run(&args),
         Command::Export(args) => export::run(args),
+        Command::Trace(args) => trace::run(&args),
+        Command::Gulfstream(args) => gulfstream::run(&args),
+        Command::Poh(args) => poh::run(&args),
+        Command::Turbine(args) => turbine::run(&args),
         Command::Gossip(args) => gossip::run(&args),
         Command::Tower(args) => votes::tower(&args),
         Command::Forks(args) => votes::forks(&args),

@@ -5,6 +5,7 @@ pub(crate) mod cheats;
 pub mod explain;
 pub mod features;
 pub(crate) mod localnet;
+pub mod mechanisms;
 pub mod member;
 pub mod monitor;
 pub mod page;

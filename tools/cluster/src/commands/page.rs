@@ -87,12 +87,16 @@ pub(crate) fn gather(
     journal.about.title = format!("recording of the {}", journal.about.title);
     broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
     let mut details = Details::new(interrupt, LAST_DETAILS);
-    let recording = Recording::with_transactions(journal.into_batch(), named, |question| {
+    let mut recording = Recording::with_transactions(journal.into_batch(), named, |question| {
         if !details.admit() {
             return Vec::new();
         }
         spinner.step(format!("collecting transactions and shreds: {}", details.asked));
         remote.ask(question)
+    });
+    recording.add_mechanisms(|path| match path.parse() {
+        Ok(lookup) if details.admit() => remote.explore(&lookup),
+        _ => Vec::new(),
     });
     if details.skipped > 0 {
         spinner.tell(format_args!("interrupted, so {} transactions and blocks have no details", details.skipped));

@@ -45,7 +45,7 @@ pub const GROUPED: &[(&str, &[Group])] = &[
 pub const SUNDOG: &[Group] = &[
     rows("Build and test an app", "localnet status airdrop explain test anchor"),
     rows("Rehearse failures", "scenario sim replay"),
-    rows("Watch consensus", "monitor tower forks gossip"),
+    rows("Watch the mechanisms", "trace gulfstream poh turbine gossip tower forks monitor"),
     lists(
         "More",
         &[("Index and verify", "export light"), ("Run validators", "validator genesis keygen ledger"), ("Other", REST)],

@@ -5,7 +5,9 @@ use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
 use sundog_cluster::page::write_replay;
 use sundog_ledger::{Ledger, MemoryStore};
+use sundog_net::page::Lookup;
 use sundog_shell::run::{
+    mechanisms,
     shreds::SlotShreds,
     trace::{Trace, lasting_failures},
 };
@@ -36,7 +38,19 @@ pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named:
         });
         answers.collect()
     };
-    write_replay(path, &Recording::with_transactions(batch, named, ask))
+    let mut recording = Recording::with_transactions(batch, named, ask);
+    recording.add_mechanisms(|path| explore(world, path));
+    write_replay(path, &recording)
+}
+
+fn explore(world: &World, path: &str) -> Vec<Answer> {
+    let Ok(Lookup { subject, .. }) = path.parse() else { return Vec::new() };
+    let answers = world.hosts.iter().filter_map(|host| {
+        let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
+        let facts = mechanisms::describe(&subject, &ledger, host.view.as_ref()?).ok()??;
+        Some(Answer { node: Who::of(&host.identity.pubkey()), facts })
+    });
+    answers.collect()
 }
 
 /// Plays a scenario of consensus alone, and writes its notes.

@@ -2,10 +2,17 @@
 
 mod arguments;
 mod bundle;
-mod servers;
+pub(super) mod servers;
 mod story;
 
-use crate::{Cluster, Layout, commands::member, genesis::workspace};
+use crate::{
+    Cluster, Layout,
+    commands::{
+        mechanisms::{nodes::Nodes, printer::Printer},
+        member,
+    },
+    genesis::workspace,
+};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
@@ -14,7 +21,7 @@ use story::Story;
 use sundog_net::page::{Remote, WorkspaceIdls};
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 use sundog_types::Signature;
-use sundog_watch::{Answer, Failure, Question};
+use sundog_watch::{Answer, Failure, Question, trace::Journey};
 
 /// The most failures that are listed, the newest.
 const LISTED_MAX: usize = 30;
@@ -54,22 +61,13 @@ fn subject(text: &str) -> Result<Subject, &'static str> {
 }
 
 /// The signature in what was pasted, which may be an explorer's link.
-fn signature(text: &str) -> Result<Signature, &'static str> {
+pub(super) fn signature(text: &str) -> Result<Signature, &'static str> {
     let found = text.split(|c: char| !c.is_ascii_alphanumeric()).find_map(|word| word.parse().ok());
     found.ok_or("a signature has about 88 letters and digits; an address has about 44")
 }
 
 impl ExplainArgs {
-    /// The servers to ask, each with its name.
-    fn nodes(&self) -> anyhow::Result<Vec<(String, Remote)>> {
-        if let Some(url) = &self.url {
-            return servers::behind(url);
-        }
-        let cluster = Cluster::read(&Layout::new(&member::directory(self.dir.as_deref())).cluster())?;
-        Ok(cluster.own_awake().map(|node| (node.name.clone(), Remote::new(&node.metrics))).collect())
-    }
-
-    /// The JSON-RPC URLs of the same nodes.
+    /// The JSON-RPC URLs of the nodes to ask.
     fn rpc_urls(&self) -> anyhow::Result<Vec<String>> {
         if let Some(url) = &self.url {
             return Ok(servers::rpc_urls(url));
@@ -90,12 +88,19 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     }
     warnings.into_iter().for_each(tell);
     let mut idls = WorkspaceIdls::new(idls);
-    let nodes = args.nodes()?;
+    let layout = Layout::new(&member::directory(args.dir.as_deref()));
+    let Nodes { servers: nodes, members } = Nodes::find(&layout, args.url.as_deref())?;
+    let mut path = Vec::new();
     let (facts, lines) = match &args.signature {
         Some(Subject::Transaction(signature)) => {
-            let story = Story::of(&ask(&nodes, Question::Transaction(*signature), &mut idls));
+            let answers = ask(&nodes, Question::Transaction(*signature), &mut idls);
+            let story = Story::of(&answers);
+            path = Journey::new(&Vec::from_iter(answers.into_iter().map(|(_, answer)| answer)), &members).steps;
+
             let report = bundle::find(&args.rpc_urls()?, &signature.to_string());
-            bundle::beside(story.map(|story| (story.json(), story.lines())), report)?
+            let (mut facts, lines) = bundle::beside(story.map(|story| (story.json(), story.lines())), report)?;
+            facts["path"] = json!(path);
+            (facts, lines)
         }
         Some(Subject::Bundle(id)) => {
             let report = bundle::find(&args.rpc_urls()?, id).context(bundle::UNKNOWN)?;
@@ -108,6 +113,9 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     } else {
         // Logs and IDLs come from programs, and must not send commands to the terminal.
         lines.iter().for_each(|line| say(line.replace(char::is_control, "\u{fffd}")));
+        if !path.is_empty() {
+            say(format_args!("\n{}", Printer::new().remaining(&path).join("\n")));
+        }
     }
     Ok(())
 }

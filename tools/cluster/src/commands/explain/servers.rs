@@ -8,7 +8,7 @@ use sundog_net::{client::Client, page::Remote};
 const NODES_MAX: usize = 32;
 
 /// The servers to ask, each with its name. The URL is a dashboard's, or a node's for metrics or JSON-RPC.
-pub(super) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
+pub(crate) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
     let url = with_scheme(url);
     let mut remote = Remote::new(&url);
     if remote.notes().is_ok() {

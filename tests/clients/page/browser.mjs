@@ -5,7 +5,7 @@ import axe from 'axe-core';
 import { chromium } from 'playwright-core';
 import { FINALIZED_MS, until } from '../cluster.mjs';
 
-export const VIEWS = ['Forks', 'Transactions', 'Towers', 'Turbine', 'Gossip', 'Faults', 'Metrics'];
+export const VIEWS = ['Forks', 'Transactions', 'Gulf Stream', 'PoH', 'Turbine', 'Gossip', 'Towers', 'Faults', 'Metrics'];
 export const WIDE = { width: 1440, height: 900 };
 const errors = [];
 

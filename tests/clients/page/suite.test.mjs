@@ -98,7 +98,7 @@ describe('the page', () => {
     await localnet.fund(payer.publicKey);
     const signature = await sendMemo(payer);
     await paste(` https://explorer.example/tx/${signature}?cluster=custom `);
-    const steps = [/node-1 received it over RPC/, /executed it in slot/, /broadcast in data shred/, /% of the stake so far/];
+    const steps = [/node-1 received it over RPC/, /executed it in slot/, /broadcast in data shred/, /had votes from \d+% of the stake/];
     for (const step of [...steps, /slot \d+ is confirmed/, /slot \d+ is finalized/, /which is finalized/, MARKUP]) await shows(step);
     await outcome('Succeeded');
     assert.equal(await page.locator('#markup').count(), 0);

@@ -14,3 +14,7 @@ export function label(x: number, y: number, words: Content, kind?: string): Cont
 export function box(corner: Point, width: number, height: number, kind?: string): Content;
 export function line(points: Point[], kind?: string): Content;
 export function figure(number: number | bigint): string;
+export function lineKey(kind: string): Content;
+export function boxKey(kind: string): Content;
+export function legend(...entries: [symbol: Content, words: string][]): Content;
+export function question(name: string, value: string, submit: (text: string) => void, ...more: Content[]): Content;

@@ -92,4 +92,4 @@ function tileWidth(width, least, most) {
   return Math.floor((width - 16 * (count - 1)) / count);
 }
 
-export { badge, box, button, figure, h, label, line, picture, remark, table };
+export { badge, box, boxKey, button, figure, h, label, legend, line, lineKey, picture, question, remark, table };

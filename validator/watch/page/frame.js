@@ -4,9 +4,11 @@
 const VIEWS = new Map([
   ['time', ['Forks', timeView]],
   ['transaction', ['Transactions']],
-  ['towers', ['Towers', towersView]],
+  ['gulfstream', ['Gulf Stream', gulfStreamView]],
+  ['poh', ['PoH', pohView]],
   ['turbine', ['Turbine', turbineView]],
   ['gossip', ['Gossip', gossipView]],
+  ['towers', ['Towers', towersView]],
   ['network', ['Faults', networkView]],
   ['numbers', ['Metrics', numbersView]],
 ]);

@@ -21,7 +21,7 @@ function gossipView(context) {
     main: [
       legend([lineKey('grey'), 'pushes to'], [lineKey('bad dashed'), 'push does not arrive']),
       known.length
-        ? h('div', { class: 'tiles' }, ringPicture('Gossip push graph', context, arrow), h('div', {}, facts, unknown))
+        ? h('div', { class: 'tiles' }, ringPicture('Gossip push graph', { ...context, nodes: past.nodes }, arrow), h('div', {}, facts, unknown))
         : h('p', {}, 'No gossip data at this moment.', !source.isLive && ' Chaos runs need --whole.'),
     ],
   };

@@ -3,7 +3,7 @@
 /** How long an answer of the server is shown before it is asked for again. */
 const FRESH_MS = 1000;
 /** Answers that are large, expensive or constant stay for longer. */
-const FRESH_MS_BY_PATH = [['shreds/', 15_000], ['explore/abilities', 15_000], ['explore/holdings/', 3000]];
+const FRESH_MS_BY_PATH = [['shreds/', 15_000], ['explore/poh/', 15_000], ['explore/abilities', 15_000], ['explore/holdings/', 3000]];
 const PATIENCE_MS = 70_000;
 /** Questions whose answers are kept: more than one view asks at once. The least recently asked is evicted. */
 const ASKED_MAX = 32;

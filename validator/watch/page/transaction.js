@@ -1,6 +1,7 @@
 // A transaction: its outcome, why it failed, and its way from the wallet to finality or to where it was dropped.
 
 const FAILURES_SHOWN = 20;
+const TONE_COLOURS = { plain: 'grey', good: 'good', waiting: 'warn', bad: 'bad' };
 const OUTCOMES = {
   succeeded: { colour: 'good', title: '✓ Succeeded' },
   processed: { colour: 'grey', title: 'Processed, not confirmed' },
@@ -15,55 +16,14 @@ const OUTCOMES = {
 /** Whether a reason only says that the blockhash is too old, as `Failure::is_expiry` does. An earlier reason says more. */
 const isExpiry = (why) => /^(Blockhash not found|its blockhash expired)/.test(why);
 
-/** When a node first took a block's slot, or a later one, for confirmed or finalized. Slots repeat after a hard fork. */
-function reachedAt(past, level, { at, key: [slot] }) {
-  const reached = ({ state }) => state.between(at - 1, Infinity).find((item) => item[level] >= slot)?.at ?? Infinity;
-  return Math.min(...past.nodes.map(reached));
-}
-
-/** The votes that confirmed a block: each validator's first for it or above it. */
-function confirmingVotes(past, block) {
-  const then = new Moment(past, Math.min(past.last, reachedAt(past, 'confirmed', block)));
-  const isAbove = (key) => {
-    let voted = then.block(key);
-    while (voted?.slot > block.key[0]) voted = voted.below;
-    return voted?.key === block.key;
-  };
-  const first = (node) => past.sentVotes(node, then.at, TREE_BLOCKS).find((vote) => isAbove(vote.block)) ?? [];
-  let share = 0;
-  return past.nodes.flatMap(first).sort((a, b) => a.at - b.at).map(({ at, voter, block: [slot] }) => {
-    const node = past.node(voter);
-    share += node.share;
-    return { at, words: `${node.name} voted for ${slot}: ${figure(share)} % of the stake so far` };
-  });
-}
-
-/** What happened to a block that holds the transaction. */
-function blockSteps(past, { slot, shred, left_at: left, fate, error }) {
-  const block = past.blocks.items.findLast(({ key }) => key[0] === slot);
-  const sent = left ? [{ at: left, words: `it was broadcast in data shred ${shred} of slot ${slot}` }] : [];
-  if (!block) return sent;
-  const level = (name, colour, words) => ({ at: reachedAt(past, name, block), colour, words });
-  const reached = (name) => level(name, error ? 'bad' : 'good', `slot ${slot} is ${name}${error ? ', and so is the failure' : ''}`);
-  const ends = fate === 'abandoned'
-    ? [level('confirmed', 'bad', `another fork was confirmed, and slot ${slot} abandoned`)]
-    : ['confirmed', 'finalized'].map(reached);
-  const steps = [...sent, { at: block.at, words: `the block of slot ${slot} is complete` }, ...confirmingVotes(past, block), ...ends];
-  return steps.filter(({ at }) => at < Infinity);
-}
-
 /** What all nodes know of a transaction, as one story. */
 function traceOf(past, answers) {
   const rank = ({ fate }) => ['finalized', 'confirmed', 'abandoned', 'open'].indexOf(fate);
   const told = Map.groupBy(answers.flatMap(({ facts }) => facts.blocks).sort((a, b) => rank(a) - rank(b)), ({ slot }) => slot);
-  const blocks = [...told.values()].map((same) => ({ ...same[0], left_at: same.find((one) => one.left_at)?.left_at }));
-  const steps = answers.flatMap(({ node: id, facts }) => facts.steps.map((step) => {
-    const hasFailed = blocks.some(({ slot, error }) => error && step.words === `executed it in slot ${slot}`);
-    const ending = step.peer ? ` ${past.node(step.peer).name}` : hasFailed ? ', where it failed' : '';
-    return { ...step, words: `${past.node(id).name} ${step.words}${ending}`, colour: step.blame || hasFailed ? 'bad' : undefined };
-  }));
+  const blocks = [...told.values()].map(([best]) => best);
+  const steps = answers.flatMap(({ node, facts }) => facts.steps.map((step) => ({ ...step, words: `${past.node(node).name} ${step.words}` })));
   const rejections = answers.filter(({ facts }) => facts.rejection)
-    .map(({ node, facts }) => ({ ...facts.rejection, colour: 'bad', words: `${past.node(node).name} rejected it in preflight` }));
+    .map(({ node, facts }) => ({ ...facts.rejection, words: `${past.node(node).name} rejected it in preflight` }));
   return { blocks, steps, rejections: rejections.sort((a, b) => a.at - b.at) };
 }
 
@@ -150,21 +110,32 @@ function executionColumns({ kind, details, explanation: { instructions, logs, co
   ];
 }
 
+/** The steps that `sundog trace` prints (validator/telemetry/src/trace). */
+function timelineCard(context, signature, blocks) {
+  const { source, open } = context;
+  const chosen = chosenNode(context);
+  const step = ({ ms, text, detail, tone }) => h('li', { class: TONE_COLOURS[tone] },
+    h('time', {}, ms !== null && `${figure(ms)} ms`), h('span', {}, text, detail && h('small', {}, detail)));
+  const section = ({ heading: [name, purpose], steps }) => {
+    const known = steps.filter(({ nodes }) => !chosen || nodes.includes(chosen.id));
+    return known.length ? [h('h4', {}, name, h('span', { class: 'grey' }, ` ${purpose}`)), h('ol', { class: 'steps' }, known.map(step))] : [];
+  };
+  const links = ({ slot, shred }) => shred !== null && [
+    button(`Entries of slot ${slot}`, () => open({ view: 'poh', slot })),
+    button(`Follow shred ${shred} of slot ${slot}`, () => open({ view: 'turbine', slot, shred: `data ${shred}` })),
+  ];
+  const sections = source.ask(`trace/${signature}`)?.[0]?.facts.flatMap(section) ?? [];
+  return sections.length > 0 && card('Timeline', h('h3', {}, 'Timeline'), sections, h('div', { class: 'row' }, blocks.map(links)));
+}
+
 function transactionStory(context, signature, answers) {
-  const { past, open } = context;
+  const { past } = context;
   const chosen = chosenAnswers(context, answers);
   const compared = transactionComparison(context, signature, answers);
   if (!chosen.length) return [card('Outcome', silenceRemark(context, answers)), compared];
   const trace = traceOf(past, chosen);
   const outcome = outcomeOf(trace, chosenNode(context));
-  const steps = [...trace.rejections, ...trace.steps, ...trace.blocks.flatMap((block) => blockSteps(past, block))];
-  steps.sort((a, b) => a.at - b.at);
-  const step = ({ at, words, colour }) =>
-    h('li', { class: colour ?? 'grey' }, h('time', {}, `${figure(at - steps[0].at)} ms`), h('span', {}, words));
-  const follow = ({ slot, shred }) => shred !== null
-    && button(`Follow shred ${shred} of slot ${slot}`, () => open({ view: 'turbine', slot, shred: `data ${shred}` }));
-  const timeline = steps.length > 0
-    && card('Timeline', h('h3', {}, 'Timeline'), h('ol', { class: 'steps' }, steps.map(step)), h('div', { class: 'row' }, trace.blocks.map(follow)));
+  const timeline = timelineCard(context, signature, trace.blocks);
   const [ran, changed] = outcome.explanation ? executionColumns(outcome) : [];
   const fork = trace.blocks.find((block) => block.fork)?.fork;
   return [outcomeBanner(outcome), h('div', { class: 'columns story' },

@@ -18,6 +18,8 @@ const SOURCES: &str = concat!(
     include_str!("../page/towers.js"),
     include_str!("../page/certificates.js"),
     include_str!("../page/turbine.js"),
+    include_str!("../page/poh.js"),
+    include_str!("../page/gulfstream.js"),
     include_str!("../page/ring.js"),
     include_str!("../page/gossip.js"),
     include_str!("../page/network.js"),

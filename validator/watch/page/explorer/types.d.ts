@@ -21,7 +21,13 @@ export interface Context {
     about: { acts?: boolean };
     blocks: { between(after: number, at: number): NotedBlock[] };
   };
-  moment: { at: number; halted(node: Member): string | undefined; leader(slot: number): Member | undefined };
+  moment: {
+    at: number;
+    clock: number;
+    tree: { slot: number; transactions: number }[];
+    halted(node: Member): string | undefined;
+    leader(slot: number): Member | undefined;
+  };
   source: {
     isLive: boolean;
     token?: string | null;
@@ -105,4 +111,16 @@ export interface Holdings {
   token_accounts?: { address: string; owner: string; mint: string; amount: Integer; decimals: number }[];
   count: number;
   is_partial: boolean;
+}
+
+/** What a tab shows. */
+export interface View { main: unknown; tables?: unknown }
+
+export interface PohEntry { index: number; tick: number; num_hashes: number; hash_count: number; hash: string; transactions: number; votes: number }
+export interface PohBlock { slot: number; parent: number; leader: string | null; keeps_time: boolean; ticks: number; entries: PohEntry[] }
+
+export interface Forwards { at: number; slot: number; to: string; leader_slot: number | null; transactions: number }
+export interface Forwarding {
+  forwards: Forwards[];
+  totals: Record<'submitted' | 'forwarded' | 'retried' | 'landed' | 'lost' | 'waiting', number>;
 }

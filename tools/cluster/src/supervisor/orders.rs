@@ -25,7 +25,7 @@ impl Localnet<'_> {
             Verb::Act(node, act) => self.act(*node, *act)?,
             Verb::Add => {
                 let node = self.add(None)?;
-                format!("node {node} was added as an unstaked node; its RPC is {}", self.cluster.nodes[node].rpc)
+                format!("node-{node} was added as an unstaked node; its RPC is {}", self.cluster.nodes[node].rpc)
             }
             Verb::HardFork(slot) => {
                 self.needs_own_nodes("it cannot roll back to the restart slot")?;

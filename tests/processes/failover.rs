@@ -67,7 +67,7 @@ fn an_added_validator_votes_and_leads_after_a_rollback_and_a_resume_under_both_p
 
         localnet.ask(&["save", "before"]);
         let said = localnet.ask(&["add", "--stake", "300"]);
-        assert!(said.contains("node 1 votes") && said.contains("can lead from slot"), "{said}");
+        assert!(said.contains("node-1 votes") && said.contains("can lead from slot"), "{said}");
         localnet.ask(&["restore", "before"]);
         until("its stake is active", || listed(&localnet, 1)[2] == 300);
 
@@ -92,7 +92,7 @@ fn a_localnet_fails_over_to_a_spare_and_back_from_a_dead_one_under_both_protocol
         let (validator, first_pids) = (listed(&localnet, 1), pids());
         let take = |node| ["set-identity", node, "--require-tower", staked.as_str()];
 
-        assert_refused(&localnet.arguments(&take("2")), "node 1 is running with that identity");
+        assert_refused(&localnet.arguments(&take("2")), "node-1 is running with that identity");
         let confirmed = localnet.slot(1, "confirmed");
         localnet.ask(&["set-identity", "1", &unstaked]);
         assert!(localnet.slot(1, "confirmed") >= confirmed);

@@ -51,9 +51,9 @@ impl SetIdentityArgs {
         let listed = cluster.nodes.get(node);
         let listed =
             listed.with_context(|| format!("there is no node {node}; `sundog localnet status` lists the nodes"))?;
-        ensure!(listed.client.is_none(), "node {node} runs Agave; choose another node");
+        ensure!(listed.client.is_none(), "node-{node} runs Agave; choose another node");
         ensure!(listed.pid.is_some(), node_down(node));
-        ensure!(cluster.awake(node).is_some(), "node {node} is paused; `sundog localnet resume {node}` resumes it");
+        ensure!(cluster.awake(node).is_some(), "node-{node} is paused; `sundog localnet resume {node}` resumes it");
 
         let request = self.request()?;
         // Nodes end with their supervisor, so this proves that the key does not go to a stale control port.

@@ -43,7 +43,7 @@ pub(crate) fn add(layout: &Layout, called: &Invocation, sol: u64) -> anyhow::Res
     let node: usize =
         progress::during("adding a node", || control::ask(layout, &Request::AddStaked { sol }))?.parse()?;
     let cluster = Cluster::read(&layout.cluster())?;
-    say(format_args!("node {node} was added; its RPC is {}", cluster.nodes[node].rpc));
+    say(format_args!("node-{node} was added; its RPC is {}", cluster.nodes[node].rpc));
 
     let registration = Registration::read(layout, node)?.context("the node's stake file has disappeared")?;
     let genesis = files::read_genesis(&layout.genesis())?;
@@ -62,7 +62,7 @@ pub(crate) fn add(layout: &Layout, called: &Invocation, sol: u64) -> anyhow::Res
     })?;
 
     say(format_args!("delegated {sol} SOL to its vote account {}", registration.vote_account()));
-    say(format_args!("node {node} {forecast}"));
+    say(format_args!("node-{node} {forecast}"));
     if forecast.is_distant() {
         say(called.reworded("to wait less, start a localnet with --fast --slots-per-epoch 128"));
     }

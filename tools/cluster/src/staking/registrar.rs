@@ -68,7 +68,7 @@ impl Registrar {
             if let Err(error) = send(&client, layout, &registration, step) {
                 self.failures = self.failures.saturating_add(1);
                 if self.failures == WARN_AFTER_FAILURES {
-                    self.warning = Some(format!("cannot delegate to node {node}: {error:#}; see `sundog explain`"));
+                    self.warning = Some(format!("cannot delegate to node-{node}: {error:#}; see `sundog explain`"));
                 }
             } else {
                 self.failures = 0;

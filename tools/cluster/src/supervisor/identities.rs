@@ -47,7 +47,7 @@ pub(super) fn recover(localnet: &mut Localnet<'_>, notify: &dyn Fn(&str)) -> any
         let Some(node) = Roster::read(layout, nodes)?.last_holder(identity) else { continue };
         roster::assign(layout, node, &files::read_keypair(&layout.of_node(*home, roster::IDENTITY))?)?;
         notify(&format!(
-            "a failover was not finished, and the cluster needs its stake, so node {node} is {identity} again"
+            "a failover was not finished, and the cluster needs its stake, so node-{node} is {identity} again"
         ));
     }
     Roster::read(layout, nodes)?.vacancies().iter().for_each(|line| notify(line));
@@ -59,7 +59,7 @@ pub(super) fn set(localnet: &mut Localnet<'_>, node: usize, request: &SetIdentit
     let layout = localnet.layout;
     localnet.exists(node)?;
     ensure!(localnet.running[node].process.is_some(), node_down(node));
-    ensure!(!gateway::owns_node(layout, node), "node {node} serves --conditions; `sundog localnet add` adds a spare");
+    ensure!(!gateway::owns_node(layout, node), "node-{node} serves --conditions; `sundog localnet add` adds a spare");
 
     let (roster, keypair) = (Roster::read(layout, localnet.running.len())?, request.identity.keypair());
     let vote_key = roster.vote_account(&keypair.pubkey()).map(|path| files::read_keypair(&path)).transpose()?;
@@ -70,10 +70,10 @@ pub(super) fn set(localnet: &mut Localnet<'_>, node: usize, request: &SetIdentit
     // A holder that is down loses the identity first, so that a crash leaves it with one node at most.
     let holder = roster.holder(&keypair.pubkey(), node);
     if let Some(holder) = holder {
-        ensure!(!localnet.is_agave(holder), "that identity belongs to node {holder}, which runs Agave; choose another");
+        ensure!(!localnet.is_agave(holder), "that identity belongs to node-{holder}, which runs Agave; choose another");
         ensure!(
             localnet.running[holder].process.is_none(),
-            "node {holder} is running with that identity; create an unstaked one with `sundog keygen unstaked.json`, \
+            "node-{holder} is running with that identity; create an unstaked one with `sundog keygen unstaked.json`, \
              and run `sundog localnet set-identity {holder} unstaked.json` first"
         );
         roster.mark_last_holder(holder)?;
@@ -93,6 +93,6 @@ pub(super) fn set(localnet: &mut Localnet<'_>, node: usize, request: &SetIdentit
     localnet.running[node].old_tower = localnet.tower_file(node)?.load().ok().flatten();
     localnet.spread_addresses()?;
     let displaced =
-        holder.map(|holder| format!("\nnode {holder} is down, and will restart with a new unstaked identity"));
-    Ok(format!("node {node}: {report}{}", displaced.unwrap_or_default()))
+        holder.map(|holder| format!("\nnode-{holder} is down, and will restart with a new unstaked identity"));
+    Ok(format!("node-{node}: {report}{}", displaced.unwrap_or_default()))
 }

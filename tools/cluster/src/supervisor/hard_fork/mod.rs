@@ -137,7 +137,7 @@ impl Localnet<'_> {
         self.start(&late)?;
         self.spread_addresses()?;
         for node in late {
-            message += &format!("\nnode {node} lacks that block and will catch up");
+            message += &format!("\nnode-{node} lacks that block and will catch up");
         }
         if !fork.awaited.is_empty() {
             let start = start_command(&fork.awaited);

@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import * as orca from '@orca-so/tx-sender';
 import { AccountRole, createKeyPairSignerFromBytes } from '@solana/kit';
 import { ComputeBudgetProgram } from '@solana/web3.js';
+import { FINALIZED_MS, until } from '../cluster.mjs';
 import { createHelius } from './helius/index.mjs';
 import { SOL, address, base58, pay, sender, tip } from './sender.mjs';
 
@@ -37,7 +38,8 @@ test("Helius's and Orca's clients learn the price and the tip of a landed transa
     Number((await helius.getPriorityFeeEstimate({ transaction: base58(payment), options })).priorityFeeEstimate);
   assert.equal(await estimate({ recommended: true }), 10_000);
 
-  await connection.confirmTransaction(await connection.sendTransaction(payment));
+  await connection.sendTransaction(payment);
+  await until('the payment', FINALIZED_MS, async () => (await connection.getBalance(shop)) || undefined);
   assert.equal(await estimate({ priorityLevel: 'UnsafeMax' }), PRICE);
   assert.equal((await post('qn_estimatePriorityFees', { account: shop })).result.recommended, PRICE);
 
@@ -49,9 +51,11 @@ test("Helius's and Orca's clients learn the price and the tip of a landed transa
     { address: String(shop), role: AccountRole.WRITABLE },
   ];
   const signer = await createKeyPairSignerFromBytes(payer.secretKey);
-  const signature = await orca.buildAndSendTransaction([{ programAddress: String(programId), accounts, data }], signer);
+  // Orca simulates before it adds the price instruction, and its 10% margin on two bare transfers would not pay for that.
+  const memo = { programAddress: 'MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr', data: Buffer.from('order 17') };
+  const signature = await orca.buildAndSendTransaction([{ programAddress: String(programId), accounts, data }, memo], signer);
 
   const { transaction } = await connection.getTransaction(signature, { maxSupportedTransactionVersion: 0 });
-  const amounts = transaction.message.compiledInstructions.slice(1).map(({ data }) => data.readBigUInt64LE(data.length - 8));
+  const amounts = transaction.message.compiledInstructions.slice(1, -1).map(({ data }) => data.readBigUInt64LE(data.length - 8));
   assert.deepEqual(amounts.map(Number), [PRICE, TIP, SOL]);
 });

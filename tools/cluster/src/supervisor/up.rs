@@ -42,13 +42,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let started = Instant::now();
     Event::Starting.emit();
-    let left = layout.clone();
     let quiet = args.quiet || args.awaited;
     let is_live = !quiet && !args.no_tui && live::is_possible();
-    let interrupt = Interrupt::listen(move || {
-        directory::forget(&left);
-        is_live.then(live::leave);
-    })?;
+    let interrupt = listen_for_interrupt(layout.clone(), is_live)?;
     let run = RunSettings::read(args, layout)?;
     let has_faults = run.faults || is_live || run.conditions.is_some();
     let (mut ports, mut conditions) = choose_ports(args, &run, layout)?;
@@ -111,6 +107,14 @@ pub fn run(args: &LocalnetArgs, layout: &Layout, called: &Invocation, ledgers: &
     terminal.close();
     // A user who interrupts a start knows why it failed.
     if interrupt.is_asked() { closed } else { ran.and(closed) }
+}
+
+/// A forced exit still forgets the running localnet and restores the terminal.
+fn listen_for_interrupt(layout: Layout, is_live: bool) -> std::io::Result<Interrupt> {
+    Interrupt::listen(move || {
+        directory::forget(&layout);
+        is_live.then(live::leave);
+    })
 }
 
 /// Repairs what the last run left unfinished. Identities come first, because they decide whose towers are reconciled.

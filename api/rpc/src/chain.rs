@@ -378,6 +378,11 @@ pub trait BankView: Send + Sync {
     fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
         None
     }
+    /// Whether [`Self::simulate`] would succeed, which a bank may find out with less work.
+    #[doc(hidden)]
+    fn would_succeed(&self, transaction: &VersionedTransaction) -> bool {
+        self.simulate(transaction).error().is_none()
+    }
 }
 
 /// The stored blocks, both rooted ones and those above the root.

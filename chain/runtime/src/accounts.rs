@@ -2,8 +2,11 @@
 //!
 //! The store may lag behind the root. Changes since then are kept here until they are written.
 
-use crate::{layers::Seeded, owners::Owners};
-use bytes::Bytes;
+use crate::{
+    layers::{Layer, Seeded},
+    owners::Owners,
+};
+use bytes::{BufMut, Bytes, BytesMut};
 use indexmap::IndexMap;
 use solana_account::{Account, AccountSharedData, ReadableAccount};
 use std::{
@@ -15,12 +18,14 @@ use sundog_types::{
     store::{Batch, Space, Store, StoreError},
 };
 
-/// Account data kept in memory, in bytes: enough for the programs and the busy accounts of a localnet, and little
-/// compared with the banks themselves. When it is full, accounts that were not read recently are evicted.
-pub const CACHE_BYTES_MAX: usize = 256 << 20;
+/// The capacity of the account cache: enough for a localnet's programs and about 150,000 busy accounts. When it is
+/// full, accounts that were not used recently are evicted.
+pub const CACHE_BYTES_MAX: usize = 64 << 20;
 
 /// The size of a cache entry without its data.
-const ENTRY_BYTES: usize = 160;
+pub(crate) const ENTRY_BYTES: usize = 160;
+/// The rows of a batch share buffers of this size. They are small because a row that a store keeps pins its buffer.
+const ROW_BUFFER_BYTES: usize = 16 << 10;
 /// The fields in front of an account's data in the store.
 const HEAD_BYTES: usize = 57;
 
@@ -38,6 +43,7 @@ pub struct RootedAccounts {
 }
 
 type Kept = IndexMap<Pubkey, Option<Stored>, Seeded>;
+type Changes = IndexMap<Pubkey, Stored, Seeded>;
 
 /// The cache has two generations. An account found in the old one moves to the young one. When the young one exceeds
 /// half of the capacity, the old one is dropped and the young one takes its place.
@@ -46,6 +52,7 @@ struct Cache {
     young: Kept,
     old: Kept,
     young_bytes: usize,
+    old_bytes: usize,
     /// The hash seed for the next young generation.
     seed: Seeded,
     /// Counts changes of the root, so that a value read from the store before a change is not cached after it.
@@ -57,7 +64,7 @@ struct Cache {
 #[derive(Default)]
 struct Unwritten {
     /// Accounts as of the root. One without lamports has been deleted.
-    accounts: Arc<BTreeMap<Pubkey, Stored>>,
+    accounts: Arc<Changes>,
     /// The slots whose transaction statuses are in the store.
     statuses: BTreeSet<u64>,
 }
@@ -111,35 +118,40 @@ impl RootedAccounts {
         self.owners.lock().expect("no panic while the owners are locked")
     }
 
-    /// Applies the changes of a new root. `seed` must not have been known before the root was.
-    pub(crate) fn rooted(&self, seed: Seeded, changes: BTreeMap<Pubkey, Stored>) {
+    /// Applies the layers of a new root, newest first in the list. `seed` must not have been known before the root was.
+    pub(crate) fn rooted(&self, seed: Seeded, layers: &[Arc<Layer>]) {
         let mut owners = self.owners();
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
         cache.generation += 1;
         cache.seed = seed;
         let mut new_owners = Vec::new();
-        for (key, stored) in &changes {
+        let mut unwritten = Arc::unwrap_or_clone(std::mem::take(&mut cache.unwritten.accounts));
+        for (key, account, slot) in layers.iter().rev().flat_map(|layer| layer.writes()) {
+            let stored = (account.clone(), slot);
             let old = cache.old.swap_remove(key);
-            let before = cache.insert(*key, live(stored), self.capacity).or(old);
-            if before.is_none_or(|before| Owners::is_changed_by(before.as_ref().map(|before| &before.0), &stored.0)) {
-                new_owners.push((*key, stored.0.clone()));
+            cache.old_bytes -= old.as_ref().map_or(0, size);
+            let before = cache.insert(*key, live(&stored), self.capacity).or(old);
+            if before.is_none_or(|before| Owners::is_changed_by(before.as_ref().map(|before| &before.0), account)) {
+                new_owners.push((*key, account.clone()));
             }
+            unwritten.insert(*key, stored);
         }
+        cache.unwritten.accounts = Arc::new(unwritten);
         owners.defer(new_owners);
-        Arc::make_mut(&mut cache.unwritten.accounts).extend(changes);
     }
 
     /// Call when the store has all accounts as of the root, and the transaction statuses of these slots.
     pub(crate) fn written(&self, statuses: BTreeSet<u64>) {
         let mut cache = self.cache.write().expect("no panic while the cache is locked");
-        let written = std::mem::replace(&mut cache.unwritten, Unwritten { accounts: Arc::default(), statuses });
+        let accounts = Arc::new(Changes::with_hasher(cache.seed));
+        let written = std::mem::replace(&mut cache.unwritten, Unwritten { accounts, statuses });
         // Readers need not wait for the memory to be freed.
         drop(cache);
         drop(written);
     }
 
     /// The root's accounts that are not in the store yet, and the slots whose transaction statuses are.
-    pub(crate) fn unwritten(&self) -> (Arc<BTreeMap<Pubkey, Stored>>, BTreeSet<u64>) {
+    pub(crate) fn unwritten(&self) -> (Arc<Changes>, BTreeSet<u64>) {
         let cache = self.cache.read().expect("no panic while the cache is locked");
         (Arc::clone(&cache.unwritten.accounts), cache.unwritten.statuses.clone())
     }
@@ -178,8 +190,7 @@ impl RootedAccounts {
     #[must_use]
     pub fn cached_bytes(&self) -> usize {
         let cache = self.cache.read().expect("no panic while the cache is locked");
-        let old: usize = cache.old.values().map(size).sum();
-        cache.young_bytes + old
+        cache.young_bytes + cache.old_bytes
     }
 }
 
@@ -191,7 +202,7 @@ impl Cache {
         self.young_bytes -= before.as_ref().map_or(0, size);
         if self.young_bytes > capacity / 2 {
             self.old = std::mem::replace(&mut self.young, Kept::with_hasher(self.seed));
-            self.young_bytes = 0;
+            self.old_bytes = std::mem::take(&mut self.young_bytes);
         }
         before
     }
@@ -231,13 +242,25 @@ pub(crate) fn expect_store<T>(result: Result<T, StoreError>) -> T {
     result.unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Adds the change of one account to a batch. An account without lamports is deleted.
-pub(crate) fn put(batch: &mut Batch, key: &Pubkey, (account, slot): &Stored) {
-    let key = Bytes::copy_from_slice(key.as_ref());
-    if account.lamports() == 0 {
-        batch.delete(Space::Accounts, key);
-    } else {
-        batch.put(Space::Accounts, key, encode(account, *slot));
+/// Adds the changes of accounts to a batch. An account without lamports is deleted.
+pub(crate) fn put_all<'a>(
+    batch: &mut Batch,
+    changes: impl IntoIterator<Item = (&'a Pubkey, &'a AccountSharedData, u64)>,
+) {
+    let mut buffer = BytesMut::new();
+    for (key, account, slot) in changes {
+        let length = size_of::<Pubkey>() + HEAD_BYTES + account.data().len();
+        if buffer.capacity() < length {
+            buffer = BytesMut::with_capacity(length.max(ROW_BUFFER_BYTES));
+        }
+        buffer.put_slice(key.as_ref());
+        let key = buffer.split().freeze();
+        if account.lamports() == 0 {
+            batch.delete(Space::Accounts, key);
+        } else {
+            encode_into(&mut buffer, account, slot);
+            batch.put(Space::Accounts, key, buffer.split().freeze());
+        }
     }
 }
 
@@ -247,16 +270,20 @@ pub(crate) fn has_newer(store: &dyn Store, key: &Pubkey, slot: u64) -> Result<bo
     Ok(stored.and_then(|bytes| decode(&bytes)).is_some_and(|(_, stored)| stored >= slot))
 }
 
-/// Slot, lamports, rent epoch (u64 each, little-endian), executable (u8), owner, data.
 pub(crate) fn encode(account: &AccountSharedData, slot: u64) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEAD_BYTES + account.data().len());
-    bytes.extend_from_slice(&slot.to_le_bytes());
-    bytes.extend_from_slice(&account.lamports().to_le_bytes());
-    bytes.extend_from_slice(&account.rent_epoch().to_le_bytes());
-    bytes.push(u8::from(account.executable()));
-    bytes.extend_from_slice(account.owner().as_ref());
-    bytes.extend_from_slice(account.data());
+    encode_into(&mut bytes, account, slot);
     bytes
+}
+
+/// Slot, lamports, rent epoch (u64 each, little-endian), executable (u8), owner, data.
+fn encode_into(bytes: &mut impl BufMut, account: &AccountSharedData, slot: u64) {
+    bytes.put_u64_le(slot);
+    bytes.put_u64_le(account.lamports());
+    bytes.put_u64_le(account.rent_epoch());
+    bytes.put_u8(account.executable().into());
+    bytes.put_slice(account.owner().as_ref());
+    bytes.put_slice(account.data());
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Option<Stored> {

@@ -45,15 +45,22 @@ pub(crate) struct Layer {
     pub(crate) slot: u64,
     pub(crate) height: u64,
     pub(crate) accounts: Accounts,
+    /// The data of those accounts, once the block is frozen.
+    pub(crate) data_bytes: usize,
 }
 
 impl Layer {
     pub(crate) fn new(slot: u64, height: u64, seed: Seeded) -> Self {
-        Self { slot, height, accounts: Accounts::with_hasher(seed) }
+        Self { slot, height, accounts: Accounts::with_hasher(seed), data_bytes: 0 }
     }
 
     pub(crate) fn get(&self, key: &Pubkey) -> Option<Stored> {
         self.accounts.get(key).map(|account| (account.clone(), self.slot))
+    }
+
+    /// Its accounts, each with its slot.
+    pub(crate) fn writes(&self) -> impl Iterator<Item = (&Pubkey, &AccountSharedData, u64)> {
+        self.accounts.iter().map(|(key, account)| (key, account, self.slot))
     }
 }
 

@@ -65,6 +65,11 @@ impl Owners {
         }
     }
 
+    pub(crate) fn memory_bytes(&self) -> usize {
+        // An account takes three keys, in B-tree nodes that are about two thirds full.
+        self.owner_of.len() * 3 * size_of::<Pubkey>() * 3 / 2
+    }
+
     fn lists(&self, owner: &Pubkey) -> bool {
         !system_program::check_id(owner) && self.unlisted.len() <= UNLISTED_MAX && !self.unlisted.contains(owner)
     }

@@ -17,6 +17,8 @@ use sundog_types::{Hash, Signature};
 /// has advanced.
 pub const STATUS_BLOCKS_MAX: usize = 300;
 
+/// About what a transaction takes in the two maps of its block and in the runs.
+const TRANSACTION_BYTES: usize = 180;
 /// How many bytes of a message hash name a transaction in a snapshot.
 pub(crate) const KEY_BYTES: usize = 20;
 /// These bytes.
@@ -175,6 +177,10 @@ impl StatusCache {
         let oldest = self.oldest();
         self.messages.forget(oldest);
         self.signatures.forget(oldest);
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.blocks.iter().map(|block| block.messages.len() * TRANSACTION_BYTES).sum()
     }
 
     /// The height of the oldest block.

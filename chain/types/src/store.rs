@@ -125,4 +125,10 @@ pub trait Store: Send + Sync {
     /// # Errors
     /// If the storage below fails; then no part of the batch is visible.
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError>;
+
+    /// The memory of its write buffers and caches; 0 if that is not known.
+    #[doc(hidden)]
+    fn memory_bytes(&self) -> u64 {
+        0
+    }
 }

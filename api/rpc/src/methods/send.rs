@@ -106,17 +106,8 @@ pub(super) fn send_transaction(
     };
     let bank = preflight_bank(chain, &decoded.transaction, commitment, config.min_context_slot)?;
     let (signature, loaded) = sanitize(&*bank, &decoded.transaction)?;
-    let mut simulated = None;
-    if !config.skip_preflight {
-        let simulation = if chain.is_signed(&decoded.transaction) {
-            healthy(chain)?;
-            bank.simulate(&decoded.transaction)
-        } else {
-            Simulation::refused(TransactionError::SignatureFailure)
-        };
-        preflight(chain, &simulation, &decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
-        simulated = Some(simulation);
-    }
+    let simulated = if config.skip_preflight { None } else { preflight(chain, &*bank, &decoded)? };
+
     // A transaction that no block can hold is not waited for.
     let can_land = || chain.is_signed(&decoded.transaction) && bank.simulate(&decoded.transaction).outcome.is_ok();
     let confirms = landing(chain).filter(|landing| landing.confirms_sends() && (!config.skip_preflight || can_land()));
@@ -153,8 +144,28 @@ pub(super) fn sanitize(
     Ok((signature, loaded.unwrap_or_default()))
 }
 
-/// Refuses a transaction that would fail if it landed now.
-fn preflight(chain: &dyn Chain, simulation: &Simulation, decoded: &DecodedTransaction) -> Result<(), RpcError> {
+/// Refuses a transaction that would fail if it landed now. Returns its simulation on a chain that keeps profiles.
+fn preflight(
+    chain: &dyn Chain,
+    bank: &dyn BankView,
+    decoded: &DecodedTransaction,
+) -> Result<Option<Simulation>, RpcError> {
+    let simulation = if chain.is_signed(&decoded.transaction) {
+        healthy(chain)?;
+        // Nobody reads the logs of a success, so only a failure runs again to record them.
+        if chain.cheater().is_none() && bank.would_succeed(&decoded.transaction) {
+            return Ok(None);
+        }
+        bank.simulate(&decoded.transaction)
+    } else {
+        Simulation::refused(TransactionError::SignatureFailure)
+    };
+    require_success(chain, &simulation, decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
+    Ok(Some(simulation))
+}
+
+/// Turns a failed simulation into the error of `sendTransaction`.
+fn require_success(chain: &dyn Chain, simulation: &Simulation, decoded: &DecodedTransaction) -> Result<(), RpcError> {
     let Some(err) = simulation.error() else {
         return Ok(());
     };

@@ -300,7 +300,9 @@ impl Bank {
                 self.state.put(key, account, before.into());
             }
         } else {
-            self.cost_tracker.commit(&outcome.cost, &self.state.limits, outcome.locked.iter());
+            let keys = transaction.message.static_account_keys().iter().chain(&meta.loaded_addresses.writable);
+            let locked = keys.enumerate().filter(|(index, _)| outcome.locked >> index & 1 == 1);
+            self.cost_tracker.commit(&outcome.cost, &self.state.limits, locked.map(|(_, key)| key));
             let protected = self.protected();
             self.cheats.spread_detachment(&mut self.state, protected, &outcome.writes);
             for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
@@ -357,6 +359,16 @@ impl Bank {
         }
         let mut executed = self.execute_with(vec![transaction], &[], ExecuteOptions::SIMULATION);
         executed.items.remove(0).into_simulation()
+    }
+
+    /// Whether [`Self::simulate`] would succeed. It records no logs, balances or inner instructions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn would_succeed(&self, transaction: &VersionedTransaction) -> bool {
+        let options = ExecuteOptions::PREFLIGHT;
+        let (hash, Ok(ready)) = self.make_ready(transaction, None, options) else { return false };
+        let results = groups::run(self, std::slice::from_ref(transaction), &[hash], vec![(0, ready)], options);
+        results.iter().flatten().any(|(_, result)| result.as_ref().is_ok_and(|outcome| outcome.meta.status.is_ok()))
     }
 
     /// The fee of a message, in lamports. `None` if it is malformed, or if its blockhash is neither recent nor a usable

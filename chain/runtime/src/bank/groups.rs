@@ -35,6 +35,8 @@ pub(super) const LIGHT_CHUNK_MIN: usize = 256;
 pub(super) struct ExecuteOptions {
     /// Whether outcomes list all accounts of a transaction, not only those to be stored.
     pub(super) after: bool,
+    /// Whether the SVM records logs, balances, inner instructions and return data.
+    pub(super) records: bool,
     /// Whether plain transfers bypass the SVM. The outcome is the same.
     pub(super) fast: bool,
     /// The least work that gets a thread of its own, in requested compute units.
@@ -42,8 +44,9 @@ pub(super) struct ExecuteOptions {
 }
 
 impl ExecuteOptions {
-    pub(super) const BLOCK: Self = Self { after: false, fast: true, chunk_units_min: CHUNK_UNITS_MIN };
+    pub(super) const BLOCK: Self = Self { after: false, records: true, fast: true, chunk_units_min: CHUNK_UNITS_MIN };
     pub(super) const SIMULATION: Self = Self { after: true, ..Self::BLOCK };
+    pub(super) const PREFLIGHT: Self = Self { records: false, ..Self::BLOCK };
 }
 
 /// A transaction that passed its checks.
@@ -124,6 +127,7 @@ fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {
         rent: &bank.state.parameters.rent,
         settings: bank.state.parameters.settings,
         lists_accounts: options.after,
+        records: options.records,
     }
 }
 

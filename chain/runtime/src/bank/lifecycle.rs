@@ -24,7 +24,7 @@ use crate::{
     blockhash_queue::BlockhashQueue,
     genesis::{GenesisConfig, alpenglow},
     lattice::Lattice,
-    layers::Seeded,
+    layers::{Layer, Seeded},
     rules::{Features, Rules, Support, activation, gates},
     stakes::{StakeHistory, Stakes},
     status_cache::StatusCache,
@@ -33,7 +33,6 @@ use crate::{
 use solana_account::AccountSharedData;
 use solana_sdk_ids::{feature, incinerator};
 use std::{
-    collections::BTreeMap,
     ops::RangeInclusive,
     sync::{Arc, OnceLock, RwLock, atomic::AtomicBool},
 };
@@ -146,7 +145,6 @@ impl Bank {
             cost_tracker: CostTracker::default(),
             fees: Fees::default(),
             details: Prepared::default(),
-            root_changes: Prepared::default(),
             state,
         }
     }
@@ -398,8 +396,9 @@ impl Bank {
         let after = AccountSharedData::from(restart.to_account(&self.state));
         self.lattice.apply(1, &|_| (&key, before.clone(), &after));
         self.hash = Some(self.header().hash());
-        let change = BTreeMap::from([(key, (after, self.state.position.slot))]);
-        self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), change);
+        let mut change = Layer { slot: self.state.position.slot, ..Layer::default() };
+        change.accounts.insert(key, after);
+        self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), &[Arc::new(change)]);
         self.read_sysvars();
     }
 }

@@ -31,6 +31,8 @@ mod fields;
 mod gates;
 mod groups;
 mod lifecycle;
+#[doc(hidden)]
+pub mod memory;
 mod parameters;
 mod prepared;
 mod reads;
@@ -52,13 +54,10 @@ pub use fees::Fees;
 pub use fields::RestoreError;
 pub use lifecycle::BankError;
 
-use crate::{accounts::Stored, lattice::Lattice, svm::Svm};
+use crate::{lattice::Lattice, svm::Svm};
 use prepared::Prepared;
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, OnceLock, RwLock, atomic::AtomicBool},
-};
-use sundog_types::{Hash, Pubkey, block::BlockDetails};
+use std::sync::{Arc, OnceLock, RwLock, atomic::AtomicBool};
+use sundog_types::{Hash, block::BlockDetails};
 
 #[doc(hidden)]
 pub use crate::compat::Committed;
@@ -89,8 +88,6 @@ pub struct Bank {
     fees: Fees,
     /// See [`Self::prepare_details`].
     details: Prepared<BlockDetails>,
-    /// See [`Self::prepare_squash`].
-    root_changes: Prepared<BTreeMap<Pubkey, Stored>>,
 }
 
 impl Drop for Bank {

@@ -14,7 +14,7 @@ use crate::{
     accounts::{self, RootedAccounts},
     genesis::ChainSettings,
     lattice::{Lattice, Paged},
-    layers::Seeded,
+    layers::{Layer, Seeded},
     rules::{Features, activation},
     stakes::{StakeHistory, Stakes},
 };
@@ -51,14 +51,30 @@ impl Bank {
         let new_blocks = self.recent.statuses().blocks.iter().filter(|block| !stored_slots.contains(&block.slot));
         let mut batch = fields.batch(new_blocks.map(|block| &**block));
 
-        let mut changes = (*unwritten).clone();
-        changes.extend(self.since_root());
-        for (key, stored) in &changes {
-            accounts::put(&mut batch, key, stored);
-        }
+        let layers = self.layers_since_root();
+        let mut changes: Vec<_> = layers.iter().flat_map(|layer| layer.writes()).collect();
+        changes.extend(unwritten.iter().map(|(key, (account, slot))| (key, account, *slot)));
+        // The sort is stable, so the newest state of an account stays first.
+        changes.sort_by_key(|(key, ..)| *key);
+        changes.dedup_by_key(|(key, ..)| *key);
+        accounts::put_all(&mut batch, changes);
 
         fields.delete_expired_statuses(&stored_slots, &mut batch);
         batch
+    }
+
+    /// The layers of this fork above the root, newest first.
+    pub(super) fn layers_since_root(&self) -> Vec<Arc<Layer>> {
+        if self.is_rooted() {
+            return Vec::new();
+        }
+        let mut layers = vec![Arc::clone(&self.state.changed)];
+        let mut next = self.parent();
+        while let Some(bank) = next.filter(|bank| !bank.is_rooted()) {
+            layers.push(Arc::clone(&bank.state.changed));
+            next = bank.parent();
+        }
+        layers
     }
 
     /// Accounts that changed since the root, on this fork.
@@ -72,22 +88,15 @@ impl Bank {
         wanted: &dyn Fn(&AccountSharedData) -> bool,
     ) -> BTreeMap<Pubkey, accounts::Stored> {
         let mut changes = BTreeMap::new();
-        let mut take = |bank: &Self| {
-            for (key, account) in
-                bank.state.changed.accounts.iter().filter(|(_, account)| wanted(account) && !bank.is_rooted())
-            {
-                changes.entry(*key).or_insert_with(|| (account.clone(), bank.state.position.slot));
+        for layer in self.layers_since_root() {
+            for (key, account, slot) in layer.writes().filter(|(_, account, _)| wanted(account)) {
+                changes.entry(*key).or_insert_with(|| (account.clone(), slot));
             }
-            bank.parent().filter(|_| !bank.is_rooted())
-        };
-        let mut next = take(self);
-        while let Some(bank) = next {
-            next = take(&bank);
         }
         changes
     }
 
-    /// Does the part of [`Self::squash`] that no other bank can notice, and brings the owner index up to the last root.
+    /// Brings the owner index up to the last root, which [`Self::squash`] would otherwise do.
     ///
     /// # Panics
     /// If the bank is not frozen.
@@ -95,15 +104,13 @@ impl Bank {
     pub fn prepare_squash(&self) {
         assert!(self.is_frozen(), "slot {} is not frozen", self.slot());
         self.state.rooted_accounts.owners().catch_up();
-        self.root_changes.set(self.since_root());
     }
 
     /// Detaches this bank from its parents. It and its children then read what they do not have themselves from the
     /// rooted accounts. Banks on other forks are useless after that.
     pub fn squash(&self) {
         if !self.rooted.load(Ordering::Acquire) {
-            let changes = self.root_changes.take_or_else(|| self.since_root());
-            self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), changes);
+            self.state.rooted_accounts.rooted(Seeded::new(&self.hash()), &self.layers_since_root());
             self.rooted.store(true, Ordering::Release);
         }
         let parent = self.parent.write().expect("no panic while the parent is locked").take();

@@ -66,11 +66,11 @@ impl BankState {
         Self {
             limits: slot_times.at(position.slot).limits(&features.active),
             slot_times,
+            changed: Arc::new(Layer { slot: position.slot, ..Layer::default() }),
             position,
             parameters,
             features,
             rooted_accounts,
-            changed: Arc::default(),
             origins: Vec::new(),
             committing: None,
             below: Arc::default(),
@@ -112,7 +112,11 @@ impl BankState {
 
     /// Shares this block's changes with its children.
     pub(super) fn freeze(&mut self) {
-        Arc::get_mut(&mut self.changed).expect("it is not shared yet").accounts.shrink_to_fit();
+        let own = Arc::get_mut(&mut self.changed).expect("it is not shared yet");
+        own.accounts.shrink_to_fit();
+        own.data_bytes = own.accounts.values().map(|account| account.data().len()).sum();
+        self.origins.shrink_to_fit();
+
         let mut above = (*self.below).clone();
         above.push(&self.changed);
         self.above = Arc::new(above);

@@ -61,6 +61,8 @@ pub(crate) struct Environment<'a> {
     pub(crate) settings: ChainSettings,
     /// Whether outcomes list all accounts, for simulation.
     pub(crate) lists_accounts: bool,
+    /// Whether outcomes have logs, balances, inner instructions and return data.
+    pub(crate) records: bool,
 }
 
 impl Svm {

@@ -26,8 +26,8 @@ pub(crate) struct Outcome {
     pub(crate) priority_fee: u64,
     pub(crate) loaded_bytes: u32,
     pub(crate) cost: Cost,
-    /// The accounts that it locked for writing. Those of a plain transfer are in `writes`.
-    pub(crate) locked: Vec<Pubkey>,
+    /// One bit for each account that it locked for writing. Those of a plain transfer are in `writes`.
+    pub(crate) locked: u128,
     /// Accounts to store.
     pub(crate) writes: Vec<(Pubkey, AccountSharedData)>,
     /// For simulation: all accounts after the transaction, if it was executed and succeeded.
@@ -63,7 +63,7 @@ pub(super) fn outcome(processed: Processed, tx: &TransactionView<'_>, environmen
         priority_fee: fees.prioritization_fee(),
         loaded_bytes,
         cost,
-        locked: tx.written().copied().collect(),
+        locked: tx.writable,
         writes: accounts,
         ..Outcome::default()
     };

@@ -25,7 +25,7 @@ pub(crate) struct TransactionView<'a> {
     transaction: &'a VersionedTransaction,
     loaded: LoadedAddresses,
     /// One bit for each account that it may write. No transaction locks more than 128.
-    writable: u128,
+    pub(super) writable: u128,
 }
 
 impl<'a> TransactionView<'a> {
@@ -52,8 +52,12 @@ impl<'a> TransactionView<'a> {
     }
 
     fn has_duplicate_keys(&self) -> bool {
-        let mut keys: Vec<&Pubkey> = Vec::with_capacity(self.account_keys().len());
-        keys.extend(self.keys());
+        if self.loaded.is_empty() {
+            // A packet holds so few keys that comparing all pairs is faster than sorting a copy.
+            let keys = self.static_account_keys();
+            return (1..keys.len()).any(|index| keys[..index].contains(&keys[index]));
+        }
+        let mut keys: Vec<&Pubkey> = self.keys().collect();
         keys.sort_unstable();
         keys.windows(2).any(|pair| pair[0] == pair[1])
     }

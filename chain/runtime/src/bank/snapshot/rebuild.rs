@@ -30,7 +30,7 @@ use sundog_types::{
     header::Header,
     schedule::LeaderSchedule,
     stakes::EpochStakes,
-    store::{Batch, Store},
+    store::{Batch, Space, Store},
 };
 
 /// What a bank needs beside its accounts.
@@ -90,7 +90,11 @@ impl<'a> Rebuild<'a> {
                 .map(|(first, _)| first);
             account.rent_epoch = first.filter(is_untouched).map_or(u64::MAX, |first| first.rent_epoch());
             self.capitalization = self.capitalization.saturating_add(account.lamports);
-            accounts::put(&mut batch, &key, &(account.into(), self.proven.slot.get()));
+            batch.put(
+                Space::Accounts,
+                key.to_bytes().to_vec(),
+                accounts::encode(&account.into(), self.proven.slot.get()),
+            );
         }
         Ok(self.accounts.store().commit(&batch, false)?)
     }

@@ -55,7 +55,7 @@ pub(super) fn encode(blocks: &[(u64, Vec<Landed<'_>>)], earlier: Option<&Earlier
 }
 
 fn put_status(file: &mut Vec<u8>, status: &Status) {
-    file.extend(bincode::serialize(status).expect("statuses always encode"));
+    bincode::serialize_into(&mut *file, status).expect("statuses always encode");
     // There, this error has a text.
     if let Err(TransactionError::InstructionError(_, InstructionError::BorshIoError)) = status {
         file.extend(0_u64.to_le_bytes());

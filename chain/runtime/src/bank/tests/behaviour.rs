@@ -307,6 +307,28 @@ fn a_squashed_bank_and_its_children_read_from_the_store() {
     assert_eq!(total, bank.capitalization());
 }
 
+#[test]
+fn a_root_of_several_blocks_keeps_the_newest_state_and_moves_memory_to_the_cache() {
+    let mut bank = second();
+    for _ in 0..3 {
+        let mut child = next(&bank);
+        let transaction = pay(&child, &FAUCET, &address(100), SOL);
+        run(&mut child, transaction).expect("it gets into the block");
+        bank = finish(child);
+    }
+    let memory = || std::collections::BTreeMap::from(crate::bank::memory::by_owner(&bank));
+    let (before, store) = (memory(), bank.rooted_accounts().store());
+    store.commit(&bank.root_batch(), true).unwrap();
+    bank.squash();
+
+    for accounts in [&**bank.rooted_accounts(), &RootedAccounts::new(Arc::clone(store))] {
+        let (account, slot) = accounts.get(&address(100)).expect("it is rooted");
+        assert_eq!((account.lamports(), slot), (3 * SOL, bank.slot().get()));
+    }
+    assert!(before["unrooted_banks"] > 0 && memory()["unrooted_banks"] == 0);
+    assert!(memory()["account_cache"] > before["account_cache"] && memory()["status_cache"] > 0);
+}
+
 fn change_vote_state(bank: &mut Bank, vote_account: &Pubkey, change: impl FnOnce(&mut VoteStateV4)) {
     let mut account = bank.account(vote_account).unwrap();
     let mut state = VoteStateV4::deserialize(account.data(), vote_account).unwrap();

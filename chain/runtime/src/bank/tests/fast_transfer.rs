@@ -234,6 +234,10 @@ fn blocks_under(rules: Rules, seed: u64, slots: usize, threads: usize) -> Tally 
             // Some transactions are repeated, from this batch or an earlier one.
             before.extend(batch.iter().filter(|_| dice.one_in(40)).cloned());
             batch.extend(before.iter().filter(|_| dice.one_in(20)).cloned());
+            for transaction in batch.iter().step_by(8) {
+                let succeeds = with.simulate(transaction.clone(), None).outcome.is_ok_and(|meta| meta.status.is_ok());
+                assert_eq!(with.would_succeed(transaction), succeeds, "preflight disagrees on {transaction:?}");
+            }
             let fast = pool.install(|| with.execute_with(batch.clone(), &[], FAST));
             let slow = without.execute_with(batch, &[], SVM);
             same(&fast, &slow);

@@ -114,7 +114,7 @@ impl Processor for BankProcessor {
             rent: environment.rent.clone(),
         };
         let config = TransactionProcessingConfig {
-            recording_config: ExecutionRecordingConfig::new_single_setting(true),
+            recording_config: ExecutionRecordingConfig::new_single_setting(environment.records),
             log_messages_bytes_limit: environment.settings.log_messages_bytes_limit.map(|bytes| bytes as usize),
             ..TransactionProcessingConfig::default()
         };

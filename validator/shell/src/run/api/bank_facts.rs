@@ -141,6 +141,10 @@ impl BankView for BankFacts {
         for_rpc(self.bank.simulate(transaction.clone(), None))
     }
 
+    fn would_succeed(&self, transaction: &VersionedTransaction) -> bool {
+        self.bank.would_succeed(transaction)
+    }
+
     fn simulate_bundle(&self, transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
         Some(bundle::simulate(&self.bank, transactions).into_iter().map(for_rpc).collect())
     }

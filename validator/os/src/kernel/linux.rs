@@ -4,13 +4,15 @@
 use super::Backend;
 use rustix::{
     param::{clock_ticks_per_second, page_size},
-    process::{Signal, getpid, getpriority_process, set_parent_process_death_signal, setpriority_process},
+    process::{Pid, Signal, getpid, getpriority_process, set_parent_process_death_signal, setpriority_process},
 };
 use std::{fs, io, os::unix::process::CommandExt as _, process::Command};
 
 /// A thread this much nicer has half the weight of a normal one. It yields to every process on the machine, not only to
 /// our other threads, so a larger value lets a busy test runner starve RPC.
 const NICER: i32 = 3;
+/// A background thread has a sixth of the weight, so it still progresses on a saturated machine.
+const BACKGROUND_NICER: i32 = 8;
 
 pub(crate) struct Linux;
 
@@ -66,6 +68,19 @@ impl Backend for Linux {
         }
     }
 
+    fn move_to_background(thread_name: &str) {
+        let (Ok(main), Ok(threads)) = (getpriority_process(Some(getpid())), fs::read_dir("/proc/self/task")) else {
+            return;
+        };
+        for thread in threads.flatten() {
+            if fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim_end() == thread_name)
+                && let Some(id) = thread.file_name().to_string_lossy().parse().ok().and_then(Pid::from_raw)
+            {
+                let _ = setpriority_process(Some(id), main + BACKGROUND_NICER);
+            }
+        }
+    }
+
     fn end_with_parent(command: &mut Command) {
         // SAFETY: between fork and exec the closure makes one system call, and allocates nothing.
         unsafe {
@@ -100,6 +115,19 @@ mod tests {
             std::thread::spawn(child).join().expect("it ends")
         });
         assert_eq!(parent.join().expect("it ends"), (niceness() + i64::from(NICER)).min(19));
+    }
+
+    #[test]
+    fn only_threads_with_the_given_name_move_to_the_background() {
+        let niceness_of = |name: &str| {
+            let thread = std::thread::Builder::new().name(name.into()).spawn(|| {
+                Linux::move_to_background("chores");
+                niceness()
+            });
+            thread.expect("it starts").join().expect("it ends")
+        };
+        assert_eq!(niceness_of("chores"), (niceness() + i64::from(BACKGROUND_NICER)).min(19));
+        assert_eq!(niceness_of("chores-2"), niceness());
     }
 
     #[test]

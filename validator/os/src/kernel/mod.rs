@@ -56,6 +56,9 @@ pub(crate) trait Backend {
     /// Lowers the scheduling priority of the calling thread.
     fn lower_thread_priority();
 
+    /// Lowers the priority of this process's threads with this name even more, if the system allows that.
+    fn move_to_background(_thread_name: &str) {}
+
     /// Asks the kernel to kill the command's process when the calling thread ends.
     fn end_with_parent(command: &mut Command);
 

@@ -29,7 +29,7 @@ use error::{advice, remedy, unread, why};
 use fjall::{
     AbstractTree as _, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
     compaction::Leveled,
-    config::{BlockSizePolicy, CompressionPolicy},
+    config::{BlockSizePolicy, CompressionPolicy, PinningPolicy},
 };
 use rows::{Change, Rows};
 use std::{
@@ -43,7 +43,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_platform::lock;
+use sundog_platform::{kernel::priority, lock};
 use sundog_types::store::{Batch, Space, Store, StoreError, Visit};
 
 /// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
@@ -55,6 +55,8 @@ const OPEN_FILES: usize = 128;
 /// One thread writes memory out and merges tables. With two, fjall 3.1 reserves the first for writing out, and that one
 /// puts every merge back into the queue, again and again while the second is busy with one, which wastes a whole core.
 const WORKERS: usize = 1;
+/// The name that fjall gives that thread.
+const WORKER_THREAD: &str = "fjall:worker";
 /// What the accounts collect in memory before they are written out. Smaller tables mean less memory and more merging.
 const ACCOUNTS_MEMTABLE_BYTES: u64 = 2 << 20;
 /// The same for the other spaces.
@@ -336,6 +338,10 @@ impl FjallStore {
             let may_collect =
                 self.may_collect && size <= BUSY_MEMTABLE_BYTES && (last.elapsed() < COLLECT || !may_wait);
             if size > memtable_bytes(space) && !may_collect {
+                if space == Space::Accounts {
+                    // The nodes of a localnet compact their accounts at the same moment, which would delay replay.
+                    priority::move_to_background(WORKER_THREAD);
+                }
                 *last = Instant::now();
                 self.write_out(space)?;
             }
@@ -421,7 +427,13 @@ fn options(space: Space) -> KeyspaceCreateOptions {
     // The indexes are mostly hashes.
     let is_index = matches!(space, Space::Signatures | Space::Addresses);
     let compression = if is_index { CompressionType::None } else { CompressionType::Lz4 };
-    KeyspaceCreateOptions::default()
+    let mut options = KeyspaceCreateOptions::default();
+    if space == Space::Accounts {
+        // Every new address is looked up. A table's filter is read whole, and a few dozen would fill the block cache.
+        let pinned = PinningPolicy::all(true);
+        options = options.filter_block_pinning_policy(pinned.clone()).index_block_pinning_policy(pinned);
+    }
+    options
         .max_memtable_size(BUSY_MEMTABLE_BYTES)
         .compaction_strategy(Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES)))
         .data_block_size_policy(BlockSizePolicy::all(BLOCK_BYTES))
@@ -471,6 +483,12 @@ impl Store for FjallStore {
 
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         self.try_commit(batch, durable).map_err(|cause| StoreError(why(&cause)))
+    }
+
+    fn memory_bytes(&self) -> u64 {
+        let pinned = |keyspace: &Keyspace| keyspace.tree.pinned_filter_size() + keyspace.tree.pinned_block_index_size();
+        let pinned: usize = self.keyspaces.iter().map(pinned).sum();
+        self.database.write_buffer_size() + self.database.cache_size() + pinned as u64
     }
 }
 

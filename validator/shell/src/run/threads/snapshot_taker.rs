@@ -27,6 +27,8 @@ const LOOK_EVERY_SLOTS: u32 = 4;
 const KEPT: usize = 3;
 /// The time between snapshots for each of their parts, so that taking them costs about a fiftieth of a core.
 const REST_FOR_PART: Duration = Duration::from_millis(1_500);
+/// A snapshot of up to this many parts is done too soon to delay replay.
+const SMALL_PARTS_MAX: usize = 2;
 /// Blocks after which a root's votes are looked for, and after which it is given up without them.
 const CERTIFIED_WITHIN: std::ops::Range<usize> = 151..300;
 
@@ -146,7 +148,9 @@ impl Taker {
 
     fn take(&mut self, bank: &Bank) -> anyhow::Result<()> {
         self.last = Some(bank.slot().get());
-        match archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory) {
+        let pack = || archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory);
+        let packed = if self.parts > SMALL_PARTS_MAX { background_pool()?.install(pack) } else { pack() };
+        match packed {
             Ok((name, parts)) => {
                 self.parts = parts.len();
                 let draft = bank.can_be_rebuilt().then(|| Draft::new(bank, parts, &*self.blocks)).flatten();
@@ -205,6 +209,13 @@ impl Taker {
             let _ = self.shell.lanes.answer(Input::Serves { oldest });
         }
     }
+}
+
+/// One thread of low priority. On the shared pool, hashing the accounts would hold up the blocks that are being replayed.
+fn background_pool() -> Result<rayon::ThreadPool, rayon::ThreadPoolBuildError> {
+    const NAME: &str = "snapshot";
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(1).thread_name(|_| NAME.into());
+    pool.start_handler(|_| sundog_platform::kernel::priority::move_to_background(NAME)).build()
 }
 
 fn slot_time(view: &View) -> Duration {

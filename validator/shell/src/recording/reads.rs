@@ -55,4 +55,8 @@ impl Store for Remembering {
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError> {
         self.0.commit(batch, durable)
     }
+
+    fn memory_bytes(&self) -> u64 {
+        self.0.memory_bytes()
+    }
 }

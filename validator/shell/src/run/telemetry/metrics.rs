@@ -192,6 +192,7 @@ impl Collector for Sources {
         page.counters(one("answers_refused", help, self.budget.refused()))?;
         let Some(view) = self.view.load_full() else { return Ok(()) };
         encode_chain(&view, &mut page)?;
+        page.gauges(self.memory(&view))?;
         page.times(&view)?;
         let machines = [
             view.turbine.families(),
@@ -281,6 +282,13 @@ impl Sources {
         page.gauge("process_resident_memory_bytes", "Resident memory of the process", bytes)?;
         let help = "CPU time used by the process";
         page.write("process_cpu_seconds", help, MetricType::Counter, |metric| ConstCounter::new(seconds).encode(metric))
+    }
+
+    fn memory(&self, view: &View) -> Family {
+        let mut owners = sundog_runtime::bank::memory::by_owner(&view.processed).to_vec();
+        let traces = sundog_platform::lock(&self.notes).marks.len() * size_of::<sundog_gulfstream::Mark>();
+        owners.extend([("recent_writes", self.written.memory_bytes() as u64), ("traces", traces as u64)]);
+        by("memory_bytes", "Estimated memory of the largest caches and buffers, by owner", "owner", owners)
     }
 
     fn encode_disk(&self, page: &mut Page<'_, '_>) -> fmt::Result {

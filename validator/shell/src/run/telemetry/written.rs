@@ -18,9 +18,10 @@ use sundog_types::{Hash, Pubkey};
 
 /// Blocks that are remembered: some minutes. When there are more, the oldest is forgotten.
 const BLOCKS_MAX: usize = 512;
-/// Accounts that are remembered of a block; the others are counted. With a usual block of twenty accounts, all blocks
-/// together take 2 MB, and 60 MB if all are full.
+/// The most accounts that are remembered of one block. The others are only counted.
 const ACCOUNTS_MAX: usize = 1_024;
+/// The memory of all blocks, which lasts for about a minute under heavy load. When full, the oldest is forgotten.
+const BYTES_MAX: usize = 16 << 20;
 /// How often new blocks are looked for. They stay in memory for longer than that.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
@@ -49,6 +50,7 @@ pub struct Written {
 }
 
 /// The short form of an account that is remembered.
+#[derive(Clone, Default)]
 struct Short {
     address: Pubkey,
     lamports: u64,
@@ -58,6 +60,7 @@ struct Short {
     data_hash: [u8; 32],
 }
 
+#[derive(Default)]
 struct Block {
     bank_hash: Hash,
     parent_hash: Hash,
@@ -90,15 +93,21 @@ impl Recent {
             if lock(&self.0).get(&slot).is_some_and(|known| known.bank_hash == bank.hash()) {
                 return;
             }
-            let block = Block::of(&bank);
-            let mut blocks = lock(&self.0);
-            blocks.insert(slot, block);
-            if blocks.len() > BLOCKS_MAX {
-                blocks.pop_first();
-            }
-            drop(blocks);
+            self.insert(slot, Block::of(&bank));
             next = bank.parent();
         }
+    }
+
+    fn insert(&self, slot: u64, block: Block) {
+        let mut blocks = lock(&self.0);
+        blocks.insert(slot, block);
+        while blocks.len() > BLOCKS_MAX || bytes_of(&blocks) > BYTES_MAX {
+            blocks.pop_first();
+        }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        bytes_of(&lock(&self.0))
     }
 
     /// What the block of a slot wrote, if it is remembered.
@@ -127,6 +136,10 @@ impl Recent {
         let blocks = lock(&self.0);
         Some((*blocks.first_key_value()?.0, *blocks.last_key_value()?.0))
     }
+}
+
+fn bytes_of(blocks: &BTreeMap<u64, Block>) -> usize {
+    blocks.values().map(|block| size_of_val(&block.accounts[..])).sum()
 }
 
 impl Block {
@@ -158,6 +171,18 @@ impl Block {
 mod tests {
     use super::*;
     use sundog_sim::{World, WorldConfig};
+
+    #[test]
+    fn full_blocks_are_forgotten_sooner_than_small_ones() {
+        for (accounts, first) in [(20, 489), (ACCOUNTS_MAX, 865)] {
+            let recent = Recent::default();
+            for slot in 0..=1_000 {
+                recent.insert(slot, Block { accounts: vec![Short::default(); accounts], ..Block::default() });
+            }
+            assert_eq!(recent.range(), Some((first, 1_000)));
+            assert!(recent.memory_bytes() <= BYTES_MAX);
+        }
+    }
 
     #[test]
     fn the_last_blocks_are_remembered_with_what_they_wrote_and_the_oldest_goes() {

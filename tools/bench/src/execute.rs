@@ -33,7 +33,7 @@ fn pubkey(kind: u8, number: usize) -> Pubkey {
     Pubkey::new_from_array(bytes)
 }
 
-fn keypair(kind: u8, number: usize) -> Keypair {
+pub(super) fn keypair(kind: u8, number: usize) -> Keypair {
     Keypair::new_from_array(pubkey(kind, number).to_bytes())
 }
 
@@ -49,7 +49,7 @@ impl Scene {
     pub(super) fn new(transfers: usize) -> anyhow::Result<Self> {
         let payers: Vec<Keypair> = (0..transfers).map(|number| keypair(9, number)).collect();
         let voters: Vec<Keypair> = (0..VOTES).map(|number| keypair(8, number)).collect();
-        let funded = || Account { lamports: 1_000_000_000, ..Account::default() };
+        let funded = || Account { lamports: 1_000_000_000_000, ..Account::default() };
         let accounts = payers.iter().map(|payer| (payer.pubkey(), funded()));
         let more_accounts: BTreeMap<Pubkey, Account> =
             accounts.chain((0..transfers).map(|number| (pubkey(3, number), funded()))).collect();

@@ -89,27 +89,39 @@ pub(super) type Rounds = [Vec<Vec<Instruction>>; 2];
 impl Users {
     /// New users that can pay for so many transactions, and what creates their accounts.
     pub(super) fn new(load: Load, faucet: Pubkey, payers: usize, transactions: u64) -> anyhow::Result<(Self, Rounds)> {
+        Self::with_keys(load, faucet, payers, transactions, Keypair::new)
+    }
+
+    /// The same with all addresses derived from `new_key`.
+    pub(super) fn with_keys(
+        load: Load,
+        faucet: Pubkey,
+        payers: usize,
+        transactions: u64,
+        mut new_key: impl FnMut() -> Keypair,
+    ) -> anyhow::Result<(Self, Rounds)> {
         let lamports = (transactions / payers as u64 + 2) * 3 * AMOUNT;
-        let payers: Vec<Keypair> = (0..payers).map(|_| Keypair::new()).collect();
+        let payers: Vec<Keypair> = (0..payers).map(|_| new_key()).collect();
         let funding: Vec<_> = payers.iter().map(|payer| transfer(&faucet, &payer.pubkey(), lamports)).collect();
         let mut rounds: Rounds = [funding.chunks(16).map(<[_]>::to_vec).collect(), Vec::new()];
-        let (mint, create_mint) = account(faucet, MINT_BYTES, TOKEN);
-        let (program, create_program) = account(faucet, swap::PROGRAM_BYTES, loader::ID);
+        let (mint, create_mint) = account(faucet, &new_key(), MINT_BYTES, TOKEN);
+        let (program, create_program) = account(faucet, &new_key(), swap::PROGRAM_BYTES, loader::ID);
         let mut users = Self { load, payers, holders: Vec::new(), mint, program, made: 0 };
         if load == Load::Transfers {
             return Ok((users, rounds));
         }
         rounds[0].push(vec![create_mint, token::initialize_mint2(&TOKEN, &mint, &faucet, None, 0)?]);
         if load != Load::Tokens {
-            let (buffer, create_buffer) = account(faucet, swap::BUFFER_HEAD_BYTES + swap::elf().len(), loader::ID);
+            let (buffer, create_buffer) =
+                account(faucet, &new_key(), swap::BUFFER_HEAD_BYTES + swap::elf().len(), loader::ID);
             let [initialize, write, deploy] = swap::deploy(faucet, buffer, program);
             rounds[0].push(vec![create_buffer, initialize, write]);
             rounds[1].push(vec![create_program, deploy]);
         }
         let traders = users.payers.iter().map(|payer| (payer.pubkey(), swap::POSITION_BYTES));
         for (owner, bytes) in traders.chain([(faucet, swap::POOL_BYTES); POOLS]) {
-            let (tokens, create_tokens) = account(faucet, TOKEN_ACCOUNT_BYTES, TOKEN);
-            let (state, create_state) = account(faucet, bytes, program);
+            let (tokens, create_tokens) = account(faucet, &new_key(), TOKEN_ACCOUNT_BYTES, TOKEN);
+            let (state, create_state) = account(faucet, &new_key(), bytes, program);
             let initialize = token::initialize_account3(&TOKEN, &tokens, &mint, &owner)?;
             let fill = token::mint_to(&TOKEN, &mint, &tokens, &faucet, &[], TOKENS)?;
             rounds[1].push(vec![create_tokens, initialize, fill, create_state]);
@@ -190,8 +202,8 @@ fn associated_account(payer: Pubkey, wallet: Pubkey, mint: Pubkey) -> (Pubkey, I
 }
 
 /// A new address, and the instruction that creates its account with no other signature than the faucet's.
-fn account(faucet: Pubkey, bytes: usize, owner: Pubkey) -> (Pubkey, Instruction) {
-    let seed = &Keypair::new().pubkey().to_string()[..24];
+fn account(faucet: Pubkey, seed: &Keypair, bytes: usize, owner: Pubkey) -> (Pubkey, Instruction) {
+    let seed = &seed.pubkey().to_string()[..24];
     let address = Pubkey::create_with_seed(&faucet, seed, &owner).expect("the seed is short");
     (address, create_account_with_seed(&faucet, &address, &faucet, seed, minimum_lamports(bytes), bytes as u64, &owner))
 }

@@ -1,5 +1,7 @@
 //! A cluster's transactions per second, as its clients see them: counted when confirmed.
 
+#[cfg(test)]
+mod allocation_tests;
 mod budgeted;
 mod carrier;
 mod confirmations;

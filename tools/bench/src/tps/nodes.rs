@@ -11,6 +11,14 @@ use sundog_net::{
 use sundog_platform::usage::{cpu_seconds, memory_bytes};
 use sundog_types::stages::{Counts, Stage, median};
 
+/// Where a transaction can be lost outside Gulf Stream: a reason, with its metric and label.
+const OTHER_DROPS: [(&str, &str, Option<&str>); 4] = [
+    ("broken_stream", "transport_refused", Some("stream")),
+    ("input_queue_full", "lane_dropped", Some("transactions")),
+    ("rejected_by_leader", "node_dropped", Some("rejected")),
+    ("unsent_packet", "transport_unsent", None),
+];
+
 /// The median time in a stage.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct StageTime {
@@ -38,9 +46,9 @@ impl Reading {
             for (stage, sums) in Stage::ALL.into_iter().zip(&mut stages) {
                 sums.iter_mut().zip(stage_counts(&page, stage)).for_each(|(sum, count)| *sum += count);
             }
-            for reason in DropReason::ALL.iter().map(|reason| reason.name()) {
-                *drops.entry(reason).or_default() +=
-                    scrape::count(&page, "gulfstream_dropped", Some(reason)).unwrap_or(0);
+            let in_gulfstream = DropReason::ALL.iter().map(|why| (why.name(), "gulfstream_dropped", Some(why.name())));
+            for (reason, metric, label) in in_gulfstream.chain(OTHER_DROPS) {
+                *drops.entry(reason).or_default() += scrape::count(&page, metric, label).unwrap_or(0);
             }
             if let Some(bytes) = scrape::value(&page, "ledger_bytes") {
                 *disk_bytes.get_or_insert(0) += bytes;
@@ -66,7 +74,7 @@ impl Reading {
         (confirmed > 0).then(|| seconds * 1e6 / confirmed as f64)
     }
 
-    /// The copies of transactions that Gulf Stream dropped since an earlier reading, by reason.
+    /// The copies of transactions that the nodes dropped since an earlier reading, by reason.
     pub(super) fn drops_since(&self, before: &Self) -> BTreeMap<&'static str, u64> {
         let mut drops = self.drops.clone();
         drops.retain(|reason, count| {

@@ -36,7 +36,9 @@ fn a_script_goes_on_when_its_localnet_is_ready_and_ends_it_later() {
         assert_eq!(health.expect("it answers"), json!("ok"));
     }
     let second = script.localnet(&["--wait", "10", "--quiet"]);
-    assert!(second.status.success() && second.stdout.is_empty() && second.stderr.is_empty(), "{}", second.stderr);
+    // Even a quiet start warns of a degraded cluster, and other tests can overload the machine.
+    let is_quiet = second.stdout.is_empty() && second.stderr.lines().all(|line| line.contains("; overloaded machine:"));
+    assert!(second.status.success() && is_quiet, "{}", second.stderr);
     let unmet = script.localnet(&["--wait", "--quiet", "--fast", "--alpenglow", "--faults"]);
     assert!(unmet.status.success() && unmet.stderr.contains("ignored: --alpenglow, --faults;"), "{}", unmet.stderr);
     let other = script.localnet(&["--wait", "--reset"]);

@@ -21,7 +21,7 @@ jobs:
           - { platform: darwin-arm64, runner: macos-15, container: '' }
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.container }}
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
@@ -31,7 +31,7 @@ jobs:
       - if: runner.os == 'macOS'
         run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - run: deploy/release
-      - run: SUNDOG_RELEASE=$PWD/target/dist tests/clients/run release
+      - run: SUNDOG_PROGRAM=$PWD/target/shipped/sundog SUNDOG_RELEASE=$PWD/target/dist tests/clients/run release
       - uses: actions/upload-artifact@v7
         with:
           name: sundog-${{ matrix.platform }}

@@ -25,9 +25,16 @@ impl Node {
         if let Consensus::Alpenglow(running) = &self.consensus { &running.votor } else { &self.inactive.votor }
     }
 
+    /// Decides like the release that wrote version 4 recordings. A live node must never call this.
+    #[doc(hidden)]
+    pub const fn replay_v4_recording(&mut self) {
+        self.roots.quirks = Quirks::V4_RECORDING;
+    }
+
     /// Decides like the release that wrote version 3 recordings. A live node must never call this.
     #[doc(hidden)]
     pub fn replay_v3_recording(&mut self) {
+        self.replay_v4_recording();
         self.gulfstream.replay_v3_recording();
         self.producer.quirks = Quirks::V3_RECORDING;
 

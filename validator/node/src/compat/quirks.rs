@@ -1,4 +1,4 @@
-//! The ways in which the releases that wrote version 2 and 3 recordings decided differently. A live node has none of them.
+//! The ways in which the releases that wrote version 2 to 4 recordings decided differently. A live node has none of them.
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Quirks {
@@ -10,15 +10,19 @@ pub(crate) struct Quirks {
     pub(crate) keeps_overtaken_transactions: bool,
     /// Transactions wait for the next block if a rejected one had reserved their compute units.
     pub(crate) defers_displaced_transactions: bool,
+    /// The root is written every sixteen blocks, however full they are.
+    pub(crate) counts_only_roots: bool,
 }
 
 impl Quirks {
-    pub(super) const V3_RECORDING: Self = Self {
+    pub(super) const V4_RECORDING: Self = Self {
         never_gives_up: false,
         leads_without_voting: false,
         keeps_overtaken_transactions: false,
-        defers_displaced_transactions: true,
+        defers_displaced_transactions: false,
+        counts_only_roots: true,
     };
+    pub(super) const V3_RECORDING: Self = Self { defers_displaced_transactions: true, ..Self::V4_RECORDING };
     pub(super) const V2_RECORDING: Self = Self {
         never_gives_up: true,
         leads_without_voting: true,

@@ -4,6 +4,7 @@
 pub(crate) mod schedules;
 
 use crate::{
+    compat::quirks::Quirks,
     job::Job,
     outbox::Outbox,
     ports::Event,
@@ -23,6 +24,9 @@ use sundog_types::{
 /// Only every so many roots is written. Each write holds the sysvars and vote accounts, some 45 KB, so writing every
 /// root would be two thirds of what an idle node writes. In return, a restarted node replays as many more blocks.
 pub(crate) const WRITE_EVERY: usize = 16;
+/// A busy chain writes its root after this many transactions. Votes queue behind the write, and all nodes make it at the
+/// same moment, so sixteen full blocks at once would stall confirmations for about a slot.
+pub(crate) const WRITE_AFTER_TRANSACTIONS: u64 = 1_024;
 
 /// What the roots read.
 pub(crate) struct RootsView<'a> {
@@ -76,6 +80,9 @@ pub(crate) struct Roots {
     pub(crate) moving: Option<Slot>,
     /// The slots rooted since the bank on disk, ascending.
     pub(crate) unwritten: Arc<Vec<Slot>>,
+    /// The transactions that were rooted since the last write began.
+    unwritten_transactions: u64,
+    pub(crate) quirks: Quirks,
     /// One entry for each slot above the root that was frozen, so the capacity of the forks bounds it.
     blocks: BTreeMap<Slot, Unconfirmed>,
     pub(crate) confirmation_times: Histogram,
@@ -172,7 +179,13 @@ impl Roots {
         if self.moving.is_none() && new_roots > 0 {
             self.moving = Some(target);
             let bank = Arc::clone(&forks.get(target).expect("it is an ancestor in the forks").bank);
-            out.run(Job::Root { bank, write: self.unwritten.len() + new_roots >= WRITE_EVERY });
+            self.unwritten_transactions += bank.transaction_count() - forks.root_bank().transaction_count();
+            let is_busy = self.unwritten_transactions >= WRITE_AFTER_TRANSACTIONS && !self.quirks.counts_only_roots;
+            let write = is_busy || self.unwritten.len() + new_roots >= WRITE_EVERY;
+            if write {
+                self.unwritten_transactions = 0;
+            }
+            out.run(Job::Root { bank, write });
         }
     }
 

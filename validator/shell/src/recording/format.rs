@@ -22,7 +22,9 @@ use sundog_types::{
     store::{Space, Store},
 };
 
-pub const MAGIC: &[u8; 16] = b"sundog inputs 4\n";
+pub const MAGIC: &[u8; 16] = b"sundog inputs 5\n";
+/// Version 4 has the same layout, but a busy node wrote its root less often.
+pub const MAGIC_V4: &[u8; 16] = b"sundog inputs 4\n";
 /// Version 3 has the same layout, but an overloaded leader took transactions in another order, and the nodes of an
 /// instant chain took no shortcuts.
 pub const MAGIC_V3: &[u8; 16] = b"sundog inputs 3\n";

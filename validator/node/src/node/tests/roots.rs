@@ -1,4 +1,9 @@
-use crate::{Effect, Retention, rig::Rig, roots::WRITE_EVERY, storage::retention::Kept};
+use crate::{
+    Effect, Retention,
+    rig::Rig,
+    roots::{WRITE_AFTER_TRANSACTIONS, WRITE_EVERY},
+    storage::retention::Kept,
+};
 use std::sync::Arc;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_runtime::{Bank, RootedAccounts};
@@ -56,4 +61,30 @@ fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
     let shreds = removed.filter(|(space, _)| *space == Space::FecSets);
     let newest = shreds.map(|(_, key)| key[..8].to_vec()).max().expect("shreds go");
     assert!(newest < first.to_vec());
+}
+
+/// How many roots are unwritten after each of the first few, on a chain that starts with a burst of transfers.
+fn unwritten_after_a_burst(prepare: fn(&mut crate::Node)) -> Vec<usize> {
+    let mut rig = Rig::new(&[1_000]);
+    prepare(&mut rig.node);
+    rig.run_until(|node| node.producer.block().is_some_and(|block| block.slot.get() == 3));
+    let (payer, blockhash) = (rig.keys[0].0.insecure_clone(), rig.node.slots().root_bank().last_blockhash());
+    for number in 0..WRITE_AFTER_TRANSACTIONS {
+        let transfer = crate::payments::transfer(&payer, &[9; 32].into(), 1_000_000 + number, blockhash);
+        let packet = sundog_types::transaction::encode_transaction(&transfer).into();
+        rig.give(crate::Input::Submit { packet, last_valid_block_height: None, retries_max: None });
+    }
+
+    let mut unwritten = Vec::new();
+    for root in 2..=5 {
+        rig.run_until(|node| node.slots().root().get() == root);
+        unwritten.push(rig.node.roots.unwritten.len());
+    }
+    unwritten
+}
+
+#[test]
+fn a_busy_block_is_written_when_it_is_rooted_except_in_an_older_recording() {
+    assert_eq!(unwritten_after_a_burst(|_| ()), [2, 0, 1, 2]);
+    assert_eq!(unwritten_after_a_burst(crate::Node::replay_v4_recording), [2, 3, 4, 5]);
 }

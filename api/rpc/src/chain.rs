@@ -217,6 +217,11 @@ pub trait Chain: Send + Sync {
     fn is_signed(&self, transaction: &VersionedTransaction) -> bool {
         !transaction.verify_with_results().contains(&false)
     }
+    /// How many transactions at the start of a batch are signed. It may stop early, but never counts an unsigned one.
+    #[doc(hidden)]
+    fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
+        transactions.iter().take_while(|transaction| self.is_signed(transaction)).count()
+    }
     /// Accepts a transaction and sends it to the next leaders.
     ///
     /// # Errors
@@ -378,10 +383,11 @@ pub trait BankView: Send + Sync {
     fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
         None
     }
-    /// Whether [`Self::simulate`] would succeed, which a bank may find out with less work.
+    /// For each transaction on its own, whether [`Self::simulate`] would succeed, which a bank may find out with less
+    /// work. It may answer `None` for any but the first.
     #[doc(hidden)]
-    fn would_succeed(&self, transaction: &VersionedTransaction) -> bool {
-        self.simulate(transaction).error().is_none()
+    fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
+        transactions.iter().map(|transaction| Some(self.simulate(transaction).error().is_none())).collect()
     }
 }
 

@@ -44,6 +44,7 @@ pub mod genesis_alias;
 mod idls;
 mod methods;
 pub mod params;
+mod preflights;
 mod prices;
 mod profiles;
 pub mod request;

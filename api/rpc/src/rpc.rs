@@ -10,6 +10,7 @@ use crate::{
         providers::{jito, out_of_scope},
     },
     params::Params,
+    preflights::{Preflights, QueuedSend},
     profiles::Profiles,
     request::{self, BODY_BYTES_MAX, Body, CHEAT_BODY_BYTES_MAX, Call},
     text::{Text, Writer},
@@ -64,6 +65,8 @@ pub struct Work {
     is_bundle_only: bool,
     /// The ids of those bundles.
     bundle_ids: Vec<String>,
+    /// Holds the parameters of its only call, after [`Rpc::share_preflight`].
+    queued_send: Option<Arc<QueuedSend>>,
 }
 
 impl Work {
@@ -128,6 +131,7 @@ pub struct Rpc {
     errors: AtomicU64,
     unknown: AtomicU64,
     calls: Vec<AtomicU64>,
+    preflights: Preflights,
     profiles: Profiles,
     switches: Switches,
 }
@@ -147,6 +151,7 @@ impl Rpc {
             errors: AtomicU64::new(0),
             unknown: AtomicU64::new(0),
             calls: METHODS.iter().map(|_| AtomicU64::new(0)).collect(),
+            preflights: Preflights::default(),
             profiles: Profiles::default(),
             switches: Switches::default(),
         }
@@ -218,7 +223,21 @@ impl Rpc {
             is_local: !caller.is_foreign,
             is_bundle_only: false,
             bundle_ids: Vec::new(),
+            queued_send: None,
         })
+    }
+
+    /// Lets a lone `sendTransaction` call share a batch with others while it waits for its turn. Every call that is
+    /// shared must be for the same chain. With cheatcodes, a send may wait for blocks and needs its logs, so it runs alone.
+    #[doc(hidden)]
+    pub fn share_preflight(&self, chain: &dyn Chain, work: &mut Work) {
+        if let [Call::Method { method, params, .. }] = work.calls.as_mut_slice()
+            && method == "sendTransaction"
+            && !work.is_bundle_only
+            && chain.cheater().is_none()
+        {
+            work.queued_send.get_or_insert_with(|| self.preflights.queue(params.take()));
+        }
     }
 
     /// Answers the next call. Returns `false` once there is none, or nobody waits any more.
@@ -259,6 +278,9 @@ impl Rpc {
                         let receipt = jito::send::send_as_bundle(chain, params)?;
                         text.json(&receipt.signatures[0].to_string())?;
                         work.bundle_ids.push(receipt.id);
+                    } else if let Some(send) = work.queued_send.take() {
+                        self.count_call(&method)?;
+                        self.preflights.take(chain, &send)?.finish(chain, &self.profiles, text)?;
                     } else {
                         self.run(chain, &method, params, text)?;
                     }

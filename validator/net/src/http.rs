@@ -27,6 +27,8 @@ use tokio::sync::Semaphore;
 
 /// The longest request body, in bytes.
 const BODY_BYTES_MAX: usize = 50 * 1024;
+/// The longest body that the I/O thread parses itself: enough for one transaction of any version.
+const SMALL_BODY_BYTES: usize = 6 * 1024;
 /// How long a request body may take to arrive.
 const BODY_WAIT: Duration = Duration::from_secs(30);
 /// The response header that names the bundle of a transaction sent with `bundleOnly=true`.
@@ -110,7 +112,14 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     };
     // Dropped with this future when the client disconnects; the work then ends, too.
     let waits = Arc::new(());
+    let may_share = body.len() <= SMALL_BODY_BYTES && !wants_ledger_view && is_send(&body);
     let mut stage = Stage::Read(uri, body, Caller { is_foreign, may_send_large }, Arc::downgrade(&waits));
+    if may_share {
+        stage = stage.parse(&shared.rpc, client);
+        if let Stage::Begun(work) = &mut stage {
+            shared.rpc.share_preflight(&*chain, work);
+        }
+    }
     loop {
         let (rpc, chain, paid_by) = (Arc::clone(&shared.rpc), Arc::clone(&chain), Arc::clone(client));
         let will_wait = matches!(stage, Stage::Waits(_));
@@ -142,6 +151,11 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     }
 }
 
+/// A guess, which only decides when the body is parsed.
+fn is_send(body: &[u8]) -> bool {
+    str::from_utf8(body).is_ok_and(|text| text.contains("\"sendTransaction\""))
+}
+
 /// Refuses a request whose body was not read to its end. The connection cannot be reused, and the client must know that.
 fn refuse_body(status: StatusCode) -> Response {
     (status, [(header::CONNECTION, "close")]).into_response()
@@ -166,20 +180,25 @@ enum Stage {
 }
 
 impl Stage {
+    /// Parses the body, unless that is done.
+    fn parse(self, rpc: &Rpc, client: &Client) -> Self {
+        let Self::Read(uri, body, caller, wanted) = self else { return self };
+        match rpc.begin_for(caller, &body, &client.purse, wanted) {
+            Ok(work) => Self::Begun(work.at_url(uri.path(), uri.query().unwrap_or_default())),
+            Err(reply) => Self::Answered(reply, None),
+        }
+    }
+
     /// Works on the request for one turn, or for one call if that takes longer.
     fn go_on(self, rpc: &Rpc, chain: &dyn Chain, client: &Client) -> Self {
         let until = Instant::now() + TURN;
-        let mut work = match self {
-            Self::Read(uri, body, caller, wanted) => match rpc.begin_for(caller, &body, &client.purse, wanted) {
-                Ok(work) => work.at_url(uri.path(), uri.query().unwrap_or_default()),
-                Err(reply) => return Self::Answered(reply, None),
-            },
+        let mut work = match self.parse(rpc, client) {
             Self::Begun(work) => work,
             Self::Waits(mut work) => {
                 rpc.step(chain, &mut work);
                 return Self::Begun(work);
             }
-            Self::Delayed(..) | Self::Answered(..) => return self,
+            other => return other,
         };
         while !work.will_wait(chain) {
             if let Some(delay) = work.delay(chain) {

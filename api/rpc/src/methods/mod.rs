@@ -13,7 +13,7 @@ mod inflation;
 mod proofs;
 pub(crate) mod providers;
 mod send;
-pub(crate) use send::{apply_default_signing, may_wait};
+pub(crate) use send::{SendRequest, apply_default_signing, may_wait};
 mod supply;
 pub(crate) use supply::circulating_supply;
 mod tokens;

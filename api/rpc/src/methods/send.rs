@@ -87,46 +87,91 @@ pub(super) fn impersonate(chain: &dyn Chain, decoded: &mut DecodedTransaction) -
 pub(super) fn send_transaction(
     chain: &dyn Chain,
     profiles: &Profiles,
-    mut params: Params,
+    params: Params,
     answer: &mut Writer,
 ) -> Result<(), RpcError> {
-    params.arity(1, 2)?;
-    let text: String = params.take(0)?;
-    let skips_signatures = params.field::<Value>(1, "skipSigVerify")? == Some(Value::Bool(true));
-    let config: RpcSendTransactionConfig = params.config(1)?;
-    let mut decoded =
-        decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
-    if skips_signatures {
-        impersonate(chain, &mut decoded)?;
-    }
-    let commitment = match config.preflight_commitment {
-        _ if config.skip_preflight => Commitment::Processed,
-        Some(level) => level.into(),
-        None => Commitment::default(),
-    };
-    let bank = preflight_bank(chain, &decoded.transaction, commitment, config.min_context_slot)?;
-    let (signature, loaded) = sanitize(&*bank, &decoded.transaction)?;
-    let simulated = if config.skip_preflight { None } else { preflight(chain, &*bank, &decoded)? };
+    SendRequest::read(chain, params)?.finish(chain, profiles, answer)
+}
 
-    // A transaction that no block can hold is not waited for.
-    let can_land = || chain.is_signed(&decoded.transaction) && bank.simulate(&decoded.transaction).outcome.is_ok();
-    let confirms = landing(chain).filter(|landing| landing.confirms_sends() && (!config.skip_preflight || can_land()));
-    let submission = Submission {
-        last_valid_block_height: bank.last_valid_block_height(decoded.transaction.message.recent_blockhash()),
-        bytes: decoded.bytes,
-        signature,
-        retries_max: config.max_retries,
-    };
-    chain.submit(submission).map_err(|refusal| RpcError::busy(refusal.to_string()))?;
-    if let Some(cheater) = chain.cheater() {
-        let has_instructions = cheater.landing().is_none_or(Landing::profiles_instructions);
-        let subject = Subject { bank: &*bank, transaction: &decoded.transaction, loaded: &loaded, has_instructions };
-        profiles.keep_sent(subject, simulated);
+/// A `sendTransaction` call whose transaction is decoded and sanitized.
+pub(crate) struct SendRequest {
+    pub(crate) decoded: DecodedTransaction,
+    pub(crate) config: RpcSendTransactionConfig,
+    pub(crate) bank: Arc<dyn BankView>,
+    /// Set by a batch that has verified and simulated the transaction.
+    pub(crate) would_succeed: Option<bool>,
+    signature: Signature,
+    loaded: LoadedAddresses,
+}
+
+impl SendRequest {
+    pub(crate) fn read(chain: &dyn Chain, mut params: Params) -> Result<Self, RpcError> {
+        params.arity(1, 2)?;
+        let text: String = params.take(0)?;
+        let skips_signatures = params.field::<Value>(1, "skipSigVerify")? == Some(Value::Bool(true));
+        let config: RpcSendTransactionConfig = params.config(1)?;
+        let mut decoded =
+            decode_transaction(chain.node(), &text, config.encoding.unwrap_or(UiTransactionEncoding::Base58))?;
+        if skips_signatures {
+            impersonate(chain, &mut decoded)?;
+        }
+
+        let commitment = match config.preflight_commitment {
+            _ if config.skip_preflight => Commitment::Processed,
+            Some(level) => level.into(),
+            None => Commitment::default(),
+        };
+        let bank = preflight_bank(chain, &decoded.transaction, commitment, config.min_context_slot)?;
+        let (signature, loaded) = sanitize(&*bank, &decoded.transaction)?;
+        Ok(Self { decoded, config, bank, would_succeed: None, signature, loaded })
     }
-    if let Some(landing) = confirms {
-        landing.await_confirmation(&signature);
+
+    /// Runs what is left of preflight, submits the transaction, and writes its signature.
+    pub(crate) fn finish(self, chain: &dyn Chain, profiles: &Profiles, answer: &mut Writer) -> Result<(), RpcError> {
+        let simulated = if self.config.skip_preflight { None } else { self.preflight(chain)? };
+        let Self { decoded, config, bank, signature, loaded, .. } = self;
+        // A transaction that no block can hold is not waited for.
+        let can_land = || chain.is_signed(&decoded.transaction) && bank.simulate(&decoded.transaction).outcome.is_ok();
+        let confirms =
+            landing(chain).filter(|landing| landing.confirms_sends() && (!config.skip_preflight || can_land()));
+
+        let submission = Submission {
+            last_valid_block_height: bank.last_valid_block_height(decoded.transaction.message.recent_blockhash()),
+            bytes: decoded.bytes,
+            signature,
+            retries_max: config.max_retries,
+        };
+        chain.submit(submission).map_err(|refusal| RpcError::busy(refusal.to_string()))?;
+
+        if let Some(cheater) = chain.cheater() {
+            let has_instructions = cheater.landing().is_none_or(Landing::profiles_instructions);
+            let subject =
+                Subject { bank: &*bank, transaction: &decoded.transaction, loaded: &loaded, has_instructions };
+            profiles.keep_sent(subject, simulated);
+        }
+        if let Some(landing) = confirms {
+            landing.await_confirmation(&signature);
+        }
+        answer.json(&signature.to_string())
     }
-    answer.json(&signature.to_string())
+
+    /// Refuses a transaction that would fail if it landed now. Returns its simulation on a chain that keeps profiles.
+    fn preflight(&self, chain: &dyn Chain) -> Result<Option<Simulation>, RpcError> {
+        let transaction = &self.decoded.transaction;
+        let simulation = if self.would_succeed.is_some() || chain.is_signed(transaction) {
+            healthy(chain)?;
+            // Nobody reads the logs of a success, so only a failure runs again to record them.
+            let alone = || self.bank.would_succeed(std::slice::from_ref(transaction))[0];
+            if chain.cheater().is_none() && self.would_succeed.or_else(alone) == Some(true) {
+                return Ok(None);
+            }
+            self.bank.simulate(transaction)
+        } else {
+            Simulation::refused(TransactionError::SignatureFailure)
+        };
+        require_success(chain, &simulation, &self.decoded).inspect_err(|_| chain.rejected(transaction, &simulation))?;
+        Ok(Some(simulation))
+    }
 }
 
 /// Checks that the parts of a transaction agree with each other and that its lookup tables are there. Returns the
@@ -142,26 +187,6 @@ pub(super) fn sanitize(
     let loaded = lookups.map(|lookups| bank.load_addresses(lookups)).transpose();
     let loaded = loaded.map_err(|error| invalid(&TransactionError::from(error)))?;
     Ok((signature, loaded.unwrap_or_default()))
-}
-
-/// Refuses a transaction that would fail if it landed now. Returns its simulation on a chain that keeps profiles.
-fn preflight(
-    chain: &dyn Chain,
-    bank: &dyn BankView,
-    decoded: &DecodedTransaction,
-) -> Result<Option<Simulation>, RpcError> {
-    let simulation = if chain.is_signed(&decoded.transaction) {
-        healthy(chain)?;
-        // Nobody reads the logs of a success, so only a failure runs again to record them.
-        if chain.cheater().is_none() && bank.would_succeed(&decoded.transaction) {
-            return Ok(None);
-        }
-        bank.simulate(&decoded.transaction)
-    } else {
-        Simulation::refused(TransactionError::SignatureFailure)
-    };
-    require_success(chain, &simulation, decoded).inspect_err(|_| chain.rejected(&decoded.transaction, &simulation))?;
-    Ok(Some(simulation))
 }
 
 /// Turns a failed simulation into the error of `sendTransaction`.

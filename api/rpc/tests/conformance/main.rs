@@ -7,6 +7,7 @@ mod hostile;
 mod instructions;
 mod limits;
 mod parsed;
+mod preflights;
 mod shapes;
 mod staking;
 mod subscribers;

@@ -361,14 +361,31 @@ impl Bank {
         executed.items.remove(0).into_simulation()
     }
 
-    /// Whether [`Self::simulate`] would succeed. It records no logs, balances or inner instructions.
+    /// For each transaction on its own, whether [`Self::simulate`] would succeed. One call of the SVM serves all, and
+    /// records no logs, balances or inner instructions.
+    ///
+    /// The answer is `None` for a transaction that conflicts with an earlier one, or that would make the batch cost more
+    /// than a single transaction can. The first always has an answer.
     #[doc(hidden)]
     #[must_use]
-    pub fn would_succeed(&self, transaction: &VersionedTransaction) -> bool {
+    pub fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
         let options = ExecuteOptions::PREFLIGHT;
-        let (hash, Ok(ready)) = self.make_ready(transaction, None, options) else { return false };
-        let results = groups::run(self, std::slice::from_ref(transaction), &[hash], vec![(0, ready)], options);
-        results.iter().flatten().any(|(_, result)| result.as_ref().is_ok_and(|outcome| outcome.meta.status.is_ok()))
+        let mut answers = vec![None; transactions.len()];
+        let (mut ready, mut hashes) = (Vec::with_capacity(answers.len()), Vec::with_capacity(answers.len()));
+        for (index, transaction) in transactions.iter().enumerate() {
+            let (hash, checked) = self.make_ready(transaction, None, options);
+            hashes.push(hash);
+            match checked {
+                Ok(checked) => ready.push((index, checked)),
+                Err(_) => answers[index] = Some(false),
+            }
+        }
+
+        groups::retain_independent(transactions, &mut ready, Seeded::new(&self.state.position.parent_hash));
+        for (index, result) in groups::run(self, transactions, &hashes, ready, options).into_iter().flatten() {
+            answers[index] = Some(result.is_ok_and(|outcome| outcome.meta.status.is_ok()));
+        }
+        answers
     }
 
     /// The fee of a message, in lamports. `None` if it is malformed, or if its blockhash is neither recent nor a usable

@@ -27,6 +27,8 @@ use sundog_types::{Hash, Pubkey};
 const CHUNK_UNITS_MIN: u64 = 1_600_000;
 /// What a transaction in the SVM counts as, however few units it requests.
 const SVM_UNITS_MIN: u64 = CHUNK_UNITS_MIN / 64;
+/// The compute units of a batch of preflights: what one transaction may request.
+const PREFLIGHT_UNITS_MAX: u64 = 1_400_000;
 /// The smallest chunk of work that takes about a microsecond each: plain transfers, and the checks before execution.
 pub(super) const LIGHT_CHUNK_MIN: usize = 256;
 
@@ -288,6 +290,23 @@ fn chunks<'a>(
         chunks[chunk_of_group[group]].push(item);
     }
     chunks
+}
+
+/// Keeps the first transaction, and those that cannot affect each other or it, up to [`PREFLIGHT_UNITS_MAX`].
+pub(super) fn retain_independent(transactions: &[VersionedTransaction], ready: &mut Ordered<'_>, seed: Seeded) {
+    if ready.len() < 2 {
+        return;
+    }
+    let mut groups = groups(transactions, ready, seed).into_iter().enumerate();
+    let mut units = 0;
+    ready.retain(|(_, ready)| {
+        let (position, group) = groups.next().expect("every transaction has a group");
+        let is_kept = position == 0 || (position == group && units + ready.units() <= PREFLIGHT_UNITS_MAX);
+        if is_kept {
+            units += ready.units();
+        }
+        is_kept
+    });
 }
 
 /// The transactions that use an account: its last writer, and its readers since.

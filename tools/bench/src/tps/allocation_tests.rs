@@ -26,7 +26,7 @@ const TRANSACTIONS: usize = 640;
 const LEADER_BATCH: usize = 64;
 /// Allocations and bytes per transaction. `execute`, `preflight`, `simulate` and `replay` include the SVM's own.
 const PINNED: [(&str, f64, f64); 10] = [
-    ("preflight", 62.3, 57_370.0),
+    ("preflight", 64.3, 57_370.0),
     ("simulate", 103.9, 61_830.0),
     ("check", 10.2, 1_090.0),
     ("execute", 79.1, 59_090.0),
@@ -79,7 +79,7 @@ fn warm_chain() -> (Arc<Bank>, Vec<VersionedTransaction>) {
 fn lead(root: &Arc<Bank>, transactions: &[VersionedTransaction], verifier: &Verifier, counts: &mut Counts) {
     let mut bank = Box::new(child(root));
     for transaction in transactions {
-        assert!(counts.of("preflight", || bank.would_succeed(transaction)));
+        assert_eq!(counts.of("preflight", || bank.would_succeed(std::slice::from_ref(transaction))), [Some(true)]);
         assert!(counts.of("simulate", || bank.simulate(transaction.clone(), None)).outcome.is_ok());
     }
     for batch in transactions.chunks(LEADER_BATCH) {

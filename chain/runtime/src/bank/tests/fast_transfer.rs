@@ -234,9 +234,13 @@ fn blocks_under(rules: Rules, seed: u64, slots: usize, threads: usize) -> Tally 
             // Some transactions are repeated, from this batch or an earlier one.
             before.extend(batch.iter().filter(|_| dice.one_in(40)).cloned());
             batch.extend(before.iter().filter(|_| dice.one_in(20)).cloned());
-            for transaction in batch.iter().step_by(8) {
+            let some = &batch[..batch.len().min(8)];
+            let answers = with.would_succeed(some);
+            assert!(answers[0].is_some());
+            for (transaction, answer) in some.iter().zip(answers) {
                 let succeeds = with.simulate(transaction.clone(), None).outcome.is_ok_and(|meta| meta.status.is_ok());
-                assert_eq!(with.would_succeed(transaction), succeeds, "preflight disagrees on {transaction:?}");
+                let answer = answer.or_else(|| with.would_succeed(std::slice::from_ref(transaction))[0]);
+                assert_eq!(answer, Some(succeeds), "preflight disagrees on {transaction:?}");
             }
             let fast = pool.install(|| with.execute_with(batch.clone(), &[], FAST));
             let slow = without.execute_with(batch, &[], SVM);

@@ -6,6 +6,7 @@ mod collectors;
 mod detached;
 mod fast_transfer;
 mod misc;
+mod preflight;
 mod rules;
 mod settings;
 mod timeline;

@@ -141,8 +141,8 @@ impl BankView for BankFacts {
         for_rpc(self.bank.simulate(transaction.clone(), None))
     }
 
-    fn would_succeed(&self, transaction: &VersionedTransaction) -> bool {
-        self.bank.would_succeed(transaction)
+    fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
+        self.bank.would_succeed(transactions)
     }
 
     fn simulate_bundle(&self, transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {

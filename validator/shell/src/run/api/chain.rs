@@ -280,6 +280,10 @@ impl Chain for NodeChain {
         verifier.first_unsigned(std::slice::from_ref(transaction)).is_none() || verifier.is_impersonation(transaction)
     }
 
+    fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
+        self.shell.verifier.first_unsigned(transactions).unwrap_or(transactions.len())
+    }
+
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
         let handed_in = self.handed_in.fetch_add(1, Ordering::Relaxed);
         let taken = self.view().takes(handed_in, submission.last_valid_block_height);

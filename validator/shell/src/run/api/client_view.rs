@@ -179,6 +179,10 @@ impl Chain for ClientView {
         self.ledger.is_signed(transaction)
     }
 
+    fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
+        self.ledger.count_signed(transactions)
+    }
+
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
         // Clients send a transaction again until it is confirmed, and that must not take its status back.
         if self.paces() && self.ledger.signature_status(&submission.signature, false).is_none() {

@@ -68,6 +68,9 @@ const COLLECT: Duration = Duration::from_secs(10);
 /// The size of tables. Every new table overlaps the last one, if only by its seal, so that one is written again with
 /// each merge.
 const TABLE_BYTES: u64 = 8 << 20;
+/// How many new tables are merged at once in a space whose keys are scattered. Each merge rewrites the whole next level,
+/// so fjall's default of four would do that every 40 s under load. fjall throttles writes at twenty.
+const SCATTERED_TABLES_PER_MERGE: u8 = 10;
 /// Bytes of a table that are read together.
 const BLOCK_BYTES: u32 = 4 << 10;
 
@@ -177,9 +180,11 @@ impl FjallStore {
         let file = path.join(seal::SYNCED_FILE);
         let synced = File::options().write(true).create(true).truncate(false).open(&file);
         let synced = synced.map_err(|source| Problem::Io { path: file, source })?;
-        let merging = options(Space::Singles).compaction_strategy.get_config();
+        let merging = Space::ALL.map(|space| options(space).compaction_strategy.get_config());
         Ok(Self {
-            may_collect: keyspaces.iter().all(|keyspace| keyspace.config.compaction_strategy.get_config() == merging),
+            may_collect: keyspaces
+                .iter()
+                .all(|keyspace| merging.contains(&keyspace.config.compaction_strategy.get_config())),
             path: path.to_owned(),
             database,
             keyspaces,
@@ -433,9 +438,13 @@ fn options(space: Space) -> KeyspaceCreateOptions {
         let pinned = PinningPolicy::all(true);
         options = options.filter_block_pinning_policy(pinned.clone()).index_block_pinning_policy(pinned);
     }
+    let mut merging = Leveled::default().with_table_target_size(TABLE_BYTES);
+    if is_index || matches!(space, Space::Accounts | Space::Singles) {
+        merging = merging.with_l0_threshold(SCATTERED_TABLES_PER_MERGE);
+    }
     options
         .max_memtable_size(BUSY_MEMTABLE_BYTES)
-        .compaction_strategy(Arc::new(Leveled::default().with_table_target_size(TABLE_BYTES)))
+        .compaction_strategy(Arc::new(merging))
         .data_block_size_policy(BlockSizePolicy::all(BLOCK_BYTES))
         .data_block_compression_policy(CompressionPolicy::all(compression))
 }

@@ -45,9 +45,16 @@ pub fn faucet(localnet: &Localnet) -> Keypair {
     read_keypair(&localnet.ledger(0).join("../../faucet.json")).expect("a faucet")
 }
 
-/// The parameters that send or simulate these instructions, and the signature.
-pub fn signed(localnet: &Localnet, payer: &Keypair, instructions: &[Instruction], skips: bool) -> (Value, String) {
-    let latest = call(localnet, 0, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
+/// The parameters that send or simulate these instructions on a node, and the signature. The blockhash comes from that
+/// node, because it may not have confirmed another node's latest block yet.
+pub fn signed(
+    localnet: &Localnet,
+    node: usize,
+    payer: &Keypair,
+    instructions: &[Instruction],
+    skips: bool,
+) -> (Value, String) {
+    let latest = call(localnet, node, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
     let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
     let transaction = payments::signed(payer, instructions, blockhash);
     let config = json!({"encoding": "base64", "commitment": "confirmed", "preflightCommitment": "confirmed", "skipPreflight": skips});
@@ -57,7 +64,7 @@ pub fn signed(localnet: &Localnet, payer: &Keypair, instructions: &[Instruction]
 /// The error of a call to a program.
 pub fn program_error(localnet: &Localnet, node: usize, program: &str) -> Value {
     let instruction = Instruction::new_with_bytes(program.parse().expect("an address"), &[], Vec::new());
-    let (params, _) = signed(localnet, &faucet(localnet), &[instruction], false);
+    let (params, _) = signed(localnet, node, &faucet(localnet), &[instruction], false);
     call(localnet, node, "simulateTransaction", params).expect("a simulation")["value"]["err"].take()
 }
 
@@ -214,7 +221,7 @@ fn explain_names_the_error_of_a_failed_a_rejected_and_a_dropped_transaction() {
     let localnet = start(&directory.path().join("net"), &["--bpf-program", &address(2), &elf]);
     let explain = |words: &[&str]| run(&localnet.beside(&[&["explain", "--idl", &idl], words].concat()));
     let send = |payer: &Keypair, instruction: Instruction, skips| {
-        let (params, signature) = signed(&localnet, payer, &[instruction], skips);
+        let (params, signature) = signed(&localnet, 1, payer, &[instruction], skips);
         assert_eq!(call(&localnet, 1, "sendTransaction", params).is_ok(), skips);
         until("it is listed", || explain(&[]).stdout.contains(&signature));
         explain(&[&signature]).stdout

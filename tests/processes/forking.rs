@@ -182,7 +182,7 @@ fn a_source_is_asked_once_and_a_failing_or_hanging_one_fails_only_that_request()
     until("the source hangs", || times(4) > 0);
     let payer = faucet(&localnet);
     let (params, signature) =
-        signed(&localnet, &payer, &[transfer(&payer.pubkey(), &address(2).parse().expect("base58"), SOL)], false);
+        signed(&localnet, 0, &payer, &[transfer(&payer.pubkey(), &address(2).parse().expect("base58"), SOL)], false);
     call(&localnet, 0, "sendTransaction", params).expect("it needs nothing from the source");
     let status =
         || call(&localnet, 0, "getSignatureStatuses", json!([[signature]])).expect("a status")["value"][0].take();

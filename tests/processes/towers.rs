@@ -3,7 +3,7 @@
 use super::program::{Localnet, Validator, run, until};
 use serde_json::{Value, json};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
 };
@@ -42,6 +42,17 @@ fn blocks(forks: &Value) -> BTreeMap<u64, Value> {
     let blocks = forks["blocks"].as_array().expect("a list").iter();
     let fixed = |block: &Value| json!([block["bankHash"], block["leader"]]);
     blocks.map(|block| (block["slot"].as_u64().expect("a slot"), fixed(block))).collect()
+}
+
+/// `root` and the slots of a fork tree that descend from it.
+fn descendants(forks: &Value, root: u64) -> BTreeSet<u64> {
+    let mut slots = BTreeSet::from([root]);
+    for block in forks["blocks"].as_array().expect("a list") {
+        if block["parent"].as_u64().is_some_and(|parent| slots.contains(&parent)) {
+            slots.insert(block["slot"].as_u64().expect("a slot"));
+        }
+    }
+    slots
 }
 
 /// The newest vote of a node's account in the rooted blocks of node 0.
@@ -84,7 +95,10 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
         assert_eq!(number("expires"), number("slot") + (1 << number("confirmationCount")), "{vote}");
     }
     assert!(tower["landed"].is_u64() && tower["votedHash"].is_string() && tower["decision"].is_object(), "{tower}");
-    let forks = look("forks", &["--url", &rpc]);
+
+    // Without a supermajority, the root cannot pass the blocks that we compare, however slowly this test runs.
+    localnet.ask(&["stop", "0"]);
+    let (tower, forks) = (look("tower", &whom), look("forks", &["--url", &rpc]));
     assert_eq!(forks["totalStake"].as_u64().map(|stake| stake / 1_000_000_000 / 10), Some(200), "2,000 SOL, and rent");
     let newest = forks["ownVote"].as_u64().expect("it votes");
     let in_use = refused(&["forks", "--ledger", text(&ledger)]);
@@ -96,7 +110,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     assert!(nobody.contains("no JSON-RPC at http://127.0.0.1:") && nobody.contains("--ledger"), "{nobody}");
     let stopped = refused(&["forks", whom[0], whom[1], whom[2], whom[3]]);
     assert!(stopped.contains("node-2 is not running") && stopped.contains(text(&ledger)), "{stopped}");
-    let metrics = localnet.cluster()["nodes"][0]["metrics"].as_str().expect("a URL").to_owned();
+    let metrics = localnet.cluster()["nodes"][1]["metrics"].as_str().expect("a URL").to_owned();
     let other = refused(&["tower", "--url", &metrics]);
     assert!(other.contains("no JSON-RPC") && other.contains("--url must be"), "{other}");
 
@@ -107,7 +121,8 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     assert!(Some(root) >= tower["root"].as_u64(), "{left}");
     let kept: BTreeMap<u64, u64> = depths(&left);
     for (slot, depth) in depths(&tower).range(root + 1..) {
-        assert!(kept.get(slot) >= Some(depth), "the vote for {slot} is as deep or deeper: {left}");
+        let has_expired = !kept.contains_key(slot) && kept.keys().any(|vote| *vote > slot + (1 << depth));
+        assert!(has_expired || kept.get(slot) >= Some(depth), "the vote for {slot} is as deep or deeper: {left}");
     }
     let tree = look("forks", &["--ledger", text(&ledger)]);
     assert_eq!(tree["root"].as_u64(), Some(root));
@@ -115,8 +130,10 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     assert!(tree["ownVote"].as_u64() >= Some(newest) && tree["totalStake"] == forks["totalStake"], "{tree}");
     let (before, after) = (blocks(&forks), blocks(&tree));
     assert!(before.range(root..=newest).count() > 8, "{forks}");
+    // A newer root prunes the forks that branch off below it.
+    let live = descendants(&forks, root);
     for (slot, block) in before.range(root..) {
-        assert_eq!(after.get(slot), Some(block), "slot {slot}");
+        assert_eq!(after.get(slot), live.contains(slot).then_some(block), "slot {slot} of {forks} in {tree}");
     }
     let drawn = run(&["forks", "--ledger", text(&ledger)].map(str::to_owned));
     for mark in ["[root]", "[our vote]", "[heaviest]", "100.0 %", "votes: "] {

@@ -8,6 +8,7 @@ use std::{
     fs::{self, File},
     net::TcpListener,
     path::{Path, PathBuf},
+    process::Command,
     sync::Arc,
 };
 use sundog_ledger::MemoryStore;
@@ -17,7 +18,7 @@ use sundog_shell::config::Settings;
 use sundog_storage::snapshots::archive;
 use sundog_types::Pubkey;
 
-const RELEASES: [&str; 4] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf"];
+const RELEASES: [&str; 5] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"];
 
 fn released(release: &str, file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(file)
@@ -84,25 +85,48 @@ fn the_localnet_that_7454bdaf_wrote_opens_whole_and_answers_as_it_did() {
 }
 
 #[test]
+fn the_localnet_that_e25bbc3b_wrote_opens_whole_and_answers_as_it_did() {
+    opens_and_runs_every_command("e25bbc3b");
+}
+
+#[test]
 fn the_test_reports_that_7454bdaf_wrote_merge_with_the_same_fields_and_results() {
+    merges_its_reports("7454bdaf", "3 passed, 1 failed");
+}
+
+#[test]
+fn the_test_reports_that_e25bbc3b_wrote_merge_with_the_same_fields_and_results() {
+    merges_its_reports("e25bbc3b", "coverage: 4 of 4 faults");
+}
+
+fn merges_its_reports(release: &str, summary: &str) {
     let directory = tempfile::tempdir().expect("a directory");
     for shard in ["shard-1-of-2.json", "shard-2-of-2.json"] {
-        fs::copy(released("7454bdaf", "reports").join(shard), directory.path().join(shard)).expect("a copy");
+        fs::copy(released(release, "reports").join(shard), directory.path().join(shard)).expect("a copy");
     }
 
     let ended = run(&["merge".to_owned(), directory.path().display().to_string()]);
     assert_eq!(ended.status.code(), Some(1), "{}", ended.stderr);
-    assert!(ended.stdout.contains("3 passed, 1 failed"), "{}", ended.stdout);
+    assert!(ended.stdout.contains(summary), "{}", ended.stdout);
 
     let read = |name| fs::read_to_string(directory.path().join(name)).expect("a report");
     let merged = keys(&serde_json::from_str(&read("report.json")).expect("JSON"), "");
-    assert_eq!(&keys(&facts("7454bdaf", "reports/report.json"), "") - &merged, BTreeSet::new());
-    assert_eq!(read("report.xml"), fs::read_to_string(released("7454bdaf", "reports/report.xml")).expect("a file"));
+    assert_eq!(&keys(&facts(release, "reports/report.json"), "") - &merged, BTreeSet::new());
+    assert_eq!(read("report.xml"), fs::read_to_string(released(release, "reports/report.xml")).expect("a file"));
 }
 
 #[test]
 fn the_conditions_file_of_7454bdaf_is_still_read() {
-    let file = released("7454bdaf", "conditions.toml").display().to_string();
+    reads_its_conditions("7454bdaf");
+}
+
+#[test]
+fn the_conditions_file_of_e25bbc3b_is_still_read() {
+    reads_its_conditions("e25bbc3b");
+}
+
+fn reads_its_conditions(release: &str) {
+    let file = released(release, "conditions.toml").display().to_string();
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--conditions", &file]);
     localnet.wait_until_ready();
@@ -117,6 +141,11 @@ fn the_alpenglow_localnet_that_6de65a5f_wrote_opens_whole() {
 #[test]
 fn the_alpenglow_localnet_that_7454bdaf_wrote_opens_whole() {
     opens_its_alpenglow_localnet("7454bdaf");
+}
+
+#[test]
+fn the_alpenglow_localnet_that_e25bbc3b_wrote_opens_whole() {
+    opens_its_alpenglow_localnet("e25bbc3b");
 }
 
 fn opens_its_alpenglow_localnet(release: &str) {
@@ -134,6 +163,11 @@ fn the_time_travel_and_the_save_of_6de65a5f_keep_their_slots_and_their_clock() {
 #[test]
 fn the_time_travel_and_the_save_of_7454bdaf_keep_their_slots_and_their_clock() {
     keeps_its_clock_and_its_save("7454bdaf", "funded");
+}
+
+#[test]
+fn the_time_travel_and_the_save_of_e25bbc3b_keep_their_slots_and_their_clock() {
+    keeps_its_clock_and_its_save("e25bbc3b", "funded");
 }
 
 fn keeps_its_clock_and_its_save(release: &str, save: &str) {
@@ -171,6 +205,11 @@ fn the_account_snapshot_that_7454bdaf_exported_loads() {
     loads_its_account_snapshot("7454bdaf");
 }
 
+#[test]
+fn the_account_snapshot_that_e25bbc3b_exported_loads() {
+    loads_its_account_snapshot("e25bbc3b");
+}
+
 fn loads_its_account_snapshot(release: &str) {
     let directory = tempfile::tempdir().expect("a directory");
     let snapshot = released(release, "account-snapshot.json");
@@ -185,6 +224,11 @@ fn the_fork_cache_that_6de65a5f_wrote_works_offline() {
 #[test]
 fn the_fork_cache_that_7454bdaf_wrote_works_offline() {
     forks_from_its_cache("7454bdaf");
+}
+
+#[test]
+fn the_fork_cache_that_e25bbc3b_wrote_works_offline() {
+    forks_from_its_cache("e25bbc3b");
 }
 
 fn forks_from_its_cache(release: &str) {
@@ -202,14 +246,67 @@ fn forks_from_its_cache(release: &str) {
 fn serves_the_released_accounts(release: &str, directory: &Path, flags: &[&str]) {
     let mut localnet = Localnet::start(directory, &[&["--instant", "--validators", "1"], flags].concat());
     localnet.wait_until_ready();
+    has_the_released_accounts(release, &localnet);
+    localnet.down();
+}
+
+fn has_the_released_accounts(release: &str, localnet: &Localnet) {
     for (address, wrote) in facts(release, "accounts.json").as_object().expect("by address") {
         let params = json!([address, {"commitment": "confirmed", "encoding": "base64"}]);
-        let response = crate::cheats::call(&localnet, 0, "getAccountInfo", params).expect("a response");
+        let response = crate::cheats::call(localnet, 0, "getAccountInfo", params).expect("a response");
         for field in ["lamports", "owner", "data", "executable"] {
             assert_eq!(response["value"][field], wrote[field], "{field} of {address}");
         }
     }
+}
+
+#[test]
+fn the_flags_and_the_failover_that_e25bbc3b_remembered_are_still_in_force() {
+    let project = tempfile::tempdir().expect("a directory");
+    let wrote = facts("e25bbc3b", "remembered.json");
+    let text = |key: &str| wrote[key].as_str().expect("text");
+    unpack("e25bbc3b", "remembered", project.path());
+
+    // The profile and the fork cache are remembered by their absolute paths.
+    let directory = project.path().join("localnet");
+    let plan = fs::read_to_string(directory.join("plan.json")).expect("a file");
+    let plan = plan.replace(text("directory"), project.path().to_str().expect("UTF-8"));
+    fs::write(directory.join("plan.json"), plan).expect("a file");
+
+    let mut localnet = Localnet::start_with(&directory, &[], &[("PROVIDER", Path::new(text("provider")))]);
+    localnet.wait_until_ready();
+    localnet.wait_for_line("warning: resuming without --bind-address 127.0.0.1");
+    let cluster = localnet.cluster();
+    assert_eq!(cluster["genesis_hash"], text("genesis"));
+
+    // The chain has not imported these yet, and the source's port is 0, so they can only come from the cache.
+    has_the_released_accounts("e25bbc3b", &localnet);
+
+    assert_eq!(missing(&wrote["gateway"], &keys(&cluster["gateway"], "")), [""; 0]);
+    until("the profile holds its node back", || localnet.cluster()["gateway"]["lags"] == json!({"2": 24}));
+
+    for (node, identity) in wrote["identities"].as_array().expect("a list").iter().enumerate() {
+        assert_eq!(cluster["nodes"][node]["identity"], *identity, "node {node}");
+    }
+
+    // Their effects would take seven nodes and hundreds of slots to show.
+    let flags = command_line(&cluster["nodes"][0]["pid"]);
+    assert!(flags.contains("fanout 2 ") && flags.contains("--limit-ledger-size 10000 "), "{flags}");
+
+    // Conditions enable faults too, so only the notice shows that the flag itself was kept.
+    assert!(localnet.wait_for_line("resuming with ").contains("--faults"));
+    localnet.ask(&["link", "0", "1", "--loss", "5"]);
     localnet.down();
+}
+
+/// The arguments of a process, with a space after each flag and each value.
+fn command_line(pid: &Value) -> String {
+    // A slim Linux image has no `ps`, and macOS has no /proc.
+    if let Ok(arguments) = fs::read_to_string(format!("/proc/{pid}/cmdline")) {
+        return arguments.replace(['=', '\0'], " ");
+    }
+    let listed = Command::new("ps").args(["-ww", "-o", "args=", "-p", &pid.to_string()]).output().expect("ps runs");
+    String::from_utf8_lossy(&listed.stdout).replace(['=', '\n'], " ")
 }
 
 fn opens_and_runs_every_command(release: &str) {
@@ -267,7 +364,7 @@ fn serves_every_route(localnet: &Localnet, routes: &Value) {
 
 #[test]
 fn the_snapshots_that_releases_took_load_with_the_same_bank_hash() {
-    ["d02fcc5", "6de65a5f", "7454bdaf"].into_iter().for_each(loads_its_snapshot);
+    ["d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"].into_iter().for_each(loads_its_snapshot);
 }
 
 fn loads_its_snapshot(release: &str) {
@@ -286,7 +383,7 @@ fn loads_its_snapshot(release: &str) {
 
 #[test]
 fn the_recordings_that_releases_made_replay_to_their_end() {
-    ["d02fcc5", "6de65a5f", "7454bdaf"].into_iter().for_each(replays_its_recording);
+    ["d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"].into_iter().for_each(replays_its_recording);
 }
 
 fn replays_its_recording(release: &str) {
@@ -306,22 +403,45 @@ fn reopen(release: &str, directory: &Path) -> Localnet {
     localnet
 }
 
-/// Starts the localnet in `NAME.tar.zst`, and checks that it holds what `NAME.json` lists and keeps finalizing.
-fn open(release: &str, name: &str, directory: &Path) -> Localnet {
+fn unpack(release: &str, name: &str, directory: &Path) {
     let archive = File::open(released(release, &format!("{name}.tar.zst"))).expect("a file");
     let archive = zstd::Decoder::new(archive).expect("compressed by zstd");
     tar::Archive::new(archive).unpack(directory).expect("room for it");
+}
+
+/// Starts the localnet in `NAME.tar.zst`, and checks that it holds what `NAME.json` lists and keeps finalizing.
+fn open(release: &str, name: &str, directory: &Path) -> Localnet {
+    unpack(release, name, directory);
     let mut localnet = Localnet::start(directory, &["--no-tui"]);
     localnet.wait_until_ready();
+
     let wrote = facts(release, &format!("{name}.json"));
-    for node in 0..3 {
+    let nodes = wrote["nodes"].as_u64().expect("a count") as usize;
+    for node in 0..nodes {
         holds_everything(&localnet, node, &wrote);
     }
+
     let shown = app(&localnet, 0).call("getSlot", &json!([])).expect("a slot");
     assert!(shown.as_u64() >= wrote["finalized"].as_u64(), "{shown}");
     let finalized = localnet.slot(0, "finalized");
-    until("every node finalizes on", || (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 4));
+    until("every node finalizes on", || (0..nodes).all(|node| localnet.slot(node, "finalized") > finalized + 4));
     localnet
+}
+
+#[test]
+fn the_validator_that_e25bbc3b_added_still_votes_with_its_stake() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = open("e25bbc3b", "staked", directory.path());
+
+    let tip = localnet.slot(0, "processed");
+    for (address, lamports) in facts("e25bbc3b", "staked.json")["stakes"].as_object().expect("by vote account") {
+        let params = json!([{"commitment": "confirmed", "votePubkey": address}]);
+        until(&format!("{address} votes with its stake"), || {
+            let account = &localnet.call(0, "getVoteAccounts", &params).expect("a response")["current"][0];
+            account["activatedStake"] == *lamports && account["lastVote"].as_u64() > Some(tip)
+        });
+    }
+    localnet.down();
 }
 
 /// Asserts that genesis, balances, token accounts, blocks and transactions are as the release left them.

@@ -1,6 +1,6 @@
 //! Accounts and programs that people bring along: there from the first block, on every node, and after a restart.
 
-use super::program::{Localnet, run, until};
+use super::program::{Localnet, integer, run, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::Instruction;
@@ -51,7 +51,7 @@ fn holds(localnet: &Localnet, program: &Keypair, (someone, mint): (&str, Pubkey)
         let found = account(localnet, node, &program.pubkey().to_string());
         assert_eq!(found["executable"], json!(true), "node {node}: {found}");
         let minimum = localnet.call(node, "getMinimumBalanceForRentExemption", &json!([36])).expect("it answers");
-        assert!(found["lamports"].as_u64() >= minimum.as_u64(), "node {node}: {found}");
+        assert!(integer(&found["lamports"]) >= integer(&minimum), "node {node}: {found}");
         let logs = logs_of_call(localnet, node, (program.pubkey(), mint));
         assert!(logs.contains("brought along") && logs.contains("success"), "node {node}: {logs}");
         let found = account(localnet, node, someone);

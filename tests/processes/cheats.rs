@@ -1,6 +1,6 @@
 //! Cheatcodes, saves and explanations on a localnet.
 
-use super::program::{Localnet, run, until};
+use super::program::{Localnet, integer, run, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::Instruction;
@@ -109,7 +109,7 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
         call(&localnet, 1, "surfnet_timeTravel", json!([{"absoluteTimestamp": later * 1_000}])).expect("a trip");
     assert!(
         clock(1)["unixTimestamp"].as_u64() >= Some(later)
-            && clock(1)["slot"].as_u64() >= traveled["absoluteSlot"].as_u64()
+            && integer(&clock(1)["slot"]) >= integer(&traveled["absoluteSlot"])
     );
     localnet.ask(&["restart", "2"]);
     localnet.ask(&["write-program", &address(2), &to_hex(sbpf_v3(5))]);
@@ -127,7 +127,7 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
         assert!(clock(node)["unixTimestamp"].as_u64() >= Some(later));
     }
     let proven = super::state_sync::light(&localnet, &["balance", &address(1), "--by", "all-accounts"]);
-    assert!(proven["lamports"] == 7 * SOL && proven["slot"].as_u64() < Some(YEAR), "{proven}");
+    assert!(proven["lamports"] == 7 * SOL && integer(&proven["slot"]) < YEAR, "{proven}");
 }
 
 #[test]

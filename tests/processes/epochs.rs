@@ -176,7 +176,8 @@ fn a_localnet_with_short_epochs_crosses_a_border_and_all_nodes_tell_the_same_of_
             assert_eq!(account["activatedStake"], after[key]["activatedStake"], "node {node}");
             assert_eq!(account["epochVoteAccount"], true, "{account}");
             let epochs = account["epochCredits"].as_array().expect("a list").iter();
-            let epochs: Vec<[u64; 3]> = epochs.filter_map(|e| serde_json::from_value(e.clone()).ok()).collect();
+            let epochs: Vec<[u64; 3]> =
+                epochs.map(|e| serde_json::from_value(e.clone()).expect("three numbers")).collect();
             assert!(epochs.iter().any(|[epoch, ..]| *epoch == began) && epochs.len() >= 2, "{account}");
             for pair in epochs.windows(2) {
                 let ([ended, earned, _], [next, more, before]) = (pair[0], pair[1]);

@@ -2,7 +2,7 @@
 
 use super::{
     cheats::{SOL, account, address, call, faucet, post, program_error, signed, start},
-    program::{program, until},
+    program::{integer, program, until},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -268,6 +268,6 @@ fn anchor_starts_a_link_named_surfpool_which_loads_the_workspace_and_ends_with_a
     let genesis = sundog_storage::files::read_genesis(&root.join(".anchor/sundog/genesis.bin")).expect("a genesis");
     assert_eq!(genesis.slot_duration(), Duration::from_millis(250));
     child.kill().and_then(|()| child.wait()).expect("it is ours");
-    let pids = cluster["nodes"].as_array().expect("nodes").iter().filter_map(|node| node["pid"].as_u64());
+    let pids = cluster["nodes"].as_array().expect("nodes").iter().map(|node| integer(&node["pid"]));
     until("its nodes end", || !pids.clone().any(|pid| sundog_platform::kernel::process::is_running(pid as u32)));
 }

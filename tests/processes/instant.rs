@@ -71,7 +71,8 @@ fn a_status_request_waits_for_a_new_transaction_but_not_forever() {
     let signature = app.call("sendTransaction", &params).expect("it is accepted");
     let status = app.call("getSignatureStatuses", &json!([[signature]])).expect("a response");
     assert!(before_sending.elapsed() >= Duration::from_millis(50));
-    assert_ne!(status["value"][0]["confirmationStatus"], "confirmed");
+    let status = status.pointer("/value/0").expect("an entry for the signature");
+    assert!(status.is_null() || status["confirmationStatus"] == "processed", "{status}");
     localnet.down();
 }
 

@@ -15,7 +15,7 @@ pub fn flags(directory: &Path, entrypoint: &str) -> Vec<String> {
 }
 
 fn first_block(client: &Client) -> u64 {
-    client.call("getFirstAvailableBlock", &json!([])).ok().and_then(|slot| slot.as_u64()).unwrap_or_default()
+    client.call_as("getFirstAvailableBlock", &json!([])).expect("a slot")
 }
 
 #[test]

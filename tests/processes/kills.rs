@@ -104,6 +104,9 @@ fn twenty_kills_at_random_never_end_in_two_roots_a_stuck_cluster_or_a_refused_st
     let finalized = (0..3).map(|node| localnet.slot(node, "finalized")).max().expect("three");
     until("all finalize on", || (0..3).all(|node| localnet.slot(node, "finalized") > finalized + 40));
     roots_agree(&localnet);
+    for words in [" vote slot=", "mine=true"] {
+        assert!(!lines(&localnet, 0, words).is_empty(), "without `{words}` in the log, the kills checked nothing");
+    }
     let starts: usize = (0..3).map(|node| lines(&localnet, node, "validator started").len()).sum();
     assert_eq!(starts, 3 + usize::try_from(KILLS).expect("small"), "every start went well");
     localnet.down();

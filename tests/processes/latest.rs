@@ -127,7 +127,7 @@ fn writes_are_visible_at_once_and_the_chain_rushes_to_finality_only_for_a_client
     assert!(refused.is_err_and(|why| why.contains("3 log messages:") && why.contains("insufficient lamports")));
     let status = || app.call("getSignatureStatuses", json!([[signature]]))["value"][0]["confirmationStatus"].take();
     assert_eq!(status(), "confirmed");
-    assert!(app.call("getTransaction", json!([signature]))["meta"]["err"].is_null());
+    assert_eq!(app.call("getTransaction", json!([signature])).pointer("/meta/err"), Some(&Value::Null));
     assert!(app.slot() < before + 32, "from {before} to {}", app.slot());
 
     for slot in app.call("getBlocks", json!([before + 1])).as_array().expect("a list") {

@@ -13,7 +13,7 @@ fn own_slots(directory: &Path, node: usize) -> usize {
 
 /// The lines of a node's log that contain all these words.
 fn lines(directory: &Path, node: usize, words: &[&str]) -> Vec<String> {
-    let log = std::fs::read_to_string(directory.join(format!("node-{node}/validator.log"))).unwrap_or_default();
+    let log = std::fs::read_to_string(directory.join(format!("node-{node}/validator.log"))).expect("a log");
     log.lines().filter(|line| words.iter().all(|word| line.contains(word))).map(str::to_owned).collect()
 }
 

@@ -1,6 +1,6 @@
 //! `sundog ledger` on the directory of a stopped node, sound and damaged.
 
-use super::program::{Localnet, run, until};
+use super::program::{Localnet, integer, run, until};
 use serde_json::Value;
 use sundog_storage::store::FjallStore;
 use sundog_types::{
@@ -20,7 +20,10 @@ fn damage_is_found_and_repaired_and_the_node_goes_on() {
         let ended = run(&words.into_iter().map(str::to_owned).collect::<Vec<_>>());
         (
             ended.status.success(),
-            serde_json::Deserializer::from_str(&ended.stdout).into_iter().flatten().collect::<Vec<Value>>(),
+            serde_json::Deserializer::from_str(&ended.stdout)
+                .into_iter()
+                .collect::<Result<Vec<Value>, _>>()
+                .expect("JSON"),
         )
     };
     let damage = |change: &dyn Fn(&mut Batch)| {
@@ -38,10 +41,10 @@ fn damage_is_found_and_repaired_and_the_node_goes_on() {
     runs_a_while();
     let (report, blocks) = (ledger("repair", &[]).1.remove(0), ledger("list", &["--from", "1"]).1);
     let rooted: Vec<&Value> = blocks.iter().filter(|block| block["state"] == "rooted").collect();
-    assert!(report["repair"].is_null() && report["blocks"] == rooted.len(), "{report}");
+    assert!(report.get("repair") == Some(&Value::Null) && report["blocks"] == rooted.len(), "{report}");
     assert_eq!(report["accounts"], ledger("accounts", &[]).1.len());
     assert_eq!(ledger("accounts", &["--owner", "Vote111111111111111111111111111111111111111"]).1.len(), 2);
-    let listed = rooted.iter().find(|block| block["transactions"] != 0).expect("votes have landed");
+    let listed = rooted.iter().find(|block| integer(&block["transactions"]) > 0).expect("votes have landed");
     let (slot, block) =
         (listed["slot"].as_u64().expect("a slot"), ledger("block", &[&listed["slot"].to_string()]).1.remove(0));
     assert!(block["bank_hash"] == listed["bank_hash"] && block["transactions"][0]["is_vote"] == true, "{block}");

@@ -62,13 +62,15 @@ fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended()
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
     localnet.wait_until_ready();
 
-    let status = localnet.ask_json(&["status", "--json", "--measure", "1"]);
+    let mut status = Value::Null;
+    until("every node is healthy and has two peers", || {
+        status = localnet.ask_json(&["status", "--json", "--measure", "1"]);
+        (0..3).all(|node| status[node]["health"] == "ok" && status[node]["peers"] == 2)
+    });
     let nodes = status.as_array().expect("a list of nodes");
     assert_eq!(nodes.iter().map(|n| n["stake"].as_u64()).collect::<Vec<_>>(), [Some(1_000), Some(600), Some(400)]);
     for node in nodes {
-        assert_eq!(node["health"], "ok", "{node}");
         assert!(node["confirmed"].as_u64() > Some(0) && node["memory_mib"].as_f64() > Some(1.0), "{node}");
-        assert_eq!(node["peers"], 2, "{node}");
     }
 
     let twice = run(&localnet.arguments(&["--rpc-port", "0"]));
@@ -129,7 +131,7 @@ fn two_localnets_side_by_side_root_their_own_chains_and_never_meet() {
 }
 
 fn identities(list: &Value, key: &str) -> BTreeSet<String> {
-    list.as_array().into_iter().flatten().filter_map(|node| Some(node[key].as_str()?.to_owned())).collect()
+    list.as_array().expect("a list").iter().map(|node| node[key].as_str().expect("an identity").to_owned()).collect()
 }
 
 #[test]

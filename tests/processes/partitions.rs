@@ -1,6 +1,6 @@
 //! Partitions between real processes, made by fault injection in their sockets, and halted processes.
 
-use super::program::{Localnet, run, until};
+use super::program::{Localnet, integer, run, until};
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ fn finalized(localnet: &Localnet) -> [u64; 3] {
 /// The rooted slots of a node up to `to`, with the hashes of their blocks.
 fn chain(localnet: &Localnet, node: usize, to: u64) -> Vec<(u64, String)> {
     let slots = localnet.call(node, "getBlocks", &json!([1, to])).expect("it answers");
-    let slots = slots.as_array().expect("a list").iter().filter_map(|slot| slot.as_u64());
+    let slots = slots.as_array().expect("a list").iter().map(integer);
     slots
         .map(|slot| {
             let what = json!([slot, {"transactionDetails": "none", "rewards": false}]);
@@ -47,8 +47,9 @@ fn goes_on_as_one(localnet: &Localnet) {
     assert!(chains[0].len() > 16 && chains[0] == chains[1] && chains[1] == chains[2], "conflicting roots: {chains:?}");
     let slots: BTreeSet<u64> = chains[0].iter().map(|(slot, _)| *slot).collect();
     for node in 0..3 {
-        let lost: Vec<u64> =
-            roots(localnet, node).range(1..=to).filter(|slot| !slots.contains(slot)).copied().collect();
+        let roots = roots(localnet, node);
+        assert!(!roots.is_empty(), "node {node} logs its roots");
+        let lost: Vec<u64> = roots.range(1..=to).filter(|slot| !slots.contains(slot)).copied().collect();
         assert!(lost.is_empty(), "node {node} had rooted {lost:?}, which are not of the chain");
     }
 }

@@ -1,6 +1,6 @@
 //! The program as processes: built once, started, queried, and always stopped at the end.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use std::{
     io::{BufRead as _, BufReader},
@@ -12,7 +12,10 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_net::{bound::Bound, client::Client};
+use sundog_net::{
+    bound::Bound,
+    client::{CallError, Client},
+};
 use sundog_storage::files::write_keypair;
 
 /// The longest wait for anything, even on a busy machine.
@@ -81,16 +84,35 @@ pub fn run(arguments: &[String]) -> Ended {
     Ended { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
-/// A page of a node's metrics server; empty if it does not answer.
-pub fn metric_page(url: &str) -> String {
-    Client::new(url).get(url).unwrap_or_default()
+/// A number that must be there. Comparing options would pass without it, because `None` is less than any number.
+#[track_caller]
+pub fn integer(value: &Value) -> u64 {
+    let Some(number) = value.as_u64() else { panic!("expected a whole number, but found {value}") };
+    number
 }
 
-/// The value of a metric, named with its labels; 0 if the page does not have it.
+/// A page that a node must serve.
+#[track_caller]
+pub fn metric_page(url: &str) -> String {
+    let (status, page) = Client::new(url).page(url).expect("the node responds");
+    assert_eq!(status, 200, "{url}: {page}");
+    page
+}
+
+/// The value of a metric that a node must report, named with its labels.
+#[track_caller]
 pub fn metric(url: &str, name: &str) -> u64 {
-    let page = metric_page(url);
-    let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    line.and_then(|value| value.parse().ok()).unwrap_or_default()
+    let Some(value) = metric_in(&metric_page(url), name) else { panic!("{url} has no metric {name}") };
+    value
+}
+
+/// Like [`metric`], for polling a node that may be down or starting.
+pub fn try_metric(url: &str, name: &str) -> Option<u64> {
+    metric_in(&Client::new(url).get(url).ok()?, name)
+}
+
+fn metric_in(page: &str, name: &str) -> Option<u64> {
+    page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?.parse().ok()
 }
 
 /// A separate validator that follows a localnet, with default settings unless the test changes them.
@@ -158,7 +180,7 @@ impl Validator {
 
     /// The lines of its log.
     pub fn log(&self) -> Vec<String> {
-        std::fs::read_to_string(&self.log).unwrap_or_default().lines().map(str::to_owned).collect()
+        std::fs::read_to_string(&self.log).expect("it has a log").lines().map(str::to_owned).collect()
     }
 
     /// The addresses where it listens.
@@ -264,12 +286,13 @@ impl Localnet {
     /// The lines of a node's log, from all its runs.
     pub fn log(&self, node: usize) -> Vec<String> {
         let log = std::fs::read_to_string(self.directory.join(format!("node-{node}/validator.log")));
-        log.unwrap_or_default().lines().map(str::to_owned).collect()
+        log.expect("the node has a log").lines().map(str::to_owned).collect()
     }
 
-    /// The value of a node's metric, named with its labels; 0 if the node does not report it.
+    /// The value of a metric that a node must report, named with its labels.
+    #[track_caller]
     pub fn metric(&self, node: usize, name: &str) -> u64 {
-        self.cluster()["nodes"][node]["metrics"].as_str().map_or(0, |url| metric(url, name))
+        metric(self.cluster()["nodes"][node]["metrics"].as_str().expect("the node serves metrics"), name)
     }
 
     /// The directory of a node's ledger.
@@ -338,19 +361,33 @@ impl Localnet {
         Client::new(&url).call(method, params).ok()
     }
 
-    /// Whether a node has an RPC method, even if it rejects a call without parameters.
+    /// Whether a node has an RPC method, even if it rejects a call without parameters. The node must respond.
+    #[track_caller]
     pub fn knows_method(&self, node: usize, method: &str) -> bool {
-        let url = self.cluster()["nodes"][node]["rpc"].as_str().expect("an address").to_owned();
-        match Client::new(&url).call(method, &serde_json::json!([])) {
+        match self.client(node).call(method, &json!([])) {
             Ok(_) => true,
-            Err(error) => !error.to_string().contains("Method not found"),
+            Err(CallError::Refused { message, .. }) => !message.contains("Method not found"),
+            Err(error) => panic!("node {node}: {error}"),
         }
     }
 
-    /// A node's slot at a commitment; 0 if it does not answer.
+    /// A node's slot at a commitment. The node must respond.
+    #[track_caller]
     pub fn slot(&self, node: usize, commitment: &str) -> u64 {
-        let slot = self.call(node, "getSlot", &serde_json::json!([{"commitment": commitment}]));
-        slot.and_then(|slot| slot.as_u64()).unwrap_or_default()
+        match self.client(node).call_as("getSlot", &json!([{"commitment": commitment}])) {
+            Ok(slot) => slot,
+            Err(error) => panic!("node {node} has no {commitment} slot: {error}"),
+        }
+    }
+
+    /// Like [`Self::slot`], for polling a node that may be down or starting.
+    pub fn try_slot(&self, node: usize, commitment: &str) -> Option<u64> {
+        self.call(node, "getSlot", &json!([{"commitment": commitment}]))?.as_u64()
+    }
+
+    #[track_caller]
+    fn client(&self, node: usize) -> Client {
+        Client::new(self.cluster()["nodes"][node]["rpc"].as_str().expect("the localnet has that node"))
     }
 
     /// Stops it as a user does; it must exit successfully.
@@ -369,4 +406,25 @@ impl Drop for Localnet {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
+}
+
+#[test]
+fn the_helpers_panic_on_missing_data_and_their_polling_forms_return_none() {
+    let panics = |read: &dyn Fn()| std::panic::catch_unwind(std::panic::AssertUnwindSafe(read)).is_err();
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(directory.path(), &["--stakes", "900,100"]);
+    localnet.wait_until_ready();
+    let metrics = format!("http://{}/metrics", localnet.bound(1).metrics);
+
+    assert!(localnet.knows_method(1, "getBalance") && !localnet.knows_method(1, "getNothing"));
+    assert!(localnet.try_slot(1, "processed").is_some() && try_metric(&metrics, "sundog_healthy").is_some());
+    assert!(panics(&|| _ = localnet.metric(1, "sundog_nothing")));
+    assert!(panics(&|| _ = integer(&localnet.cluster()["nothing"])));
+
+    localnet.ask(&["kill", "1"]);
+    assert_eq!((localnet.try_slot(1, "processed"), try_metric(&metrics, "sundog_healthy")), (None, None));
+    assert!(panics(&|| _ = localnet.slot(1, "processed")));
+    assert!(panics(&|| _ = localnet.metric(1, "sundog_healthy")));
+    assert!(panics(&|| _ = localnet.knows_method(1, "getBalance")));
+    localnet.down();
 }

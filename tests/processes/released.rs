@@ -1,7 +1,7 @@
 //! Compatibility with releases: `tests/released/COMMIT/` holds a localnet that a release wrote, its commands and its
 //! answers.
 
-use crate::program::{Localnet, metric_page, run, until};
+use crate::program::{Localnet, integer, metric_page, run, until};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
@@ -55,7 +55,7 @@ fn keys(value: &Value, way: &str) -> BTreeSet<String> {
 
 /// The names in `promised` that are missing.
 fn missing<'a>(promised: &'a Value, there: &BTreeSet<String>) -> Vec<&'a str> {
-    let promised = promised.as_array().expect("a list").iter().filter_map(Value::as_str);
+    let promised = promised.as_array().expect("a list").iter().map(|name| name.as_str().expect("a name"));
     promised.filter(|name| !there.contains(*name)).collect()
 }
 
@@ -192,7 +192,7 @@ fn has_traveled(localnet: &Localnet, wrote: &Value) {
     let clock = &response["value"]["data"]["parsed"]["info"];
     let [clock_slot, slot] = [clock, &response["context"]].map(|value| value["slot"].as_u64().expect("a slot"));
     assert_eq!((&json!(clock_slot - slot), &clock["epoch"]), (&wrote["slots_ahead"], &wrote["epoch"]));
-    assert!(clock["unixTimestamp"].as_i64() >= wrote["unix_timestamp"].as_i64(), "{clock}");
+    assert!(integer(&clock["unixTimestamp"]) >= integer(&wrote["unix_timestamp"]), "{clock}");
 }
 
 #[test]
@@ -422,7 +422,7 @@ fn open(release: &str, name: &str, directory: &Path) -> Localnet {
     }
 
     let shown = app(&localnet, 0).call("getSlot", &json!([])).expect("a slot");
-    assert!(shown.as_u64() >= wrote["finalized"].as_u64(), "{shown}");
+    assert!(integer(&shown) >= integer(&wrote["finalized"]), "{shown}");
     let finalized = localnet.slot(0, "finalized");
     until("every node finalizes on", || (0..nodes).all(|node| localnet.slot(node, "finalized") > finalized + 4));
     localnet

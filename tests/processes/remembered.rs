@@ -29,7 +29,7 @@ fn a_fork_resumes_from_its_variable_and_no_file_has_its_key() {
         assert_eq!(account(&localnet, 0, &address(number), "confirmed")["lamports"], 7 * SOL);
         localnet.down();
     }
-    assert!(!contains(directory.path(), "SECRETKEY"));
+    assert!(contains(directory.path(), "env:PROVIDER") && !contains(directory.path(), "SECRETKEY"));
 
     Localnet::start(directory.path(), &[]).wait_for_line("warning: resuming without --fork: env:PROVIDER is unset");
 }

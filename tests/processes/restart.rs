@@ -1,7 +1,7 @@
 //! A coordinated restart of real processes: from one block, with another shred version, and without loss of earlier
 //! data.
 
-use super::program::{Localnet, run, until};
+use super::program::{Localnet, integer, run, until};
 use serde_json::json;
 
 /// The shred versions that a node reports for itself and others.
@@ -12,7 +12,7 @@ fn versions(localnet: &Localnet, node: usize) -> Vec<u64> {
 
 fn balance(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> u64 {
     let answer = localnet.call(node, "getBalance", &json!([address, {"commitment": commitment}]));
-    answer.unwrap_or_default()["value"].as_u64().unwrap_or_default()
+    integer(&answer.expect("a response")["value"])
 }
 
 /// The number that follows `word` in a line.

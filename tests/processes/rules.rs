@@ -1,7 +1,7 @@
 //! Current programs and transactions on a localnet, and the flags that choose its rules.
 
 use super::{
-    program::{Localnet, run, until},
+    program::{Localnet, integer, run, until},
     state_sync::light,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -73,7 +73,7 @@ fn an_sbpf_v3_program_is_deployed_called_and_upgraded_by_version_1_transactions(
     let error = |instructions: &[Instruction], signers: &[&Keypair]| {
         let landed = land(&localnet, 0, &signed(&localnet, instructions, signers));
         // A program can be called and upgraded only from the slot after its deployment.
-        until("a later slot is confirmed", || Some(localnet.slot(0, "confirmed")) > landed["slot"].as_u64());
+        until("a later slot is confirmed", || localnet.slot(0, "confirmed") > integer(&landed["slot"]));
         landed["meta"]["err"].clone()
     };
     let call = [Instruction::new_with_bytes(program.pubkey(), &[], Vec::new())];

@@ -1,6 +1,6 @@
 //! `sundog scenario`: the library in both worlds, and what a failure leaves behind.
 
-use super::program::{Ended, run};
+use super::program::{Ended, integer, run};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 
@@ -159,8 +159,11 @@ fn a_comparison_covers_the_faults_and_the_same_period_under_both_protocols() {
     assert_eq!(tower["period_ms"], alpenglow["period_ms"]);
     for row in [tower, alpenglow] {
         let last_block = row["blocks"].as_array().and_then(|blocks| blocks.last()?[0].as_u64()).expect("a block");
-        assert!(Some(last_block + 200) > row["period_ms"].as_u64(), "{row}");
-        assert!(row["skipped_slots"] != 0 && row["recovery_ms"].is_u64() && row["undecided_blocks"] == 0, "{row}");
+        assert!(last_block + 200 > integer(&row["period_ms"]), "{row}");
+        assert!(
+            integer(&row["skipped_slots"]) > 0 && row["recovery_ms"].is_u64() && row["undecided_blocks"] == 0,
+            "{row}"
+        );
     }
     assert!(
         left_behind["rolled_back_blocks"].as_u64() > Some(0) && left_behind["undecided_blocks"] == 0,

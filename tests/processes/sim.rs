@@ -109,7 +109,12 @@ fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() 
     let text = chaos(&format!("--seed 15 --out {file}"));
     assert!(text.status.success() && text.stdout.contains("\nhalted, "), "{}", text.stdout);
     let seed = json("--seed 15 --json");
-    assert!(seed["halted"] == true && seed["recovered_in"].is_null() && seed["standstill"] == "versions", "{seed}");
+    assert!(
+        seed["halted"] == true
+            && seed.get("recovered_in") == Some(&serde_json::Value::Null)
+            && seed["standstill"] == "versions",
+        "{seed}"
+    );
     assert!(chaos("--seeds 14..16").stdout.contains("1 late: 0 slow, 1 halted"));
     let search = json("--seeds 31..32 --json");
     assert!(search["late"] == 1 && search["slow"] == 1 && search["halted"] == 0, "{search}");

@@ -11,7 +11,7 @@ fn gossip(arguments: &[&str]) -> Ended {
 }
 
 fn identities(nodes: &Value) -> BTreeSet<&str> {
-    nodes.as_array().into_iter().flatten().filter_map(|node| node["identity"].as_str()).collect()
+    nodes.as_array().expect("a list").iter().map(|node| node["identity"].as_str().expect("an identity")).collect()
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::{
     joining::flags,
-    program::{Localnet, Validator, any_ports, program, run, until},
+    program::{Localnet, Validator, any_ports, integer, program, run, until},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -17,6 +17,7 @@ use sundog_types::Pubkey;
 
 /// An account that is large enough to end the first part.
 const LARGE: Pubkey = Pubkey::new_from_array([200; 32]);
+const LARGE_LAMPORTS: u64 = 77_000_000_000;
 
 pub fn roots(localnet: &Localnet, node: usize) -> Vec<Root> {
     Root::served_in(&localnet.ledger(node).join("snapshots"))
@@ -35,64 +36,107 @@ pub fn newcomer(localnet: &Localnet, directory: &Path, checkpoint: Option<&str>)
     flags.into_iter().chain(checkpoint.map(|value| format!("--checkpoint={value}"))).collect()
 }
 
-#[test]
-#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_newcomer_needs_a_checkpoint_names_a_liar_resumes_after_a_kill_and_serves_the_next() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let (place, large) = (|name: &str| directory.path().join(name), LARGE.to_string());
+/// Two validators that are past their second epoch, and serve a root in two parts.
+fn outgrown(directory: &Path) -> Localnet {
+    let large = LARGE.to_string();
     let data = json!([BASE64_STANDARD.encode(vec![7; 2 << 20]), "base64"]);
     let account =
-        json!({"lamports": 77_000_000_000_u64, "data": data, "owner": large, "executable": false, "rentEpoch": 0});
-    fs::write(place("large.json"), json!({"pubkey": large, "account": account}).to_string()).expect("a file");
-    let file = place("large.json").to_string_lossy().into_owned();
-    let short =
+        json!({"lamports": LARGE_LAMPORTS, "data": data, "owner": large, "executable": false, "rentEpoch": 0});
+    let file = directory.join("large.json").display().to_string();
+    fs::write(&file, json!({"pubkey": large, "account": account}).to_string()).expect("a file");
+
+    let flags =
         ["--faults", "--stakes", "500,500", "--slot-ms", "50", "--slots-per-epoch", "32", "--account", &large, &file];
-    let mut localnet = Localnet::start(&place("net"), &short);
+    let mut localnet = Localnet::start(&directory.join("net"), &flags);
     localnet.wait_until_ready();
     until("both serve a root", || (0..2).all(|node| !roots(&localnet, node).is_empty()));
-    let checkpoint = || light(&localnet, &["checkpoint"])["checkpoint"].as_str().expect("a value").to_owned();
-    assert_eq!(light(&localnet, &["balance", &large, "--by", "all-accounts"])["lamports"], account["lamports"]);
+    localnet
+}
 
-    // Without its votes, the roots stay as they are.
+/// The same, but node 1 forges the parts that it serves. It also withholds its votes, so the roots stay as they are.
+fn with_a_forger(directory: &Path) -> Localnet {
+    let localnet = outgrown(directory);
     localnet.ask(&["withhold", "1", "votes"]);
     localnet.ask(&["forge", "1"]);
-    let unproven = Validator::new(&place("unproven"), newcomer(&localnet, &place("unproven"), None));
-    assert!(unproven.log().iter().any(|line| line.contains("starting from genesis") && line.contains("--checkpoint")));
-    drop(unproven);
+    localnet
+}
 
-    let flags = newcomer(&localnet, &place("first"), Some(&checkpoint()));
-    let swap = |from, to| {
-        roots(&localnet, 0).iter().for_each(|root| fs::rename(root.part(from), root.part(to)).expect("a part"))
-    };
-    swap(1, 9);
-    let (mut command, log) = (Command::new(program()), fs::File::create(place("broken.log")).expect("a file"));
-    let mut broken = command
-        .arg("validator")
-        .args(&flags)
-        .args(any_ports())
-        .stdout(Stdio::null())
-        .stderr(log)
-        .spawn()
-        .expect("it starts");
-    let liar = format!("peer={} why=\"it sent invalid data", localnet.bound(1).rpc);
-    until("it names the liar", || fs::read_to_string(place("broken.log")).is_ok_and(|log| log.contains(&liar)));
-    let staged = || fs::read_dir(place("first/ledger/joining")).into_iter().flatten().flatten();
-    until("it has a part", || staged().any(|file| file.path().extension().is_none()));
-    broken.kill().and_then(|()| broken.wait()).expect("it is ours");
-    swap(9, 1);
-    let first = Validator::new(&place("first"), flags);
-    assert!(
-        first.log().iter().any(|line| line.contains("proven state") && line.contains("parts=2 fetched=1")),
-        "{:#?}",
-        first.log()
-    );
+fn newcomer_with_checkpoint(localnet: &Localnet, directory: &Path) -> Vec<String> {
+    let printed = light(localnet, &["checkpoint"]);
+    newcomer(localnet, directory, Some(printed["checkpoint"].as_str().expect("a checkpoint")))
+}
 
+#[track_caller]
+fn assert_logged(validator: &Validator, words: &[&str]) {
+    let log = validator.log();
+    assert!(log.iter().any(|line| words.iter().all(|word| line.contains(word))), "no {words:?} in {log:#?}");
+}
+
+/// Makes node 0 forge too, so that only an earlier newcomer can supply the state, and joins another one.
+fn joins_from_the_earlier_newcomer(localnet: &Localnet, directory: &Path) {
     localnet.ask(&["forge", "0"]);
-    let second = Validator::new(&place("second"), newcomer(&localnet, &place("second"), Some(&checkpoint())));
-    assert!(second.log().iter().any(|line| line.contains("proven state")), "{:#?}", second.log());
-    let (client, confirmed) = (Client::new(&format!("http://{}", second.bound().rpc)), localnet.slot(0, "confirmed"));
+    let next = Validator::new(directory, newcomer_with_checkpoint(localnet, directory));
+    assert_logged(&next, &["proven state"]);
+
+    let client = Client::new(&format!("http://{}", next.bound().rpc));
+    let confirmed = localnet.slot(0, "confirmed");
     until("it executes what the cluster has", || client.slot("confirmed").is_ok_and(|slot| slot >= confirmed));
-    assert_eq!(client.call("getBalance", &json!([large])).expect("it answers")["value"], account["lamports"]);
+    assert_eq!(client.call("getBalance", &json!([LARGE.to_string()])).expect("a response")["value"], LARGE_LAMPORTS);
+}
+
+/// Kills a newcomer once it has the first part, and has named the forger of the second.
+fn interrupt_download(localnet: &Localnet, directory: &Path, flags: &[String]) {
+    let rename_part = |from, to| {
+        roots(localnet, 0).iter().for_each(|root| fs::rename(root.part(from), root.part(to)).expect("a part"));
+    };
+    rename_part(1, 9);
+
+    let log = directory.join("interrupted.log");
+    let mut command = Command::new(program());
+    command.arg("validator").args(flags).args(any_ports());
+    command.stdout(Stdio::null()).stderr(fs::File::create(&log).expect("a file"));
+    let mut process = command.spawn().expect("it starts");
+
+    let forger = format!("peer={} why=\"it sent invalid data", localnet.bound(1).rpc);
+    until("it names the forger", || fs::read_to_string(&log).is_ok_and(|log| log.contains(&forger)));
+    let staged = || fs::read_dir(directory.join("ledger/joining")).into_iter().flatten().flatten();
+    until("it has a part", || staged().any(|file| file.path().extension().is_none()));
+
+    process.kill().and_then(|()| process.wait()).expect("it is ours");
+    rename_part(9, 1);
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_light_wallet_proves_a_balance_from_a_root_in_two_parts() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = outgrown(directory.path());
+    let proven = light(&localnet, &["balance", &LARGE.to_string(), "--by", "all-accounts"]);
+    assert_eq!(proven["lamports"], LARGE_LAMPORTS);
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_newcomer_without_a_checkpoint_starts_from_genesis_and_names_the_flag() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = with_a_forger(directory.path());
+    let home = directory.path().join("newcomer");
+    let validator = Validator::new(&home, newcomer(&localnet, &home, None));
+    assert_logged(&validator, &["starting from genesis", "--checkpoint"]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn an_interrupted_download_resumes_and_yields_a_state_that_others_can_join_from() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = with_a_forger(directory.path());
+    let home = directory.path().join("first");
+    let flags = newcomer_with_checkpoint(&localnet, &home);
+    interrupt_download(&localnet, &home, &flags);
+
+    let resumed = Validator::new(&home, flags);
+    assert_logged(&resumed, &["proven state", "parts=2 fetched=1"]);
+    joins_from_the_earlier_newcomer(&localnet, &directory.path().join("second"));
 }
 
 #[test]
@@ -104,7 +148,8 @@ fn a_light_wallet_proves_a_payment_and_its_effect_and_refuses_another_chain() {
     let signature = localnet.call(0, "requestAirdrop", &json!([payee, lamports])).expect("the faucet pays");
     let signature = signature.as_str().expect("base58");
     let proof = light(&localnet, &["prove", signature]);
-    assert!(proof["transfers"][0]["to"] == payee && proof["proof_bytes"].as_u64() < Some(10_000), "{proof}");
+    assert!(proof["transfers"][0]["to"] == payee && integer(&proof["proof_bytes"]) < 10_000, "{proof}");
+    assert!(proof["bank_hash"].is_string(), "{proof}");
     let balance = light(&localnet, &["balance", &payee]);
     assert!(balance["lamports"] == lamports && balance["bank_hash"] == proof["bank_hash"], "{balance}");
     let checkpoint = light(&localnet, &["checkpoint"]);

@@ -1,7 +1,7 @@
 //! Hostile bulk sync peers against a running validator: each gets its named refusal, and the node keeps running.
 
 use super::{
-    program::{Localnet, Validator, metric, until},
+    program::{Localnet, Validator, metric, try_metric, until},
     stranger::{Last, Stranger, connect, ends, frame},
 };
 use serde_json::json;
@@ -234,8 +234,8 @@ fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
     let mut localnet = Localnet::start(directory.path(), &["--slot-ms", "50", "--validators", "1"]);
     localnet.wait_until_ready();
     let follower = Validator::follow(&localnet, &directory.path().join("follower"));
-    let followed = || metric(&metrics_of(follower.bound()), "sundog_slot_finalized");
-    until("the follower follows", || followed() > 0);
+    let followed = || try_metric(&metrics_of(follower.bound()), "sundog_slot_finalized");
+    until("the follower follows", || followed() > Some(0));
     let pid = localnet.cluster()["nodes"][0]["pid"].as_u64().and_then(|pid| pid.try_into().ok());
     let target = Target::new(&localnet, &localnet.bound(0), pid.expect("it runs"));
 
@@ -251,7 +251,7 @@ fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
 
     let reached = localnet.slot(0, "finalized");
     until("the node makes blocks", || localnet.slot(0, "finalized") > reached + 10);
-    until("and others follow", || followed() > reached + 10);
+    until("and others follow", || followed() > Some(reached + 10));
     let (mut peer, _) = target.greeted();
     peer.say(&[Message::GetBlocks { id: 1, from: Slot::new(1), count: 100 }]);
     assert!(matches!(peer.hear_answer(), Some(Message::Blocks { blocks, .. }) if !blocks.is_empty()));

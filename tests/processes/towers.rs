@@ -1,6 +1,6 @@
 //! Towers as an operator meets them: inspected while running and stopped, and lost, torn, foreign and outdated files.
 
-use super::program::{Localnet, Validator, run, until};
+use super::program::{Localnet, Validator, integer, run, until};
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -62,11 +62,11 @@ fn landed(localnet: &Localnet, node: usize) -> u64 {
 
 /// Like [`landed`], in the rooted blocks of another node.
 fn landed_by(localnet: &Localnet, by: usize, node: usize) -> u64 {
-    let accounts = localnet.call(by, "getVoteAccounts", &json!([{"commitment": "finalized"}])).unwrap_or_default();
+    let accounts = localnet.call(by, "getVoteAccounts", &json!([{"commitment": "finalized"}])).expect("a response");
     let identity = localnet.cluster()["nodes"][node]["identity"].clone();
-    let all = ["current", "delinquent"].map(|kind| accounts[kind].as_array().cloned().unwrap_or_default()).concat();
+    let all = ["current", "delinquent"].map(|kind| accounts[kind].as_array().cloned().expect("a list")).concat();
     let own = all.into_iter().find(|account| account["nodePubkey"] == identity);
-    own.and_then(|own| own["lastVote"].as_u64()).unwrap_or_default()
+    integer(&own.expect("the node has a vote account")["lastVote"])
 }
 
 /// A localnet whose nodes have a root.
@@ -118,7 +118,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     let left = look("tower", &["--ledger", text(&ledger)]);
     assert_eq!((&left["identity"], &left["voteAccount"]), (&tower["identity"], &tower["voteAccount"]));
     let root = left["root"].as_u64().expect("a root");
-    assert!(Some(root) >= tower["root"].as_u64(), "{left}");
+    assert!(root >= integer(&tower["root"]), "{left}");
     let kept: BTreeMap<u64, u64> = depths(&left);
     for (slot, depth) in depths(&tower).range(root + 1..) {
         let has_expired = !kept.contains_key(slot) && kept.keys().any(|vote| *vote > slot + (1 << depth));
@@ -158,7 +158,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     fs::write(&file, &whole[..whole.len() / 2]).expect("written");
     let damaged = look("forks", &["--ledger", text(&ledger)]);
     let why = damaged["towerUnreadable"].as_str().expect("it says why");
-    assert!(why.contains("tower-1_9-") && damaged["ownVote"].is_null(), "{damaged}");
+    assert!(why.contains("tower-1_9-") && damaged.get("ownVote") == Some(&Value::Null), "{damaged}");
     assert!(blocks(&damaged).contains_key(&newest) && tree.get("towerUnreadable").is_none(), "{damaged}");
     let drawn = run(&["forks", "--ledger", text(&ledger)].map(str::to_owned)).stdout;
     assert!(drawn.contains(&format!("our votes are unknown: {why}\n")), "{drawn}");
@@ -168,7 +168,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
 /// The votes of a tower: slot, and depth in the tower.
 fn depths(tower: &Value) -> BTreeMap<u64, u64> {
     let votes = tower["votes"].as_array().expect("a list").iter();
-    votes.filter_map(|vote| Some((vote["slot"].as_u64()?, vote["confirmationCount"].as_u64()?))).collect()
+    votes.map(|vote| (integer(&vote["slot"]), integer(&vote["confirmationCount"]))).collect()
 }
 
 #[test]
@@ -208,9 +208,9 @@ fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to
 
     // With a tower older than its votes on the chain, it starts and follows, but does not vote.
     fs::write(&file, &outdated).expect("written");
-    let newest = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))])).keys().last().copied();
+    let newest = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))])).into_keys().last().expect("it voted");
     localnet.ask(&["restart", "2"]);
-    until("it has a newer vote in a block that it has", || Some(landed_by(&localnet, 2, 2)) > newest);
+    until("it has a newer vote in a block that it has", || landed_by(&localnet, 2, 2) > newest);
     localnet.ask(&["stop", "2"]);
     let cast = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))])).into_keys().last().expect("it voted");
     fs::write(&file, &outdated).expect("written");

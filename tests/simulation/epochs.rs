@@ -304,7 +304,7 @@ fn who_gets_stake_begins_to_lead_and_to_count_and_who_loses_it_does_neither_and_
     };
     assert!(slots(2).last() >= Some(&EPOCH) && slots(2).last() < Some(&(2 * EPOCH)), "{:?}", slots(2));
     assert!(slots(3).first() >= Some(&(2 * EPOCH)), "{:?}", slots(3));
-    assert!(world.hosts[2].voted.last() < Some(&Slot::new(2 * EPOCH)), "it has nothing to vote with");
+    assert!(world.hosts[2].voted.last().expect("it voted").get() < 2 * EPOCH, "it has nothing to vote with");
     assert!(world.hosts[3].voted.first() >= Some(&Slot::new(EPOCH)), "it votes once its stake is active");
 
     // A node without stake is not missed.

@@ -80,7 +80,7 @@ test('programs and accounts are in the genesis, and status, explain and errors s
   await assert.rejects(localnet.restore('one'), { code: 'no-such-save', remedy: "save('one')" });
   await assert.rejects(Localnet.start({ directory: localnet.directory }), { code: 'already-running', remedy: 'stop()' });
   const { state, nodes } = await localnet.status();
-  assert.notEqual(state, 'healthy');
+  assert.match(state, /^(starting|degraded|halted)$/);
   assert.deepEqual(nodes, [{ name: 'node-0', health: 'down', processed: null, confirmed: null, finalized: null }]);
 });
 

@@ -105,7 +105,7 @@ fn a_high_compute_limit_overrides_the_request_without_overfilling_the_block() {
     let meta = execute(&bank, &instructions);
     assert_eq!(meta.status, Ok(()));
     assert!(meta.compute_units > Some(reserved.units()), "{meta:?}");
-    assert!(meta.cost_units <= Some(reserved.units()), "{meta:?}");
+    assert!(meta.cost_units.expect("a cost") <= reserved.units(), "{meta:?}");
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 # The build is the one that users get. This wrapper only adds lints to it.
 export CARGO_INCREMENTAL=0 RUSTC_WORKSPACE_WRAPPER="$PWD/.ci/rustc"
+# The allocation test's counts were taken with the SVM's JIT, which only x86-64 has.
+if [ "$(uname -m)" = x86_64 ]; then export SUNDOG_EXACT_ALLOCATIONS=1; fi
 
 step() {
     printf '\n=== %s (%d s)\n' "$*" "$SECONDS"

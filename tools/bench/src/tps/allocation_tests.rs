@@ -24,9 +24,12 @@ use sundog_types::{
 /// The size of the block. Each transaction has its own payer.
 const TRANSACTIONS: usize = 640;
 const LEADER_BATCH: usize = 64;
-/// Allocations and bytes per transaction. `execute`, `preflight`, `simulate` and `replay` include the SVM's own.
-const PINNED: [(&str, f64, f64); 10] = [
+/// As many concurrent sends as the RPC server checks together.
+const PREFLIGHT_BATCH: usize = 8;
+/// Allocations and bytes per transaction. The preflights, `execute`, `simulate` and `replay` include the SVM's own.
+const PINNED: [(&str, f64, f64); 11] = [
     ("preflight", 64.3, 57_370.0),
+    ("preflight batch", 54.4, 56_990.0),
     ("simulate", 103.9, 61_830.0),
     ("check", 10.2, 1_090.0),
     ("execute", 79.1, 59_090.0),
@@ -82,6 +85,16 @@ fn lead(root: &Arc<Bank>, transactions: &[VersionedTransaction], verifier: &Veri
         assert_eq!(counts.of("preflight", || bank.would_succeed(std::slice::from_ref(transaction))), [Some(true)]);
         assert!(counts.of("simulate", || bank.simulate(transaction.clone(), None)).outcome.is_ok());
     }
+
+    for batch in transactions.chunks(PREFLIGHT_BATCH) {
+        let answers = counts.of("preflight batch", || bank.would_succeed(batch));
+        for (answer, transaction) in answers.into_iter().zip(batch.chunks(1)) {
+            // The server checks a transaction alone if it conflicts with another in its batch.
+            let alone = || counts.of("preflight batch", || bank.would_succeed(transaction))[0];
+            assert_eq!(answer.or_else(alone), Some(true));
+        }
+    }
+
     for batch in transactions.chunks(LEADER_BATCH) {
         let packets: Vec<Bytes> = batch.iter().map(|each| encode_transaction(each).into()).collect();
         let checked = counts.of("check", || sundog_gulfstream::check_packets(&packets, verifier));
@@ -140,10 +153,16 @@ fn each_stage_allocates_what_is_pinned_for_a_transaction() {
         follow(&root, &transactions, &verifier, &mut counts);
     });
 
-    // The margins cover the scratch buffers of the SIMD backends, which depend on the CPU.
+    // The counts depend on the toolchain and on the SVM's JIT, so only CI on x86-64 can expect them exactly.
+    let is_exact = std::env::var_os("SUNDOG_EXACT_ALLOCATIONS").is_some();
     for (stage, allocations, bytes) in PINNED {
         let counted = counts.0[stage];
-        let is_pinned = (counted.0 - allocations).abs() < 0.5 && (counted.1 - bytes).abs() < 256.0 + bytes / 50.0;
+        let is_pinned = if is_exact {
+            // The margins cover the scratch buffers of the SIMD backends, which depend on the CPU.
+            (counted.0 - allocations).abs() < 0.5 && (counted.1 - bytes).abs() < 256.0 + bytes / 50.0
+        } else {
+            counted.0 > 0.0 && counted.0 < 0.5 + 1.5 * allocations && counted.1 < 256.0 + 1.5 * bytes
+        };
         assert!(is_pinned, "{stage} changed; if that is intended, pin these counts: {counts:.1?}");
     }
 }

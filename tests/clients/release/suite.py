@@ -20,6 +20,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 NPM_PORTABLE, NPM_BINARY = "npm/sundog-localnet-[0-9]*.tgz", "npm/sundog-localnet-[a-z]*.tgz"
 APPLE_SILICON, INTEL = 0x0100000C, 0x01000007
+YARN = Path(__file__).resolve().parent / "node_modules/.bin/yarn"
 PIP = ("venv/bin/python", "-m", "pip", "--quiet", "--disable-pip-version-check")
 
 
@@ -116,6 +117,25 @@ class Install(InEmptyDirectory):
         self.run_as_user("npm", "ci", "--offline", "--ignore-scripts")
         self.assertEqual(len(list(self.project.glob("node_modules/sundog-localnet-*"))), 1)
         self.check_npm_package()
+        self.assertIn("Usage: sundog ", self.run_as_user("node_modules/sundog-localnet/launcher/sundog", "--help"))
+
+    def test_yarn_runs_the_portable_packages_command_with_each_linker(self) -> None:
+        # Yarn resolves the binaries of all platforms, so each name needs a local file.
+        names = [f"sundog-localnet-{name}" for name in ("darwin-arm64", "darwin-x64", "linux-arm64", "linux-x64")]
+        manifest = {
+            "devDependencies": {"sundog-localnet": f"file:{self.package(NPM_PORTABLE)}"},
+            "resolutions": dict.fromkeys(names, f"file:{self.package(NPM_BINARY)}"),
+            "scripts": {"up": "sundog localnet start --rpc-port 0 --validators 1 --fast"},
+        }
+        (self.project / "package.json").write_text(json.dumps(manifest))
+
+        for linker in ("pnp", "node-modules"):
+            settings = f"nodeLinker: {linker}\nenableNetwork: false\nenableTelemetry: false\n"
+            (self.project / ".yarnrc.yml").write_text(settings)
+            self.run_as_user(YARN, "install")
+            self.assertIn("Usage: sundog ", self.run_as_user(YARN, "sundog", "--help"))
+            self.run_as_user(YARN, "run", "up")
+            self.run_as_user(YARN, "sundog", "localnet", "stop")
 
     def check_npm_package(self) -> None:
         readme = (self.project / "node_modules/sundog-localnet/README.md").read_text()

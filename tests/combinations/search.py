@@ -2,8 +2,10 @@
 
 import argparse
 import contextlib
+import os
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -44,6 +46,9 @@ def run(plan, has_power_cuts, keep=None):
                 print(session.localnet.run("status")[1])
                 session.close()
                 shutil.copytree(session.localnet.directory, keep, dirs_exist_ok=True)
+                # Only their owner can read the keypairs, and CI uploads the copy without sudo.
+                if owner := os.environ.get("SUDO_UID"):
+                    subprocess.run(["chown", "-R", owner, keep], check=True)
             return Finding(failure, Plan(plan.features, plan.steps[: session.steps_taken]))
     return None
 
@@ -78,10 +83,13 @@ def main():
     parser.add_argument("--minutes", type=float, default=60, help="start no plan after this time (default: 60)")
     parser.add_argument("--shrink-minutes", type=float, default=10, help="for each failure (default: 10)")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="copy the logs and ledgers of failed plans here")
+    parser.add_argument("--require-power-cuts", action="store_true", help="fail without them; CI=true implies it")
     arguments = parser.parse_args()
 
     has_power_cuts = can_cut_power()
     if not has_power_cuts:
+        if arguments.require_power_cuts:
+            sys.exit("this run requires power cuts; give it Linux, root, mkfs.ext4 and loop devices")
         print("SKIPPED: power cuts need Linux, root and loop devices, so they only kill the processes")
 
     deadline = time.monotonic() + 60 * arguments.minutes

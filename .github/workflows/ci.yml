@@ -25,4 +25,5 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal --component clippy && rustup default 1.95
       - run: cargo lint
       - run: ./localnet.sh start --fast && ./localnet.sh status && ./localnet.sh stop
+      - run: .ci/priority target/release/sundog
       - run: cargo test --release --workspace

@@ -1,11 +1,18 @@
 """Compares what a node reports with the model."""
 
+import contextlib
+from pathlib import Path
+
 from failure import Failure, require, until
 from localnet import CONFIRMED, Rpc, address
 
 # A ledger limit spares this many slots below the root.
 KEPT_SLOTS_MIN = 512
+# Far enough above that minimum to tell the two apart, although the root trails the newest slot.
+LEDGER_SLOTS = 600
 LAG_SLOTS = 24
+# The default is the number of cores, which is rarely five.
+WORKERS = 5
 
 
 def check_state(node, state, signatures):
@@ -40,10 +47,17 @@ def is_confirmed(status):
     return status is not None and status["confirmationStatus"] != "processed"
 
 
-def check_retention(node, first_slot, has_limit):
+def kept_slots(features: frozenset[str]) -> int | None:
+    """How many slots of history a node owes, or None for all of them."""
+    if features & {"limit", "env-mib"}:
+        return KEPT_SLOTS_MIN
+    return LEDGER_SLOTS if "env-slots" in features else None
+
+
+def check_retention(node, first_slot, kept):
     """Keeps a node from excusing lost history by calling it purged."""
     first = node.ledger_call("getFirstAvailableBlock")
-    kept_from = max(first_slot, node.ledger_slot("processed") - KEPT_SLOTS_MIN if has_limit else 0)
+    kept_from = max(first_slot, node.ledger_slot("processed") - kept if kept else 0)
     if first <= kept_from:
         return
 
@@ -53,8 +67,21 @@ def check_retention(node, first_slot, has_limit):
     except Failure:
         if node.ledger_call("getFirstAvailableBlock") == first:
             raise
-        return check_retention(node, first_slot, has_limit)
+        return check_retention(node, first_slot, kept)
     require(purged < kept_from, "only a limit purges blocks", f"{node.name} must keep slot {purged}")
+
+
+def check_workers(pid: int) -> None:
+    def count() -> int:
+        names = []
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            # Other threads come and go.
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                names.append((thread / "comm").read_text())
+        # An unnamed thread, such as one of the BLS library, inherits the name of the worker that starts it.
+        return sum(name.startswith("work-") for name in set(names))
+
+    until("variables reach every node", lambda: count() == WORKERS)
 
 
 def check_conditions(localnet):

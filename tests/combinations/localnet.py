@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 from http.client import HTTPConnection, HTTPException
+from pathlib import Path
 
 import psutil
 from failure import TIMEOUT_S, Failure, require, until
@@ -19,6 +20,10 @@ def keypair(wallet):
 
 def address(wallet):
     return str(keypair(wallet).pubkey())
+
+
+def address_in(keypair_file: Path) -> str:
+    return str(Keypair.from_json(keypair_file.read_text()).pubkey())
 
 
 class Rpc:
@@ -69,20 +74,23 @@ class Localnet:
     def command_line(self, command, *words):
         return [os.environ["SUNDOG_PROGRAM"], command, "--dir", str(self.directory), *map(str, words)]
 
-    def run(self, *words):
+    def run(self, *words, variables=None):
         """Returns a command's exit code and output."""
+        command = self.command_line(*words)
+        environment = os.environ | (variables or {})
         try:
-            done = subprocess.run(self.command_line(*words), input="", capture_output=True, text=True, timeout=180)
+            done = subprocess.run(command, env=environment, input="", capture_output=True, text=True, timeout=180)
         except subprocess.TimeoutExpired as late:
             raise Failure("commands end", f"{late}\n{late.stderr}") from None
         return done.returncode, done.stdout + done.stderr
 
-    def order(self, verb, *words):
-        code, output = self.run("localnet", verb, *words)
+    def order(self, verb, *words, variables=None):
+        code, output = self.run("localnet", verb, *words, variables=variables)
         require(code == 0, f"`{verb}` succeeds", output)
+        return output
 
-    def start(self, *flags):
-        self.order("start", "--rpc-port", 0, "--wait", TIMEOUT_S, *flags)
+    def start(self, *flags, variables):
+        self.order("start", "--rpc-port", 0, "--wait", TIMEOUT_S, *flags, variables=variables)
         self.supervisor = psutil.Process(json.loads((self.directory / "control.json").read_text())["pid"])
 
     def stop(self):

@@ -8,9 +8,18 @@ from itertools import accumulate
 # Each feature with the share of plans that have it.
 FEATURES = {"alpenglow": 0.4, "instant": 0.5, "cheats": 0.5, "fork": 0.3, "conditions": 0.25, "limit": 0.3}
 # These have dice of their own, so that adding one keeps each seed's steps.
-INDEPENDENT_FEATURES = {"long-blockhash": 0.3, "trace": 0.3}
+INDEPENDENT_FEATURES = {
+    "long-blockhash": 0.3,
+    "trace": 0.3,
+    "env-slots": 0.15,
+    "env-mib": 0.15,
+    "env-workers": 0.3,
+    "env-fork": 0.5,
+}
+ENVIRONMENT_LIMITS = {"env-slots", "env-mib"}
+LIMITS = {"limit", *ENVIRONMENT_LIMITS}
 # Likewise, each of these is inserted once into its share of the plans.
-INDEPENDENT_STEPS = {"add-validator": 0.2, "fail-over": 0.3}
+INDEPENDENT_STEPS = {"add-validator": 0.4, "fail-over": 0.3, "take-over": 0.25}
 BUNDLE_SHARE = 0.3
 STEPS = 16
 NODES = (0, 1, 2)
@@ -74,7 +83,7 @@ OPERATIONS = {
     "travel": Operation(4, lambda now, _: now.cheats, ("300", "20000")),
     "reset": Operation(4, lambda now, _: now.cheats and now.whole, is_watched=False),
     "finalize": Operation(2, lambda now, _: now.confirms),
-    "outgrow-limit": Operation(1, lambda now, _: now.whole and "limit" in now.features),
+    "outgrow-limit": Operation(1, lambda now, _: now.whole and bool(now.features & LIMITS)),
     "export": Operation(5, lambda now, _: now.confirms),
     "follow": Operation(
         2, lambda now, _: now.confirms and not now.following, changes=lambda now, _: {"following": True}
@@ -92,6 +101,7 @@ OPERATIONS = {
     "resume": Operation(16, lambda now, _: not now.running, changes=lambda now, _: {"running": True}),
     "add-validator": Operation(0, lambda now, _: now.whole),
     "fail-over": Operation(0, lambda now, _: now.whole),
+    "take-over": Operation(0, lambda now, _: now.whole, is_watched=False),
 }
 
 
@@ -154,7 +164,13 @@ class Plan:
 
         dice = random.Random(f"bundle{seed}")
         steps = [step.replace("pay ", "bundle ") if dice.random() < BUNDLE_SHARE else step for step in steps]
+
         more = {name for name, share in INDEPENDENT_FEATURES.items() if random.Random(f"{name}{seed}").random() < share}
+        if "fork" not in now.features:
+            more.discard("env-fork")
+        # Only a purge shows that such a limit has outlasted the plan's restarts.
+        if more & ENVIRONMENT_LIMITS:
+            steps.append("outgrow-limit")
         return cls(now.features | more, (*steps, "finalize"))
 
     def pruned(self):

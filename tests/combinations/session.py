@@ -3,26 +3,39 @@
 import base64
 import json
 import shutil
+import sys
 import time
 from dataclasses import replace
+from pathlib import Path
 
-from checks import LAG_SLOTS, check_conditions, check_retention, check_state, is_confirmed
+from checks import (
+    LAG_SLOTS,
+    LEDGER_SLOTS,
+    WORKERS,
+    check_conditions,
+    check_retention,
+    check_state,
+    check_workers,
+    is_confirmed,
+    kept_slots,
+)
 from exports import Export, Follower
 from failure import TIMEOUT_S, Failure, require, until
 from indexer import Indexer
-from localnet import CONFIRMED, Localnet, address, keypair
+from localnet import CONFIRMED, Localnet, address, address_in, keypair
 from model import GENESIS_BALANCES, SOL, SOURCE_BALANCE, Model, Payment
-from plan import OPERATIONS, Situation, after, split
+from plan import NODES, OPERATIONS, Situation, after, split
 from solders.hash import Hash
-from solders.keypair import Keypair
 from solders.pubkey import Pubkey
 from solders.system_program import transfer
 from solders.transaction import Transaction
 from source import system_account
+from validators import Delegation, Validators, wait_for_new_vote
 
 # Long enough for each side to lead, and so to build its own fork.
 PARTITION_S = 2.5
 TIP = 1_000
+ADDED_SOL = 50
 
 
 class Session:
@@ -32,6 +45,7 @@ class Session:
         self.root = disk.root if disk else folder
         self.localnet = Localnet(self.root / "localnet")
         self.model = Model("fork" in features)
+        self.validators = Validators()
         self.indexer = Indexer()
         self.exported = Export(self.localnet, self.root / "export")
         self.follower = None
@@ -49,7 +63,7 @@ class Session:
             "alpenglow": ["--alpenglow"],
             "instant": ["--instant"],
             "cheats": ["--cheatcodes"],
-            "fork": ["--fork", self.source.url],
+            "fork": ["--fork", "env:PROVIDER" if "env-fork" in self.now.features else self.source.url],
             "conditions": ["--conditions", profile],
             "limit": ["--limit-ledger-size", 1_000],
             "long-blockhash": ["--blockhash-blocks", 600],
@@ -58,15 +72,24 @@ class Session:
 
         flags = ["--fast", "--faults"]
         for feature in sorted(self.now.features):
-            flags += flags_of[feature]
+            flags += [] if feature.startswith("env-") else flags_of[feature]
         for wallet, lamports in GENESIS_BALANCES.items():
             file = self.folder / f"{wallet}.json"
             file.write_text(json.dumps({"pubkey": address(wallet), "account": system_account(lamports)}))
             flags += ["--account", address(wallet), file]
 
-        self.localnet.start(*flags)
+        self.localnet.start(*flags, variables=self.variables(is_resume=False))
+        for number in NODES:
+            self.adopt(number)
         self.first_slot = self.node.ledger_call("getFirstAvailableBlock")
         self.check()
+
+    def variables(self, is_resume: bool) -> dict[str, str]:
+        """A resume gets only the variables that a localnet does not remember."""
+        by_feature = {"env-workers": ("SUNDOG_WORKERS", WORKERS), "env-fork": ("PROVIDER", self.source.url)}
+        if not is_resume:
+            by_feature |= {"env-slots": ("SUNDOG_LEDGER_SLOTS", LEDGER_SLOTS), "env-mib": ("SUNDOG_LEDGER_MIB", 1)}
+        return {name: str(value) for feature, (name, value) in by_feature.items() if feature in self.now.features}
 
     def take(self, step):
         name, argument = split(step)
@@ -100,9 +123,18 @@ class Session:
     def check(self):
         for node in self.current_nodes():
             check_state(node, self.model.state, self.model.signatures)
-            check_retention(node, self.first_slot, "limit" in self.now.features)
+            check_retention(node, self.first_slot, kept_slots(self.now.features))
             self.indexer.read(node)
         self.exported.check_unchanged()
+
+        if self.now.running:
+            self.validators.check_identities(self.localnet, self.now.killed)
+        if self.now.confirms:
+            self.validators.check_delegations(self.node)
+        # Only Linux lists a process's threads by name.
+        if self.now.running and "env-workers" in self.now.features and sys.platform == "linux":
+            for number in self.validators.identities.keys() - {self.now.killed}:
+                check_workers(self.localnet.cluster()["nodes"][number]["pid"])
 
     def check_settings(self):
         if "fork" in self.now.features:
@@ -112,6 +144,7 @@ class Session:
             require(lamports == SOURCE_BALANCE, "a fork keeps its source", f"7 SOL read as {lamports} lamports")
         if "conditions" in self.now.features:
             check_conditions(self.localnet)
+        self.validators.check_moved_identity_votes(self.node)
 
     def wait_for(self, commitment, slot):
         nodes = self.current_nodes()
@@ -159,6 +192,30 @@ class Session:
         require(status["status"] == expected, "exactly the valid bundles land", str(report))
         sent = zip(signatures, amounts, strict=True)
         return [Payment(signature, status["landed_slot"], payer, payee, lamports, TIP) for signature, lamports in sent]
+
+    def key_file(self, number: int, name: str) -> Path:
+        return self.localnet.directory / f"node-{number}/{name}.json"
+
+    def adopt(self, number: int) -> None:
+        self.validators.identities[number] = address_in(self.key_file(number, "identity"))
+
+    def add_spare(self) -> int:
+        spare = len(self.localnet.cluster()["nodes"])
+        self.localnet.order("add")
+        self.adopt(spare)
+
+        slot = self.node.ledger_slot("confirmed")
+        until("a spare catches up", lambda: self.localnet.node(spare).ledger_slot("confirmed") > slot)
+        return spare
+
+    def identity_moved(self, primary: int, spare: int, replacement: str) -> None:
+        identities = self.validators.identities
+        require(replacement not in identities.values(), "identities match", f"node {primary} reuses {replacement}")
+        identities[spare] = identities[primary]
+        identities[primary] = replacement
+
+        self.validators.moved = address_in(self.key_file(1, "vote-account"))
+        self.validators.check_moved_identity_votes(self.node)
 
     # The operations.
 
@@ -211,8 +268,11 @@ class Session:
         self.wait_for_new_block("finalized")
 
     def outgrow_limit(self, _):
+        # An earlier purge says nothing about the limit that a node has now.
+        oldest = {node: node.ledger_call("getFirstAvailableBlock") for node in self.current_nodes()}
+
         def is_purging():
-            return self.node.ledger_call("getFirstAvailableBlock") > self.first_slot
+            return all(node.ledger_call("getFirstAvailableBlock") > slot for node, slot in oldest.items())
 
         until("a ledger limit purges blocks", is_purging, 3 * TIMEOUT_S)
 
@@ -229,11 +289,17 @@ class Session:
     def save(self, name):
         self.localnet.order("save", name)
         self.model.saves[name] = self.model.state
+        self.validators.saved_identities[name] = dict(self.validators.identities)
 
     def restore(self, name):
         self.localnet.order("restore", name)
         self.history_was_rewritten()
         self.model.flushed(self.model.saves[name])
+
+        # An identity belongs with its tower, which is in the save. Newer nodes start over with their own.
+        for number in self.validators.identities:
+            self.adopt(number)
+        self.validators.identities |= self.validators.saved_identities[name]
 
     def partition(self, node):
         self.localnet.order("partition", node)
@@ -259,34 +325,55 @@ class Session:
         self.wait_for_new_block("confirmed")
 
     def add_validator(self, _):
-        code, output = self.localnet.run("localnet", "add", "--stake", 50)
+        number = len(self.localnet.cluster()["nodes"])
+        code, output = self.localnet.run("localnet", "add", "--stake", ADDED_SOL)
         has_traveled = self.node.slot() > self.node.ledger_slot("confirmed")
         require(code == 0 or (has_traveled and "time travel" in output), "`add --stake` succeeds", output)
+        if code != 0:
+            require(len(self.localnet.cluster()["nodes"]) == number, "a refused `add` adds no node", output)
+            return
+
+        self.adopt(number)
+        delegation = Delegation(address_in(self.key_file(number, "vote-account")), ADDED_SOL * SOL)
+        self.validators.delegations[address_in(self.key_file(number, "stake-account"))] = delegation
 
     def fail_over(self, _):
         """Moves node 1's first identity to a new node. Node 0 still needs only one other validator."""
-        directory = self.localnet.directory
-        staked, unstaked = directory / "node-1/identity.json", self.folder / "unstaked.json"
+        staked = self.key_file(1, "identity")
+        unstaked = self.folder / "unstaked.json"
         unstaked.write_text(keypair(f"unstaked {self.steps_taken}").to_json())
-        identity = str(Keypair.from_json(staked.read_text()).pubkey())
+        primary = self.validators.holder(address_in(staked))
+        spare = self.add_spare()
 
-        self.localnet.order("add")
-        *others, spare = self.localnet.cluster()["nodes"]
-        [primary] = [node for node in others if node["identity"] == identity]
-        slot = self.node.ledger_slot("confirmed")
-        until("a spare catches up", lambda: self.localnet.node(len(others)).ledger_slot("confirmed") > slot)
+        self.localnet.order("set-identity", primary, unstaked)
+        for file in self.localnet.directory.glob(f"node-{primary}/ledger/tower-*"):
+            shutil.copy(file, self.localnet.directory / f"node-{spare}/ledger")
+        self.localnet.order("set-identity", spare, "--require-tower", staked)
+        self.identity_moved(primary, spare, address_in(unstaked))
 
-        self.localnet.order("set-identity", primary["name"], unstaked)
-        for file in (directory / primary["ledger"]).glob("tower-*"):
-            shutil.copy(file, directory / spare["ledger"])
-        self.localnet.order("set-identity", spare["name"], "--require-tower", staked)
+    def take_over(self, _: str) -> None:
+        """Moves that identity from a dead node, without its tower, while the cluster is halted for lack of it."""
+        staked = self.key_file(1, "identity")
+        primary = self.validators.holder(address_in(staked))
+        spare = self.add_spare()
 
-        def last_vote():
-            config = {**CONFIRMED, "votePubkey": primary["vote_account"]}
-            return sum(account["lastVote"] for account in self.node.ledger_call("getVoteAccounts", config)["current"])
+        # The spare misses a tower only if votes have landed. Once their slots are final, it cannot contradict them.
+        wait_for_new_vote("votes land", self.node, address_in(self.key_file(1, "vote-account")))
+        self.localnet.order("kill", primary)
+        tip = self.node.ledger_slot("processed")
+        until("new blocks are finalized", lambda: self.localnet.node(spare).ledger_slot("finalized") > tip + 4)
+        self.localnet.order("kill", 2)
 
-        moved_at = self.node.ledger_slot("processed")
-        until("a moved identity votes", lambda: last_vote() > moved_at)
+        report = self.localnet.order("set-identity", spare, "--do-not-require-vote-history", staked)
+        if "--vote-without-tower" in report:
+            self.localnet.order("restart", spare, "--vote-without-tower")
+        tip = self.node.ledger_slot("processed")
+        until("`set-identity` ends a halt or names the fix", lambda: self.node.ledger_slot("confirmed") > tip)
+
+        for number in (2, primary):
+            self.localnet.order("restart", number)
+        self.wait_for_new_block("confirmed")
+        self.identity_moved(primary, spare, self.localnet.cluster()["nodes"][primary]["identity"])
 
     def stop(self, _):
         self.localnet.stop()
@@ -304,7 +391,7 @@ class Session:
             self.lost_writes = self.killed_at is not None
 
     def resume(self, _):
-        self.localnet.start()
+        self.localnet.start(variables=self.variables(is_resume=True))
         if self.lost_writes:
             self.history_was_rewritten()
             self.wait_for_new_block("finalized")

@@ -4,11 +4,11 @@ import unittest
 from itertools import combinations
 from types import SimpleNamespace
 
-from checks import KEPT_SLOTS_MIN, check_retention
+from checks import KEPT_SLOTS_MIN, check_retention, kept_slots
 from failure import Failure
 from indexer import BLOCKS_MAX, Indexer
 from model import LOSS_MAX_S, Model, State
-from plan import FEATURES, OPERATIONS, Plan, split
+from plan import FEATURES, INDEPENDENT_FEATURES, OPERATIONS, Plan, split
 from session import Session
 from shrink import shrink
 
@@ -25,7 +25,7 @@ class Plans(unittest.TestCase):
         met = set()
         for plan in PLANS:
             met.update(combinations(sorted(plan.features | {split(step)[0] for step in plan.steps}), 2))
-        self.assertEqual(set(combinations(sorted({*FEATURES, *OPERATIONS}), 2)) - met, set())
+        self.assertEqual(set(combinations(sorted({*FEATURES, *INDEPENDENT_FEATURES, *OPERATIONS}), 2)) - met, set())
 
     def test_every_operation_is_implemented(self):
         self.assertEqual([name for name in OPERATIONS if not hasattr(Session, name.replace("-", "_"))], [])
@@ -56,16 +56,20 @@ class PowerCuts(unittest.TestCase):
 
 
 class Retention(unittest.TestCase):
-    def check(self, parent, has_limit):
+    def check(self, parent, features):
         results = {"getFirstAvailableBlock": 12, "getBlock": {"parentSlot": parent}}
         node = SimpleNamespace(name="node", ledger_slot=lambda _: 11 + KEPT_SLOTS_MIN)
         node.ledger_call = lambda method, *params: results[method]
-        check_retention(node, 0, has_limit)
+        check_retention(node, 0, kept_slots(features))
 
     def test_a_skipped_slot_passes_but_a_block_that_was_purged_too_early_is_found(self):
-        self.check(parent=10, has_limit=True)
-        self.assertRaises(Failure, self.check, parent=11, has_limit=True)
-        self.assertRaises(Failure, self.check, parent=10, has_limit=False)
+        self.check(parent=10, features={"limit"})
+        self.assertRaises(Failure, self.check, parent=11, features={"limit"})
+        self.assertRaises(Failure, self.check, parent=10, features=set())
+
+    def test_a_limit_in_slots_owes_more_history_unless_a_size_limit_applies_too(self):
+        self.assertRaises(Failure, self.check, parent=10, features={"env-slots"})
+        self.check(parent=10, features={"env-slots", "env-mib"})
 
 
 class FakeNode:

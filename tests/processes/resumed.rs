@@ -1,8 +1,14 @@
 //! A localnet that is resumed after a break.
 
-use super::program::{Localnet, until};
+use super::{
+    cheats::{SOL, faucet},
+    program::{Localnet, until},
+};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use sundog_net::client::Client;
+use sundog_types::{payments, transaction::encode_transaction};
 
 fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs()
@@ -32,4 +38,30 @@ fn a_resumed_localnet_is_ready_only_when_its_clock_shows_the_present() {
         assert!(clock + 3 >= resumed, "node {node} is at {clock}, and was resumed at {resumed}");
     }
     localnet.down();
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_transaction_sent_as_soon_as_rpc_responds_lands_on_a_new_and_on_a_resumed_localnet() {
+    for flags in [&[][..], &["--alpenglow"]] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let addresses = directory.path().join("node-0/addresses.json");
+        for recipient in [[7; 32], [8; 32]] {
+            let mut localnet = Localnet::start(directory.path(), flags);
+            until("node 0 listens", || addresses.exists());
+            let app = Client::patient(&format!("http://{}", localnet.bound(0).rpc), Duration::from_secs(60)).as_app();
+
+            let latest = app.call("getLatestBlockhash", &json!([])).expect("a blockhash");
+            let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
+            let payment = payments::transfer(&faucet(&localnet), &recipient.into(), SOL, blockhash);
+            let params = json!([BASE64_STANDARD.encode(encode_transaction(&payment)), {"encoding": "base64"}]);
+            let signature = app.call("sendTransaction", &params).expect("it is accepted");
+
+            let lookup = json!([signature, {"commitment": "confirmed"}]);
+            until("it is confirmed", || !app.call("getTransaction", &lookup).expect("a response").is_null());
+            localnet.wait_until_ready();
+            localnet.down();
+            let _ = std::fs::remove_file(&addresses);
+        }
+    }
 }

@@ -184,6 +184,12 @@ pub trait Chain: Send + Sync {
         None
     }
 
+    /// Completes when a node that has just started is ready for preflight. `None`: it is past that point.
+    #[doc(hidden)]
+    fn startup_delay(&self) -> Option<Delay> {
+        None
+    }
+
     /// Tells the node that preflight refused a transaction, so that it can explain that later.
     fn rejected(&self, _transaction: &VersionedTransaction, _simulation: &Simulation) {}
 

@@ -93,11 +93,15 @@ impl Work {
         chain.cheater().is_some() && (call.is_cheat() || methods::may_wait(chain, method) || imports())
     }
 
-    /// What the next call waits for, if it asks for the status of a single transaction that is about to be confirmed.
+    /// What the next call waits for, if it needs preflight on a node that is starting, or asks for the status of a
+    /// single transaction that is about to be confirmed.
     #[doc(hidden)]
     #[must_use]
     pub fn delay(&self, chain: &dyn Chain) -> Option<Delay> {
         let Call::Method { method, params: Some(params), .. } = self.calls.as_slice().first()? else { return None };
+        if method == "sendTransaction" && params[1]["skipPreflight"] != true {
+            return chain.startup_delay();
+        }
         match (method.as_str(), params.get(0)?.as_array()?.as_slice()) {
             ("getSignatureStatuses", [Value::String(signature)]) => chain.status_delay(&signature.parse().ok()?),
             _ => None,
@@ -235,6 +239,7 @@ impl Rpc {
             && method == "sendTransaction"
             && !work.is_bundle_only
             && chain.cheater().is_none()
+            && chain.startup_delay().is_none()
         {
             work.queued_send.get_or_insert_with(|| self.preflights.queue(params.take()));
         }

@@ -200,9 +200,12 @@ impl Stage {
             }
             other => return other,
         };
-        while !work.will_wait(chain) {
+        loop {
             if let Some(delay) = work.delay(chain) {
                 return Self::Delayed(work, delay);
+            }
+            if work.will_wait(chain) {
+                return Self::Waits(work);
             }
             if !rpc.step(chain, &mut work) {
                 let bundle_id = work.bundle_id();
@@ -212,7 +215,6 @@ impl Stage {
                 return Self::Begun(work);
             }
         }
-        Self::Waits(work)
     }
 }
 

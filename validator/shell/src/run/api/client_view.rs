@@ -5,7 +5,7 @@
 
 use crate::run::api::{
     bank_facts::BankFacts, chain::NodeChain, cheats::bank_at, in_flight::InFlight, landing::ClientLanding,
-    pacing::Pacer,
+    pacing::Pacer, starting::Starting,
 };
 use crate::run::policies::Policies;
 use solana_transaction::versioned::VersionedTransaction;
@@ -32,11 +32,14 @@ pub(crate) struct ClientView {
     landing: ClientLanding,
     pacer: Arc<Pacer>,
     in_flight: InFlight,
+    starting: Starting,
 }
 
 impl ClientView {
     pub(crate) fn new(ledger: Arc<NodeChain>, pacer: Arc<Pacer>) -> Self {
-        Self { landing: ClientLanding::new(Arc::clone(&ledger)), ledger, pacer, in_flight: InFlight::default() }
+        let landing = ClientLanding::new(Arc::clone(&ledger));
+        let starting = Starting::follow(Arc::clone(&ledger));
+        Self { ledger, landing, pacer, in_flight: InFlight::default(), starting }
     }
 
     /// Whether confirmations are reported at slot ends. Ending a slot takes a cheat, and so the authority's key.
@@ -143,6 +146,10 @@ impl Chain for ClientView {
         Some(Box::pin(async move {
             let _ = tokio::time::timeout_at(deadline.into(), chain.new_view.until(|| is_confirmed(&chain))).await;
         }))
+    }
+
+    fn startup_delay(&self) -> Option<Delay> {
+        self.starting.delay()
     }
 
     fn performance_samples(&self, limit: usize) -> Vec<PerformanceSample> {

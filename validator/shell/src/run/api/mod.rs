@@ -16,4 +16,5 @@ pub(crate) mod network_reset;
 pub(crate) mod new_view;
 pub(crate) mod pacing;
 pub mod readers;
+mod starting;
 pub mod streams;

@@ -1,0 +1,40 @@
+//! Lets preflight wait for a node that has just started (protocol/rpc.md#health).
+//!
+//! Test fixtures send as soon as any call is answered. Skipping the health check would not do, because a restarted node
+//! would simulate on its root, which lacks the last transactions that it had confirmed.
+
+use crate::run::api::chain::NodeChain;
+use std::{sync::Arc, time::Duration};
+use sundog_rpc::chain::{Delay, Health};
+use tokio::sync::watch;
+
+/// How long after the start calls may wait. Stock clients give up after 30 seconds.
+const TIMEOUT: Duration = Duration::from_secs(25);
+
+/// The time from the start of the RPC server until the node is first healthy.
+pub(crate) struct Starting {
+    is_over: watch::Receiver<bool>,
+}
+
+impl Starting {
+    /// Must be called inside a Tokio runtime.
+    pub(crate) fn follow(chain: Arc<NodeChain>) -> Self {
+        let (end, is_over) = watch::channel(false);
+        tokio::spawn(async move {
+            let is_healthy = || chain.shell.view.load().as_ref().is_some_and(|view| view.health() == Health::Ok);
+            let _ = tokio::time::timeout(TIMEOUT, chain.new_view.until(is_healthy)).await;
+            end.send_replace(true);
+        });
+        Self { is_over }
+    }
+
+    pub(crate) fn delay(&self) -> Option<Delay> {
+        if *self.is_over.borrow() {
+            return None;
+        }
+        let mut is_over = self.is_over.clone();
+        Some(Box::pin(async move {
+            let _ = is_over.changed().await;
+        }))
+    }
+}

@@ -9,8 +9,11 @@ use crate::{
     text::Writer,
 };
 use serde_json::{Value, json};
+use solana_account::ReadableAccount as _;
 use solana_rpc_client_types::config::{CommitmentConfig, RpcBlockProductionConfig, RpcContextConfig};
-use std::{collections::BTreeMap, sync::Arc};
+use solana_sdk_ids::sysvar;
+use solana_slot_history::{Check, SlotHistory};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 use sundog_types::{Epoch, Slot, schedule::LeaderSchedule};
 
 /// The most slots in one request for leaders.
@@ -161,7 +164,7 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
         return Err(RpcError::invalid_params(format!("Slot range too large; max {PRODUCTION_SLOTS_MAX}")));
     }
     let mut by_identity = BTreeMap::<String, (u64, u64)>::new();
-    let made = chain.history().slots(first..=last, commitment, PRODUCTION_SLOTS_MAX as usize);
+    let made = produced(chain, first..=last, commitment)?;
     let mut epoch: Option<(Epoch, &LeaderSchedule)> = None;
     let timeline = chain.timeline();
     for slot in first..=last {
@@ -178,4 +181,28 @@ pub(super) fn get_block_production(chain: &dyn Chain, mut params: Params) -> Res
     }
     let value = json!({ "byIdentity": by_identity, "range": { "firstSlot": first, "lastSlot": last } });
     with_context(chain, tip, value)
+}
+
+/// The slots in a range that have a block, ascending. The SlotHistory sysvar also knows those that the ledger has purged.
+fn produced(chain: &dyn Chain, range: RangeInclusive<u64>, commitment: Commitment) -> Result<Vec<Slot>, RpcError> {
+    let account = chain.bank(commitment).account(&sysvar::slot_history::ID);
+    let Some(history) = account.and_then(|account| bincode::deserialize::<SlotHistory>(account.data()).ok()) else {
+        return Ok(chain.history().slots(range, commitment, PRODUCTION_SLOTS_MAX as usize));
+    };
+
+    let timeline = chain.timeline();
+    let mut slots = Vec::new();
+    for number in range.map(Slot::new) {
+        let slot = timeline.ledger_slot_from(number);
+        let was_jumped_over = number >= timeline.first_slot() && timeline.number(slot) != number;
+        match history.check(slot.get()) {
+            Check::TooOld => {
+                let oldest = timeline.number(Slot::new(history.oldest()));
+                return Err(RpcError::invalid_params(format!("firstSlot, {number}, is too small; min {oldest}")));
+            }
+            Check::Found if !was_jumped_over => slots.push(number),
+            _ => {}
+        }
+    }
+    Ok(slots)
 }

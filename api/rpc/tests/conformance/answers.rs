@@ -140,6 +140,22 @@ fn epochs_and_leaders_follow_the_schedule() {
 }
 
 #[test]
+fn block_production_counts_blocks_that_the_ledger_has_purged() {
+    let mut history = solana_slot_history::SlotHistory::default();
+    for slot in [150, 151, 153, 160] {
+        history.add(slot);
+    }
+    let sysvar = crate::fake::account(1, bincode::serialize(&history).expect("plain values"), key(9));
+    let mut bank = FakeBank::new(160);
+    bank.accounts.insert(solana_sdk_ids::sysvar::slot_history::ID, sysvar);
+    let fake = Fake::default();
+    fake.set_bank(Commitment::Finalized, bank);
+
+    let found = fake.result("getBlockProduction", json!([{ "range": { "firstSlot": 150, "lastSlot": 154 } }]));
+    assert_eq!(found["value"]["byIdentity"], json!({ text(1): [5, 3] }));
+}
+
+#[test]
 fn block_production_counts_made_and_missed_slots() {
     let value = json!({ "byIdentity": { text(1): [5, 4] }, "range": { "firstSlot": 156, "lastSlot": 160 } });
     check("getBlockProduction", json!([{ "range": { "firstSlot": 156 } }]), at(160, value));

@@ -1,5 +1,5 @@
 //! Warns about chain state that would otherwise surprise the user of a running localnet: delegations that will halt it
-//! or take several epochs, and a Clock sysvar in the past.
+//! or take several epochs, and a Clock sysvar that lags or stands still.
 
 use super::slow_stake::SlowStake;
 use crate::{
@@ -22,7 +22,7 @@ const INTERVAL_MAX: Duration = Duration::from_secs(10);
 const REST_FACTOR: u32 = 20;
 /// Commands wait while a node is polled.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// The clock lag that is worth a notice, in seconds.
+/// The clock lag or lead that is worth a notice, in seconds.
 const LAG_SECONDS_MIN: u64 = 10;
 /// A validator is delinquent after this many slots without a vote, as in `getVoteAccounts`.
 const DELINQUENT_SLOTS: u64 = 128;
@@ -35,6 +35,7 @@ pub struct Advisories {
     stake_warned: bool,
     slow_stake: SlowStake,
     watches_clock: bool,
+    stopped_clock: StoppedClock,
 }
 
 impl Advisories {
@@ -46,6 +47,7 @@ impl Advisories {
             stake_warned: false,
             slow_stake: SlowStake::default(),
             watches_clock: !clock_catches_up,
+            stopped_clock: StoppedClock::default(),
         }
     }
 
@@ -73,13 +75,16 @@ impl Advisories {
             client.call_as("getProgramAccounts", &json!([stake::ID.to_string(), config("base64")])).ok()?;
         let clock = crate::supervisor::clock_wait::ledger_clock(client, "processed")?;
         let slot = clock.slot;
-        let lag = (unix_ms() / 1_000).saturating_sub(clock.unix_timestamp.cast_unsigned());
+        let time = clock.unix_timestamp.cast_unsigned();
+        let now = unix_ms() / 1_000;
 
         let stakes = stakes.iter().filter_map(|keyed| accounts::decode(keyed["account"].clone()).ok());
         let delegations: Vec<_> = stakes.filter_map(|account| outside_stake::delegation(&account)).collect();
         let stake = self.stake_warning(&delegations, &voters(&votes, slot, cluster));
         let slow = self.slow_stake.notices(&delegations, &votes, clock.epoch);
-        Some(stake.into_iter().chain(slow).chain(self.clock_notice(slot, lag)).collect())
+        let lagging = self.clock_notice(slot, now.saturating_sub(time));
+        let stopped = self.stopped_clock.warning(slot, time, now);
+        Some(stake.into_iter().chain(slow).chain(lagging).chain(stopped).collect())
     }
 
     /// Looks at the stakes as they will be once all warm-ups and cool-downs have ended.
@@ -115,6 +120,34 @@ impl Advisories {
         Some(format!(
             "the Clock sysvar is {lag_seconds} s behind: this chain follows Solana's drift rule and catches up by \
              about 1.5 s per second; --reset starts over at the current time"
+        ))
+    }
+}
+
+/// Notices a Clock sysvar that waits for the machine's clock, because it never goes back.
+#[derive(Default)]
+struct StoppedClock {
+    /// The slot and the Unix time that it showed at the last poll.
+    last: Option<(u64, u64)>,
+    is_reported: bool,
+}
+
+impl StoppedClock {
+    fn warning(&mut self, slot: u64, time: u64, now: u64) -> Option<String> {
+        let (last_slot, last_time) = self.last.replace((slot, time))?;
+        let lead = time.saturating_sub(now);
+        if lead < LAG_SECONDS_MIN {
+            self.is_reported = false;
+            return None;
+        }
+        if self.is_reported || slot <= last_slot || time != last_time {
+            return None;
+        }
+
+        self.is_reported = true;
+        Some(format!(
+            "warning: the Clock sysvar is {lead} s ahead of this machine's clock, which may have been set back, and \
+             stands still until that clock catches up; correct the machine's time, or start over with --reset"
         ))
     }
 }
@@ -163,6 +196,19 @@ mod tests {
             let polls = [(1, 0), (2, 9), (2, 60), (3, 60), (4, 60)];
             let notices = polls.map(|(slot, lag)| advisories.clock_notice(slot, lag).is_some());
             assert_eq!(notices, [false, false, false, !catches_up, false]);
+        }
+    }
+
+    #[test]
+    fn a_clock_that_stands_still_in_the_future_is_reported_once_for_each_setback() {
+        let mut clock = StoppedClock::default();
+        let mut warns = |slot, time, now| clock.warning(slot, time, now).is_some();
+        for slot in [10, 20] {
+            assert!(!warns(slot, 5_000, 5_000));
+            assert!(!warns(slot + 1, 5_002, 1_400), "it still ticks");
+            assert!(!warns(slot + 1, 5_002, 1_402), "the chain has stalled");
+            assert!(warns(slot + 2, 5_002, 1_404));
+            assert!(!warns(slot + 3, 5_002, 1_406));
         }
     }
 }

@@ -10,9 +10,10 @@ use serde_json::{Value, json};
 use solana_sdk_ids::stake;
 use solana_stake_interface::state::Delegation;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
+use sundog_cheats::detached;
 use sundog_net::client::Client;
 use sundog_platform::clock::unix_ms;
 
@@ -78,8 +79,11 @@ impl Advisories {
         let time = clock.unix_timestamp.cast_unsigned();
         let now = unix_ms() / 1_000;
 
-        let stakes = stakes.iter().filter_map(|keyed| accounts::decode(keyed["account"].clone()).ok());
-        let delegations: Vec<_> = stakes.filter_map(|account| outside_stake::delegation(&account)).collect();
+        let markers =
+            json!([sundog_cheats::PROGRAM.to_string(), {"commitment": "processed", "filters": [{"dataSize": 1}]}]);
+        let markers: Vec<Value> = client.call_as("getProgramAccounts", &markers).ok()?;
+        let delegations = counted_delegations(&stakes, &markers);
+
         let stake = self.stake_warning(&delegations, &voters(&votes, slot, cluster));
         let slow = self.slow_stake.notices(&delegations, &votes, clock.epoch);
         let lagging = self.clock_notice(slot, now.saturating_sub(time));
@@ -152,6 +156,20 @@ impl StoppedClock {
     }
 }
 
+/// The delegations that consensus counts: all but those that a fork or a cheatcode has marked as detached. Both lists are
+/// responses of `getProgramAccounts`.
+fn counted_delegations(stakes: &[Value], markers: &[Value]) -> Vec<Delegation> {
+    let address = |keyed: &Value| keyed["pubkey"].as_str()?.parse().ok();
+    let markers: BTreeSet<_> = markers.iter().filter_map(address).collect();
+    let counted = |keyed: &Value| {
+        if markers.contains(&detached::marker(&address(keyed)?).0) {
+            return None;
+        }
+        outside_stake::delegation(&accounts::decode(keyed["account"].clone()).ok()?)
+    };
+    stakes.iter().filter_map(counted).collect()
+}
+
 /// Whether each vote account in a `getVoteAccounts` response votes. The localnet's own nodes count even while they are
 /// down, and a cloned account's last vote may be in the future.
 fn voters(response: &Value, slot: u64, cluster: &Cluster) -> BTreeMap<String, bool> {
@@ -169,7 +187,9 @@ fn voters(response: &Value, slot: u64, cluster: &Cluster) -> BTreeMap<String, bo
 mod tests {
     use super::*;
     use crate::ClusterNode;
+    use base64::{Engine as _, prelude::BASE64_STANDARD};
     use solana_address::Address;
+    use solana_stake_interface::state::StakeStateV2;
 
     #[test]
     fn a_delegation_that_will_halt_the_localnet_is_reported_once() {
@@ -210,5 +230,19 @@ mod tests {
             assert!(warns(slot + 2, 5_002, 1_404));
             assert!(!warns(slot + 3, 5_002, 1_406));
         }
+    }
+
+    #[test]
+    fn stake_that_a_fork_imported_does_not_count() {
+        let address = Address::new_from_array([1; 32]);
+        let state = StakeStateV2::Stake(Default::default(), Default::default(), Default::default());
+        let data = BASE64_STANDARD.encode(bincode::serialize(&state).expect("plain values"));
+        let owner = stake::ID.to_string();
+        let account =
+            json!({"lamports": 1, "owner": owner, "executable": false, "rentEpoch": 0, "data": [data, "base64"]});
+        let stakes = [json!({"pubkey": address.to_string(), "account": account})];
+
+        assert_eq!(counted_delegations(&stakes, &[]).len(), 1);
+        assert_eq!(counted_delegations(&stakes, &[json!({"pubkey": detached::marker(&address).0.to_string()})]), []);
     }
 }

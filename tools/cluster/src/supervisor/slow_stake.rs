@@ -23,11 +23,12 @@ impl SlowStake {
         for account in ["current", "delinquent"].into_iter().filter_map(|list| votes[list].as_array()).flatten() {
             voters.extend(account["votePubkey"].as_str().zip(account["activatedStake"].as_u64()));
         }
-        let active = voters.values().copied().fold(0, u64::saturating_add);
+        let with_voter = voters.values().copied().fold(0, u64::saturating_add);
 
         let mut notices = Vec::new();
         for epoch in epoch.saturating_sub(EPOCHS_BACK)..=epoch {
-            let moving = moving_stake(delegations, &voters, epoch);
+            let active = with_voter.saturating_add(orphaned_stake(delegations, &voters, epoch));
+            let moving = moving_stake(delegations, epoch);
             for (index, verb) in ["warm up", "cool down"].into_iter().enumerate() {
                 if moving[index] > active / 100 * RATE_PERCENT && !self.is_reported[index] {
                     self.is_reported[index] = true;
@@ -39,8 +40,21 @@ impl SlowStake {
     }
 }
 
+/// The lamports that are active in an epoch although their vote account is missing. They count in the rate all the same.
+fn orphaned_stake(delegations: &[Delegation], voters: &BTreeMap<&str, u64>, epoch: u64) -> u64 {
+    let mut lamports = 0_u64;
+    for delegation in delegations {
+        let has_begun = delegation.is_bootstrap() || delegation.activation_epoch < epoch;
+        let is_active = has_begun && epoch <= delegation.deactivation_epoch;
+        if is_active && !voters.contains_key(delegation.voter_pubkey.to_string().as_str()) {
+            lamports = lamports.saturating_add(delegation.stake);
+        }
+    }
+    lamports
+}
+
 /// The lamports that began to warm up in an epoch, and those that began to cool down.
-fn moving_stake(delegations: &[Delegation], voters: &BTreeMap<&str, u64>, epoch: u64) -> [u64; 2] {
+fn moving_stake(delegations: &[Delegation], epoch: u64) -> [u64; 2] {
     let mut moving = [0_u64; 2];
     for delegation in delegations {
         let index = match (delegation.activation_epoch == epoch, delegation.deactivation_epoch == epoch) {
@@ -48,10 +62,7 @@ fn moving_stake(delegations: &[Delegation], voters: &BTreeMap<&str, u64>, epoch:
             (false, true) => 1,
             _ => continue,
         };
-        // A fork's imported stake is delegated to validators that do not count here.
-        if voters.contains_key(delegation.voter_pubkey.to_string().as_str()) {
-            moving[index] = moving[index].saturating_add(delegation.stake);
-        }
+        moving[index] = moving[index].saturating_add(delegation.stake);
     }
     moving
 }
@@ -83,15 +94,22 @@ mod tests {
         let mut slow = SlowStake::default();
         let mut said = |delegations: &[Delegation]| slow.notices(delegations, &votes, 9).concat();
 
-        let imported = Delegation { voter_pubkey: Address::default(), ..stake(500, 9, u64::MAX) };
-        assert_eq!(
-            said(&[stake(180, 9, u64::MAX), stake(180, 8, 9), stake(500, 9, 9), stake(500, 1, 2), imported]),
-            ""
-        );
+        assert_eq!(said(&[stake(180, 9, u64::MAX), stake(180, 8, 9), stake(500, 9, 9), stake(500, 1, 2)]), "");
         for (delegation, verb) in [(stake(100, 9, u64::MAX), "warm up"), (stake(100, 1, 8), "cool down")] {
             let notice = said(&[delegation; 2]);
             assert!(notice.contains(verb) && notice.ends_with("--stakes that total at least 2223 SOL"), "{notice}");
             assert_eq!(said(&[delegation; 2]), "");
         }
+    }
+
+    #[test]
+    fn stake_without_a_vote_account_is_limited_by_the_rate_and_raises_it() {
+        let votes = json!({"current": [{"votePubkey": "founder", "activatedStake": 1_000 * LAMPORTS_PER_SOL}]});
+        let said = |delegations: &[Delegation]| SlowStake::default().notices(delegations, &votes, 1).concat();
+        let loaded = Delegation::new(&Address::default(), 20_000 * LAMPORTS_PER_SOL, u64::MAX);
+
+        assert_eq!(said(&[loaded, Delegation::new(&Address::default(), 500 * LAMPORTS_PER_SOL, 1)]), "");
+        let notice = said(&[Delegation { deactivation_epoch: 1, ..loaded }]);
+        assert!(notice.contains("cool down") && notice.contains("21000 SOL"), "{notice}");
     }
 }

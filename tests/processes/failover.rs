@@ -158,3 +158,19 @@ fn standalone_validators_fail_over_and_the_primary_cannot_restart_with_the_stake
     drop(primary);
     assert_refused(&Validator::arguments(&localnet, (1, &[])), "gave up the identity");
 }
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn an_added_validator_keeps_its_pending_delegation_when_the_network_is_reset() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--validators", "1", "--cheatcodes"]);
+    let call = |method, params| super::cheats::call(&localnet, 0, method, params).expect(method);
+    localnet.ask(&["add", "--stake", "50"]);
+    until("node 0 knows the new node", || call("getClusterNodes", json!([]))[1].is_object());
+
+    let config = json!({"commitment": "confirmed", "encoding": "base64"});
+    let stakes = || call("getProgramAccounts", json!([solana_sdk_ids::stake::ID.to_string(), config]));
+    let before = stakes();
+    call("surfnet_resetNetwork", json!([]));
+    assert_eq!(stakes(), before);
+}

@@ -2,8 +2,10 @@
 
 use crate::run::api::cheats::grouped;
 use solana_account::{AccountSharedData, ReadableAccount};
+use solana_sdk_ids::stake;
+use solana_stake_interface::state::StakeStateV2;
 use std::collections::BTreeSet;
-use sundog_cheats::{Cheat, is_protected, is_tombstone};
+use sundog_cheats::{Cheat, detached::is_detached, is_protected, is_tombstone};
 use sundog_runtime::{Bank, GenesisConfig};
 use sundog_types::{Pubkey, peer::Peer};
 
@@ -13,11 +15,7 @@ const REMOVED_AT_ONCE: usize = 1 << 17;
 /// The cheats, in groups that each fit one write. A small chain needs only one.
 pub(crate) fn plan(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> Vec<Vec<Cheat>> {
     let state = bank.cheat_state();
-    // A validator that joined later needs its accounts even before it has stake.
-    let mut kept: BTreeSet<Pubkey> = peers.iter().map(|peer| peer.identity).collect();
-    let votes = bank.vote_accounts().into_iter().filter(|vote| kept.contains(&vote.node));
-    let votes: Vec<Pubkey> = votes.map(|vote| vote.pubkey).collect();
-    kept.extend(votes);
+    let kept = validator_accounts(genesis, bank, peers);
     let may_change =
         |address: &Pubkey, owner: &Pubkey| !kept.contains(address) && !is_protected(&state, address, Some(owner));
 
@@ -40,6 +38,27 @@ pub(crate) fn plan(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> Vec<
         }
     }
     grouped(cheats)
+}
+
+/// A validator that joined later needs its identity, vote account and delegations even before its stake is active.
+fn validator_accounts(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> BTreeSet<Pubkey> {
+    let mut kept: BTreeSet<Pubkey> = peers.iter().map(|peer| peer.identity).collect();
+    let votes = bank.vote_accounts().into_iter().filter(|vote| kept.contains(&vote.node));
+    let votes: BTreeSet<Pubkey> = votes.map(|vote| vote.pubkey).collect();
+
+    let has_joined = |vote: &Pubkey| votes.contains(vote) && !genesis.accounts.contains_key(vote);
+    let mut stakes = Vec::new();
+    bank.visit_owned(&stake::ID, &mut |address, account| {
+        let delegation = bincode::deserialize::<StakeStateV2>(account.data()).ok().and_then(|state| state.delegation());
+        if delegation.is_some_and(|each| has_joined(&each.voter_pubkey) && each.deactivation_epoch == u64::MAX) {
+            stakes.push(*address);
+        }
+        true
+    });
+
+    kept.extend(stakes.into_iter().filter(|address| !is_detached(&|key| bank.account(key), address)));
+    kept.extend(votes);
+    kept
 }
 
 fn is_same(now: &AccountSharedData, first: &impl ReadableAccount) -> bool {

@@ -174,3 +174,19 @@ fn an_added_validator_keeps_its_pending_delegation_when_the_network_is_reset() {
     call("surfnet_resetNetwork", json!([]));
     assert_eq!(stakes(), before);
 }
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_failover_that_leaves_alpenglow_halted_says_so_and_names_a_command_that_ends_the_halt() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--alpenglow", "--stakes", "500,500"]);
+    localnet.ask(&["add"]);
+    until("the spare has seen votes land", || localnet.slot(2, "finalized") > 24);
+    localnet.ask(&["kill", "1"]);
+
+    let staked = text(&directory.path().join("node-1/identity.json"));
+    let said = localnet.ask(&["set-identity", "2", "--do-not-require-vote-history", &staked]);
+    assert!(said.contains("stays halted") && said.contains("restart 2 --vote-without-tower"), "{said}");
+    localnet.ask(&["restart", "2", "--vote-without-tower"]);
+    wait_until_it_votes_and_leads(&localnet, &listed(&localnet, 2)[0]);
+}

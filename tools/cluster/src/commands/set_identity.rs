@@ -95,5 +95,8 @@ fn supervisor_of(ledger: &Path, pid: u32) -> Option<(Layout, usize)> {
 }
 
 fn ask_supervisor(layout: &Layout, node: usize, request: SetIdentity) -> anyhow::Result<String> {
-    progress::during("changing the identity", || control::ask(layout, &Request::SetIdentity { node, request }))
+    let report =
+        progress::during("changing the identity", || control::ask(layout, &Request::SetIdentity { node, request }))?;
+    // The node does not know its number.
+    Ok(report.replace("restart NODE", &format!("restart {node}")))
 }

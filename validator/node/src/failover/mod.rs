@@ -42,6 +42,8 @@ pub struct Takeover {
     pub vote_account: Option<Pubkey>,
     /// The latest known vote that the tower file lacks.
     pub lost_vote: Option<Slot>,
+    /// Whether the other validators have too little stake to confirm a block without this identity.
+    pub is_stake_needed: bool,
     pub tower_policy: TowerPolicy,
     /// The previous holder may have led any slot up to this one. Mark that in the ledger before the successor boots.
     pub led_through: Option<Slot>,
@@ -114,10 +116,12 @@ impl Incumbent<'_> {
             _ => {}
         }
 
+        let other_stake = stakes.total().saturating_sub(stakes.of_node(&new.identity));
         let previous = node.cluster.peers.iter().find(|peer| peer.identity == new.identity);
         Ok(Takeover {
             vote_account,
             lost_vote,
+            is_stake_needed: !self.newest_bank().consensus().quorum().is_met(other_stake, stakes.total()),
             // Tower BFT waits out the lockouts of lost votes only with this permission. Alpenglow waits only without it.
             tower_policy: TowerPolicy { require: false, vote_without: has_lockouts && lost_vote.is_some() },
             led_through: vote_account.map(|_| self.led_through(new.last_led.filter(|_| lost_vote.is_none()), saved)),

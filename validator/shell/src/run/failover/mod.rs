@@ -129,7 +129,7 @@ impl Failover {
                 }
             };
 
-        let report = self.report(&successor, &seat);
+        let report = self.report(&successor, &request.scope, &seat);
         let effects =
             self.boot(successor, &mut seat).with_context(|| format!("cannot continue as {new}; restart the node"))?;
         tracing::warn!(%old, %new, "identity changed");
@@ -261,7 +261,7 @@ impl Failover {
     }
 
     /// What the operator is told.
-    fn report(&self, successor: &Successor, seat: &Seat<'_>) -> String {
+    fn report(&self, successor: &Successor, scope: &Scope, seat: &Seat<'_>) -> String {
         let (old, takeover) = (self.keys.identity.pubkey(), &successor.takeover);
         let mut text = format!("the identity is now {}", successor.keys.identity.pubkey());
         let _ = match takeover.vote_account {
@@ -269,10 +269,11 @@ impl Failover {
             None => write!(text, ", which does not vote"),
         };
         if let Some(slot) = takeover.lost_vote {
-            let wait =
-                if takeover.tower_policy.vote_without { "256 slots" } else { "until the next leader window ends" };
-            let _ =
-                write!(text, "\nwarning: no tower file has its vote in slot {slot}, so it waits {wait} before voting");
+            let _ = write!(
+                text,
+                "\nwarning: no tower file has its vote in slot {slot}, so {}",
+                abstention(takeover, scope)
+            );
         }
         if matches!(self.tower_file.load().load(), Ok(Some(_))) {
             let files = self.ledger.join(format!("tower-1_9-{old}.*"));
@@ -283,4 +284,24 @@ impl Failover {
         }
         text
     }
+}
+
+/// How long a successor that lacks some of its votes does not vote, and what that means for the cluster.
+fn abstention(takeover: &Takeover, scope: &Scope) -> String {
+    if takeover.tower_policy.vote_without {
+        let meanwhile = if takeover.is_stake_needed { ", and the cluster confirms nothing until then" } else { "" };
+        return format!("it waits 256 slots before voting{meanwhile}");
+    }
+
+    // Under Alpenglow, a window ends only with a certificate. Other stake may be offline too, so the fix is always named.
+    let halt = if takeover.is_stake_needed {
+        "no window can end without its stake, so the cluster stays halted; to go on"
+    } else {
+        "if the cluster halts before that"
+    };
+    let fix = match scope {
+        Scope::Process => "restart this node with the new --identity and --vote-without-tower true",
+        Scope::Localnet { .. } => "run `sundog localnet restart NODE --vote-without-tower`",
+    };
+    format!("it waits until the next leader window ends before voting\n{halt}, {fix}")
 }

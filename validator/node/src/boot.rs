@@ -238,7 +238,8 @@ impl Boot {
 
     fn stand_by_if_spare(&mut self, signer: &dyn Sign, root: &Bank) {
         if let Some(Voter { account, .. }) = self.voter.take_if(|voter| is_hot_spare(&signer.identity(), voter, root)) {
-            tracing::info!(%account, "not voting: the vote account names another identity, so this node is a hot spare");
+            tracing::info!(%account, "not voting: the vote account names another identity, so this node is a hot spare; \
+                to vote and lead, give it that identity with --identity or set-identity");
         }
     }
 

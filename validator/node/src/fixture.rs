@@ -109,7 +109,7 @@ impl Fixture {
         Self::of(boot(GenesisRules::new(Rules::default()).with_alpenglow(), stakes, |_| ()))
     }
 
-    fn of((boot, keys): (Boot, Keys)) -> Self {
+    pub(crate) fn of((boot, keys): (Boot, Keys)) -> Self {
         let accounts = Arc::new(RootedAccounts::new(Arc::clone(&boot.store)));
         let bank = Bank::genesis_block(&boot.genesis, accounts).expect("a valid genesis");
         let config = boot.config(Arc::new(Identity::new(boot.identity.insecure_clone())), &bank, 7, START);

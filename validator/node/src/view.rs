@@ -17,7 +17,6 @@ use sundog_gossip::Gossip;
 use sundog_gulfstream::VALID_BLOCKS;
 use sundog_ledger::FrozenBlock;
 use sundog_runtime::Bank;
-use sundog_telemetry::Cause;
 use sundog_types::{
     Now, Pubkey, Slot,
     consensus_report::{ForksFacts, Round, TowerFacts},
@@ -331,8 +330,8 @@ pub(crate) struct Publisher {
     samples: Samples,
     pub(crate) replay_times: Histogram,
     pub(crate) activity: Activity,
-    /// The causes of the obstacles that are in the log and still last.
-    logged: Vec<Cause>,
+    /// The obstacles that are in the log and still last.
+    logged: Vec<Obstacle>,
 }
 
 impl Publisher {
@@ -389,9 +388,9 @@ impl Publisher {
 
     /// Logs each obstacle once, when it appears.
     pub(crate) fn log_new(&mut self, obstacles: &[Obstacle]) {
-        for obstacle in obstacles.iter().filter(|obstacle| !self.logged.contains(&obstacle.cause)) {
+        for obstacle in obstacles.iter().filter(|obstacle| !self.logged.iter().any(|logged| obstacle.repeats(logged))) {
             obstacle.log();
         }
-        self.logged = obstacles.iter().map(|obstacle| obstacle.cause).collect();
+        self.logged = obstacles.to_vec();
     }
 }

@@ -95,10 +95,48 @@ pub(super) fn admitted(state: &BankState) -> BTreeSet<Pubkey> {
     if !has_admission(state) {
         return state.stakes.votes.keys().copied().collect();
     }
-    let minimum = state.rent_minimum(VoteStateV4::size_of()) + state.limits.ticket_lamports;
+    let minimum = minimum_balance(state);
     let with_key = state.stakes.votes.iter().filter(|(_, vote)| vote.bls_pubkey_compressed.is_some());
     let staked = with_key.map(|(key, _)| (state.stakes.of(key), *key));
     largest(staked.filter(|(stake, key)| *stake > 0 && state.balance(key) >= minimum).collect(), ADMITTED_MAX)
+}
+
+fn minimum_balance(state: &BankState) -> u64 {
+    state.rent_minimum(VoteStateV4::size_of()) + state.limits.ticket_lamports
+}
+
+/// Why a vote account is left out when an epoch's stakes are fixed. The text follows the account's address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Exclusion {
+    /// It has no BLS key.
+    #[error("has no BLS key; add one with an Authorize instruction of the kind VoterWithBLS")]
+    NoBlsKey,
+    /// It has fewer lamports than these.
+    #[error("has less than the {0} lamports that admission takes; send it SOL")]
+    Underfunded(u64),
+    /// Too many others have at least as much stake.
+    #[error("is not among the {ADMITTED_MAX} with the most stake; delegate more to it")]
+    Outranked,
+}
+
+/// Why a vote account would not be admitted now, apart from having no stake.
+pub(super) fn exclusion(state: &BankState, key: &Pubkey) -> Option<Exclusion> {
+    let vote = state.stakes.votes.get(key).filter(|_| has_admission(state))?;
+    if vote.bls_pubkey_compressed.is_none() {
+        return Some(Exclusion::NoBlsKey);
+    }
+    let minimum = minimum_balance(state);
+    if state.balance(key) < minimum {
+        return Some(Exclusion::Underfunded(minimum));
+    }
+
+    // This runs often, so it does not read the balances of the others, and ranks only stake that was left out last time.
+    let (_, newest) = state.epoch_stakes.last_key_value()?;
+    let stake = state.stakes.of(key);
+    let was_left_out = stake > 0 && !newest.by_vote_account.contains_key(key);
+    let as_large = state.stakes.votes.keys().filter(|other| state.stakes.of(other) >= stake);
+    (was_left_out && as_large.count() > ADMITTED_MAX).then_some(Exclusion::Outranked)
 }
 
 /// The terms that the vote accounts of an epoch's stakes have now.

@@ -47,6 +47,8 @@ mod upgrades;
 mod warp;
 
 pub use crate::stakes::VoteAccount;
+#[doc(hidden)]
+pub use admission::Exclusion;
 pub use alpenglow::markers::MarkerError;
 pub use cheats::CheatState;
 pub use execute::{Executed, Simulation};

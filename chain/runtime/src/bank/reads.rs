@@ -355,6 +355,13 @@ impl Bank {
         self.state.stakes.votes.get(vote_account)?.authorized_voters.get_authorized_voter(self.state.position.epoch)
     }
 
+    /// Why stake that is delegated to a vote account would not count if an epoch's stakes were fixed now.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exclusion(&self, vote_account: &Pubkey) -> Option<admission::Exclusion> {
+        admission::exclusion(&self.state, vote_account)
+    }
+
     /// The bank of the block below, until this one is the root.
     ///
     /// # Panics

@@ -12,6 +12,7 @@
 pub(crate) mod alpenglow;
 pub(crate) mod chain_view;
 pub(crate) mod cluster_votes;
+mod eligibility;
 pub(crate) mod obstacle;
 pub(crate) mod ports;
 pub(crate) mod report;
@@ -123,7 +124,10 @@ impl Consensus {
 
     /// Everything that keeps this node from voting or leading, one for each cause.
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
-        let mut obstacles = either!(self, protocol => protocol.obstacles(chain));
+        let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
+        // This comes first, because the protocols see only its symptoms.
+        let mut obstacles = Vec::from_iter(eligibility::obstacle(chain.config, &newest.bank));
+        obstacles.extend(either!(self, protocol => protocol.obstacles(chain)));
         if let Some(Leaderless { from, root }) = chain.cluster.leaderless {
             let why = format!("has no leader schedule from slot {from} on: its root is stuck at {root}");
             obstacles.push(Obstacle::observed(Cause::NoLeaderSchedule, why));

@@ -9,8 +9,10 @@ pub(crate) enum Duty {
     Vote,
     VoteFor(Slot),
     Lead,
+    GetLeaderSlots,
 }
 
+#[derive(Clone)]
 pub(crate) struct Obstacle {
     pub(crate) cause: Cause,
     duty: Option<Duty>,
@@ -31,6 +33,12 @@ impl Obstacle {
         self.worded("does not")
     }
 
+    /// Whether the two need only one line in the log. Most reasons change with every slot, but each problem with the vote
+    /// account has its own remedy.
+    pub(crate) fn repeats(&self, earlier: &Self) -> bool {
+        self.cause == earlier.cause && (self.cause != Cause::VoteAccount || self.why == earlier.why)
+    }
+
     /// Operators alert on "does not vote", which in the log means a lost tower. So the log says "cannot".
     pub(crate) fn log(&self) {
         tracing::info!("this node {}", self.worded("cannot"));
@@ -42,6 +50,7 @@ impl Obstacle {
             Some(Duty::Vote) => format!("{negation} vote: {why}"),
             Some(Duty::VoteFor(slot)) => format!("{negation} vote for {slot}: {why}"),
             Some(Duty::Lead) => format!("{negation} lead: {why}"),
+            Some(Duty::GetLeaderSlots) => format!("{negation} get new leader slots: {why}"),
             None => why.clone(),
         };
         Hold { cause: self.cause, text }

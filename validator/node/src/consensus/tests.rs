@@ -7,13 +7,18 @@ use super::{
 };
 use crate::{
     Counters, Job,
-    fixture::{Fixture, empty_block},
+    fixture::{Fixture, boot, empty_block},
     outbox::{Outbox, Routed},
     producer::ports::Input as Produce,
     replay::Input as Replay,
 };
+use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::collections::VecDeque;
+use sundog_runtime::{
+    GenesisConfig, Rules,
+    genesis::{GenesisRules, bls_key},
+};
 use sundog_types::{
     Epoch, Hash,
     alpenglow::Vote,
@@ -190,4 +195,52 @@ fn alpenglow_counts_a_dropped_message_by_its_reason() {
     let mut bench = Bench::new(Fixture::alpenglow(&[1_000_000, 1]));
     bench.give(Input::Message(bench.fixture.keys[0].0.pubkey(), b"not a vote"));
     assert_eq!(Vec::from_iter(bench.counters.ballots_dropped), [("malformed", 1)]);
+}
+
+/// What a validator says about its accounts after a change to the genesis, which also gets its identity and vote keypairs.
+fn account_problem(rules: &GenesisRules, change: impl FnOnce(&mut GenesisConfig, &Keypair, &Keypair)) -> String {
+    let (mut boot, keys) = boot(rules.clone(), &[1_000, 100], |_| ());
+    change(std::sync::Arc::get_mut(&mut boot.genesis).expect("it is new"), &keys[1].0, &keys[1].1);
+    account_problem_of(Fixture::of((boot, keys)))
+}
+
+fn account_problem_of(fixture: Fixture) -> String {
+    let bench = Bench::new(fixture);
+    let obstacles = bench.consensus.obstacles(&bench.fixture.chain());
+    obstacles.iter().filter(|each| each.cause == Cause::VoteAccount).map(|each| each.hold().text).collect()
+}
+
+#[test]
+fn a_staked_validator_that_can_never_lead_is_told_why() {
+    let tower = GenesisRules::new(Rules::default());
+    for (rules, has_tickets) in [(tower.clone(), false), (tower.with_alpenglow(), true)] {
+        assert_eq!(account_problem(&rules, |_, _, _| ()), "");
+
+        let said = account_problem(&rules, |genesis, _, vote| {
+            let data = &mut genesis.accounts.get_mut(&vote.pubkey()).expect("it exists").data;
+            let key = bls_key(vote);
+            let at = data.windows(key.len()).position(|bytes| bytes == key).expect("it has the key");
+            // The key becomes `None`, and its bytes become padding.
+            data[at - 1..at + key.len()].fill(0);
+            data[at..].rotate_left(key.len());
+        });
+        assert!(said.contains("has no BLS key"), "{said}");
+
+        let said = account_problem(&rules, |genesis, _, vote| {
+            genesis.accounts.get_mut(&vote.pubkey()).expect("it exists").lamports = 100_000_000;
+        });
+        assert_eq!(said.contains("lamports that admission takes"), has_tickets, "{said}");
+
+        let said = account_problem(&rules, |genesis, identity, _| drop(genesis.accounts.remove(&identity.pubkey())));
+        assert_eq!(said.contains("cannot pay the fee"), !has_tickets, "{said}");
+    }
+}
+
+#[test]
+fn a_staked_validator_with_the_wrong_vote_account_is_told_the_right_one() {
+    for mut fixture in [Fixture::new(&[1_000, 100]), Fixture::alpenglow(&[1_000, 100])] {
+        let right = std::mem::take(&mut fixture.config.voter.as_mut().expect("it votes").account);
+        let said = account_problem_of(fixture);
+        assert!(said.ends_with(&format!("--vote-account {right}")), "{said}");
+    }
 }

@@ -57,7 +57,7 @@ impl TowerBft {
             obstacles.push(Obstacle::observed(Cause::BankHashMismatch, what));
         }
         let is_staked = chain.forks.root_bank().current_epoch_stakes().of_node(&chain.config.identity) > 0;
-        if let Some(why) = self.vote_account_problem(is_staked, chain) {
+        if let Some(why) = self.vote_account_problem(chain) {
             obstacles.push(Obstacle::to(Duty::Vote, Cause::VoteAccount, why));
         }
         if is_staked {
@@ -66,11 +66,10 @@ impl TowerBft {
         obstacles
     }
 
-    fn vote_account_problem(&self, is_staked: bool, chain: &ChainView<'_>) -> Option<String> {
+    fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
         let decision = self.tower.decision()?;
         let lacks_stake = decision.vote == Verdict::Nothing && decision.best.0 > self.tower.root();
         Some(match (chain.config.vote_account(), self.voting.missing_voter) {
-            (None, _) if is_staked => "it has stake, but was started without a vote account".to_owned(),
             (_, Some(voter)) => format!("it does not have the keypair for the authorized voter {voter}"),
             (Some(account), _) if lacks_stake => format!("no stake is delegated to its vote account {account}"),
             _ => return None,

@@ -1,0 +1,33 @@
+//! Finds what keeps a validator from leading until its operator acts, under either protocol.
+
+use super::obstacle::{Duty, Obstacle};
+use crate::config::Config;
+use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
+use sundog_telemetry::Cause;
+
+/// The identity and the authorized voter both sign a vote transaction.
+const VOTE_FEE_LAMPORTS: u64 = 2 * LAMPORTS_PER_SIGNATURE;
+
+/// The first problem with this node's identity or vote account in a bank.
+pub(super) fn obstacle(config: &Config, bank: &Bank) -> Option<Obstacle> {
+    let identity = config.identity;
+    let stakes = bank.current_epoch_stakes();
+    let is_staked = config.vote_account().is_some_and(|account| stakes.of_vote_account(&account) > 0);
+    if !is_staked && let Some((staked, _)) = stakes.by_vote_account.iter().find(|(_, vote)| vote.node == identity) {
+        let why = format!("it was started without its staked vote account; pass --vote-account {staked}");
+        return Some(Obstacle::to(Duty::Vote, Cause::VoteAccount, why));
+    }
+
+    let account = config.vote_account()?;
+    if let Some(exclusion) = bank.exclusion(&account) {
+        let why = format!("its vote account {account} {exclusion}");
+        return Some(Obstacle::to(Duty::GetLeaderSlots, Cause::VoteAccount, why));
+    }
+
+    let pays_for_votes = is_staked && !bank.consensus().sends_votes_directly();
+    if pays_for_votes && bank.balance(&identity) < bank.rent_minimum(0) + VOTE_FEE_LAMPORTS {
+        let why = format!("its identity {identity} cannot pay the fee, and leading takes a landed vote; send it SOL");
+        return Some(Obstacle::to(Duty::Vote, Cause::VoteAccount, why));
+    }
+    None
+}

@@ -188,11 +188,11 @@ async fn a_full_shred_fits_the_first_datagram_and_names_its_sender() {
 /// Forwards datagrams between a client and `server`, and loses a fifth of them, as the seed says.
 fn lossy(server: SocketAddr) -> SocketAddr {
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(20);
-    between(server, move || rng.gen_range(0..5) != 0)
+    between(server, move |_| rng.gen_range(0..5) != 0)
 }
 
-/// Forwards those datagrams between a client and `server` that may pass.
-fn between(server: SocketAddr, mut may_pass: impl FnMut() -> bool + Send + 'static) -> SocketAddr {
+/// Forwards those datagrams between a client and `server` that may pass, given their length.
+fn between(server: SocketAddr, mut may_pass: impl FnMut(usize) -> bool + Send + 'static) -> SocketAddr {
     let proxy = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     let address = proxy.local_addr().expect("it is bound");
     proxy.set_read_timeout(Some(DEADLINE)).expect("a timeout");
@@ -203,7 +203,7 @@ fn between(server: SocketAddr, mut may_pass: impl FnMut() -> bool + Send + 'stat
             if from != server {
                 client = Some(from);
             }
-            if let Some(to) = to.filter(|_| may_pass()) {
+            if let Some(to) = to.filter(|_| may_pass(len)) {
                 let _ = proxy.send_to(&buffer[..len], to);
             }
         }
@@ -348,7 +348,7 @@ async fn a_peer_that_takes_nothing_loses_its_shreds_and_then_its_connection_and_
     let open = Arc::new(AtomicBool::new(true));
     let through = between(slow_peer.address, {
         let open = Arc::clone(&open);
-        move || open.load(Ordering::Relaxed)
+        move |_| open.load(Ordering::Relaxed)
     });
     sender.dialer.send(through, Some(slow.pubkey()), shred(0));
     receive(slow_ends, |taken| !taken.is_empty()).await;
@@ -513,4 +513,16 @@ async fn batches_that_wait_for_streams_take_turns() {
         taken.iter().flat_map(of).collect()
     };
     assert!(packets(&receive(ends, move |taken| packets(taken).len() == 401).await).is_sorted());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn transactions_and_votes_cross_a_link_with_an_mtu_of_1280() {
+    // The largest transaction, and more than a certificate of 4,096 validators.
+    for (protocol, bytes) in [(Protocol::Tpu, 4_096), (Protocol::Votes, 1_100)] {
+        let (server, ends) = serve(protocol, &credentials(&key(2)));
+        let dialer = dial(protocol, &credentials(&key(STAKED)));
+        let vpn = between(server, |payload| payload + 48 <= 1_280);
+        dialer.send(vpn, None, Bytes::from(vec![7; bytes]));
+        receive(ends, |taken| !taken.is_empty()).await;
+    }
 }

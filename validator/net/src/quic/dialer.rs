@@ -3,6 +3,7 @@
 use super::{
     Closing, Port, Protocol,
     links::{Dial, Key, Links, Sending},
+    mtu,
     transport::SEND_BUFFER_BYTES,
 };
 use crate::{
@@ -277,7 +278,8 @@ impl Drop for Dialer {
 async fn connect(port: &Port, key: &Key) -> Option<Connection> {
     let config = port.client.borrow().clone();
     let connecting = port.endpoint.connect_with(config, key.to, "localhost").ok()?;
-    let connection = tokio::time::timeout(HANDSHAKE, connecting).await.ok()?.ok()?;
+    let connection =
+        tokio::time::timeout(HANDSHAKE, connecting).await.inspect_err(|_| mtu::check(port, key.to)).ok()?.ok()?;
     let peer = tls::peer_identity(&connection);
     if peer.is_none() || key.expect.is_some_and(|expected| Some(expected) != peer) {
         tracing::warn!(to = %key.to, ?peer, "unexpected identity at a peer's address");

@@ -13,6 +13,7 @@ mod dialer;
 mod guests;
 mod limits;
 mod links;
+mod mtu;
 mod throttle;
 mod transport;
 
@@ -27,7 +28,10 @@ use crate::{
     traffic::Traffic,
 };
 use quinn::Endpoint;
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Once},
+    time::Duration,
+};
 use tokio::sync::watch;
 
 /// The protocol of shred datagrams (protocol/transport.md#shreds).
@@ -78,6 +82,7 @@ pub struct Port {
     client: watch::Sender<quinn::ClientConfig>,
     limits: QuicLimits,
     traffic: Arc<Traffic>,
+    mtu_warning: Arc<Once>,
 }
 
 impl Port {
@@ -94,7 +99,7 @@ impl Port {
     ) -> Result<Self, QuicError> {
         let endpoint = transport::endpoint(protocol, credentials, socket.into(), &limits)?;
         let client = watch::Sender::new(transport::client_config(protocol, credentials)?);
-        Ok(Self { protocol, endpoint, client, limits, traffic })
+        Ok(Self { protocol, endpoint, client, limits, traffic, mtu_warning: Arc::new(Once::new()) })
     }
 
     /// Uses another identity from now on, and closes the connections of the old one.

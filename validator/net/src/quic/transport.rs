@@ -13,9 +13,11 @@ use std::{sync::Arc, time::Duration};
 
 /// The largest transaction (protocol/transactions.md#size).
 pub(super) const TRANSACTION_BYTES_MAX: usize = sundog_types::transaction::V1_BYTES_MAX;
-/// Initial and minimum packet size. A 1,228-byte shred fits into one datagram from the first packet on. Path MTU
+/// The UDP payload of Turbine's packets. A 1,228-byte shred fits into one datagram from the first packet on. Path MTU
 /// discovery is off, because its black-hole detection could shrink the size (protocol/transport.md#datagrams).
-const MTU: u16 = 1_280;
+const TURBINE_PACKET_BYTES: u16 = 1_280;
+/// The UDP payload for transactions and votes, which have no other transport. It is QUIC's minimum, so VPNs carry it.
+const PACKET_BYTES: u16 = 1_200;
 /// Streams that an incoming connection may have open (protocol/transport.md#transactions).
 const STREAMS_MAX: u32 = 128;
 /// Bytes of shreds that may wait in a connection to be sent: some 1,700 shreds, more than one child is sent of a large
@@ -52,9 +54,17 @@ impl Side {
     }
 }
 
+pub(super) const fn packet_bytes(protocol: Protocol) -> u16 {
+    match protocol {
+        Protocol::Turbine => TURBINE_PACKET_BYTES,
+        Protocol::Tpu | Protocol::Votes => PACKET_BYTES,
+    }
+}
+
 fn transport(protocol: Protocol, side: Side) -> Arc<TransportConfig> {
     let mut transport = TransportConfig::default();
-    transport.initial_mtu(MTU).min_mtu(MTU).mtu_discovery_config(None).initial_rtt(INITIAL_ROUND_TRIP);
+    let bytes = packet_bytes(protocol);
+    transport.initial_mtu(bytes).min_mtu(bytes).mtu_discovery_config(None).initial_rtt(INITIAL_ROUND_TRIP);
     match protocol {
         Protocol::Turbine | Protocol::Votes => {
             transport

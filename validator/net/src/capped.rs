@@ -44,6 +44,7 @@ const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\na
 /// A listener with a capacity.
 pub struct Capped {
     listener: TcpListener,
+    alias: Option<TcpListener>,
     places: Arc<Places>,
     leaving: Arc<Semaphore>,
     silence: Duration,
@@ -56,7 +57,22 @@ impl Capped {
     pub fn new(listener: TcpListener, connections: usize, silence: Duration, traffic: Arc<Traffic>) -> Self {
         let leaving = Arc::new(Semaphore::new(LEAVING_MAX));
         let places = Places::new(connections);
-        Self { listener, places, leaving, silence, take_wait: TAKE_WAIT, traffic }
+        Self { listener, alias: None, places, leaving, silence, take_wait: TAKE_WAIT, traffic }
+    }
+
+    /// The same with a second port, which shares the capacity.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_alias(self, alias: Option<TcpListener>) -> Self {
+        Self { alias, ..self }
+    }
+
+    async fn next_stream(&self) -> io::Result<(TcpStream, SocketAddr)> {
+        let Some(alias) = &self.alias else { return self.listener.accept().await };
+        tokio::select! {
+            accepted = self.listener.accept() => accepted,
+            accepted = alias.accept() => accepted,
+        }
     }
 
     /// The address on which it listens.
@@ -75,7 +91,7 @@ impl Capped {
     /// The next connection, and where it comes from.
     pub async fn accept(&mut self) -> (Connection, SocketAddr) {
         loop {
-            let Ok((stream, from)) = self.listener.accept().await else {
+            let Ok((stream, from)) = self.next_stream().await else {
                 sleep(PAUSE).await;
                 continue;
             };
@@ -316,5 +332,18 @@ pub(crate) mod tests {
         served.shutdown().await.expect("nothing follows");
         drop(served);
         assert_eq!(sends.await.expect("no panic"), b"too long");
+    }
+
+    #[tokio::test]
+    async fn connections_are_accepted_on_both_the_port_and_its_alias() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let alias = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let addresses = [&listener, &alias].map(|each| each.local_addr().expect("bound"));
+        let mut capped = Capped::new(listener, 2, TAKE_WAIT, Arc::default()).with_alias(Some(alias));
+        for address in addresses {
+            let client = TcpStream::connect(address).await.expect("it listens");
+            let (_, from) = timeout(TAKE_WAIT, capped.accept()).await.expect("it is accepted");
+            assert_eq!(from, client.local_addr().expect("bound"));
+        }
     }
 }

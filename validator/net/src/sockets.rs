@@ -69,25 +69,61 @@ impl Sockets {
     /// # Errors
     /// If a port is taken or not allowed; the error says which, and what to do.
     pub fn bind(ports: impl Into<Ports>, ip: IpAddr) -> anyhow::Result<Self> {
-        let ports: Ports = ports.into();
-        let at = |port: Option<u16>| SocketAddr::new(ip, port.unwrap_or(0));
-        let (gossip, ip_echo) = twins(at(ports.gossip), "gossip-port")?;
-        let (serve_repair, sync) = twins(at(ports.serve_repair), "serve-repair-port")?;
-        Ok(Self {
-            gossip,
-            ip_echo,
-            tvu: udp(at(ports.tvu), "tvu-port")?,
-            tvu_quic: udp(at(ports.tvu_quic), "tvu-quic-port")?,
-            tpu: udp(at(ports.tpu), "tpu-port")?,
-            tpu_quic: udp(at(ports.tpu_quic), "tpu-quic-port")?,
-            tpu_vote: udp(at(ports.tpu_vote), "tpu-vote-port")?,
-            repair: udp(at(ports.repair), "repair-port")?,
-            serve_repair,
-            sync,
-            rpc: tcp(at(ports.rpc), "rpc-port")?,
-            websocket: tcp(at(ports.websocket), "websocket-port")?,
-            metrics: tcp(at(ports.metrics), "metrics-port")?,
-            grpc: ports.grpc.map(|port| tcp(at(Some(port)), "grpc-port")).transpose()?,
+        Self::bind_preferring(ports.into(), Ports::default(), ip)
+    }
+
+    /// The same, but a socket without a fixed port gets its preferred one if that is free.
+    ///
+    /// # Errors
+    /// If fixed ports are taken or not allowed; the error has a line for each.
+    #[doc(hidden)]
+    pub fn bind_preferring(fixed: Ports, preferred: Ports, ip: IpAddr) -> anyhow::Result<Self> {
+        let mut services = Service::all(fixed);
+        // Fixed ports come first, so that no other socket takes one of them.
+        let mut errors = Vec::new();
+        for service in &mut services {
+            if let Some(port) = service.port.filter(|port| *port != 0) {
+                errors.extend(service.bind(ip, port).err());
+            }
+        }
+        report_together(errors)?;
+
+        for (service, usual) in services.iter_mut().zip(Service::all(preferred)) {
+            if let (None, Some(port)) = (service.port, usual.port) {
+                service.busy = service.bind(ip, port).is_err().then_some(port);
+            }
+        }
+
+        let [required @ .., grpc] = &mut services;
+        let grpc = grpc.port.is_some().then_some(grpc);
+        for service in required.iter_mut().chain(grpc).filter(|service| service.udp.is_none() && service.tcp.is_none())
+        {
+            let port = service.bind(ip, 0)?;
+            if let Some(busy) = service.busy {
+                tracing::warn!("port {busy} is taken, so --{} is {port}", service.key);
+            }
+        }
+        Ok(Self::of(services).expect("every required service is bound"))
+    }
+
+    fn of(services: [Service; 12]) -> Option<Self> {
+        let [gossip, serve_repair, tvu, tvu_quic, tpu, tpu_quic, tpu_vote, repair, rpc, websocket, metrics, grpc] =
+            services;
+        Some(Self {
+            gossip: gossip.udp?,
+            ip_echo: gossip.tcp?,
+            tvu: tvu.udp?,
+            tvu_quic: tvu_quic.udp?,
+            tpu: tpu.udp?,
+            tpu_quic: tpu_quic.udp?,
+            tpu_vote: tpu_vote.udp?,
+            repair: repair.udp?,
+            serve_repair: serve_repair.udp?,
+            sync: serve_repair.tcp?,
+            rpc: rpc.tcp?,
+            websocket: websocket.tcp?,
+            metrics: metrics.tcp?,
+            grpc: grpc.tcp,
         })
     }
 
@@ -111,6 +147,69 @@ impl Sockets {
             grpc: self.grpc.as_ref().map(TcpListener::local_addr).transpose()?,
         })
     }
+}
+
+#[derive(Clone, Copy)]
+enum Transport {
+    Udp,
+    Tcp,
+    Both,
+}
+
+/// One port setting, with its sockets once they are bound.
+struct Service {
+    key: &'static str,
+    transport: Transport,
+    port: Option<u16>,
+    /// The preferred port, if it was taken.
+    busy: Option<u16>,
+    udp: Option<UdpSocket>,
+    tcp: Option<TcpListener>,
+}
+
+impl Service {
+    fn all(ports: Ports) -> [Self; 12] {
+        let rows = [
+            ("gossip-port", Transport::Both, ports.gossip),
+            ("serve-repair-port", Transport::Both, ports.serve_repair),
+            ("tvu-port", Transport::Udp, ports.tvu),
+            ("tvu-quic-port", Transport::Udp, ports.tvu_quic),
+            ("tpu-port", Transport::Udp, ports.tpu),
+            ("tpu-quic-port", Transport::Udp, ports.tpu_quic),
+            ("tpu-vote-port", Transport::Udp, ports.tpu_vote),
+            ("repair-port", Transport::Udp, ports.repair),
+            ("rpc-port", Transport::Tcp, ports.rpc),
+            ("websocket-port", Transport::Tcp, ports.websocket),
+            ("metrics-port", Transport::Tcp, ports.metrics),
+            ("grpc-port", Transport::Tcp, ports.grpc),
+        ];
+        rows.map(|(key, transport, port)| Self { key, transport, port, busy: None, udp: None, tcp: None })
+    }
+
+    /// Returns the port that it got.
+    fn bind(&mut self, ip: IpAddr, port: u16) -> anyhow::Result<u16> {
+        let at = SocketAddr::new(ip, port);
+        let bound = match self.transport {
+            Transport::Udp => self.udp.insert(udp(at, self.key)?).local_addr(),
+            Transport::Tcp => self.tcp.insert(tcp(at, self.key)?).local_addr(),
+            Transport::Both => {
+                let (socket, listener) = twins(at, self.key)?;
+                self.tcp = Some(listener);
+                self.udp.insert(socket).local_addr()
+            }
+        };
+        Ok(bound?.port())
+    }
+}
+
+fn report_together(mut errors: Vec<anyhow::Error>) -> anyhow::Result<()> {
+    // A wrong address gives every port the same error.
+    errors.dedup_by_key(|error| error.to_string());
+    if errors.len() > 1 {
+        let lines: Vec<String> = errors.iter().map(|error| format!("{error:#}")).collect();
+        bail!(lines.join("\n"));
+    }
+    errors.pop().map_or(Ok(()), Err)
 }
 
 /// What the system's refusal to bind means, and what to do.
@@ -246,5 +345,26 @@ mod tests {
         let at = SocketAddr::new(IP, other.local_addr().expect("bound").port());
         assert!(is_served(at));
         assert_eq!(bind_exclusively(at).expect_err("it is taken").kind(), std::io::ErrorKind::AddrInUse);
+    }
+
+    #[test]
+    fn busy_ports_are_reported_together_if_fixed_and_replaced_if_preferred() {
+        let first = Sockets::bind(Ports::default(), IP).expect("free ports");
+        let taken = first.bound().expect("bound");
+        let [gossip, tvu, metrics] = [taken.gossip, taken.tvu, taken.metrics].map(|at| Some(at.port()));
+        let busy = Ports { gossip, tvu, metrics, ..Ports::default() };
+
+        let error = Sockets::bind(busy, IP).err().expect("they are taken").to_string();
+        assert!(["--gossip-port", "--tvu-port", "--metrics-port"].iter().all(|flag| error.contains(flag)), "{error}");
+        Sockets::bind_preferring(Ports::default(), busy, IP).expect("others are free");
+    }
+
+    #[test]
+    fn a_free_preferred_port_is_used_unless_another_service_names_it() {
+        let claim = crate::port_claim::PortClaim::take(500).expect("free ports");
+        let preferred = Ports { gossip: Some(claim.port(0)), tvu: Some(claim.port(1)), ..Ports::default() };
+        let fixed = Ports { rpc: preferred.gossip, ..Ports::default() };
+        let bound = Sockets::bind_preferring(fixed, preferred, IP).expect("no conflict").bound().expect("bound");
+        assert_eq!([bound.rpc.port(), bound.tvu.port()], [claim.port(0), claim.port(1)]);
     }
 }

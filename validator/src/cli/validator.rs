@@ -71,13 +71,14 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         "only --ledger and --config can come before set-identity; its keypair and options follow it"
     );
     let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
-    let settings = args.settings.resolve()?.over(file).over(Settings::defaults());
+    let settings = args.settings.resolve()?.over(file).with_fixed_defaults();
     if let Some(Control::SetIdentity { ledger, args }) = args.command {
         let ledger = ledger.or(settings.ledger).context("pass the validator's ledger directory with --ledger")?;
         return args.apply_to_ledger(&ledger).map(say);
     }
     if args.print_config {
-        let printed = config::documented(&settings).context("a setting is too large for TOML; use a smaller number")?;
+        let printed = config::documented(&settings.with_preferred_ports())
+            .context("a setting is too large for TOML; use a smaller number")?;
         say(printed.trim_end());
         return Ok(());
     }

@@ -4,6 +4,7 @@
 
 mod file;
 pub mod limits;
+mod ports;
 mod settings;
 
 pub use file::{documented, documented_defaults};

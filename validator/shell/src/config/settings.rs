@@ -121,7 +121,8 @@ settings! {
     /// commas. The flag and the environment variable also accept host names.
     #[arg(long = "entrypoint", visible_alias = "entrypoints", value_delimiter = ',', value_parser = resolve)]
     entrypoints: Vec<SocketAddr> as "IP:PORT" = Vec::new();
-    /// Gossip port (UDP). For this and every other port, 0 lets the OS choose.
+    /// Gossip port (UDP). For this and every other port, 0 lets the OS choose. A default port that is busy is replaced by
+    /// a free one, except for 8899 and 8900.
     gossip_port: u16 as "PORT" = 8_000;
     /// TVU port for shreds over UDP.
     tvu_port: u16 as "PORT" = 8_001;
@@ -139,7 +140,7 @@ settings! {
     serve_repair_port: u16 as "PORT" = 8_004;
     /// Port for JSON-RPC over HTTP.
     rpc_port: u16 as "PORT" = 8_899;
-    /// Port for JSON-RPC over WebSocket; clients expect the HTTP port plus one.
+    /// Port for JSON-RPC over WebSocket. Default: the HTTP port plus one, as clients expect, and also 8900 if it is free.
     websocket_port: u16 as "PORT" = 8_900;
     /// Port for Prometheus metrics over HTTP.
     metrics_port: u16 as "PORT" = 8_902;

@@ -68,6 +68,14 @@ pub struct Readers {
     pub sources: metrics::Sources,
 }
 
+/// The ports on which readers are served, apart from gRPC's.
+pub(crate) struct Listeners {
+    pub rpc: TcpListener,
+    pub websocket: TcpListener,
+    pub websocket_alias: Option<TcpListener>,
+    pub metrics: TcpListener,
+}
+
 impl Readers {
     /// Serves JSON-RPC, subscriptions and metrics, each with a capacity, on the threads of `runtime`.
     pub fn serve(
@@ -77,14 +85,15 @@ impl Readers {
         runtime: &Handle,
         fail: &mpsc::Sender<anyhow::Error>,
     ) -> io::Result<()> {
-        self.start(settings, listeners, runtime, fail).map(drop)
+        let [rpc, websocket, metrics] = listeners;
+        self.start(settings, Listeners { rpc, websocket, websocket_alias: None, metrics }, runtime, fail).map(drop)
     }
 
     /// The same, and returns the connections that are to be closed at shutdown.
     pub(crate) fn start(
         self,
         settings: &Settings,
-        [rpc, websocket, metrics]: [TcpListener; 3],
+        listeners: Listeners,
         runtime: &Handle,
         fail: &mpsc::Sender<anyhow::Error>,
     ) -> io::Result<ClientConnections> {
@@ -94,6 +103,7 @@ impl Readers {
         let [websockets, calls] =
             [settings.websockets_max(), settings.rpc_connections_max()].map(|max| max.min(connections));
         let Self { chain, files, grpc, feed, sources } = self;
+        let Listeners { rpc, websocket, websocket_alias, metrics } = listeners;
         let mut places = Vec::new();
         let metrics_port = metrics.local_addr()?.port();
         chain.metrics_port.get_or_init(|| metrics_port);
@@ -109,6 +119,7 @@ impl Readers {
         let chain: Arc<dyn Chain> = Arc::new(ClientView::new(chain, pacer));
         let rpc = capped(rpc, calls, HTTP_SILENCE, &sources.traffic)?;
         let websocket = capped(websocket, websockets, WEBSOCKET_SILENCE, &sources.traffic)?;
+        let websocket = websocket.with_alias(websocket_alias.map(tokio::net::TcpListener::from_std).transpose()?);
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_SILENCE, &sources.traffic)?;
         places.extend([rpc.places(), websocket.places()]);
         let budget: Arc<Budget> = Arc::clone(&sources.budget);

@@ -9,7 +9,7 @@ use crate::{
             chain::NodeChain,
             evidence,
             feed::Feed,
-            readers::{self, ClientConnections, Readers},
+            readers::{self, ClientConnections, Listeners, Readers},
             streams,
         },
         failover::Failover,
@@ -93,7 +93,8 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Opti
     let ledger_path = startup.ledger_path;
     let identity = startup.identity.pubkey();
 
-    let sockets = Sockets::bind(settings, settings.bind_address())?;
+    let preferred = &settings.clone().with_preferred_ports();
+    let sockets = Sockets::bind_preferring(settings.into(), preferred.into(), settings.bind_address())?;
     let bound = sockets.bound()?;
     let public = joining::introduce(settings, &sockets, startup.chain.shred_version).await?;
 
@@ -266,7 +267,9 @@ impl Parts {
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
         guard(&fail, "IP echo", ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)));
         let served = Readers { grpc: sockets.grpc, ..served };
-        let clients = served.start(settings, [sockets.rpc, sockets.websocket, sockets.metrics], readers, &fail)?;
+        let Sockets { rpc, websocket, metrics, .. } = sockets;
+        let listeners = Listeners { rpc, websocket, websocket_alias: settings.websocket_alias(), metrics };
+        let clients = served.start(settings, listeners, readers, &fail)?;
         Ok((Running { stop: stopped, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
     }
 }

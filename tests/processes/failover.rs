@@ -143,6 +143,22 @@ fn standalone_validators_fail_over_and_the_primary_cannot_restart_with_the_stake
     let client = Client::new(&format!("http://{}", spare.bound().rpc));
     until("the spare has caught up", || client.slot("finalized").is_ok_and(|slot| slot > 8));
 
+    let wait = |ledger: &Path, minutes| {
+        [
+            "validator",
+            "-l",
+            &text(ledger),
+            "wait-for-restart-window",
+            "--min-idle-time",
+            minutes,
+            "--skip-new-snapshot-check",
+        ]
+        .map(str::to_owned)
+    };
+    assert_refused(&wait(&localnet.ledger(1), "2"), "no idle window");
+    let waited = run(&wait(&spare_ledger, "2"));
+    assert!(waited.status.success() && waited.stdout.contains("Ready to restart"), "{}", waited.stderr);
+
     let set_identity = |ledger: &Path, keypair: &Path, flags: &[&str]| {
         let mut command = Command::new(program());
         command.args(["validator", "--ledger", &text(ledger), "set-identity"]).args(flags);

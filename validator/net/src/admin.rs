@@ -90,6 +90,27 @@ struct AdminFile {
     proof: [u8; 32],
     /// A copy of a ledger directory must not lead to the original's node.
     ledger: String,
+    service: Option<RpcService>,
+}
+
+/// What a command needs to follow the node over JSON-RPC.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RpcService {
+    pub address: SocketAddr,
+    pub slot_time: Duration,
+}
+
+impl RpcService {
+    /// A server that is bound to all interfaces is reached on loopback.
+    #[must_use]
+    pub fn new(mut address: SocketAddr, slot_time: Duration) -> Self {
+        if address.ip().is_unspecified() {
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
+        Self { address, slot_time }
+    }
 }
 
 fn canonical(ledger: &Path) -> io::Result<String> {
@@ -102,6 +123,16 @@ pub struct AdminPort(PathBuf);
 impl AdminPort {
     /// Passes requests on until the runtime ends. A request that finds `requests` full is refused.
     pub async fn open(ledger: &Path, requests: flume::Sender<Pending>) -> anyhow::Result<Self> {
+        Self::open_with(ledger, None, requests).await
+    }
+
+    /// The same, and tells clients where JSON-RPC is served.
+    #[doc(hidden)]
+    pub async fn open_with(
+        ledger: &Path,
+        service: Option<RpcService>,
+        requests: flume::Sender<Pending>,
+    ) -> anyhow::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.context("no free port on loopback")?;
         let file = Arc::new(AdminFile {
             port: listener.local_addr()?.port(),
@@ -109,6 +140,7 @@ impl AdminPort {
             token: *Keypair::new().secret_bytes(),
             proof: *Keypair::new().secret_bytes(),
             ledger: canonical(ledger)?,
+            service,
         });
         unflushed::write_secret(&ledger.join(FILE), &*file)?;
 
@@ -168,6 +200,9 @@ pub struct AdminClient {
     stream: TcpStream,
     /// The node's process.
     pub pid: u32,
+    /// `None` if the node runs an earlier release.
+    #[doc(hidden)]
+    pub service: Option<RpcService>,
 }
 
 impl AdminClient {
@@ -188,7 +223,7 @@ impl AdminClient {
             ensure!(proof == file.proof, "wrong proof");
             Ok(stream)
         };
-        Ok(Self { stream: greet().map_err(|_| absent())?, pid: file.pid })
+        Ok(Self { stream: greet().map_err(|_| absent())?, pid: file.pid, service: file.service })
     }
 
     /// Returns the node's report once the change is durable, or its refusal. The outer error leaves the outcome open.

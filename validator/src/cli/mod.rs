@@ -13,6 +13,7 @@ pub(crate) mod ledger;
 mod light;
 mod plural;
 mod replay;
+mod restart_window;
 mod scenario;
 mod sim;
 mod spellings;

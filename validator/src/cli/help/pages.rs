@@ -79,7 +79,7 @@ const VALIDATOR: &[Group] = &[
     rows("Keys and storage", "--identity --vote-account --ledger"),
     rows("Join a cluster", "--entrypoint --genesis --expected-genesis-hash"),
     rows("Serve", "--bind-address --gossip-port --rpc-port --grpc-port"),
-    rows("Operate", "--config --log set-identity"),
+    rows("Operate", "--config --log set-identity wait-for-restart-window"),
 ];
 
 const GENESIS: &[Group] = &[

@@ -38,7 +38,7 @@ use solana_signer::Signer as _;
 use std::{sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_ledger::Ledger;
 use sundog_net::{
-    admin::AdminPort,
+    admin::{AdminPort, RpcService},
     faults::{Faults, Rules},
     ip_echo,
     quic::{Dialer, Port},
@@ -117,7 +117,8 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Opti
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
     let (failover, requests) = Failover::new(&startup, template, tower_file);
-    let admin = AdminPort::open(ledger_path, requests).await;
+    let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
+    let admin = AdminPort::open_with(ledger_path, Some(service), requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
     let parts = Parts { node: Begun { node, effects, ends, recording, failover }, known_peers, recorder };
     let (mut running, failed) = parts.start(startup, shell, sockets, readers)?;

@@ -16,7 +16,7 @@ const TYPE_FILES_MAX: usize = 5;
 /// The types that exceed it, each with its crate and the files that it may span. Only ever lower or remove an entry.
 const SCATTERED_TYPES: &[(&str, &str, usize)] = &[
     ("chain/ledger", "Ledger", 8),
-    ("tools/cluster", "Localnet", 7),
+    ("tools/localnet", "Localnet", 7),
     ("tools/scenario", "Scenario", 8),
     ("tools/sim", "VotesWorld", 6),
     ("tools/sim", "World", 11),
@@ -63,7 +63,7 @@ const SHELL_PACKAGES: &[&str] = &[
 ];
 
 /// Crates whose pure batch functions may run in parallel on rayon's pool.
-const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/shell", "validator", "tools/bench"];
+const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/shell", "tools/cli", "tools/bench"];
 
 /// Channels without a capacity; forbidden in the shell too.
 const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"];

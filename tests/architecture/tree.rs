@@ -65,13 +65,15 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("tools/network", Io::No, "protocols chain/types"),
     ("tools/terminal", Io::Yes, "validator/os validator/net validator/telemetry validator/watch"),
     (
-        "tools/cluster",
+        "tools/localnet",
         Io::Yes,
         "poh chain/ api/rpc validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway",
     ),
     ("tools/gateway", Io::Yes, "chain/types chain/runtime api/rpc validator/faults validator/net validator/storage"),
-    ("tools/runner", Io::Yes, "validator/net validator/storage tools/terminal tools/gateway tools/cluster"),
-    ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/cluster"),
+    ("tools/runner", Io::Yes, "validator/net validator/storage tools/terminal tools/gateway tools/localnet"),
+    ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/localnet"),
+    ("tools/cli", Io::Yes, "protocols chain/ api/ validator/ tools/"),
+    ("tools/cluster", Io::Yes, "tools/localnet tools/cli"),
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/"),
 ];
@@ -100,14 +102,14 @@ pub fn does_io(folder: &str) -> bool {
     CRATES.iter().any(|(name, io, _)| *name == folder && *io == Io::Yes)
 }
 
-/// Whether one crate may depend on another. Only tests may use the crate that re-exports released paths.
+/// Whether one crate may depend on another. Only tests may use the crates that re-export released paths.
 pub fn may_use(user: &str, used: &str) -> bool {
     let allowed = CRATES.iter().find(|(folder, ..)| *folder == user).map_or("", |(.., allowed)| allowed);
     let covers = |entry: &str| match entry {
         "protocols" => PROTOCOLS.contains(&used),
         _ => entry == used || entry.ends_with('/') && used.starts_with(entry),
     };
-    allowed.split_whitespace().any(covers) && (used != "validator/compat" || user == "tests")
+    allowed.split_whitespace().any(covers) && (!matches!(used, "validator/compat" | "tools/cluster") || user == "tests")
 }
 
 /// Whether a dependency points from the validator or a library up into `tools/`. No row of [`CRATES`] can allow that.

@@ -1,16 +1,14 @@
-//! The `sundog` binary and its command line.
+//! The `sundog` binary.
 //!
 //! # Design
-//! One binary with a subcommand for each task. What a node is lives in [`node`], how it runs in [`sundog_shell`], and how
-//! it is simulated in [`sim`].
+//! The validator is [`node`], [`sundog_shell`] runs it, [`sim`] simulates it, and [`sundog_cli`] has the commands.
 //!
 //! # Invariants
-//! - A command speaks to running nodes as any client could: by RPC, by signals, and by files in their directory.
+//! - This crate holds only `main` and released paths.
 //!
 //! # What this crate does not know
 //! How a node decides, or how it reaches its sockets and disks.
 
-pub mod cli;
 mod compat;
 
 // The tests build this dependency of others with all its features. Naming it here does the same for the program, so that
@@ -21,6 +19,13 @@ pub use sundog_sim as sim;
 
 #[doc(hidden)]
 pub use compat::{config, io};
+
+/// The command line.
+pub mod cli {
+    #[doc(hidden)]
+    pub use crate::compat::localnet;
+    pub use sundog_cli::main;
+}
 
 /// The validator as a state machine: all of [`sundog_node`].
 pub mod node {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use solana_signer::Signer as _;
 use std::time::Instant;
-use sundog_cluster::OwnLocalnet;
+use sundog_localnet::OwnLocalnet;
 use sundog_net::client::Client;
 use sundog_platform::usage::{disk_bytes, memory_bytes};
 use sundog_storage::files;

@@ -10,7 +10,7 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
-use sundog_cluster::{Cluster, OwnLocalnet};
+use sundog_localnet::{Cluster, OwnLocalnet};
 use sundog_net::client::Client;
 use sundog_platform::{
     kernel::process::{self, Signal},

@@ -1,58 +1,57 @@
-//! Starts a localnet as processes, and injects faults on request.
+//! Re-exports that keep the released paths of `sundog_cluster` working.
 //!
 //! # Design
-//!
-//! ```text
-//!   up (this process) -- starts --> sundog validator (one process per node; ends when its stdin closes)
-//!        ^  control.json: a loopback port and a token
-//!        +---- status | kill | stop | restart | pause | partition | heal | …   (from another terminal)
-//! ```
+//! Re-exports only. The localnet is in `sundog-localnet`, and its commands are in `sundog-cli`.
 //!
 //! # Invariants
-//! - It speaks to nodes as any program could: by flags, RPC, signals, standard input, and files in their directories.
+//! - Nothing is removed from here, and no other crate depends on this one.
 //!
 //! # What this crate does not know
-//! The node's code.
+//! Anything of its own.
 
-mod commands;
-#[doc(hidden)]
-pub mod compat;
-mod directory;
-mod embedded;
-#[doc(hidden)]
-pub mod events;
-mod flags;
-pub mod genesis;
-mod staking;
-mod status;
-mod supervisor;
-pub mod surfpool;
-#[cfg(test)]
-mod tests;
-
-pub use commands::{explain, features, localnet::run, member, monitor, page, shortcuts};
-
-pub use directory::{
-    cluster::{Cluster, ClusterNode},
-    continues,
-    layout::Layout,
+pub use sundog_cli::commands::{
+    explain, features,
+    localnet::{LocalnetArgs, run, shortcuts},
+    monitor,
 };
-pub use embedded::{stage::LocalStage, temporary::OwnLocalnet};
-pub use flags::{
-    localnet::LocalnetArgs,
-    test_validator::{is_called_as, is_called_as_test_validator},
-};
-pub use supervisor::{
-    hard_fork::{Ledgers, Survey},
-    interrupt::Interrupt,
+pub use sundog_localnet::{
+    Cluster, ClusterNode, Interrupt, Layout, Ledgers, LocalStage, OwnLocalnet, Survey, continues, is_called_as,
+    is_called_as_test_validator,
 };
 #[doc(hidden)]
 pub use {
-    commands::{mechanisms, set_identity::SetIdentityArgs},
-    compat::start_gateway,
-    embedded::{
-        conditions::{AnchorSetup, open_gateway},
-        flag_line::FlagLine,
-        hosted, stand_in,
-    },
+    sundog_cli::commands::set_identity::SetIdentityArgs,
+    sundog_localnet::{AnchorSetup, FlagLine, compat, compat::start_gateway, events, hosted, open_gateway, stand_in},
 };
+
+/// `sundog genesis`.
+pub mod genesis {
+    pub use sundog_cli::commands::genesis::{GenesisArgs, run};
+    pub use sundog_localnet::genesis::{
+        Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, epoch_slots, feature_gate, lamports,
+    };
+}
+
+#[doc(hidden)]
+pub mod mechanisms {
+    pub use sundog_cli::commands::{gulfstream, poh, trace, turbine};
+}
+
+/// Finds the node of a localnet that a command asks.
+pub mod member {
+    pub use sundog_cli::query::member::{Member, awake, awake_at, dir_flag, directory};
+    pub use sundog_localnet::directory::search::USUAL_DIR;
+}
+
+/// Saved dashboards.
+pub mod page {
+    pub use sundog_localnet::recording::write_replay;
+}
+
+/// `sundog surfpool` and `sundog anchor`.
+pub mod surfpool {
+    pub use sundog_cli::commands::{
+        anchor::{AnchorArgs, run as anchor},
+        surfpool::{NAME, SurfpoolArgs, run, set_aside_unknown_flags},
+    };
+}

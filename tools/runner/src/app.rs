@@ -10,7 +10,7 @@ use std::{
     process::{Child, Command, ExitStatus, Stdio},
     time::{Duration, Instant},
 };
-use sundog_cluster::Interrupt;
+use sundog_localnet::Interrupt;
 use sundog_terminal::invocation::meant;
 
 /// How much of the end of the app's output is kept.

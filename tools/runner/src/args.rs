@@ -3,8 +3,8 @@
 use crate::Shard;
 use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind, parser::ValueSource};
 use std::{ops::Range, path::PathBuf};
-use sundog_cluster::LocalnetArgs;
 use sundog_gateway::fault::Fault;
+use sundog_localnet::StartArgs;
 use sundog_terminal::invocation::{Invocation, quoted};
 
 const DEFAULT_TIMEOUT_SECONDS: u64 = 300;
@@ -162,7 +162,7 @@ pub(crate) struct LocalnetFlags {
 }
 
 fn localnet_command() -> Command {
-    LocalnetArgs::augment_args(Command::new("localnet"))
+    StartArgs::augment_args(Command::new("localnet"))
 }
 
 impl Args for LocalnetFlags {
@@ -230,7 +230,7 @@ mod tests {
         let args: TestArgs = parse(line.split(' ')).expect("valid");
         let words = args.localnet.words.join(" ");
         assert!(words.contains("--account - a.json") && words.contains("/KEY") && args.localnet.sets_slots, "{words}");
-        parse::<LocalnetArgs>(&args.localnet.words).expect("the localnet takes them");
+        parse::<StartArgs>(&args.localnet.words).expect("the localnet takes them");
         assert_eq!(
             args.command_line("--seeds 3..4"),
             "sundog test --seeds 3..4 --deny-warnings --stakes=5,3 --fast --account - a.json --fork=\"$RPC_URL\" -- sh -c 'a;b'"

@@ -3,8 +3,8 @@
 
 use serde_json::json;
 use std::time::{Duration, Instant};
-use sundog_cluster::{Cluster, Interrupt};
 use sundog_gateway::fault::{Fault, Kind};
+use sundog_localnet::{Cluster, Interrupt};
 use sundog_net::client::Client;
 use sundog_terminal::tell;
 

@@ -12,12 +12,12 @@ use crate::{
 };
 use anyhow::ensure;
 use std::{path::Path, process::ExitCode};
-use sundog_cluster::Interrupt;
 use sundog_gateway::{
     Profile,
     fault::{Fault, Kind},
     plan::Plan,
 };
+use sundog_localnet::Interrupt;
 use sundog_terminal::{invocation::meant, say, tell};
 
 const FAILED_UNDER_CONDITIONS: u8 = 1;

@@ -6,10 +6,11 @@ pub mod io;
 pub(crate) mod node;
 
 pub mod localnet {
-    pub use sundog_cluster::{Cluster, ClusterNode, Layout, LocalnetArgs};
+    pub use sundog_cli::commands::localnet::LocalnetArgs;
+    pub use sundog_localnet::{Cluster, ClusterNode, Layout};
 
     /// Runs `sundog localnet`.
     pub fn run(args: LocalnetArgs) -> anyhow::Result<()> {
-        sundog_cluster::run(&args, &crate::cli::ledger::restart::NodeLedgers)
+        sundog_cli::commands::localnet::run(&args, &sundog_cli::commands::NodeLedgers)
     }
 }

@@ -31,7 +31,7 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_cluster::{Cluster, ClusterNode, Layout, OwnLocalnet};
+use sundog_localnet::{Cluster, ClusterNode, Layout, OwnLocalnet};
 use sundog_net::client::Client;
 use sundog_storage::files;
 use sundog_terminal::{say, say_json};

@@ -2,7 +2,7 @@
 
 use super::Lifetime;
 use crate::pace::SHORTEST_SLOT_MS;
-use sundog_cluster::FlagLine;
+use sundog_localnet::FlagLine;
 
 /// A blockhash's usual lifetime.
 const BLOCKHASH_BLOCKS: u64 = 150;

@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use sundog_cluster::Interrupt;
+use sundog_localnet::Interrupt;
 
 /// Clusters that run at once. A further one fails to start.
 const CLUSTERS_MAX: usize = 32;

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
 };
-use sundog_cluster::{Layout, continues, hosted};
+use sundog_localnet::{Layout, continues, hosted};
 use tempfile::TempDir;
 
 /// Stopped ledgers that can resume. The oldest is removed first.

@@ -22,8 +22,8 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
-use sundog_cluster::{AnchorSetup, FlagLine, Interrupt};
 use sundog_gateway::{journal::Record, plan::Plan};
+use sundog_localnet::{AnchorSetup, FlagLine, Interrupt};
 use sundog_terminal::tell;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -5,8 +5,8 @@ use std::{
     net::{IpAddr, Ipv4Addr},
     path::{Path, PathBuf},
 };
-use sundog_cluster::stand_in::Spawn;
 use sundog_gateway::Listeners;
+use sundog_localnet::stand_in::Spawn;
 use sundog_terminal::tell;
 
 /// The test validator's RPC and WebSocket ports, which most suites hard-code.

@@ -21,13 +21,13 @@ use std::{
     thread::Scope,
     time::{Duration, Instant},
 };
-use sundog_cluster::{
+use sundog_gateway::{Listeners, Output, journal::Record, plan::Plan};
+use sundog_localnet::{
     Cluster, FlagLine, Interrupt, Layout, continues,
     hosted::HostedLocalnet,
     open_gateway,
     stand_in::{Reply, Request, Spawn},
 };
-use sundog_gateway::{Listeners, Output, journal::Record, plan::Plan};
 
 /// How long a client waits for the validator that its suite usually starts, before it gets the default cluster.
 const SPAWN_WAIT: Duration = Duration::from_secs(3);

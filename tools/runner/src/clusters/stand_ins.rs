@@ -8,7 +8,7 @@ use std::{
     },
     path::Path,
 };
-use sundog_cluster::stand_in::{PROGRAMS, SOCKET};
+use sundog_localnet::stand_in::{PROGRAMS, SOCKET};
 use sundog_terminal::invocation::quoted;
 
 /// A stand-in creates this file first.

@@ -89,7 +89,7 @@ pub mod metrics {
 }
 
 pub mod pace {
-    pub use sundog_cluster::compat::{hashes_per_second, hashes_per_tick};
+    pub use sundog_localnet::compat::{hashes_per_second, hashes_per_tick};
 }
 
 pub mod port_claim {

@@ -1,0 +1,340 @@
+//! The nodes that a spy sees, as a page of text and as JSON.
+
+use super::stakes::Stakes;
+use serde::Serialize;
+use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
+use sundog_node::VERSION;
+use sundog_shell::run::spy::{Sighting, Spy};
+use sundog_terminal::table::{Column, Table};
+use sundog_types::peer::{Addresses, Version};
+
+/// Lamports in a SOL.
+const LAMPORTS_PER_SOL: f64 = 1e9;
+/// Shown where a value is not known.
+const NOTHING: &str = "-";
+
+/// Everything that one look at a cluster shows.
+#[derive(Serialize)]
+pub struct Seen {
+    /// The addresses that the look started from.
+    pub entrypoints: Vec<SocketAddr>,
+    /// The cluster's shred version; 0 while it is not known.
+    pub shred_version: u16,
+    /// The spy itself.
+    pub spy: Me,
+    /// How long it has looked, in seconds.
+    pub seconds: f64,
+    /// The nodes, those with the most stake first, then by identity.
+    pub nodes: Vec<Row>,
+}
+
+/// The spy that looks.
+#[derive(Serialize)]
+pub struct Me {
+    /// The identity made for this look, base58.
+    pub identity: String,
+    /// The gossip address that it advertises.
+    pub gossip: SocketAddr,
+}
+
+/// A node.
+#[derive(Serialize)]
+pub struct Row {
+    /// Its identity, base58.
+    pub identity: String,
+    /// Its stake in lamports, if some node's JSON-RPC reports it.
+    pub stake: Option<u64>,
+    /// The name of its software.
+    pub client: String,
+    /// Its version.
+    pub version: String,
+    /// Its shred version.
+    pub shred_version: u16,
+    /// The addresses of its services.
+    pub addresses: BTreeMap<&'static str, Option<SocketAddr>>,
+    /// When it started, microseconds since the Unix epoch.
+    pub outset_us: u64,
+    /// How long ago something from it arrived, in seconds.
+    pub last_seen_seconds: f64,
+    /// How many of its votes were seen.
+    pub votes_seen: u64,
+    /// The newest slot it voted for.
+    pub last_voted_slot: Option<u64>,
+    /// Whether it is a spy, which takes no part in the chain.
+    pub spy: bool,
+}
+
+impl Seen {
+    /// What the spy sees at this moment.
+    pub fn new(spy: &Spy, entrypoints: &[SocketAddr], stakes: &Stakes, after: Duration) -> Self {
+        let mut nodes: Vec<Row> = spy.sightings().iter().map(|s| Row::new(s, stakes.of(&s.identity))).collect();
+        sort(&mut nodes);
+        Self {
+            entrypoints: entrypoints.to_vec(),
+            shred_version: spy.shred_version(),
+            spy: Me { identity: spy.identity().to_string(), gossip: spy.address() },
+            seconds: tenths(after),
+            nodes,
+        }
+    }
+}
+
+fn sort(nodes: &mut [Row]) {
+    nodes.sort_by(|a, b| (Reverse(a.stake), &a.identity).cmp(&(Reverse(b.stake), &b.identity)));
+}
+
+fn tenths(time: Duration) -> f64 {
+    (time.as_secs_f64() * 10.0).round() / 10.0
+}
+
+impl Row {
+    fn new(sighting: &Sighting, stake: Option<u64>) -> Self {
+        let [major, minor, patch] = sighting.version.number;
+        Self {
+            identity: sighting.identity.to_string(),
+            stake,
+            client: client(sighting.version),
+            version: format!("{major}.{minor}.{patch}"),
+            shred_version: sighting.shred_version,
+            addresses: named(&sighting.addresses),
+            outset_us: sighting.outset_us,
+            last_seen_seconds: tenths(sighting.seen_ago),
+            votes_seen: sighting.votes,
+            last_voted_slot: sighting.last_vote,
+            spy: sighting.is_spy(),
+        }
+    }
+
+    /// Its cells in the order of [`HEAD`]; with `short`, only the start of its identity.
+    fn cells(&self, short: bool) -> [String; HEAD.len()] {
+        let identity = match self.identity.get(..SHORT) {
+            Some(start) if short => format!("{start}…"),
+            _ => self.identity.clone(),
+        };
+        let at = |service| self.addresses.get(service).copied().flatten();
+        let gossip = at("gossip");
+        let port = |services: &[&'static str]| {
+            let address = services.iter().find_map(|service| at(service));
+            address.map_or_else(|| NOTHING.to_owned(), |address| beside(address, gossip))
+        };
+        [
+            format!("{identity}{}", if self.spy { " *" } else { "" }),
+            self.stake.map_or_else(|| NOTHING.to_owned(), sol),
+            format!("{} {}", self.client, self.version),
+            gossip.map_or_else(|| NOTHING.to_owned(), |address| address.to_string()),
+            port(&["rpc"]),
+            port(&["tpu_quic", "tpu"]),
+            port(&["tvu_quic", "tvu"]),
+            self.shred_version.to_string(),
+            format!("{:.0}s", self.last_seen_seconds),
+            self.votes_seen.to_string(),
+            self.last_voted_slot.map_or_else(|| NOTHING.to_owned(), |slot| slot.to_string()),
+        ]
+    }
+}
+
+/// The name of a client: those that the protocol lists, and Sundog.
+fn client(version: Version) -> String {
+    match version.client {
+        0 => "Solana Labs".to_owned(),
+        1 => "Jito".to_owned(),
+        2 => "Firedancer".to_owned(),
+        3 => "Agave".to_owned(),
+        ours if ours == VERSION.client => "Sundog".to_owned(),
+        other => format!("client {other}"),
+    }
+}
+
+fn named(addresses: &Addresses) -> BTreeMap<&'static str, Option<SocketAddr>> {
+    BTreeMap::from([
+        ("gossip", addresses.gossip),
+        ("tvu", addresses.tvu),
+        ("tvu_quic", addresses.tvu_quic),
+        ("tpu", addresses.tpu),
+        ("tpu_quic", addresses.tpu_quic),
+        ("tpu_forwards", addresses.tpu_forwards),
+        ("tpu_forwards_quic", addresses.tpu_forwards_quic),
+        ("tpu_vote", addresses.tpu_vote),
+        ("tpu_vote_quic", addresses.tpu_vote_quic),
+        ("serve_repair", addresses.serve_repair),
+        ("serve_repair_quic", addresses.serve_repair_quic),
+        ("rpc", addresses.rpc),
+        ("rpc_pubsub", addresses.rpc_pubsub),
+    ])
+}
+
+/// An address shown next to the gossip address: only its port, if the IP address is the same.
+fn beside(address: SocketAddr, gossip: Option<SocketAddr>) -> String {
+    if gossip.is_some_and(|gossip| gossip.ip() == address.ip()) {
+        address.port().to_string()
+    } else {
+        address.to_string()
+    }
+}
+
+/// Lamports as SOL, without trailing zeros.
+fn sol(lamports: u64) -> String {
+    let text = format!("{:.3}", lamports as f64 / LAMPORTS_PER_SOL);
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+/// The columns: `voted` is the newest slot that the node voted for.
+const HEAD: [Column; 11] = [
+    Column::left("identity", 0),
+    Column::right("stake", 2),
+    Column::left("version", 6),
+    Column::left("gossip", 1),
+    Column::right("rpc", 5),
+    Column::right("tpu", 8),
+    Column::right("tvu", 10),
+    Column::right("shred version", 9),
+    Column::right("seen", 4),
+    Column::right("votes", 7),
+    Column::right("voted", 3),
+];
+/// Characters of an identity that are shown on short lines.
+const SHORT: usize = 8;
+/// Minimum line length at which identities are shown in full.
+const WHOLE_FROM: usize = 110;
+
+/// The page. `rows`: how many nodes are shown at most; `columns`: characters in a line.
+pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
+    let stake: u64 = seen.nodes.iter().filter_map(|row| row.stake).fold(0, u64::saturating_add);
+    let stake = if stake > 0 { format!(", {} SOL", sol(stake)) } else { String::new() };
+    let entrypoints = match &seen.entrypoints[..] {
+        [only] => only.to_string(),
+        all => format!("{} entrypoints", all.len()),
+    };
+    let mut text = format!(
+        "{} node{}{stake}, shred version {}; found in {:.1} s from {entrypoints}\n\n",
+        seen.nodes.len(),
+        if seen.nodes.len() == 1 { "" } else { "s" },
+        seen.shred_version,
+        seen.seconds,
+    );
+    let cells = seen.nodes.iter().take(rows).map(|row| row.cells(columns < WHOLE_FROM)).collect();
+    for line in Table::new(HEAD, cells).lines(columns) {
+        let _ = writeln!(text, "{line}");
+    }
+    if seen.nodes.len() > rows {
+        let _ = writeln!(text, "and {} more", seen.nodes.len() - rows);
+    }
+    if seen.nodes.iter().any(|row| row.spy) {
+        text.push_str("* not participating in the chain: a spy, or a node that is starting\n");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(number: u8, stake: Option<u64>, addresses: Addresses) -> Row {
+        let sighting = Sighting {
+            identity: sundog_types::Pubkey::new_from_array([number; 32]),
+            addresses,
+            version: Version { client: if number == 1 { 3 } else { VERSION.client }, ..VERSION },
+            shred_version: 7_351,
+            outset_us: 9,
+            seen_ago: Duration::from_millis(1_240),
+            votes: 12,
+            last_vote: Some(1_000 + u64::from(number)),
+        };
+        Row::new(&sighting, stake)
+    }
+
+    fn full(port: u16) -> Addresses {
+        let at = |port| Some(SocketAddr::from(([127, 0, 0, 1], port)));
+        Addresses {
+            gossip: at(port),
+            rpc: at(port + 1),
+            tpu_quic: at(port + 2),
+            tvu: Some(SocketAddr::from(([10, 0, 0, 9], 4))),
+            ..Addresses::default()
+        }
+    }
+
+    fn seen(mut nodes: Vec<Row>) -> Seen {
+        sort(&mut nodes);
+        let me = Me { identity: "me".into(), gossip: SocketAddr::from(([127, 0, 0, 1], 9)) };
+        let entrypoints = vec![SocketAddr::from(([127, 0, 0, 1], 8_000))];
+        Seen { entrypoints, shred_version: 7_351, spy: me, seconds: 4.2, nodes }
+    }
+
+    fn three() -> Seen {
+        let spy = Addresses { gossip: full(9).gossip, ..Addresses::default() };
+        let mut spy = row(3, Some(0), spy);
+        (spy.votes_seen, spy.last_voted_slot) = (0, None);
+        seen(vec![spy, row(1, Some(600_500_000_000), full(8_010)), row(2, Some(1_000_000_000_000), full(8_000))])
+    }
+
+    #[test]
+    fn the_page_has_a_line_for_each_node_by_stake_and_marks_spies() {
+        let expected = "\
+3 nodes, 1600.5 SOL, shred version 7351; found in 4.2 s from 127.0.0.1:8000
+
+identity                                       stake  version        gossip           rpc   tpu         tvu  shred version  seen  votes  voted
+8qbHbw2BbbTHBW1sbeqakYXVKRQM8Ne7pLK7m6CVfeR     1000  Sundog 3.1.12  127.0.0.1:8000  8001  8002  10.0.0.9:4           7351    1s     12   1002
+4vJ9JU1bJJE96FWSJKvHsmmFADCg4gpZQff4P3bkLKi    600.5  Agave 3.1.12   127.0.0.1:8010  8011  8012  10.0.0.9:4           7351    1s     12   1001
+CktRuQ2mttgRGkXJtyksdKHjUdc2C4TgDzyB98oEzy8 *      0  Sundog 3.1.12  127.0.0.1:9        -     -           -           7351    1s      0      -
+* not participating in the chain: a spy, or a node that is starting
+";
+        let found = page(&three(), usize::MAX, usize::MAX);
+        assert_eq!(found, expected, "{found}");
+    }
+
+    #[test]
+    fn a_narrow_page_keeps_who_is_there_and_where() {
+        for columns in [59, 79, 109] {
+            let text = page(&three(), usize::MAX, columns);
+            assert!(text.lines().skip(2).take(4).all(|line| line.chars().count() <= columns), "{text}");
+        }
+        let expected = "\
+identity     stake  gossip           rpc  seen  voted
+8qbHbw2B…     1000  127.0.0.1:8000  8001    1s   1002
+4vJ9JU1b…    600.5  127.0.0.1:8010  8011    1s   1001
+CktRuQ2m… *      0  127.0.0.1:9        -    1s      -
+";
+        let text = page(&three(), usize::MAX, 59);
+        assert!(text.contains(expected), "\n{text}");
+    }
+
+    #[test]
+    fn nodes_without_known_stake_come_last_and_are_shown_so() {
+        let seen = seen(vec![row(1, None, full(1)), row(2, None, full(1)), row(3, Some(0), full(1))]);
+        let text = page(&seen, 2, usize::MAX);
+        assert!(text.starts_with("3 nodes, shred version"), "{text}");
+        assert!(text.contains("and 1 more"), "{text}");
+        let order: Vec<_> = seen.nodes.iter().map(|row| (row.stake, row.identity.get(..1))).collect();
+        assert_eq!(order, [(Some(0), Some("C")), (None, Some("4")), (None, Some("8"))]);
+    }
+
+    #[test]
+    fn the_json_has_the_shape_that_help_documents() {
+        let json = serde_json::to_value(three()).expect("facts serialise");
+        let keys = |value: &serde_json::Value| {
+            value.as_object().map(|o| o.keys().cloned().collect::<Vec<_>>().join(" ")).unwrap_or_default()
+        };
+        assert_eq!(keys(&json), "entrypoints nodes seconds shred_version spy");
+        assert_eq!(keys(&json["spy"]), "gossip identity");
+        assert_eq!(
+            keys(&json["nodes"][0]),
+            "addresses client identity last_seen_seconds last_voted_slot outset_us shred_version spy stake version \
+             votes_seen"
+        );
+        assert_eq!(
+            keys(&json["nodes"][0]["addresses"]),
+            "gossip rpc rpc_pubsub serve_repair serve_repair_quic tpu tpu_forwards tpu_forwards_quic tpu_quic tpu_vote \
+             tpu_vote_quic tvu tvu_quic"
+        );
+        assert_eq!(json["nodes"][2]["spy"], true);
+        assert_eq!(json["nodes"][2]["addresses"]["rpc"], serde_json::Value::Null);
+        assert_eq!(json["nodes"][0]["stake"], 1_000_000_000_000_u64);
+        assert_eq!(json["nodes"][0]["last_seen_seconds"], 1.2);
+    }
+
+    #[test]
+    fn stakes_are_shown_in_sol() {
+        assert_eq!([0, 1, 1_500_000_000, 20_000_000_000].map(sol), ["0", "0", "1.5", "20"]);
+    }
+}

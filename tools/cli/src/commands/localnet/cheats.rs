@@ -1,0 +1,226 @@
+//! Cheatcodes from the command line. They are the RPC calls that a test would make.
+
+use anyhow::{Context as _, bail, ensure};
+use clap::Args;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
+use sundog_localnet::{Cluster, Layout, genesis::accounts::program};
+use sundog_net::client::Client;
+use sundog_runtime::genesis::check_program_for;
+use sundog_scenario::Cheating;
+use sundog_storage::files;
+use sundog_terminal::{invocation::meant, progress, say, tell};
+use sundog_types::Pubkey;
+
+/// A node reports a halted cluster long before this.
+const TIMEOUT: Duration = Duration::from_secs(900);
+/// The account data in one response of an export. With the largest account on top, it fits a node's memory budget.
+const PAGE_BYTES: usize = 16 << 20;
+/// How often an export of several pages is read before it gives up.
+const READINGS_MAX: usize = 4;
+
+/// Arguments of `sundog localnet export-snapshot`.
+#[derive(Args)]
+pub struct ExportArgs {
+    /// The file to write.
+    file: PathBuf,
+    /// Also export programs.
+    #[arg(long)]
+    programs: bool,
+}
+
+fn client(layout: &Layout) -> anyhow::Result<Client> {
+    let cluster = Cluster::read(&layout.cluster())?;
+    let node = cluster.own_awake().next().context("no node is running; `sundog localnet restart 0` starts one")?;
+    Ok(Client::patient(&node.rpc, TIMEOUT).as_app())
+}
+
+/// Applies a cheat, and says so once it has had its effect.
+pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
+    let mut cheating = cheating.clone();
+    if let Cheating::WriteProgram { code, offset, .. } = &mut cheating {
+        let bytes = read_code(code, *offset)?;
+        if *offset == 0 {
+            warn_unless_loadable(layout, &bytes);
+        }
+        *code = to_hex(&bytes);
+    }
+    let cheat = cheating.cheat()?;
+    let (method, params) = call_of(cheat.clone())?;
+    let client = client(layout)?;
+    let result = progress::during("waiting for finality", || client.call(&format!("surfnet_{method}"), &params))?;
+    say(confirmation(&cheat, &result));
+    Ok(())
+}
+
+/// Says what a cheat did. The clock's methods return the epoch info as their `result`.
+fn confirmation(cheat: &Cheat, result: &Value) -> String {
+    let clock = format!("slot {} (epoch {})", result["absoluteSlot"], result["epoch"]);
+    match cheat {
+        Cheat::SetAccount { address, change } if change.lamports == Some(0) => format!("removed account {address}"),
+        Cheat::SetAccount { address, .. } => format!("updated account {address}"),
+        Cheat::SetTokenAccount { owner, mint, .. } => format!("updated the token account of {owner} for mint {mint}"),
+        Cheat::TimeTravel(_) => format!("moved the clock to {clock}"),
+        Cheat::PauseClock => format!("paused the clock at {clock}"),
+        Cheat::ResumeClock => format!("resumed the clock at {clock}"),
+        Cheat::ResetAccount(address) => format!("reset account {address}"),
+        Cheat::WriteProgram { program, bytes, .. } => format!("wrote {} bytes to program {program}", bytes.len()),
+        Cheat::SetProgramAuthority { program, authority: Some(authority) } => {
+            format!("set the upgrade authority of {program} to {authority}")
+        }
+        Cheat::SetProgramAuthority { program, authority: None } => format!("made program {program} immutable"),
+        _ => "applied the cheat".to_owned(),
+    }
+}
+
+/// The code of `write-program`, from hex or a file. Only code at offset 0 has a header to check.
+fn read_code(code: &str, offset: u64) -> anyhow::Result<Vec<u8>> {
+    ensure!(!code.is_empty(), "the code is empty; pass a .so file, or bytes in hex");
+    if let Ok(bytes) = sundog_cheats::from_hex(code) {
+        return Ok(bytes);
+    }
+    let bytes = files::read_bytes(&meant(Path::new(code)), ACCOUNT_BYTES_MAX as u64)?;
+    if (offset == 0 || bytes.is_empty())
+        && let Err(why) = program::check(&bytes)
+    {
+        bail!("{code} is not a compiled Solana program: {why}");
+    }
+    Ok(bytes)
+}
+
+/// This is not an error, because the code may be the first of several chunks.
+fn warn_unless_loadable(layout: &Layout, code: &[u8]) {
+    if let Ok(genesis) = files::read_genesis(&layout.genesis())
+        && let Err(why) = check_program_for(code, &|gate| genesis.accounts.contains_key(gate))
+    {
+        tell(format_args!("warning: calls to this program will fail unless you write the rest with --offset: {why}"));
+    }
+}
+
+fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
+    let text = |address: Option<Pubkey>| address.map(|address| address.to_string());
+    Ok(match cheat {
+        Cheat::SetAccount { address, change: AccountChange { lamports, data, owner, executable, .. } } => {
+            let data = data.as_deref().map(to_hex);
+            let update = json!({"lamports": lamports, "data": data, "owner": text(owner), "executable": executable});
+            ("setAccount", json!([address.to_string(), update]))
+        }
+        Cheat::SetTokenAccount { owner, mint, program, change } => {
+            let TokenChange { amount, state, delegate, delegated_amount, .. } = change;
+            let state = state.map(|state| token::STATES[usize::from(state)]);
+            let update = json!({"amount": amount, "state": state, "delegate": text(delegate.flatten()), "delegatedAmount": delegated_amount});
+            ("setTokenAccount", json!([owner.to_string(), mint.to_string(), update, program.to_string()]))
+        }
+        Cheat::TimeTravel(Destination::Timestamp(seconds)) => {
+            ("timeTravel", json!([{"absoluteTimestamp": seconds.saturating_mul(1_000)}]))
+        }
+        Cheat::TimeTravel(Destination::Slot(slot)) => ("timeTravel", json!([{"absoluteSlot": slot}])),
+        Cheat::TimeTravel(Destination::Epoch(epoch)) => ("timeTravel", json!([{"absoluteEpoch": epoch}])),
+        Cheat::PauseClock => ("pauseClock", json!([])),
+        Cheat::ResumeClock => ("resumeClock", json!([])),
+        Cheat::ResetAccount(address) => ("resetAccount", json!([address.to_string()])),
+        Cheat::WriteProgram { program, offset, bytes, authority } => {
+            ("writeProgram", json!([program.to_string(), to_hex(&bytes), offset, text(authority)]))
+        }
+        Cheat::SetProgramAuthority { program, authority } => {
+            ("setProgramAuthority", json!([program.to_string(), text(authority)]))
+        }
+        _ => bail!("this cheat has no RPC method"),
+    })
+}
+
+/// Writes the chain's accounts to a file for `--snapshot`.
+pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
+    let client = client(layout)?;
+    let filter = json!({"includeProgramAccounts": args.programs, "excludeSysvars": true, "excludeFeatureGates": true});
+    let spinner = progress::Spinner::start("reading the accounts");
+    let accounts = settled(|after| {
+        let config =
+            json!({"filter": filter, "page": {"after": after.map(|key| key.to_string()), "bytes": PAGE_BYTES}});
+        let page: Page = client.call_as("surfnet_exportSnapshot", &json!([config]))?;
+        Ok(page.value)
+    })?;
+    files::write_json(&meant(&args.file), &accounts)?;
+    drop(spinner);
+    say(format_args!("wrote {} accounts to {}; load them with --snapshot", accounts.len(), args.file.display()));
+    Ok(())
+}
+
+/// Accounts by address, in the JSON of a snapshot.
+type Accounts = BTreeMap<String, Value>;
+
+#[derive(Deserialize)]
+struct Page {
+    value: Accounts,
+}
+
+/// Reads all pages, and returns their accounts and how many pages had any.
+fn read_pages(page: &mut impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>) -> anyhow::Result<(Accounts, usize)> {
+    let mut accounts = Accounts::new();
+    let mut pages = 0;
+    let mut after = None;
+    loop {
+        let found = page(after)?;
+        let last = found.keys().filter_map(|key| key.parse().ok()).max();
+        // A node of an older release ignores the page, and sends everything again.
+        if last <= after {
+            return Ok((accounts, pages));
+        }
+        after = last;
+        pages += 1;
+        accounts.extend(found);
+    }
+}
+
+/// The accounts of one moment. Pages come from different blocks, so several count only once two readings agree.
+fn settled(mut page: impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>) -> anyhow::Result<Accounts> {
+    let mut earlier = None;
+    for _ in 0..READINGS_MAX {
+        let (accounts, pages) = read_pages(&mut page)?;
+        if pages <= 1 || earlier.as_ref() == Some(&accounts) {
+            return Ok(accounts);
+        }
+        earlier = Some(accounts);
+    }
+    bail!("the accounts keep changing while they are exported; stop the programs that send transactions, and try again")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Exports two pages. Each request first moves a lamport between them, until `transfers` are made.
+    fn export_during(transfers: u64) -> anyhow::Result<Vec<Value>> {
+        let keys = [1, 2].map(|byte| Pubkey::new_from_array([byte; 32]));
+        let mut moved = 0;
+        let accounts = settled(|after| {
+            moved = transfers.min(moved + 1);
+            let next = keys.into_iter().zip([100 - moved, moved]).find(|(key, _)| Some(*key) > after);
+            Ok(next.map(|(key, lamports)| (key.to_string(), json!(lamports))).into_iter().collect())
+        })?;
+        Ok(accounts.into_values().collect())
+    }
+
+    #[test]
+    fn an_export_in_pages_shows_one_moment_or_fails() {
+        assert_eq!(export_during(2).expect("the chain comes to rest"), [98, 2]);
+        assert!(export_during(99).is_err_and(|why| why.to_string().contains("keep changing")));
+    }
+
+    #[test]
+    fn a_text_file_is_refused_as_a_program_but_any_bytes_can_patch_one() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, "notes").expect("room");
+        let path = file.path().to_str().expect("UTF-8");
+        assert!(read_code(path, 0).is_err_and(|why| why.to_string().contains("not a compiled Solana program")));
+        assert_eq!(read_code(path, 8).expect("a chunk"), b"notes");
+        assert_eq!(read_code("7f45", 0).expect("a chunk"), b"\x7fE");
+        assert!(read_code("", 0).is_err());
+    }
+}

@@ -1,0 +1,53 @@
+//! `sundog localnet restart --hard-fork`.
+
+use anyhow::{bail, ensure};
+use std::time::{Duration, Instant};
+use sundog_localnet::{
+    Cluster, Layout,
+    directory::gateway,
+    supervisor::{control, hard_fork::WAITING},
+};
+use sundog_net::client::Client;
+use sundog_terminal::{invocation::Invocation, progress, say};
+
+/// How long the restarted cluster may take to root its first new block.
+const ROOT_WAIT: Duration = Duration::from_secs(180);
+/// How often the nodes are asked for their roots.
+const ASK_EVERY: Duration = Duration::from_millis(200);
+
+/// Asks the running localnet to restart, and waits until it roots blocks again.
+pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::Result<()> {
+    let request = control::Request::HardFork { slot };
+    let response = progress::during("restarting the cluster", || control::ask(layout, &request))?;
+    if let Some((done, remedy)) = response.split_once(WAITING) {
+        say(done.trim_end());
+        bail!("{WAITING}{remedy}");
+    }
+    say(called.reworded(&response));
+    let cluster = Cluster::read(&layout.cluster())?;
+    let running = cluster.nodes.iter().enumerate();
+    let running = running.filter(|(number, node)| node.pid.is_some() && !gateway::owns_node(layout, *number));
+    let clients: Vec<Client> = running.map(|(_, node)| Client::new(&node.rpc)).collect();
+    ensure!(!clients.is_empty(), "the nodes exited after the restart; see `sundog localnet logs 0`");
+    let roots = || clients.iter().map(|client| client.slot("finalized").unwrap_or_default());
+    let before = roots().max().unwrap_or_default();
+    let started = Instant::now();
+    let spinner = progress::Spinner::start("waiting for a new root");
+    while !roots().all(|root| root > before) {
+        if started.elapsed() > ROOT_WAIT {
+            bail!(
+                "the nodes are running, but not all rooted a block above slot {before} within {} s; see `sundog \
+                 localnet status` and `sundog localnet logs 0`",
+                ROOT_WAIT.as_secs()
+            );
+        }
+        std::thread::sleep(ASK_EVERY);
+    }
+    drop(spinner);
+    let root = roots().min().unwrap_or_default();
+    say(format_args!(
+        "all nodes are rooting blocks again: slot {root}, {:.1} s after the restart",
+        started.elapsed().as_secs_f64()
+    ));
+    Ok(())
+}

@@ -1,0 +1,270 @@
+//! `sundog localnet` and its subcommands.
+
+mod cheats;
+mod dashboard;
+mod hard_fork;
+pub mod shortcuts;
+mod start;
+mod stop;
+
+use super::{
+    airdrop::{self, AirdropArgs},
+    set_identity::SetIdentityArgs,
+    status::{self, diagnosis},
+};
+use anyhow::Context as _;
+use clap::{Args, Subcommand};
+use std::{
+    collections::VecDeque,
+    path::{Path, PathBuf},
+};
+use stop::OrderOrStop;
+use sundog_faults::Order;
+use sundog_localnet::{
+    Layout, Ledgers, StartArgs,
+    directory::{
+        self, saves,
+        search::{self, USUAL_DIR},
+    },
+    embedded::stand_in,
+    events::{self, Problem},
+    flags::test_validator,
+    staking,
+    supervisor::{
+        control::{self, Request},
+        up,
+    },
+};
+use sundog_storage::log_file::LogFile;
+use sundog_terminal::{
+    invocation::{self, Invocation},
+    progress, say, tell,
+};
+
+/// Maximum number of lines of a log that are printed.
+const LINES_MAX: usize = 10_000;
+/// How long `start` waits for the nodes, unless `--wait` gives another time.
+const START_SECONDS: u64 = 60;
+
+/// Arguments of `sundog localnet`.
+#[derive(Args)]
+#[command(version, subcommand_precedence_over_arg = true)]
+#[command(after_help = "\
+Without a command, the localnet runs in this terminal until Ctrl-C. An existing localnet in DIR resumes with its original
+settings and accounts, and names any flag that it leaves out. If a node exits, the others keep running. Scripts can use
+this command in place of `solana-test-validator`: it accepts the same flags, and reports the ones that have no effect.
+
+Examples:
+  sundog localnet                  (run in this terminal until Ctrl-C)
+  sundog localnet start --instant --reset --bpf-program ADDRESS program.so
+  sundog localnet lag 2 20 --for 30s
+  sundog localnet --validators 4 --fast --reset
+  sundog localnet start --rpc-port 0 --dir OTHER    (a second cluster beside the first)
+  sundog localnet --validators 4 --agave ~/agave/bin=2    (two validators of each client)
+  (trap 'sundog localnet stop' EXIT; sundog localnet start && npm test)")]
+pub struct LocalnetArgs {
+    #[command(flatten)]
+    pub(crate) options: StartArgs,
+    #[command(subcommand)]
+    verb: Option<Verb>,
+}
+
+/// What to do with a running cluster.
+#[derive(Subcommand)]
+enum Verb {
+    /// Start in the background, and return once it is ready.
+    ///
+    /// It takes the options of `sundog localnet`. If the localnet is already running, it fails only if those options
+    /// ask for something else.
+    #[command(alias = "up")]
+    Start,
+    /// Show the cluster's health, and how to fix a problem.
+    ///
+    /// The cluster is healthy, degraded or halted. A table lists each node's slots, peers, memory, CPU and disk.
+    Status(status::StatusArgs),
+    /// Send SOL from the faucet to a wallet.
+    Airdrop(AirdropArgs),
+    /// Open the dashboard in a browser.
+    ///
+    /// It prints the dashboard's URL, with the token that enables its controls. Without a terminal, it opens nothing.
+    #[command(alias = "page")]
+    Dashboard,
+    /// Save the dashboard's last few minutes as an HTML file.
+    ///
+    /// The file opens in a browser, without a localnet.
+    #[command(alias = "record")]
+    SaveDashboard(dashboard::RecordArgs),
+    /// Print a node's log.
+    Logs {
+        /// Which node: 2 or node-2.
+        #[arg(value_parser = sundog_faults::notation::node)]
+        node: usize,
+        /// Number of lines to print from the end of the log.
+        #[arg(long, short = 'n', default_value_t = 40)]
+        lines: usize,
+    },
+    /// Save the state of all nodes under a name, until the next --reset.
+    Save {
+        /// A name of letters, digits, `-` and `_`.
+        #[arg(value_parser = saves::name)]
+        name: String,
+    },
+    /// Roll all nodes back to a saved state, on the same ports.
+    Restore {
+        /// The name that was given to `save`.
+        #[arg(value_parser = saves::name)]
+        name: String,
+    },
+    /// Give a running node another identity, to rehearse a failover.
+    ///
+    /// The identity's vote account moves with it, but you copy the tower. The node stores the keypair in its ledger
+    /// directory, and restarts with it.
+    #[command(after_help = "Examples:
+  sundog localnet set-identity 2 unstaked.json
+  cp localnet/node-2/ledger/tower-* localnet/node-3/ledger
+  sundog localnet set-identity 3 --require-tower localnet/node-2/identity.json")]
+    SetIdentity {
+        /// Which node: 2 or node-2.
+        #[arg(value_parser = sundog_faults::notation::node)]
+        node: usize,
+        #[command(flatten)]
+        args: SetIdentityArgs,
+    },
+    /// Stop the localnet and keep its ledger, as `stop` does.
+    #[command(hide = true)]
+    Down,
+    #[command(flatten)]
+    Order(OrderOrStop),
+    #[command(flatten)]
+    Cheat(sundog_scenario::Cheating),
+    /// Cheatcode: write the chain's accounts to a file that --snapshot loads.
+    ExportSnapshot(cheats::ExportArgs),
+}
+
+/// Runs `sundog localnet`.
+pub fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
+    let is_start = matches!(verb, Some(Verb::Start));
+    let default_dir = Path::new(if args.as_test_validator { test_validator::DIR } else { USUAL_DIR });
+    if stand_in::is_active() {
+        let ledger = invocation::meant(args.dir.as_deref().unwrap_or(default_dir));
+        return match verb {
+            None | Some(Verb::Start) => stand_in::start(args, Some(&ledger), is_start),
+            Some(Verb::Down | Verb::Order(OrderOrStop::StopAll)) => stand_in::stop(Some(&ledger), None),
+            Some(_) => anyhow::bail!("under `sundog test`, a suite can only start and stop its validator"),
+        };
+    }
+    if let Some(verb) = verb.as_ref().filter(|_| !is_start) {
+        args.given.beside_command().into_iter().for_each(tell);
+        let nearest = || if args.as_test_validator { search::nearest_of(&[default_dir]) } else { search::nearest() };
+        return control(verb, args.dir.as_deref(), nearest);
+    }
+    // A start never searches, so that --reset cannot erase the localnet of an enclosing project.
+    let layout = Layout::new(&args.dir.as_deref().map_or_else(|| default_dir.to_owned(), invocation::meant));
+    let called = Invocation::of_this_process().in_directory(args.dir.as_deref());
+    let done = match args.wait.or(is_start.then_some(START_SECONDS)) {
+        Some(seconds) if !args.awaited => start::run(args, is_start, seconds, &layout, &called),
+        _ => up::run(args, &layout, &called, ledgers),
+    };
+    done.map_err(|error| reworded(&error, &called))
+}
+
+/// Runs a command on the localnet in `dir`, or else on the `nearest` one.
+fn control(verb: &Verb, dir: Option<&Path>, nearest: impl FnOnce() -> PathBuf) -> anyhow::Result<()> {
+    if dir.is_some() && matches!(verb, Verb::Airdrop(args) if args.url.is_some()) {
+        tell(events::warning(&Problem::ignored("--dir", " has no effect with --url")));
+    }
+    let layout = Layout::new(&dir.map_or_else(nearest, invocation::meant));
+    // Hints must name a localnet that was found elsewhere, because a start would not find it.
+    let usual = if test_validator::is_called_as_test_validator() { test_validator::DIR } else { USUAL_DIR };
+    let elsewhere = (layout.dir != Path::new(usual)).then_some(layout.dir.as_path());
+    let called = Invocation::of_this_process().in_directory(dir.or(elsewhere));
+    verb.run(&layout, &called).map_err(|error| reworded(&error, &called))
+}
+
+fn reworded(error: &anyhow::Error, called: &Invocation) -> anyhow::Error {
+    Problem::of(error).reworded(called).into()
+}
+
+impl Verb {
+    fn run(&self, layout: &Layout, called: &Invocation) -> anyhow::Result<()> {
+        let ask = |step: String, request: Request| {
+            let response = progress::during(step, || control::ask(layout, &request))?;
+            say(called.reworded(&response));
+            Ok(())
+        };
+        match self {
+            Self::Start => unreachable!("`start` needs no running localnet"),
+            Self::Status(args) => status::run(layout, called, args),
+            Self::Airdrop(args) => airdrop::run(layout, args),
+            Self::Dashboard => dashboard::open(layout),
+            Self::SaveDashboard(args) => dashboard::record(layout, args),
+            Self::Logs { node, lines } => logs(layout, *node, *lines),
+            Self::Save { name } => ask(format!("saving {name}"), Request::Save { name: name.clone() }),
+            Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),
+            Self::SetIdentity { node, args } => args.apply_to_node(layout, *node).map(say),
+            Self::Order(OrderOrStop::AddStaked { sol }) => staking::add(layout, called, *sol),
+            Self::Down | Self::Order(OrderOrStop::StopAll) => {
+                ask("stopping the nodes".to_owned(), Request::Down)?;
+                if let Some(notice) = directory::ledger_notice(layout) {
+                    say(called.reworded(&notice));
+                }
+                Ok(())
+            }
+            Self::Order(OrderOrStop::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. })) => {
+                hard_fork::ask(layout, called, *slot)
+            }
+            Self::Order(OrderOrStop::Order(order)) => {
+                if let Some(warning) = diagnosis::warning(layout, &order.verb) {
+                    tell(called.reworded(&warning));
+                }
+                ask(order.to_string(), Request::Order { line: order.to_string() })
+            }
+            Self::Cheat(cheating) => cheats::run(layout, cheating),
+            Self::ExportSnapshot(args) => cheats::export(layout, args),
+        }
+    }
+}
+
+/// Prints the last lines of a node's log.
+fn logs(layout: &Layout, node: usize, lines: usize) -> anyhow::Result<()> {
+    let path = layout.of_node(node, "validator.log");
+    let log = LogFile::new(&path).lines();
+    let log =
+        log.with_context(|| format!("{} does not exist; `sundog localnet status` lists the nodes", path.display()))?;
+    let lines = lines.min(LINES_MAX);
+    let mut last = VecDeque::with_capacity(lines + 1);
+    for line in log {
+        last.push_back(line);
+        last.drain(..last.len().saturating_sub(lines));
+    }
+    last.into_iter().for_each(say);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn verb(line: &str) -> Result<Option<Verb>, clap::Error> {
+        invocation::parse::<LocalnetArgs>(line.split(' ')).map(|args| args.verb)
+    }
+
+    #[test]
+    fn stop_means_the_whole_localnet_only_without_a_node() {
+        assert!(matches!(verb("stop --dir other"), Ok(Some(Verb::Order(OrderOrStop::StopAll)))));
+        for line in ["stop 0", "stop 2 --for 3 slots"] {
+            let Ok(Some(Verb::Order(OrderOrStop::Order(order)))) = verb(line) else { panic!("{line}") };
+            assert_eq!(order.to_string(), line);
+        }
+        assert!(verb("stop --for 3s").is_err() && verb("kill").is_err() && verb("stop ").is_err());
+    }
+
+    #[test]
+    fn start_flags_before_a_command_are_named() {
+        let args = |line: &str| invocation::parse::<LocalnetArgs>(line.split(' ')).expect(line).options;
+        assert_eq!(args("--dir other status").given.beside_command(), None);
+        assert_eq!(args("logs 0 -n 5 --dir other").given.beside_command(), None);
+        let said = args("--reset --alpenglow restart 0").given.beside_command().expect("a warning");
+        assert!(said.contains("ignored: --alpenglow, --reset;"), "{said}");
+    }
+}

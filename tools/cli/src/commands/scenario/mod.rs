@@ -1,0 +1,89 @@
+//! `sundog scenario`.
+
+mod compare;
+mod library;
+mod run;
+mod story;
+
+use crate::plural::counted;
+use clap::Subcommand;
+use library::{Found, find};
+use serde_json::json;
+use sundog_terminal::{say, say_json};
+
+pub const EXAMPLES: &str = "Specify scenarios by file, directory or built-in name.
+`apps`, `outages`, `agave`, `faults` and `all` select groups.
+
+Examples:
+  sundog scenario list
+  sundog scenario run rpc-node-behind --on localnet
+  sundog scenario run faults/power-cuts --compare
+  sundog scenario show fee-spike > mine.toml
+  sundog scenario run mine.toml --seed 7 --report reports";
+
+/// The order of the list: what app developers look for comes first.
+const GROUPS: [&str; 4] = ["apps/", "outages/", "faults/", "agave/"];
+
+/// The subcommands of `sundog scenario`.
+#[derive(Subcommand)]
+pub enum Command {
+    /// List the built-in scenarios.
+    List {
+        /// The scenarios to list.
+        #[arg(default_value = "all")]
+        scenarios: Vec<String>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print a scenario's file, to read it or use it as a template.
+    Show {
+        /// The scenario to print.
+        scenario: String,
+    },
+    /// Validate scenarios without running them.
+    Check {
+        /// The scenarios to validate.
+        #[arg(required = true)]
+        scenarios: Vec<String>,
+    },
+    /// Run scenarios. The exit code is 1 if a rule is violated, or if the cluster halts and the file does not allow it.
+    #[command(after_help = EXAMPLES)]
+    Run(run::RunArgs),
+}
+
+pub fn run(command: &Command) -> anyhow::Result<()> {
+    match command {
+        Command::Run(args) => return run::run(args),
+        Command::List { scenarios, json: true } => {
+            let row = |Found { name, scenario, .. }| json!({"name": name, "title": scenario.title, "about": scenario.about, "localnet": scenario.simulated().is_none(), "protocol": scenario.only_under()});
+            say_json(&find(scenarios)?.into_iter().map(row).collect::<Vec<_>>());
+        }
+        Command::List { scenarios, .. } => {
+            let mut found = find(scenarios)?;
+            found.sort_by_key(|one| GROUPS.iter().position(|group| one.name.starts_with(group)));
+            for Found { name, scenario, .. } in found {
+                let only = scenario.only_under().map(|protocol| format!(" ({protocol} only)")).unwrap_or_default();
+                say(format_args!("{name}\n    {}{only}", printable(&scenario.title)));
+            }
+        }
+        Command::Show { scenario } => {
+            find(std::slice::from_ref(scenario))?.iter().for_each(|one| say(one.text.trim_end()))
+        }
+        Command::Check { scenarios } => {
+            for Found { name, scenario, .. } in find(scenarios)? {
+                let on = scenario.simulated().map_or("in the simulator and on a localnet".to_owned(), |what| {
+                    format!("only in the simulator, because of {what}")
+                });
+                let nodes = counted(scenario.nodes(), "node");
+                say(format_args!("{name}: {nodes}, {}; it runs {on}", counted(scenario.steps.len(), "step")));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Text from a file, without what a terminal would obey.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}

@@ -1,0 +1,312 @@
+//! `sundog scenario run`.
+
+use super::{
+    compare,
+    library::{Found, find},
+    story,
+};
+use crate::commands::sim::page;
+use anyhow::{bail, ensure};
+use clap::{Args, ValueEnum};
+use rayon::prelude::*;
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+use sundog_localnet::{Interrupt, LocalStage, OwnLocalnet, recording::write_replay};
+use sundog_scenario::{
+    Broken, Measures, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
+};
+use sundog_sim::{SimStage, votes, votor};
+use sundog_storage::files;
+use sundog_terminal::{invocation::meant, say, say_json, tell};
+use sundog_types::ConsensusKind;
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum On {
+    /// In virtual time: fast, and deterministic for a given seed.
+    Sim,
+    /// On a localnet started for the run, with RPC for your app.
+    Localnet,
+}
+
+/// Arguments of `sundog scenario run`.
+#[derive(Args)]
+pub struct RunArgs {
+    /// Files, directories, or names from `sundog scenario list`.
+    #[arg(required = true)]
+    scenarios: Vec<String>,
+    /// Where to run the scenarios.
+    #[arg(long, default_value = "sim")]
+    on: On,
+    /// The simulator's seed. Overrides the file.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Slot duration, in milliseconds. Overrides the file. Public clusters use 400.
+    #[arg(long, value_name = "MS")]
+    slot_ms: Option<u64>,
+    /// Write junit.xml, report.json and a dashboard recording of each run to this directory.
+    #[arg(long, value_name = "DIR")]
+    report: Option<PathBuf>,
+    /// Print the report as JSON.
+    #[arg(long)]
+    json: bool,
+    /// Number of scenarios to run in parallel. Default: one per CPU, or one localnet at a time.
+    #[arg(long, short, conflicts_with = "rpc_port", value_parser = clap::value_parser!(u8).range(1..))]
+    jobs: Option<u8>,
+    /// JSON-RPC port of node 0 on a localnet, such as 8899. Default: a free port.
+    #[arg(long)]
+    rpc_port: Option<u16>,
+    /// Keep each localnet's directory next to the report, with its logs and recordings for `sundog replay`.
+    #[arg(long, requires = "report")]
+    record: bool,
+    /// Run under Alpenglow instead of Tower BFT. Scenarios that apply only to Tower BFT are left out.
+    #[arg(long, conflicts_with = "compare")]
+    alpenglow: bool,
+    /// End blocks early while transactions await finality, like `instant = true` under `[cluster]`.
+    #[arg(long)]
+    instant: bool,
+    /// Run under both protocols, and compare time to finality, skipped slots, rolled-back blocks and recovery time.
+    /// Each run continues until the blocks of the whole scenario are finalized or rolled back.
+    #[arg(long)]
+    compare: bool,
+}
+
+struct Player<'a> {
+    args: &'a RunArgs,
+    interrupt: Interrupt,
+    /// Whether steps are printed as they are taken.
+    tells: bool,
+    /// Whether each verdict has the title of its scenario.
+    names_titles: bool,
+}
+
+pub fn run(args: &RunArgs) -> anyhow::Result<()> {
+    sundog_shell::log_to_stderr("off");
+    let found = args.find()?;
+    let dir = args.report.as_deref().map(meant);
+    dir.as_deref().map(files::make_directory).transpose()?;
+    let interrupt = if args.on == On::Localnet { Interrupt::listen(|| {})? } else { Interrupt::default() };
+    let is_one_scenario = found.iter().all(|one| one.name == found[0].name);
+    let player = Player { args, interrupt, tells: found.len() == 1 && !args.json, names_titles: !is_one_scenario };
+    if is_one_scenario && !args.json {
+        story::introduce(&found[0].scenario);
+    }
+    let mut taken = BTreeSet::new();
+    let placed = found.iter().enumerate().map(|(number, one)| {
+        let name = Path::new(&one.name).file_stem().unwrap_or_default().to_string_lossy().replace('.', "-");
+        let name = if taken.insert(name.clone()) { name } else { format!("{name}-{number}") };
+        (one, dir.as_ref().map(|dir| dir.join(name)))
+    });
+    let placed: Vec<_> = placed.collect();
+    let groups: Vec<_> = placed.chunk_by(|(one, _), (other, _)| args.compare && one.name == other.name).collect();
+    let runs = groups.into_par_iter().with_max_len(1).map(|group| player.play_group(group));
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(args.jobs.unwrap_or((args.on == On::Localnet).into()).into())
+        .build()?;
+    let played: Vec<_> = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
+    let (reports, measures): (Vec<Report>, Vec<Measures>) = played.into_iter().flatten().unzip();
+    let compared = args.compare.then(|| compare::rows(&found, &reports, measures));
+    if let Some(dir) = dir {
+        files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
+        files::write_json(&dir.join("report.json"), &reports)?;
+        compared.iter().try_for_each(|rows| files::write_json(&dir.join("compare.json"), rows))?;
+    }
+    match &compared {
+        Some(rows) if args.json => say_json(rows),
+        Some(rows) => say(compare::text(rows)),
+        None if args.json => say_json(&reports),
+        None => {}
+    }
+    let failed: Vec<&Report> = reports.iter().filter(|report| report.broken.is_some()).collect();
+    if !args.json && !is_one_scenario {
+        say("\n`sundog scenario run NAME` prints one scenario's timeline and its lesson.");
+    } else if !args.json && !player.tells && failed.is_empty() {
+        story::lesson(&found[0].scenario);
+    }
+    match failed[..] {
+        [] => Ok(()),
+        [only] => bail!(story::summary(only)),
+        [first, ..] => {
+            bail!(
+                "{} of {} scenarios break a rule; the first is {}",
+                failed.len(),
+                reports.len(),
+                story::summary(first)
+            )
+        }
+    }
+}
+
+impl RunArgs {
+    /// The scenarios as the flags change them. All are checked before any is played.
+    fn find(&self) -> anyhow::Result<Vec<Found>> {
+        ensure!(
+            self.on == On::Localnet || self.rpc_port.is_none() && !self.record,
+            "--rpc-port and --record only apply to a localnet; add --on localnet"
+        );
+        if self.on == On::Localnet && self.seed.is_some() {
+            tell("--seed has no effect on a localnet, which runs in real time");
+        }
+        let mut found = find(&self.scenarios)?;
+        for Found { name, scenario, .. } in &mut found {
+            scenario.sim.seed = self.seed.unwrap_or(scenario.sim.seed);
+            scenario.cluster.slot_ms = self.slot_ms.unwrap_or(scenario.cluster.slot_ms);
+            if self.instant {
+                scenario.set_instant(true);
+            }
+            scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
+            if let Some(what) = scenario.simulated().filter(|_| self.on == On::Localnet) {
+                bail!("{name}: only the simulator supports `{what}`; pass --on sim");
+            }
+        }
+        let runs: Vec<Found> = found.into_iter().flat_map(|one| self.under_protocols(one)).collect();
+        ensure!(!runs.is_empty(), "no scenario applies to Alpenglow; omit --alpenglow");
+        Ok(runs)
+    }
+
+    /// The runs of a scenario that the flags ask for.
+    fn under_protocols(&self, one: Found) -> Vec<Found> {
+        let wanted: &[Protocol] = match (self.compare, self.alpenglow) {
+            (true, _) => &Protocol::ALL,
+            (_, true) => &[Protocol::Alpenglow],
+            _ => return vec![one],
+        };
+        let only = one.scenario.only_under();
+        if let Some(only) = only.filter(|only| wanted != [*only]) {
+            tell(format_args!("{} applies only to {only}", one.name));
+        }
+        let under = |protocol: &Protocol| {
+            let mut scenario = one.scenario.clone();
+            scenario.rules.set_protocol(Some(*protocol));
+            Found { name: one.name.clone(), text: one.text.clone(), scenario }
+        };
+        wanted.iter().filter(|protocol| only.is_none_or(|only| only == **protocol)).map(under).collect()
+    }
+}
+
+impl Player<'_> {
+    /// Plays the runs of one scenario. Steps wait for the cluster, so the runs differ in length, and all are measured over
+    /// the longest.
+    fn play_group(&self, runs: &[(&Found, Option<PathBuf>)]) -> anyhow::Result<Vec<(Report, Measures)>> {
+        let mut period_ms = 0;
+        let mut played = Vec::new();
+        for (one, place) in runs {
+            let (report, measures) = self.play(one, place.as_deref(), period_ms)?;
+            period_ms = period_ms.max(measures.period_ms);
+            played.push((report, measures));
+        }
+        // A seed repeats its history, so an earlier and shorter run can be extended. A localnet's cannot.
+        for ((one, _), (report, measures)) in runs.iter().zip(&mut played) {
+            if self.args.on == On::Sim && report.broken.is_none() && (1..period_ms).contains(&measures.period_ms) {
+                let (longer, longer_measures) =
+                    SimStage::new(&one.scenario).play_compared(&one.scenario, &|_, _| {}, period_ms);
+                *report = Report { name: report.name.clone(), ..longer };
+                *measures = longer_measures;
+            }
+        }
+        Ok(played)
+    }
+
+    /// `place`: where its files go, without an extension. `period_ms`: the least that `--compare` measures.
+    fn play(&self, found: &Found, place: Option<&Path>, period_ms: u64) -> anyhow::Result<(Report, Measures)> {
+        let Found { name, scenario, .. } = found;
+        let tell = |slot: u64, line: &str| {
+            if self.tells {
+                story::moment(slot, line);
+            }
+        };
+        let (html, why) = (place.map(|place| place.with_extension("html")), |report: &Report| {
+            report.broken.as_ref().map(Broken::to_string)
+        });
+        let mut report;
+        let mut measures = Measures::default();
+        if self.args.on == On::Localnet {
+            let mut localnet = OwnLocalnet::new(
+                place.filter(|_| self.args.record).map(|place| place.with_extension("localnet")).as_deref(),
+            )?;
+            localnet.rpc_port = self.args.rpc_port.unwrap_or_default();
+            let mut stage = LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)?;
+            tell(
+                0,
+                &format!(
+                    "node-0 serves RPC at {}; the dashboard is at {}",
+                    stage.cluster.nodes[0].rpc, stage.cluster.page
+                ),
+            );
+            (report, measures) = if self.args.compare {
+                sundog_scenario::play_compared(scenario, &mut stage, &tell, period_ms)
+            } else {
+                sundog_scenario::play_measured(scenario, &mut stage, &tell)
+            };
+            report.on = "localnet";
+            ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
+            // A localnet that has ended has no page, and the report says why.
+            html.and_then(|html| {
+                Some(write_replay(&html, &stage.recording_with(why(&report), &report.signatures()).ok()?))
+            })
+            .transpose()?;
+        } else if scenario.consensus.is_some() {
+            match scenario.consensus_kind() {
+                ConsensusKind::Alpenglow => report = of_consensus(&votor::play(scenario), false),
+                ConsensusKind::Tower => {
+                    report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
+                    report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
+                    html.map(|html| page::write_alone(&html, scenario)).transpose()?;
+                }
+            }
+        } else {
+            let mut stage = SimStage::new(scenario);
+            (report, measures) = if self.args.compare {
+                stage.play_compared(scenario, &tell, period_ms)
+            } else {
+                stage.play_measured(scenario, &tell)
+            };
+            html.map(|html| page::write_with(&html, &mut stage.world, why(&report), &report.signatures()))
+                .transpose()?;
+        }
+        report.name.clone_from(name);
+        if let Some(protocol) = scenario.rules.protocol().filter(|_| self.args.compare) {
+            report.name += &format!(" under {protocol}");
+        }
+        if !self.args.json {
+            self.conclude(scenario, &report);
+        }
+        Ok((report, measures))
+    }
+
+    /// Prints how a run ended. A single run's failure is left to the error message.
+    fn conclude(&self, scenario: &Scenario, report: &Report) {
+        if self.tells {
+            if scenario.consensus.is_some() {
+                story::steps(scenario, report);
+            }
+            if report.broken.is_some() {
+                return;
+            }
+            story::lesson(scenario);
+        }
+        say(story::verdict(report, if self.names_titles { &scenario.title } else { "" }));
+    }
+}
+
+fn of_consensus(outcome: &votes::VotesOutcome, allows_halt: bool) -> Report {
+    let history = Some(format!("{:016x}", outcome.history));
+    let mut report = Report { on: "sim", seed: Some(outcome.seed), history, slot: outcome.slots, ..Report::default() };
+    match &outcome.violation {
+        Some(violation) => report.fail(violation.into()),
+        None => {
+            [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT].iter().for_each(|rule| report.note(rule, Verdict::Held));
+            match outcome.standstill {
+                None => report.note(RECOVERS, Verdict::Held),
+                Some(why) if allows_halt => {
+                    report.note(RECOVERS, Verdict::Unchecked);
+                    report.note_allowed_halt();
+                    report.log.push((outcome.slots, format!("the cluster halted, which the file allows: {why}")));
+                }
+                Some(why) => report.fail(sundog_scenario::Broken::halted(&why.to_string())),
+            }
+        }
+    }
+    report
+}

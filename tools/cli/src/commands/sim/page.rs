@@ -1,0 +1,59 @@
+//! `sundog sim --save-dashboard`: a simulated history as one file for the browser.
+
+use solana_signer::Signer as _;
+use std::{path::Path, sync::Arc};
+use sundog_ledger::{Ledger, MemoryStore};
+use sundog_localnet::recording::write_replay;
+use sundog_net::page::Lookup;
+use sundog_shell::run::{
+    mechanisms,
+    shreds::SlotShreds,
+    trace::{Trace, lasting_failures},
+};
+use sundog_sim::World;
+use sundog_types::Signature;
+use sundog_watch::{Answer, Question, Recording, Who};
+
+/// Writes the notes of a world, with what its nodes know about shreds and transactions.
+pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::Result<()> {
+    write_with(path, world, broken, &[])
+}
+
+/// The same, with what they know about these transactions.
+pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named: &[Signature]) -> anyhow::Result<()> {
+    let marks = world.take_marks();
+    let batch = world.end_film(broken);
+    let ask = |question| {
+        let answers = world.hosts.iter().enumerate().filter_map(|(number, host)| {
+            let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
+            let facts = match question {
+                Question::Failures => serde_json::to_value(lasting_failures(&marks.failures(number), &ledger)),
+                Question::Shreds(slot) => serde_json::to_value(SlotShreds::read(&ledger, slot).ok()?),
+                Question::Transaction(signature) => {
+                    let trace = Trace::read(&signature, &marks.of(number, &signature), &ledger, host.view.as_ref()?);
+                    serde_json::to_value(trace.ok()?.with_rejection(&signature, &marks.failures(number)))
+                }
+            };
+            Some(Answer { node: Who::of(&host.identity.pubkey()), facts: facts.ok()? })
+        });
+        answers.collect()
+    };
+    let mut recording = Recording::with_transactions(batch, named, ask);
+    recording.add_mechanisms(|path| explore(world, path));
+    write_replay(path, &recording)
+}
+
+fn explore(world: &World, path: &str) -> Vec<Answer> {
+    let Ok(Lookup { subject, .. }) = path.parse() else { return Vec::new() };
+    let answers = world.hosts.iter().filter_map(|host| {
+        let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
+        let facts = mechanisms::describe(&subject, &ledger, host.view.as_ref()?).ok()??;
+        Some(Answer { node: Who::of(&host.identity.pubkey()), facts })
+    });
+    answers.collect()
+}
+
+/// Plays a scenario of consensus alone, and writes its notes.
+pub fn write_alone(path: &Path, scenario: &sundog_scenario::Scenario) -> anyhow::Result<()> {
+    write_replay(path, &Recording::new(sundog_sim::votes::film(scenario).1, |_| Vec::new()))
+}

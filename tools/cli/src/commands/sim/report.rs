@@ -1,0 +1,131 @@
+//! Runs simulations in parallel, and writes their figures to a page of the documentation.
+
+use crate::heartbeat::Heartbeat;
+use anyhow::Context as _;
+use clap::Args;
+use rayon::prelude::*;
+use serde::Serialize;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicUsize, Ordering},
+};
+use sundog_sim::page::{self, Column, Place};
+use sundog_terminal::{say, say_json};
+
+/// Runs all plans, at most `at_once` in parallel; the rows are in the order of the plans.
+fn run_all<P: Sync, R: Send>(
+    plans: &[P],
+    at_once: usize,
+    run: impl Fn(&P) -> R + Sync + Send,
+) -> anyhow::Result<Vec<R>> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(at_once.min(cores)).build()?;
+    let status = |done| format!("simulating: {done} of {} runs done", plans.len());
+    let heartbeat = Heartbeat::start(status(0));
+    let done = AtomicUsize::new(0);
+    let run = |plan| {
+        let row = run(plan);
+        heartbeat.set(status(done.fetch_add(1, Ordering::Relaxed) + 1));
+        row
+    };
+    Ok(pool.install(|| plans.par_iter().with_max_len(1).map(run).collect()))
+}
+
+/// How a simulation is measured, and where its figures go.
+pub(super) struct Measurement<P, R: 'static> {
+    /// The place in a document.
+    pub(super) place: Place,
+    /// Maximum number of parallel runs.
+    pub(super) at_once: usize,
+    pub(super) run: fn(&P) -> R,
+    pub(super) columns: &'static [Column<R>],
+}
+
+/// Options shared by all measurements.
+#[derive(Args)]
+pub(super) struct Output {
+    /// Seed for all randomness.
+    #[arg(long, default_value_t = 1)]
+    pub(super) seed: u64,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    /// Also write the table between the markers in this document.
+    #[arg(long, value_name = "FILE")]
+    pub(super) write: Option<PathBuf>,
+}
+
+impl Output {
+    /// Runs all plans, prints their rows and writes the document; returns the rows.
+    pub(super) fn make<P: Sync, R: Send + Serialize>(
+        &self,
+        measurement: &Measurement<P, R>,
+        plans: &[P],
+    ) -> anyhow::Result<Vec<R>> {
+        sundog_shell::log_to_stderr("info");
+        let page = self.write.as_deref().map(|path| Page::open(path, measurement.place)).transpose()?;
+        let rows = run_all(plans, measurement.at_once, measurement.run)?;
+        let table = page::table(measurement.columns, &rows);
+        if self.json {
+            say_json(&rows);
+        } else {
+            say(table.trim_end());
+        }
+        if let Some(page) = page {
+            page.write(&table)?;
+        }
+        Ok(rows)
+    }
+}
+
+/// A page that a table is written to.
+struct Page {
+    path: PathBuf,
+    text: String,
+    place: Place,
+}
+
+impl Page {
+    /// Opens the page and checks that it has a place for the table before the runs, which take long.
+    fn open(path: &Path, place: Place) -> anyhow::Result<Self> {
+        let unreadable = || format!("cannot read {}; pass an existing document", path.display());
+        let text = fs::read_to_string(path).with_context(unreadable)?;
+        let no_place =
+            || format!("{} is missing the lines `{}` and `{}`; add them", path.display(), place.begin, place.end);
+        place.insert(&text, "").with_context(no_place)?;
+        Ok(Self { path: path.to_owned(), text, place })
+    }
+
+    /// Writes the page with this table.
+    fn write(&self, table: &str) -> anyhow::Result<()> {
+        let text = self.place.insert(&self.text, table).expect("it was opened with its place");
+        Ok(sundog_storage::files::write_whole(&self.path, text.as_bytes())?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_document_without_a_place_for_the_table_is_refused_before_anything_runs() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("page.md");
+        let place = Place { begin: "<!-- begin -->", end: "<!-- end -->" };
+        let refused = |path: &Path| Page::open(path, place).err().expect("refused").to_string();
+        assert!(refused(&path).contains("cannot read"), "it is not there");
+        fs::write(&path, "# A page\n").expect("written");
+        assert!(refused(&path).contains("add them"));
+        fs::write(&path, "<!-- end -->\n<!-- begin -->\n").expect("written");
+        assert!(refused(&path).contains("add them"), "the markers are in the wrong order");
+        fs::write(&path, "<!-- begin -->\nold\n<!-- end -->\n").expect("written");
+        Page::open(&path, place).expect("good").write("new\n").expect("written");
+        assert_eq!(fs::read_to_string(&path).expect("read"), "<!-- begin -->\nnew\n<!-- end -->\n");
+    }
+
+    #[test]
+    fn rows_come_in_the_order_of_their_plans() {
+        assert_eq!(run_all(&[3, 1, 2], 2, |plan| plan * 10).expect("threads"), [30, 10, 20]);
+    }
+}

@@ -1,0 +1,41 @@
+//! Asks a running localnet how it is, and warns before a command that can halt it.
+
+use std::time::Duration;
+use sundog_faults::Verb;
+use sundog_localnet::{Cluster, Layout, genesis::plan::Plan, recording::ASK_EVERY, supervisor::control};
+use sundog_runtime::genesis::leaders_ahead;
+use sundog_watch::Diagnosis;
+
+/// A leader schedule shorter than this can run out during an ordinary rehearsal.
+const SHORT_SCHEDULE: Duration = Duration::from_secs(600);
+
+/// The diagnosis of the localnet in a directory. `None` if it is suspended, or was started by an older version.
+pub fn fetch(layout: &Layout) -> Option<Diagnosis> {
+    let remote = control::answers(layout).then(|| control::page(layout))?.ok()?;
+    // A localnet that nobody watches polls its nodes rarely. The first request makes it catch up.
+    remote.diagnosis().ok()?;
+    std::thread::sleep(ASK_EVERY);
+    remote.diagnosis().ok()
+}
+
+/// The warning to print before `verb` is carried out.
+pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
+    let cluster = Cluster::read(&layout.cluster()).ok()?;
+    let nodes = cluster.nodes.iter().enumerate();
+    let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
+    let plan: Option<Plan> = std::fs::read(layout.plan()).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    if plan.as_ref().is_some_and(|plan| !plan.features.consensus().has_lockouts()) {
+        let stakes: Vec<u64> = stakes.iter().map(|(stake, _)| *stake).collect();
+        return cluster.network.byzantine_risk(verb, &stakes).map(|risk| format!("warning: {risk}."));
+    }
+    let runs_out_of_leaders = || {
+        let plan = plan?;
+        let slots = leaders_ahead(plan.slots_per_epoch, Duration::from_millis(plan.slot_ms));
+        let is_short = Duration::from_millis(plan.slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
+        let why = format!("it stops rooting, and the leader schedule ends about {slots} slots after the root");
+        (is_short && cluster.network.stops_rooting(verb, &stakes))
+            .then(|| format!("`{verb}` can halt the cluster permanently: {why}"))
+    };
+    let risk = cluster.network.halt_risk(verb, &stakes).or_else(runs_out_of_leaders)?;
+    Some(format!("warning: {risk}. If it does, `sundog localnet status` shows the fix."))
+}

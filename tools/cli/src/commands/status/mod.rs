@@ -1,0 +1,469 @@
+//! `sundog localnet status`: the figures of every node.
+
+pub(crate) mod diagnosis;
+pub(crate) mod divergence;
+
+use self::divergence::Hashes;
+use clap::Args;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+use sundog_faults::{Network, NodeFault};
+use sundog_localnet::{
+    Cluster, ClusterNode, Layout,
+    directory::{
+        gateway::GatewayInfo,
+        roster::Roster,
+        urls::{self, Urls},
+    },
+    staking,
+    supervisor::agave,
+};
+use sundog_net::{
+    catching_up::CatchingUp,
+    client::{CallError, Client},
+    scrape::value,
+};
+use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
+use sundog_terminal::{
+    invocation::Invocation,
+    progress::Spinner,
+    say, say_json,
+    screen::Screen,
+    table::{Column, Table},
+};
+use sundog_watch::{Condition, Diagnosis};
+
+/// How long a node may take to answer.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Shown for a node that does not answer.
+const DOWN: &str = "down";
+
+/// A node's figures.
+#[derive(Serialize)]
+struct NodeStatus {
+    name: String,
+    /// The client that it runs; absent for Sundog.
+    #[serde(rename = "client", skip_serializing_if = "Option::is_none")]
+    client_name: Option<String>,
+    identity: String,
+    stake: u64,
+    pid: Option<u32>,
+    /// Why it is not running, if it ended.
+    ended: Option<String>,
+    rpc: String,
+    /// The response to `getHealth`, which compares the node with its cluster and so cannot tell a halt.
+    health: String,
+    /// The diagnosis of the whole cluster. Each node repeats it, because the output is a list of nodes.
+    cluster: Option<Diagnosis>,
+    /// Where apps connect with `--conditions`. Each node repeats this too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gateway: Option<GatewayInfo>,
+    /// Whether the profile keeps it behind.
+    #[serde(skip)]
+    lags_on_purpose: bool,
+    /// Whether its process is halted.
+    paused: bool,
+    /// Its group, counted from 0, while the network is partitioned.
+    group: Option<usize>,
+    /// Its faults, as the verbs that set them.
+    faults: Vec<String>,
+    /// Its progress, while it fetches blocks in bulk.
+    catching_up: Option<CatchingUp>,
+    /// The first slot in which it has another bank hash than most of the stake.
+    parted_at: Option<u64>,
+    #[serde(skip)]
+    hashes: Hashes,
+    /// The longest time that its disk took within the last minute, if that was long.
+    disk_slowest_ms: Option<u64>,
+    processed: Option<u64>,
+    confirmed: Option<u64>,
+    finalized: Option<u64>,
+    peers: Option<usize>,
+    /// Resident memory, MiB.
+    memory_mib: Option<f64>,
+    /// Percentage of one core that it used during the measurement.
+    cpu_percent: Option<f64>,
+    /// Size of the ledger directory, MiB.
+    disk_mib: f64,
+    /// Growth of the ledger directory during the measurement, MiB a minute; 0 if old blocks were just deleted.
+    disk_mib_per_minute: f64,
+}
+
+/// Processor time and disk space that a node has used by some time.
+#[derive(Clone, Copy)]
+struct Usage {
+    at: Instant,
+    cpu_seconds: Option<f64>,
+    disk: u64,
+}
+
+impl Usage {
+    fn of(layout: &Layout, node: &ClusterNode) -> Self {
+        let disk = disk_bytes(&layout.dir.join(&node.ledger));
+        Self { at: Instant::now(), cpu_seconds: node.pid.and_then(cpu_seconds), disk }
+    }
+}
+
+/// Arguments of `sundog localnet status`.
+#[derive(Args)]
+pub struct StatusArgs {
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    /// How long to sample CPU and disk usage.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3)]
+    measure: u64,
+}
+
+/// The stake that the table does not show, because it runs on no node or is still warming up.
+fn stake_notices(layout: &Layout, cluster: &Cluster) -> Vec<String> {
+    let vacancies = Roster::read(layout, cluster.nodes.len()).map(|roster| roster.vacancies());
+    [vacancies.unwrap_or_default(), staking::pending(layout, cluster).unwrap_or_default()].concat()
+}
+
+/// Prints every node's figures.
+pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::Result<()> {
+    let cluster = Cluster::read(&layout.cluster())?;
+    let spinner = Spinner::start("measuring the nodes");
+    let before: Vec<Usage> = cluster.nodes.iter().map(|node| Usage::of(layout, node)).collect();
+    std::thread::sleep(Duration::from_secs(args.measure.clamp(1, 600)));
+    let diagnosis = diagnosis::fetch(layout);
+    // Faults may have ended meanwhile.
+    let cluster =
+        Cluster::read(&layout.cluster()).ok().filter(|new| new.nodes.len() == before.len()).unwrap_or(cluster);
+    // All are asked at once, since a silent one takes until its timeout.
+    let mut nodes: Vec<NodeStatus> = std::thread::scope(|scope| {
+        let cluster = &cluster;
+        let ask = |(at, before)| {
+            let after = Usage::of(layout, &cluster.nodes[at]);
+            scope.spawn(move || NodeStatus::ask((layout, cluster), at, before, after))
+        };
+        let asked: Vec<_> = before.into_iter().enumerate().map(ask).collect();
+        asked.into_iter().map(|node| node.join().expect("asking does not panic")).collect()
+    });
+    let hashes: Vec<_> = nodes.iter().map(|node| (node.stake, &node.hashes)).collect();
+    let parted = divergence::parted(&hashes);
+    nodes.iter_mut().zip(parted).for_each(|(node, slot)| node.parted_at = slot);
+    let gateway = GatewayInfo::read(layout);
+    for (number, node) in nodes.iter_mut().enumerate() {
+        node.cluster.clone_from(&diagnosis);
+        node.gateway.clone_from(&gateway);
+        node.lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&number));
+        node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
+    }
+    drop(spinner);
+    if args.json {
+        say_json(&nodes);
+    } else {
+        say(called.reworded(&Screen::now().once(|room| page(&nodes, &cluster.network, room.columns))));
+        for (verb, end) in &cluster.timers {
+            say(format_args!(
+                "`{verb}` ends in {} s",
+                end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
+            ));
+        }
+        stake_notices(layout, &cluster).iter().for_each(|line| say(called.reworded(line)));
+        let (rpc, dashboard) = (Urls::new(&cluster, gateway.as_ref()).rpc, urls::dashboard(layout, &cluster));
+        say(called.reworded(&format!("RPC: {rpc}   dashboard: {dashboard}")));
+        if let Some(gateway) = &gateway {
+            say(gateway.summary());
+        }
+        if let Some(protocol) = diagnosis.as_ref().and_then(|diagnosis| diagnosis.protocol) {
+            say(format_args!("consensus: {protocol}"));
+        }
+        match diagnosis {
+            Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),
+            None => say("the cluster's state is unknown: the localnet process returned no diagnosis"),
+        }
+    }
+    Ok(())
+}
+
+impl NodeStatus {
+    /// Asks a node for its figures, unless it cannot answer.
+    fn ask((layout, cluster): (&Layout, &Cluster), at: usize, before: Usage, after: Usage) -> Self {
+        let node = &cluster.nodes[at];
+        // A halted process accepts connections but never answers.
+        let paused = cluster.network.paused.contains(&at);
+        let client = Client::patient(&node.rpc, PATIENCE);
+        let health = if paused { "paused".to_owned() } else { health(&client) };
+        let client = Some(&client).filter(|_| !paused && health != DOWN);
+        let slot = |commitment| client?.slot(commitment).ok();
+        let metrics = client.and_then(|client| client.get(&node.metrics).ok()).unwrap_or_default();
+        let seconds = (after.at - before.at).as_secs_f64();
+        Self {
+            name: node.name.clone(),
+            identity: node.identity.clone(),
+            stake: node.stake,
+            pid: node.pid,
+            ended: node.ended.clone(),
+            rpc: node.rpc.clone(),
+            processed: slot("processed"),
+            confirmed: slot("confirmed"),
+            finalized: slot("finalized"),
+            peers: client.and_then(|client| client.call("getClusterNodes", &json!([])).ok()).map(|nodes| peers(&nodes)),
+            health,
+            cluster: None,
+            gateway: None,
+            lags_on_purpose: false,
+            paused,
+            group: cluster.network.group_of(at),
+            faults: cluster.network.faults.iter().filter(|fault| fault.node == at).map(NodeFault::to_string).collect(),
+            catching_up: CatchingUp::read(&metrics),
+            parted_at: None,
+            hashes: match node.client {
+                None => client.map(divergence::hashes).unwrap_or_default(),
+                Some(_) => agave::hashes(&layout.dir.join(&node.log)),
+            },
+            client_name: node.client.clone(),
+            disk_slowest_ms: disk_slowest_ms(&metrics),
+            memory_mib: node.pid.and_then(memory_bytes).map(mib),
+            cpu_percent: before.cpu_seconds.zip(after.cpu_seconds).map(|(b, a)| (a - b) / seconds * 100.0),
+            disk_mib: mib(after.disk),
+            disk_mib_per_minute: mib(after.disk.saturating_sub(before.disk)) / seconds * 60.0,
+        }
+    }
+
+    /// Whether it runs in a halted cluster, where "ok" and "behind" would both mislead.
+    fn is_halted(&self) -> bool {
+        let has_halted = self.cluster.as_ref().is_some_and(|cluster| cluster.state == Condition::Halted);
+        has_halted && (self.health == "ok" || self.health.contains("behind"))
+    }
+
+    fn is_behind_on_purpose(&self) -> bool {
+        self.lags_on_purpose && self.health.contains("behind")
+    }
+
+    /// Its health in one word; details go below the table.
+    fn condition(&self) -> &str {
+        match (&self.catching_up, self.health.as_str()) {
+            (Some(CatchingUp::Fetches { .. }), _) => "catching up",
+            (Some(CatchingUp::Stranded { .. }), _) => "stranded",
+            (None, _) if self.is_halted() => "halted",
+            (None, _) if self.is_behind_on_purpose() => "ok",
+            (None, word) if !word.contains(' ') => word,
+            (None, sentence) if sentence.contains("behind") => "behind",
+            (None, _) => "unhealthy",
+        }
+    }
+
+    /// The node's own words about its health, if they say more than the table.
+    fn complaint(&self) -> Option<&str> {
+        let is_explained = self.catching_up.is_some() || self.is_halted() || self.is_behind_on_purpose();
+        (!is_explained && self.health.contains(' ')).then_some(&self.health)
+    }
+
+    /// How to bring the node back, unless the diagnosis says so.
+    fn restart_hint(&self) -> String {
+        let command = format!("restart {}", self.name.trim_start_matches("node-"));
+        let mut fixes = self.cluster.iter().flat_map(|diagnosis| &diagnosis.fix);
+        if fixes.any(|fix| format!("{fix} ").contains(&format!("{command} "))) {
+            return String::new();
+        }
+        format!("; `sundog localnet {command}` brings it back")
+    }
+
+    /// The details that one word cannot say.
+    fn more(&self) -> Vec<String> {
+        let name = &self.name;
+        let condition = match &self.catching_up {
+            Some(progress @ CatchingUp::Fetches { .. }) => Some(format!("{name} is catching up: {progress}")),
+            Some(stranded @ CatchingUp::Stranded { .. }) => Some(format!("{name} cannot catch up: {stranded}")),
+            None => None,
+        };
+        let parted = self.parted_at.map(|slot| {
+            format!(
+                "{name} has diverged from the other nodes since slot {slot}: a duplicate block, or a different \
+                 execution result"
+            )
+        });
+        let disk = self
+            .disk_slowest_ms
+            .map(|ms| format!("{name} has a slow disk: a write took {:.1} s in the last minute", ms as f64 / 1_000.0));
+        let ended = self.ended.as_ref().map(|why| format!("{name} is down: {why}{}", self.restart_hint()));
+        [condition, parted, disk, ended].into_iter().flatten().collect()
+    }
+}
+
+fn health(client: &Client) -> String {
+    match client.call("getHealth", &json!([])) {
+        Ok(_) => "ok".to_owned(),
+        Err(CallError::Refused { message, .. }) => message,
+        Err(CallError::Unreachable { .. }) => DOWN.to_owned(),
+    }
+}
+
+/// The longest time that the disk took within the last minute, by the node's metrics. `None` if it is fast enough.
+fn disk_slowest_ms(metrics: &str) -> Option<u64> {
+    value(metrics, "disk_slowest_ms").filter(|ms| *ms > 0)
+}
+
+/// How many other nodes take part in the chain. A node that only listens, as `sundog gossip` does, accepts no shreds.
+fn peers(nodes: &Value) -> usize {
+    let takes_part = |node: &&Value| ["tvu", "tpu", "tpuQuic"].iter().any(|service| node[service].is_string());
+    nodes.as_array().into_iter().flatten().filter(takes_part).count().saturating_sub(1)
+}
+
+/// The columns of the table. Disk growth is 0 if old blocks were just deleted.
+const HEAD: [Column; 11] = [
+    Column::left("node", 0),
+    Column::right("stake", 9),
+    Column::left("health", 1),
+    Column::right("processed", 2),
+    Column::right("confirmed", 4),
+    Column::right("finalized", 3),
+    Column::right("peers", 5),
+    Column::right("memory MiB", 6),
+    Column::right("cpu %", 7),
+    Column::right("disk MiB", 8),
+    Column::right("MiB/min", 10),
+];
+
+fn page(nodes: &[NodeStatus], network: &Network, columns: usize) -> String {
+    let cells = |node: &NodeStatus| {
+        let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |v| v.to_string());
+        let float = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |v| format!("{v:.1}"));
+        [
+            node.name.clone(),
+            node.stake.to_string(),
+            node.condition().to_owned(),
+            number(node.processed),
+            number(node.confirmed),
+            number(node.finalized),
+            number(node.peers.map(|peers| peers as u64)),
+            float(node.memory_mib),
+            float(node.cpu_percent),
+            float(Some(node.disk_mib)),
+            float(Some(node.disk_mib_per_minute)),
+        ]
+    };
+    let mut lines = Table::new(HEAD, nodes.iter().map(cells).collect()).lines(columns);
+    lines.extend(nodes.iter().flat_map(NodeStatus::more));
+    lines.extend(complaints(nodes));
+    lines.extend(network.partitioned(nodes.len()).map(|groups| format!("partitioned: {groups}")));
+    lines.extend(network.links.iter().map(|link| format!("link {link}")));
+    lines.extend(network.faults.iter().map(NodeFault::sentence));
+    lines.join("\n")
+}
+
+/// A line for each complaint, with all nodes that have it.
+fn complaints(nodes: &[NodeStatus]) -> Vec<String> {
+    let mut names = BTreeMap::<&str, Vec<&str>>::new();
+    for node in nodes {
+        if let Some(complaint) = node.complaint() {
+            names.entry(complaint).or_default().push(&node.name);
+        }
+    }
+    names.iter().map(|(complaint, names)| format!("{}: {complaint}", names.join(", "))).collect()
+}
+
+fn mib(bytes: u64) -> f64 {
+    bytes as f64 / f64::from(1 << 20)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(name: &str, health: &str) -> NodeStatus {
+        NodeStatus {
+            name: name.into(),
+            client_name: None,
+            identity: String::new(),
+            stake: 1_000,
+            pid: Some(7),
+            ended: None,
+            rpc: String::new(),
+            health: health.into(),
+            cluster: None,
+            gateway: None,
+            lags_on_purpose: false,
+            paused: health == "paused",
+            group: None,
+            faults: Vec::new(),
+            catching_up: None,
+            parted_at: None,
+            hashes: Hashes::new(),
+            disk_slowest_ms: None,
+            processed: Some(54_321),
+            confirmed: Some(54_320),
+            finalized: Some(54_289),
+            peers: Some(2),
+            memory_mib: Some(104.25),
+            cpu_percent: Some(12.0),
+            disk_mib: 33.0,
+            disk_mib_per_minute: 0.0,
+        }
+    }
+
+    fn four() -> Vec<NodeStatus> {
+        let catching_up =
+            Some(CatchingUp::Fetches { slots_to_go: 1_200, slots_per_second: 52.5, seconds_left: Some(22) });
+        let stranded = Some(CatchingUp::Stranded { oldest_slot: 900 });
+        let mut behind = node("node-3", "Node is behind by 42 slots");
+        behind.processed = None;
+        vec![
+            NodeStatus { parted_at: Some(118), ..node("node-0", "ok") },
+            NodeStatus { catching_up, ..node("node-1", "Node is unhealthy") },
+            NodeStatus { catching_up: stranded, ..node("node-2", "Node is unhealthy") },
+            behind,
+        ]
+    }
+
+    #[test]
+    fn a_word_stands_in_the_table_and_the_rest_below() {
+        let expected = "\
+node    stake  health       processed  confirmed  finalized  peers  memory MiB  cpu %  disk MiB  MiB/min
+node-0   1000  ok               54321      54320      54289      2       104.2   12.0      33.0      0.0
+node-1   1000  catching up      54321      54320      54289      2       104.2   12.0      33.0      0.0
+node-2   1000  stranded         54321      54320      54289      2       104.2   12.0      33.0      0.0
+node-3   1000  behind               -      54320      54289      2       104.2   12.0      33.0      0.0
+node-0 has diverged from the other nodes since slot 118: a duplicate block, or a different execution result
+node-1 is catching up: 1200 slots to go, 52.5 slots/s, 22 s left
+node-2 cannot catch up: no peer has blocks before slot 900; see the node's log for how to recover
+node-3: Node is behind by 42 slots
+partitioned: 0,1 | 2,3";
+        let network = Network { groups: vec![vec![0, 1]], ..Network::default() };
+        let text = page(&four(), &network, usize::MAX);
+        assert_eq!(text, expected, "\n{text}");
+    }
+
+    #[test]
+    fn a_complaint_that_nodes_share_is_stated_once() {
+        let nodes = [node("node-0", "no leader schedule"), node("node-1", "ok"), node("node-2", "no leader schedule")];
+        assert_eq!(complaints(&nodes), ["node-0, node-2: no leader schedule"]);
+    }
+
+    #[test]
+    fn a_narrow_terminal_shows_slots_and_peers() {
+        let expected = "\
+node    health       processed  confirmed  finalized  peers
+node-0  ok               54321      54320      54289      2
+";
+        let text = page(&four(), &Network::default(), 59);
+        assert!(text.starts_with(expected), "\n{text}");
+        assert!(page(&four(), &Network::default(), 79).lines().take(5).all(|line| line.len() <= 79));
+    }
+
+    #[test]
+    fn a_disk_that_answers_in_time_is_no_news() {
+        let page = "sundog_disk_slowest_ms 0\n";
+        assert_eq!(disk_slowest_ms(page), None);
+        assert_eq!(disk_slowest_ms(&page.replace("disk_slowest_ms 0", "disk_slowest_ms 10200")), Some(10_200));
+        assert_eq!(disk_slowest_ms("other 1\n"), None);
+    }
+
+    #[test]
+    fn who_only_listens_is_no_peer() {
+        let nodes = json!([
+            {"pubkey": "me", "tvu": "127.0.0.1:1", "tpu": null, "tpuQuic": "127.0.0.1:2"},
+            {"pubkey": "other", "tvu": null, "tpu": null, "tpuQuic": "127.0.0.1:3"},
+            {"pubkey": "spy", "gossip": "127.0.0.1:4", "tvu": null, "tpu": null, "tpuQuic": null},
+        ]);
+        assert_eq!((peers(&nodes), peers(&json!(null))), (1, 0));
+    }
+}

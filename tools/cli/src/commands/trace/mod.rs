@@ -1,0 +1,154 @@
+//! `sundog trace`: follows one transaction through all five mechanisms.
+
+mod transfer;
+
+use crate::{
+    commands::explain,
+    printer::{OVERDUE, Printer, printable},
+    query::nodes::{Nodes, Target},
+};
+use anyhow::ensure;
+use clap::{Args, ValueEnum};
+use serde_json::json;
+use std::time::{Duration, Instant};
+use sundog_terminal::{progress::Spinner, say, say_json, style};
+use sundog_types::Signature;
+use sundog_watch::{
+    Question,
+    trace::{Journey, Status, Tone},
+};
+
+const POLL_EVERY: Duration = Duration::from_millis(200);
+/// How long a dropped transaction is followed: enough for a retry to reach the next leader.
+const RETRY_WAIT: Duration = Duration::from_secs(4);
+
+/// Arguments of `sundog trace`.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  sundog trace    (send a transfer, and follow it)
+  sundog trace --node 2 --until confirmed
+  sundog trace SIGNATURE --json")]
+#[command(mut_arg("url", |url| url.requires("signature")))]
+pub struct TraceArgs {
+    /// The transaction. Without one, the faucet sends a small transfer, which must reach --until for exit status 0.
+    #[arg(value_parser = explain::signature)]
+    signature: Option<Signature>,
+    /// Send the transfer to this node, by name or number. Default: one that is not about to lead.
+    #[arg(long, value_name = "NODE", conflicts_with = "signature")]
+    node: Option<String>,
+    /// Stop at this commitment.
+    #[arg(long, value_enum, value_name = "LEVEL", default_value = "finalized")]
+    until: Commitment,
+    /// Stop waiting after this many seconds, and say where the transaction is.
+    #[arg(long, value_name = "SECONDS", default_value_t = 40)]
+    timeout: u32,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Commitment {
+    Processed,
+    Confirmed,
+    Finalized,
+}
+
+impl TraceArgs {
+    const fn goal(&self) -> (Status, &'static str) {
+        match self.until {
+            Commitment::Processed => (Status::Processed, "processed"),
+            Commitment::Confirmed => (Status::Confirmed, "confirmed"),
+            Commitment::Finalized => (Status::Finalized, "finalized"),
+        }
+    }
+}
+
+/// Runs `sundog trace`.
+pub fn run(args: &TraceArgs) -> anyhow::Result<()> {
+    let TraceArgs { target, .. } = args;
+    let nodes = target.nodes()?;
+    let signature = match args.signature {
+        Some(signature) => signature,
+        None => {
+            let (signature, node) = transfer::send(&target.layout(), args.node.as_deref())?;
+            if !target.json {
+                say(format_args!("Sent a transfer to {node}\n{}\n", style::dim(&signature.to_string())));
+            }
+            signature
+        }
+    };
+
+    let mut printer = Printer::new();
+    let journey = follow(args, &nodes, signature, &mut printer);
+    ensure!(
+        journey.status != Status::Unknown,
+        "no running node knows this transaction; it was not sent here, or has been purged"
+    );
+    if target.json {
+        let mut facts = json!(journey);
+        facts["signature"] = signature.to_string().into();
+        say_json(&facts);
+    } else {
+        printer.remaining(&journey.steps).into_iter().for_each(say);
+        print_ending(&journey, target);
+    }
+
+    let (goal, level) = args.goal();
+    ensure!(
+        args.signature.is_some() || journey.status >= goal,
+        "the transfer is not {level}; check `sundog status`, or keep following it with {}",
+        target.command(&format!("trace {signature}"))
+    );
+    Ok(())
+}
+
+/// Polls the nodes and prints new steps, until the transaction has reached its goal or has stopped.
+fn follow(args: &TraceArgs, nodes: &Nodes, signature: Signature, printer: &mut Printer) -> Journey {
+    let spinner = Spinner::start("asking the nodes");
+    let start = Instant::now();
+    let (goal, _) = args.goal();
+    let mut last_change = (Status::Unknown, start);
+    loop {
+        let asked = Instant::now();
+        let journey = Journey::new(&nodes.ask(|node| node.ask(Question::Transaction(signature))), &nodes.members);
+        if journey.status != last_change.0 {
+            last_change = (journey.status, asked);
+        }
+
+        // The first node can reach the goal before the others have reported anything.
+        let is_complete = journey.steps.iter().all(|step| step.tone != Tone::Waiting);
+        let wait = match journey.status {
+            status if status >= goal && is_complete => POLL_EVERY,
+            status if status >= goal => OVERDUE,
+            Status::Unknown | Status::Rejected if args.signature.is_some() => OVERDUE,
+            // Our own transfer is valid, so a retry can always land it.
+            Status::Dropped if args.signature.is_some() => RETRY_WAIT,
+            _ => Duration::MAX,
+        };
+        if asked - last_change.1 >= wait || start.elapsed().as_secs() >= args.timeout.into() {
+            return journey;
+        }
+
+        if !args.target.json {
+            printer.settled(&journey.steps, start.elapsed()).into_iter().for_each(|line| spinner.say(line));
+        }
+        spinner.step(match journey.status {
+            Status::Confirmed | Status::Finalized => "waiting for the root",
+            Status::Processed => "waiting for votes",
+            _ => "waiting for a block",
+        });
+        // Each answer reads the whole block, so busy nodes are asked less often.
+        std::thread::sleep(POLL_EVERY.max(4 * asked.elapsed()).min(OVERDUE));
+    }
+}
+
+fn print_ending(journey: &Journey, target: &Target) {
+    say(format_args!("\n{}", style::bold(&printable(&journey.summary))));
+    if !journey.silent.is_empty() {
+        say(format_args!("No report from {}.", printable(&journey.silent.join(", "))));
+    }
+    if let Some(slot) = journey.slot {
+        let [poh, turbine] = ["poh", "turbine"].map(|name| target.command(&format!("{name} {slot}")));
+        say(style::dim(&format!("Look closer with {poh} or {turbine}.")));
+    }
+}

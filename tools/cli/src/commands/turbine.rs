@@ -1,0 +1,195 @@
+//! `sundog turbine`: how one block reached every node.
+
+use crate::{
+    printer::print_page,
+    query::nodes::{Nodes, Target, decoded},
+};
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use std::{cmp::Reverse, collections::BTreeMap};
+use sundog_terminal::{
+    say_json,
+    screen::Screen,
+    table::{Column, Table},
+};
+use sundog_types::{Slot, shred::SHREDS_PER_KIND};
+use sundog_watch::{
+    Question,
+    trace::{counted, grouped},
+};
+
+/// The most hops that are drawn, the busiest.
+const HOPS_MAX: usize = 8;
+const BAR_WIDTH: u64 = 24;
+
+/// Arguments of `sundog turbine`.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  sundog turbine    (the newest block)
+  sundog turbine 120 --json")]
+pub struct TurbineArgs {
+    /// The slot to show. Default: the newest block.
+    slot: Option<u64>,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// One node's record of a slot's shreds.
+#[derive(Deserialize)]
+struct Timeline {
+    leader: String,
+    first_unix_ms: u64,
+    complete_ms: Option<u64>,
+    left_out: u64,
+    arrivals: Vec<Arrival>,
+}
+
+#[derive(Deserialize)]
+struct Arrival {
+    kind: String,
+    how: String,
+    from: Option<String>,
+}
+
+#[derive(Default, Serialize)]
+struct Spread {
+    slot: u64,
+    leader: String,
+    data_shreds: u64,
+    /// Whether the block has more shreds than a node records.
+    truncated: bool,
+    nodes: Vec<Receiver>,
+    /// The nodes without a record of the block.
+    missing: Vec<String>,
+    hops: Vec<Hop>,
+}
+
+/// Times are in milliseconds since the block's first shred.
+#[derive(Serialize)]
+struct Receiver {
+    name: String,
+    first_ms: u64,
+    complete_ms: Option<u64>,
+    /// By how they arrived.
+    data_shreds: BTreeMap<String, u64>,
+}
+
+/// The data and coding shreds that one node accepted from another through the tree.
+#[derive(Serialize)]
+struct Hop {
+    from: String,
+    to: String,
+    shreds: u64,
+}
+
+/// Runs `sundog turbine`.
+pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
+    let nodes = args.target.nodes()?;
+    let spread = nodes.block(args.slot, |slot| Spread::read(&nodes, slot))?;
+    if args.target.json {
+        say_json(&spread);
+    } else {
+        let mut lines = spread.lines();
+        let command = args.target.command(&format!("ledger shreds {}", spread.slot));
+        lines.extend([String::new(), format!("{command} shows each shred at one node.")]);
+        print_page(["Turbine", "sends each shred of a block down its own stake-weighted tree"], &lines);
+    }
+    Ok(())
+}
+
+impl Spread {
+    fn read(nodes: &Nodes, slot: u64) -> Option<Self> {
+        let names = nodes.names();
+        let timelines = decoded::<Timeline>(nodes.ask(|node| node.ask(Question::Shreds(Slot::new(slot)))));
+        let (_, first) = timelines.iter().min_by_key(|(_, timeline)| timeline.first_unix_ms)?;
+        let mut spread = Self { slot, leader: names.of_identity(&first.leader).to_owned(), ..Self::default() };
+
+        for member in &nodes.members {
+            let name = member.name.clone();
+            let Some((_, timeline)) = timelines.iter().find(|(node, _)| *node == member.id) else {
+                spread.missing.push(name);
+                continue;
+            };
+
+            let mut data_shreds = BTreeMap::new();
+            let mut senders = BTreeMap::new();
+            for Arrival { kind, how, from } in &timeline.arrivals {
+                if kind == "data" {
+                    *data_shreds.entry(how.clone()).or_default() += 1;
+                }
+                if let Some(from) = from.as_ref().filter(|_| how == "turbine") {
+                    *senders.entry(names.of_identity(from).to_owned()).or_default() += 1;
+                }
+            }
+            spread.hops.extend(senders.into_iter().map(|(from, shreds)| Hop { from, to: name.clone(), shreds }));
+            spread.data_shreds = spread.data_shreds.max(data_shreds.values().sum());
+            spread.truncated |= timeline.left_out > 0;
+
+            let first_ms = timeline.first_unix_ms - first.first_unix_ms;
+            let complete_ms = timeline.complete_ms.map(|ms| first_ms.saturating_add(ms));
+            spread.nodes.push(Receiver { name, first_ms, complete_ms, data_shreds });
+        }
+        spread.nodes.sort_by_key(|node| node.name != spread.leader);
+        spread.hops.sort_by_key(|hop| (Reverse(hop.shreds), hop.from != spread.leader));
+        Some(spread)
+    }
+
+    fn lines(&self) -> Vec<String> {
+        let Self { slot, leader, .. } = self;
+        let sets = counted(self.data_shreds.div_ceil(SHREDS_PER_KIND as u64), "FEC set");
+        let shreds = counted(self.data_shreds, "data shred");
+        let mut lines = vec![
+            format!(
+                "Slot {slot}, led by {leader}: {}{shreds} in {sets}",
+                if self.truncated { "the first " } else { "" }
+            ),
+            "A set has 32 data and 32 coding shreds, and any 32 of them recover the rest.".to_owned(),
+            String::new(),
+        ];
+
+        let columns = [
+            Column::left("node", 0),
+            Column::right("first shred", 2),
+            Column::right("complete", 1),
+            Column::left("data shreds", 0),
+        ];
+        let mut rows: Vec<_> = self.nodes.iter().map(Receiver::row).collect();
+        rows.extend(self.missing.iter().map(|name| [name, "", "", "no record of this block"].map(str::to_owned)));
+        lines.extend(Table::new(columns, rows).lines(Screen::now().columns()));
+
+        let Some(busiest) = self.hops.first() else { return lines };
+        let row = |Hop { from, to, shreds }: &Hop| {
+            let bar = "▇".repeat((BAR_WIDTH * shreds).div_ceil(busiest.shreds) as usize);
+            let kind = if from == leader { "broadcast" } else { "retransmit" };
+            [format!("{from} → {to}"), kind.to_owned(), grouped(*shreds), bar]
+        };
+        let columns = [Column::left("hop", 0), Column::left("", 1), Column::right("shreds", 0), Column::left("", 2)];
+        lines.push(String::new());
+        lines.extend(
+            Table::new(columns, self.hops.iter().take(HOPS_MAX).map(row).collect()).lines(Screen::now().columns()),
+        );
+        if self.hops.len() > HOPS_MAX {
+            lines.push(format!("… and {} more in --json", self.hops.len() - HOPS_MAX));
+        }
+        lines
+    }
+}
+
+impl Receiver {
+    fn row(&self) -> [String; 4] {
+        const VERBS: [(&str, &str); 6] = [
+            ("own", "produced"),
+            ("turbine", "received"),
+            ("recovered", "recovered"),
+            ("repair", "repaired"),
+            ("synced", "fetched while catching up"),
+            ("stored", "read from disk"),
+        ];
+        let mut counts = Vec::new();
+        for (how, verb) in VERBS {
+            counts.extend(self.data_shreds.get(how).map(|count| format!("{} {verb}", grouped(*count))));
+        }
+        let time = |ms| format!("{} ms", grouped(ms));
+        [self.name.clone(), time(self.first_ms), self.complete_ms.map_or("never".to_owned(), time), counts.join(", ")]
+    }
+}

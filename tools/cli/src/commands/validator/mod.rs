@@ -1,0 +1,164 @@
+//! `sundog validator`.
+
+mod restart_window;
+
+use super::{
+    monitor::{self, MonitorArgs},
+    set_identity::SetIdentityArgs,
+};
+use crate::entrypoints::UnresolvedSettings;
+use anyhow::{Context as _, ensure};
+use clap::{Args, FromArgMatches as _, Subcommand};
+use restart_window::RestartWindowArgs;
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use sundog_net::{
+    admin::{AdminClient, RpcService},
+    bound::Bound,
+};
+use sundog_shell::{
+    config::{self, Settings},
+    run::validator::{self, Supervision},
+};
+use sundog_storage::log_file::LogFile;
+use sundog_terminal::say;
+
+/// Assumed for a validator that does not report its slot time.
+const DEFAULT_SLOT_TIME: Duration = Duration::from_millis(400);
+
+/// Arguments of `sundog validator`.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  sundog validator --identity id.json --ledger ledger --entrypoint HOST:8000
+  sundog validator --print-config > validator.toml
+  sundog validator --config validator.toml
+  sundog validator --identity id.json --vote-account vote.json --genesis genesis.bin --ledger ledger")]
+#[command(mut_args = |arg| if arg.get_id() == "ledger" { arg.short('l') } else { arg })]
+pub struct ValidatorArgs {
+    /// A TOML file with settings; flags and environment variables take precedence.
+    #[arg(long, value_name = "FILE", env = "SUNDOG_CONFIG")]
+    config: Option<PathBuf>,
+    /// Print every setting with its description and its effective value from the file, environment and flags, then
+    /// exit.
+    #[arg(long)]
+    print_config: bool,
+    /// Write the log to this file instead of standard error. At 32 MiB it is rotated to FILE.1, replacing the previous
+    /// one.
+    #[arg(long, value_name = "FILE")]
+    log: Option<PathBuf>,
+    /// Exit when standard input is closed. For nodes started by a supervisor.
+    #[arg(long, hide = true)]
+    stop_with_stdin: bool,
+    /// Fault rules to apply from startup, as JSON.
+    #[arg(long, hide = true, value_name = "JSON")]
+    fault_rules: Option<String>,
+    #[command(flatten)]
+    settings: UnresolvedSettings,
+    #[command(subcommand)]
+    command: Option<Control>,
+}
+
+#[derive(Subcommand)]
+enum Control {
+    /// Change the identity of the running validator.
+    ///
+    /// The validator is found by its ledger directory. It keeps its vote account and
+    /// authorized voters, and votes only while the vote account names its identity.
+    #[command(after_help = "Examples:
+  sundog validator --ledger ledger set-identity unstaked.json
+  sundog validator set-identity -l ledger --require-tower staked.json")]
+    SetIdentity {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        args: SetIdentityArgs,
+    },
+    /// Wait for a good time to restart the running validator.
+    ///
+    /// That is when it is healthy, does not lead soon, and has just taken a snapshot. A nonzero exit status means that
+    /// this is not a good time.
+    #[command(after_help = "Examples:
+  sundog validator -l ledger wait-for-restart-window --min-idle-time 2")]
+    WaitForRestartWindow {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        args: RestartWindowArgs,
+    },
+    /// Watch the running validator in the terminal.
+    #[command(after_help = "Examples:
+  sundog validator -l ledger monitor")]
+    Monitor {
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+#[derive(Args)]
+struct Target {
+    /// The validator's ledger directory. Default: the one in its settings.
+    #[arg(long, short, value_name = "DIR")]
+    ledger: Option<PathBuf>,
+}
+
+impl Control {
+    fn run(self, configured_ledger: Option<PathBuf>) -> anyhow::Result<()> {
+        let ledger = |target: Target| {
+            target.ledger.or(configured_ledger).context("pass the validator's ledger directory with --ledger")
+        };
+        match self {
+            Self::SetIdentity { target, args } => args.apply_to_ledger(&ledger(target)?).map(say),
+            Self::WaitForRestartWindow { target, args } => args.wait(rpc_service(&ledger(target)?)?),
+            Self::Monitor { target } => {
+                let address = rpc_service(&ledger(target)?)?.address.to_string();
+                let command = MonitorArgs::augment_args(clap::Command::new("monitor"));
+                monitor::run(&MonitorArgs::from_arg_matches(&command.try_get_matches_from(["monitor", &address])?)?)
+            }
+        }
+    }
+}
+
+fn rpc_service(ledger: &Path) -> anyhow::Result<RpcService> {
+    if let Some(service) = AdminClient::connect(ledger)?.service {
+        return Ok(service);
+    }
+
+    // During an upgrade, the running validator is an earlier release, which lists its ports only beside its ledger.
+    let addresses = std::fs::read(ledger.with_file_name("addresses.json"));
+    let addresses =
+        addresses.context("addresses.json is not beside the ledger; pass the path that the validator was given")?;
+    Ok(RpcService::new(serde_json::from_slice::<Bound>(&addresses)?.rpc, DEFAULT_SLOT_TIME))
+}
+
+/// Runs the validator until it is told to stop.
+///
+/// # Errors
+/// If the settings, the ledger, the genesis or a port cannot be used.
+pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
+    ensure!(
+        args.command.is_none() || args.settings.given.iter().all(|id| id == "ledger" || id == "config"),
+        "only --ledger and --config can come before a command such as set-identity; its own options follow it"
+    );
+    let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
+    let settings = args.settings.resolve()?.over(file).with_fixed_defaults();
+    if let Some(command) = args.command {
+        return command.run(settings.ledger);
+    }
+    if args.print_config {
+        let printed = config::documented(&settings.with_preferred_ports())
+            .context("a setting is too large for TOML; use a smaller number")?;
+        say(printed.trim_end());
+        return Ok(());
+    }
+    let settings = settings.validate()?;
+    sundog_platform::kernel::memory::share_arenas();
+    sundog_platform::kernel::memory::keep_freed_blocks();
+    // The log is redirected only here, so that errors in the settings are printed where the command was given.
+    if let Some(log) = &args.log {
+        LogFile::new(log).take_stderr()?;
+    }
+    let supervision = Supervision { stop_with_stdin: args.stop_with_stdin, fault_rules: args.fault_rules };
+    validator::run(&settings, &supervision)
+}

@@ -1,0 +1,200 @@
+//! The command line, with one file or folder for each command.
+//!
+//! This crate is internal, and offers no API of its own.
+//!
+//! # Design
+//! [`main`] parses the arguments and calls one of the [`commands`]. `sundog test`, `merge` and `bench` have crates of
+//! their own.
+//!
+//! # Invariants
+//! - A command speaks to running nodes as any client could: by RPC, by signals, and by files in their directory.
+//!
+//! # What this crate does not know
+//! How a node decides, or how it reaches its sockets and disks.
+
+pub mod commands;
+mod entrypoints;
+mod heartbeat;
+mod help;
+mod hints;
+mod plural;
+mod printer;
+pub mod query;
+mod spellings;
+
+use anyhow::Context as _;
+use clap::{CommandFactory as _, Parser, Subcommand, error::ErrorKind};
+use commands::{
+    NodeLedgers, anchor, completions, explain, export, features, forks, genesis, gossip, gulfstream, keygen, ledger,
+    light,
+    localnet::{self, shortcuts},
+    monitor, poh, replay, scenario, sim, surfpool, tower, trace, turbine, validator,
+};
+use std::process::ExitCode;
+use sundog_localnet::events::{self, Event, Problem};
+use sundog_terminal::{invocation::Invocation, tell};
+use sundog_types::kernel::Cpu;
+
+/// A real Solana cluster on your laptop that you can break, replay from a seed, and watch recover.
+#[derive(Parser)]
+#[command(name = "sundog", version, max_term_width = 100)]
+#[command(after_help = "Examples:
+  sundog localnet start    (three validators, in the background)
+  sundog airdrop 10    (fund the Solana CLI's wallet)
+  sundog localnet stop")]
+struct Cli {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Start a cluster on this machine, or control the running one.
+    Localnet(Box<localnet::LocalnetArgs>),
+    /// Run an app's tests under production conditions.
+    Test(Box<sundog_runner::TestArgs>),
+    /// Merge the reports of `test --shard` or `sim --shard`.
+    Merge(sundog_runner::MergeArgs),
+    /// Show the localnet's health, and how to fix a problem.
+    Status(shortcuts::Status),
+    /// Send SOL from the localnet's faucet to a wallet.
+    Airdrop(shortcuts::Airdrop),
+    /// Watch a localnet, or any cluster over JSON-RPC, in the terminal.
+    Monitor(monitor::MonitorArgs),
+    /// Explain why a transaction failed, or list the recent failures.
+    Explain(explain::ExplainArgs),
+    /// Run an Anchor command with Sundog as its validator.
+    Anchor(anchor::AnchorArgs),
+    /// Start a localnet with Surfpool's flags. A link named `surfpool` does the same.
+    Surfpool(Box<surfpool::SurfpoolArgs>),
+    /// Run one validator.
+    Validator(Box<validator::ValidatorArgs>),
+    /// Create a genesis file.
+    Genesis(Box<genesis::GenesisArgs>),
+    /// List the feature gates, and whether a new localnet and mainnet have them.
+    Features(features::FeaturesArgs),
+    /// Generate or show a keypair in Solana's JSON format.
+    Keygen(keygen::KeygenArgs),
+    /// Inspect, verify or repair a node's ledger.
+    Ledger(ledger::LedgerArgs),
+    /// Verify blocks, payments and balances against the cluster's votes, without trusting the RPC node.
+    Light(light::LightArgs),
+    /// Export finalized blocks to PostgreSQL, NATS JetStream or Parquet files, exactly once.
+    Export(export::ExportArgs),
+    /// Follow one transaction through all five mechanisms.
+    Trace(trace::TraceArgs),
+    /// Show Gulf Stream's forwards beside the leader schedule.
+    #[command(alias = "gulf-stream")]
+    Gulfstream(gulfstream::GulfstreamArgs),
+    /// Show a block's Proof of History: its ticks, entries and hashes.
+    Poh(poh::PohArgs),
+    /// Show how a block's shreds reached every node.
+    #[command(alias = "shreds")]
+    Turbine(turbine::TurbineArgs),
+    /// Join gossip as a spy and list the nodes, or draw the push graph.
+    Gossip(gossip::GossipArgs),
+    /// Show a node's tower: its votes, and when their lockouts expire.
+    Tower(tower::TowerArgs),
+    /// Show a node's fork tree: blocks, stake, votes and root.
+    Forks(forks::ForksArgs),
+    /// Run a cluster in virtual time: the same seed gives the same history.
+    Sim(sim::SimArgs),
+    /// Run failure scenarios on a localnet or in the simulator.
+    #[command(subcommand, after_help = scenario::EXAMPLES)]
+    Scenario(scenario::Command),
+    /// Replay a localnet's recorded inputs through its nodes, offline.
+    Replay(replay::ReplayArgs),
+    /// Benchmark individual components or a whole cluster.
+    Bench(sundog_bench::BenchArgs),
+    /// Print a script that completes commands and options in a shell.
+    Completions(completions::CompletionsArgs),
+}
+
+/// Obeys `SUNDOG_CPU`. It is a variable and no flag, so that the nodes of a localnet obey it too.
+fn limit_cpu() -> anyhow::Result<()> {
+    match std::env::var("SUNDOG_CPU").unwrap_or_default().trim() {
+        "" => Ok(()),
+        class => class.parse().and_then(Cpu::set_limit).context("SUNDOG_CPU"),
+    }
+}
+
+fn parse_or_exit() -> Cli {
+    let arguments = spellings::of_this_process();
+    Cli::try_parse_from(&arguments).unwrap_or_else(|error| match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help::for_arguments(Cli::command(), &arguments).unwrap_or(error).exit()
+        }
+        ErrorKind::DisplayVersion => error.exit(),
+        _ => {
+            let error = hints::added(error, &arguments);
+            let code = error.exit_code();
+            let _ = error.print();
+            Event::Error(&Problem::of_arguments(error)).emit();
+            std::process::exit(code)
+        }
+    })
+}
+
+/// Runs the command that the arguments name.
+pub fn main() -> ExitCode {
+    let opened = events::open();
+    let cli = parse_or_exit();
+    // macOS allows 256 open files, which a ledger and a few connections exceed.
+    sundog_platform::kernel::handles::raise();
+    let mut code = ExitCode::SUCCESS;
+    let done = opened.and(limit_cpu()).and_then(|()| match cli.command {
+        Command::Localnet(args) => localnet::run(&args, &NodeLedgers),
+        Command::Test(args) => {
+            code = sundog_runner::run(&args);
+            Ok(())
+        }
+        Command::Merge(args) => sundog_runner::merge(&args),
+        Command::Status(args) => shortcuts::status(args),
+        Command::Airdrop(args) => shortcuts::airdrop(args),
+        Command::Monitor(args) => monitor::run(&args),
+        Command::Explain(args) => explain::run(&args),
+        Command::Anchor(args) => anchor::run(&args),
+        Command::Surfpool(args) => surfpool::run(&args, &NodeLedgers),
+        Command::Validator(args) => validator::run(*args),
+        Command::Genesis(args) => genesis::run(&args),
+        Command::Features(args) => features::run(&args),
+        Command::Keygen(args) => keygen::run(&args),
+        Command::Ledger(args) => ledger::run(&args),
+        Command::Light(args) => light::run(&args),
+        Command::Export(args) => export::run(args),
+        Command::Trace(args) => trace::run(&args),
+        Command::Gulfstream(args) => gulfstream::run(&args),
+        Command::Poh(args) => poh::run(&args),
+        Command::Turbine(args) => turbine::run(&args),
+        Command::Gossip(args) => gossip::run(&args),
+        Command::Tower(args) => tower::run(&args),
+        Command::Forks(args) => forks::run(&args),
+        Command::Sim(args) => sim::run(&args),
+        Command::Scenario(command) => scenario::run(&command),
+        Command::Replay(args) => replay::run(&args),
+        Command::Bench(args) => sundog_bench::run(args),
+        Command::Completions(args) => {
+            completions::run(&args, Cli::command());
+            Ok(())
+        }
+    });
+    match done {
+        Ok(()) => code,
+        Err(error) => {
+            let problem = Problem::of(&error).reworded(&Invocation::of_this_process());
+            tell(format_args!("error: {problem}"));
+            Event::Error(&problem).emit();
+            ExitCode::FAILURE
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_line_is_consistent() {
+        Cli::command().debug_assert();
+    }
+}

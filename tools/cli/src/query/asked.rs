@@ -1,0 +1,44 @@
+//! The running node that a client command asks.
+
+use crate::query::member::{awake, directory};
+use anyhow::ensure;
+use clap::Args;
+use std::path::PathBuf;
+use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_terminal::tell;
+
+/// A localnet node, or any node by URL.
+#[derive(Args)]
+pub struct Asked {
+    /// The localnet's directory. Default: the nearest localnet, here or above.
+    #[arg(long, global = true, value_name = "DIR")]
+    dir: Option<PathBuf>,
+    /// The localnet node, by name or number.
+    #[arg(long, global = true, value_name = "NODE", default_value = "node-0")]
+    node: String,
+    /// Query the node at this JSON-RPC URL instead.
+    #[arg(long, global = true, value_name = "URL", conflicts_with = "node")]
+    url: Option<String>,
+}
+
+impl Asked {
+    /// The localnet, unless a URL is given.
+    pub fn localnet(&self) -> Option<Layout> {
+        self.url.is_none().then(|| Layout::new(&directory(self.dir.as_deref())))
+    }
+
+    /// The URL at which the node serves something.
+    pub fn url(&self, service: fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
+        if let Some(url) = self.url.as_deref().map(str::trim) {
+            if self.dir.is_some() {
+                tell("--dir has no effect with --url");
+            }
+            return Ok(if url.contains("://") { url.to_owned() } else { format!("http://{url}") });
+        }
+        let dir = directory(self.dir.as_deref());
+        let cluster = Cluster::read(&Layout::new(&dir).cluster())?;
+        let node = awake(&cluster, &dir, &self.node)?;
+        ensure!(node.client.is_none(), "{} does not run Sundog; choose another --node", node.name);
+        Ok(service(node).clone())
+    }
+}

@@ -1,0 +1,7 @@
+//! How commands find the nodes that they ask.
+
+pub(crate) mod asked;
+pub mod member;
+pub(crate) mod nodes;
+pub(crate) mod servers;
+pub(crate) mod votes;

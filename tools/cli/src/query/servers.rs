@@ -1,0 +1,90 @@
+//! Finds the dashboards behind `explain --url`.
+
+use anyhow::{Context as _, anyhow};
+use serde_json::{Value, json};
+use sundog_net::{client::Client, page::Remote};
+
+/// The most nodes that are asked: as many as a localnet has.
+const NODES_MAX: usize = 32;
+
+/// The servers to ask, each with its name. The URL is a dashboard's, or a node's for metrics or JSON-RPC.
+pub(crate) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
+    let url = with_scheme(url);
+    let mut remote = Remote::new(&url);
+    if remote.notes().is_ok() {
+        return Ok(vec![("the node".to_owned(), remote)]);
+    }
+    let client = Client::new(&url);
+    let identity = client
+        .call("getIdentity", &json!([]))
+        .map_err(|error| anyhow!("{error}; --url takes a Sundog node's JSON-RPC or metrics URL, or a dashboard's"))?;
+    let host = host_of(&url);
+    let own = dashboard(&client, host).context(
+        "this JSON-RPC server has no dashboard in reach; it must be a Sundog node on this machine, or pass its metrics URL",
+    )?;
+    let mut servers = vec![("the node".to_owned(), own)];
+    // Only the leader knows why it dropped a transaction, so the other nodes on the same host are asked too.
+    let nodes = client.call("getClusterNodes", &json!([])).unwrap_or_default();
+    for port in neighbors(&nodes, &identity["identity"]) {
+        if let Some(remote) = dashboard(&Client::new(&format!("http://{host}:{port}")), host) {
+            servers.push((format!("the node on port {port}"), remote));
+        }
+    }
+    Ok(servers)
+}
+
+/// The JSON-RPC URLs of a node and its neighbors. There are none behind a dashboard's URL.
+pub fn rpc_urls(url: &str) -> Vec<String> {
+    let url = with_scheme(url);
+    let client = Client::new(&url);
+    let Ok(identity) = client.call("getIdentity", &json!([])) else { return Vec::new() };
+    let ports = neighbors(&client.call("getClusterNodes", &json!([])).unwrap_or_default(), &identity["identity"]);
+    ports.iter().map(|port| format!("http://{}:{port}", host_of(&url))).chain([url.clone()]).collect()
+}
+
+fn with_scheme(url: &str) -> String {
+    let url = url.trim();
+    if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
+}
+
+/// The dashboard of the node behind a JSON-RPC client.
+fn dashboard(client: &Client, host: &str) -> Option<Remote> {
+    let port: u16 = client.call_as("sundog_getMetricsPort", &json!([])).ok()?;
+    let mut remote = Remote::new(&format!("http://{host}:{port}"));
+    remote.notes().is_ok().then_some(remote)
+}
+
+/// The JSON-RPC ports of the other nodes that have the same IP address as this one.
+fn neighbors(nodes: &Value, identity: &Value) -> Vec<u16> {
+    let address = |node: &Value| node["rpc"].as_str()?.parse::<std::net::SocketAddr>().ok();
+    let nodes = nodes.as_array().map_or(&[][..], Vec::as_slice);
+    let Some(own) = nodes.iter().find(|node| node["pubkey"] == *identity).and_then(address) else { return Vec::new() };
+    let others = nodes.iter().filter_map(address).filter(|other| other.ip() == own.ip() && *other != own);
+    others.map(|other| other.port()).take(NODES_MAX - 1).collect()
+}
+
+fn host_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let authority = authority.rsplit('@').next().unwrap_or_default();
+    authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(authority, |(host, _)| host)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_host_has_no_port_path_or_credentials() {
+        let urls = ["http://localhost:8899/", "http://a:b@127.0.0.1?key=1", "http://[::1]:8899", "http://[::1]"];
+        assert_eq!(urls.map(host_of), ["localhost", "127.0.0.1", "[::1]", "[::1]"]);
+    }
+
+    #[test]
+    fn only_a_bounded_number_of_nodes_on_the_same_host_are_neighbors() {
+        let node = |name: &str, rpc: String| json!({"pubkey": name, "rpc": rpc});
+        let mut nodes = vec![node("me", "127.0.0.1:1".into()), node("far", "127.0.0.2:2".into()), json!({"rpc": null})];
+        nodes.extend((3..100).map(|port| node("near", format!("127.0.0.1:{port}"))));
+        assert_eq!(neighbors(&json!(nodes), &json!("me")), (3..34).collect::<Vec<u16>>());
+    }
+}

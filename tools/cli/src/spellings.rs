@@ -1,0 +1,119 @@
+//! Other ways to write a command, rewritten before they are parsed.
+
+use super::Command;
+use crate::commands::{localnet::LocalnetArgs, surfpool};
+use clap::{Args as _, Subcommand as _};
+use std::ffi::OsString;
+
+const LOCALNET: &str = "localnet";
+/// These commands of `sundog localnet` also work without that word.
+const FORWARDED: [&str; 6] = ["start", "up", "stop", "down", "dashboard", "logs"];
+/// These exist at both levels. Under the name `solana-test-validator`, they mean the localnet's, with its defaults.
+const SHORTCUTS: [&str; 2] = ["status", "airdrop"];
+
+/// The arguments of this process. The names `solana-test-validator` and `surfpool` each imply a subcommand. Explicit
+/// subcommands still work, because a localnet may start its nodes under such a name.
+pub fn of_this_process() -> Vec<OsString> {
+    let mut arguments: Vec<OsString> = std::env::args_os().collect();
+    let first = arguments.get(1).and_then(|word| word.to_str()).unwrap_or_default();
+    let has_subcommand = Command::has_subcommand(first);
+    if sundog_localnet::is_called_as_test_validator() && (!has_subcommand || SHORTCUTS.contains(&first)) {
+        arguments.insert(1, LOCALNET.into());
+    } else if sundog_localnet::is_called_as(surfpool::NAME) && !has_subcommand {
+        arguments.insert(1, surfpool::NAME.into());
+    }
+    normalized(arguments)
+}
+
+/// Rewrites arguments, which begin with the program's name, into the form that the parser knows.
+pub fn normalized(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    if arguments.get(1).is_some_and(|word| FORWARDED.iter().any(|name| word == name)) {
+        arguments.insert(1, LOCALNET.into());
+    }
+    match arguments.get(1).and_then(|word| word.to_str()) {
+        Some(surfpool::NAME) => {
+            let rest = arguments.split_off(2);
+            arguments.extend(surfpool::set_aside_unknown_flags(rest));
+        }
+        Some(LOCALNET) => move_start_to_end(&mut arguments),
+        _ => {}
+    }
+    arguments
+}
+
+/// The subcommands of `sundog localnet`.
+pub fn localnet() -> clap::Command {
+    LocalnetArgs::augment_args(clap::Command::new(LOCALNET))
+}
+
+/// The options of `localnet start` belong to `localnet`, so the parser wants them before `start`.
+fn move_start_to_end(arguments: &mut [OsString]) {
+    let localnet = localnet();
+    for index in 2..arguments.len() {
+        if arguments[index] == "help" {
+            return;
+        }
+        if let Some(command) = localnet.find_subcommand(&arguments[index]) {
+            if command.get_name() == "start" {
+                arguments[index..].rotate_left(1);
+            }
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory as _;
+
+    /// The subcommands of a line, and the raw values of their arguments.
+    fn meaning(line: &str) -> Vec<String> {
+        let words = normalized(["sundog"].into_iter().chain(line.split(' ')).map(OsString::from).collect());
+        let mut matches = crate::Cli::command().try_get_matches_from(words).expect(line);
+        let mut meaning = Vec::new();
+        while let Some((name, inner)) = matches.remove_subcommand() {
+            meaning.push(name);
+            for id in inner.ids() {
+                meaning.push(format!("{id} {:?}", inner.get_raw(id.as_str()).map(Vec::from_iter)));
+            }
+            matches = inner;
+        }
+        meaning
+    }
+
+    #[test]
+    fn both_names_of_a_command_or_flag_mean_the_same() {
+        for (taught, other) in [
+            ("localnet logs 2", "logs 2"),
+            ("localnet dashboard", "localnet page"),
+            ("localnet save-dashboard a", "localnet record a"),
+            ("localnet --validators 4 --fanout 2 --dir a", "localnet --nodes 4 --turbine-fanout 2 --ledger a"),
+            ("localnet --clone-from localhost", "localnet --url localhost"),
+            ("validator --fanout 2", "validator --turbine-fanout 2"),
+            ("export a --grpc-url b", "export a --url b"),
+            ("ledger shreds 1 --metrics-url a", "ledger shreds 1 --url a"),
+            ("sim --validators 4 --save-dashboard a", "sim --nodes 4 --page a"),
+            ("sim --chaos --seeds 0..1 --resume a", "sim --chaos --seeds 0..1 --progress a"),
+            ("sim turbine --nodes 10 --fanout 2", "sim turbine --validators 10 --turbine-fanout 2"),
+            ("sim gossip --nodes 10", "sim gossip --validators 10"),
+        ] {
+            assert_eq!(meaning(taught), meaning(other));
+        }
+    }
+
+    #[test]
+    fn start_takes_its_options_on_either_side_and_needs_no_localnet_before_it() {
+        for (typed, meant) in [
+            ("sundog start --fast", "sundog localnet --fast start"),
+            ("sundog localnet --dir a up --stakes 1 2", "sundog localnet --dir a --stakes 1 2 up"),
+            ("sundog stop 2", "sundog localnet stop 2"),
+            ("sundog localnet save start --dir a", "sundog localnet save start --dir a"),
+            ("sundog surfpool start --offline", "sundog surfpool start --offline"),
+            ("sundog", "sundog"),
+        ] {
+            let words = normalized(typed.split(' ').map(OsString::from).collect());
+            assert_eq!(words.join(" ".as_ref()), meant);
+        }
+    }
+}

@@ -1,0 +1,457 @@
+//! Prepares a localnet's directory for a start, whatever an earlier start has left in it.
+
+pub(crate) mod cluster;
+pub mod gateway;
+pub(crate) mod layout;
+pub mod roster;
+pub mod saves;
+pub mod search;
+pub mod urls;
+
+use super::{
+    Layout, StartArgs,
+    genesis::plan::{Plan, make_genesis},
+    supervisor::{control, interrupt::Interrupt},
+};
+use crate::{
+    events::{self, Code, Problem},
+    flags::{chain_settings, ignored, inflation, likeness, test_validator},
+    genesis::accounts::{Brought, Progress, SourceFacts, wallet},
+};
+use anyhow::{Context as _, bail};
+use std::{
+    fs::{self, File, TryLockError},
+    io::ErrorKind,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+use sundog_runtime::{Rules, genesis::ChainSettings};
+use sundog_storage::{files, ledger_files::blank};
+
+/// How long the nodes of a killed localnet may take to notice that and end.
+const LEAVE_WAIT: Duration = Duration::from_secs(35);
+/// How often to check for that.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// The right to run a localnet in a directory. When it is dropped, the files that say one runs there are removed.
+pub struct Claim<'a> {
+    pub layout: &'a Layout,
+    /// Stays locked while this process, or a node with a share of it, is alive.
+    lock: File,
+}
+
+impl<'a> Claim<'a> {
+    /// Takes the claim, and creates the directory if needed. Waits for the nodes of a localnet that was killed a moment
+    /// ago.
+    pub fn take(layout: &'a Layout, interrupt: &Interrupt) -> anyhow::Result<Self> {
+        files::make_directory(&layout.dir)?;
+        let place = layout.dir.display();
+        let lock = File::options().create(true).append(true).open(layout.lock());
+        let lock = lock.with_context(|| format!("cannot write to {place}; check its permissions"))?;
+        let deadline = Instant::now() + LEAVE_WAIT;
+        // Where files cannot be locked, a running localnet is found because it answers.
+        while !control::answers(layout) {
+            if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
+                // After a kill or a power cut, these files name processes and ports that are no longer ours.
+                forget(layout);
+                return Ok(Self { layout, lock });
+            }
+            if interrupt.is_asked() || Instant::now() > deadline {
+                break;
+            }
+            std::thread::sleep(LOOK_EVERY);
+        }
+        bail!(taken(layout));
+    }
+
+    /// A share of the claim for a node: nobody else can run a localnet there until that node has ended too.
+    pub fn share(&self) -> std::io::Result<File> {
+        self.lock.try_clone()
+    }
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        forget(self.layout);
+    }
+}
+
+/// What to tell somebody who wants to start a localnet where one runs.
+pub fn taken(layout: &Layout) -> Problem {
+    let cause = format!("a localnet is already running in {}; stop it with ", layout.shown());
+    or_another_directory(Problem::new(Code::AlreadyRunning).text(cause).stop_command().fixes_it())
+}
+
+fn cannot_resume(cause: &str) -> Problem {
+    or_another_directory(Problem::new(Code::CannotResume).text(cause).advise_reset())
+}
+
+fn or_another_directory(problem: Problem) -> Problem {
+    problem.text(", or use another ").flag("--dir")
+}
+
+/// Removes the files that say that a localnet runs in this directory.
+pub fn forget(layout: &Layout) {
+    let _ = fs::remove_file(layout.cluster());
+    let _ = fs::remove_file(layout.control());
+}
+
+/// What a directory holds.
+enum Found {
+    /// No localnet.
+    Nothing,
+    /// The remains of a start that confirmed no block, or of a reset that was cut short.
+    Untried,
+    /// A localnet.
+    Localnet(Box<Plan>),
+    /// A localnet whose plan is missing or cannot be read.
+    Unreadable,
+}
+
+impl Found {
+    fn look(layout: &Layout) -> Self {
+        match fs::read(layout.plan()) {
+            Ok(text) => match serde_json::from_slice::<Plan>(&text) {
+                Ok(plan) if plan.untried => Self::Untried,
+                Ok(plan) => Self::Localnet(Box::new(plan)),
+                Err(_) => Self::Unreadable,
+            },
+            Err(error) if error.kind() == ErrorKind::NotFound && !layout.node(0).exists() => Self::Nothing,
+            Err(_) => Self::Unreadable,
+        }
+    }
+
+    fn plan(&self) -> Option<&Plan> {
+        if let Self::Localnet(plan) = self { Some(plan) } else { None }
+    }
+}
+
+/// Whether the directory has a localnet that the next start would continue.
+pub fn continues(layout: &Layout) -> bool {
+    Found::look(layout).plan().is_some()
+}
+
+/// What a user needs to know once a localnet has stopped. `None` if it never confirmed a block, so nothing is kept.
+pub fn ledger_notice(layout: &Layout) -> Option<String> {
+    continues(layout).then(|| {
+        format!(
+            "the ledger is kept in {}; `sundog localnet start` resumes it, and `sundog localnet start --reset` erases it",
+            layout.dir.display()
+        )
+    })
+}
+
+/// The plan of the localnet that the next start would continue.
+pub fn kept_plan(layout: &Layout) -> Option<Plan> {
+    Found::look(layout).plan().cloned()
+}
+
+/// The plan that the arguments ask for in a directory, and what its genesis gets beside that if a new one is to be made,
+/// before anything in it is changed.
+pub fn asked(
+    args: &StartArgs,
+    layout: &Layout,
+    source: &SourceFacts,
+    progress: &dyn Progress,
+) -> anyhow::Result<(Plan, Option<Brought>)> {
+    if !args.reset && test_validator::has_agave_ledger(layout) {
+        let place = layout.dir.display();
+        let cause = format!("{place} contains an Agave ledger, which Sundog cannot resume; pass ");
+        let problem = Problem::new(Code::CannotResume).text(cause).flag("--reset").fixes_it().text(" to replace it");
+        bail!(or_another_directory(problem));
+    }
+    let wallet = wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref())?;
+    let found = if args.reset { Found::Untried } else { Found::look(layout) };
+    let plan = Plan::of(args, found.plan())?;
+    if args.wants_cheatcodes() {
+        chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some())?;
+    }
+    if found.plan().is_some() {
+        return Ok((plan, None));
+    }
+    args.settings.check_reads(args.wants_cheatcodes())?;
+    let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), progress)?;
+    brought.slots_per_epoch = source.slots_per_epoch().filter(|_| args.slots_per_epoch.is_none());
+    brought.epoch_warmup = source.warmup && brought.slots_per_epoch.is_some();
+    brought.source = source.clone();
+    brought.cheatcodes = args.wants_cheatcodes();
+    if !args.accounts.has_mint() {
+        brought.fund(wallet);
+    }
+    Ok((plan, Some(brought)))
+}
+
+/// Checks the arguments against the genesis of an existing localnet, and names the ones that have no effect on it.
+fn check_genesis(args: &StartArgs, layout: &Layout, plan: &Plan, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
+    let genesis = files::read_genesis(&layout.genesis())?;
+    let settings = ChainSettings::of(&genesis)?;
+    if genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
+        chain_settings::check_cheatcodes(Rules::of(&genesis), args.agave.is_some())?;
+    } else if args.wants_cheatcodes() {
+        let cause = format!("{} was created without cheatcodes", layout.dir.display());
+        let mut problem = Problem::new(Code::CheatcodesOff).text(cause);
+        if !args.settings.cheatcodes {
+            problem = problem.text(", which ").flag("--fork").text(" needs");
+        }
+        bail!(problem.text("; ").advise_reset());
+    }
+    if args.agave.is_some() {
+        chain_settings::check_agave_can_join(settings)?;
+    }
+    let unmet = ignored::by_genesis(args, layout, plan, &genesis)?;
+    if !unmet.is_empty() {
+        let cause = format!("{} resumes with its original settings; ignored: ", layout.dir.display());
+        notify(&events::warning(&Problem::new(Code::FlagIgnored).text(cause).flags(&unmet).text("; ").advise_reset()));
+    }
+    Ok(())
+}
+
+/// Prepares a claimed directory for the localnet that the arguments ask for: the one that it holds, or a new one with
+/// the accounts that are `brought`.
+pub fn prepare(
+    args: &StartArgs,
+    layout: &Layout,
+    brought: Option<Brought>,
+    notify: &dyn Fn(&str),
+) -> anyhow::Result<Plan> {
+    saves::Store::new(layout).recover()?;
+    let found = if args.reset { Found::Untried } else { Found::look(layout) };
+    let mut plan = Plan::of(args, found.plan())?;
+    let place = layout.dir.display();
+    match found {
+        Found::Localnet(kept) if plan.features.is_alpenglow() && !kept.features.is_alpenglow() => {
+            bail!(cannot_resume(&format!("{place} runs Tower BFT, and live migration to Alpenglow is not supported; ")))
+        }
+        Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(cannot_resume(&format!(
+            "{place} has a different genesis ({kept}; the arguments ask for {plan}); omit these settings to resume it, "
+        ))),
+        Found::Localnet(_) => {
+            check_genesis(args, layout, &plan, notify)?;
+            files::write_json(&layout.plan(), &plan)?;
+        }
+        Found::Unreadable => {
+            bail!(cannot_resume(&format!("{place} contains a localnet whose plan.json cannot be read; ")))
+        }
+        Found::Untried => {
+            reset(layout)?;
+            if args.reset {
+                let _ = fs::remove_file(layout.faucet());
+                test_validator::remove_agave_files(layout);
+            }
+            create(args, layout, &mut plan, brought.unwrap_or_default(), notify)?;
+        }
+        Found::Nothing => create(args, layout, &mut plan, brought.unwrap_or_default(), notify)?,
+    }
+    test_validator::link_files(layout, notify);
+    Ok(plan)
+}
+
+/// Decides the settings and stakes of a new localnet, and writes its genesis.
+fn create(
+    args: &StartArgs,
+    layout: &Layout,
+    plan: &mut Plan,
+    mut brought: Brought,
+    notify: &dyn Fn(&str),
+) -> anyhow::Result<()> {
+    let settings = match plan.agave {
+        Some(_) => args.settings.shared_with_agave(notify),
+        None => args.settings.with_reads(args.settings.for_localnet(), brought.cheatcodes),
+    };
+    chain_settings::store(settings, &mut brought);
+    brought.inflation = inflation::custom_rates(args, notify);
+    likeness::apply(args, &plan.features, &mut brought, notify);
+    plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
+    plan.fit_stakes(args, &brought, notify);
+    make_genesis(layout, plan, brought)?;
+    if plan.agave.is_none() {
+        for node in 0..plan.stakes.len() {
+            // A node that finds no ledger creates one itself, and reports what is wrong with the disk.
+            let _ = blank::install(&layout.of_node(node, "ledger"));
+        }
+    }
+    Ok(())
+}
+
+/// Removes what a localnet has created, and nothing else. If this is cut short, the next start finishes it.
+pub fn reset(layout: &Layout) -> anyhow::Result<()> {
+    for path in abandon(layout) {
+        if path.is_dir() {
+            fs::remove_dir_all(&path).with_context(|| format!("{} cannot be removed", path.display()))?;
+        } else {
+            let _ = fs::remove_file(path);
+        }
+    }
+    Ok(())
+}
+
+/// Marks a localnet so that no start continues it. Returns its files, in the order in which to remove them.
+fn abandon(layout: &Layout) -> Vec<PathBuf> {
+    let plan = fs::read(layout.plan()).ok().and_then(|text| serde_json::from_slice::<Plan>(&text).ok());
+    let founders = plan.as_ref().map_or(0, |plan| plan.stakes.len());
+    if let Some(plan) = plan.filter(|plan| !plan.untried) {
+        // A full disk must not prevent the reset that would free it.
+        let _ = files::write_json(&layout.plan(), &Plan { untried: true, ..plan });
+    }
+    // Added nodes are found by counting on from the founders, so the last one goes first and leaves no gap.
+    let added = (founders..).take_while(|node| layout.node(*node).is_dir()).count();
+    let nodes = (0..founders + added).rev().map(|node| layout.node(node)).filter(|path| path.is_dir());
+    // The plan goes last: until then it says what the other files belong to.
+    [layout.cluster(), layout.genesis(), layout.saves()].into_iter().chain(nodes).chain([layout.plan()]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::genesis::plan::tests::parsed;
+    use std::path::Path;
+
+    /// The result of a start with these arguments: its stakes, or why it failed.
+    fn start(directory: &Path, line: &[&str]) -> Result<Vec<u64>, String> {
+        let layout = Layout::new(directory);
+        let args = parsed(line)?;
+        let prepared = asked(&args, &layout, &Default::default(), &crate::genesis::accounts::Console::default())
+            .and_then(|(_, brought)| {
+                let _claim = Claim::take(&layout, &Interrupt::default())?;
+                prepare(&args, &layout, brought, &|_| ())
+            });
+        prepared.map(|plan| plan.stakes).map_err(|error| format!("{error:#}"))
+    }
+
+    /// Marks the plan as if a block had been confirmed.
+    fn tried(directory: &Path) {
+        let layout = Layout::new(directory);
+        let plan: Plan = serde_json::from_slice(&fs::read(layout.plan()).expect("a plan")).expect("a plan");
+        assert!(plan.untried);
+        files::write_json(&layout.plan(), &Plan { untried: false, ..plan }).expect("written");
+    }
+
+    #[test]
+    fn a_start_that_came_to_nothing_hinders_no_other() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let at = directory.path().join("a new/net");
+        assert!(start(&at, &["--stakes", "5,much"]).is_err());
+        assert!(!at.exists(), "a typo leaves nothing");
+        assert_eq!(start(&at, &["--stakes", "5,6"]), Ok(vec![5, 6]));
+        fs::create_dir(at.join("node-0/ledger/segments")).expect("a directory");
+        assert_eq!(start(&at, &[]), Ok(vec![1_000, 600, 400]), "nothing is kept of it");
+        fs::remove_file(at.join("genesis.bin")).expect("it was there");
+        assert_eq!(start(&at, &["--validators", "1"]), Ok(vec![1_000]), "ended while it made its genesis");
+    }
+
+    #[test]
+    fn a_localnet_that_ran_is_kept_until_it_is_reset() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let at = directory.path();
+        start(at, &["--stakes", "5, 6"]).expect("a start");
+        let genesis = || fs::read(at.join("genesis.bin")).expect("a genesis");
+        let first = genesis();
+        tried(at);
+        assert_eq!((start(at, &[]), genesis() == first), (Ok(vec![5, 6]), true));
+        let refused = start(at, &["--fast"]).expect_err("another genesis");
+        assert!(refused.contains("stakes 5,6, slots of 400 ms") && refused.contains("--reset"), "{refused}");
+        for broken in ["", "{"] {
+            fs::write(at.join("plan.json"), broken).expect("written");
+            assert!(start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")));
+        }
+        fs::remove_file(at.join("plan.json")).expect("it was there");
+        assert!(start(at, &[]).is_err_and(|why| why.contains("plan.json cannot be read")), "it is gone");
+        assert_eq!(start(at, &["--reset", "--stakes", "7"]), Ok(vec![7]));
+        assert_ne!(genesis(), first);
+    }
+
+    /// Makes a localnet of two founders and two added nodes, each with a ledger.
+    fn with_ledgers(directory: &Path) -> Layout {
+        start(directory, &["--stakes", "5,6"]).expect("a start");
+        let layout = Layout::new(directory);
+        (0..4).for_each(|node| fs::create_dir_all(layout.of_node(node, "ledger/segments")).expect("a directory"));
+        layout
+    }
+
+    fn has_a_ledger(layout: &Layout) -> bool {
+        (0..4).any(|node| layout.of_node(node, "ledger/segments").exists())
+    }
+
+    #[test]
+    fn a_reset_cut_short_at_any_file_is_finished_by_the_next_start() {
+        for (ran, removed) in [false, true].into_iter().flat_map(|ran| (0..=7).map(move |removed| (ran, removed))) {
+            let directory = tempfile::tempdir().expect("a directory");
+            let layout = with_ledgers(directory.path());
+            if ran {
+                tried(&layout.dir);
+            }
+            for path in &abandon(&layout)[..removed] {
+                let _ = fs::remove_dir_all(path).or_else(|_| fs::remove_file(path));
+            }
+            assert_eq!(start(&layout.dir, &[]), Ok(vec![1_000, 600, 400]), "ran: {ran}, removed: {removed}");
+            assert!(!has_a_ledger(&layout), "ran: {ran}, removed: {removed}");
+        }
+    }
+
+    #[test]
+    fn a_reset_goes_past_a_missing_founder_and_leaves_what_is_not_a_node() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = with_ledgers(directory.path());
+        tried(&layout.dir);
+        fs::remove_dir_all(layout.node(0)).expect("it was there");
+        let foreign = layout.dir.join("node-22");
+        fs::create_dir(&foreign).expect("a directory");
+        start(&layout.dir, &["--reset"]).expect("a start");
+        assert!(!has_a_ledger(&layout) && foreign.exists());
+    }
+
+    #[test]
+    fn a_faucet_that_is_there_already_stays_the_faucet() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("faucet.json");
+        files::write_keypair(&path, &solana_keypair::Keypair::new(), false).expect("written");
+        let faucet = fs::read(&path).expect("read");
+        for _ in 0..2 {
+            start(directory.path(), &[]).expect("a start that comes to nothing");
+            assert!(fs::read(&path).expect("read") == faucet, "somebody's key is not replaced");
+        }
+        start(directory.path(), &["--reset"]).expect("a start");
+        assert!(fs::read(&path).expect("read") != faucet, "unless that is asked for");
+    }
+
+    #[test]
+    fn stale_files_do_not_block_a_start_even_if_another_localnet_has_their_port() {
+        let directories = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+        let [ours, other] = directories.each_ref().map(|directory| Layout::new(directory.path()));
+        let _requests = control::listen(&other, "their-token".into(), None).expect("a port");
+        let stale = fs::read_to_string(other.control()).expect("read").replace("their-token", "our-token");
+        fs::write(ours.control(), stale).and_then(|()| fs::write(ours.cluster(), "")).expect("written");
+
+        let _claim = Claim::take(&ours, &Interrupt::default()).expect("nothing runs there");
+        assert!(control::answers(&other) && !ours.cluster().exists());
+    }
+
+    #[test]
+    fn files_that_macos_leaves_among_account_dumps_are_skipped() {
+        let directory = tempfile::tempdir().expect("a directory");
+        fs::write(directory.path().join("._mint.json"), b"\0\x05\x16\x07").expect("written");
+        let flags = ["--account-dir", directory.path().to_str().expect("UTF-8")];
+        start(&directory.path().join("net"), &flags).expect("a start");
+    }
+
+    #[test]
+    fn one_localnet_runs_in_a_directory() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let layout = Layout::new(directory.path());
+        let take = || Claim::take(&layout, &Interrupt::default());
+        let claim = take().expect("nobody runs there");
+        let requests = control::listen(&layout, control::token(), None).expect("a port");
+        assert!(take().is_err_and(|why| why.to_string().contains("running in")));
+        // The localnet was killed: nobody answers, but one of its nodes still runs for a moment.
+        drop(requests);
+        let node = claim.share().expect("a handle");
+        drop(claim);
+        std::thread::scope(|scope| {
+            let next = scope.spawn(|| take().map(drop));
+            std::thread::yield_now();
+            assert!(!next.is_finished(), "it waits for the node");
+            drop(node);
+            next.join().expect("no panic").expect("the node has ended");
+        });
+    }
+}

@@ -1,0 +1,195 @@
+//! Puts a gateway in front of a running localnet, for `sundog test` and `sundog localnet --conditions`.
+
+use crate::{
+    Cluster, Layout, StartArgs,
+    directory::gateway::GatewayInfo,
+    genesis::workspace::{self, Fixtures, Workspace},
+    supervisor::{
+        control::{self, Request},
+        lagging::LaggingNode,
+        nodes::Localnet,
+        ports::Ports,
+        terminal::Terminal,
+    },
+};
+use anyhow::{Context as _, ensure};
+use std::{
+    net::Ipv4Addr,
+    path::Path,
+    sync::mpsc::{Receiver, SyncSender, sync_channel},
+    time::{Duration, Instant},
+};
+use sundog_faults::Diversion;
+use sundog_gateway::{Control, Listeners, Node, Output, Profile, plan::Plan, server::Gateway};
+use sundog_net::client::Client;
+use sundog_terminal::invocation::meant;
+
+/// How long an added node may take to catch up on a busy machine.
+const CATCH_UP_WAIT: Duration = Duration::from_secs(180);
+/// Lines about faults that wait to be printed. Further ones are lost.
+const LINES_MAX: usize = 256;
+
+struct ControlChannel(Layout);
+
+impl Control for ControlChannel {
+    fn order(&self, line: &str) -> anyhow::Result<()> {
+        control::ask(&self.0, &Request::Order { line: line.to_owned() }).map(drop)
+    }
+
+    fn undo(&self, line: &str) -> anyhow::Result<()> {
+        control::ask(&self.0, &Request::Undo { line: line.to_owned() }).map(drop)
+    }
+
+    fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()> {
+        control::ask(&self.0, &Request::Divert { node, diversion }).map(drop)
+    }
+}
+
+/// Gives a ready localnet an unstaked node for each of the plan's lags, and starts the gateway.
+pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: Output) -> anyhow::Result<Gateway> {
+    let (control, lags) = (ControlChannel(layout.clone()), plan.lags());
+    // A localnet that resumes still has the nodes of its last run.
+    let unstaked = Cluster::read(&layout.cluster())?.nodes.iter().filter(|node| node.vote_account.is_none()).count();
+    for _ in unstaked..lags.len() {
+        control.order("add")?;
+    }
+    let cluster = Cluster::read(&layout.cluster())?;
+    let mut nodes = pool(&cluster);
+    let deadline = Instant::now() + CATCH_UP_WAIT;
+    for ((number, node), lag) in
+        nodes.iter_mut().enumerate().filter(|(at, _)| cluster.nodes[*at].vote_account.is_none()).zip(lags)
+    {
+        while Client::new(&node.rpc).call("getHealth", &serde_json::json!([])).is_err() {
+            ensure!(control::answers(layout), "the localnet has stopped");
+            ensure!(Instant::now() < deadline, "node-{number} did not catch up; is the machine overloaded?");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        node.lag = lag;
+    }
+    for (number, node) in nodes.iter().enumerate().filter(|(_, node)| node.lag > 0) {
+        control.order(&format!("lag {number} {}", node.lag))?;
+    }
+
+    let gateway = Gateway::start(listeners, nodes, Box::new(control), plan, output)?;
+    let streaming = cluster.nodes.iter().rev().filter(|node| !node.grpc.is_empty()).max_by_key(|node| node.stake);
+    gateway.relay_grpc(streaming.map_or("", |node| &node.grpc))?;
+    gateway.fill_fee_history();
+    Ok(gateway)
+}
+
+/// The nodes as the gateway sees them, before any of them lags.
+fn pool(cluster: &Cluster) -> Vec<Node> {
+    let mut nodes = Vec::new();
+    for node in cluster.nodes.clone() {
+        let (identity, rpc, websocket, stake) = (node.identity, node.rpc, node.websocket, node.stake);
+        nodes.push(Node { identity, rpc, websocket, stake, lag: 0, takes_faults: node.client.is_none() });
+    }
+    nodes
+}
+
+/// What an Anchor workspace asks of its test cluster.
+#[derive(Default)]
+pub struct AnchorSetup {
+    /// Flags of `sundog localnet` that load its programs and fixtures, and fund its wallet.
+    pub flags: Vec<String>,
+    pub wallet: Option<String>,
+    pub notices: Vec<String>,
+}
+
+impl AnchorSetup {
+    /// Reads the workspace around the current directory. Empty if there is none.
+    pub fn read() -> anyhow::Result<Self> {
+        let Some(workspace) = Workspace::read(&workspace::root())? else { return Ok(Self::default()) };
+        let (fixtures, wallet) = (Fixtures::read(Some(workspace.manifest()), &[])?, workspace.wallet());
+        let authority = wallet.as_deref().unwrap_or("none");
+        let mut flags = Vec::from_iter(wallet.iter().map(|wallet| format!("--airdrop={wallet}")));
+        let mut notices = Vec::new();
+        for (address, file) in workspace.programs(None, &fixtures, &mut |notice| notices.push(notice)) {
+            flags.extend(["--upgradeable-program".to_owned(), address, file, authority.to_owned()]);
+        }
+        flags.extend(fixtures.flags(authority));
+        if !fixtures.clones.is_empty() {
+            notices.push("the `clone` entries of Anchor.toml are not loaded; pass --fork URL instead".to_owned());
+        }
+        Ok(Self { flags, wallet, notices })
+    }
+}
+
+/// The gateway of `sundog localnet --conditions`. It takes the localnet's ports, and the nodes get free ones.
+pub(crate) struct Conditions {
+    /// What it starts with, once the nodes are ready.
+    pending: Option<(Listeners, Plan, SyncSender<String>)>,
+    _gateway: Option<Gateway>,
+    lines: Receiver<String>,
+    info: GatewayInfo,
+    /// The profile's lags, in slots.
+    lags: Vec<u8>,
+    lagging: Vec<LaggingNode>,
+}
+
+impl Conditions {
+    /// Loads a profile, and binds the gateway's ports.
+    pub fn new(name: &str, args: &StartArgs, ports: &mut Ports) -> anyhow::Result<Self> {
+        let plan = Plan::of_profile(Profile::load(name, &meant(Path::new(name)))?);
+        let lags = plan.lags().into_iter().map(u8::try_from).collect::<Result<_, _>>()?;
+
+        let ip = args.bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into());
+        let port = if args.rpc_port == 0 { ports.gateway()? } else { args.rpc_port };
+        let listeners = Listeners::bind(ip, port, args.websocket_port.filter(|port| *port != 0))?;
+        let (rpc, websocket) = (listeners.rpc_url(), listeners.websocket_url());
+        let info = GatewayInfo { rpc, websocket, conditions: name.to_owned(), ..GatewayInfo::default() };
+
+        let (sender, lines) = sync_channel(LINES_MAX);
+        Ok(Self { pending: Some((listeners, plan, sender)), _gateway: None, lines, info, lags, lagging: Vec::new() })
+    }
+
+    /// How many nodes the profile's stale reads need.
+    pub const fn nodes_needed(&self) -> usize {
+        self.lags.len()
+    }
+
+    /// Gives each of the profile's lags to one of these nodes. Returns the gateway's entry in `cluster.json`.
+    pub fn assign(&mut self, nodes: &[usize], slot_ms: u64) -> GatewayInfo {
+        for (node, slots) in nodes.iter().zip(&self.lags) {
+            self.lagging.push(LaggingNode::new(*node, *slots, Duration::from_millis(slot_ms)));
+        }
+        self.info.clone()
+    }
+
+    /// Starts the gateway if it has not started, and prints the faults that it injected.
+    pub fn poll(&mut self, localnet: &Localnet<'_>, terminal: &Terminal) -> anyhow::Result<()> {
+        if let Some((listeners, plan, lines)) = self.pending.take() {
+            let mut nodes = pool(&localnet.cluster);
+            for lagging in &self.lagging {
+                nodes[lagging.node].lag = lagging.slots.into();
+            }
+            let control = Box::new(ControlChannel(localnet.layout.clone()));
+            let started = Gateway::start(listeners, nodes, control, plan, Output::Lines(lines));
+            self._gateway = Some(started.context("the gateway did not start")?);
+        }
+        for line in self.lines.try_iter() {
+            terminal.say(line);
+        }
+        Ok(())
+    }
+
+    /// Makes each node lag that has caught up. Returns whether `cluster.json` is now out of date.
+    pub fn keep_lags(&mut self, localnet: &mut Localnet<'_>, terminal: &Terminal) -> bool {
+        let Some(gateway) = &mut localnet.gateway else { return false };
+        let before = gateway.lags.clone();
+        for lagging in &mut self.lagging {
+            lagging.update(&localnet.cluster, &mut gateway.lags);
+        }
+        if gateway.lags == before {
+            return false;
+        }
+
+        for (node, slots) in gateway.lags.iter().filter(|(node, _)| !before.contains_key(node)) {
+            terminal.say(format_args!("node-{node} stays {slots} slots behind to serve stale reads"));
+        }
+        if let Err(error) = localnet.spread_rules() {
+            terminal.warn(&format!("{error:#}"));
+        }
+        true
+    }
+}

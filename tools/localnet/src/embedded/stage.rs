@@ -1,0 +1,194 @@
+//! A localnet as the stage of a scenario. It is used as any program could: by its verbs, its notes and RPC.
+
+use crate::{
+    Cluster, Interrupt, OwnLocalnet, recording,
+    supervisor::control::{self, Request},
+};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use solana_keypair::Keypair;
+use solana_transaction::versioned::VersionedTransaction;
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+use sundog_faults::{Refusal, Verb, notation::listed, refuse};
+use sundog_net::{client::Client, page::Remote, scrape};
+use sundog_scenario::{Broken, Level, Life, Scenario, Sending, Stage};
+use sundog_storage::files;
+use sundog_types::{Hash, Pubkey, Signature};
+use sundog_watch::{Batch, Member, Recording};
+
+/// The most signatures in a call of `getSignatureStatuses`.
+const STATUSES_MAX: usize = 256;
+
+/// A localnet that plays a scenario.
+pub struct LocalStage {
+    localnet: OwnLocalnet,
+    pub cluster: Cluster,
+    /// By node: its RPC, and its notes.
+    nodes: Vec<(Client, Remote)>,
+    faucet: Keypair,
+    started: Instant,
+    /// How many calls took how many milliseconds. A call is given up after ten seconds.
+    calls: BTreeMap<u64, u64>,
+    interrupt: Interrupt,
+}
+
+impl LocalStage {
+    /// Starts a scenario's cluster.
+    pub fn start(
+        mut localnet: OwnLocalnet,
+        scenario: &Scenario,
+        records: bool,
+        interrupt: &Interrupt,
+    ) -> anyhow::Result<Self> {
+        let sundog_scenario::Cluster { stakes, slot_ms, slots_per_epoch, .. } = &scenario.cluster;
+        let flags = format!(
+            "--reset --faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}",
+            listed(stakes)
+        );
+        let more = [
+            records.then_some("--record"),
+            scenario.cheats().then_some("--cheatcodes"),
+            scenario.is_alpenglow().then_some("--alpenglow"),
+            scenario.is_instant().then_some("--instant"),
+        ];
+        let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
+        let (faucet, (nodes, calls)) = (files::read_keypair(&localnet.layout.faucet())?, Default::default());
+        let mut stage =
+            Self { localnet, cluster, nodes, faucet, started: Instant::now(), calls, interrupt: interrupt.clone() };
+        stage.read_cluster()?;
+        Ok(stage)
+    }
+
+    /// The last minutes for the page, ending with the rule that was broken if one was.
+    pub fn recording(&self, broken: Option<String>) -> anyhow::Result<Recording> {
+        self.recording_with(broken, &[])
+    }
+
+    /// The same, with what the nodes know about these transactions.
+    pub fn recording_with(&self, broken: Option<String>, named: &[Signature]) -> anyhow::Result<Recording> {
+        recording::gather(control::page(&self.localnet.layout)?, Duration::ZERO, &self.interrupt, broken, named)
+    }
+
+    fn read_cluster(&mut self) -> anyhow::Result<()> {
+        anyhow::ensure!(!self.interrupt.is_asked(), "the run was interrupted");
+        self.cluster = Cluster::read(&self.localnet.layout.cluster())?;
+        let new = self.cluster.nodes.iter().skip(self.nodes.len());
+        self.nodes.extend(new.map(|node| (Client::new(&node.rpc), Remote::new(&node.metrics))));
+        Ok(())
+    }
+
+    fn ask(&mut self, verb: &Verb, request: &Request) -> Result<(), Refusal> {
+        let done = control::ask(&self.localnet.layout, request);
+        match self.read_cluster().and(done) {
+            Err(_) if matches!(verb, Verb::Act(node, _) if verb.needs_down().is_none() && matches!(self.life(*node), Life::Failed(_))) => {
+                Ok(())
+            }
+            done => done.map(drop).map_err(|error| Refusal(format!("{error:#}"))),
+        }
+    }
+
+    fn call(&mut self, node: usize, method: &str, params: &Value) -> Result<Value, Refusal> {
+        if self.cluster.awake(node).is_none() {
+            refuse!("node-{node} is not running");
+        }
+        let began = Instant::now();
+        let answer = self.nodes[node].0.call(method, params);
+        *self.calls.entry(began.elapsed().as_millis() as u64).or_default() += 1;
+        answer.map_err(|error| Refusal(error.to_string()))
+    }
+}
+
+impl Stage for LocalStage {
+    fn wait(&mut self, time: Duration) -> Result<Batch, Broken> {
+        std::thread::sleep(time);
+        self.read_cluster().map_err(|error| Broken::new("the localnet runs", format!("{error:#}")))?;
+        let mut all = Batch::default();
+        for (place, (node, (_, notes))) in self.cluster.nodes.iter().zip(&mut self.nodes).enumerate() {
+            all.about.members.push(Member::new(&node.identity.parse().unwrap_or_default(), node.stake));
+            all.notes.extend(self.cluster.awake(place).and_then(|_| notes.notes().ok()).unwrap_or_default().notes);
+        }
+        Ok(all)
+    }
+
+    fn now(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    fn runs_in_real_time(&self) -> bool {
+        true
+    }
+
+    fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
+        self.ask(verb, &Request::Order { line: verb.to_string() })
+    }
+
+    fn undo(&mut self, verb: &Verb) -> Result<(), Refusal> {
+        self.ask(verb, &Request::Undo { line: verb.to_string() })
+    }
+
+    fn life(&self, node: usize) -> Life {
+        match self.cluster.nodes.get(node).map(|node| &node.ended) {
+            _ if self.cluster.awake(node).is_some() => Life::Runs,
+            Some(None) => Life::Paused,
+            Some(Some(why)) if !why.ends_with("on request") => Life::Failed(why.clone()),
+            _ => Life::Down,
+        }
+    }
+
+    fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64> {
+        let url = &self.cluster.awake(node)?.metrics;
+        self.nodes[node].0.get(url).map_or(Some(0), |page| scrape::count(&page, metric, label))
+    }
+
+    fn rpc_p99(&self) -> Option<Duration> {
+        let slowest_first = self.calls.iter().rev().flat_map(|(ms, calls)| std::iter::repeat_n(*ms, *calls as usize));
+        slowest_first.map(Duration::from_millis).nth(self.calls.values().sum::<u64>() as usize / 100)
+    }
+
+    fn faucet(&self) -> Keypair {
+        self.faucet.insecure_clone()
+    }
+
+    fn blockhash(&mut self, node: usize) -> Option<(Hash, u64)> {
+        let answer = self.call(node, "getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
+        answer["value"]["blockhash"].as_str()?.parse().ok().zip(answer["value"]["lastValidBlockHeight"].as_u64())
+    }
+
+    fn height(&mut self, node: usize) -> Option<u64> {
+        self.call(node, "getBlockHeight", &json!([{"commitment": "confirmed"}])).ok()?.as_u64()
+    }
+
+    fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)> {
+        let params = json!([address.to_string(), {"commitment": "confirmed", "encoding": "base64"}]);
+        let account = &self.call(node, "getAccountInfo", &params).ok()?["value"];
+        account["lamports"].as_u64().zip(BASE64_STANDARD.decode(account["data"][0].as_str()?).ok())
+    }
+
+    fn scan(&mut self, node: usize, owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
+        let params = json!([owner.to_string(), {"commitment": "finalized", "encoding": "base64"}]);
+        let balance = |row: &Value| row["pubkey"].as_str()?.parse().ok().zip(row["account"]["lamports"].as_u64());
+        self.call(node, "getProgramAccounts", &params).ok()?.as_array()?.iter().map(balance).collect()
+    }
+
+    fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>> {
+        let mut levels = Vec::new();
+        for some in signatures.chunks(STATUSES_MAX) {
+            let some: Vec<String> = some.iter().map(Signature::to_string).collect();
+            let answer = self.call(node, "getSignatureStatuses", &json!([some])).ok()?;
+            let level = |status: &Value| serde_json::from_value(status["confirmationStatus"].clone()).ok();
+            levels.extend(answer["value"].as_array()?.iter().map(level));
+        }
+        Some(levels)
+    }
+
+    fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
+        let bytes = BASE64_STANDARD.encode(sundog_types::transaction::encode_transaction(transaction));
+        let options = json!({
+            "encoding": "base64", "preflightCommitment": "confirmed", "skipPreflight": how.skip_preflight, "maxRetries": how.retries
+        });
+        self.call(node, "sendTransaction", &json!([bytes, options])).map(drop)
+    }
+}

@@ -1,0 +1,48 @@
+//! The inflation of a new localnet, where `solana-test-validator` has rates that `--inflation` does not name.
+
+use crate::{
+    StartArgs,
+    events::{self, Problem},
+    genesis::InflationKind,
+};
+use sundog_runtime::genesis::Inflation;
+
+/// At this yearly rate, the default supply outgrows 64 bits of lamports in a day.
+const RATE_MAX: f64 = 1_000.0;
+/// Agave's default, which its test validator keeps.
+const TEST_VALIDATOR: Inflation = Inflation { foundation: 0.05, foundation_term: 7.0, ..Inflation::FULL };
+
+/// Parses the value of `--inflation-fixed`.
+pub fn rate(text: &str) -> Result<f64, String> {
+    let rate = text.trim().parse().ok().filter(|rate| (0.0..=RATE_MAX).contains(rate));
+    rate.ok_or_else(|| format!("expected a yearly rate from 0 to {RATE_MAX}, such as 0.08 for 8%"))
+}
+
+const fn fixed(rate: f64) -> Inflation {
+    Inflation { initial: rate, terminal: rate, ..Inflation::PICO }
+}
+
+/// What a new plan records without `--inflation`.
+pub const fn default_kind(args: &StartArgs) -> InflationKind {
+    if args.as_test_validator && args.inflation_fixed.is_none() { InflationKind::Full } else { InflationKind::None }
+}
+
+/// The rates of a new genesis, unless they are those of the plan's kind.
+pub fn custom_rates(args: &StartArgs, notify: &dyn Fn(&str)) -> Option<Inflation> {
+    if args.inflation.is_none() {
+        return args.inflation_fixed.map(fixed).or(args.as_test_validator.then_some(TEST_VALIDATOR));
+    }
+    if args.inflation_fixed.is_some() {
+        let why = " has no effect with --inflation; pass only one of the two";
+        notify(&events::warning(&Problem::ignored("--inflation-fixed", why)));
+    }
+    None
+}
+
+/// The flag that asks for other rates than an existing genesis has, where its plan does not show the difference.
+pub fn unmet(args: &StartArgs, planned: InflationKind, rates: &Inflation) -> Option<String> {
+    if args.inflation == Some(planned) && planned.rates() != *rates {
+        return Some("--inflation".to_owned());
+    }
+    args.inflation_fixed.filter(|rate| fixed(*rate) != *rates).map(|_| "--inflation-fixed".to_owned())
+}

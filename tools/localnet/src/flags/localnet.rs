@@ -1,0 +1,148 @@
+//! The flags that start a localnet.
+
+use super::{
+    chain_settings, feature_choice, ignored, no_op, notation,
+    remembered::KeptFlag,
+    test_validator::{self, is_called_as_test_validator},
+};
+use crate::{
+    embedded::hosted,
+    genesis::accounts::{self, AccountArgs},
+    supervisor::{agave, ports},
+};
+use clap::Args;
+use std::{net::IpAddr, path::PathBuf};
+
+/// The options that start a localnet.
+#[derive(Args, Clone)]
+pub struct StartArgs {
+    #[command(flatten)]
+    pub given: ignored::Given,
+    /// The localnet's directory. Default: ./localnet.
+    ///
+    /// Under the name `solana-test-validator`, the default is ./test-ledger. Commands for a running localnet also look
+    /// in the directories above. The test validator's --ledger means the same.
+    #[arg(long, short = 'l', alias = "ledger", value_name = "DIR", global = true)]
+    pub dir: Option<PathBuf>,
+    /// Number of validators, up to 32. Default: 3.
+    #[arg(long, alias = "nodes", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
+    pub(crate) validators: Option<u16>,
+    /// Validator stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, then 100 for each additional validator,
+    /// scaled up if the genesis has other stake.
+    #[arg(long, value_name = "SOL", num_args = 1..)]
+    pub(crate) stakes: Option<Vec<String>>,
+    /// Erase the ledger in DIR and start from genesis.
+    #[arg(long, short)]
+    pub reset: bool,
+    /// Turn off flags that a resume would keep, such as fork,conditions. The ledger stays.
+    #[arg(long, value_enum, value_name = "NAME", value_delimiter = ',')]
+    pub(crate) forget: Vec<KeptFlag>,
+    /// JSON-RPC port, or 0 for free ports. Each further node adds 10. A node keeps its ports while the localnet runs,
+    /// and the same DIR reuses them if they are still free.
+    #[arg(long, value_name = "PORT", default_value_t = ports::RPC_PORT)]
+    pub(crate) rpc_port: u16,
+    /// WebSocket port of node-0. Default: its JSON-RPC port + 1, where clients look for it.
+    #[arg(long, value_name = "PORT", conflicts_with = "agave")]
+    pub(crate) websocket_port: Option<u16>,
+    /// The UDP port on which node-0 takes transactions over QUIC, or 0 for a free one. `getClusterNodes` reports it.
+    #[arg(long, value_name = "PORT", conflicts_with = "agave")]
+    pub(crate) tpu_quic_port: Option<u16>,
+    /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
+    #[arg(long, value_name = "IP", value_parser = notation::host)]
+    pub(crate) bind_address: Option<IpAddr>,
+    /// Slot duration, in milliseconds. Default: 400, or 200 with --like mainnet.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(20..=10_000), conflicts_with = "fast")]
+    pub(crate) slot_ms: Option<u64>,
+    /// Use 100 ms slots instead of 400 ms. Blocks are then finalized within seconds.
+    #[arg(long)]
+    pub(crate) fast: bool,
+    /// Slot duration in ticks of 6.25 ms: 8 ticks are 50 ms. The minimum is 20 ms.
+    #[arg(long, value_name = "TICKS", value_parser = clap::value_parser!(u64).range(2..=1_600), conflicts_with_all = ["fast", "slot_ms"])]
+    pub(crate) ticks_per_slot: Option<u64>,
+    /// Proof of History hashes per tick; 0 hashes once and sleeps. Slots stretch if a leader cannot hash that fast.
+    /// Default: what 1/50 of a core manages, or 32 with --instant.
+    #[arg(long, value_name = "HASHES", value_parser = notation::hashes_per_tick)]
+    pub(crate) hashes_per_tick: Option<u64>,
+    /// Slots per epoch, at least 32. As in Agave, a cluster halts when its leader schedule runs out: after a full epoch
+    /// without a new root, or 128 slots if epochs are shorter. Default: 8,192.
+    #[arg(long, value_parser = crate::genesis::epoch_slots)]
+    pub(crate) slots_per_epoch: Option<u64>,
+    /// Inflation, paid to stakers and validators at the end of each epoch. Default: none, or Agave's 8% under the
+    /// name `solana-test-validator`.
+    #[arg(long, value_enum)]
+    pub(crate) inflation: Option<crate::genesis::InflationKind>,
+    /// A constant yearly inflation rate instead, such as 0.08 for 8%.
+    #[arg(long, value_name = "RATE", value_parser = super::inflation::rate)]
+    #[arg(allow_negative_numbers = true, overrides_with = "inflation_fixed")]
+    pub(crate) inflation_fixed: Option<f64>,
+    /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.
+    #[arg(long, alias = "turbine-fanout", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) fanout: Option<u16>,
+    /// Number of data shreds that each node keeps; an empty block has 64. The oldest blocks are purged first, and the
+    /// last 512 slots are always kept. With no value: 10,000. Default: keep the last 20,000 slots.
+    #[arg(long, value_name = "SHREDS", num_args = 0..=1, default_missing_value = "10000", value_parser = notation::shreds)]
+    pub(crate) limit_ledger_size: Option<u64>,
+    /// The same limit in data and coding shreds together, as Agave 4 counts them.
+    #[arg(long, value_name = "SHREDS", value_parser = notation::shreds, conflicts_with = "limit_ledger_size")]
+    pub(crate) limit_blockstore_size: Option<u64>,
+    /// Run the last N validators with Agave. PATH is the `agave-validator` binary or its directory. N defaults to 1.
+    #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
+    pub(crate) agave: Option<agave::Agave>,
+    /// Allow `partition`, `lag` and the other faults. The live view always allows them.
+    #[arg(long)]
+    pub(crate) faults: bool,
+    /// Serve RPC as a flaky hosted provider does. PROFILE is calm, production, congested, outage, or a TOML file. A
+    /// gateway takes --rpc-port, and the nodes get free ports. Implies --faults.
+    #[arg(long, value_name = "PROFILE")]
+    pub(crate) conditions: Option<String>,
+    /// Record each node's inputs for `sundog replay`, up to this many MiB for each of its last four runs. With no
+    /// value: 256.
+    #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
+    pub(crate) record: Option<u32>,
+    /// Exit after this many seconds, with success if every node became ready and none exited unexpectedly. Default: run
+    /// until stopped.
+    #[arg(long)]
+    pub(crate) seconds: Option<u64>,
+    /// How long `start` waits for all nodes to be ready. Default: 60. Without a command, it acts as `start`, but only
+    /// warns if a running localnet lacks the given flags.
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60", conflicts_with = "seconds")]
+    pub wait: Option<u64>,
+    /// Another process is waiting for this localnet and reads only its warnings and errors.
+    #[arg(long, hide = true)]
+    pub awaited: bool,
+    /// Print plain lines instead of the live view. This is the default in a pipe, in CI and with TERM=dumb.
+    #[arg(long)]
+    pub(crate) no_tui: bool,
+    /// Print only warnings and errors.
+    #[arg(long, short)]
+    pub quiet: bool,
+    /// The Solana CLI config file. Its wallet starts with 500,000,000 SOL unless --mint is set. Default:
+    /// ~/.config/solana/cli/config.yml, falling back to the wallet ~/.config/solana/id.json.
+    #[arg(long = "config", short = 'C', value_name = "FILE")]
+    pub(crate) solana_settings: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) accounts: AccountArgs,
+    #[command(flatten)]
+    pub(crate) features: feature_choice::FeatureArgs,
+    #[command(flatten)]
+    pub(crate) settings: chain_settings::SettingsArgs,
+    #[command(flatten)]
+    pub(crate) fork: accounts::ForkArgs,
+    #[command(flatten)]
+    pub likeness: super::likeness::LikenessArgs,
+    #[arg(skip = is_called_as_test_validator() || hosted::replaces(test_validator::NAME))]
+    pub as_test_validator: bool,
+    #[command(flatten)]
+    pub(crate) without_effect: no_op::WithoutEffect,
+}
+
+impl StartArgs {
+    /// Whether an earlier start's value of this flag still applies.
+    pub(crate) fn keeps(&self, flag: KeptFlag) -> bool {
+        !self.forget.contains(&flag)
+    }
+
+    pub(crate) const fn wants_cheatcodes(&self) -> bool {
+        self.settings.cheatcodes || self.fork.fork.is_some()
+    }
+}

@@ -1,0 +1,75 @@
+//! Remembers a fork's source without its key.
+
+use super::{KeptFlag, absolute};
+use crate::{
+    StartArgs,
+    flags::ignored::fingerprint,
+    genesis::accounts::{is_users_variable, resolved},
+};
+use serde::{Deserialize, Serialize};
+use url::{Position, Url};
+
+const PUBLIC_CLUSTERS: [&str; 3] = ["mainnet-beta", "testnet", "devnet"];
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RememberedFork {
+    /// A value for `--fork`: a cluster's name, a URL without a key, or `env:NAME`. `None` for any other URL.
+    source: Option<String>,
+    /// Recognizes the URL when it is given again.
+    fingerprint: String,
+    /// The absolute path of `--fork-cache`.
+    pub cache: Option<String>,
+}
+
+impl RememberedFork {
+    /// Applies the command line to what an earlier start has `kept`.
+    pub fn of(args: &StartArgs, kept: Option<Self>) -> Option<Self> {
+        let mut kept = kept.filter(|_| args.keeps(KeptFlag::Fork));
+        if let Some(kept) = kept.as_mut().filter(|_| !args.keeps(KeptFlag::ForkCache)) {
+            kept.cache = None;
+        }
+        let Some(given) = args.fork.fork.as_deref() else { return kept };
+
+        let fingerprint = fingerprint("--fork", [given]);
+        let kept_cache = kept.filter(|kept| kept.fingerprint == fingerprint).and_then(|kept| kept.cache);
+        let cache = args.fork.fork_cache.as_deref().map(absolute).or(kept_cache);
+        Some(Self { source: shareable(given), fingerprint, cache })
+    }
+
+    /// The value for `--fork`, or why there is none.
+    pub fn source(&self) -> Result<&str, String> {
+        let Some(source) = &self.source else {
+            return Err("its URL may contain a key, so it was not stored (`--fork env:NAME` is remembered)".to_owned());
+        };
+        // In another shell, the variable may name another cluster.
+        if is_users_variable(source) && fingerprint("--fork", [source]) != self.fingerprint {
+            return Err(format!("{source} is unset or has changed"));
+        }
+        Ok(source)
+    }
+}
+
+/// A form of the flag's value that anyone may read, if there is one.
+fn shareable(given: &str) -> Option<String> {
+    let url = resolved(given).ok()?;
+    for name in PUBLIC_CLUSTERS {
+        if resolved(name).is_ok_and(|public| public == url) {
+            return Some(name.to_owned());
+        }
+    }
+    if has_no_key(&url) {
+        return Some(url);
+    }
+    is_users_variable(given).then(|| given.trim().to_owned())
+}
+
+/// Providers put keys into the user info, path, query and subdomain. That leaves bare IP addresses, local names such as
+/// `localhost`, and the public endpoints.
+fn has_no_key(text: &str) -> bool {
+    let Ok(url) = Url::parse(text) else { return false };
+    let is_public = PUBLIC_CLUSTERS.iter().any(|name| resolved(name).is_ok_and(|public| public + "/" == url.as_str()));
+    let is_origin = url.username().is_empty() && url.password().is_none() && &url[Position::BeforePath..] == "/";
+    // A single word without a port may be a key that was pasted by itself.
+    let is_local = url.domain().is_none_or(|name| name == "localhost" || (!name.contains('.') && url.port().is_some()));
+    is_public || (is_origin && is_local)
+}

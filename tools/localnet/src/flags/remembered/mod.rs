@@ -1,0 +1,223 @@
+//! The start flags that are not part of the genesis. A resume keeps each of them, or names it as left out.
+
+mod compat;
+mod fork;
+#[cfg(test)]
+mod tests;
+
+use crate::{
+    Layout, StartArgs, directory,
+    events::{self, Code, Problem},
+    genesis::{accounts::ForkArgs, plan::Plan},
+    supervisor::ports::RPC_PORT,
+};
+use anyhow::ensure;
+use clap::ValueEnum;
+use fork::RememberedFork;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, path::Path};
+use sundog_gateway::Profile;
+use sundog_terminal::invocation::{meant, quoted};
+
+/// The flags that `plan.json` keeps for the next start. Users share that file, so it never holds a provider's key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Remembered {
+    fork: Option<RememberedFork>,
+    /// A built-in profile, or an absolute path.
+    conditions: Option<String>,
+    faults: bool,
+    /// Flags that a resume only names, with their values. Scripts expect the default ports, a copied directory must not
+    /// open the machine to its network, and each new recording evicts an old one.
+    last_run: BTreeMap<String, String>,
+}
+
+impl Remembered {
+    /// Applies the command line to what an earlier start has `kept`.
+    pub fn of(args: &StartArgs, kept: Option<&Self>) -> Self {
+        let kept = kept.cloned().unwrap_or_default();
+        let conditions = kept.conditions.filter(|_| args.keeps(KeptFlag::Conditions));
+
+        let values = [
+            ("--rpc-port", (args.rpc_port != RPC_PORT).then(|| args.rpc_port.to_string())),
+            ("--websocket-port", args.websocket_port.map(|port| port.to_string())),
+            ("--tpu-quic-port", args.tpu_quic_port.map(|port| port.to_string())),
+            ("--bind-address", args.bind_address.map(|address| address.to_string())),
+            ("--record", args.record.map(|mib| mib.to_string())),
+        ];
+        Self {
+            fork: RememberedFork::of(args, kept.fork),
+            conditions: args.conditions.as_deref().map(profile_name).or(conditions),
+            faults: args.faults || (kept.faults && args.keeps(KeptFlag::Faults)),
+            last_run: values.into_iter().filter_map(|(flag, value)| Some((flag.to_owned(), value?))).collect(),
+        }
+    }
+}
+
+/// A flag that a resume keeps, and that `--forget` turns off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum KeptFlag {
+    Fork,
+    ForkCache,
+    Conditions,
+    Faults,
+    Fanout,
+    #[value(alias = "limit-blockstore-size")]
+    LimitLedgerSize,
+}
+
+impl KeptFlag {
+    /// Whether there is anything to forget.
+    pub fn is_set_in(self, plan: &Plan) -> bool {
+        let remembered = plan.remembered.clone().unwrap_or_default();
+        match self {
+            Self::Fork => remembered.fork.is_some(),
+            Self::ForkCache => remembered.fork.is_some_and(|fork| fork.cache.is_some()),
+            Self::Conditions => remembered.conditions.is_some(),
+            Self::Faults => remembered.faults,
+            Self::Fanout => plan.fanout.is_some(),
+            Self::LimitLedgerSize => plan.limit_ledger_size.is_some(),
+        }
+    }
+
+    /// The flags that turn it on.
+    pub const fn flags(self) -> &'static [&'static str] {
+        match self {
+            Self::Fork => &["--fork"],
+            Self::ForkCache => &["--fork-cache"],
+            Self::Conditions => &["--conditions"],
+            Self::Faults => &["--faults"],
+            Self::Fanout => &["--fanout"],
+            Self::LimitLedgerSize => &["--limit-ledger-size", "--limit-blockstore-size"],
+        }
+    }
+}
+
+/// What a start runs with: its own flags, completed by the remembered ones.
+pub struct RunSettings {
+    pub fork: ForkArgs,
+    pub conditions: Option<String>,
+    pub faults: bool,
+    /// The flags that come from an earlier start, as a user would type them.
+    kept: Vec<String>,
+    /// A warning for each flag of an earlier start that this one lacks.
+    warnings: Vec<Problem>,
+}
+
+impl RunSettings {
+    /// Reads the directory, and changes nothing.
+    pub fn read(args: &StartArgs, layout: &Layout) -> anyhow::Result<Self> {
+        for flag in args.forget.iter().flat_map(|forgotten| forgotten.flags()) {
+            ensure!(!args.given.has(flag), "{flag} conflicts with --forget {}; pass only one of the two", &flag[2..]);
+        }
+        let mut run = Self {
+            fork: args.fork.clone(),
+            conditions: args.conditions.clone(),
+            faults: args.faults,
+            kept: Vec::new(),
+            warnings: Vec::new(),
+        };
+        let Some(plan) = directory::kept_plan(layout).filter(|_| !args.reset) else { return Ok(run) };
+
+        match &plan.remembered {
+            Some(before) => run.resume(args, before),
+            None if args.fork.fork.is_none() && args.keeps(KeptFlag::Fork) && compat::has_fork_cache(layout) => {
+                run.leave_out("--fork", "this directory has a fork's cache, but no source; pass it again for a fork");
+            }
+            None => {}
+        }
+        for (flag, value) in
+            [(KeptFlag::Fanout, plan.fanout.map(u64::from)), (KeptFlag::LimitLedgerSize, plan.limit_ledger_size)]
+        {
+            if args.keeps(flag) && !flag.flags().iter().any(|name| args.given.has(name)) {
+                run.kept.extend(value.map(|value| format!("{} {value}", flag.flags()[0])));
+            }
+        }
+        Ok(run)
+    }
+
+    /// Emits the warnings, and returns what to tell the user. A quiet start prints only what it left out.
+    pub fn notices(&self, quiet: bool) -> Vec<String> {
+        let mut lines = Vec::from_iter(self.warnings.iter().map(events::warning));
+        if !quiet && !self.kept.is_empty() {
+            lines.push(format!("resuming with {}; `--forget NAME` turns a flag off", self.kept.join(" ")));
+        }
+        lines
+    }
+
+    fn resume(&mut self, args: &StartArgs, before: &Remembered) {
+        let now = Remembered::of(args, Some(before));
+        if let Some(fork) = &now.fork {
+            self.resume_fork(fork);
+            let was_pinned = before.fork.as_ref().is_some_and(|fork| fork.cache.is_some());
+            if was_pinned && fork.cache.is_none() && args.keeps(KeptFlag::ForkCache) {
+                self.leave_out("--fork-cache", "the source has changed; pass it again to keep the pinned accounts");
+            }
+        }
+
+        if let Some(profile) = now.conditions.filter(|_| args.conditions.is_none()) {
+            if is_built_in(&profile) || Path::new(&profile).is_file() {
+                self.kept.push(format!("--conditions {}", quoted(&profile)));
+                self.conditions = Some(profile);
+            } else {
+                let why = format!("{profile} is missing; pass another profile, or `--forget conditions`");
+                self.leave_out("--conditions", &why);
+            }
+        }
+
+        if now.faults && !args.faults {
+            self.kept.push("--faults".to_owned());
+            self.faults = true;
+        }
+
+        for (flag, value) in &before.last_run {
+            if !args.given.has(flag) {
+                self.leave_out(&format!("{flag} {value}"), "it applies to one run; pass it again if you need it");
+            }
+        }
+    }
+
+    fn resume_fork(&mut self, fork: &RememberedFork) {
+        if self.fork.fork.is_none() {
+            match fork.source() {
+                Ok(source) => {
+                    self.kept.push(format!("--fork {}", quoted(source)));
+                    self.fork.fork = Some(source.to_owned());
+                }
+                Err(why) => {
+                    let effect = "accounts that were not imported yet read as empty";
+                    return self.leave_out("--fork", &format!("{why}; {effect}; pass it again, or `--forget fork`"));
+                }
+            }
+        }
+
+        let Some(cache) = fork.cache.as_ref().filter(|_| self.fork.fork_cache.is_none()) else { return };
+        if Path::new(cache).is_file() {
+            self.kept.push(format!("--fork-cache {}", quoted(cache)));
+            self.fork.fork_cache = Some(cache.into());
+        } else {
+            self.leave_out("--fork-cache", &format!("{cache} is missing; pass it again, or `--forget fork-cache`"));
+        }
+    }
+
+    /// Released npm and Python packages look for "resuming without".
+    fn leave_out(&mut self, flag: &str, why: &str) {
+        let problem = Problem::new(Code::FlagNotResumed).text("warning: resuming without ").flag(flag).fixes_it();
+        self.warnings.push(problem.text(format!(": {why}")));
+    }
+}
+
+/// A value of `--conditions` that means the same from any working directory.
+pub fn profile_name(given: &str) -> String {
+    if is_built_in(given) { given.to_owned() } else { absolute(Path::new(given)) }
+}
+
+/// A path that means the same from any working directory.
+pub fn absolute(path: &Path) -> String {
+    let path = meant(path);
+    std::path::absolute(&path).unwrap_or(path).to_string_lossy().into_owned()
+}
+
+fn is_built_in(profile: &str) -> bool {
+    Profile::load(profile, Path::new("")).is_ok()
+}

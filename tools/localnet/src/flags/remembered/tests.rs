@@ -1,0 +1,154 @@
+use super::*;
+use crate::genesis::plan::tests::parsed;
+use clap::{Args as _, Command};
+use std::fs;
+
+/// A localnet's directory with nothing but its plan.
+struct Directory(tempfile::TempDir);
+
+impl Directory {
+    fn started_with(line: &str) -> Self {
+        let directory = Self(tempfile::tempdir().expect("a directory"));
+        directory.start(line);
+        directory
+    }
+
+    fn layout(&self) -> Layout {
+        Layout::new(self.0.path())
+    }
+
+    fn start(&self, line: &str) -> RunSettings {
+        let run = RunSettings::read(&args(line), &self.layout()).expect(line);
+        let kept = directory::kept_plan(&self.layout()).filter(|_| !args(line).reset);
+        self.store(&Plan { untried: false, ..Plan::of(&args(line), kept.as_ref()).expect(line) });
+        run
+    }
+
+    fn store(&self, plan: &Plan) {
+        fs::write(self.layout().plan(), serde_json::to_vec(plan).expect("JSON")).expect("written");
+    }
+
+    fn notices(&self, line: &str) -> String {
+        self.start(line).notices(false).join("\n")
+    }
+}
+
+fn args(line: &str) -> StartArgs {
+    parsed(&Vec::from_iter(line.split_whitespace())).expect(line)
+}
+
+const KEPT: [&str; 5] =
+    ["--fork http://127.0.0.1:9", "--conditions outage", "--faults", "--fanout 2", "--limit-ledger-size 9"];
+const NAMED: [&str; 5] =
+    ["--rpc-port 21300", "--websocket-port 21400", "--tpu-quic-port 21500", "--bind-address 0.0.0.0", "--record 9"];
+
+#[test]
+fn every_start_flag_is_classified_for_a_resume() {
+    let in_genesis = "validators stakes fast slot-ms ticks-per-slot hashes-per-tick \
+        slots-per-epoch inflation inflation-fixed rules like \
+        alpenglow activate-feature deactivate-feature bpf-program upgradeable-program account account-dir snapshot \
+        airdrop airdrop-lamports mint faucet-sol config url clone maybe-clone clone-upgradeable-program clone-with-data \
+        deep-clone-address-lookup-table clone-feature-set warp-slot clock instant cheatcodes compute-unit-limit \
+        log-messages-bytes-limit blockhash-blocks reads confirm-sends skip-signature-verification pace-confirmations \
+        disable-instruction-profiling lamports-per-byte genesis-hash";
+    let in_plan = "agave";
+    let about_this_command = "dir reset forget seconds wait awaited no-tui quiet";
+    let refused = "rotor";
+    let no_ops = crate::flags::no_op::WithoutEffect::augment_args(Command::new("localnet"));
+
+    let mut known =
+        Vec::from_iter([in_genesis, in_plan, about_this_command, refused].into_iter().flat_map(str::split_whitespace));
+    known.extend(no_ops.get_arguments().filter_map(clap::Arg::get_long));
+    known.extend(KeptFlag::value_variants().iter().flat_map(|kept| kept.flags()).map(|flag| &flag[2..]));
+    known.extend(NAMED.iter().filter_map(|line| line[2..].split(' ').next()));
+    for name in StartArgs::augment_args(Command::new("localnet")).get_arguments().filter_map(clap::Arg::get_long) {
+        assert!(known.contains(&name), "a resume would drop --{name}; add it to `Remembered`, or to the genesis");
+    }
+}
+
+#[test]
+fn a_flag_is_kept_until_it_is_forgotten_or_the_ledger_is_reset() {
+    for line in KEPT {
+        let forget = format!("--forget {}", line[2..].split(' ').next().expect("a flag"));
+        for end in [&forget, "--reset"] {
+            let directory = Directory::started_with(line);
+            for _ in 0..2 {
+                assert!(directory.notices("").starts_with(&format!("resuming with {line};")), "{line}");
+            }
+            assert_eq!([line, end, ""].map(|line| directory.notices(line)), ["", "", ""], "{line}, then {end}");
+        }
+        let both = RunSettings::read(&args(&format!("{line} {forget}")), &Directory::started_with("").layout());
+        assert!(both.is_err_and(|why| why.to_string().contains("pass only one")), "{line}");
+    }
+}
+
+#[test]
+fn a_new_value_replaces_only_its_own_flag() {
+    let directory = Directory::started_with(&KEPT.join(" "));
+    for line in ["--conditions calm", ""] {
+        let run = directory.start(line);
+        assert_eq!((run.conditions.as_deref(), run.faults), (Some("calm"), true));
+        assert_eq!(run.fork.fork.as_deref(), Some("http://127.0.0.1:9"));
+        assert!(run.notices(true).is_empty());
+    }
+}
+
+#[test]
+fn a_flag_for_one_run_is_named_by_the_next_start() {
+    for line in NAMED {
+        let directory = Directory::started_with(line);
+        assert_eq!(directory.notices(line), "");
+        assert!(directory.notices("").contains(&format!("resuming without {line}:")), "{line}");
+        assert_eq!(directory.notices(""), "");
+    }
+}
+
+#[test]
+fn a_url_that_may_hold_a_key_is_not_stored_and_every_resume_says_so() {
+    let urls = "http://127.0.0.1:9/?api-key=secret http://127.0.0.1:9/v2/secret http://secret@127.0.0.1:9 \
+        http://:secret@127.0.0.1:9 http://127.0.0.1:9#secret https://secret.rpc.invalid secret";
+    for url in urls.split(' ') {
+        let directory = Directory::started_with(&format!("--fork {url}"));
+        assert!(!fs::read_to_string(directory.layout().plan()).expect("a plan").contains("secret"), "{url}");
+        for _ in 0..2 {
+            let run = directory.start("");
+            assert!(run.fork.fork.is_none() && run.notices(true)[0].contains("without --fork:"), "{url}");
+        }
+        assert_eq!(directory.notices("--forget fork"), "");
+    }
+}
+
+#[test]
+fn a_source_without_a_key_is_stored() {
+    for (given, stored) in [("d", "devnet"), ("[::1]:9", "http://[::1]:9"), ("source:8899", "http://source:8899")] {
+        assert_eq!(Directory::started_with(&format!("--fork {given}")).start("").fork.fork.as_deref(), Some(stored));
+    }
+}
+
+#[test]
+fn files_are_kept_while_they_exist_and_a_cache_only_for_its_source() {
+    assert!(Path::new(&profile_name("flaky.toml")).is_absolute());
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    let line = format!("--fork 127.0.0.1:9 --fork-cache {0} --conditions {0}", file.path().display());
+    let directory = Directory::started_with(&line);
+    for line in ["", "--fork http://127.0.0.1:9"] {
+        let run = directory.start(line);
+        assert_eq!(run.fork.fork_cache.as_deref(), Some(file.path()));
+        assert_eq!(run.conditions.as_deref(), file.path().to_str());
+    }
+    assert!(Directory::started_with(&line).notices("--fork 127.0.0.1:10").contains("without --fork-cache:"));
+    assert!(!Directory::started_with(&line).notices("--forget fork-cache").contains("--fork-cache"));
+
+    drop(file);
+    let said = directory.notices("");
+    assert!(said.contains("without --fork-cache:") && said.contains("without --conditions:"), "{said}");
+}
+
+#[test]
+fn a_fork_of_an_earlier_release_is_recognized_by_its_cache() {
+    let directory = Directory::started_with("");
+    fs::write(directory.0.path().join("fork-0a1b2c3d.jsonl"), "").expect("written");
+    assert_eq!(directory.notices(""), "", "a cache outlives --reset");
+    directory.store(&Plan { remembered: None, ..directory::kept_plan(&directory.layout()).expect("a plan") });
+    assert!(directory.notices("").contains("without --fork:"));
+}

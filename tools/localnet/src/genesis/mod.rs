@@ -1,0 +1,220 @@
+//! Builds a genesis from validators, accounts and rules.
+
+pub mod accounts;
+pub mod outside_stake;
+pub mod pace;
+pub mod plan;
+pub mod workspace;
+
+use self::accounts::Brought;
+use crate::flags::{chain_settings, feature_choice::FeatureChoice};
+use anyhow::{Context as _, bail};
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
+use solana_account::Account;
+use solana_address::Address;
+use solana_epoch_schedule::EpochSchedule;
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use sundog_runtime::{
+    Rules,
+    genesis::{
+        BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, leaders_ahead,
+    },
+};
+
+pub const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
+/// Decimal places of an amount in SOL.
+const FRACTION_DIGITS: usize = 9;
+/// What an identity starts with: votes cost 5,000 lamports each, so this lasts for weeks.
+pub(crate) const IDENTITY_SOL: u64 = 500;
+
+/// How much new SOL a chain pays as staking rewards.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum InflationKind {
+    /// No inflation: only transactions change balances.
+    #[default]
+    None,
+    /// 0.01% per year.
+    Pico,
+    /// 8% in the first year, then decreasing, as on mainnet.
+    Full,
+}
+
+impl InflationKind {
+    pub(crate) fn rates(self) -> Inflation {
+        match self {
+            Self::None => Inflation::default(),
+            Self::Pico => Inflation::PICO,
+            Self::Full => Inflation::FULL,
+        }
+    }
+}
+
+/// The shortest epoch that the protocol knows.
+const EPOCH_SLOTS_MIN: u64 = 32;
+/// The longest epoch: more than twice that of the public clusters.
+const EPOCH_SLOTS_MAX: u64 = 1_000_000;
+
+/// Parses the length of an epoch from the command line.
+pub fn epoch_slots(text: &str) -> Result<u64, String> {
+    match text.parse() {
+        Ok(slots @ EPOCH_SLOTS_MIN..=EPOCH_SLOTS_MAX) => Ok(slots),
+        Ok(slots @ 0..EPOCH_SLOTS_MIN) => {
+            Err(format!("an epoch of {slots} slots is shorter than the protocol allows; use {EPOCH_SLOTS_MIN} or more"))
+        }
+        Ok(slots) => Err(format!("an epoch of {slots} slots is too long; use {EPOCH_SLOTS_MAX} or fewer")),
+        Err(_) => Err("it is not a number of slots".to_owned()),
+    }
+}
+
+/// Parses a feature gate's address or name. A gate that has moved has its address under the 3.1 rules.
+pub fn feature_gate(text: &str) -> Result<Address, String> {
+    crate::flags::feature_choice::gate_address(text, Rules::V3_1)
+}
+
+/// Parses an amount of SOL as people write it: `1000`, `1_000`, `1.5`.
+pub fn lamports(text: &str) -> Result<u64, String> {
+    let wrong = || format!("`{text}` is not an amount of SOL; use a number such as 1000 or 1.5");
+    let digits = text.trim().replace('_', "");
+    let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
+    let number = format!("{whole}{fraction:0<FRACTION_DIGITS$}");
+    if whole.is_empty() || fraction.len() > FRACTION_DIGITS || !number.bytes().all(|digit| digit.is_ascii_digit()) {
+        return Err(wrong());
+    }
+    number.parse().map_err(|_| format!("`{text}` is more SOL than a chain can hold; use less than 18000000000"))
+}
+
+/// A validator of a genesis, with its keys.
+pub struct Founder {
+    pub identity: Keypair,
+    pub vote: Keypair,
+    pub stake: u64,
+}
+
+/// The settings that a genesis is made from.
+pub struct GenesisPlan {
+    /// The validators from the start.
+    pub founders: Vec<Founder>,
+    /// The account that hands out SOL.
+    pub faucet: Address,
+    pub slot: Duration,
+    pub slots_per_epoch: u64,
+    pub inflation: InflationKind,
+    pub features: FeatureChoice,
+    /// Hashes in a tick; `None` to sleep instead.
+    pub hashes_per_tick: Option<u64>,
+    /// What is there beside what every localnet has.
+    pub brought: Brought,
+}
+
+impl GenesisPlan {
+    /// Makes the genesis, created at the current time.
+    pub fn build(&self) -> anyhow::Result<GenesisConfig> {
+        self.build_with(|_| Keypair::new().pubkey())
+    }
+
+    /// The same, given the stake account of each vote account.
+    pub(crate) fn build_with(&self, stake: impl Fn(&Address) -> Address) -> anyhow::Result<GenesisConfig> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the system clock is set before 1970")?;
+        let mut genesis = self.under_rules(self.at(i64::try_from(now.as_secs())?, stake))?;
+        let with_warmup =
+            EpochSchedule::custom(self.slots_per_epoch, genesis.epoch_schedule.leader_schedule_slot_offset, true);
+        if self.brought.epoch_warmup && genesis.first_slot >= with_warmup.first_normal_slot {
+            genesis.epoch_schedule = with_warmup;
+        }
+        let bytes = bincode::serialized_size(&genesis)?;
+        let max = MAX_GENESIS_BYTES as u64;
+        if bytes > max {
+            bail!("these accounts would make the genesis {bytes} bytes, and the limit is {max}; remove some");
+        }
+        Ok(genesis)
+    }
+
+    /// Whether a genesis was made from this plan: the plan would give the same one at that creation time and with those
+    /// stake accounts. The hashes in a tick are measured on the machine that makes the plan, so they are compared only
+    /// if they were `asked` for.
+    pub fn made(&self, genesis: &GenesisConfig, asked: bool) -> bool {
+        let stakes = |vote: &Address| {
+            // Apart from the vote account itself, only its stake account names it.
+            let names = |account: &Account| account.data.windows(32).any(|bytes| bytes == vote.as_array());
+            let stake = genesis.accounts.iter().find(|(address, account)| *address != vote && names(account));
+            stake.map(|(address, _)| *address).unwrap_or_default()
+        };
+        let mut again = self.at(genesis.creation_time, stakes);
+        // Earlier releases gave instant chains 64 ticks.
+        self.set_ticks(&mut again, genesis.ticks_per_slot());
+        if !asked {
+            again.hashes_per_tick = genesis.poh_config.hashes_per_tick;
+        }
+        self.under_rules(again).is_ok_and(|again| again == *genesis)
+    }
+
+    fn under_rules(&self, mut genesis: LocalnetGenesis) -> Result<GenesisConfig, BuildError> {
+        let (rules, deactivated) = self.features.for_genesis(self.slot, &self.brought);
+        genesis.deactivated = deactivated;
+        genesis.build_under(&rules.with_voters(self.founders.iter().map(|founder| &founder.vote)))
+    }
+
+    /// The settings for a genesis created at some time, given the stake account of each vote account.
+    fn at(&self, creation_time: i64, stake: impl Fn(&Address) -> Address) -> LocalnetGenesis {
+        let validator = |founder: &Founder| GenesisValidator {
+            identity: founder.identity.pubkey(),
+            identity_lamports: IDENTITY_SOL * LAMPORTS_PER_SOL,
+            vote: founder.vote.pubkey(),
+            vote_authority: founder.vote.pubkey(),
+            vote_lamports: 0,
+            stake: stake(&founder.vote.pubkey()),
+            delegated: founder.stake,
+        };
+        let mut genesis =
+            LocalnetGenesis::new(creation_time, self.faucet, self.founders.iter().map(validator).collect());
+        let ticks = chain_settings::instant_ticks_per_slot(&self.brought).unwrap_or(genesis.ticks_per_slot);
+        self.set_ticks(&mut genesis, ticks);
+        genesis.slots_per_epoch = self.slots_per_epoch;
+        genesis.leaders_ahead = Some(leaders_ahead(self.slots_per_epoch, self.slot));
+        genesis.hashes_per_tick = self.hashes_per_tick;
+        genesis.inflation = self.brought.inflation.clone().unwrap_or_else(|| self.inflation.rates());
+        genesis.brought.clone_from(&self.brought.accounts);
+        if self.brought.cheatcodes {
+            genesis.brought.extend(sundog_cheats::genesis_accounts(&self.faucet));
+        }
+        genesis.first_slot = self.brought.first_slot;
+        genesis.faucet_lamports = self.brought.faucet_lamports.unwrap_or(genesis.faucet_lamports);
+        genesis
+    }
+
+    fn set_ticks(&self, genesis: &mut LocalnetGenesis, ticks_per_slot: u64) {
+        genesis.ticks_per_slot = ticks_per_slot;
+        genesis.tick_duration = self.slot / u32::try_from(ticks_per_slot).unwrap_or(u32::MAX).max(1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_amount_of_sol_is_exact_however_it_is_written() {
+        for (text, expected) in [
+            ("1000", 1_000_000_000_000),
+            ("1_000", 1_000_000_000_000),
+            ("1.5", 1_500_000_000),
+            ("0.000000001", 1),
+            ("2.", 2_000_000_000),
+        ] {
+            assert_eq!(lamports(text), Ok(expected), "{text}");
+        }
+        for text in ["", ".5x", "x", "-1", "+1", "1e3", "0.0000000001", "1.2.3", "18446744074"] {
+            assert!(lamports(text).is_err_and(|why| why.contains("; use ")), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_leaders_of_short_epochs_are_fixed_up_to_four_epochs_ahead() {
+        let ahead = |ms| [32, 64, 128, 8_192].map(|epoch| leaders_ahead(epoch, Duration::from_millis(ms)));
+        assert_eq!([ahead(400), ahead(100)], [[128, 128, 128, 8_192], [128, 256, 256, 8_192]]);
+    }
+}

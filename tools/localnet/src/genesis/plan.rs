@@ -1,0 +1,324 @@
+//! The settings that a localnet's genesis is made from.
+
+use crate::{
+    Layout, StartArgs,
+    events::{Code, Problem},
+    flags::notation,
+    supervisor::agave::Agave,
+};
+use crate::{
+    flags::{
+        chain_settings,
+        feature_choice::FeatureChoice,
+        ignored::Flags,
+        inflation,
+        remembered::{KeptFlag, Remembered},
+        test_validator,
+    },
+    genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, outside_stake, pace},
+};
+use anyhow::{Context as _, bail};
+use serde::{Deserialize, Serialize};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{collections::BTreeMap, fmt, time::Duration};
+use sundog_runtime::bank::bundle;
+use sundog_storage::{files, unflushed};
+
+/// Stakes of the first validators in SOL; further ones get the last value.
+const STAKES: [u64; 4] = [1_000, 600, 400, 100];
+
+/// Length of a tick of the public clusters.
+const TICK_MICROS: u64 = 6_250;
+/// The shortest slot.
+const SLOT_MS_MIN: u64 = 20;
+
+/// The settings that the genesis was made from, saved so that a later start knows whether they still match.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// The validators' stakes in SOL.
+    pub stakes: Vec<u64>,
+    /// The factor by which the default stakes were scaled up, so that the same flags continue the localnet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stake_scale: Option<u64>,
+    pub slot_ms: u64,
+    pub slots_per_epoch: u64,
+    /// What `--hashes-per-tick` asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hashes_per_tick: Option<u64>,
+    #[serde(default)]
+    pub inflation: InflationKind,
+    #[serde(flatten)]
+    pub features: FeatureChoice,
+    /// Children of a node in a Turbine tree. It is not part of the genesis: every node is told, and a later start may
+    /// change it.
+    #[serde(default)]
+    pub fanout: Option<u16>,
+    /// The most data shreds that a node keeps. A later start may change that, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit_ledger_size: Option<u64>,
+    /// The validators that are Agave's. A later start may change that, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agave: Option<Agave>,
+    /// The slots at which the cluster was restarted with a hard fork, which every node is told.
+    #[serde(default)]
+    pub hard_forks: Vec<u64>,
+    /// The flags that shaped the genesis, but cannot be read back from it.
+    #[serde(default, skip_serializing_if = "Flags::is_empty")]
+    pub genesis_flags: Flags,
+    /// The other flags of the last start. Earlier releases did not record them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remembered: Option<Remembered>,
+    /// Whether the next start begins anew: no block was ever confirmed, or a reset was cut short.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub untried: bool,
+}
+
+/// The settings that the genesis depends on, as text for people.
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let stakes = self.stakes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        write!(f, "stakes {stakes}, slots of {} ms, epochs of {}", self.slot_ms, self.slots_per_epoch)?;
+        match self.inflation {
+            InflationKind::None => {}
+            InflationKind::Pico => f.write_str(", pico inflation")?,
+            InflationKind::Full => f.write_str(", full inflation")?,
+        }
+        write!(f, ", {}", self.features)
+    }
+}
+
+impl Plan {
+    /// The plan that the arguments ask for; what they leave open is taken from `kept`.
+    pub fn of(args: &StartArgs, kept: Option<&Self>) -> anyhow::Result<Self> {
+        let given = args.stakes.as_deref().map(notation::stakes).transpose();
+        let given = given.map_err(|why| Problem::invalid("--stakes", format!(": {why}")))?;
+        let stake_scale = kept.and_then(|kept| kept.stake_scale);
+        let default_stake = |node: usize| STAKES[node.min(STAKES.len() - 1)].saturating_mul(stake_scale.unwrap_or(1));
+        let stakes = match (given, args.validators) {
+            (Some(stakes), Some(count)) if stakes.len() != usize::from(count) => {
+                let why = format!(" {count} conflicts with the {} values of --stakes", stakes.len());
+                bail!(Problem::invalid("--validators", why).text("; pass only one of the two"));
+            }
+            (Some(stakes), _) if stakes.is_empty() => {
+                bail!(Problem::invalid("--stakes", " is empty; pass a list such as 1000,600,400"))
+            }
+            (Some(stakes), _) => stakes,
+            (None, Some(count)) => (0..usize::from(count)).map(default_stake).collect(),
+            (None, None) => kept.map_or_else(|| STAKES[..3].to_vec(), |kept| kept.stakes.clone()),
+        };
+        let agave = args.agave.clone().or_else(|| kept.and_then(|kept| kept.agave.clone()));
+        if let Some(Agave { nodes, .. }) = agave.as_ref().filter(|agave| agave.nodes > stakes.len()) {
+            let why = format!(" asks for {nodes} nodes, but the localnet has {}; increase ", stakes.len());
+            bail!(Problem::invalid("--agave", why).flag("--validators").fixes_it());
+        }
+        if args.settings.instant && agave.is_some() {
+            let cause = "Agave cannot follow instant slots; use --agave without ";
+            bail!(Problem::new(Code::InvalidArgument).text(cause).flag("--instant"));
+        }
+        // A slot has 64 ticks whatever its length, so that only its length depends on how many were asked for.
+        let ticks = args.ticks_per_slot.map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));
+        let slot_ms = if args.fast { Some(100) } else { args.slot_ms.or(ticks) };
+        let kept_features = kept.map(|kept| &kept.features);
+        let rules = match (args.features.rules, &args.agave) {
+            (Some(rules), _) => rules,
+            (None, Some(agave)) => agave.rules()?,
+            (None, None) => kept_features.map(|kept| kept.rules).unwrap_or_default(),
+        };
+        let features = args.features.choice(rules, kept_features)?;
+        let slot_ms = slot_ms.unwrap_or_else(|| kept.map_or(features.default_slot_ms(), |kept| kept.slot_ms));
+        if args.hashes_per_tick.is_some_and(|hashes| hashes > 0) {
+            check_hash_rate_is_free(&features, slot_ms)?;
+        }
+        // A block has as many coding shreds as data shreds.
+        let data_shreds = args.limit_ledger_size.or(args.limit_blockstore_size.map(|shreds| shreds.div_ceil(2)));
+        Ok(Self {
+            stakes,
+            stake_scale,
+            slot_ms,
+            hashes_per_tick: args.hashes_per_tick.or_else(|| kept?.hashes_per_tick),
+            slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
+            inflation: args
+                .inflation
+                .or_else(|| kept.map(|kept| kept.inflation))
+                .unwrap_or(inflation::default_kind(args)),
+            features,
+            fanout: args.fanout.or_else(|| kept?.fanout).filter(|_| args.keeps(KeptFlag::Fanout)),
+            limit_ledger_size: data_shreds
+                .or_else(|| kept?.limit_ledger_size)
+                .filter(|_| args.keeps(KeptFlag::LimitLedgerSize)),
+            agave,
+            hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
+            genesis_flags: kept.map_or_else(|| args.given.genesis_flags(), |kept| kept.genesis_flags.clone()),
+            remembered: Some(Remembered::of(args, kept.and_then(|kept| kept.remembered.as_ref()))),
+            untried: kept.is_none_or(|kept| kept.untried),
+        })
+    }
+
+    /// Scales up the default stakes of a new localnet so that outside stake cannot halt it. Stakes that the user chose
+    /// are kept, with a warning if they are too small.
+    pub fn fit_stakes(&mut self, args: &StartArgs, brought: &Brought, notify: &dyn Fn(&str)) {
+        let outside = outside_stake::sol(brought, self.slots_per_epoch);
+        if args.stakes.is_none() {
+            let default = self.total_stake();
+            let for_name = if args.as_test_validator { test_validator::STAKE_SOL.div_ceil(default) } else { 1 };
+            let for_outside = outside_stake::scale(default * for_name, outside);
+            let scale = for_name * for_outside;
+            self.stakes.iter_mut().for_each(|stake| *stake *= scale);
+            self.stake_scale = (scale > 1).then_some(scale);
+            if for_outside > 1 {
+                notify(&format!(
+                    "the genesis delegates {outside} SOL to validators that do not vote here, so the localnet's own \
+                     stake is scaled up to {} SOL; --stakes overrides this",
+                    self.total_stake()
+                ));
+            }
+        }
+        if let Some(warning) = outside_stake::warning(self.total_stake(), outside) {
+            notify(&warning);
+        }
+    }
+
+    fn total_stake(&self) -> u64 {
+        self.stakes.iter().copied().fold(0, u64::saturating_add)
+    }
+
+    /// Whether both plans give the same genesis.
+    pub fn has_genesis_of(&self, other: &Self) -> bool {
+        let paces = |plan: &Self| (plan.slot_ms, plan.slots_per_epoch, plan.inflation);
+        paces(self) == paces(other) && self.stakes == other.stakes && self.features == other.features
+    }
+}
+
+/// Refuses `--hashes-per-tick` on a chain that would override it.
+fn check_hash_rate_is_free(features: &FeatureChoice, slot_ms: u64) -> anyhow::Result<()> {
+    let why = if features.is_alpenglow() {
+        " needs Tower BFT, because Alpenglow has no Proof of History clock; omit it or --alpenglow"
+    } else if features.takes_mainnet_hash_rate(Duration::from_millis(slot_ms)) {
+        " conflicts with the slot-time feature gates, which set the hash rate; omit it or --like mainnet"
+    } else {
+        return Ok(());
+    };
+    bail!(Problem::invalid("--hashes-per-tick", why))
+}
+
+/// Makes the genesis of a plan, with its keys. Saves the plan first, since it says what the other files belong to.
+/// Those are flushed together while the nodes start, before the plan counts as tried.
+pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyhow::Result<()> {
+    files::write_json(&layout.plan(), plan)?;
+    let faucet = match files::read_keypair(&layout.faucet()) {
+        Ok(faucet) => faucet,
+        Err(_) => {
+            let faucet = Keypair::new();
+            unflushed::write_keypair(&layout.faucet(), &faucet)?;
+            faucet
+        }
+    };
+    let mut founders = Vec::new();
+    let mut stake_accounts = BTreeMap::new();
+    for (node, stake) in plan.stakes.iter().enumerate() {
+        files::make_directory(&layout.node(node))?;
+        let stake = stake.checked_mul(LAMPORTS_PER_SOL).context("a stake is too large")?;
+        let founder = Founder { identity: Keypair::new(), vote: Keypair::new(), stake };
+        unflushed::write_keypair(&layout.of_node(node, "identity.json"), &founder.identity)?;
+        unflushed::write_keypair(&layout.of_node(node, "vote-account.json"), &founder.vote)?;
+        let stake_account = Keypair::new();
+        unflushed::write_keypair(&layout.of_node(node, "stake-account.json"), &stake_account)?;
+        stake_accounts.insert(founder.vote.pubkey(), stake_account.pubkey());
+        founders.push(founder);
+    }
+    for address in bundle::TIP_ACCOUNTS {
+        brought.accounts.entry(address).or_insert_with(bundle::tip_account);
+    }
+    let slot = Duration::from_millis(plan.slot_ms);
+    let measured = || (!plan.features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64));
+    let genesis = GenesisPlan {
+        founders,
+        faucet: faucet.pubkey(),
+        slot,
+        slots_per_epoch: plan.slots_per_epoch,
+        inflation: plan.inflation,
+        features: plan.features.clone(),
+        hashes_per_tick: match plan.hashes_per_tick {
+            Some(0) => None,
+            asked => asked.or(chain_settings::instant_hashes_per_tick(&brought)).or_else(measured),
+        },
+        brought,
+    }
+    .build_with(|vote| stake_accounts[vote])?;
+    Ok(unflushed::write_whole(&layout.genesis(), &genesis.encode())?)
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+
+    /// Parses a command line without its `sundog localnet`.
+    pub fn parsed(line: &[&str]) -> Result<StartArgs, String> {
+        sundog_terminal::invocation::parse(line).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn hashes_per_tick_reach_the_genesis_or_are_refused() {
+        for (asked, expected) in [("12,500", Some(12_500)), ("0", None)] {
+            let directory = tempfile::tempdir().unwrap();
+            let layout = Layout::new(directory.path());
+            make_genesis(&layout, &plan(&["--hashes-per-tick", asked], None), Brought::default()).unwrap();
+            assert_eq!(files::read_genesis(&layout.genesis()).unwrap().hashes_per_tick(), expected);
+        }
+        assert!(["1", "1000001", "many"].iter().all(|wrong| parsed(&["--hashes-per-tick", wrong]).is_err()));
+        for other in ["--alpenglow", "--like=mainnet"] {
+            assert!(Plan::of(&parsed(&["--hashes-per-tick=9", other]).unwrap(), None).is_err(), "{other}");
+        }
+    }
+
+    pub fn plan(line: &[&str], kept: Option<&Plan>) -> Plan {
+        Plan::of(&parsed(line).unwrap_or_else(|error| panic!("{error}")), kept).expect("a plan")
+    }
+
+    #[test]
+    fn a_fanout_is_kept_for_later_starts_until_another_is_given() {
+        assert_eq!(plan(&[], None).fanout, None);
+        let first = plan(&["--fanout", "2"], None);
+        assert_eq!((first.fanout, plan(&[], Some(&first)).fanout), (Some(2), Some(2)));
+        assert_eq!(plan(&["--fanout", "3"], Some(&first)).fanout, Some(3));
+        assert!(parsed(&["--fanout", "0"]).is_err());
+    }
+
+    #[test]
+    fn a_limit_for_the_ledger_has_the_references_default_and_is_kept() {
+        assert_eq!(plan(&[], None).limit_ledger_size, None);
+        let first = plan(&["--limit-ledger-size", "50_000"], None);
+        assert_eq!((first.limit_ledger_size, plan(&[], Some(&first)).limit_ledger_size), (Some(50_000), Some(50_000)));
+        let usual = plan(&["--limit-ledger-size", "--fast"], Some(&first));
+        assert_eq!((usual.limit_ledger_size, usual.slot_ms), (Some(10_000), 100));
+        assert!(usual.has_genesis_of(&plan(&["--fast"], None)), "the genesis does not depend on it");
+        let refused = parsed(&["--limit-ledger-size", "10GB"]).err();
+        assert!(refused.as_ref().is_some_and(|why| why.contains("use a number such as 10000")), "{refused:?}");
+    }
+
+    #[test]
+    fn an_epoch_too_short_for_the_protocol_is_refused_with_what_to_give() {
+        assert_eq!(plan(&["--slots-per-epoch", "32"], None).slots_per_epoch, 32);
+        let gate = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
+        let without = plan(&["--deactivate-feature", "raise_account_cu_limit"], None);
+        assert!(without.to_string().ends_with(&format!("deactivated feature gates {gate}")));
+        assert_eq!(plan(&[], Some(&without)).features, without.features, "it stays as it was made");
+        assert!(!without.has_genesis_of(&plan(&[], None)));
+        let paid = plan(&["--inflation", "full"], None);
+        assert!(!paid.has_genesis_of(&plan(&[], None)) && paid.has_genesis_of(&plan(&[], Some(&paid))));
+        let refused = parsed(&["--deactivate-feature", "raise_account_limit"]).err();
+        assert!(refused.is_some_and(|why| why.contains("did you mean raise_account_cu_limit?")));
+        for (given, says) in [("31", "use 32 or more"), ("1000001", "use 1000000 or fewer"), ("x", "not a number")] {
+            let refused = parsed(&["--slots-per-epoch", given]).err();
+            assert!(refused.as_ref().is_some_and(|why| why.contains(says)), "{given}: {refused:?}");
+        }
+    }
+
+    #[test]
+    fn a_plan_that_was_written_without_a_fanout_is_read() {
+        let old = serde_json::json!({"stakes": [1_000, 600], "slot_ms": 100, "slots_per_epoch": 8_192});
+        let kept: Plan = serde_json::from_value(old).expect("a plan");
+        assert_eq!(plan(&[], Some(&kept)), Plan { remembered: Some(Remembered::default()), ..kept.clone() });
+    }
+}

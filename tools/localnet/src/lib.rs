@@ -1,0 +1,51 @@
+//! Starts a localnet as processes, and injects faults on request.
+//!
+//! This crate is internal, and offers no API of its own.
+//!
+//! # Design
+//!
+//! ```text
+//!   up (this process) -- starts --> sundog validator (one process per node; ends when its stdin closes)
+//!        ^  control.json: a loopback port and a token
+//!        +---- status | kill | stop | restart | pause | partition | heal | …   (from another terminal)
+//! ```
+//!
+//! # Invariants
+//! - It speaks to nodes as any program could: by flags, RPC, signals, standard input, and files in their directories.
+//!
+//! # What this crate does not know
+//! The node's code.
+
+pub mod compat;
+pub mod directory;
+pub mod embedded;
+pub mod events;
+pub mod flags;
+pub mod genesis;
+pub mod recording;
+pub mod staking;
+pub mod supervisor;
+#[cfg(test)]
+mod tests;
+
+pub use directory::{
+    cluster::{Cluster, ClusterNode},
+    continues,
+    layout::Layout,
+};
+pub use embedded::{
+    conditions::{AnchorSetup, open_gateway},
+    flag_line::FlagLine,
+    hosted,
+    stage::LocalStage,
+    stand_in,
+    temporary::OwnLocalnet,
+};
+pub use flags::{
+    localnet::StartArgs,
+    test_validator::{is_called_as, is_called_as_test_validator},
+};
+pub use supervisor::{
+    hard_fork::{Ledgers, Survey},
+    interrupt::Interrupt,
+};

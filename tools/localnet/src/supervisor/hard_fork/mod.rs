@@ -1,0 +1,141 @@
+//! `sundog localnet restart --hard-fork`: does for a localnet what the operators of a stopped cluster do together.
+
+mod compat;
+mod losses;
+
+pub use compat::Survey;
+
+use super::nodes::Localnet;
+use anyhow::Context as _;
+use losses::Losses;
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use sundog_faults::hard_fork::{HardFork, StoppedNode, start_command};
+use sundog_net::client::Client;
+use sundog_storage::files;
+use sundog_types::{HardForks, Hash, Pubkey, Slot};
+
+/// How long a node may take to report its confirmed slot.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Begins the last line of a response if too little stake is running for the cluster to continue.
+pub const WAITING: &str = "the hard fork is in place, but";
+
+/// Reads the ledgers of stopped nodes. That takes the node's own code, which this crate does not know.
+pub trait Ledgers {
+    /// What the ledger directory of node number `node` holds, which may be nothing. `nodes` lists every node's identity
+    /// and genesis stake. By default, this calls [`Self::survey`] and [`Self::block_ids`].
+    fn stopped_node(&self, ledger: &Path, nodes: &[(Pubkey, u64)], node: usize) -> anyhow::Result<StoppedNode> {
+        compat::stopped_node(self, ledger, nodes, node)
+    }
+
+    /// What the ledger and the tower of a node with this identity and stake hold.
+    fn survey(&self, ledger: &Path, identity: &Pubkey, stake: u64) -> anyhow::Result<Survey>;
+
+    /// The bank hash that the block of `slot` has after the restart, computed from a ledger that holds it.
+    fn bank_hash(&self, ledger: &Path, forks: &HardForks, slot: Slot) -> anyhow::Result<Hash>;
+
+    /// The block ids of the surveyed blocks, which tell duplicate blocks apart. A block without one matches any other.
+    fn block_ids(&self, _ledger: &Path, _survey: &Survey) -> anyhow::Result<BTreeMap<Slot, Hash>> {
+        Ok(BTreeMap::new())
+    }
+
+    /// Removes the blocks above the root, so that the node fetches the cluster's versions of them.
+    fn discard_unrooted(&self, _ledger: &Path) -> anyhow::Result<()> {
+        Ok(())
+    }
+
+    /// Roots all ledgers at one block after a power cut, and voids the towers. Returns notices for the user.
+    #[doc(hidden)]
+    fn recover(
+        &self,
+        _ledgers: &[PathBuf],
+        _nodes: &[(Pubkey, u64)],
+        _forks: &HardForks,
+    ) -> anyhow::Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+}
+
+/// The slot that a node reports as confirmed, from its metrics. RPC numbers slots differently after time travel.
+fn confirmed_slot(metrics_url: &str) -> Option<u64> {
+    let page = Client::patient(metrics_url, REPORT_TIMEOUT).get(metrics_url).ok()?;
+    page.lines().find_map(|line| line.strip_prefix("sundog_slot{level=\"confirmed\"} ")?.parse().ok())
+}
+
+impl Localnet<'_> {
+    /// Stops all nodes, and starts them again from one block on another shred version.
+    ///
+    /// # Errors
+    /// If no slot is suitable, or a node does not start; then the nodes can be started again as they were.
+    pub fn hard_fork(&mut self, ledgers: &dyn Ledgers, slot: Option<u64>) -> anyhow::Result<String> {
+        let mut running = BTreeMap::new();
+        for node in (0..self.running.len()).filter(|node| self.running[*node].process.is_some()) {
+            running.insert(node, self.cluster.awake(node).and_then(|awake| confirmed_slot(&awake.metrics)));
+        }
+        self.stop_nodes();
+        let prepared = self.prepare(ledgers, &running, slot);
+        let running = Vec::from_iter(running.into_keys());
+        let (fork, mut message) = match prepared {
+            Ok(prepared) => prepared,
+            Err(error) if running.is_empty() => return Err(error.context("nothing was changed")),
+            Err(error) => {
+                self.start(&running)?;
+                self.spread_addresses()?;
+                return Err(error.context("nothing was changed, and the nodes are running again"));
+            }
+        };
+        let (holders, late): (Vec<usize>, Vec<usize>) = running.iter().partition(|node| fork.holders.contains(node));
+        let started = self.start(&holders);
+        self.wait = None;
+        started?;
+        self.start(&late)?;
+        self.spread_addresses()?;
+        for node in late {
+            message += &format!("\nnode-{node} lacks that block and will catch up");
+        }
+        if !fork.awaited.is_empty() {
+            let start = start_command(&fork.awaited);
+            message += &format!("\n{WAITING} too little stake is running for the cluster to continue; {start}");
+        }
+        Ok(message)
+    }
+
+    /// Chooses the block and records the hard fork. `running` has the nodes that start again, with the slots that they
+    /// reported as confirmed. Also returns what to tell the user.
+    fn prepare(
+        &mut self,
+        ledgers: &dyn Ledgers,
+        running: &BTreeMap<usize, Option<u64>>,
+        requested: Option<u64>,
+    ) -> anyhow::Result<(HardFork, String)> {
+        let ledger = |node| self.layout.of_node(node, "ledger");
+        let mut members = Vec::new();
+        for node in &self.cluster.nodes {
+            members.push((node.identity.parse().context("an identity of cluster.json")?, node.stake));
+        }
+        let mut nodes = Vec::new();
+        for number in 0..members.len() {
+            let mut node = ledgers.stopped_node(&ledger(number), &members, number)?;
+            node.was_running = running.contains_key(&number);
+            node.confirmed = running.get(&number).copied().flatten();
+            nodes.push(node);
+        }
+        let fork = HardFork::plan(&nodes, self.plan.features.consensus(), requested)?;
+        let slot = Slot::new(fork.slot);
+        let mut forks = HardForks::new(&Vec::from_iter(self.plan.hard_forks.iter().copied().map(Slot::new)));
+        forks.add(slot);
+        let hash = ledgers.bank_hash(&ledger(fork.holders[0]), &forks, slot)?;
+        let version = forks.shred_version(&files::read_genesis(&self.layout.genesis())?.hash());
+        let losses = Losses::read(self.layout, &fork.lost)?;
+        for (number, node) in nodes.iter().enumerate() {
+            if node.root.is_some() && !fork.holders.contains(&number) {
+                ledgers.discard_unrooted(&ledger(number))?;
+            }
+        }
+        self.agree(fork.slot, hash)?;
+        Ok((fork, format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{losses}")))
+    }
+}

@@ -54,8 +54,17 @@ fn with_short_help(command: Command, built: &Command, inherited: &[Example], col
 fn with_commands_by_task(command: Command, columns: usize) -> Command {
     let commands = short::all_subcommands(&command, pages::SUNDOG, columns);
     let options = short::heading(&command, "Options");
+    let command = command.mut_subcommand("localnet", |localnet| with_localnet_commands(localnet, columns));
     command.help_template(format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{commands}\n\n{options}\n{{options}}{{after-help}}"
+    ))
+}
+
+/// The same for `sundog localnet`, whose options keep their headings.
+fn with_localnet_commands(command: Command, columns: usize) -> Command {
+    let commands = short::all_subcommands(&command, pages::LOCALNET_COMMANDS, columns);
+    command.mut_subcommands(|child| child.hide(true)).help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}} [COMMAND]\n\n{commands}\n\n{{all-args}}{{after-help}}"
     ))
 }
 

@@ -70,6 +70,19 @@ const LOCALNET: &[Group] = &[
     ),
 ];
 
+/// The commands in `sundog localnet --help`.
+pub const LOCALNET_COMMANDS: &[Group] = &[
+    rows("Everyday commands", "start stop status airdrop dashboard logs"),
+    rows("Nodes", "kill restart pause resume add set-identity"),
+    rows("Faults", REST),
+    rows("State", "save restore save-dashboard"),
+    rows(
+        "Cheatcodes",
+        "set-account set-token-account reset-account write-program set-program-authority time-travel pause-clock \
+         resume-clock export-snapshot",
+    ),
+];
+
 const TEST: &[Group] = &[
     rows("What to run", "command --conditions --product --test --budget --inject"),
     rows("In CI", "--shard --report --strict --timeout"),

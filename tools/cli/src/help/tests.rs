@@ -91,6 +91,23 @@ fn the_long_help_lists_every_command_once_under_a_task() {
 }
 
 #[test]
+fn the_localnets_long_help_groups_every_command() {
+    let arguments = ["sundog", "localnet", "--help"].map(OsString::from);
+    let page = super::for_arguments(Cli::command(), &arguments).expect("help").to_string();
+    let heading = |name: &str| {
+        let sections = Vec::from_iter(page.split("\n\n").filter(|section| section.contains(&format!("\n  {name} "))));
+        assert_eq!(sections.len(), 1, "{name} in:\n{page}");
+        sections[0].lines().next().unwrap_or_default()
+    };
+    assert_eq!(["restart", "partition"].map(heading), ["Nodes:", "Faults:"]);
+    for name in short::visible_subcommands(&spellings::localnet()).map(Command::get_name) {
+        let is_cheat =
+            <sundog_scenario::Cheating as clap::Subcommand>::has_subcommand(name) || name == "export-snapshot";
+        assert_eq!(heading(name) == "Cheatcodes:", is_cheat, "{name}");
+    }
+}
+
+#[test]
 fn every_example_uses_commands_and_flags_that_exist() {
     let mut tree = Cli::command();
     let mut all = examples::shared();

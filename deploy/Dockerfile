@@ -2,6 +2,8 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
+# The commit for `sundog --version`.
+ARG SUNDOG_COMMIT
 RUN cargo build --release --locked -p sundog-validator
 
 FROM debian:bookworm-slim

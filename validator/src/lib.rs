@@ -24,7 +24,11 @@ pub use compat::{config, io};
 pub mod cli {
     #[doc(hidden)]
     pub use crate::compat::localnet;
-    pub use sundog_cli::main;
+
+    /// Runs the command that the arguments name.
+    pub fn main() -> std::process::ExitCode {
+        sundog_cli::main(option_env!("SUNDOG_VERSION").unwrap_or(env!("CARGO_PKG_VERSION")))
+    }
 }
 
 /// The validator as a state machine: all of [`sundog_node`].

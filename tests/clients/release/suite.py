@@ -147,7 +147,8 @@ class Install(InEmptyDirectory):
         archive = self.package("*.tar.gz")
         subprocess.run(["tar", "-xzf", archive], cwd=self.project, check=True)
         [sundog] = self.project.glob("*/sundog")
-        self.assertEqual(self.run_as_user(sundog, "--version").split(), archive.name.split("-")[:2])
+        name, version = archive.name.split("-")[:2]
+        self.assertRegex(self.run_as_user(sundog, "--version"), rf"^{name} {version} \([0-9a-f]{{8,}}\)$")
         self.check_command(sundog)
 
     def test_every_package_has_the_licenses_of_the_linked_crates(self) -> None:

@@ -23,7 +23,7 @@ pub mod query;
 mod spellings;
 
 use anyhow::Context as _;
-use clap::{CommandFactory as _, Parser, Subcommand, error::ErrorKind};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::ErrorKind};
 use commands::{
     NodeLedgers, anchor, completions, explain, export, features, forks, genesis, gossip, gulfstream, keygen, ledger,
     light,
@@ -118,9 +118,22 @@ fn limit_cpu() -> anyhow::Result<()> {
     }
 }
 
-fn parse_or_exit() -> Cli {
+/// The grammar of all commands.
+pub fn command() -> clap::Command {
+    Cli::command()
+}
+
+fn parse_or_exit(version: &'static str) -> Cli {
     let arguments = spellings::of_this_process();
-    Cli::try_parse_from(&arguments).unwrap_or_else(|error| match error.kind() {
+    // The stand-ins have `--version` too.
+    let versioned =
+        |command: clap::Command| if command.get_version().is_some() { command.version(version) } else { command };
+    let mut command = versioned(command()).mut_subcommands(versioned);
+
+    let matches = command.try_get_matches_from_mut(&arguments);
+    let parsed =
+        matches.and_then(|matches| Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command)));
+    parsed.unwrap_or_else(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             help::for_arguments(Cli::command(), &arguments).unwrap_or(error).exit()
         }
@@ -135,10 +148,10 @@ fn parse_or_exit() -> Cli {
     })
 }
 
-/// Runs the command that the arguments name.
-pub fn main() -> ExitCode {
+/// Runs the command that the arguments name. `--version` prints `version`.
+pub fn main(version: &'static str) -> ExitCode {
     let opened = events::open();
-    let cli = parse_or_exit();
+    let cli = parse_or_exit(version);
     // macOS allows 256 open files, which a ledger and a few connections exceed.
     sundog_platform::kernel::handles::raise();
     let mut code = ExitCode::SUCCESS;

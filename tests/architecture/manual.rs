@@ -18,7 +18,10 @@ fn find_pages(folder: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).expect("a readable folder") {
         let entry = entry.expect("a readable folder");
         let name = entry.file_name().to_string_lossy().into_owned();
-        if name.starts_with('.') || matches!(name.as_str(), "target" | "node_modules") || entry.path() == root().join("localnet") {
+        if name.starts_with('.')
+            || matches!(name.as_str(), "target" | "node_modules")
+            || entry.path() == root().join("localnet")
+        {
             continue;
         }
         if entry.file_type().expect("a file type").is_dir() {

@@ -46,6 +46,12 @@ fn only_a_consensus_protocols_module_names_its_crate() {
 }
 
 #[test]
+fn a_localnet_never_sees_its_arguments_once_they_are_resolved() {
+    holds(&rules::resolved_options(tree::files()));
+    finds(&rules::resolved_options(&planted("tools/localnet/src/ports/a.rs", "use crate::StartArgs;")), &["a.rs:1"]);
+}
+
+#[test]
 fn every_channel_has_a_capacity() {
     holds(&rules::channels(tree::files()));
 }

@@ -16,7 +16,6 @@ const TYPE_FILES_MAX: usize = 5;
 /// The types that exceed it, each with its crate and the files that it may span. Only ever lower or remove an entry.
 const SCATTERED_TYPES: &[(&str, &str, usize)] = &[
     ("chain/ledger", "Ledger", 8),
-    ("tools/localnet", "Localnet", 7),
     ("tools/scenario", "Scenario", 8),
     ("tools/sim", "VotesWorld", 6),
     ("tools/sim", "World", 11),
@@ -133,6 +132,20 @@ pub fn seam(files: &[File]) -> Vec<String> {
         for (name, module) in [("sundog_tower", "consensus/tower/"), ("sundog_votor", "consensus/alpenglow/")] {
             let outside = named(file, &code, name).filter(|_| !file.path[NODE.len()..].starts_with(module));
             wrong.extend(outside.map(|place| format!("{place}: `{name}` outside {module}; go through `Consensus`")));
+        }
+    }
+    wrong
+}
+
+/// The code that prepares and runs a localnet knows only its spec.
+pub fn resolved_options(files: &[File]) -> Vec<String> {
+    let folders =
+        ["directory", "genesis", "ports", "staking", "supervisor"].map(|name| format!("tools/localnet/src/{name}/"));
+    let mut wrong = Vec::new();
+    for file in files.iter().filter(|file| folders.iter().any(|folder| file.path.starts_with(folder))) {
+        let code = file.production().unwrap_or_default();
+        for name in ["StartArgs", "FlagLine", "ArgMatches"] {
+            wrong.extend(named(file, &code, name).map(|place| format!("{place}: `{name}`; resolve it into the spec")));
         }
     }
     wrong

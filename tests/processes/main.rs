@@ -27,6 +27,8 @@ mod ledgers;
 mod light;
 mod own_validators;
 mod partitions;
+#[cfg(target_os = "linux")]
+mod ports;
 mod power_cuts;
 mod program;
 mod readers;

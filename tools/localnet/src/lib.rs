@@ -4,13 +4,17 @@
 //!
 //! # Design
 //!
+//! Begin with [`start()`]. It resolves the [`flags`] into a [`spec`], prepares the [`directory`] and the [`ports`], and
+//! runs the [`supervisor`].
+//!
 //! ```text
-//!   up (this process) -- starts --> sundog validator (one process per node; ends when its stdin closes)
+//!   supervisor -- starts --> sundog validator (one process per node; ends when its stdin closes)
 //!        ^  control.json: a loopback port and a token
 //!        +---- status | kill | stop | restart | pause | partition | heal | …   (from another terminal)
 //! ```
 //!
 //! # Invariants
+//! - A start changes no file and binds no port until its options are resolved, and never sees them afterwards.
 //! - It speaks to nodes as any program could: by flags, RPC, signals, standard input, and files in their directories.
 //!
 //! # What this crate does not know
@@ -22,8 +26,11 @@ pub mod embedded;
 pub mod events;
 pub mod flags;
 pub mod genesis;
+pub mod ports;
 pub mod recording;
+pub mod spec;
 pub mod staking;
+mod start;
 pub mod supervisor;
 #[cfg(test)]
 mod tests;
@@ -35,16 +42,16 @@ pub use directory::{
 };
 pub use embedded::{
     conditions::{AnchorSetup, open_gateway},
-    flag_line::FlagLine,
     hosted,
     stage::LocalStage,
     stand_in,
     temporary::OwnLocalnet,
 };
 pub use flags::{
-    localnet::StartArgs,
+    FlagLine, StartArgs,
     test_validator::{is_called_as, is_called_as_test_validator},
 };
+pub use start::start;
 pub use supervisor::{
     hard_fork::{Ledgers, Survey},
     interrupt::Interrupt,

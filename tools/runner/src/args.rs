@@ -1,24 +1,14 @@
 //! The arguments of `sundog test`.
 
 use crate::Shard;
-use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind, parser::ValueSource};
+use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind};
 use std::{ops::Range, path::PathBuf};
 use sundog_gateway::fault::Fault;
-use sundog_localnet::StartArgs;
+use sundog_localnet::{FlagLine, StartArgs, flags::table::UnderTest};
 use sundog_terminal::invocation::{Invocation, quoted};
 
 const DEFAULT_TIMEOUT_SECONDS: u64 = 300;
 const DEFAULT_SEEDS: Range<u64> = 0..6;
-
-/// Flags of `sundog localnet` that this command has itself.
-const OWN_FLAGS: [&str; 2] = ["rpc-port", "conditions"];
-/// Flags of `sundog localnet` that every run has anyway.
-const IMPLIED_FLAGS: [&str; 4] = ["faults", "quiet", "no-tui", "reset"];
-/// Flags of `sundog localnet` that make no sense for a temporary cluster.
-const REFUSED_FLAGS: [&str; 8] =
-    ["dir", "forget", "wait", "awaited", "seconds", "websocket-port", "bind-address", "record"];
-const SLOT_FLAGS: [&str; 4] = ["slot-ms", "fast", "ticks-per-slot", "like"];
-const URL_FLAGS: [&str; 2] = ["url", "fork"];
 
 /// Arguments of `sundog test`.
 #[derive(Args)]
@@ -161,15 +151,11 @@ pub(crate) struct LocalnetFlags {
     pub sets_slots: bool,
 }
 
-fn localnet_command() -> Command {
-    StartArgs::augment_args(Command::new("localnet"))
-}
-
 impl Args for LocalnetFlags {
     fn augment_args(mut command: Command) -> Command {
-        for arg in localnet_command().get_arguments() {
-            if arg.get_long().is_some_and(|name| !OWN_FLAGS.contains(&name)) {
-                command = command.arg(arg.clone().global(false).hide(true));
+        for (flag, arg) in StartArgs::arguments() {
+            if flag.row().from_user != UnderTest::Own {
+                command = command.arg(arg.global(false).hide(true));
             }
         }
         command
@@ -182,35 +168,21 @@ impl Args for LocalnetFlags {
 
 impl FromArgMatches for LocalnetFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let (mut words, mut shown, mut sets_slots) = (Vec::new(), Vec::new(), false);
-        for arg in localnet_command().get_arguments() {
-            let Some(name) = arg.get_long().filter(|name| !OWN_FLAGS.contains(name)) else { continue };
-            let id = arg.get_id().as_str();
-            if matches.value_source(id) != Some(ValueSource::CommandLine) || IMPLIED_FLAGS.contains(&name) {
-                continue;
+        let mut given = FlagLine::from_arg_matches(matches)?;
+        for flag in given.flags() {
+            let why = "because each run has its own temporary cluster";
+            if flag.row().from_user == UnderTest::Refused {
+                let message = format!("{flag} does not apply, {why}; remove it");
+                return Err(clap::Error::raw(ErrorKind::ArgumentConflict, message));
             }
-            if REFUSED_FLAGS.contains(&name) {
-                let why = format!("--{name} does not apply, because each run has its own temporary cluster; remove it");
-                return Err(clap::Error::raw(ErrorKind::ArgumentConflict, why));
-            }
-            sets_slots |= SLOT_FLAGS.contains(&name);
-            for values in matches.get_raw_occurrences(id).into_iter().flatten() {
-                let values = values.filter(|_| arg.get_action().takes_values());
-                let values: Vec<String> = values.map(|value| value.to_string_lossy().into_owned()).collect();
-                let flag = match values.as_slice() {
-                    [value] => vec![format!("--{name}={value}")],
-                    _ => [vec![format!("--{name}")], values.clone()].concat(),
-                };
-                if URL_FLAGS.contains(&name) && values.iter().any(|url| url.contains("://")) {
-                    shown.push(format!("--{name}=\"$RPC_URL\""));
-                } else {
-                    shown.extend(flag.iter().map(|word| quoted(word)));
-                }
-                words.extend(flag);
+            if flag.row().from_user == UnderTest::Dropped {
+                sundog_terminal::tell(format_args!("{flag} has no effect here, {why}"));
             }
         }
-        words.extend(IMPLIED_FLAGS.map(|name| format!("--{name}")));
-        Ok(Self { words, shown, sets_slots })
+
+        given.retain(|flag| flag.row().from_user.is_passed());
+        let sets_slots = given.flags().any(|flag| flag.row().from_user == UnderTest::SetsSlots);
+        Ok(Self { words: given.words(), shown: given.shown(), sets_slots })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -235,6 +207,12 @@ mod tests {
             args.command_line("--seeds 3..4"),
             "sundog test --seeds 3..4 --deny-warnings --stakes=5,3 --fast --account - a.json --fork=\"$RPC_URL\" -- sh -c 'a;b'"
         );
+    }
+
+    #[test]
+    fn a_port_that_the_clusters_could_not_share_is_left_out() {
+        let args: TestArgs = parse("--gossip-port 9 --faucet-port 8 --fast -q -- a".split(' ')).expect("valid");
+        assert_eq!(args.localnet.words, ["--fast"]);
     }
 
     #[test]

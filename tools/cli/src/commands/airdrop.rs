@@ -11,7 +11,7 @@ use std::{
 use sundog_localnet::{
     Cluster, Layout,
     genesis::{LAMPORTS_PER_SOL, accounts},
-    supervisor::ports::RPC_PORT,
+    ports::RPC_PORT,
 };
 use sundog_net::client::Client;
 use sundog_terminal::{progress, say, say_json};

@@ -6,8 +6,9 @@ use clap::Args;
 use std::path::PathBuf;
 use sundog_localnet::{
     Layout,
+    ports::RPC_PORT,
     recording::ASK_EVERY,
-    supervisor::{control, interrupt::Interrupt, ports::RPC_PORT},
+    supervisor::{control, interrupt::Interrupt},
 };
 use sundog_net::{
     client::Client,

@@ -9,10 +9,8 @@ use std::{
 };
 use sundog_localnet::{
     Cluster, Layout,
-    supervisor::{
-        control::{self, Request},
-        nodes::node_down,
-    },
+    events::node_down,
+    supervisor::control::{self, Request},
 };
 use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};
 use sundog_storage::{files, keypair};

@@ -1,8 +1,9 @@
 //! `cluster.json`: what other programs need to know about a localnet.
 
+use super::{gateway::GatewayInfo, overview::Overview};
 use crate::{Layout, supervisor::control};
 use anyhow::{Context as _, bail};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::{io::ErrorKind, path::Path};
 use sundog_faults::Network;
 use sundog_net::bound::Bound;
@@ -62,6 +63,22 @@ pub struct Cluster {
     /// The verbs that were given for a time, with when they are undone, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub timers: Vec<(String, u64)>,
+}
+
+/// All of `cluster.json`. [`Cluster`] is a released type, so it cannot gain a field.
+#[derive(Serialize)]
+pub(crate) struct ClusterFile<'a> {
+    #[serde(flatten)]
+    pub cluster: &'a Cluster,
+    pub chain: &'a Overview,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<&'a GatewayInfo>,
+}
+
+/// A field of `cluster.json` that [`Cluster`] lacks. An older localnet may not write it.
+pub fn read_field<T: DeserializeOwned>(layout: &Layout, name: &str) -> Option<T> {
+    let file: serde_json::Value = serde_json::from_slice(&std::fs::read(layout.cluster()).ok()?).ok()?;
+    T::deserialize(file.get(name)?).ok()
 }
 
 impl Cluster {
@@ -135,7 +152,7 @@ mod tests {
         let layout = Layout::new(directory.path());
         let why = || Cluster::read(&layout.cluster()).expect_err("it is not written yet").to_string();
         assert!(why().starts_with("no localnet is running in") && why().ends_with("pass its --dir"), "{}", why());
-        let _requests = control::listen(&layout, control::token(), None).expect("a port");
+        let _requests = control::listen(&layout, control::token(), Default::default()).expect("a port");
         assert!(why().contains("is starting"), "{}", why());
     }
 

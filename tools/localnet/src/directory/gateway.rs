@@ -1,6 +1,6 @@
 //! The gateway of `--conditions` in a localnet's directory: its entry in `cluster.json`, and its lagging nodes.
 
-use crate::{Cluster, Layout};
+use crate::Layout;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
@@ -23,20 +23,10 @@ pub struct GatewayInfo {
     pub lags: BTreeMap<usize, u8>,
 }
 
-/// All of `cluster.json`. [`Cluster`] is a released type, so it cannot gain a field.
-#[derive(Serialize)]
-pub struct ClusterFile<'a> {
-    #[serde(flatten)]
-    pub cluster: &'a Cluster,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub gateway: Option<&'a GatewayInfo>,
-}
-
 impl GatewayInfo {
     /// The gateway of the running localnet, if it has one.
     pub fn read(layout: &Layout) -> Option<Self> {
-        let file: serde_json::Value = serde_json::from_slice(&fs::read(layout.cluster()).ok()?).ok()?;
-        Self::deserialize(file.get("gateway")?).ok()
+        super::cluster::read_field(layout, "gateway")
     }
 
     /// A line for the banner and for `status`.

@@ -3,20 +3,21 @@
 pub(crate) mod cluster;
 pub mod gateway;
 pub(crate) mod layout;
+pub mod overview;
 pub mod roster;
 pub mod saves;
 pub mod search;
 pub mod urls;
 
-use super::{
-    Layout, StartArgs,
-    genesis::plan::{Plan, make_genesis},
-    supervisor::{control, interrupt::Interrupt},
-};
 use crate::{
-    events::{self, Code, Problem},
-    flags::{chain_settings, ignored, inflation, likeness, test_validator},
-    genesis::accounts::{Brought, Progress, SourceFacts, wallet},
+    Layout,
+    events::{Code, Problem},
+    flags::test_validator,
+    genesis::{
+        accounts::Brought,
+        plan::{Plan, make_genesis},
+    },
+    supervisor::{control, interrupt::Interrupt},
 };
 use anyhow::{Context as _, bail};
 use std::{
@@ -25,7 +26,6 @@ use std::{
     path::PathBuf,
     time::{Duration, Instant},
 };
-use sundog_runtime::{Rules, genesis::ChainSettings};
 use sundog_storage::{files, ledger_files::blank};
 
 /// How long the nodes of a killed localnet may take to notice that and end.
@@ -82,11 +82,7 @@ pub fn taken(layout: &Layout) -> Problem {
     or_another_directory(Problem::new(Code::AlreadyRunning).text(cause).stop_command().fixes_it())
 }
 
-fn cannot_resume(cause: &str) -> Problem {
-    or_another_directory(Problem::new(Code::CannotResume).text(cause).advise_reset())
-}
-
-fn or_another_directory(problem: Problem) -> Problem {
+pub(crate) fn or_another_directory(problem: Problem) -> Problem {
     problem.text(", or use another ").flag("--dir")
 }
 
@@ -97,7 +93,7 @@ pub fn forget(layout: &Layout) {
 }
 
 /// What a directory holds.
-enum Found {
+pub(crate) enum Found {
     /// No localnet.
     Nothing,
     /// The remains of a start that confirmed no block, or of a reset that was cut short.
@@ -109,7 +105,7 @@ enum Found {
 }
 
 impl Found {
-    fn look(layout: &Layout) -> Self {
+    pub fn look(layout: &Layout) -> Self {
         match fs::read(layout.plan()) {
             Ok(text) => match serde_json::from_slice::<Plan>(&text) {
                 Ok(plan) if plan.untried => Self::Untried,
@@ -121,7 +117,7 @@ impl Found {
         }
     }
 
-    fn plan(&self) -> Option<&Plan> {
+    pub fn plan(&self) -> Option<&Plan> {
         if let Self::Localnet(plan) = self { Some(plan) } else { None }
     }
 }
@@ -146,124 +142,47 @@ pub fn kept_plan(layout: &Layout) -> Option<Plan> {
     Found::look(layout).plan().cloned()
 }
 
-/// The plan that the arguments ask for in a directory, and what its genesis gets beside that if a new one is to be made,
-/// before anything in it is changed.
-pub fn asked(
-    args: &StartArgs,
-    layout: &Layout,
-    source: &SourceFacts,
-    progress: &dyn Progress,
-) -> anyhow::Result<(Plan, Option<Brought>)> {
-    if !args.reset && test_validator::has_agave_ledger(layout) {
-        let place = layout.dir.display();
-        let cause = format!("{place} contains an Agave ledger, which Sundog cannot resume; pass ");
-        let problem = Problem::new(Code::CannotResume).text(cause).flag("--reset").fixes_it().text(" to replace it");
-        bail!(or_another_directory(problem));
-    }
-    let wallet = wallet(std::env::home_dir().as_deref(), args.solana_settings.as_deref())?;
-    let found = if args.reset { Found::Untried } else { Found::look(layout) };
-    let plan = Plan::of(args, found.plan())?;
-    if args.wants_cheatcodes() {
-        chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some())?;
-    }
-    if found.plan().is_some() {
-        return Ok((plan, None));
-    }
-    args.settings.check_reads(args.wants_cheatcodes())?;
-    let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), progress)?;
-    brought.slots_per_epoch = source.slots_per_epoch().filter(|_| args.slots_per_epoch.is_none());
-    brought.epoch_warmup = source.warmup && brought.slots_per_epoch.is_some();
-    brought.source = source.clone();
-    brought.cheatcodes = args.wants_cheatcodes();
-    if !args.accounts.has_mint() {
-        brought.fund(wallet);
-    }
-    Ok((plan, Some(brought)))
+/// The chain that a start creates or resumes.
+pub(crate) struct ChainSpec {
+    pub plan: Plan,
+    /// What the genesis of a new chain holds beside the usual accounts. `None` for a resume.
+    pub genesis: Option<Brought>,
+    /// Whether the user asked to erase the directory's ledger.
+    pub resets: bool,
 }
 
-/// Checks the arguments against the genesis of an existing localnet, and names the ones that have no effect on it.
-fn check_genesis(args: &StartArgs, layout: &Layout, plan: &Plan, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
-    let genesis = files::read_genesis(&layout.genesis())?;
-    let settings = ChainSettings::of(&genesis)?;
-    if genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
-        chain_settings::check_cheatcodes(Rules::of(&genesis), args.agave.is_some())?;
-    } else if args.wants_cheatcodes() {
-        let cause = format!("{} was created without cheatcodes", layout.dir.display());
-        let mut problem = Problem::new(Code::CheatcodesOff).text(cause);
-        if !args.settings.cheatcodes {
-            problem = problem.text(", which ").flag("--fork").text(" needs");
-        }
-        bail!(problem.text("; ").advise_reset());
-    }
-    if args.agave.is_some() {
-        chain_settings::check_agave_can_join(settings)?;
-    }
-    let unmet = ignored::by_genesis(args, layout, plan, &genesis)?;
-    if !unmet.is_empty() {
-        let cause = format!("{} resumes with its original settings; ignored: ", layout.dir.display());
-        notify(&events::warning(&Problem::new(Code::FlagIgnored).text(cause).flags(&unmet).text("; ").advise_reset()));
-    }
-    Ok(())
-}
-
-/// Prepares a claimed directory for the localnet that the arguments ask for: the one that it holds, or a new one with
-/// the accounts that are `brought`.
-pub fn prepare(
-    args: &StartArgs,
-    layout: &Layout,
-    brought: Option<Brought>,
-    notify: &dyn Fn(&str),
-) -> anyhow::Result<Plan> {
+/// Gives a claimed directory its chain, and returns the plan that it now holds.
+pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)) -> anyhow::Result<Plan> {
+    let ChainSpec { mut plan, genesis, resets } = chain;
+    let layout = claim.layout;
     saves::Store::new(layout).recover()?;
-    let found = if args.reset { Found::Untried } else { Found::look(layout) };
-    let mut plan = Plan::of(args, found.plan())?;
-    let place = layout.dir.display();
-    match found {
-        Found::Localnet(kept) if plan.features.is_alpenglow() && !kept.features.is_alpenglow() => {
-            bail!(cannot_resume(&format!("{place} runs Tower BFT, and live migration to Alpenglow is not supported; ")))
-        }
-        Found::Localnet(kept) if !kept.has_genesis_of(&plan) => bail!(cannot_resume(&format!(
-            "{place} has a different genesis ({kept}; the arguments ask for {plan}); omit these settings to resume it, "
-        ))),
-        Found::Localnet(_) => {
-            check_genesis(args, layout, &plan, notify)?;
+
+    // The options were resolved before the claim, so the directory may have changed since.
+    let found = if resets { Found::Untried } else { Found::look(layout) };
+    match (found, genesis) {
+        (Found::Localnet(kept), None) if kept.has_genesis_of(&plan) => {
+            // Finishing an interrupted restore changes these.
+            plan.hard_forks = kept.hard_forks;
             files::write_json(&layout.plan(), &plan)?;
         }
-        Found::Unreadable => {
-            bail!(cannot_resume(&format!("{place} contains a localnet whose plan.json cannot be read; ")))
-        }
-        Found::Untried => {
+        (Found::Untried, Some(genesis)) => {
             reset(layout)?;
-            if args.reset {
+            if resets {
                 let _ = fs::remove_file(layout.faucet());
                 test_validator::remove_agave_files(layout);
             }
-            create(args, layout, &mut plan, brought.unwrap_or_default(), notify)?;
+            create(layout, &plan, genesis)?;
         }
-        Found::Nothing => create(args, layout, &mut plan, brought.unwrap_or_default(), notify)?,
+        (Found::Nothing, Some(genesis)) => create(layout, &plan, genesis)?,
+        _ => bail!("another command changed {} during this start; run it again", layout.shown()),
     }
+
     test_validator::link_files(layout, notify);
     Ok(plan)
 }
 
-/// Decides the settings and stakes of a new localnet, and writes its genesis.
-fn create(
-    args: &StartArgs,
-    layout: &Layout,
-    plan: &mut Plan,
-    mut brought: Brought,
-    notify: &dyn Fn(&str),
-) -> anyhow::Result<()> {
-    let settings = match plan.agave {
-        Some(_) => args.settings.shared_with_agave(notify),
-        None => args.settings.with_reads(args.settings.for_localnet(), brought.cheatcodes),
-    };
-    chain_settings::store(settings, &mut brought);
-    brought.inflation = inflation::custom_rates(args, notify);
-    likeness::apply(args, &plan.features, &mut brought, notify);
-    plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
-    plan.fit_stakes(args, &brought, notify);
-    make_genesis(layout, plan, brought)?;
+fn create(layout: &Layout, plan: &Plan, genesis: Brought) -> anyhow::Result<()> {
+    make_genesis(layout, plan, genesis)?;
     if plan.agave.is_none() {
         for node in 0..plan.stakes.len() {
             // A node that finds no ledger creates one itself, and reports what is wrong with the disk.
@@ -303,19 +222,13 @@ fn abandon(layout: &Layout) -> Vec<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::genesis::plan::tests::parsed;
+    use crate::tests::in_directory;
     use std::path::Path;
 
     /// The result of a start with these arguments: its stakes, or why it failed.
     fn start(directory: &Path, line: &[&str]) -> Result<Vec<u64>, String> {
-        let layout = Layout::new(directory);
-        let args = parsed(line)?;
-        let prepared = asked(&args, &layout, &Default::default(), &crate::genesis::accounts::Console::default())
-            .and_then(|(_, brought)| {
-                let _claim = Claim::take(&layout, &Interrupt::default())?;
-                prepare(&args, &layout, brought, &|_| ())
-            });
-        prepared.map(|plan| plan.stakes).map_err(|error| format!("{error:#}"))
+        let prepared = crate::tests::prepare(in_directory(directory, line)?, &|_| ());
+        prepared.map(|(plan, _)| plan.stakes).map_err(|error| format!("{error:#}"))
     }
 
     /// Marks the plan as if a block had been confirmed.
@@ -418,7 +331,7 @@ mod tests {
     fn stale_files_do_not_block_a_start_even_if_another_localnet_has_their_port() {
         let directories = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
         let [ours, other] = directories.each_ref().map(|directory| Layout::new(directory.path()));
-        let _requests = control::listen(&other, "their-token".into(), None).expect("a port");
+        let _requests = control::listen(&other, "their-token".into(), Default::default()).expect("a port");
         let stale = fs::read_to_string(other.control()).expect("read").replace("their-token", "our-token");
         fs::write(ours.control(), stale).and_then(|()| fs::write(ours.cluster(), "")).expect("written");
 
@@ -440,7 +353,7 @@ mod tests {
         let layout = Layout::new(directory.path());
         let take = || Claim::take(&layout, &Interrupt::default());
         let claim = take().expect("nobody runs there");
-        let requests = control::listen(&layout, control::token(), None).expect("a port");
+        let requests = control::listen(&layout, control::token(), Default::default()).expect("a port");
         assert!(take().is_err_and(|why| why.to_string().contains("running in")));
         // The localnet was killed: nobody answers, but one of its nodes still runs for a moment.
         drop(requests);

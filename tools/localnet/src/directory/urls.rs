@@ -13,14 +13,18 @@ pub struct Urls {
     websocket: String,
     /// Empty if node 0 runs Agave. The gateway has no gRPC, so a remark may follow the URL.
     grpc: String,
+    /// The entrypoint for other validators.
+    gossip: String,
 }
 
 impl Urls {
     pub fn new(cluster: &Cluster, gateway: Option<&GatewayInfo>) -> Self {
         let node = cluster.nodes.first().cloned().unwrap_or_default();
-        let Some(gateway) = gateway else { return Self { rpc: node.rpc, websocket: node.websocket, grpc: node.grpc } };
+        let Some(gateway) = gateway else {
+            return Self { rpc: node.rpc, websocket: node.websocket, grpc: node.grpc, gossip: node.gossip };
+        };
         let grpc = if node.grpc.is_empty() { node.grpc } else { format!("{} (no conditions)", node.grpc) };
-        Self { rpc: gateway.rpc.clone(), websocket: gateway.websocket.clone(), grpc }
+        Self { rpc: gateway.rpc.clone(), websocket: gateway.websocket.clone(), grpc, gossip: node.gossip }
     }
 
     /// The URLs of the localnet that is running in a directory.
@@ -35,6 +39,7 @@ impl Urls {
             ("RPC", self.rpc.as_str()),
             ("WebSocket", &self.websocket),
             ("gRPC", &self.grpc),
+            ("Gossip", &self.gossip),
             ("Dashboard", dashboard),
             ("Explorer", &explorer),
         ];

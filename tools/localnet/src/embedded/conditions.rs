@@ -1,28 +1,26 @@
 //! Puts a gateway in front of a running localnet, for `sundog test` and `sundog localnet --conditions`.
 
 use crate::{
-    Cluster, Layout, StartArgs,
-    directory::gateway::GatewayInfo,
+    Cluster, Layout,
+    directory::gateway::{GatewayInfo, owns_node},
+    flags::Flag,
     genesis::workspace::{self, Fixtures, Workspace},
+    spec::RunSpec,
     supervisor::{
         control::{self, Request},
         lagging::LaggingNode,
-        nodes::Localnet,
-        ports::Ports,
+        localnet::Localnet,
         terminal::Terminal,
     },
 };
 use anyhow::{Context as _, ensure};
 use std::{
-    net::Ipv4Addr,
-    path::Path,
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::{Duration, Instant},
 };
 use sundog_faults::Diversion;
-use sundog_gateway::{Control, Listeners, Node, Output, Profile, plan::Plan, server::Gateway};
+use sundog_gateway::{Control, Listeners, Node, Output, plan::Plan, server::Gateway};
 use sundog_net::client::Client;
-use sundog_terminal::invocation::meant;
 
 /// How long an added node may take to catch up on a busy machine.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(180);
@@ -121,49 +119,40 @@ pub(crate) struct Conditions {
     pending: Option<(Listeners, Plan, SyncSender<String>)>,
     _gateway: Option<Gateway>,
     lines: Receiver<String>,
-    info: GatewayInfo,
-    /// The profile's lags, in slots.
-    lags: Vec<u8>,
     lagging: Vec<LaggingNode>,
 }
 
 impl Conditions {
-    /// Loads a profile, and binds the gateway's ports.
-    pub fn new(name: &str, args: &StartArgs, ports: &mut Ports) -> anyhow::Result<Self> {
-        let plan = Plan::of_profile(Profile::load(name, &meant(Path::new(name)))?);
-        let lags = plan.lags().into_iter().map(u8::try_from).collect::<Result<_, _>>()?;
+    /// Binds the gateway's ports if the run has a profile, and gives each of the profile's lags to a node.
+    pub fn open(run: &RunSpec, localnet: &mut Localnet) -> anyhow::Result<Option<Self>> {
+        let Some((name, plan)) = run.conditions.clone() else { return Ok(None) };
+        let Localnet { registry, launcher, .. } = localnet;
+        let websocket_port = run.ports.named.get(&Flag::WebsocketPort).copied();
+        let listeners = Listeners::bind(run.ports.ip, launcher.ports.gateway()?, websocket_port)?;
+        registry.gateway = Some(GatewayInfo {
+            rpc: listeners.rpc_url(),
+            websocket: listeners.websocket_url(),
+            conditions: name,
+            ..GatewayInfo::default()
+        });
 
-        let ip = args.bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into());
-        let port = if args.rpc_port == 0 { ports.gateway()? } else { args.rpc_port };
-        let listeners = Listeners::bind(ip, port, args.websocket_port.filter(|port| *port != 0))?;
-        let (rpc, websocket) = (listeners.rpc_url(), listeners.websocket_url());
-        let info = GatewayInfo { rpc, websocket, conditions: name.to_owned(), ..GatewayInfo::default() };
+        let mut lagging = Vec::new();
+        for (node, slots) in registry.nodes().filter(|node| owns_node(&run.layout, *node)).zip(plan.lags()) {
+            lagging.push(LaggingNode::new(node, slots.try_into()?, Duration::from_millis(registry.plan.slot_ms)));
+        }
 
         let (sender, lines) = sync_channel(LINES_MAX);
-        Ok(Self { pending: Some((listeners, plan, sender)), _gateway: None, lines, info, lags, lagging: Vec::new() })
-    }
-
-    /// How many nodes the profile's stale reads need.
-    pub const fn nodes_needed(&self) -> usize {
-        self.lags.len()
-    }
-
-    /// Gives each of the profile's lags to one of these nodes. Returns the gateway's entry in `cluster.json`.
-    pub fn assign(&mut self, nodes: &[usize], slot_ms: u64) -> GatewayInfo {
-        for (node, slots) in nodes.iter().zip(&self.lags) {
-            self.lagging.push(LaggingNode::new(*node, *slots, Duration::from_millis(slot_ms)));
-        }
-        self.info.clone()
+        Ok(Some(Self { pending: Some((listeners, plan, sender)), _gateway: None, lines, lagging }))
     }
 
     /// Starts the gateway if it has not started, and prints the faults that it injected.
-    pub fn poll(&mut self, localnet: &Localnet<'_>, terminal: &Terminal) -> anyhow::Result<()> {
+    pub fn poll(&mut self, localnet: &Localnet, terminal: &Terminal) -> anyhow::Result<()> {
         if let Some((listeners, plan, lines)) = self.pending.take() {
-            let mut nodes = pool(&localnet.cluster);
+            let mut nodes = pool(&localnet.registry.cluster);
             for lagging in &self.lagging {
                 nodes[lagging.node].lag = lagging.slots.into();
             }
-            let control = Box::new(ControlChannel(localnet.layout.clone()));
+            let control = Box::new(ControlChannel(localnet.registry.layout.clone()));
             let started = Gateway::start(listeners, nodes, control, plan, Output::Lines(lines));
             self._gateway = Some(started.context("the gateway did not start")?);
         }
@@ -174,11 +163,11 @@ impl Conditions {
     }
 
     /// Makes each node lag that has caught up. Returns whether `cluster.json` is now out of date.
-    pub fn keep_lags(&mut self, localnet: &mut Localnet<'_>, terminal: &Terminal) -> bool {
-        let Some(gateway) = &mut localnet.gateway else { return false };
+    pub fn keep_lags(&mut self, localnet: &mut Localnet, terminal: &Terminal) -> bool {
+        let Some(gateway) = &mut localnet.registry.gateway else { return false };
         let before = gateway.lags.clone();
         for lagging in &mut self.lagging {
-            lagging.update(&localnet.cluster, &mut gateway.lags);
+            lagging.update(&localnet.registry.cluster, &mut gateway.lags);
         }
         if gateway.lags == before {
             return false;

@@ -1,10 +1,9 @@
 //! A localnet behind a gateway of `sundog test`. A search starts dozens, so it starts and ends quickly.
 
-use super::{flag_line::FlagLine, stand_in::Spawn, temporary::await_ready};
+use super::{stand_in::Spawn, temporary::await_ready};
 use crate::{
-    Cluster, Interrupt, Layout, directory,
-    flags::test_validator,
-    genesis::accounts,
+    Cluster, FlagLine, Interrupt, Layout, directory,
+    flags::{conceal, test_validator},
     supervisor::control::{self, Request},
 };
 use anyhow::{Context as _, bail, ensure};
@@ -68,7 +67,7 @@ impl HostedLocalnet {
             command.env(PROGRAM, &spawn.program).current_dir(&spawn.directory);
         }
         command.args(["localnet", "--rpc-port=0", "--faults", "--quiet"]).env(UNSTAKED, unstaked.to_string());
-        accounts::pass(&mut command, flags.words().into_iter().map(Into::into));
+        conceal::pass(&mut command, flags.words().into_iter().map(Into::into));
         Ok(command)
     }
 

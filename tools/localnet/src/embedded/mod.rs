@@ -1,7 +1,6 @@
 //! Localnets that a benchmark, a scenario or `sundog test` runs for itself.
 
 pub(crate) mod conditions;
-pub(crate) mod flag_line;
 pub mod hosted;
 pub(crate) mod stage;
 pub mod stand_in;

@@ -3,8 +3,7 @@
 //! The process that the suite spawns only asks the runner for a cluster, which lasts while their connection is open.
 //! The runner can thus still read the chain after the suite has sent SIGKILL.
 
-use super::flag_line::FlagLine;
-use crate::{StartArgs, flags::test_validator};
+use crate::{FlagLine, StartArgs, flags::test_validator};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -113,7 +112,7 @@ pub fn start(args: &StartArgs, ledger: Option<&Path>, is_start_command: bool) ->
     let (started, is_daemon) = (Instant::now(), args.wait.is_some() || is_start_command);
     let spawn = Spawn {
         program: if ledger.is_some() { test_validator::NAME } else { SURFPOOL }.to_owned(),
-        flags: args.given.line().clone(),
+        flags: args.given.clone(),
         directory: env::current_dir().context("the working directory does not exist")?,
         environment: env::vars_os().filter(|(name, _)| name != SOCKET).collect(),
         ledger: ledger.map(std::path::absolute).transpose()?,

@@ -61,3 +61,9 @@ pub fn warning(problem: &Problem) -> String {
     Event::Warning(problem).emit();
     problem.to_string()
 }
+
+/// The error of a command that needs a running node.
+pub fn node_down(node: usize) -> Problem {
+    let problem = Problem::new(Code::NodeDown).text(format!("node-{node} is not running; "));
+    problem.command(&[&"restart", &node]).fixes_it().text(" starts it")
+}

@@ -2,6 +2,7 @@
 //!
 //! Its message is built from parts, so a client package can put its own option or method in place of a flag or command.
 
+use crate::flags::{Flag, Persona};
 use clap::error::{ContextKind, ContextValue};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Display};
@@ -64,12 +65,12 @@ impl Problem {
     }
 
     /// A flag that was accepted but not applied. The message is the flag, followed by `rest`.
-    pub fn ignored(flag: &str, rest: impl Display) -> Self {
+    pub fn ignored(flag: impl Display, rest: impl Display) -> Self {
         Self::new(Code::FlagIgnored).flag(flag).text(rest)
     }
 
     /// A flag whose value cannot be used. The message is the flag, followed by `rest`.
-    pub(crate) fn invalid(flag: &str, rest: impl Display) -> Self {
+    pub(crate) fn invalid(flag: impl Display, rest: impl Display) -> Self {
         Self::new(Code::InvalidArgument).flag(flag).text(rest)
     }
 
@@ -127,6 +128,17 @@ impl Problem {
         reworded
     }
 
+    /// Names its flags as the user of a stand-in passes them.
+    #[must_use]
+    pub fn spelled_for(self, persona: Persona) -> Self {
+        let mut spelled = Self { remedy: self.remedy, ..Self::new(self.code) };
+        for Part { text, names } in self.parts {
+            let flag = Flag::named(&text).filter(|_| names.is_some());
+            spelled = spelled.part(flag.map_or(text, |flag| persona.spell(flag)), names);
+        }
+        spelled
+    }
+
     pub(crate) fn text(self, text: impl Display) -> Self {
         self.part(text.to_string(), None)
     }
@@ -136,8 +148,8 @@ impl Problem {
         self.part("`sundog localnet stop`".to_owned(), Some(Argument::Command(vec!["down".to_owned()])))
     }
 
-    pub(crate) fn flag(self, flag: &str) -> Self {
-        self.flag_as(flag, flag)
+    pub(crate) fn flag(self, flag: impl Display) -> Self {
+        self.flag_as(&flag.to_string(), &flag.to_string())
     }
 
     /// Appends `text`, which stands for `flag`.
@@ -146,9 +158,9 @@ impl Problem {
     }
 
     /// Appends a comma-separated list.
-    pub(crate) fn flags(mut self, flags: &[impl AsRef<str>]) -> Self {
+    pub(crate) fn flags(mut self, flags: &[impl Display]) -> Self {
         for (index, flag) in flags.iter().enumerate() {
-            self = self.text(if index == 0 { "" } else { ", " }).flag(flag.as_ref());
+            self = self.text(if index == 0 { "" } else { ", " }).flag(flag);
         }
         self
     }

@@ -1,5 +1,6 @@
 //! The flags that choose a new chain's rules and feature gates.
 
+use super::Flag;
 use crate::{
     events::{self, Problem},
     genesis::accounts::Brought,
@@ -165,15 +166,16 @@ impl FeatureChoice {
         self.activated.contains(&ALPENGLOW_GATE.to_string())
     }
 
-    /// The flags that can ask for this choice, where an existing chain differs from it.
-    pub(crate) fn flags_unmet_by(&self, kept: &Self) -> impl Iterator<Item = &'static str> + use<> {
-        let flags = [
-            ("--like", self.like != kept.like),
-            ("--alpenglow", !kept.is_alpenglow()),
-            ("--activate-feature", !self.activated.is_subset(&kept.activated)),
-            ("--deactivate-feature", !self.deactivated.is_subset(&kept.deactivated)),
-        ];
-        flags.into_iter().filter(|(_, is_unmet)| *is_unmet).map(|(flag, _)| flag)
+    /// Whether an existing chain lacks what one of the given flags chose.
+    pub(crate) fn is_unmet_by(&self, kept: &Self, flag: Flag) -> bool {
+        match flag {
+            Flag::Rules => self.rules != kept.rules,
+            Flag::Like => self.like != kept.like,
+            Flag::Alpenglow => !kept.is_alpenglow(),
+            Flag::ActivateFeature => !self.activated.is_subset(&kept.activated),
+            Flag::DeactivateFeature => !self.deactivated.is_subset(&kept.deactivated),
+            _ => false,
+        }
     }
 
     /// The slot time of a chain for which none is given, in milliseconds.

@@ -3,6 +3,7 @@
 use crate::{
     StartArgs,
     events::{self, Problem},
+    flags::Persona,
     genesis::InflationKind,
 };
 use sundog_runtime::genesis::Inflation;
@@ -23,14 +24,18 @@ const fn fixed(rate: f64) -> Inflation {
 }
 
 /// What a new plan records without `--inflation`.
-pub const fn default_kind(args: &StartArgs) -> InflationKind {
-    if args.as_test_validator && args.inflation_fixed.is_none() { InflationKind::Full } else { InflationKind::None }
+pub fn default_kind(args: &StartArgs) -> InflationKind {
+    if args.persona == Persona::TestValidator && args.inflation_fixed.is_none() {
+        InflationKind::Full
+    } else {
+        InflationKind::None
+    }
 }
 
 /// The rates of a new genesis, unless they are those of the plan's kind.
 pub fn custom_rates(args: &StartArgs, notify: &dyn Fn(&str)) -> Option<Inflation> {
     if args.inflation.is_none() {
-        return args.inflation_fixed.map(fixed).or(args.as_test_validator.then_some(TEST_VALIDATOR));
+        return args.inflation_fixed.map(fixed).or((args.persona == Persona::TestValidator).then_some(TEST_VALIDATOR));
     }
     if args.inflation_fixed.is_some() {
         let why = " has no effect with --inflation; pass only one of the two";

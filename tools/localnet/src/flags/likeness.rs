@@ -1,6 +1,10 @@
 //! What a new localnet takes from the cluster that it forks or imitates: its rent and its genesis hash.
 
-use crate::{StartArgs, flags::feature_choice::FeatureChoice, genesis::accounts::Brought};
+use crate::{
+    StartArgs,
+    flags::{Flag, Persona, feature_choice::FeatureChoice},
+    genesis::accounts::Brought,
+};
 use clap::Args;
 use solana_account::Account;
 use solana_sdk_ids::sysvar;
@@ -21,9 +25,6 @@ pub struct LikenessArgs {
     /// Make `getGenesisHash` return this hash, by which clients recognize a cluster. cluster.json has the real one.
     #[arg(long, value_name = "HASH", value_parser = hash, conflicts_with = "agave")]
     genesis_hash: Option<Hash>,
-    /// Whether Surfpool's defaults apply: mainnet's rent, and the genesis hash of a fork's source.
-    #[arg(skip = crate::hosted::replaces(crate::stand_in::SURFPOOL))]
-    pub as_surfpool: bool,
 }
 
 fn hash(text: &str) -> Result<Hash, &'static str> {
@@ -45,7 +46,8 @@ impl LikenessArgs {
 
 /// Chooses the rent and the reported hash of a new genesis, and says where the chain differs from its model.
 pub fn apply(args: &StartArgs, features: &FeatureChoice, brought: &mut Brought, notify: &dyn Fn(&str)) {
-    let LikenessArgs { lamports_per_byte, genesis_hash, as_surfpool } = args.likeness;
+    let LikenessArgs { lamports_per_byte, genesis_hash } = args.likeness;
+    let as_surfpool = args.persona == Persona::Surfpool;
     let source = &brought.source;
 
     let rent = lamports_per_byte.or(features.lamports_per_byte()).or(source.lamports_per_byte());
@@ -59,7 +61,7 @@ pub fn apply(args: &StartArgs, features: &FeatureChoice, brought: &mut Brought, 
     }
 
     if source.alpenglow && !features.is_alpenglow() {
-        let flag = if as_surfpool { "--feature alpenglow" } else { "--alpenglow" };
+        let flag = args.persona.spell(Flag::Alpenglow);
         notify(&format!(
             "the source runs Alpenglow, but this fork runs Tower BFT; to match it, create the fork with {flag}"
         ));

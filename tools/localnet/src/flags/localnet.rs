@@ -1,28 +1,29 @@
 //! The flags that start a localnet.
 
-use super::{
-    chain_settings, feature_choice, ignored, no_op, notation,
-    remembered::KeptFlag,
-    test_validator::{self, is_called_as_test_validator},
-};
+use super::{Flag, FlagLine, Persona, chain_settings, feature_choice, notation};
 use crate::{
-    embedded::hosted,
+    Layout,
     genesis::accounts::{self, AccountArgs},
-    supervisor::{agave, ports},
+    ports,
+    supervisor::agave,
 };
-use clap::Args;
+use clap::{
+    Arg, Args, Command,
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
+};
 use std::{net::IpAddr, path::PathBuf};
+use sundog_terminal::invocation::{Invocation, meant};
 
 /// The options that start a localnet.
 #[derive(Args, Clone)]
 pub struct StartArgs {
     #[command(flatten)]
-    pub given: ignored::Given,
+    pub given: FlagLine,
     /// The localnet's directory. Default: ./localnet.
     ///
     /// Under the name `solana-test-validator`, the default is ./test-ledger. Commands for a running localnet also look
     /// in the directories above. The test validator's --ledger means the same.
-    #[arg(long, short = 'l', alias = "ledger", value_name = "DIR", global = true)]
+    #[arg(long, short = 'l', alias = "ledger", value_name = "DIR", global = true, display_order = 0)]
     pub dir: Option<PathBuf>,
     /// Number of validators, up to 32. Default: 3.
     #[arg(long, alias = "nodes", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
@@ -35,10 +36,10 @@ pub struct StartArgs {
     #[arg(long, short)]
     pub reset: bool,
     /// Turn off flags that a resume would keep, such as fork,conditions. The ledger stays.
-    #[arg(long, value_enum, value_name = "NAME", value_delimiter = ',')]
-    pub(crate) forget: Vec<KeptFlag>,
-    /// JSON-RPC port, or 0 for free ports. Each further node adds 10. A node keeps its ports while the localnet runs,
-    /// and the same DIR reuses them if they are still free.
+    #[arg(long, value_name = "NAME", value_parser = forgettable(), value_delimiter = ',')]
+    pub(crate) forget: Vec<Flag>,
+    /// JSON-RPC port of node-0, or 0 for a free one. Ports that you do not name move if they are busy, and cluster.json
+    /// lists them.
     #[arg(long, value_name = "PORT", default_value_t = ports::RPC_PORT)]
     pub(crate) rpc_port: u16,
     /// WebSocket port of node-0. Default: its JSON-RPC port + 1, where clients look for it.
@@ -47,6 +48,22 @@ pub struct StartArgs {
     /// The UDP port on which node-0 takes transactions over QUIC, or 0 for a free one. `getClusterNodes` reports it.
     #[arg(long, value_name = "PORT", conflicts_with = "agave")]
     pub(crate) tpu_quic_port: Option<u16>,
+    /// Gossip port of node-0, or 0 for a free one. Default: 8000 if it is free and JSON-RPC is on 8899.
+    #[arg(long, value_name = "PORT", overrides_with = "gossip_port")]
+    pub(crate) gossip_port: Option<u16>,
+    /// Take the ports between nodes from this range, such as 8000-8030. Each node needs 8.
+    #[arg(long, value_name = "MIN-MAX", overrides_with = "dynamic_port_range")]
+    pub(crate) dynamic_port_range: Option<String>,
+    /// Also serve Agave's faucet protocol on this port. `requestAirdrop` works without it.
+    #[arg(long, value_name = "PORT", overrides_with = "faucet_port")]
+    pub(crate) faucet_port: Option<u16>,
+    /// The dashboard's port, or 0 for a free one. Default: 8901 if it is free and JSON-RPC is on 8899.
+    #[arg(long, value_name = "PORT")]
+    pub(crate) dashboard_port: Option<u16>,
+    /// The address that the dashboard listens on; 0.0.0.0 lets a container publish it. Its buttons still need the
+    /// token. Default: 127.0.0.1.
+    #[arg(long, value_name = "IP", value_parser = notation::host)]
+    pub(crate) dashboard_bind_address: Option<IpAddr>,
     /// The address that every node listens on; 0.0.0.0 for all interfaces. Default: 127.0.0.1.
     #[arg(long, value_name = "IP", value_parser = notation::host)]
     pub(crate) bind_address: Option<IpAddr>,
@@ -79,12 +96,18 @@ pub struct StartArgs {
     #[arg(long, alias = "turbine-fanout", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) fanout: Option<u16>,
     /// Number of data shreds that each node keeps; an empty block has 64. The oldest blocks are purged first, and the
-    /// last 512 slots are always kept. With no value: 10,000. Default: keep the last 20,000 slots.
+    /// last 512 slots are always kept. With no value: 10,000. It replaces the defaults of --ledger-slots and --ledger-mib.
     #[arg(long, value_name = "SHREDS", num_args = 0..=1, default_missing_value = "10000", value_parser = notation::shreds)]
     pub(crate) limit_ledger_size: Option<u64>,
     /// The same limit in data and coding shreds together, as Agave 4 counts them.
     #[arg(long, value_name = "SHREDS", value_parser = notation::shreds, conflicts_with = "limit_ledger_size")]
     pub(crate) limit_blockstore_size: Option<u64>,
+    /// Number of slots that each node keeps, at least 512. Default: $SUNDOG_LEDGER_SLOTS, or 20,000.
+    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(512..))]
+    pub(crate) ledger_slots: Option<u64>,
+    /// Size of the blocks that each node keeps, before compression. Default: $SUNDOG_LEDGER_MIB, or 32,768.
+    #[arg(long, value_name = "MIB")]
+    pub(crate) ledger_mib: Option<u32>,
     /// Run the last N validators with Agave. PATH is the `agave-validator` binary or its directory. N defaults to 1.
     #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
     pub(crate) agave: Option<agave::Agave>,
@@ -130,16 +153,52 @@ pub struct StartArgs {
     pub(crate) fork: accounts::ForkArgs,
     #[command(flatten)]
     pub likeness: super::likeness::LikenessArgs,
-    #[arg(skip = is_called_as_test_validator() || hosted::replaces(test_validator::NAME))]
-    pub as_test_validator: bool,
-    #[command(flatten)]
-    pub(crate) without_effect: no_op::WithoutEffect,
+    #[arg(skip = Persona::of_this_process())]
+    pub persona: Persona,
+}
+
+fn forgettable() -> impl TypedValueParser<Value = Flag> {
+    let value = |flag: Flag| PossibleValue::new(flag.row().name).hide(flag.setting() != flag);
+    let names = PossibleValuesParser::new(Flag::all().filter(|flag| flag.can_be_forgotten()).map(value));
+    names.map(|name| Flag::named(&name).expect("the names come from the table").setting())
 }
 
 impl StartArgs {
+    /// Every option with its argument, in the order of `--help`.
+    pub fn arguments() -> Vec<(Flag, Arg)> {
+        let mut arguments = Vec::new();
+        for arg in Self::augment_args(Command::new("localnet")).get_arguments() {
+            let flag = arg.get_long().and_then(Flag::named);
+            arguments
+                .push((flag.unwrap_or_else(|| panic!("`{}` needs a row in the table", arg.get_id())), arg.clone()));
+        }
+        arguments
+    }
+
+    /// The localnet's files. A start never searches for them, so that `--reset` cannot erase an enclosing project's.
+    pub fn layout(&self) -> Layout {
+        Layout::new(&self.dir.as_deref().map_or_else(|| self.persona.default_dir().to_owned(), meant))
+    }
+
+    /// How hints must name this localnet.
+    pub fn invocation(&self) -> Invocation {
+        Invocation::of_this_process().in_directory(self.dir.as_deref())
+    }
+
+    /// Takes over the options that an environment variable can set.
+    pub(super) fn fill_from(&mut self, other: Self) {
+        self.bind_address = self.bind_address.or(other.bind_address);
+        self.record = self.record.or(other.record);
+        self.fanout = self.fanout.or(other.fanout);
+        self.limit_ledger_size = self.limit_ledger_size.or(other.limit_ledger_size);
+        self.ledger_slots = self.ledger_slots.or(other.ledger_slots);
+        self.ledger_mib = self.ledger_mib.or(other.ledger_mib);
+        self.given.append(other.given);
+    }
+
     /// Whether an earlier start's value of this flag still applies.
-    pub(crate) fn keeps(&self, flag: KeptFlag) -> bool {
-        !self.forget.contains(&flag)
+    pub(crate) fn keeps(&self, flag: Flag) -> bool {
+        !self.forget.contains(&flag.setting())
     }
 
     pub(crate) const fn wants_cheatcodes(&self) -> bool {

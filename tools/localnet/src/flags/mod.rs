@@ -1,12 +1,17 @@
-//! The flags of `sundog localnet`, and how their values are written.
+//! The options of a start: how they are written, and the [`table`] that describes them.
 
 pub mod chain_settings;
+pub mod conceal;
+pub mod environment;
 pub mod feature_choice;
-pub mod ignored;
 pub(crate) mod inflation;
 pub(crate) mod likeness;
-pub(crate) mod localnet;
-pub(crate) mod no_op;
+pub(crate) mod line;
+mod localnet;
+pub mod no_op;
 pub(crate) mod notation;
-pub(crate) mod remembered;
+mod persona;
+pub mod table;
 pub mod test_validator;
+
+pub use {line::FlagLine, localnet::StartArgs, persona::Persona, table::Flag};

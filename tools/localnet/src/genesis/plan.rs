@@ -1,37 +1,19 @@
 //! The settings that a localnet's genesis is made from.
 
 use crate::{
-    Layout, StartArgs,
-    events::{Code, Problem},
-    flags::notation,
+    Layout,
+    flags::{chain_settings, feature_choice::FeatureChoice, line::Fingerprints},
+    genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, pace},
+    spec::remembered::Remembered,
     supervisor::agave::Agave,
 };
-use crate::{
-    flags::{
-        chain_settings,
-        feature_choice::FeatureChoice,
-        ignored::Flags,
-        inflation,
-        remembered::{KeptFlag, Remembered},
-        test_validator,
-    },
-    genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, outside_stake, pace},
-};
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, fmt, time::Duration};
 use sundog_runtime::bank::bundle;
 use sundog_storage::{files, unflushed};
-
-/// Stakes of the first validators in SOL; further ones get the last value.
-const STAKES: [u64; 4] = [1_000, 600, 400, 100];
-
-/// Length of a tick of the public clusters.
-const TICK_MICROS: u64 = 6_250;
-/// The shortest slot.
-const SLOT_MS_MIN: u64 = 20;
 
 /// The settings that the genesis was made from, saved so that a later start knows whether they still match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +39,12 @@ pub struct Plan {
     /// The most data shreds that a node keeps. A later start may change that, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit_ledger_size: Option<u64>,
+    /// The same in slots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger_slots: Option<u64>,
+    /// The same in MiB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ledger_mib: Option<u32>,
     /// The validators that are Agave's. A later start may change that, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agave: Option<Agave>,
@@ -64,8 +52,8 @@ pub struct Plan {
     #[serde(default)]
     pub hard_forks: Vec<u64>,
     /// The flags that shaped the genesis, but cannot be read back from it.
-    #[serde(default, skip_serializing_if = "Flags::is_empty")]
-    pub genesis_flags: Flags,
+    #[serde(default, skip_serializing_if = "Fingerprints::is_empty")]
+    pub genesis_flags: Fingerprints,
     /// The other flags of the last start. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remembered: Option<Remembered>,
@@ -89,97 +77,7 @@ impl fmt::Display for Plan {
 }
 
 impl Plan {
-    /// The plan that the arguments ask for; what they leave open is taken from `kept`.
-    pub fn of(args: &StartArgs, kept: Option<&Self>) -> anyhow::Result<Self> {
-        let given = args.stakes.as_deref().map(notation::stakes).transpose();
-        let given = given.map_err(|why| Problem::invalid("--stakes", format!(": {why}")))?;
-        let stake_scale = kept.and_then(|kept| kept.stake_scale);
-        let default_stake = |node: usize| STAKES[node.min(STAKES.len() - 1)].saturating_mul(stake_scale.unwrap_or(1));
-        let stakes = match (given, args.validators) {
-            (Some(stakes), Some(count)) if stakes.len() != usize::from(count) => {
-                let why = format!(" {count} conflicts with the {} values of --stakes", stakes.len());
-                bail!(Problem::invalid("--validators", why).text("; pass only one of the two"));
-            }
-            (Some(stakes), _) if stakes.is_empty() => {
-                bail!(Problem::invalid("--stakes", " is empty; pass a list such as 1000,600,400"))
-            }
-            (Some(stakes), _) => stakes,
-            (None, Some(count)) => (0..usize::from(count)).map(default_stake).collect(),
-            (None, None) => kept.map_or_else(|| STAKES[..3].to_vec(), |kept| kept.stakes.clone()),
-        };
-        let agave = args.agave.clone().or_else(|| kept.and_then(|kept| kept.agave.clone()));
-        if let Some(Agave { nodes, .. }) = agave.as_ref().filter(|agave| agave.nodes > stakes.len()) {
-            let why = format!(" asks for {nodes} nodes, but the localnet has {}; increase ", stakes.len());
-            bail!(Problem::invalid("--agave", why).flag("--validators").fixes_it());
-        }
-        if args.settings.instant && agave.is_some() {
-            let cause = "Agave cannot follow instant slots; use --agave without ";
-            bail!(Problem::new(Code::InvalidArgument).text(cause).flag("--instant"));
-        }
-        // A slot has 64 ticks whatever its length, so that only its length depends on how many were asked for.
-        let ticks = args.ticks_per_slot.map(|ticks| (ticks * TICK_MICROS / 1_000).max(SLOT_MS_MIN));
-        let slot_ms = if args.fast { Some(100) } else { args.slot_ms.or(ticks) };
-        let kept_features = kept.map(|kept| &kept.features);
-        let rules = match (args.features.rules, &args.agave) {
-            (Some(rules), _) => rules,
-            (None, Some(agave)) => agave.rules()?,
-            (None, None) => kept_features.map(|kept| kept.rules).unwrap_or_default(),
-        };
-        let features = args.features.choice(rules, kept_features)?;
-        let slot_ms = slot_ms.unwrap_or_else(|| kept.map_or(features.default_slot_ms(), |kept| kept.slot_ms));
-        if args.hashes_per_tick.is_some_and(|hashes| hashes > 0) {
-            check_hash_rate_is_free(&features, slot_ms)?;
-        }
-        // A block has as many coding shreds as data shreds.
-        let data_shreds = args.limit_ledger_size.or(args.limit_blockstore_size.map(|shreds| shreds.div_ceil(2)));
-        Ok(Self {
-            stakes,
-            stake_scale,
-            slot_ms,
-            hashes_per_tick: args.hashes_per_tick.or_else(|| kept?.hashes_per_tick),
-            slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
-            inflation: args
-                .inflation
-                .or_else(|| kept.map(|kept| kept.inflation))
-                .unwrap_or(inflation::default_kind(args)),
-            features,
-            fanout: args.fanout.or_else(|| kept?.fanout).filter(|_| args.keeps(KeptFlag::Fanout)),
-            limit_ledger_size: data_shreds
-                .or_else(|| kept?.limit_ledger_size)
-                .filter(|_| args.keeps(KeptFlag::LimitLedgerSize)),
-            agave,
-            hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
-            genesis_flags: kept.map_or_else(|| args.given.genesis_flags(), |kept| kept.genesis_flags.clone()),
-            remembered: Some(Remembered::of(args, kept.and_then(|kept| kept.remembered.as_ref()))),
-            untried: kept.is_none_or(|kept| kept.untried),
-        })
-    }
-
-    /// Scales up the default stakes of a new localnet so that outside stake cannot halt it. Stakes that the user chose
-    /// are kept, with a warning if they are too small.
-    pub fn fit_stakes(&mut self, args: &StartArgs, brought: &Brought, notify: &dyn Fn(&str)) {
-        let outside = outside_stake::sol(brought, self.slots_per_epoch);
-        if args.stakes.is_none() {
-            let default = self.total_stake();
-            let for_name = if args.as_test_validator { test_validator::STAKE_SOL.div_ceil(default) } else { 1 };
-            let for_outside = outside_stake::scale(default * for_name, outside);
-            let scale = for_name * for_outside;
-            self.stakes.iter_mut().for_each(|stake| *stake *= scale);
-            self.stake_scale = (scale > 1).then_some(scale);
-            if for_outside > 1 {
-                notify(&format!(
-                    "the genesis delegates {outside} SOL to validators that do not vote here, so the localnet's own \
-                     stake is scaled up to {} SOL; --stakes overrides this",
-                    self.total_stake()
-                ));
-            }
-        }
-        if let Some(warning) = outside_stake::warning(self.total_stake(), outside) {
-            notify(&warning);
-        }
-    }
-
-    fn total_stake(&self) -> u64 {
+    pub(crate) fn total_stake(&self) -> u64 {
         self.stakes.iter().copied().fold(0, u64::saturating_add)
     }
 
@@ -188,18 +86,6 @@ impl Plan {
         let paces = |plan: &Self| (plan.slot_ms, plan.slots_per_epoch, plan.inflation);
         paces(self) == paces(other) && self.stakes == other.stakes && self.features == other.features
     }
-}
-
-/// Refuses `--hashes-per-tick` on a chain that would override it.
-fn check_hash_rate_is_free(features: &FeatureChoice, slot_ms: u64) -> anyhow::Result<()> {
-    let why = if features.is_alpenglow() {
-        " needs Tower BFT, because Alpenglow has no Proof of History clock; omit it or --alpenglow"
-    } else if features.takes_mainnet_hash_rate(Duration::from_millis(slot_ms)) {
-        " conflicts with the slot-time feature gates, which set the hash rate; omit it or --like mainnet"
-    } else {
-        return Ok(());
-    };
-    bail!(Problem::invalid("--hashes-per-tick", why))
 }
 
 /// Makes the genesis of a plan, with its keys. Saves the plan first, since it says what the other files belong to.
@@ -252,6 +138,7 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyho
 #[cfg(test)]
 pub mod tests {
     use super::*;
+    use crate::StartArgs;
 
     /// Parses a command line without its `sundog localnet`.
     pub fn parsed(line: &[&str]) -> Result<StartArgs, String> {

@@ -3,7 +3,7 @@
 use crate::{
     Layout,
     events::{Code, Problem},
-    flags::ignored::Flags,
+    flags::line::Fingerprints,
 };
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
@@ -115,7 +115,7 @@ struct ControlFile {
     page: Option<String>,
     /// The flags that last until the localnet stops.
     #[serde(default)]
-    run_flags: Flags,
+    run_flags: Fingerprints,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -158,11 +158,11 @@ pub fn token() -> String {
     solana_keypair::Keypair::new().to_base58_string()[1..25].to_owned()
 }
 
-/// Listens for requests with this token until the process ends.
-pub fn listen(layout: &Layout, token: String, page: Option<String>) -> anyhow::Result<Receiver<PendingRequest>> {
+/// Listens for requests with this token until the process ends. A later `start` compares its options with `run_flags`.
+pub fn listen(layout: &Layout, token: String, run_flags: Fingerprints) -> anyhow::Result<Receiver<PendingRequest>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for the control connection")?;
     let (port, pid) = (listener.local_addr()?.port(), std::process::id());
-    let file = ControlFile { port, token: token.clone(), pid, page, run_flags: Flags::new() };
+    let file = ControlFile { port, token: token.clone(), pid, page: None, run_flags };
     sundog_storage::unflushed::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
     std::thread::Builder::new().name("control".into()).spawn(move || {
@@ -211,7 +211,10 @@ pub fn answers(layout: &Layout) -> bool {
 
 /// The error of a command that finds no localnet.
 pub fn absent(layout: &Layout) -> Problem {
-    let cause = format!("no localnet is running in {}; ", layout.shown());
+    let mut cause = format!("no localnet is running in {}; ", layout.shown());
+    if let Some(notice) = super::disk_guard::stop_notice(layout) {
+        cause += &format!("{notice}; once there is room, ");
+    }
     Problem::new(Code::NotRunning).text(cause).text("start one with `sundog localnet`, or pass its ").flag("--dir")
 }
 
@@ -223,13 +226,14 @@ fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
     }
 }
 
-/// Records the flags of the localnet that this process runs, for a later `--wait` to compare.
-pub fn record_run_flags(layout: &Layout, run_flags: Flags) -> anyhow::Result<()> {
-    Ok(sundog_storage::unflushed::write_secret(&layout.control(), &ControlFile { run_flags, ..read(layout)? })?)
+/// Records the dashboard's URL.
+pub(crate) fn record_page(layout: &Layout, url: &str) -> anyhow::Result<()> {
+    let file = ControlFile { page: Some(url.to_owned()), ..read(layout)? };
+    Ok(sundog_storage::unflushed::write_secret(&layout.control(), &file)?)
 }
 
 /// The flags that the running localnet recorded.
-pub fn run_flags(layout: &Layout) -> anyhow::Result<Flags> {
+pub fn run_flags(layout: &Layout) -> anyhow::Result<Fingerprints> {
     Ok(read(layout)?.run_flags)
 }
 
@@ -242,7 +246,7 @@ pub fn page(layout: &Layout) -> anyhow::Result<Remote> {
 /// The same without checking that the localnet responds.
 pub fn recorded_page(layout: &Layout) -> anyhow::Result<Remote> {
     let ControlFile { page, token, .. } = read(layout)?;
-    let url = page.context("this localnet was started by a version without a dashboard; restart it")?;
+    let url = page.context("the localnet has no dashboard yet; wait until it has started, or restart it")?;
     Ok(Remote::new(&format!("{url}#token={token}")))
 }
 
@@ -305,7 +309,7 @@ mod tests {
         let layout = Layout::new(directory.path());
         assert!(ask(&layout, &Request::Down).is_err(), "nobody runs here");
         assert!(!answers(&layout));
-        let requests = listen(&layout, token(), None).expect("listens");
+        let requests = listen(&layout, token(), Default::default()).expect("listens");
         assert!(answers(&layout), "also while nobody takes the requests");
         let owner = std::thread::spawn(move || {
             let pending = requests.recv().expect("a request");

@@ -1,8 +1,9 @@
 //! Damages the files of a node that is down. Nothing is deleted.
 
-use super::nodes::Localnet;
+use super::registry::Registry;
 use anyhow::Context as _;
 use std::{
+    collections::BTreeMap,
     fs,
     hash::{DefaultHasher, Hasher as _},
     io::Write as _,
@@ -33,32 +34,30 @@ fn flip(path: &Path, mut bytes: Vec<u8>) -> anyhow::Result<u64> {
     Ok(hash(&bytes))
 }
 
-impl Localnet<'_> {
-    pub fn tower_file(&self, node: usize) -> anyhow::Result<TowerFile> {
-        Ok(TowerFile::new(&self.layout.of_node(node, "ledger"), &self.cluster.nodes[node].identity.parse()?))
-    }
+/// What it takes to damage each node's files, or to undo that.
+#[derive(Default)]
+pub struct Damage {
+    /// The file in which `corrupt` has flipped a byte, and its hash since.
+    corrupted: BTreeMap<usize, (PathBuf, u64)>,
+    /// The tower file as it was at the node's last start.
+    old_towers: BTreeMap<usize, Option<Vec<u8>>>,
+}
 
-    /// The genesis that a node starts with: under the fault `foreign`, one that was made a second earlier.
-    pub fn genesis_of(&self, node: usize) -> anyhow::Result<PathBuf> {
-        if !self.cluster.network.has(node, Fault::Foreign) {
-            return Ok(self.layout.genesis());
-        }
-        let (mut genesis, file) =
-            (files::read_genesis(&self.layout.genesis())?, self.layout.of_node(node, "foreign-genesis.bin"));
-        genesis.creation_time -= 1;
-        files::write_whole(&file, &genesis.encode())?;
-        Ok(file)
+impl Damage {
+    /// Notes the tower that `lose N votes` returns to.
+    pub fn remember_tower(&mut self, registry: &Registry, node: usize) -> anyhow::Result<()> {
+        self.old_towers.insert(node, tower_file(registry, node)?.load().ok().flatten());
+        Ok(())
     }
 
     /// Makes a byte of a node's ledger wrong, or right again. A ledger that was replaced meanwhile is left alone.
-    pub fn flip_byte(&mut self, node: usize, wrong: bool) -> anyhow::Result<()> {
-        let corrupted = &mut self.running[node].corrupted;
+    pub fn flip_byte(&mut self, registry: &Registry, node: usize, wrong: bool) -> anyhow::Result<()> {
         if wrong {
-            let journal = journal_paths(&self.layout.of_node(node, "ledger"))?.into_iter().next();
+            let journal = journal_paths(&registry.layout.of_node(node, "ledger"))?.into_iter().next();
             let journal =
                 journal.with_context(|| format!("node-{node} has no ledger; let it run for a moment first"))?;
-            *corrupted = Some((journal.clone(), flip(&journal, fs::read(&journal)?)?));
-        } else if let Some((journal, flipped)) = corrupted.take()
+            self.corrupted.insert(node, (journal.clone(), flip(&journal, fs::read(&journal)?)?));
+        } else if let Some((journal, flipped)) = self.corrupted.remove(&node)
             && let Some(bytes) = fs::read(&journal).ok().filter(|bytes| hash(bytes) == flipped)
         {
             flip(&journal, bytes)?;
@@ -67,15 +66,32 @@ impl Localnet<'_> {
     }
 
     /// Moves a file of a node aside.
-    pub fn lose(&mut self, node: usize, what: File) -> anyhow::Result<String> {
-        let (ledger, tower) = (self.layout.of_node(node, "ledger"), self.tower_file(node)?);
+    pub fn lose(&self, registry: &Registry, node: usize, what: File) -> anyhow::Result<String> {
+        let (ledger, tower) = (registry.layout.of_node(node, "ledger"), tower_file(registry, node)?);
         if what == File::Ledger {
-            self.undo(&Fault::Corrupt.of(node))?;
             renew(&ledger, None)?;
         } else {
             tower.move_aside()?;
-            self.running[node].old_tower.iter().filter(|_| what == File::Votes).try_for_each(|old| tower.save(old))?;
+            if let (File::Votes, Some(Some(old))) = (what, self.old_towers.get(&node)) {
+                tower.save(old)?;
+            }
         }
         Ok(format!("node-{node} has lost its {}; a backup is in {}", word(&what), ledger.display()))
     }
+}
+
+fn tower_file(registry: &Registry, node: usize) -> anyhow::Result<TowerFile> {
+    Ok(TowerFile::new(&registry.layout.of_node(node, "ledger"), &registry.cluster.nodes[node].identity.parse()?))
+}
+
+/// The genesis that a node starts with: under the fault `foreign`, one that was made a second earlier.
+pub fn genesis_of(registry: &Registry, node: usize) -> anyhow::Result<PathBuf> {
+    if !registry.cluster.network.has(node, Fault::Foreign) {
+        return Ok(registry.layout.genesis());
+    }
+    let (mut genesis, file) =
+        (files::read_genesis(&registry.layout.genesis())?, registry.layout.of_node(node, "foreign-genesis.bin"));
+    genesis.creation_time -= 1;
+    files::write_whole(&file, &genesis.encode())?;
+    Ok(file)
 }

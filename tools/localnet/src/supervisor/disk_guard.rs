@@ -1,6 +1,11 @@
 //! Stops a localnet before it fills its disk.
 
-use crate::events::{self, Code, Problem};
+use crate::{
+    Layout,
+    events::{self, Code, Problem},
+};
+use std::fs;
+use sundog_platform::usage::disk_space;
 
 /// The space that is left to the user's other programs, and to the nodes' last writes.
 const RESERVE_BYTES_MAX: u64 = 1 << 30;
@@ -8,10 +13,12 @@ const RESERVE_BYTES_MAX: u64 = 1 << 30;
 const RESERVE_PERCENT_MAX: u64 = 2;
 /// The warning comes at this many times the reserve.
 const WARNING_RESERVES: u64 = 5;
+/// Marks a localnet that the guard has stopped. The file is empty, so that it fits on a full disk.
+const STOPPED: &str = "stopped-for-disk-space";
 
 /// Follows the free space of a localnet's disk.
 #[derive(Default)]
-pub struct DiskGuard {
+pub(crate) struct DiskGuard {
     /// The most free space so far. Half of it may always be used, so that a short test runs on a nearly full disk.
     most_free_bytes: u64,
     has_warned: bool,
@@ -19,9 +26,14 @@ pub struct DiskGuard {
 
 impl DiskGuard {
     /// Returns a warning when space has become low, and an error when the localnet must stop.
-    pub fn check(&mut self, free_bytes: u64, total_bytes: u64) -> Result<Option<String>, Problem> {
+    pub fn poll(&mut self, layout: &Layout) -> Result<Option<String>, Problem> {
+        let Some((free_bytes, total_bytes)) = disk_space(&layout.dir) else { return Ok(None) };
+        self.check(free_bytes, total_bytes).inspect_err(|_| drop(fs::File::create(layout.dir.join(STOPPED))))
+    }
+
+    fn check(&mut self, free_bytes: u64, total_bytes: u64) -> Result<Option<String>, Problem> {
         self.most_free_bytes = self.most_free_bytes.max(free_bytes);
-        let reserve = RESERVE_BYTES_MAX.min(total_bytes / 100 * RESERVE_PERCENT_MAX).min(self.most_free_bytes / 2);
+        let reserve = full_reserve(total_bytes).min(self.most_free_bytes / 2);
         let problem = |consequence: &str| {
             Problem::new(Code::LowDiskSpace)
                 .text(format_args!("the disk has only {} MiB free, {consequence}; ", free_bytes >> 20))
@@ -44,6 +56,27 @@ impl DiskGuard {
     }
 }
 
+fn full_reserve(total_bytes: u64) -> u64 {
+    RESERVE_BYTES_MAX.min(total_bytes / 100 * RESERVE_PERCENT_MAX)
+}
+
+/// The free space of a localnet's disk in MiB, if it is low.
+pub fn low_space_mib(layout: &Layout) -> Option<u64> {
+    let (free_bytes, total_bytes) = disk_space(&layout.dir)?;
+    (free_bytes < WARNING_RESERVES * full_reserve(total_bytes)).then_some(free_bytes >> 20)
+}
+
+/// Says so if the guard ended the localnet's last run.
+pub(crate) fn stop_notice(layout: &Layout) -> Option<String> {
+    let (free_bytes, _) = disk_space(&layout.dir).filter(|_| layout.dir.join(STOPPED).exists())?;
+    Some(format!("the last run stopped because of low disk space, and the disk now has {} MiB free", free_bytes >> 20))
+}
+
+/// The same for a new run, after which it no longer holds.
+pub(crate) fn take_stop_notice(layout: &Layout) -> Option<String> {
+    stop_notice(layout).inspect(|_| drop(fs::remove_file(layout.dir.join(STOPPED))))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -63,6 +96,17 @@ mod tests {
     fn a_filling_disk_gets_one_warning_and_then_stops_the_localnet() {
         assert_eq!(reactions(500_000, &[90_000, 5_000, 6_000, 5_000, 20_000, 1_024, 1_023]), ".w...wS");
         assert_eq!(reactions(500, &[500, 49, 11, 9]), ".w.S");
+    }
+
+    #[test]
+    fn commands_name_a_stop_for_disk_space_until_the_next_start() {
+        let directory = tempfile::tempdir().unwrap();
+        let layout = Layout::new(directory.path());
+        let is_named = || crate::Cluster::read(&layout.cluster()).unwrap_err().to_string().contains("low disk space");
+        assert!(!is_named());
+        fs::write(layout.dir.join(STOPPED), "").unwrap();
+        assert!(is_named() && take_stop_notice(&layout).is_some());
+        assert!(!is_named());
     }
 
     #[test]

@@ -9,12 +9,11 @@ use crate::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::{
-    net::TcpListener,
     sync::{Arc, Mutex},
     thread,
     time::{Duration, Instant},
 };
-use sundog_net::page::{self, Control, Lookup, Outcome, Remote, Site, Source, Stock, Subject, WorkspaceIdls};
+use sundog_net::page::{Control, Lookup, Outcome, Remote, Site, Source, Stock, Subject, WorkspaceIdls};
 use sundog_platform::{
     clock::unix_ms,
     lock,
@@ -77,14 +76,8 @@ fn amend_holds(state: &mut State, stake: u64, vacant: &[(usize, Pubkey)]) {
 }
 
 impl Hub {
-    /// Serves the page until the process ends.
-    pub fn start(
-        listener: TcpListener,
-        token: String,
-        layout: &Layout,
-        called: &Invocation,
-        has_faults: bool,
-    ) -> std::io::Result<Arc<Self>> {
+    /// Gathers notes until the process ends.
+    pub fn start(token: String, layout: &Layout, called: &Invocation, has_faults: bool) -> std::io::Result<Arc<Self>> {
         let about = About { title: "localnet".to_owned(), began: unix_ms(), members: Vec::new(), acts: true };
         let gathered = Mutex::new(Gathered {
             journal: Journal::new(about, NOTES_MAX),
@@ -101,7 +94,6 @@ impl Hub {
             gathered,
             idls: Mutex::default(),
         });
-        page::serve(listener, Arc::<Self>::clone(&hub))?;
         let watcher = Arc::clone(&hub);
         thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
         Ok(hub)
@@ -186,6 +178,7 @@ impl Hub {
     fn follow(&self, place: usize) {
         let (mut source, mut gauge, mut asked) = (None, Gauge::default(), Instant::now());
         let mut last = None;
+        let mut urls = String::new();
         loop {
             // All threads ask at the same moments, so that no node seems to lag.
             let every = WATCHED_EVERY.as_millis() as u64;
@@ -198,6 +191,10 @@ impl Hub {
             let is_heard = gathered.cluster.own_awake().next().is_some();
             drop(gathered);
             asked = Instant::now();
+            // A restarted node has moved if another program took its port.
+            if std::mem::replace(&mut urls, node.metrics.clone() + &node.rpc) != urls {
+                source = None;
+            }
             let source = source.get_or_insert_with(|| match node.client {
                 None => Source::Page(Remote::new(&node.metrics)),
                 Some(_) => Source::Rpc(Box::new(Stock::new(&node.rpc))),

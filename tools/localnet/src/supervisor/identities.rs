@@ -1,11 +1,12 @@
 //! Moves identities between a localnet's nodes, so that no two nodes ever have the same one.
 
-use super::nodes::{Localnet, node_down};
+use super::{localnet::Localnet, registry::Registry};
 use crate::{
     directory::{
         gateway,
         roster::{self, Roster},
     },
+    events::node_down,
     genesis::outside_stake::has_supermajority,
     staking::Registration,
 };
@@ -15,32 +16,16 @@ use solana_signer::Signer as _;
 use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};
 use sundog_storage::files;
 
-/// Lists each node with the identity that its directory gives it, and with that identity's vote account and stake.
-pub(super) fn refresh(localnet: &mut Localnet<'_>, starting: &[usize]) -> anyhow::Result<()> {
-    let mut roster = Roster::read(localnet.layout, localnet.running.len())?;
-    for node in starting {
-        roster.avoid_duplicate(*node)?;
-    }
-    for (listed, identity) in localnet.cluster.nodes.iter_mut().zip(&roster.current) {
-        let vote_key = roster.vote_account(identity).map(|path| files::read_keypair(&path)).transpose()?;
-        let stake_of = |home| localnet.plan.stakes.get(home).or(localnet.added_stakes.get(&home)).copied();
-        listed.identity = identity.to_string();
-        listed.vote_account = vote_key.map(|key| key.pubkey().to_string());
-        listed.stake = roster.home(identity).and_then(stake_of).unwrap_or_default();
-    }
-    Ok(())
-}
-
 /// Undoes unfinished failovers if the localnet could not start without their stake. No node may be running.
-pub(super) fn recover(localnet: &mut Localnet<'_>, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
-    let (layout, nodes) = (localnet.layout, localnet.running.len());
+pub(super) fn recover(registry: &mut Registry, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
+    let (layout, nodes) = (&registry.layout, registry.count());
     let vacant = Roster::read(layout, nodes)?.vacant();
     // Added stake may or may not be active, so it counts only when it is missing.
-    let online = localnet.cluster.nodes.iter().map(|node| node.stake).sum();
+    let online = registry.cluster.nodes.iter().map(|node| node.stake).sum();
     let mut offline = 0;
     for (home, _) in &vacant {
         let added = Registration::read(layout, *home)?.map_or(0, |registration| registration.sol);
-        offline += localnet.plan.stakes.get(*home).unwrap_or(&added);
+        offline += registry.plan.stakes.get(*home).unwrap_or(&added);
     }
 
     for (home, identity) in vacant.iter().filter(|_| !has_supermajority(online, offline)) {
@@ -51,17 +36,18 @@ pub(super) fn recover(localnet: &mut Localnet<'_>, notify: &dyn Fn(&str)) -> any
         ));
     }
     Roster::read(layout, nodes)?.vacancies().iter().for_each(|line| notify(line));
-    refresh(localnet, &[])
+    registry.refresh_identities(&[])
 }
 
 /// Gives a running node another identity, and with it that identity's vote account.
-pub(super) fn set(localnet: &mut Localnet<'_>, node: usize, request: &SetIdentity) -> anyhow::Result<String> {
-    let layout = localnet.layout;
-    localnet.exists(node)?;
-    ensure!(localnet.running[node].process.is_some(), node_down(node));
+pub(super) fn set(localnet: &mut Localnet, node: usize, request: &SetIdentity) -> anyhow::Result<String> {
+    let registry = &mut localnet.registry;
+    let layout = &registry.layout;
+    registry.check_exists(node)?;
+    ensure!(registry.is_running(node), node_down(node));
     ensure!(!gateway::owns_node(layout, node), "node-{node} serves --conditions; `sundog localnet add` adds a spare");
 
-    let (roster, keypair) = (Roster::read(layout, localnet.running.len())?, request.identity.keypair());
+    let (roster, keypair) = (Roster::read(layout, registry.count())?, request.identity.keypair());
     let vote_key = roster.vote_account(&keypair.pubkey()).map(|path| files::read_keypair(&path)).transpose()?;
     let scope = Scope::Localnet { vote_account: vote_key.as_ref().map(SecretKey::of) };
 
@@ -70,9 +56,9 @@ pub(super) fn set(localnet: &mut Localnet<'_>, node: usize, request: &SetIdentit
     // A holder that is down loses the identity first, so that a crash leaves it with one node at most.
     let holder = roster.holder(&keypair.pubkey(), node);
     if let Some(holder) = holder {
-        ensure!(!localnet.is_agave(holder), "that identity belongs to node-{holder}, which runs Agave; choose another");
+        ensure!(!registry.is_agave(holder), "that identity belongs to node-{holder}, which runs Agave; choose another");
         ensure!(
-            localnet.running[holder].process.is_none(),
+            !registry.is_running(holder),
             "node-{holder} is running with that identity; create an unstaked one with `sundog keygen unstaked.json`, \
              and run `sundog localnet set-identity {holder} unstaked.json` first"
         );
@@ -87,10 +73,10 @@ pub(super) fn set(localnet: &mut Localnet<'_>, node: usize, request: &SetIdentit
     if let (Some(holder), Ok(Err(_))) = (holder, &response) {
         roster::assign(layout, holder, &keypair)?;
     }
-    refresh(localnet, &[])?;
+    registry.refresh_identities(&[])?;
 
     let report = response?.map_err(anyhow::Error::msg)?;
-    localnet.running[node].old_tower = localnet.tower_file(node)?.load().ok().flatten();
+    localnet.damage.remember_tower(registry, node)?;
     localnet.spread_addresses()?;
     let displaced =
         holder.map(|holder| format!("\nnode-{holder} is down, and will restart with a new unstaked identity"));

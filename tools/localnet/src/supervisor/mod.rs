@@ -1,25 +1,39 @@
 //! The process that starts the nodes, watches them and applies faults.
+//!
+//! ```text
+//!   Session     the loop: commands in, reports out through the Frontend
+//!    `- Localnet
+//!        |- Registry    the plan and the list of nodes, as in plan.json and cluster.json
+//!        |- Launcher    each node's ports and command line
+//!        |- Processes   the nodes that run, and those that failed
+//!        |- Faults      fault rules and their timers
+//!        `- Damage      files that were corrupted or lost on purpose
+//! ```
 
-pub(crate) mod advisories;
+mod advisories;
 pub mod agave;
-pub(crate) mod agave_node;
+mod agave_node;
 mod airdrop_button;
 pub(crate) mod clock_wait;
 pub mod control;
-pub(crate) mod damage;
-mod disk_guard;
-pub(crate) mod faults;
+mod damage;
+pub mod disk_guard;
+mod faucet;
+mod faults;
+pub(crate) mod frontend;
 pub mod hard_fork;
-pub(crate) mod hub;
+mod hub;
 mod identities;
 pub mod interrupt;
 pub(crate) mod lagging;
+pub(crate) mod launcher;
+pub(crate) mod localnet;
 pub mod node_process;
-pub mod nodes;
-pub(crate) mod orders;
-pub mod ports;
+mod orders;
 mod power_cut;
+mod processes;
+pub(crate) mod registry;
+pub(crate) mod session;
 mod slow_stake;
 pub mod terminal;
-pub mod up;
 pub mod watch;

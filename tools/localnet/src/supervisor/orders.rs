@@ -1,39 +1,39 @@
 //! Carries out the verbs on a localnet, and undoes them when their time is over.
 
-use super::nodes::Localnet;
+use super::{faults, hard_fork, launcher::Boot, localnet::Localnet};
 use crate::{
     Ledgers,
     events::{Code, Problem},
-    staking::Registration,
 };
 use anyhow::{bail, ensure};
-use solana_keypair::Keypair;
 use std::time::Duration;
-use sundog_faults::{Act, Fault, NodeFault, Order, Verb};
-use sundog_platform::clock::unix_ms;
-use sundog_storage::files;
+use sundog_faults::{Act, Fault, File, Network, NodeFault, Order, Verb};
 
-impl Localnet<'_> {
+impl Localnet {
     /// Carries out an order, and returns what was done.
     pub fn obey(&mut self, Order { verb, span }: &Order, ledgers: &dyn Ledgers) -> anyhow::Result<String> {
         self.can_do(verb)?;
-        let time = span.map(|span| span.time(Duration::from_millis(self.plan.slot_ms)).as_millis() as u64);
+        let time = span.map(|span| span.time(Duration::from_millis(self.registry.plan.slot_ms)).as_millis() as u64);
         // Nothing is done that could not be ended.
-        self.timers.clone().set(verb, time)?;
+        self.faults.check_timer(verb, time)?;
+
         let done = match verb {
             Verb::Partition(_) | Verb::Fault(_) | Verb::Link(_) | Verb::Heal => self.set_fault(verb)?,
             Verb::Act(node, act) => self.act(*node, *act)?,
             Verb::Add => {
                 let node = self.add(None)?;
-                format!("node-{node} was added as an unstaked node; its RPC is {}", self.cluster.nodes[node].rpc)
+                format!(
+                    "node-{node} was added as an unstaked node; its RPC is {}",
+                    self.registry.cluster.nodes[node].rpc
+                )
             }
             Verb::HardFork(slot) => {
-                self.needs_own_nodes("it cannot roll back to the restart slot")?;
-                self.hard_fork(ledgers, *slot)?
+                self.registry.needs_own_nodes("it cannot roll back to the restart slot")?;
+                hard_fork::restart(self, ledgers, *slot)?
             }
         };
-        self.timers.set(verb, time.map(|time| unix_ms() + time))?;
-        self.list_timers();
+        self.faults.set_timer(&mut self.registry, verb, time)?;
+
         Ok(match (span, verb) {
             (Some(span), _) => format!("{done}; it will be undone in {span}"),
             (_, Verb::Partition(_) | Verb::Fault(_)) => format!("{done}; `sundog localnet heal` clears it"),
@@ -41,7 +41,9 @@ impl Localnet<'_> {
             (_, Verb::Act(node, Act::Kill | Act::Stop)) => {
                 format!("{done}; `sundog localnet restart {node}` brings it back")
             }
-            (_, Verb::Heal) if self.gateway.is_some() => format!("{done}; the gateway's profile still applies"),
+            (_, Verb::Heal) if self.registry.gateway.is_some() => {
+                format!("{done}; the gateway's profile still applies")
+            }
             _ => done,
         })
     }
@@ -52,13 +54,13 @@ impl Localnet<'_> {
             "only the simulator supports `{verb}`; put it in a file for `sundog scenario run`"
         );
         if let Verb::Fault(NodeFault { node, .. }) | Verb::Act(node, Act::Lose { .. }) = verb {
-            self.needs_faults().and(self.exists(*node))?;
+            self.faults.check_enabled().and(self.registry.check_exists(*node))?;
             ensure!(
-                !self.is_agave(*node),
+                !self.registry.is_agave(*node),
                 "node-{node} runs Agave, which does not support this fault; choose another node"
             );
         }
-        match verb.needs_down().filter(|node| self.running[*node].process.is_some()) {
+        match verb.needs_down().filter(|node| self.registry.is_running(*node)) {
             Some(node) => bail!(
                 Problem::new(Code::NodeRunning)
                     .text(format!("node-{node} must be down first; "))
@@ -71,52 +73,90 @@ impl Localnet<'_> {
     }
 
     fn act(&mut self, node: usize, act: Act) -> anyhow::Result<String> {
-        self.exists(node)?;
-        match act {
-            Act::Kill | Act::PowerCut { .. } | Act::Stop => {
-                self.end(node, act != Act::Stop)?;
-                let ended = if act == Act::Stop { "stopped" } else { "killed" };
-                Ok(format!("node-{node} was {ended}"))
-            }
+        let Self { registry, processes, faults, .. } = self;
+        registry.check_exists(node)?;
+        let done = match act {
+            Act::Kill | Act::PowerCut { .. } => processes.kill(registry, node).map(|()| "was killed"),
+            Act::Stop => processes.stop(registry, node).map(|()| "was stopped"),
             Act::Restart { vote_without_tower } => {
-                self.running[node].votes_without_tower = vote_without_tower;
-                self.restart(node).map(|()| format!("node-{node} has started and will catch up"))
+                let boot = if vote_without_tower { Boot::VoteWithoutTower } else { Boot::Normal };
+                self.restart(node, boot).map(|()| "has started and will catch up")
             }
-            Act::Pause | Act::Resume => self.halt(node, act == Act::Pause),
-            Act::Lose { what } => self.lose(node, what),
-        }
+
+            Act::Pause if registry.is_paused(node) => {
+                let problem = Problem::new(Code::NodePaused).text(format!("node-{node} is already paused; "));
+                bail!(problem.command(&[&"resume", &node]).fixes_it().text(" resumes it"))
+            }
+            Act::Pause => processes.set_paused(registry, node, true).map(|()| "is paused"),
+            Act::Resume if registry.cluster.awake(node).is_some() => {
+                bail!(Problem::new(Code::NodeRunning).text(format!("node-{node} is not paused")))
+            }
+            Act::Resume => faults.resume(registry, processes, node).map(|()| "has resumed"),
+
+            Act::Lose { what } => {
+                if what == File::Ledger {
+                    self.undo(&Fault::Corrupt.of(node))?;
+                }
+                return self.damage.lose(&self.registry, node, what);
+            }
+        };
+        Ok(format!("node-{node} {}", done?))
     }
 
-    /// Starts a node, after stopping it if it runs.
-    pub fn restart(&mut self, node: usize) -> anyhow::Result<()> {
-        if self.running[node].process.is_some() {
-            self.end(node, false)?;
-        }
-        self.start(&[node])?;
-        // If it starts with a wrong byte, it has taken that for a torn write, and cut it off.
-        self.cluster.network.undo(&Fault::Corrupt.of(node), self.running.len());
-        self.spread_addresses()
+    /// Carries out `heal`, or a verb that it ends. Returns what is wrong now.
+    fn set_fault(&mut self, verb: &Verb) -> anyhow::Result<String> {
+        self.faults.check_enabled()?;
+        let mut network = self.registry.cluster.network.clone();
+        network.apply(verb, self.registry.count())?;
+        let message = match verb {
+            Verb::Partition(_) => {
+                faults::check_partition(&self.registry, &network)?;
+                format!("partitioned: {}", network.partitioned(self.registry.count()).unwrap_or_default())
+            }
+            Verb::Link(order) => {
+                faults::check_link(&self.registry, order)?;
+                let links: Vec<String> = network.links.iter().map(|link| format!("link {link}")).collect();
+                if links.is_empty() { "no link has faults".into() } else { links.join("\n") }
+            }
+            Verb::Fault(fault) => fault.sentence(),
+            _ if self.registry.cluster.network.faults.is_empty() => "all nodes can reach each other again".into(),
+            _ => "all nodes can reach each other again, and all faults are cleared".into(),
+        };
+        self.set_network(network).map(|()| message)
     }
 
-    /// Starts a new node, with a stake in SOL or without, and returns its number.
-    pub fn add(&mut self, stake: Option<u64>) -> anyhow::Result<usize> {
-        let node = self.running.len();
-        Registration::prepare(self.layout, &self.cluster, stake)?;
-        files::write_keypair(&self.layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
-        self.adopt();
-        self.restart(node)?;
-        Ok(node)
+    /// Replaces all faults.
+    fn set_network(&mut self, new: Network) -> anyhow::Result<()> {
+        let old = &self.registry.cluster.network;
+        let mut freed = Vec::new();
+        for node in self.registry.nodes() {
+            if old.has(node, Fault::Corrupt) != new.has(node, Fault::Corrupt) {
+                self.damage.flip_byte(&self.registry, node, new.has(node, Fault::Corrupt))?;
+            }
+            if old.has(node, Fault::FullDisk) && !new.has(node, Fault::FullDisk) {
+                freed.push(node);
+            }
+        }
+
+        self.registry.cluster.network = new;
+        for node in freed {
+            // One that still runs may be ending at this moment.
+            if self.processes.failed().contains(&node) || self.registry.is_running(node) {
+                self.restart(node, Boot::Normal)?;
+            }
+        }
+        self.spread_rules()
     }
 
     /// Ends what a verb has begun, as far as it still lasts.
     pub fn undo(&mut self, verb: &Verb) -> anyhow::Result<String> {
         if let Verb::Act(node, act) = *verb {
-            self.exists(node)?;
-            let lasts = if act == Act::Pause { self.paused(node) } else { self.running[node].process.is_none() };
+            self.registry.check_exists(node)?;
+            let lasts = if act == Act::Pause { self.registry.is_paused(node) } else { !self.registry.is_running(node) };
             act.opposite().filter(|_| lasts).map(|opposite| self.act(node, opposite)).transpose()?;
         } else {
-            let mut network = self.cluster.network.clone();
-            network.undo(verb, self.running.len());
+            let mut network = self.registry.cluster.network.clone();
+            network.undo(verb, self.registry.count());
             self.set_network(network)?;
         }
         Ok(format!("`{verb}` was undone"))
@@ -124,22 +164,6 @@ impl Localnet<'_> {
 
     /// Undoes the verbs whose time is over.
     pub fn end_what_is_due(&mut self) -> Vec<anyhow::Result<String>> {
-        let due = self.timers.due(unix_ms());
-        self.list_timers();
-        due.iter().map(|verb| self.undo(verb)).collect()
-    }
-
-    fn list_timers(&mut self) {
-        self.cluster.timers = self.timers.waiting().iter().map(|(end, verb)| (verb.to_string(), *end)).collect();
-    }
-
-    /// Stops all nodes, and leaves no fault or unflushed write in the directory.
-    pub fn close(&mut self) -> anyhow::Result<()> {
-        self.stop_nodes();
-        for node in 0..self.running.len() {
-            // A ledger that cannot be mended is refused at the next start, with the remedy.
-            let _ = self.undo(&Fault::Corrupt.of(node));
-        }
-        super::power_cut::flush_stopped(self)
+        self.faults.take_due(&mut self.registry).iter().map(|verb| self.undo(verb)).collect()
     }
 }

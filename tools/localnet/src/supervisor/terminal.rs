@@ -34,8 +34,8 @@ pub struct Terminal {
     hub: Option<Arc<Hub>>,
     news: SyncSender<News>,
     closed: Arc<AtomicBool>,
-    /// Disconnected when everything is printed.
-    ended: Receiver<()>,
+    /// Dropped after `news`, which ends the printing thread.
+    _flush: Flush,
 }
 
 impl Terminal {
@@ -50,7 +50,7 @@ impl Terminal {
     }
 
     /// Makes events of the lines, for the live view.
-    pub fn live(called: Invocation, hub: Arc<Hub>) -> std::io::Result<Self> {
+    pub(crate) fn live(called: Invocation, hub: Arc<Hub>) -> std::io::Result<Self> {
         Ok(Self { hub: Some(hub), ..Self::silent(called)? })
     }
 
@@ -74,7 +74,7 @@ impl Terminal {
             print(&to_print, out, (&spinner, &sees));
             drop(end);
         })?;
-        Ok(Self { called, silent, hub: None, news, closed, ended })
+        Ok(Self { called, silent, hub: None, news, closed, _flush: Flush(ended) })
     }
 
     /// Prints a line, or drops it if too many are waiting.
@@ -109,11 +109,14 @@ impl Terminal {
     pub fn closed(&self) -> bool {
         self.closed.load(Ordering::Relaxed)
     }
+}
 
-    /// Prints the remaining lines, if there is still a reader.
-    pub fn close(self) {
-        drop(self.news);
-        let _ = self.ended.recv_timeout(LAST_LINES);
+/// Waits for the printing thread when it is dropped, so that the last lines precede an error.
+struct Flush(Receiver<()>);
+
+impl Drop for Flush {
+    fn drop(&mut self) {
+        let _ = self.0.recv_timeout(LAST_LINES);
     }
 }
 
@@ -158,7 +161,7 @@ mod tests {
         let terminal = open(writer);
         (0..100).for_each(|number| terminal.say(number));
         assert!(!terminal.closed());
-        terminal.close();
+        drop(terminal);
         let mut text = String::new();
         reader.read_to_string(&mut text).expect("read");
         assert!(text.lines().map(str::to_owned).eq((0..100).map(|number| number.to_string())), "{text}");
@@ -175,7 +178,7 @@ mod tests {
             terminal.say("does anybody read this?");
             std::thread::yield_now();
         }
-        terminal.close();
+        drop(terminal);
     }
 
     /// Accepts a line only once it is allowed to.
@@ -208,6 +211,6 @@ mod tests {
         assert!(terminal.news.try_send(News::Settled).is_err(), "it is full");
         terminal.say("lost");
         drop(go_on);
-        terminal.close();
+        drop(terminal);
     }
 }

@@ -5,6 +5,7 @@ use crate::{
     Cluster, Layout,
     directory::{
         gateway::{self, GatewayInfo},
+        overview::Overview,
         urls::{self, Urls},
     },
 };
@@ -45,7 +46,7 @@ pub struct Watch {
     pub ready: bool,
     rooted: bool,
     printed: Printed,
-    clients: Vec<Client>,
+    clients: Vec<(String, Client)>,
 }
 
 impl Watch {
@@ -109,15 +110,16 @@ impl Watch {
             return;
         }
         self.asked = Some(Instant::now());
-        if self.clients.len() != cluster.nodes.len() {
-            self.clients = cluster.nodes.iter().map(|node| Client::patient(&node.rpc, PATIENCE)).collect();
+        if self.clients.iter().map(|(url, _)| url).ne(cluster.nodes.iter().map(|node| &node.rpc)) {
+            self.clients =
+                cluster.nodes.iter().map(|node| (node.rpc.clone(), Client::patient(&node.rpc, PATIENCE))).collect();
         }
         // Until all were ready once, nodes that have ended count too.
         let runs = |node: &&usize| !self.ready || cluster.nodes[**node].pid.is_some();
         let is_late = !self.ready && self.started.elapsed() > lagging::READY_WAIT;
         let is_needed = |node: &&usize| !(is_late && gateway::owns_node(&self.layout, **node));
         let clients: Vec<Client> =
-            awaited.iter().filter(runs).filter(is_needed).map(|node| self.clients[*node].clone()).collect();
+            awaited.iter().filter(runs).filter(is_needed).map(|node| self.clients[*node].1.clone()).collect();
         let seconds = self.started.elapsed().as_secs_f64();
         let began = |client: &Client, commitment| client.slot(commitment).is_ok_and(|slot| slot > self.first_slot);
         if !self.ready {
@@ -163,6 +165,9 @@ impl Watch {
             for line in Urls::new(cluster, gateway.as_ref()).lines(&urls::dashboard(&self.layout, cluster)) {
                 terminal.say(line);
             }
+        }
+        for line in Overview::read(&self.layout).iter().flat_map(Overview::lines) {
+            terminal.say(line);
         }
         if let Some(gateway) = gateway {
             terminal.say(gateway.summary());

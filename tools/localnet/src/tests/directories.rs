@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::{
-    Layout, directory,
+    Layout,
     genesis::{
         LAMPORTS_PER_SOL,
-        accounts::{Brought, Console, table},
+        accounts::{Brought, table},
         outside_stake,
         plan::{Plan, make_genesis, tests::plan},
     },
@@ -52,11 +52,12 @@ impl Project {
     /// Prepares the localnet, marks it as having run, and returns its stakes.
     fn start(&self, flags: &[&str]) -> anyhow::Result<Vec<u64>> {
         let fixtures = ["--account-dir", self.directory.path().to_str().expect("UTF-8")];
-        let mut args = parsed(&[flags, &fixtures].concat()).map_err(anyhow::Error::msg)?;
-        args.as_test_validator = self.as_test_validator;
         let layout = Layout::new(&self.file(""));
-        let (_, brought) = directory::asked(&args, &layout, &Default::default(), &Console::default())?;
-        let plan = directory::prepare(&args, &layout, brought, &|line| self.notices.borrow_mut().push_str(line))?;
+        let mut args = in_directory(&layout.dir, &[flags, &fixtures].concat()).map_err(anyhow::Error::msg)?;
+        if self.as_test_validator {
+            args.persona = Persona::TestValidator;
+        }
+        let (plan, _) = prepare(args, &|line| self.notices.borrow_mut().push_str(line))?;
         files::write_json(&layout.plan(), &Plan { untried: false, ..plan.clone() })?;
         Ok(plan.stakes)
     }

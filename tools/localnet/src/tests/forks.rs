@@ -5,8 +5,8 @@ use super::{
     *,
 };
 use crate::{
-    Layout, directory,
-    genesis::accounts::{Console, Source, SourceFacts},
+    Layout,
+    genesis::accounts::{Source, SourceFacts},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use std::{
@@ -301,12 +301,13 @@ fn oversized_and_expensive_responses_are_refused_and_never_cached() {
 /// The genesis of a new fork.
 fn new_genesis(rig: &Rig, flags: &[&str], as_surfpool: bool) -> GenesisConfig {
     let line = [&["--fork", &rig.host, "--reset", "--instant", "--validators=1"], flags].concat();
-    let (mut args, layout) = (parsed(&line).expect("valid flags"), Layout::new(rig.directory.path()));
-    args.likeness.as_surfpool = as_surfpool;
-    let (_, start) = rig.start_with(&line).expect("a fork");
-    let (_, brought) = directory::asked(&args, &layout, &start, &Console::default()).expect("valid flags");
-    directory::prepare(&args, &layout, brought, &|line| rig.notices.borrow_mut().push(line.to_owned()))
-        .expect("a genesis");
+    let layout = Layout::new(rig.directory.path());
+    let mut args = in_directory(&layout.dir, &line).expect("valid flags");
+    if as_surfpool {
+        args.persona = Persona::Surfpool;
+    }
+    rig.start_with(&line).expect("a fork");
+    prepare(args, &|line| rig.notices.borrow_mut().push(line.to_owned())).expect("a genesis");
     sundog_storage::files::read_genesis(&layout.genesis()).expect("a genesis")
 }
 

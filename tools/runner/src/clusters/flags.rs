@@ -2,23 +2,19 @@
 
 use super::Lifetime;
 use crate::pace::SHORTEST_SLOT_MS;
-use sundog_localnet::FlagLine;
+use sundog_localnet::{
+    FlagLine,
+    flags::{Flag, table::UnderTest},
+};
 
 /// A blockhash's usual lifetime.
 const BLOCKHASH_BLOCKS: u64 = 150;
-const BLOCKHASH_FLAG: &str = "blockhash-blocks";
 /// A suite that asks for shorter epochs than this default waits for them, and times its work within them.
 const EPOCH_SLOTS: u64 = 8_192;
-const SLOT_FLAGS: [&str; 4] = ["slot-ms", "fast", "ticks-per-slot", "like"];
-/// The runner or the stand-in carries these out, instead of the localnet.
-const HANDLED: [&str; 10] =
-    ["dir", "reset", "rpc-port", "websocket-port", "bind-address", "faults", "quiet", "no-tui", "wait", "awaited"];
-const UNSUPPORTED: [&str; 2] = ["conditions", "seconds"];
 
 /// Parses flags of this command, for a localnet in any working directory.
 pub(super) fn parse(words: &[String]) -> anyhow::Result<FlagLine> {
     let mut flags = FlagLine::parse(words)?;
-    flags.remove(&HANDLED);
     flags.resolve_paths()?;
     Ok(flags)
 }
@@ -26,11 +22,10 @@ pub(super) fn parse(words: &[String]) -> anyhow::Result<FlagLine> {
 /// The flags of a validator that the suite starts. The suite relies on its own, so they win over the user's.
 pub(super) fn combine(suite: &FlagLine, user: &FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<FlagLine> {
     let mut flags = suite.clone();
-    for name in UNSUPPORTED.iter().filter(|name| flags.has(name)) {
-        notify(format!("the suite starts a validator with --{name}, which has no effect under `sundog test`"));
+    for flag in flags.flags().filter(|flag| flag.row().from_suite == UnderTest::Dropped) {
+        notify(format!("the suite starts a validator with {flag}, which has no effect under `sundog test`"));
     }
-    flags.remove(&UNSUPPORTED);
-    flags.remove(&HANDLED);
+    flags.retain(|flag| flag.row().from_suite.is_passed());
 
     // A mistake in the suite's flags must not be blamed on the user's.
     flags.slot_time()?;
@@ -42,13 +37,16 @@ pub(super) fn combine(suite: &FlagLine, user: &FlagLine, notify: &mut dyn FnMut(
 
 /// Whether a validator that the suite starts can have the runner's short slots.
 pub(super) fn allows_short_slots(flags: &FlagLine) -> anyhow::Result<bool> {
-    Ok(!SLOT_FLAGS.iter().any(|name| flags.has(name)) && flags.slots_per_epoch()? >= EPOCH_SLOTS)
+    Ok(!flags.flags().any(|flag| flag.row().from_suite == UnderTest::SetsSlots)
+        && flags.slots_per_epoch()? >= EPOCH_SLOTS)
 }
 
 /// A suite tunes its slot time for the single node of the test validator. Three cannot keep up with the shortest ones.
 pub(super) fn fit_cluster_to_slots(flags: &mut FlagLine, notify: &mut dyn FnMut(String)) -> anyhow::Result<()> {
     let slot_ms = flags.slot_time()?.as_millis();
-    if slot_ms < SHORTEST_SLOT_MS.into() && !["validators", "stakes", "agave"].iter().any(|name| flags.has(name)) {
+    if slot_ms < SHORTEST_SLOT_MS.into()
+        && !flags.flags().any(|flag| matches!(flag, Flag::Validators | Flag::Stakes | Flag::Agave))
+    {
         notify(format!("the suite asks for {slot_ms} ms slots, so its cluster has one validator"));
         flags.set("validators", 1);
     }
@@ -61,7 +59,7 @@ pub(super) fn complete(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lif
         flags.set("slot-ms", slot_ms);
     }
     if let Some(blocks) = blockhash_blocks(flags, lifetime)? {
-        flags.set(BLOCKHASH_FLAG, blocks);
+        flags.set("blockhash-blocks", blocks);
     }
     Ok(())
 }
@@ -69,7 +67,7 @@ pub(super) fn complete(flags: &mut FlagLine, slot_ms: Option<u64>, lifetime: Lif
 /// The value of `--blockhash-blocks`, if the cluster needs and allows it.
 fn blockhash_blocks(flags: &FlagLine, lifetime: Lifetime) -> anyhow::Result<Option<u64>> {
     let blocks = lifetime.blocks + lifetime.time.as_millis().div_ceil(flags.slot_time()?.as_millis()) as u64;
-    let is_fixed = ["instant", "agave", BLOCKHASH_FLAG].iter().any(|name| flags.has(name));
+    let is_fixed = flags.flags().any(|flag| matches!(flag, Flag::Instant | Flag::Agave | Flag::BlockhashBlocks));
     Ok((blocks > BLOCKHASH_BLOCKS && !is_fixed).then_some(blocks))
 }
 

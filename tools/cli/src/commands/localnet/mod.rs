@@ -28,12 +28,9 @@ use sundog_localnet::{
     },
     embedded::stand_in,
     events::{self, Problem},
-    flags::test_validator,
+    flags::{Persona, environment::Environment, no_op, test_validator},
     staking,
-    supervisor::{
-        control::{self, Request},
-        up,
-    },
+    supervisor::control::{self, Request},
 };
 use sundog_storage::log_file::LogFile;
 use sundog_terminal::{
@@ -144,7 +141,7 @@ enum Verb {
 /// Runs `sundog localnet`.
 pub fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let is_start = matches!(verb, Some(Verb::Start));
-    let default_dir = Path::new(if args.as_test_validator { test_validator::DIR } else { USUAL_DIR });
+    let default_dir = args.persona.default_dir();
     if stand_in::is_active() {
         let ledger = invocation::meant(args.dir.as_deref().unwrap_or(default_dir));
         return match verb {
@@ -153,19 +150,21 @@ pub fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: &dyn Le
             Some(_) => anyhow::bail!("under `sundog test`, a suite can only start and stop its validator"),
         };
     }
+
     if let Some(verb) = verb.as_ref().filter(|_| !is_start) {
-        args.given.beside_command().into_iter().for_each(tell);
-        let nearest = || if args.as_test_validator { search::nearest_of(&[default_dir]) } else { search::nearest() };
+        no_op::beside_command(&args.given).into_iter().for_each(tell);
+        let nearest = || {
+            if args.persona == Persona::TestValidator { search::nearest_of(&[default_dir]) } else { search::nearest() }
+        };
         return control(verb, args.dir.as_deref(), nearest);
     }
-    // A start never searches, so that --reset cannot erase the localnet of an enclosing project.
-    let layout = Layout::new(&args.dir.as_deref().map_or_else(|| default_dir.to_owned(), invocation::meant));
-    let called = Invocation::of_this_process().in_directory(args.dir.as_deref());
+
+    let environment = Environment::of_this_process();
     let done = match args.wait.or(is_start.then_some(START_SECONDS)) {
-        Some(seconds) if !args.awaited => start::run(args, is_start, seconds, &layout, &called),
-        _ => up::run(args, &layout, &called, ledgers),
+        Some(seconds) if !args.awaited => start::run(args, &environment, is_start, seconds),
+        _ => sundog_localnet::start(args.clone(), &environment, ledgers),
     };
-    done.map_err(|error| reworded(&error, &called))
+    done.map_err(|error| Problem::of(&error).spelled_for(args.persona).reworded(&args.invocation()).into())
 }
 
 /// Runs a command on the localnet in `dir`, or else on the `nearest` one.
@@ -178,11 +177,7 @@ fn control(verb: &Verb, dir: Option<&Path>, nearest: impl FnOnce() -> PathBuf) -
     let usual = if test_validator::is_called_as_test_validator() { test_validator::DIR } else { USUAL_DIR };
     let elsewhere = (layout.dir != Path::new(usual)).then_some(layout.dir.as_path());
     let called = Invocation::of_this_process().in_directory(dir.or(elsewhere));
-    verb.run(&layout, &called).map_err(|error| reworded(&error, &called))
-}
-
-fn reworded(error: &anyhow::Error, called: &Invocation) -> anyhow::Error {
-    Problem::of(error).reworded(called).into()
+    verb.run(&layout, &called).map_err(|error| Problem::of(&error).reworded(&called).into())
 }
 
 impl Verb {
@@ -262,9 +257,9 @@ mod tests {
     #[test]
     fn start_flags_before_a_command_are_named() {
         let args = |line: &str| invocation::parse::<LocalnetArgs>(line.split(' ')).expect(line).options;
-        assert_eq!(args("--dir other status").given.beside_command(), None);
-        assert_eq!(args("logs 0 -n 5 --dir other").given.beside_command(), None);
-        let said = args("--reset --alpenglow restart 0").given.beside_command().expect("a warning");
+        assert_eq!(no_op::beside_command(&args("--dir other status").given), None);
+        assert_eq!(no_op::beside_command(&args("logs 0 -n 5 --dir other").given), None);
+        let said = no_op::beside_command(&args("--reset --alpenglow restart 0").given).expect("a warning");
         assert!(said.contains("ignored: --alpenglow, --reset;"), "{said}");
     }
 }

@@ -12,12 +12,13 @@ use std::{
 use sundog_localnet::{
     Cluster, Layout, StartArgs, directory,
     events::Event,
-    flags::ignored,
+    flags::{conceal, environment::Environment},
+    spec::unmet,
     supervisor::{control, interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
 };
 use sundog_platform::kernel::process::Signal;
 use sundog_storage::{disk, files};
-use sundog_terminal::{invocation::Invocation, tell};
+use sundog_terminal::tell;
 use sundog_watch::{Condition, Diagnosis};
 
 /// How often to look whether it is ready.
@@ -25,17 +26,14 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Starts a localnet in the background, unless one runs in the directory already, and returns once all of its nodes are
 /// ready. If they are not after so many `seconds`, what was started is ended again.
-pub fn run(
-    args: &StartArgs,
-    is_start_command: bool,
-    seconds: u64,
-    layout: &Layout,
-    called: &Invocation,
-) -> anyhow::Result<()> {
+pub fn run(args: &StartArgs, environment: &Environment, is_start_command: bool, seconds: u64) -> anyhow::Result<()> {
+    let layout = &args.layout();
+    let called = args.invocation();
     let interrupt = Interrupt::listen(|| ())?;
     let terminal =
         if args.quiet { Terminal::silent(called.clone()) } else { Terminal::open(called.clone(), io::stdout()) }?;
     terminal.waits_for("starting the validators");
+
     let runs = control::answers(layout);
     if runs && args.reset {
         bail!(directory::taken(layout));
@@ -43,8 +41,9 @@ pub fn run(
     // `--wait` only warns about this, as it always has.
     if runs && is_start_command {
         until_ready(None, layout, &Terminal::silent(called.clone())?, || interrupt.is_asked(), seconds)?;
-        ignored::check_running(args, layout)?;
+        unmet::check_running(args, environment)?;
     }
+
     let mut background =
         if runs { None } else { Some(Background::start(layout, !args.reset && directory::continues(layout))?) };
     let ready = until_ready(background.as_mut(), layout, &terminal, || interrupt.is_asked(), seconds);
@@ -53,7 +52,7 @@ pub fn run(
             if let Some(degraded) = diagnosis::fetch(layout).filter(|found| found.state != Condition::Healthy) {
                 terminal.warn(&degraded.to_string());
             }
-            ignored::beside_running(args, layout).iter().for_each(|line| tell(called.reworded(line)));
+            unmet::beside_running(args, environment).iter().for_each(|line| tell(called.reworded(line)));
             terminal.say("it was already running and keeps its settings and accounts; `sundog localnet stop` stops it");
         }
         (Ok(()), Some(background)) => {
@@ -67,7 +66,6 @@ pub fn run(
         }
     }
     Event::Ready.emit();
-    terminal.close();
     Ok(())
 }
 
@@ -140,7 +138,7 @@ impl<'a> Background<'a> {
         directory::forget(layout);
         let log = File::create(layout.log()).with_context(|| format!("{}", layout.log().display()))?;
         let mut command = Command::new(env::current_exe().context("cannot locate this executable")?);
-        sundog_localnet::genesis::accounts::pass_arguments(&mut command);
+        conceal::pass_arguments(&mut command);
         command.arg("--awaited");
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         // The name that the program was called by selects its defaults.

@@ -16,11 +16,12 @@ use sundog_localnet::{
     Cluster, ClusterNode, Layout,
     directory::{
         gateway::GatewayInfo,
+        overview::Overview,
         roster::Roster,
         urls::{self, Urls},
     },
     staking,
-    supervisor::agave,
+    supervisor::{agave, disk_guard},
 };
 use sundog_net::{
     catching_up::CatchingUp,
@@ -62,6 +63,10 @@ struct NodeStatus {
     /// Where apps connect with `--conditions`. Each node repeats this too.
     #[serde(skip_serializing_if = "Option::is_none")]
     gateway: Option<GatewayInfo>,
+    /// What kind of chain it runs. Each node repeats this too.
+    chain: Option<Overview>,
+    /// The free space of the localnet's disk, if it is low.
+    low_disk_space_mib: Option<u64>,
     /// Whether the profile keeps it behind.
     #[serde(skip)]
     lags_on_purpose: bool,
@@ -148,14 +153,20 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let hashes: Vec<_> = nodes.iter().map(|node| (node.stake, &node.hashes)).collect();
     let parted = divergence::parted(&hashes);
     nodes.iter_mut().zip(parted).for_each(|(node, slot)| node.parted_at = slot);
+
     let gateway = GatewayInfo::read(layout);
+    let chain = Overview::read(layout);
+    let low_disk_space_mib = disk_guard::low_space_mib(layout);
     for (number, node) in nodes.iter_mut().enumerate() {
         node.cluster.clone_from(&diagnosis);
         node.gateway.clone_from(&gateway);
+        node.chain.clone_from(&chain);
+        node.low_disk_space_mib = low_disk_space_mib;
         node.lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&number));
         node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
     }
     drop(spinner);
+
     if args.json {
         say_json(&nodes);
     } else {
@@ -174,6 +185,12 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
         }
         if let Some(protocol) = diagnosis.as_ref().and_then(|diagnosis| diagnosis.protocol) {
             say(format_args!("consensus: {protocol}"));
+        }
+        chain.iter().flat_map(Overview::lines).for_each(say);
+        if let Some(mib) = low_disk_space_mib {
+            say(format_args!(
+                "low disk space: {mib} MiB free; free some, or the localnet stops before the disk is full"
+            ));
         }
         match diagnosis {
             Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),
@@ -209,6 +226,8 @@ impl NodeStatus {
             health,
             cluster: None,
             gateway: None,
+            chain: None,
+            low_disk_space_mib: None,
             lags_on_purpose: false,
             paused,
             group: cluster.network.group_of(at),
@@ -381,6 +400,8 @@ mod tests {
             health: health.into(),
             cluster: None,
             gateway: None,
+            chain: None,
+            low_disk_space_mib: None,
             lags_on_purpose: false,
             paused: health == "paused",
             group: None,

@@ -94,7 +94,7 @@ fn flag_name(word: &str) -> Option<&str> {
 
 fn is_named(arg: &Arg, name: &str) -> bool {
     match name.strip_prefix("--") {
-        Some(long) => arg.get_long() == Some(long),
+        Some(long) => arg.get_long() == Some(long) || arg.get_all_aliases().unwrap_or_default().contains(&long),
         None => arg.get_short().is_some_and(|short| name.ends_with(short)),
     }
 }

@@ -12,7 +12,9 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use start::Start;
 use std::path::{Path, PathBuf};
-use sundog_localnet::{Cluster, Layout, Ledgers, embedded::stand_in, genesis::workspace, supervisor::control};
+use sundog_localnet::{
+    Cluster, Layout, Ledgers, embedded::stand_in, flags::Persona, genesis::workspace, supervisor::control,
+};
 use sundog_terminal::{
     invocation::{self, Invocation},
     tell,
@@ -60,7 +62,7 @@ fn localnet_args(flags: &[String]) -> anyhow::Result<LocalnetArgs> {
     let mut args: LocalnetArgs = invocation::parse(flags).map_err(|error| {
         anyhow!("{}", error.to_string().trim_start_matches("error: ").lines().next().unwrap_or_default())
     })?;
-    args.options.likeness.as_surfpool = true;
+    args.options.persona = Persona::Surfpool;
     Ok(args)
 }
 

@@ -32,7 +32,7 @@ const DEFAULT_KEYPAIR: &str = "~/.config/solana/id.json";
 #[command(after_help = "Surfpool's other flags are accepted, with a notice.")]
 pub struct Start {
     /// JSON-RPC port of node 0.
-    #[arg(long, short, default_value_t = sundog_localnet::supervisor::ports::RPC_PORT)]
+    #[arg(long, short, default_value_t = sundog_localnet::ports::RPC_PORT)]
     pub port: u16,
     /// WebSocket port of node 0. Default: --port + 1.
     #[arg(long, short)]
@@ -59,7 +59,7 @@ pub struct Start {
     #[arg(long)]
     offline: bool,
     /// The cluster to fork. Default: $SURFPOOL_DATASOURCE_RPC_URL, or mainnet.
-    #[arg(long, short = 'u', value_name = "URL")]
+    #[arg(long, short = 'u', alias = "fork", value_name = "URL")]
     rpc_url: Option<String>,
     #[arg(skip = std::env::var("SURFPOOL_DATASOURCE_RPC_URL").ok())]
     pub(super) default_rpc_url: Option<String>,
@@ -117,6 +117,15 @@ pub struct Start {
     /// Start in the background, and return when the localnet is ready. `surfpool stop` stops it.
     #[arg(long)]
     daemon: bool,
+    /// Validator stakes in whole SOL, as for `sundog localnet`.
+    #[arg(long, value_name = "SOL")]
+    stakes: Option<String>,
+    /// Number of data shreds that each node keeps, as for `sundog localnet`.
+    #[arg(long, value_name = "SHREDS", num_args = 0..=1, default_missing_value = "10000")]
+    limit_ledger_size: Option<String>,
+    /// The address that the dashboard listens on, as for `sundog localnet`.
+    #[arg(long, value_name = "IP")]
+    dashboard_bind_address: Option<String>,
     /// This process is the background half of --daemon.
     #[arg(long, hide = true)]
     awaited: bool,
@@ -182,6 +191,9 @@ impl Start {
         flags.push(format!("--slot-ms={}", self.slot_time.unwrap_or(SLOT_MS).max(SLOT_MS_MIN)));
         flags.extend(self.genesis_hash.iter().map(|hash| format!("--genesis-hash={hash}")));
         flags.extend(self.lamports_per_byte.map(|lamports| format!("--lamports-per-byte={lamports}")));
+        flags.extend(self.stakes.iter().map(|stakes| format!("--stakes={stakes}")));
+        flags.extend(self.limit_ledger_size.iter().map(|shreds| format!("--limit-ledger-size={shreds}")));
+        flags.extend(self.dashboard_bind_address.iter().map(|ip| format!("--dashboard-bind-address={ip}")));
         let log_bytes = self.log_bytes_limit.map(|bytes| if bytes == 0 { u64::MAX } else { bytes });
         flags.extend(log_bytes.map(|bytes| format!("--log-messages-bytes-limit={bytes}")));
         let switches = [

@@ -19,7 +19,9 @@ pub use store::Store;
 use crate::{
     directory::gateway,
     genesis::plan::Plan,
-    supervisor::{clock_wait::ClockWait, interrupt::Interrupt, lagging, nodes::Localnet},
+    supervisor::{
+        clock_wait::ClockWait, interrupt::Interrupt, lagging, launcher::Boot, localnet::Localnet, registry::Registry,
+    },
 };
 use anyhow::ensure;
 use disk::{Disk, Step};
@@ -67,98 +69,102 @@ fn stop_on(interrupt: Interrupt) -> impl Fn(Step) -> io::Result<()> {
     }
 }
 
-impl Localnet<'_> {
-    fn clients(&self) -> Vec<Client> {
-        self.cluster.own_awake().map(|node| Client::patient(&node.rpc, ASK_TIMEOUT)).collect()
-    }
+fn clients(registry: &Registry) -> Vec<Client> {
+    registry.cluster.own_awake().map(|node| Client::patient(&node.rpc, ASK_TIMEOUT)).collect()
+}
 
-    fn suspend(&self) -> anyhow::Result<Suspended> {
-        let suspended = Suspended(self.cluster.own_awake().filter_map(|node| node.pid).collect());
-        for pid in &suspended.0 {
-            process::suspend(*pid)?;
+fn suspend(registry: &Registry) -> anyhow::Result<Suspended> {
+    let suspended = Suspended(registry.cluster.own_awake().filter_map(|node| node.pid).collect());
+    for pid in &suspended.0 {
+        process::suspend(*pid)?;
+    }
+    Ok(suspended)
+}
+
+/// Saves the ledgers of all nodes.
+pub(crate) fn save(Localnet { registry, interrupt, .. }: &Localnet, name: &str) -> anyhow::Result<String> {
+    registry.needs_own_nodes("its ledger cannot be saved")?;
+    let fault_point = &stop_on(interrupt.clone());
+    let store = Store { layout: &registry.layout.clone(), disk: Disk { fault_point } };
+    store.finish_restore()?;
+
+    let clients = clients(registry);
+    let highest = |level| clients.iter().filter_map(|client| client.slot(level).ok()).max().unwrap_or_default();
+    let confirmed = highest("confirmed");
+    let manifest = Manifest {
+        genesis_hash: registry.cluster.genesis_hash.clone(),
+        hard_forks: registry.plan.hard_forks.clone(),
+        confirmed,
+        finalized: highest("finalized"),
+        ledgers: None,
+    };
+
+    let suspended = suspend(registry)?;
+    store.commit_save(name, manifest)?;
+    drop(suspended);
+    store.clean_up()?;
+    Ok(format!("saved {name} at slot {confirmed}; `sundog localnet restore {name}` returns to it"))
+}
+
+/// Rolls all nodes back to a save.
+pub(crate) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<String> {
+    let Localnet { registry, processes, interrupt, .. } = localnet;
+    registry.needs_own_nodes("its ledger cannot be restored")?;
+    let fault_point = &stop_on(interrupt.clone());
+    let store = Store { layout: &registry.layout.clone(), disk: Disk { fault_point } };
+    let manifest = store.manifest(name)?;
+    ensure!(
+        manifest.genesis_hash == registry.cluster.genesis_hash,
+        "{name} is a save of another localnet; save it again"
+    );
+
+    let plan = Plan { hard_forks: manifest.hard_forks.clone(), ..registry.plan.clone() };
+    let mut suspended = suspend(registry)?;
+    store.commit_restore(name, &manifest, &plan)?;
+    registry.plan = plan;
+    // The old chain is abandoned, so its nodes must not confirm anything more.
+    suspended.0.clear();
+    for node in registry.nodes() {
+        if registry.is_running(node) {
+            processes.kill(registry, node)?;
         }
-        Ok(suspended)
     }
 
-    pub fn save(&mut self, name: &str) -> anyhow::Result<String> {
-        self.needs_own_nodes("its ledger cannot be saved")?;
-        let fault_point = &stop_on(self.interrupt.clone());
-        let store = Store { layout: self.layout, disk: Disk { fault_point } };
-        store.finish_restore()?;
-        let clients = self.clients();
-        let highest = |level| clients.iter().filter_map(|client| client.slot(level).ok()).max().unwrap_or_default();
-        let confirmed = highest("confirmed");
-        let manifest = Manifest {
-            genesis_hash: self.cluster.genesis_hash.clone(),
-            hard_forks: self.plan.hard_forks.clone(),
-            confirmed,
-            finalized: highest("finalized"),
-            ledgers: None,
-        };
-        let suspended = self.suspend()?;
-        store.commit_save(name, manifest)?;
-        drop(suspended);
-        store.clean_up()?;
-        Ok(format!("saved {name} at slot {confirmed}; `sundog localnet restore {name}` returns to it"))
-    }
+    let started = localnet.start(localnet.registry.nodes(), Boot::Normal).and_then(|()| localnet.spread_addresses());
+    // Deleting takes time, which the nodes now use to replay.
+    let cleaned = store.clean_up();
+    started.and(cleaned)?;
+    wait_beyond(localnet, &manifest)?;
+    Ok(format!("restored {name}; the cluster continues from slot {}", manifest.confirmed))
+}
 
-    pub fn restore(&mut self, name: &str) -> anyhow::Result<String> {
-        self.needs_own_nodes("its ledger cannot be restored")?;
-        let fault_point = &stop_on(self.interrupt.clone());
-        let store = Store { layout: self.layout, disk: Disk { fault_point } };
-        let manifest = store.manifest(name)?;
+/// Waits until every node shows all that the saved cluster did, and has confirmed a new block.
+fn wait_beyond(Localnet { registry, interrupt, .. }: &Localnet, saved: &Manifest) -> anyhow::Result<()> {
+    // A fault may hold the cluster up on purpose.
+    if !registry.cluster.network.is_whole() {
+        return Ok(());
+    }
+    let deadline = Instant::now() + READY_TIMEOUT;
+    let mut lagging_deadline = Some(Instant::now() + lagging::READY_WAIT);
+    let mut clients = clients(registry);
+    let mut clock =
+        registry.settings.clock_catches_up.then(|| ClockWait::new(Duration::from_millis(registry.plan.slot_ms)));
+    let is_ready = |client: &Client| {
+        client.slot("confirmed").is_ok_and(|slot| slot > saved.confirmed)
+            && client.slot("finalized").is_ok_and(|slot| slot >= saved.finalized)
+            && client.call("getHealth", &serde_json::json!([])).is_ok()
+    };
+    while !(clients.iter().all(is_ready) && clock.as_mut().is_none_or(|clock| clock.is_over(&clients))) {
         ensure!(
-            manifest.genesis_hash == self.cluster.genesis_hash,
-            "{name} is a save of another localnet; save it again"
+            Instant::now() < deadline,
+            "the ledgers were restored, but the cluster confirms no block; see `sundog localnet status`"
         );
-        let plan = Plan { hard_forks: manifest.hard_forks.clone(), ..self.plan.clone() };
-        let mut suspended = self.suspend()?;
-        store.commit_restore(name, &manifest, &plan)?;
-        self.plan = plan;
-        // The old chain is abandoned, so its nodes must not confirm anything more.
-        suspended.0.clear();
-        let nodes: Vec<usize> = (0..self.running.len()).collect();
-        for node in &nodes {
-            if self.running[*node].process.is_some() {
-                self.end(*node, true)?;
-            }
+        ensure!(!interrupt.is_asked(), "the ledgers were restored, and the localnet is stopping");
+        if lagging_deadline.take_if(|end| Instant::now() > *end).is_some() {
+            let needed = registry.nodes().filter(|node| !gateway::owns_node(&registry.layout, *node));
+            clients = needed.map(|node| Client::patient(&registry.cluster.nodes[node].rpc, ASK_TIMEOUT)).collect();
         }
-        let started = self.start(&nodes).and_then(|()| self.spread_addresses());
-        // Deleting takes time, which the nodes now use to replay.
-        let cleaned = store.clean_up();
-        started.and(cleaned)?;
-        self.wait_beyond(&manifest)?;
-        Ok(format!("restored {name}; the cluster continues from slot {}", manifest.confirmed))
+        std::thread::sleep(ASK_EVERY);
     }
-
-    /// Waits until every node shows all that the saved cluster did, and has confirmed a new block.
-    fn wait_beyond(&self, saved: &Manifest) -> anyhow::Result<()> {
-        // A fault may hold the cluster up on purpose.
-        if !self.cluster.network.is_whole() {
-            return Ok(());
-        }
-        let deadline = Instant::now() + READY_TIMEOUT;
-        let mut lagging_deadline = Some(Instant::now() + lagging::READY_WAIT);
-        let mut clients = self.clients();
-        let mut clock =
-            self.settings.clock_catches_up.then(|| ClockWait::new(Duration::from_millis(self.plan.slot_ms)));
-        let is_ready = |client: &Client| {
-            client.slot("confirmed").is_ok_and(|slot| slot > saved.confirmed)
-                && client.slot("finalized").is_ok_and(|slot| slot >= saved.finalized)
-                && client.call("getHealth", &serde_json::json!([])).is_ok()
-        };
-        while !(clients.iter().all(is_ready) && clock.as_mut().is_none_or(|clock| clock.is_over(&clients))) {
-            ensure!(
-                Instant::now() < deadline,
-                "the ledgers were restored, but the cluster confirms no block; see `sundog localnet status`"
-            );
-            ensure!(!self.interrupt.is_asked(), "the ledgers were restored, and the localnet is stopping");
-            if lagging_deadline.take_if(|end| Instant::now() > *end).is_some() {
-                let needed = (0..self.running.len()).filter(|node| !gateway::owns_node(self.layout, *node));
-                clients = needed.map(|node| Client::patient(&self.cluster.nodes[node].rpc, ASK_TIMEOUT)).collect();
-            }
-            std::thread::sleep(ASK_EVERY);
-        }
-        Ok(())
-    }
+    Ok(())
 }

@@ -2,19 +2,21 @@
 
 use super::{
     address,
-    conceal::ENV_PREFIX,
     download::Download,
     lookup_table,
     remote::{Progress, Remote},
 };
+use crate::flags::conceal::ENV_PREFIX;
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use serde_json::json;
 use solana_account::Account;
 use solana_address::Address;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_runtime::Rules;
-use sundog_runtime::genesis::{GenesisConfig, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, code_address, is_active_gate};
+use sundog_runtime::{
+    Rules,
+    genesis::{GenesisConfig, MAX_FIRST_SLOT, MAX_GENESIS_BYTES, code_address, is_active_gate},
+};
 
 /// The names of public clusters, and their first letters, as in Solana's tools.
 const CLUSTERS: [(&str, &str, &str); 4] = [

@@ -2,7 +2,6 @@
 
 mod address;
 mod clone;
-mod conceal;
 mod download;
 mod dump;
 mod endpoint;
@@ -14,9 +13,8 @@ mod snapshot;
 
 pub use address::{address, wallet};
 pub use clone::resolved;
-pub use conceal::{is_users_variable, pass, pass_arguments};
 pub use dump::decode;
-pub use fork::{ForkArgs, SourceFacts};
+pub use fork::{Fork, ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};
 #[cfg(test)]
 pub use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};

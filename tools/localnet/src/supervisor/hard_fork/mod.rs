@@ -5,7 +5,7 @@ mod losses;
 
 pub use compat::Survey;
 
-use super::nodes::Localnet;
+use super::{launcher::Boot, localnet::Localnet, registry::Registry};
 use anyhow::Context as _;
 use losses::Losses;
 use std::{
@@ -65,77 +65,81 @@ fn confirmed_slot(metrics_url: &str) -> Option<u64> {
     page.lines().find_map(|line| line.strip_prefix("sundog_slot{level=\"confirmed\"} ")?.parse().ok())
 }
 
-impl Localnet<'_> {
-    /// Stops all nodes, and starts them again from one block on another shred version.
-    ///
-    /// # Errors
-    /// If no slot is suitable, or a node does not start; then the nodes can be started again as they were.
-    pub fn hard_fork(&mut self, ledgers: &dyn Ledgers, slot: Option<u64>) -> anyhow::Result<String> {
-        let mut running = BTreeMap::new();
-        for node in (0..self.running.len()).filter(|node| self.running[*node].process.is_some()) {
-            running.insert(node, self.cluster.awake(node).and_then(|awake| confirmed_slot(&awake.metrics)));
+/// Stops all nodes, and starts them again from one block on another shred version.
+///
+/// # Errors
+/// If no slot is suitable, or a node does not start; then the nodes can be started again as they were.
+pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Option<u64>) -> anyhow::Result<String> {
+    let registry = &mut localnet.registry;
+    let mut running = BTreeMap::new();
+    for node in registry.nodes().filter(|node| registry.is_running(*node)) {
+        running.insert(node, registry.cluster.awake(node).and_then(|awake| confirmed_slot(&awake.metrics)));
+    }
+    localnet.processes.stop_all(registry);
+
+    let prepared = prepare(registry, ledgers, &running, slot);
+    let running = Vec::from_iter(running.into_keys());
+    let (fork, hash, mut message) = match prepared {
+        Ok(prepared) => prepared,
+        Err(error) if running.is_empty() => return Err(error.context("nothing was changed")),
+        Err(error) => {
+            localnet.start(running, Boot::Normal)?;
+            localnet.spread_addresses()?;
+            return Err(error.context("nothing was changed, and the nodes are running again"));
         }
-        self.stop_nodes();
-        let prepared = self.prepare(ledgers, &running, slot);
-        let running = Vec::from_iter(running.into_keys());
-        let (fork, mut message) = match prepared {
-            Ok(prepared) => prepared,
-            Err(error) if running.is_empty() => return Err(error.context("nothing was changed")),
-            Err(error) => {
-                self.start(&running)?;
-                self.spread_addresses()?;
-                return Err(error.context("nothing was changed, and the nodes are running again"));
-            }
-        };
-        let (holders, late): (Vec<usize>, Vec<usize>) = running.iter().partition(|node| fork.holders.contains(node));
-        let started = self.start(&holders);
-        self.wait = None;
-        started?;
-        self.start(&late)?;
-        self.spread_addresses()?;
-        for node in late {
-            message += &format!("\nnode-{node} lacks that block and will catch up");
-        }
-        if !fork.awaited.is_empty() {
-            let start = start_command(&fork.awaited);
-            message += &format!("\n{WAITING} too little stake is running for the cluster to continue; {start}");
-        }
-        Ok(message)
+    };
+
+    let (holders, late): (Vec<usize>, Vec<usize>) = running.iter().partition(|node| fork.holders.contains(node));
+    localnet.start(holders, Boot::AwaitSupermajority(fork.slot, hash))?;
+    localnet.start(late.clone(), Boot::Normal)?;
+    localnet.spread_addresses()?;
+
+    for node in late {
+        message += &format!("\nnode-{node} lacks that block and will catch up");
+    }
+    if !fork.awaited.is_empty() {
+        let start = start_command(&fork.awaited);
+        message += &format!("\n{WAITING} too little stake is running for the cluster to continue; {start}");
+    }
+    Ok(message)
+}
+
+/// Chooses the block and records the hard fork. `running` has the nodes that start again, with the slots that they
+/// reported as confirmed. Also returns the bank hash, and what to tell the user.
+fn prepare(
+    registry: &mut Registry,
+    ledgers: &dyn Ledgers,
+    running: &BTreeMap<usize, Option<u64>>,
+    requested: Option<u64>,
+) -> anyhow::Result<(HardFork, Hash, String)> {
+    let ledger = |node| registry.layout.of_node(node, "ledger");
+    let mut members = Vec::new();
+    for node in &registry.cluster.nodes {
+        members.push((node.identity.parse().context("an identity of cluster.json")?, node.stake));
+    }
+    let mut nodes = Vec::new();
+    for number in 0..members.len() {
+        let mut node = ledgers.stopped_node(&ledger(number), &members, number)?;
+        node.was_running = running.contains_key(&number);
+        node.confirmed = running.get(&number).copied().flatten();
+        nodes.push(node);
     }
 
-    /// Chooses the block and records the hard fork. `running` has the nodes that start again, with the slots that they
-    /// reported as confirmed. Also returns what to tell the user.
-    fn prepare(
-        &mut self,
-        ledgers: &dyn Ledgers,
-        running: &BTreeMap<usize, Option<u64>>,
-        requested: Option<u64>,
-    ) -> anyhow::Result<(HardFork, String)> {
-        let ledger = |node| self.layout.of_node(node, "ledger");
-        let mut members = Vec::new();
-        for node in &self.cluster.nodes {
-            members.push((node.identity.parse().context("an identity of cluster.json")?, node.stake));
+    let fork = HardFork::plan(&nodes, registry.plan.features.consensus(), requested)?;
+    let slot = Slot::new(fork.slot);
+    let mut forks = HardForks::new(&Vec::from_iter(registry.plan.hard_forks.iter().copied().map(Slot::new)));
+    forks.add(slot);
+    let hash = ledgers.bank_hash(&ledger(fork.holders[0]), &forks, slot)?;
+    let version = forks.shred_version(&files::read_genesis(&registry.layout.genesis())?.hash());
+    let losses = Losses::read(&registry.layout, &fork.lost)?;
+    for (number, node) in nodes.iter().enumerate() {
+        if node.root.is_some() && !fork.holders.contains(&number) {
+            ledgers.discard_unrooted(&ledger(number))?;
         }
-        let mut nodes = Vec::new();
-        for number in 0..members.len() {
-            let mut node = ledgers.stopped_node(&ledger(number), &members, number)?;
-            node.was_running = running.contains_key(&number);
-            node.confirmed = running.get(&number).copied().flatten();
-            nodes.push(node);
-        }
-        let fork = HardFork::plan(&nodes, self.plan.features.consensus(), requested)?;
-        let slot = Slot::new(fork.slot);
-        let mut forks = HardForks::new(&Vec::from_iter(self.plan.hard_forks.iter().copied().map(Slot::new)));
-        forks.add(slot);
-        let hash = ledgers.bank_hash(&ledger(fork.holders[0]), &forks, slot)?;
-        let version = forks.shred_version(&files::read_genesis(&self.layout.genesis())?.hash());
-        let losses = Losses::read(self.layout, &fork.lost)?;
-        for (number, node) in nodes.iter().enumerate() {
-            if node.root.is_some() && !fork.holders.contains(&number) {
-                ledgers.discard_unrooted(&ledger(number))?;
-            }
-        }
-        self.agree(fork.slot, hash)?;
-        Ok((fork, format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{losses}")))
     }
+
+    let mut plan = registry.plan.clone();
+    plan.hard_forks.push(fork.slot);
+    registry.write_plan(plan)?;
+    Ok((fork, hash, format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{losses}")))
 }

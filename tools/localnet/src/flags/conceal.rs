@@ -1,13 +1,12 @@
 //! Keeps API keys out of the process list, where every user of the machine can read a command line.
 
+use super::{Persona, StartArgs, table::Value};
 use std::{env, ffi::OsString, process::Command};
 
 /// How a URL flag names an environment variable instead.
 pub const ENV_PREFIX: &str = "env:";
 /// How the names of the variables that [`pass_arguments`] sets begin.
 const PASSED_PREFIX: &str = "SUNDOG_URL_";
-/// The flags that take the URL of another cluster. Their short form is `-u`.
-const URL_FLAGS: [&str; 4] = ["--fork", "--url", "--clone-from", "--rpc-url"];
 /// Short flags without a value, which may precede `u` in one word.
 const SWITCHES: [char; 3] = ['q', 'r', 'y'];
 
@@ -24,10 +23,11 @@ pub fn is_users_variable(value: &str) -> bool {
 
 /// Gives a command these arguments, with their URLs in its environment.
 pub fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
+    let secret_flags = secret_flags();
     let mut follows_flag = false;
     for (index, argument) in arguments.enumerate() {
         let text = argument.to_str().unwrap_or_default();
-        let url = if follows_flag { Some(text) } else { attached_url(text) };
+        let url = if follows_flag { Some(text) } else { attached_url(text, &secret_flags) };
         follows_flag = !follows_flag && url == Some("");
         match url.filter(|url| !url.is_empty() && !url.starts_with(ENV_PREFIX)) {
             Some(url) => {
@@ -42,13 +42,23 @@ pub fn pass(command: &mut Command, arguments: impl Iterator<Item = OsString>) {
 }
 
 /// What follows a URL flag in the same word. `None` for any other word.
-fn attached_url(word: &str) -> Option<&str> {
+fn attached_url<'a>(word: &'a str, secret_flags: &[String]) -> Option<&'a str> {
     if word.starts_with("--") {
         let (flag, url) = word.split_once('=').unwrap_or((word, ""));
-        return URL_FLAGS.contains(&flag).then_some(url);
+        return secret_flags.iter().any(|secret| secret == flag).then_some(url);
     }
     let rest = word.strip_prefix('-')?.trim_start_matches(SWITCHES).strip_prefix('u')?;
     Some(rest.strip_prefix('=').unwrap_or(rest))
+}
+
+/// Every long name of the options that may hold a secret. Their short name is `-u`.
+fn secret_flags() -> Vec<String> {
+    let mut names = Vec::new();
+    for (flag, arg) in StartArgs::arguments().iter().filter(|(flag, _)| flag.row().value == Value::Secret) {
+        names.extend([flag.to_string(), Persona::Surfpool.spell(*flag)]);
+        names.extend(arg.get_all_aliases().into_iter().flatten().map(|alias| format!("--{alias}")));
+    }
+    names
 }
 
 #[cfg(test)]

@@ -1,10 +1,13 @@
 //! Remembers a fork's source without its key.
 
-use super::{KeptFlag, absolute};
 use crate::{
     StartArgs,
-    flags::ignored::fingerprint,
-    genesis::accounts::{is_users_variable, resolved},
+    flags::{
+        Flag,
+        conceal::is_users_variable,
+        line::{absolute, fingerprint},
+    },
+    genesis::accounts::resolved,
 };
 use serde::{Deserialize, Serialize};
 use url::{Position, Url};
@@ -24,13 +27,13 @@ pub struct RememberedFork {
 impl RememberedFork {
     /// Applies the command line to what an earlier start has `kept`.
     pub fn of(args: &StartArgs, kept: Option<Self>) -> Option<Self> {
-        let mut kept = kept.filter(|_| args.keeps(KeptFlag::Fork));
-        if let Some(kept) = kept.as_mut().filter(|_| !args.keeps(KeptFlag::ForkCache)) {
+        let mut kept = kept.filter(|_| args.keeps(Flag::Fork));
+        if let Some(kept) = kept.as_mut().filter(|_| !args.keeps(Flag::ForkCache)) {
             kept.cache = None;
         }
         let Some(given) = args.fork.fork.as_deref() else { return kept };
 
-        let fingerprint = fingerprint("--fork", [given]);
+        let fingerprint = fingerprint(Flag::Fork, &[given]);
         let kept_cache = kept.filter(|kept| kept.fingerprint == fingerprint).and_then(|kept| kept.cache);
         let cache = args.fork.fork_cache.as_deref().map(absolute).or(kept_cache);
         Some(Self { source: shareable(given), fingerprint, cache })
@@ -42,7 +45,7 @@ impl RememberedFork {
             return Err("its URL may contain a key, so it was not stored (`--fork env:NAME` is remembered)".to_owned());
         };
         // In another shell, the variable may name another cluster.
-        if is_users_variable(source) && fingerprint("--fork", [source]) != self.fingerprint {
+        if is_users_variable(source) && fingerprint(Flag::Fork, &[source]) != self.fingerprint {
             return Err(format!("{source} is unset or has changed"));
         }
         Ok(source)

@@ -1,6 +1,5 @@
 use super::*;
-use crate::genesis::plan::tests::parsed;
-use clap::{Args as _, Command};
+use crate::{flags::environment::Environment, genesis::plan::tests::parsed};
 use std::fs;
 
 /// A localnet's directory with nothing but its plan.
@@ -18,7 +17,7 @@ impl Directory {
     }
 
     fn start(&self, line: &str) -> RunSettings {
-        let run = RunSettings::read(&args(line), &self.layout()).expect(line);
+        let run = RunSettings::read(&args(line), &self.layout());
         let kept = directory::kept_plan(&self.layout()).filter(|_| !args(line).reset);
         self.store(&Plan { untried: false, ..Plan::of(&args(line), kept.as_ref()).expect(line) });
         run
@@ -43,30 +42,6 @@ const NAMED: [&str; 5] =
     ["--rpc-port 21300", "--websocket-port 21400", "--tpu-quic-port 21500", "--bind-address 0.0.0.0", "--record 9"];
 
 #[test]
-fn every_start_flag_is_classified_for_a_resume() {
-    let in_genesis = "validators stakes fast slot-ms ticks-per-slot hashes-per-tick \
-        slots-per-epoch inflation inflation-fixed rules like \
-        alpenglow activate-feature deactivate-feature bpf-program upgradeable-program account account-dir snapshot \
-        airdrop airdrop-lamports mint faucet-sol config url clone maybe-clone clone-upgradeable-program clone-with-data \
-        deep-clone-address-lookup-table clone-feature-set warp-slot clock instant cheatcodes compute-unit-limit \
-        log-messages-bytes-limit blockhash-blocks reads confirm-sends skip-signature-verification pace-confirmations \
-        disable-instruction-profiling lamports-per-byte genesis-hash";
-    let in_plan = "agave";
-    let about_this_command = "dir reset forget seconds wait awaited no-tui quiet";
-    let refused = "rotor";
-    let no_ops = crate::flags::no_op::WithoutEffect::augment_args(Command::new("localnet"));
-
-    let mut known =
-        Vec::from_iter([in_genesis, in_plan, about_this_command, refused].into_iter().flat_map(str::split_whitespace));
-    known.extend(no_ops.get_arguments().filter_map(clap::Arg::get_long));
-    known.extend(KeptFlag::value_variants().iter().flat_map(|kept| kept.flags()).map(|flag| &flag[2..]));
-    known.extend(NAMED.iter().filter_map(|line| line[2..].split(' ').next()));
-    for name in StartArgs::augment_args(Command::new("localnet")).get_arguments().filter_map(clap::Arg::get_long) {
-        assert!(known.contains(&name), "a resume would drop --{name}; add it to `Remembered`, or to the genesis");
-    }
-}
-
-#[test]
 fn a_flag_is_kept_until_it_is_forgotten_or_the_ledger_is_reset() {
     for line in KEPT {
         let forget = format!("--forget {}", line[2..].split(' ').next().expect("a flag"));
@@ -77,7 +52,7 @@ fn a_flag_is_kept_until_it_is_forgotten_or_the_ledger_is_reset() {
             }
             assert_eq!([line, end, ""].map(|line| directory.notices(line)), ["", "", ""], "{line}, then {end}");
         }
-        let both = RunSettings::read(&args(&format!("{line} {forget}")), &Directory::started_with("").layout());
+        let both = Environment::default().complete(args(&format!("{line} {forget}")));
         assert!(both.is_err_and(|why| why.to_string().contains("pass only one")), "{line}");
     }
 }

@@ -8,16 +8,18 @@ mod tests;
 use crate::{
     Layout, StartArgs, directory,
     events::{self, Code, Problem},
+    flags::{
+        Flag,
+        line::{is_built_in, profile_name},
+        table::Resume,
+    },
     genesis::{accounts::ForkArgs, plan::Plan},
-    supervisor::ports::RPC_PORT,
+    ports::RPC_PORT,
 };
-use anyhow::ensure;
-use clap::ValueEnum;
 use fork::RememberedFork;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path};
-use sundog_gateway::Profile;
-use sundog_terminal::invocation::{meant, quoted};
+use sundog_terminal::invocation::quoted;
 
 /// The flags that `plan.json` keeps for the next start. Users share that file, so it never holds a provider's key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,8 +29,7 @@ pub struct Remembered {
     /// A built-in profile, or an absolute path.
     conditions: Option<String>,
     faults: bool,
-    /// Flags that a resume only names, with their values. Scripts expect the default ports, a copied directory must not
-    /// open the machine to its network, and each new recording evicts an old one.
+    /// The flags that lasted for one run, with their values.
     last_run: BTreeMap<String, String>,
 }
 
@@ -36,60 +37,33 @@ impl Remembered {
     /// Applies the command line to what an earlier start has `kept`.
     pub fn of(args: &StartArgs, kept: Option<&Self>) -> Self {
         let kept = kept.cloned().unwrap_or_default();
-        let conditions = kept.conditions.filter(|_| args.keeps(KeptFlag::Conditions));
+        let conditions = kept.conditions.filter(|_| args.keeps(Flag::Conditions));
 
-        let values = [
-            ("--rpc-port", (args.rpc_port != RPC_PORT).then(|| args.rpc_port.to_string())),
-            ("--websocket-port", args.websocket_port.map(|port| port.to_string())),
-            ("--tpu-quic-port", args.tpu_quic_port.map(|port| port.to_string())),
-            ("--bind-address", args.bind_address.map(|address| address.to_string())),
-            ("--record", args.record.map(|mib| mib.to_string())),
-        ];
+        let mut last_run = BTreeMap::new();
+        for flag in args.given.flags().filter(|flag| flag.row().resume == Resume::OneRun) {
+            if flag != Flag::RpcPort || args.rpc_port != RPC_PORT {
+                last_run.insert(flag.to_string(), args.given.values(flag).join(" "));
+            }
+        }
+
         Self {
             fork: RememberedFork::of(args, kept.fork),
             conditions: args.conditions.as_deref().map(profile_name).or(conditions),
-            faults: args.faults || (kept.faults && args.keeps(KeptFlag::Faults)),
-            last_run: values.into_iter().filter_map(|(flag, value)| Some((flag.to_owned(), value?))).collect(),
+            faults: args.faults || (kept.faults && args.keeps(Flag::Faults)),
+            last_run,
         }
     }
 }
 
-/// A flag that a resume keeps, and that `--forget` turns off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum KeptFlag {
-    Fork,
-    ForkCache,
-    Conditions,
-    Faults,
-    Fanout,
-    #[value(alias = "limit-blockstore-size")]
-    LimitLedgerSize,
-}
-
-impl KeptFlag {
-    /// Whether there is anything to forget.
-    pub fn is_set_in(self, plan: &Plan) -> bool {
-        let remembered = plan.remembered.clone().unwrap_or_default();
-        match self {
-            Self::Fork => remembered.fork.is_some(),
-            Self::ForkCache => remembered.fork.is_some_and(|fork| fork.cache.is_some()),
-            Self::Conditions => remembered.conditions.is_some(),
-            Self::Faults => remembered.faults,
-            Self::Fanout => plan.fanout.is_some(),
-            Self::LimitLedgerSize => plan.limit_ledger_size.is_some(),
-        }
-    }
-
-    /// The flags that turn it on.
-    pub const fn flags(self) -> &'static [&'static str] {
-        match self {
-            Self::Fork => &["--fork"],
-            Self::ForkCache => &["--fork-cache"],
-            Self::Conditions => &["--conditions"],
-            Self::Faults => &["--faults"],
-            Self::Fanout => &["--fanout"],
-            Self::LimitLedgerSize => &["--limit-ledger-size", "--limit-blockstore-size"],
-        }
+/// Whether `--forget` has anything to turn off.
+pub fn is_set(flag: Flag, plan: &Plan) -> bool {
+    let remembered = plan.remembered.clone().unwrap_or_default();
+    match flag {
+        Flag::Fork => remembered.fork.is_some(),
+        Flag::ForkCache => remembered.fork.is_some_and(|fork| fork.cache.is_some()),
+        Flag::Conditions => remembered.conditions.is_some(),
+        Flag::Faults => remembered.faults,
+        _ => plan.node_setting(flag).is_some(),
     }
 }
 
@@ -106,10 +80,7 @@ pub struct RunSettings {
 
 impl RunSettings {
     /// Reads the directory, and changes nothing.
-    pub fn read(args: &StartArgs, layout: &Layout) -> anyhow::Result<Self> {
-        for flag in args.forget.iter().flat_map(|forgotten| forgotten.flags()) {
-            ensure!(!args.given.has(flag), "{flag} conflicts with --forget {}; pass only one of the two", &flag[2..]);
-        }
+    pub fn read(args: &StartArgs, layout: &Layout) -> Self {
         let mut run = Self {
             fork: args.fork.clone(),
             conditions: args.conditions.clone(),
@@ -117,23 +88,19 @@ impl RunSettings {
             kept: Vec::new(),
             warnings: Vec::new(),
         };
-        let Some(plan) = directory::kept_plan(layout).filter(|_| !args.reset) else { return Ok(run) };
+        let Some(plan) = directory::kept_plan(layout).filter(|_| !args.reset) else { return run };
 
         match &plan.remembered {
             Some(before) => run.resume(args, before),
-            None if args.fork.fork.is_none() && args.keeps(KeptFlag::Fork) && compat::has_fork_cache(layout) => {
+            None if args.fork.fork.is_none() && args.keeps(Flag::Fork) && compat::has_fork_cache(layout) => {
                 run.leave_out("--fork", "this directory has a fork's cache, but no source; pass it again for a fork");
             }
             None => {}
         }
-        for (flag, value) in
-            [(KeptFlag::Fanout, plan.fanout.map(u64::from)), (KeptFlag::LimitLedgerSize, plan.limit_ledger_size)]
-        {
-            if args.keeps(flag) && !flag.flags().iter().any(|name| args.given.has(name)) {
-                run.kept.extend(value.map(|value| format!("{} {value}", flag.flags()[0])));
-            }
+        for flag in Flag::all().filter(|flag| args.keeps(*flag) && !args.given.sets(*flag)) {
+            run.kept.extend(plan.node_setting(flag).map(|value| format!("{flag} {value}")));
         }
-        Ok(run)
+        run
     }
 
     /// Emits the warnings, and returns what to tell the user. A quiet start prints only what it left out.
@@ -150,7 +117,7 @@ impl RunSettings {
         if let Some(fork) = &now.fork {
             self.resume_fork(fork);
             let was_pinned = before.fork.as_ref().is_some_and(|fork| fork.cache.is_some());
-            if was_pinned && fork.cache.is_none() && args.keeps(KeptFlag::ForkCache) {
+            if was_pinned && fork.cache.is_none() && args.keeps(Flag::ForkCache) {
                 self.leave_out("--fork-cache", "the source has changed; pass it again to keep the pinned accounts");
             }
         }
@@ -171,7 +138,7 @@ impl RunSettings {
         }
 
         for (flag, value) in &before.last_run {
-            if !args.given.has(flag) {
+            if !Flag::named(flag).is_some_and(|flag| args.given.sets(flag)) {
                 self.leave_out(&format!("{flag} {value}"), "it applies to one run; pass it again if you need it");
             }
         }
@@ -205,19 +172,4 @@ impl RunSettings {
         let problem = Problem::new(Code::FlagNotResumed).text("warning: resuming without ").flag(flag).fixes_it();
         self.warnings.push(problem.text(format!(": {why}")));
     }
-}
-
-/// A value of `--conditions` that means the same from any working directory.
-pub fn profile_name(given: &str) -> String {
-    if is_built_in(given) { given.to_owned() } else { absolute(Path::new(given)) }
-}
-
-/// A path that means the same from any working directory.
-pub fn absolute(path: &Path) -> String {
-    let path = meant(path);
-    std::path::absolute(&path).unwrap_or(path).to_string_lossy().into_owned()
-}
-
-fn is_built_in(profile: &str) -> bool {
-    Profile::load(profile, Path::new("")).is_ok()
 }

@@ -1,0 +1,70 @@
+//! What kind of chain is running, for the banner and for `status`.
+
+use crate::{Layout, genesis::plan::Plan};
+use serde::{Deserialize, Serialize};
+use sundog_watch::trace::grouped;
+
+/// A validator's default limits.
+const LEDGER_SLOTS: u64 = 20_000;
+const LEDGER_MIB: u32 = 32_768;
+
+/// `chain` in `cluster.json`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Overview {
+    /// Whether this run continues the ledger of an earlier one.
+    pub resumed: bool,
+    /// The modes that are on, named as their flags.
+    pub modes: Vec<String>,
+    pub slot_ms: u64,
+    pub history: History,
+}
+
+/// The limits of each node's ledger. A block is purged once it exceeds any of them.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct History {
+    pub slots: Option<u64>,
+    pub shreds: Option<u64>,
+    pub mib: Option<u32>,
+}
+
+impl History {
+    /// As in Agave, a limit on shreds is the only one, unless the user has set others too.
+    pub fn of(plan: &Plan) -> Self {
+        let has_defaults = plan.limit_ledger_size.is_none();
+        Self {
+            slots: plan.ledger_slots.or(has_defaults.then_some(LEDGER_SLOTS)),
+            shreds: plan.limit_ledger_size,
+            mib: plan.ledger_mib.or(has_defaults.then_some(LEDGER_MIB)),
+        }
+    }
+}
+
+impl Overview {
+    /// The overview of the running localnet, unless an older release started it.
+    pub fn read(layout: &Layout) -> Option<Self> {
+        super::cluster::read_field(layout, "chain")
+    }
+
+    /// A line about the chain, and one about its history.
+    pub fn lines(&self) -> [String; 2] {
+        let origin = if self.resumed { "resumed" } else { "new" };
+        let modes = if self.modes.is_empty() { "default".to_owned() } else { self.modes.join(", ") };
+
+        let History { slots, shreds, mib } = self.history;
+        let mut limits = Vec::from_iter(slots.map(|slots| format!("{} slots ({})", grouped(slots), self.time(slots))));
+        limits.extend(shreds.map(|shreds| format!("{} data shreds", grouped(shreds))));
+        limits.extend(mib.map(|mib| format!("{} MiB", grouped(mib.into()))));
+        [
+            format!("chain: {origin}, with {} ms slots; mode: {modes}", self.slot_ms),
+            format!("history: each node keeps up to {}", limits.join(" or ")),
+        ]
+    }
+
+    fn time(&self, slots: u64) -> String {
+        let minutes = slots as f64 * self.slot_ms as f64 / 60_000.0;
+        let time =
+            if minutes < 120.0 { format!("{minutes:.1} minutes") } else { format!("{:.1} hours", minutes / 60.0) };
+        // Instant slots end early while transactions arrive.
+        if self.modes.iter().any(|mode| mode == "instant") { time + " when idle" } else { time }
+    }
+}

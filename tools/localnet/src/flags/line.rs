@@ -1,0 +1,229 @@
+//! The options of a start as they were given, so that they can be compared, combined and passed on.
+
+use super::{Flag, StartArgs, no_op, table::Value};
+use crate::genesis::{accounts, plan::Plan};
+use clap::{ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::Path,
+    time::Duration,
+};
+use sundog_gateway::Profile;
+use sundog_terminal::invocation::{meant, parse, quoted};
+
+/// Flags by name, each with a hash of its values. The values are not kept, because a URL may contain a key.
+pub type Fingerprints = BTreeMap<String, String>;
+
+/// Each occurrence of a flag, by its long name.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct FlagLine(Vec<Occurrence>);
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Occurrence {
+    name: String,
+    values: Vec<String>,
+}
+
+impl Occurrence {
+    fn flag(&self) -> Option<Flag> {
+        Flag::named(&self.name)
+    }
+
+    fn words(&self) -> Vec<String> {
+        match self.values.as_slice() {
+            [value] => vec![format!("--{}={value}", self.name)],
+            values => [&[format!("--{}", self.name)], values].concat(),
+        }
+    }
+}
+
+/// It omits the values, because a URL may contain a key.
+impl fmt::Debug for FlagLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.iter().map(|flag| &flag.name)).finish()
+    }
+}
+
+/// As a field, it must come first in its struct, because clap consumes the values of each field that it parses.
+impl Args for FlagLine {
+    fn augment_args(command: Command) -> Command {
+        command.args(no_op::arguments())
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for FlagLine {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut line = Self::default();
+        for (flag, arg) in StartArgs::arguments() {
+            let id = arg.get_id().as_str();
+            if matches.value_source(id) != Some(ValueSource::CommandLine) {
+                continue;
+            }
+            for values in matches.get_raw_occurrences(id).into_iter().flatten() {
+                let values =
+                    values.filter(|_| arg.get_action().takes_values()).map(|value| value.display().to_string());
+                line.0.push(Occurrence { name: flag.row().name.to_owned(), values: values.collect() });
+            }
+        }
+        Ok(line)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl FlagLine {
+    pub fn parse(words: &[String]) -> anyhow::Result<Self> {
+        Ok(parse::<StartArgs>(words)?.given)
+    }
+
+    /// The options that it has, each once.
+    pub fn flags(&self) -> impl Iterator<Item = Flag> + use<> {
+        BTreeSet::from_iter(self.0.iter().filter_map(Occurrence::flag)).into_iter()
+    }
+
+    /// Whether it has this option, or another for the same setting.
+    pub fn sets(&self, flag: Flag) -> bool {
+        self.flags().any(|given| given.setting() == flag.setting())
+    }
+
+    /// Keeps only the options that `keeps` accepts.
+    pub fn retain(&mut self, keeps: impl Fn(Flag) -> bool) {
+        self.0.retain(|occurrence| occurrence.flag().is_some_and(&keeps));
+    }
+
+    pub(crate) fn append(&mut self, other: Self) {
+        self.0.extend(other.0);
+    }
+
+    /// The values of all occurrences of an option.
+    pub(crate) fn values(&self, flag: Flag) -> Vec<&str> {
+        let occurrences = self.0.iter().filter(|occurrence| occurrence.flag() == Some(flag));
+        occurrences.flat_map(|occurrence| &occurrence.values).map(String::as_str).collect()
+    }
+
+    /// The fingerprints of the options that `counts` accepts.
+    pub(crate) fn fingerprints(&self, counts: impl Fn(Flag) -> bool) -> Fingerprints {
+        let flags = self.flags().filter(|flag| counts(*flag));
+        flags.map(|flag| (flag.to_string(), fingerprint(flag, &self.values(flag)))).collect()
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|flag| flag.name == name)
+    }
+
+    pub fn remove(&mut self, names: &[&str]) {
+        self.0.retain(|flag| !names.contains(&flag.name.as_str()));
+    }
+
+    pub fn set(&mut self, name: &str, value: u64) {
+        self.remove(&[name]);
+        self.0.push(Occurrence { name: name.to_owned(), values: vec![value.to_string()] });
+    }
+
+    pub fn words(&self) -> Vec<String> {
+        self.0.iter().flat_map(Occurrence::words).collect()
+    }
+
+    /// The same for a message: quoted for a shell, and without API keys.
+    pub fn shown(&self) -> Vec<String> {
+        let mut shown = Vec::new();
+        for occurrence in &self.0 {
+            let is_secret = occurrence.flag().is_some_and(|flag| flag.row().value == Value::Secret);
+            // Only the name of a cluster or a variable is sure to hold no key.
+            if is_secret && occurrence.values.iter().any(|url| url.contains(['/', '.', '?', '@'])) {
+                shown.push(format!("--{}=\"$RPC_URL\"", occurrence.name));
+            } else {
+                shown.extend(occurrence.words().iter().map(|word| quoted(word)));
+            }
+        }
+        shown
+    }
+
+    /// Makes its paths mean the same in any working directory.
+    pub fn resolve_paths(&mut self) -> std::io::Result<()> {
+        for occurrence in &mut self.0 {
+            let Some(kind @ (Value::Path | Value::NewPath)) = occurrence.flag().map(|flag| flag.row().value) else {
+                continue;
+            };
+            for value in &mut occurrence.values {
+                let path = meant(Path::new(value));
+                if value.contains('/') || path.exists() || kind == Value::NewPath {
+                    *value = std::path::absolute(path)?.display().to_string();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the flags of `other`, and returns the names of those that conflict with this line and were left out.
+    pub fn merge(&mut self, other: &Self) -> Vec<String> {
+        let own = self.clone();
+        let arguments = BTreeMap::from_iter(StartArgs::arguments());
+        let is_repeatable = |flag| flag != Flag::Stakes && matches!(arguments[&flag].get_action(), ArgAction::Append);
+
+        let mut left_out = Vec::new();
+        for flag in other.0.iter().filter(|flag| !own.0.contains(flag)) {
+            self.0.push(flag.clone());
+            if own.has(&flag.name) && !flag.flag().is_some_and(is_repeatable) || self.plan().is_err() {
+                self.0.pop();
+                left_out.push(flag.name.clone());
+            }
+        }
+        left_out
+    }
+
+    /// The slot time of a new localnet with these flags.
+    pub fn slot_time(&self) -> anyhow::Result<Duration> {
+        Ok(Duration::from_millis(self.plan()?.slot_ms))
+    }
+
+    pub fn slots_per_epoch(&self) -> anyhow::Result<u64> {
+        Ok(self.plan()?.slots_per_epoch)
+    }
+
+    fn plan(&self) -> anyhow::Result<Plan> {
+        Plan::of(&parse(self.words())?, None)
+    }
+}
+
+/// A short hash of an option's values, which is the same however a URL or path is spelled.
+pub fn fingerprint(flag: Flag, values: &[&str]) -> String {
+    let mut hasher = Sha256::new();
+    // Stored fingerprints have clap's value for a switch.
+    for &value in if values.is_empty() { &["true"] } else { values } {
+        hasher.update(match flag.row().value {
+            // A localnet in the background gets its URLs through the environment.
+            Value::Secret => accounts::resolved(value).unwrap_or_else(|_| value.to_owned()),
+            Value::NewPath => absolute(Path::new(value)),
+            Value::Profile => profile_name(value),
+            _ => value.to_owned(),
+        });
+        hasher.update([0]);
+    }
+    sundog_cheats::to_hex(&hasher.finalize()[..4])
+}
+
+/// A value of `--conditions` that means the same from any working directory.
+pub fn profile_name(given: &str) -> String {
+    if is_built_in(given) { given.to_owned() } else { absolute(Path::new(given)) }
+}
+
+/// A path that means the same from any working directory.
+pub fn absolute(path: &Path) -> String {
+    let path = meant(path);
+    std::path::absolute(&path).unwrap_or(path).to_string_lossy().into_owned()
+}
+
+pub fn is_built_in(profile: &str) -> bool {
+    Profile::load(profile, Path::new("")).is_ok()
+}

@@ -1,0 +1,47 @@
+//! The program that a localnet stands in for.
+
+use super::{table::Flag, test_validator};
+use crate::{directory::search::USUAL_DIR, hosted, stand_in::SURFPOOL};
+use std::path::Path;
+
+/// Whose defaults and flag names apply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Persona {
+    Sundog,
+    /// Agave's directory, stake and inflation.
+    TestValidator,
+    /// Mainnet's rent, and the genesis hash of a fork's source.
+    Surfpool,
+}
+
+impl Persona {
+    pub(super) fn of_this_process() -> Self {
+        if hosted::replaces(SURFPOOL) {
+            Self::Surfpool
+        } else if hosted::replaces(test_validator::NAME) || test_validator::is_called_as_test_validator() {
+            Self::TestValidator
+        } else {
+            Self::Sundog
+        }
+    }
+
+    /// The localnet's directory without `--dir`.
+    pub fn default_dir(self) -> &'static Path {
+        Path::new(if self == Self::TestValidator { test_validator::DIR } else { USUAL_DIR })
+    }
+
+    /// What this program's user passes for an option.
+    pub fn spell(self, flag: Flag) -> String {
+        let name = match flag {
+            _ if self != Self::Surfpool => flag.row().name,
+            // Each port has its own directory.
+            Flag::RpcPort | Flag::Dir => "port",
+            Flag::WebsocketPort => "ws-port",
+            Flag::BindAddress => "host",
+            Flag::Fork => "rpc-url",
+            Flag::Alpenglow => "feature alpenglow",
+            _ => flag.row().name,
+        };
+        format!("--{name}")
+    }
+}

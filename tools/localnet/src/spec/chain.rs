@@ -1,0 +1,120 @@
+//! Decides whether a start resumes the chain in its directory, or what the genesis of a new chain holds.
+
+use super::{plan::fit_stakes, unmet};
+use crate::{
+    Layout, StartArgs,
+    directory::{ChainSpec, Found, or_another_directory},
+    events::{self, Code, Problem},
+    flags::{Flag, chain_settings, environment::Environment, inflation, likeness, test_validator},
+    genesis::{
+        accounts::{Brought, Console, SourceFacts, wallet},
+        plan::Plan,
+    },
+};
+use anyhow::{bail, ensure};
+use solana_address::Address;
+use sundog_runtime::{Rules, genesis::ChainSettings};
+use sundog_storage::files;
+
+pub struct ChainResolver<'a> {
+    pub args: &'a StartArgs,
+    pub layout: &'a Layout,
+    /// What a forked cluster said about itself.
+    pub source: SourceFacts,
+    pub progress: Console,
+    pub notify: &'a dyn Fn(&str),
+}
+
+impl ChainResolver<'_> {
+    pub fn resolve(&self, environment: &Environment) -> anyhow::Result<ChainSpec> {
+        let Self { args, layout, .. } = *self;
+        let place = layout.dir.display();
+        if !args.reset && test_validator::has_agave_ledger(layout) {
+            let cause = format!("{place} contains an Agave ledger, which Sundog cannot resume; pass ");
+            let problem = Problem::new(Code::CannotResume).text(cause).flag(Flag::Reset).fixes_it();
+            bail!(or_another_directory(problem.text(" to replace it")));
+        }
+
+        let wallet = wallet(environment.home.as_deref(), args.solana_settings.as_deref())?;
+        let found = if args.reset { Found::Untried } else { Found::look(layout) };
+        let mut plan = Plan::of(args, found.plan())?;
+        if args.wants_cheatcodes() {
+            chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some())?;
+        }
+
+        let genesis = match found {
+            Found::Nothing | Found::Untried => Some(self.new_genesis(&mut plan, wallet)?),
+            Found::Localnet(kept) => self.check_resume(&plan, &kept).map(|()| None)?,
+            Found::Unreadable => bail!(self.cannot_resume("contains a localnet whose plan.json cannot be read; ")),
+        };
+        Ok(ChainSpec { plan, genesis, resets: args.reset })
+    }
+
+    /// Gathers the accounts and settings of a new chain, and fits its epochs and stakes to them.
+    fn new_genesis(&self, plan: &mut Plan, wallet: Option<Address>) -> anyhow::Result<Brought> {
+        let Self { args, ref source, notify, .. } = *self;
+        args.settings.check_reads(args.wants_cheatcodes())?;
+
+        let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), &self.progress)?;
+        brought.slots_per_epoch = source.slots_per_epoch().filter(|_| args.slots_per_epoch.is_none());
+        brought.epoch_warmup = source.warmup && brought.slots_per_epoch.is_some();
+        brought.source = source.clone();
+        brought.cheatcodes = args.wants_cheatcodes();
+        if !args.accounts.has_mint() {
+            brought.fund(wallet);
+        }
+
+        let settings = match plan.agave {
+            Some(_) => args.settings.shared_with_agave(notify),
+            None => args.settings.with_reads(args.settings.for_localnet(), brought.cheatcodes),
+        };
+        chain_settings::store(settings, &mut brought);
+        brought.inflation = inflation::custom_rates(args, notify);
+        likeness::apply(args, &plan.features, &mut brought, notify);
+
+        plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
+        fit_stakes(plan, args, &brought, notify);
+        Ok(brought)
+    }
+
+    /// Refuses options that contradict the existing chain, and names those that have no effect on it.
+    fn check_resume(&self, plan: &Plan, kept: &Plan) -> anyhow::Result<()> {
+        let Self { args, layout, notify, .. } = *self;
+        ensure!(
+            kept.features.is_alpenglow() || !plan.features.is_alpenglow(),
+            self.cannot_resume("runs Tower BFT, and live migration to Alpenglow is not supported; ")
+        );
+        if !kept.has_genesis_of(plan) {
+            let cause = format!("has a different genesis ({kept}; the arguments ask for {plan})");
+            bail!(self.cannot_resume(&format!("{cause}; omit these settings to resume it, ")));
+        }
+
+        let place = layout.dir.display();
+        let genesis = files::read_genesis(&layout.genesis())?;
+        if genesis.accounts.contains_key(&sundog_cheats::PROGRAM) {
+            chain_settings::check_cheatcodes(Rules::of(&genesis), args.agave.is_some())?;
+        } else if args.wants_cheatcodes() {
+            let mut problem = Problem::new(Code::CheatcodesOff).text(format!("{place} was created without cheatcodes"));
+            if !args.settings.cheatcodes {
+                problem = problem.text(", which ").flag(Flag::Fork).text(" needs");
+            }
+            bail!(problem.text("; ").advise_reset());
+        }
+        if args.agave.is_some() {
+            chain_settings::check_agave_can_join(ChainSettings::of(&genesis)?)?;
+        }
+
+        let unmet = unmet::by_genesis(args, layout, plan, &genesis)?;
+        if !unmet.is_empty() {
+            let cause = format!("{place} resumes with its original settings; ignored: ");
+            let problem = Problem::new(Code::FlagIgnored).text(cause).flags(&unmet);
+            notify(&events::warning(&problem.text("; ").advise_reset()));
+        }
+        Ok(())
+    }
+
+    fn cannot_resume(&self, cause: &str) -> Problem {
+        let cause = format!("{} {cause}", self.layout.dir.display());
+        or_another_directory(Problem::new(Code::CannotResume).text(cause).advise_reset())
+    }
+}

@@ -1,0 +1,162 @@
+//! Resolves flags, environment variables and remembered settings into one `LocalnetSpec`.
+//!
+//! Resolving reads files and may ask another cluster, but it writes nothing and binds no port. The code that runs
+//! afterwards never sees the arguments.
+
+mod chain;
+mod plan;
+mod ports;
+pub(crate) mod remembered;
+pub mod unmet;
+
+use crate::{
+    Interrupt, Layout, StartArgs,
+    directory::{self, ChainSpec},
+    events::{self, Problem},
+    flags::{Flag, environment::Environment, line::Fingerprints, no_op, table::Resume},
+    genesis::{
+        accounts::{Console, Fork},
+        workspace,
+    },
+    ports::PortSpec,
+    supervisor::control,
+};
+use anyhow::ensure;
+use chain::ChainResolver;
+use remembered::RunSettings;
+use std::{
+    cell::RefCell,
+    path::Path,
+    time::{Duration, Instant},
+};
+use sundog_gateway::{Profile, plan::Plan as GatewayPlan};
+use sundog_terminal::invocation::{Invocation, meant};
+
+/// Everything that a start does.
+pub(crate) struct LocalnetSpec {
+    /// The chain to create or resume.
+    pub chain: ChainSpec,
+    /// The cluster whose accounts are fetched on demand.
+    pub fork: Option<Fork>,
+    pub run: RunSpec,
+}
+
+/// What holds from a start until the localnet stops.
+pub(crate) struct RunSpec {
+    pub layout: Layout,
+    pub called: Invocation,
+    pub started: Instant,
+    pub time_limit: Option<Duration>,
+    pub output: Output,
+    pub ports: PortSpec,
+    pub has_faults: bool,
+    pub has_fork: bool,
+    /// The profile of `--conditions`, with its name.
+    pub conditions: Option<(String, GatewayPlan)>,
+    /// How many unstaked nodes serve stale reads.
+    pub lagging_nodes: usize,
+    pub record_mib: Option<u32>,
+    /// What a later `start` compares its own options with.
+    pub fingerprints: Fingerprints,
+    /// Lines for standard error, about options that have no effect.
+    pub warnings: Vec<String>,
+    /// Lines that precede the banner.
+    pub notices: Vec<String>,
+}
+
+/// How a running localnet reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Output {
+    LiveView,
+    Lines,
+    Quiet,
+    /// Like `Quiet`, and the command that waits for this process announces that it is ready.
+    Background,
+}
+
+impl Output {
+    pub const fn of(args: &StartArgs, environment: &Environment) -> Self {
+        if args.awaited {
+            Self::Background
+        } else if args.quiet {
+            Self::Quiet
+        } else if args.no_tui || !environment.can_show_live_view {
+            Self::Lines
+        } else {
+            Self::LiveView
+        }
+    }
+}
+
+impl LocalnetSpec {
+    /// Fails on any mistake in the options, and on a directory that they do not fit.
+    pub fn resolve(args: StartArgs, environment: &Environment, interrupt: &Interrupt) -> anyhow::Result<Self> {
+        let args = environment.complete(args)?;
+        let layout = args.layout();
+        ensure!(!control::answers(&layout), directory::taken(&layout));
+        let settings = RunSettings::read(&args, &layout);
+        let mut run = RunSpec::resolve(&args, &settings, environment)?;
+
+        let lines = RefCell::new(Vec::new());
+        let notify = &|line: &str| lines.borrow_mut().push(line.to_owned());
+        let fork = settings.fork.open(&layout, notify)?;
+        run.warnings.extend(lines.take());
+
+        let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
+        let progress = Console { quiet: args.quiet || args.awaited, interrupt: interrupt.clone() };
+        let chain = ChainResolver { args: &args, layout: &layout, source, progress, notify }.resolve(environment)?;
+        run.notices.extend(lines.take());
+        run.notices.extend(settings.notices(args.quiet));
+
+        run.warnings.extend(args.features.without_effect(chain.plan.features.rules));
+        if chain.plan.agave.is_some() {
+            run.warnings.extend(without_effect_on_agave(&args));
+        }
+        Ok(Self { chain, fork, run })
+    }
+}
+
+impl RunSpec {
+    fn resolve(args: &StartArgs, settings: &RunSettings, environment: &Environment) -> anyhow::Result<Self> {
+        let mut conditions = None;
+        if let Some(name) = &settings.conditions {
+            conditions = Some((name.clone(), GatewayPlan::of_profile(Profile::load(name, &meant(Path::new(name)))?)));
+        }
+        let output = Output::of(args, environment);
+        let has_faults = settings.faults || output == Output::LiveView || conditions.is_some();
+
+        let mut warnings = no_op::warnings(&args.given);
+        let ports = ports::resolve(args, conditions.is_some(), &mut warnings)?;
+        let mut notices = workspace::idl_warnings(&workspace::root());
+        notices.extend(ports::container_notice(args).filter(|_| environment.is_container && !args.quiet));
+
+        Ok(Self {
+            layout: args.layout(),
+            called: args.invocation(),
+            started: Instant::now(),
+            time_limit: args.seconds.map(Duration::from_secs),
+            output,
+            ports,
+            has_faults,
+            has_fork: settings.fork.fork.is_some(),
+            lagging_nodes: conditions.as_ref().map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
+            conditions,
+            record_mib: args.record,
+            fingerprints: unmet::run_fingerprints(&args.given, settings, has_faults),
+            warnings,
+            notices,
+        })
+    }
+}
+
+fn without_effect_on_agave(args: &StartArgs) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for flag in args.given.flags() {
+        if flag.row().resume == Resume::KeptOnNodes
+            || matches!(flag, Flag::BindAddress | Flag::DynamicPortRange | Flag::Record)
+        {
+            warnings.push(events::warning(&Problem::ignored(flag, " has no effect on the nodes that run Agave")));
+        }
+    }
+    warnings
+}

@@ -1,0 +1,190 @@
+//! Gives a node its ports and its command line, and starts its process.
+
+use super::{agave_node, damage, node_process::NodeProcess, registry::Registry};
+use crate::{
+    directory::{
+        Claim,
+        roster::{self, Roster},
+    },
+    events::{self, Code, Problem},
+    flags::{Flag, environment::variable_of},
+    genesis::accounts::Fork,
+    ports::{Ports, Service, reached},
+    spec::RunSpec,
+};
+use anyhow::Context as _;
+use std::{
+    collections::BTreeSet,
+    fs::{self, File},
+    net::IpAddr,
+    path::PathBuf,
+    process::Command,
+};
+use sundog_net::bound::Bound;
+use sundog_types::Hash;
+
+/// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.
+const SYNC_CONNECTIONS: usize = 64;
+/// Up to this slot, executing all blocks takes a new node only seconds.
+const REPLAYED_SLOTS_MAX: u64 = 2_000;
+/// The file in which a node lists the addresses that it has bound.
+const BOUND: &str = "addresses.json";
+
+/// What a node does after one particular start.
+#[derive(Clone, Copy)]
+pub enum Boot {
+    Normal,
+    VoteWithoutTower,
+    /// It waits for the other nodes at this slot and bank hash, as after a hard fork.
+    AwaitSupermajority(u64, Hash),
+}
+
+pub struct Launcher {
+    /// The program's file, looked up at the start: once another build has replaced it, the system reports a path that
+    /// does not exist.
+    program: PathBuf,
+    /// A share of the directory's claim, for each node to hold.
+    lock: File,
+    pub ports: Ports,
+    ip: IpAddr,
+    record_mib: Option<u32>,
+    /// Where the nodes get the accounts of a fork, and the file that caches them.
+    fork_source: Option<String>,
+    pub fork_cache: Option<PathBuf>,
+    /// The warnings that were not printed yet.
+    pub warnings: Vec<Problem>,
+    /// The variables that were reported as overridden: at most one for each setting.
+    overridden: BTreeSet<String>,
+}
+
+impl Launcher {
+    /// Also starts serving the fork, if there is one.
+    pub fn new(run: &RunSpec, claim: &Claim<'_>, ports: Ports, fork: Option<Fork>) -> anyhow::Result<Self> {
+        Ok(Self {
+            program: std::env::current_exe().context("cannot locate this executable")?,
+            lock: claim.share()?,
+            ports,
+            ip: run.ports.ip,
+            record_mib: run.record_mib,
+            fork_cache: fork.as_ref().map(Fork::cache_path),
+            fork_source: fork.map(Fork::serve).transpose()?,
+            warnings: Vec::new(),
+            overridden: BTreeSet::new(),
+        })
+    }
+
+    /// Starts a node, with these fault rules from its first packet on.
+    pub fn launch(
+        &mut self,
+        registry: &mut Registry,
+        node: usize,
+        boot: Boot,
+        rules: Option<String>,
+    ) -> anyhow::Result<NodeProcess> {
+        self.warnings.extend(self.ports.assign(node)?);
+        let log = registry.layout.of_node(node, "validator.log");
+        if registry.is_agave(node) {
+            let ports = self.ports.agave(node)?;
+            agave_node::list_addresses(registry, node, &ports);
+            let mut command = agave_node::command(registry, node, &ports)?;
+            return Ok(NodeProcess::start(&mut command, &log, self.lock.try_clone()?)?.ended_by_signal()?);
+        }
+
+        // Nodes that start beside it need this address before it has bound the others.
+        registry.cluster.nodes[node].gossip =
+            reached((self.ip, self.ports.port(node, Service::Gossip)).into()).to_string();
+        let _ = fs::remove_file(registry.layout.of_node(node, BOUND));
+
+        let mut command = self.command(registry, node, boot)?;
+        self.report_overridden_variables(&command);
+        if let Some(rules) = rules {
+            command.args(["--faults", "true", "--fault-rules", &rules]);
+        }
+        NodeProcess::start(&mut command, &log, self.lock.try_clone()?)
+    }
+
+    /// The command line of a node that has its ports. It names one entrypoint and no other peer.
+    pub fn command(&self, registry: &Registry, node: usize, boot: Boot) -> anyhow::Result<Command> {
+        let Registry { layout, cluster, .. } = registry;
+        let mut command = Command::new(&self.program);
+        // The localnet outlives a failed node, whose error must not read as its own. It has also resolved its options.
+        for variable in Flag::all().filter_map(|flag| flag.row().variable).chain([events::VARIABLE]) {
+            command.env_remove(variable);
+        }
+        // The URL has a token, so it stays off the command line.
+        command.envs(self.fork_source.iter().map(|url| ("SUNDOG_FORK_SOURCE", url)));
+
+        command.args(["validator", "--stop-with-stdin", "--log"]).arg(layout.of_node(node, "validator.log"));
+        command.arg("--identity").arg(roster::identity_file(layout, node));
+        command.arg("--ledger").arg(layout.of_node(node, "ledger"));
+        command.arg("--genesis").arg(damage::genesis_of(registry, node)?).arg("--faucet").arg(layout.faucet());
+        // Otherwise a node without a ledger would begin one of another chain.
+        command.arg("--expected-genesis-hash").arg(&cluster.genesis_hash);
+        let roster = Roster::read(layout, registry.count())?;
+        if let Some(vote_account) = roster.vote_account(&roster.current[node]) {
+            command.arg("--vote-account").arg(vote_account);
+        }
+
+        if let Some(entrypoint) = cluster.entrypoint(node) {
+            command.arg("--entrypoint").arg(&entrypoint.gossip);
+        }
+        command.arg("--bind-address").arg(self.ip.to_string());
+        if self.ip.is_unspecified() {
+            // The other nodes are on this machine, and none of them sees it from outside.
+            command.args(["--public-address", &reached((self.ip, 0).into()).ip().to_string(), "--port-check", "false"]);
+        }
+        for (service, flag) in Service::ALL {
+            command.arg(flag).arg(self.ports.port(node, service).to_string());
+        }
+        command.arg("--sync-connections-per-address").arg(SYNC_CONNECTIONS.to_string());
+
+        // The nodes share one machine, so data that survives the end of a process is as safe as the cluster itself.
+        command.args(["--wait-for-disk", "false"]).args(chain_flags(registry));
+        command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
+        command.args(match boot {
+            Boot::Normal => Vec::new(),
+            Boot::VoteWithoutTower => vec!["--vote-without-tower=true".to_owned()],
+            Boot::AwaitSupermajority(slot, hash) => {
+                vec![format!("--wait-for-supermajority={slot}"), format!("--expected-bank-hash={hash}")]
+            }
+        });
+        Ok(command)
+    }
+
+    /// Nodes inherit the user's variables, but their flags take precedence.
+    fn report_overridden_variables(&mut self, command: &Command) {
+        let flags = command.get_args().filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
+        for variable in flags.map(variable_of) {
+            let is_inherited =
+                std::env::var_os(&variable).is_some() && command.get_envs().all(|(name, _)| *name != *variable);
+            if is_inherited && self.overridden.insert(variable.clone()) {
+                let why = " has no effect, because a localnet sets that for each node; see `sundog localnet --help`";
+                self.warnings.push(Problem::new(Code::FlagIgnored).text(variable + why));
+            }
+        }
+    }
+}
+
+/// The flags that every node gets from the plan.
+fn chain_flags(Registry { layout, plan, overview, .. }: &Registry) -> Vec<String> {
+    let mut flags = Vec::from_iter(plan.hard_forks.iter().map(|slot| format!("--hard-fork={slot}")));
+    flags.extend(plan.fanout.map(|fanout| format!("--turbine-fanout={fanout}")));
+    flags.extend(overview.history.slots.map(|slots| format!("--ledger-slots={slots}")));
+    flags.extend(overview.history.shreds.map(|shreds| format!("--limit-ledger-size={shreds}")));
+    flags.extend(overview.history.mib.map(|mib| format!("--ledger-mib={mib}")));
+
+    // A node without a ledger replays from genesis, which gives it all blocks, unless that is slow or the first blocks may
+    // be gone everywhere. An older release may also have made a hard fork, whose block newer rules must not execute.
+    let replayable_slots = REPLAYED_SLOTS_MAX.min(plan.ledger_slots.unwrap_or(u64::MAX) / 2);
+    let is_old = layout.roots().iter().any(|root| root.slot.get() > replayable_slots);
+    let is_cut = (plan.limit_ledger_size.is_some() || plan.ledger_mib.is_some()) && !plan.untried;
+    flags.push(format!("--fetch-snapshot={}", is_old || is_cut || !plan.hard_forks.is_empty()));
+    flags.extend(layout.checkpoints().iter().map(|checkpoint| format!("--checkpoint={checkpoint}")));
+    flags
+}
+
+/// The addresses of a node as this machine reaches them, once it has bound them all.
+pub fn bound_addresses(registry: &Registry, node: usize) -> Option<Bound> {
+    let text = fs::read_to_string(registry.layout.of_node(node, BOUND)).ok()?;
+    serde_json::from_str(&text.replace("\"0.0.0.0:", "\"127.0.0.1:").replace("\"[::]:", "\"[::1]:")).ok()
+}

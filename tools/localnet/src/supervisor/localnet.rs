@@ -1,0 +1,154 @@
+//! A running localnet: its parts, and the steps that involve several of them.
+
+use super::{
+    damage::Damage,
+    faults::Faults,
+    identities,
+    interrupt::Interrupt,
+    launcher::{self, Boot, Launcher},
+    power_cut,
+    processes::Processes,
+    registry::Registry,
+};
+use crate::{Ledgers, directory::saves, spec::RunSpec, staking::Registration};
+use anyhow::ensure;
+use solana_keypair::Keypair;
+use std::time::{Duration, Instant};
+use sundog_faults::Fault;
+use sundog_storage::{files, store::FjallStore};
+
+/// How long a node may take to bind its sockets: opening a large ledger takes seconds, and fetching one minutes.
+const BIND_WAIT: Duration = Duration::from_secs(300);
+/// How often a node gets other ports because a program took one between our check and the node's bind.
+const RELAUNCHES_MAX: usize = 16;
+
+/// The localnet that this process runs.
+pub struct Localnet {
+    pub registry: Registry,
+    pub launcher: Launcher,
+    pub processes: Processes,
+    pub faults: Faults,
+    pub damage: Damage,
+    pub interrupt: Interrupt,
+}
+
+impl Localnet {
+    /// No node is running yet.
+    pub fn new(run: &RunSpec, registry: Registry, launcher: Launcher, interrupt: &Interrupt) -> Self {
+        Self {
+            registry,
+            launcher,
+            processes: Processes::default(),
+            faults: Faults::new(run.has_faults),
+            damage: Damage::default(),
+            interrupt: interrupt.clone(),
+        }
+    }
+
+    /// Repairs what the last run left unfinished. Identities come first, because they decide whose towers are reconciled.
+    pub fn recover(&mut self, ledgers: &dyn Ledgers, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
+        identities::recover(&mut self.registry, notify)?;
+        power_cut::recover(&self.registry, ledgers, notify)
+    }
+
+    /// Starts nodes side by side, and waits until Sundog's have bound their ports.
+    pub fn start(&mut self, nodes: impl IntoIterator<Item = usize>, boot: Boot) -> anyhow::Result<()> {
+        let mut nodes = Vec::from_iter(nodes);
+        // No node may start while only some ledgers are restored.
+        saves::Store::new(&self.registry.layout).finish_restore()?;
+        self.registry.refresh_identities(&nodes)?;
+
+        // A node without a ledger needs an entrypoint that has one.
+        nodes.sort_by_cached_key(|node| !FjallStore::is_at(&self.registry.layout.of_node(*node, "ledger")));
+        for node in &nodes {
+            self.launch(*node, boot)?;
+        }
+        if self.registry.plan.untried {
+            power_cut::flush_new(&self.registry)?;
+        }
+
+        nodes.retain(|node| !self.registry.is_agave(*node));
+        nodes.into_iter().try_for_each(|node| self.wait_for_addresses(node, boot))
+    }
+
+    fn launch(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
+        self.damage.remember_tower(&self.registry, node)?;
+        let rules = self.faults.rules(&self.registry, node);
+        let process = self.launcher.launch(&mut self.registry, node, boot, rules)?;
+        self.processes.insert(&mut self.registry, node, process);
+        Ok(())
+    }
+
+    fn wait_for_addresses(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
+        let log = self.registry.layout.of_node(node, "validator.log");
+        let deadline = Instant::now() + BIND_WAIT;
+        let mut relaunches = 0;
+        loop {
+            if let Some(addresses) = launcher::bound_addresses(&self.registry, node) {
+                self.registry.cluster.nodes[node].bound(&addresses);
+                self.registry.senders[node] = addresses.between_nodes().to_vec();
+                return Ok(());
+            }
+
+            if let Err(exit) = self.processes.check(&mut self.registry, node) {
+                ensure!(exit.to_string().contains("in use or not permitted") && relaunches < RELAUNCHES_MAX, exit);
+                relaunches += 1;
+                self.launch(node, boot)?;
+            }
+
+            ensure!(!self.interrupt.is_asked(), "node-{node} was interrupted during startup");
+            let seconds = BIND_WAIT.as_secs();
+            ensure!(
+                Instant::now() < deadline,
+                "node-{node} did not bind its sockets within {seconds} s; see {}",
+                log.display()
+            );
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    }
+
+    /// Starts a node, after stopping it if it runs.
+    pub fn restart(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
+        if self.registry.is_running(node) {
+            self.processes.stop(&mut self.registry, node)?;
+        }
+        self.start([node], boot)?;
+
+        // If it starts with a wrong byte, it has taken that for a torn write, and cut it off.
+        let count = self.registry.count();
+        self.registry.cluster.network.undo(&Fault::Corrupt.of(node), count);
+        self.spread_addresses()
+    }
+
+    /// Starts a new node, with a stake in SOL or without, and returns its number.
+    pub fn add(&mut self, stake: Option<u64>) -> anyhow::Result<usize> {
+        let Registry { layout, cluster, .. } = &self.registry;
+        let node = self.registry.count();
+        Registration::prepare(layout, cluster, stake)?;
+        files::write_keypair(&layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
+
+        self.registry.adopt();
+        self.restart(node, Boot::Normal)?;
+        Ok(node)
+    }
+
+    /// Sends every node its fault rules, and waits until they apply.
+    pub fn spread_rules(&mut self) -> anyhow::Result<()> {
+        self.faults.spread(&mut self.registry, &mut self.processes)
+    }
+
+    /// Tells all nodes the addresses of those that have just started, if there are faults that depend on them.
+    pub fn spread_addresses(&mut self) -> anyhow::Result<()> {
+        if self.registry.cluster.network.is_whole() { Ok(()) } else { self.spread_rules() }
+    }
+
+    /// Stops all nodes, and leaves no fault or unflushed write in the directory.
+    pub fn close(&mut self) -> anyhow::Result<()> {
+        self.processes.stop_all(&mut self.registry);
+        for node in self.registry.nodes() {
+            // A ledger that cannot be restored is refused at the next start, with the remedy.
+            let _ = self.undo(&Fault::Corrupt.of(node));
+        }
+        power_cut::flush_stopped(&self.registry, self.launcher.fork_cache.as_deref())
+    }
+}

@@ -1,0 +1,179 @@
+//! What is known about a localnet and its nodes. It is the only writer of `cluster.json`.
+
+use super::agave;
+use crate::{
+    Cluster, ClusterNode, Layout,
+    directory::{
+        cluster::ClusterFile,
+        gateway::{self, GatewayInfo},
+        overview::{History, Overview},
+        roster::Roster,
+    },
+    events::{Code, Problem},
+    flags::Flag,
+    genesis::plan::Plan,
+    spec::RunSpec,
+};
+use anyhow::bail;
+use solana_signer::Signer as _;
+use std::{collections::BTreeMap, net::SocketAddr, ops::Range};
+use sundog_runtime::genesis::ChainSettings;
+use sundog_storage::{files, unflushed};
+
+pub struct Registry {
+    pub layout: Layout,
+    pub plan: Plan,
+    /// The execution settings in the genesis.
+    pub settings: ChainSettings,
+    pub overview: Overview,
+    pub cluster: Cluster,
+    /// The gateway of `--conditions`.
+    pub gateway: Option<GatewayInfo>,
+    /// The active stake in SOL of each validator that was added, by the node that it was created with.
+    pub added_stakes: BTreeMap<usize, u64>,
+    /// The addresses that each node sends packets from, or sent them from when it last ran.
+    pub senders: Vec<Vec<SocketAddr>>,
+}
+
+impl Registry {
+    /// Lists the nodes of a plan, those that were added later, and those that serve stale reads.
+    pub fn open(run: &RunSpec, plan: Plan) -> anyhow::Result<Self> {
+        let layout = &run.layout;
+        gateway::provide_nodes(layout, plan.stakes.len(), run.lagging_nodes)?;
+        let genesis = files::read_genesis(&layout.genesis())?;
+        let settings = ChainSettings::of(&genesis)?;
+
+        let modes = [
+            (Flag::Instant, settings.instant),
+            (Flag::Cheatcodes, genesis.accounts.contains_key(&sundog_cheats::PROGRAM)),
+            (Flag::Fork, run.has_fork),
+            (Flag::Conditions, run.conditions.is_some()),
+            (Flag::Faults, run.has_faults),
+        ];
+        let modes = modes.iter().filter(|(_, is_on)| *is_on).map(|(flag, _)| flag.row().name.to_owned()).collect();
+        let mut registry = Self {
+            layout: layout.clone(),
+            overview: Overview { resumed: !plan.untried, modes, slot_ms: plan.slot_ms, history: History::of(&plan) },
+            plan,
+            settings,
+            cluster: Cluster {
+                genesis_hash: genesis.hash().to_string(),
+                faucet: "faucet.json".into(),
+                ..Cluster::default()
+            },
+            gateway: None,
+            added_stakes: BTreeMap::new(),
+            senders: Vec::new(),
+        };
+
+        let founders = registry.plan.stakes.len();
+        while registry.count() < founders || layout.of_node(registry.count(), "identity.json").exists() {
+            registry.adopt();
+        }
+        registry.refresh_identities(&[])?;
+        Ok(registry)
+    }
+
+    pub const fn count(&self) -> usize {
+        self.cluster.nodes.len()
+    }
+
+    pub const fn nodes(&self) -> Range<usize> {
+        0..self.count()
+    }
+
+    /// Adds a node to the list, without its keys and stake.
+    pub fn adopt(&mut self) {
+        let name = Layout::node_name(self.count());
+        let is_agave = self.is_agave(self.count());
+        self.cluster.nodes.push(ClusterNode {
+            client: is_agave.then(|| agave::CLIENT.to_owned()),
+            log: format!("{name}/validator.log"),
+            ledger: format!("{name}/{}", if is_agave { agave::CLIENT } else { "ledger" }),
+            name,
+            ..ClusterNode::default()
+        });
+        self.senders.push(Vec::new());
+    }
+
+    /// Lists each node with the identity that its directory gives it, and with that identity's vote account and stake.
+    pub fn refresh_identities(&mut self, starting: &[usize]) -> anyhow::Result<()> {
+        let mut roster = Roster::read(&self.layout, self.count())?;
+        for node in starting {
+            roster.avoid_duplicate(*node)?;
+        }
+        for (listed, identity) in self.cluster.nodes.iter_mut().zip(&roster.current) {
+            let vote_key = roster.vote_account(identity).map(|path| files::read_keypair(&path)).transpose()?;
+            let stake_of = |home| self.plan.stakes.get(home).or(self.added_stakes.get(&home)).copied();
+            listed.identity = identity.to_string();
+            listed.vote_account = vote_key.map(|key| key.pubkey().to_string());
+            listed.stake = roster.home(identity).and_then(stake_of).unwrap_or_default();
+        }
+        Ok(())
+    }
+
+    /// Records that a node is not running, and why.
+    pub fn mark_ended(&mut self, node: usize, why: &str) {
+        self.cluster.nodes[node].pid = None;
+        self.cluster.nodes[node].ended = Some(why.to_owned());
+        self.cluster.network.paused.retain(|paused| *paused != node);
+        // Its lag returns once it has caught up.
+        if let Some(gateway) = &mut self.gateway {
+            gateway.lags.remove(&node);
+        }
+    }
+
+    /// Records that a block was confirmed: from then on there is something to lose in the directory.
+    pub fn mark_tried(&mut self) {
+        if self.plan.untried {
+            // If the disk is full, this is retried until there is room.
+            let _ = self.write_plan(Plan { untried: false, ..self.plan.clone() });
+        }
+    }
+
+    /// Replaces the plan, for this run and for later ones.
+    pub fn write_plan(&mut self, plan: Plan) -> anyhow::Result<()> {
+        files::write_json(&self.layout.plan(), &plan)?;
+        self.plan = plan;
+        Ok(())
+    }
+
+    /// Writes `cluster.json`, which tells other programs about the localnet.
+    pub fn write_cluster(&self) -> anyhow::Result<()> {
+        let file = ClusterFile { cluster: &self.cluster, chain: &self.overview, gateway: self.gateway.as_ref() };
+        Ok(unflushed::write_json(&self.layout.cluster(), &file)?)
+    }
+
+    pub fn is_running(&self, node: usize) -> bool {
+        self.cluster.nodes[node].pid.is_some()
+    }
+
+    pub fn is_paused(&self, node: usize) -> bool {
+        self.cluster.network.paused.contains(&node)
+    }
+
+    pub fn is_agave(&self, node: usize) -> bool {
+        self.plan.agave.as_ref().is_some_and(|agave| agave.runs(node, self.plan.stakes.len()))
+    }
+
+    /// How many slots `--conditions` keeps a node behind at this moment.
+    pub fn profile_lag(&self, node: usize) -> Option<u8> {
+        self.gateway.as_ref()?.lags.get(&node).copied()
+    }
+
+    pub fn check_exists(&self, node: usize) -> anyhow::Result<()> {
+        if node >= self.count() {
+            let text = format!("there is no node {node}; nodes are 0 to {}", self.count() - 1);
+            bail!(Problem::new(Code::NoSuchNode).text(text));
+        }
+        Ok(())
+    }
+
+    /// Refuses what only works if every node is Sundog's.
+    pub fn needs_own_nodes(&self, what: &str) -> anyhow::Result<()> {
+        match self.nodes().find(|node| self.is_agave(*node)) {
+            Some(node) => bail!("node-{node} runs Agave, and {what}; create a localnet without --agave to do that"),
+            None => Ok(()),
+        }
+    }
+}

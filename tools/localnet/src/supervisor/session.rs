@@ -1,0 +1,273 @@
+//! The supervisor's loop: it carries out commands, checks on the nodes, and reports.
+
+use super::{
+    advisories::Advisories,
+    agave_node,
+    control::{self, PendingRequest, Request},
+    disk_guard::DiskGuard,
+    faucet,
+    frontend::Frontend,
+    hub::Hub,
+    identities,
+    interrupt::Interrupt,
+    launcher::Boot,
+    localnet::Localnet,
+    terminal::Terminal,
+    watch::Watch,
+};
+use crate::{
+    Cluster, Ledgers,
+    directory::{self, saves, urls::Urls},
+    embedded::conditions::Conditions,
+    events::{self, Event},
+    flags::Flag,
+    spec::{Output, RunSpec},
+    staking::Registrar,
+};
+use anyhow::bail;
+use std::{
+    sync::{
+        Arc,
+        mpsc::{Receiver, RecvTimeoutError},
+    },
+    time::Duration,
+};
+use sundog_net::page::Source;
+use sundog_storage::files;
+use sundog_terminal::{live, tell};
+
+/// How long to wait for a request before checking on the nodes.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// Everything that a localnet takes orders from and reports to while it runs.
+pub struct Session<'a> {
+    run: &'a RunSpec,
+    localnet: &'a mut Localnet,
+    requests: Receiver<PendingRequest>,
+    /// Dropped after `requests`, so that its last orders fail instead of waiting.
+    conditions: Option<Conditions>,
+    ledgers: &'a dyn Ledgers,
+    terminal: &'a Terminal,
+    hub: &'a Arc<Hub>,
+    watch: Watch,
+    /// Whether `cluster.json` is out of date.
+    unwritten: bool,
+    /// Whether the `ready` event is still to come. For a background localnet, the command that waits for it emits that.
+    owes_ready: bool,
+    advisories: Advisories,
+    registrar: Registrar,
+    disk: DiskGuard,
+}
+
+impl<'a> Session<'a> {
+    /// Opens the supervisor's own ports: the dashboard, the faucet and the gateway.
+    pub fn new(
+        run: &'a RunSpec,
+        frontend: &'a Frontend,
+        requests: Receiver<PendingRequest>,
+        localnet: &'a mut Localnet,
+        ledgers: &'a dyn Ledgers,
+    ) -> anyhow::Result<Self> {
+        localnet.registry.cluster.page = frontend.serve_dashboard(run)?;
+        if let Some(&port) = run.ports.named.get(&Flag::FaucetPort) {
+            let listener = run.ports.listen(Flag::FaucetPort, port)?;
+            if port == 0 {
+                frontend.terminal.warn(&format!("the faucet listens on {}", listener.local_addr()?));
+            }
+            faucet::serve(listener, files::read_keypair(&run.layout.faucet())?)?;
+        }
+
+        Ok(Self {
+            run,
+            requests,
+            conditions: Conditions::open(run, localnet)?,
+            ledgers,
+            terminal: &frontend.terminal,
+            hub: &frontend.hub,
+            watch: Watch::of(&run.layout, run.started)?,
+            unwritten: false,
+            owes_ready: run.output != Output::Background,
+            advisories: Advisories::new(localnet.registry.settings.clock_catches_up),
+            registrar: Registrar::default(),
+            disk: DiskGuard::default(),
+            localnet,
+        })
+    }
+
+    /// Starts the nodes, and returns when the localnet must stop.
+    pub fn run(mut self) -> anyhow::Result<()> {
+        if self.run.output == Output::LiveView { self.supervise_in_view() } else { self.supervise() }
+    }
+
+    /// Supervises while the live view is shown. Each ends the other.
+    fn supervise_in_view(&mut self) -> anyhow::Result<()> {
+        let layout = &self.run.layout;
+        let source = Source::Page(control::page(layout)?);
+        let interrupt = self.localnet.interrupt.clone();
+        let over = Interrupt::default();
+        let links = || match Cluster::read(&layout.cluster()) {
+            Ok(cluster) => Urls::read(layout, &cluster).for_live_view(),
+            Err(_) => Vec::new(),
+        };
+        let show = || match live::show_with_links(source, "stop", &|| over.is_asked(), &links) {
+            Ok(()) if over.is_asked() => {}
+            Ok(()) => interrupt.ask(),
+            Err(error) => {
+                tell(format_args!("the live view failed ({error}); the localnet is still running, and Ctrl-C stops it"))
+            }
+        };
+
+        let ran = std::thread::scope(|scope| {
+            scope.spawn(show);
+            let ran = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.supervise()));
+            // The view may be waiting for the response to an order, which closing the queue ends.
+            self.requests = std::sync::mpsc::sync_channel(0).1;
+            over.ask();
+            ran.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        });
+
+        // The events have gone with the view.
+        for node in self.localnet.processes.failed().iter().map(|node| &self.localnet.registry.cluster.nodes[*node]) {
+            tell(format_args!("{} exited unexpectedly: {}", node.name, node.ended.as_deref().unwrap_or_default()));
+        }
+        ran
+    }
+
+    fn supervise(&mut self) -> anyhow::Result<()> {
+        self.terminal.waits_for("starting the validators");
+        self.localnet.start(self.localnet.registry.nodes(), Boot::Normal)?;
+        self.localnet.registry.write_cluster()?;
+        self.terminal.waits_for("waiting for the first confirmed block");
+
+        while !self.localnet.interrupt.is_asked() {
+            if self.terminal.closed() {
+                tell("the output was closed, so the localnet is stopping; redirect it to a file to keep it running");
+                break;
+            }
+            if self.run.time_limit.is_some_and(|limit| self.run.started.elapsed() >= limit) {
+                return self.verdict();
+            }
+
+            match self.requests.recv_timeout(LOOK_EVERY.min(self.watch.interval())) {
+                Ok(asked) if asked.request == Request::Down => {
+                    let closed = self.localnet.close();
+                    directory::forget(&self.run.layout);
+                    asked.answer(closed.as_ref().map(|()| "the localnet is down"));
+                    return closed;
+                }
+                Ok(asked) => self.serve(asked),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => bail!("the control connection closed"),
+            }
+
+            self.follow_stakes();
+            if let Some(warning) = self.disk.poll(&self.run.layout)? {
+                self.terminal.warn(&warning);
+            }
+            self.look_after()?;
+            self.report()?;
+        }
+        Ok(())
+    }
+
+    /// Updates the dashboard and the terminal, and starts the gateway once the nodes are ready.
+    fn report(&mut self) -> anyhow::Result<()> {
+        let Localnet { registry, processes, launcher, .. } = self.localnet;
+        launcher.warnings.drain(..).for_each(|warning| self.terminal.warn(&events::warning(&warning)));
+        self.hub.show(&registry.cluster, registry.gateway.as_ref())?;
+        self.unwritten |= self.watch.ready && agave_node::learn_addresses(registry);
+        self.watch.look(&registry.cluster, &processes.awaited(registry), self.terminal);
+        if self.watch.confirmed {
+            registry.mark_tried();
+            self.advisories.check(&registry.cluster).iter().for_each(|line| self.terminal.warn(line));
+        }
+
+        if let Some(conditions) = self.conditions.as_mut().filter(|_| self.watch.ready) {
+            conditions.poll(self.localnet, self.terminal)?;
+            self.unwritten |= conditions.keep_lags(self.localnet, self.terminal);
+        }
+        if self.watch.ready && std::mem::take(&mut self.owes_ready) {
+            Event::Ready.emit();
+        }
+        Ok(())
+    }
+
+    fn serve(&mut self, asked: PendingRequest) {
+        let localnet = &mut *self.localnet;
+        let done = asked.request.order().and_then(|order| match (order, &asked.request) {
+            (None, Request::Save { name }) => saves::save(localnet, name),
+            (None, Request::Restore { name }) => saves::restore(localnet, name),
+            (None, Request::Divert { node, diversion }) => {
+                localnet.faults.divert(&mut localnet.registry, &mut localnet.processes, *node, *diversion)
+            }
+            (None, Request::AddStaked { sol }) => localnet.add(Some(*sol)).map(|node| node.to_string()),
+            (None, Request::SetIdentity { node, request }) => identities::set(localnet, *node, request),
+            (None, _) => Ok("the localnet runs".to_owned()),
+            (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
+            (Some(order), _) => localnet.obey(&order, self.ledgers),
+        });
+        // A failed request may have changed something too.
+        let written = localnet.registry.write_cluster();
+        let done = done.and_then(|message| written.map(|()| message));
+        if let (Request::HardFork { .. } | Request::Restore { .. }, Ok(message)) = (&asked.request, &done) {
+            self.watch.went_back();
+            self.terminal.say(message);
+        }
+        asked.answer(done.as_deref());
+    }
+
+    fn follow_stakes(&mut self) {
+        let registry = &mut self.localnet.registry;
+        let stakes = self.registrar.poll(&registry.layout, &registry.cluster);
+        if let Some(stakes) = stakes.filter(|stakes| *stakes != registry.added_stakes) {
+            registry.added_stakes = stakes;
+            self.unwritten |= registry.refresh_identities(&[]).is_ok();
+        }
+        if let Some(warning) = self.registrar.warning.take() {
+            self.terminal.warn(&warning);
+        }
+    }
+
+    /// Reports which nodes have ended by themselves. The others go on; if none is left, the localnet ends.
+    fn look_after(&mut self) -> anyhow::Result<()> {
+        for ended in self.localnet.end_what_is_due() {
+            self.unwritten = true;
+            match ended {
+                Ok(message) => self.terminal.say(&message),
+                Err(error) => self.terminal.warn(&format!("{error:#}")),
+            }
+        }
+
+        let Localnet { registry, processes, .. } = self.localnet;
+        let news = processes.take_news(registry);
+        self.unwritten |= !news.is_empty();
+        // If a full disk ended a node, there may be no room for this file either; it is written once there is.
+        self.unwritten = self.unwritten && registry.write_cluster().is_err();
+        if news.is_empty() {
+            return Ok(());
+        }
+
+        news.iter().for_each(|line| self.terminal.warn(line));
+        if processes.failed().len() == registry.count() && registry.cluster.network.faults.is_empty() {
+            bail!("all nodes exited unexpectedly; fix the causes, then run `sundog localnet` again");
+        }
+        if !registry.nodes().any(|node| registry.is_running(node)) {
+            self.terminal.warn(
+                "no nodes are running; `sundog localnet restart 0` starts one, and `sundog localnet stop` stops the \
+                 localnet",
+            );
+        }
+        Ok(())
+    }
+
+    /// The result of a localnet that was to run for a limited time.
+    fn verdict(&self) -> anyhow::Result<()> {
+        if !self.watch.ready {
+            bail!("the localnet was not ready in time; increase --seconds, or see `sundog localnet logs 0`");
+        }
+        match self.localnet.processes.failed().first() {
+            None => Ok(()),
+            Some(node) => bail!("node-{node} exited unexpectedly; see `sundog localnet logs {node}`"),
+        }
+    }
+}

@@ -1,0 +1,409 @@
+//! Holds every row of the table to what it says. An option without an example does not compile.
+
+use super::{
+    cloning::{lookup, provider},
+    *,
+};
+use crate::{
+    flags::{
+        Flag, conceal,
+        feature_choice::gate_address,
+        table::{Resume, Value as Kind},
+    },
+    genesis::accounts::table,
+    ports::Ports,
+    spec::unmet,
+    supervisor::{
+        launcher::{Boot, Launcher},
+        registry::Registry,
+    },
+};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use std::{collections::BTreeMap, fs, process::Command};
+use sundog_net::port_claim::PortClaim;
+use sundog_runtime::{Rules, genesis::program_accounts};
+use sundog_storage::files;
+use tempfile::TempDir;
+
+/// An ELF file whose code is `mov r0, 0; exit`.
+const PROGRAM: &str = "f0VMRgIBAQAAAAAAAAAAAAMA9wABAAAAAAAAAAEAAABAAAAAAAAAAAAAAAAAAAAAAwAAAEAAOAABAEAAAAAAAAEAAAAB\
+    AAAAeAAAAAAAAAAAAAAAAQAAAAAAAAABAAAAEAAAAAAAAAAQAAAAAAAAAAgAAAAAAAAAtwAAAAAAAACVAAAAAAAAAA==";
+
+/// An option's value, the other options that it needs, and what [`Rig::start`] shows only with it. After `!`, that is
+/// shown only without it.
+fn example(flag: Flag) -> [&'static str; 3] {
+    match flag {
+        Flag::Dir => ["$DIR/other", "", "other/node-0/ledger"],
+        Flag::Reset => ["", "", "chain: new"],
+        Flag::Forget => ["faults", "", "mode: default"],
+        Flag::Seconds => ["7", "", "Some(7s)"],
+        Flag::Wait => ["7", "", "waits Some(7)"],
+        Flag::Awaited => ["", "", "Background"],
+        Flag::NoTui => ["", "", "Lines"],
+        Flag::Quiet => ["", "", "Quiet"],
+        Flag::Url => ["$SOURCE", "--warp-slot", "first_slot: 77"],
+
+        Flag::RpcPort => ["$PORT", "", "--rpc-port $PORT"],
+        Flag::WebsocketPort => ["$PORT", "", "--websocket-port $PORT"],
+        Flag::TpuQuicPort => ["$PORT", "", "--tpu-quic-port $PORT"],
+        Flag::GossipPort => ["$PORT", "", "--gossip-port $PORT"],
+        Flag::DynamicPortRange => ["$PORT-$END", "", "-port $PORT"],
+        Flag::FaucetPort => ["$PORT", "", "FaucetPort: $PORT"],
+        Flag::DashboardPort => ["$PORT", "", "dashboard 127.0.0.1:$PORT"],
+        Flag::DashboardBindAddress => ["0.0.0.0", "", "dashboard 0.0.0.0:"],
+        Flag::BindAddress => ["0.0.0.0", "", "--bind-address 0.0.0.0"],
+        Flag::Record => ["9", "", "--record-mib=9"],
+
+        Flag::Fork => ["$SOURCE", "--cheatcodes", "SUNDOG_FORK_SOURCE="],
+        Flag::ForkCache => ["$DIR/pinned.jsonl", "--fork $SOURCE", "pinned.jsonl"],
+        Flag::Conditions => ["outage", "", "mode: conditions"],
+        Flag::Faults => ["", "", "mode: faults"],
+        Flag::Fanout => ["2", "", "--turbine-fanout=2"],
+        Flag::LimitLedgerSize => ["500000000", "", "false --limit-ledger-size=500000000 --fetch"],
+        Flag::LimitBlockstoreSize => ["800", "", "--limit-ledger-size=400"],
+        Flag::LedgerSlots => ["900000", "", "--ledger-slots=900000"],
+        Flag::LedgerMib => ["99999", "", "--ledger-mib=99999"],
+        Flag::Agave => ["$DIR/agave-validator", "--clock solana --rules 4.4", "node-2/agave"],
+
+        Flag::SlotMs => ["64", "", "tick_duration: 1ms"],
+        Flag::Fast => ["", "", "tick_duration: 1.5625ms"],
+        Flag::TicksPerSlot => ["32", "", "tick_duration: 3.125ms"],
+        Flag::Like => ["mainnet", "", "rent 650240"],
+        Flag::Validators => ["4", "", "node-3"],
+        Flag::Stakes => ["5,3", "", "stake: 5,"],
+        Flag::HashesPerTick => ["999999", "", "hashes_per_tick: Some(999999)"],
+        Flag::SlotsPerEpoch => ["64", "", "slots_per_epoch: 64,"],
+        Flag::Inflation => ["full", "", "initial: 0.08"],
+        Flag::InflationFixed => ["0.5", "", "terminal: 0.5"],
+        Flag::LamportsPerByte => ["10", "", "rent 1280"],
+        Flag::GenesisHash => ["$KEY", "", "$ALIAS"],
+        Flag::Rules => ["3.1", "", "rules 3.1"],
+        Flag::ActivateFeature => ["$OFF", "", "$OFF"],
+        Flag::DeactivateFeature => ["$ON", "", "!$ON"],
+        Flag::Alpenglow => ["", "", "Alpenglow"],
+        Flag::Rotor => ["", "", "Rotor is not supported"],
+
+        Flag::Clock => ["solana", "", "clock_catches_up: false"],
+        Flag::ComputeUnitLimit => ["9", "", "compute_unit_limit: Some(9)"],
+        Flag::LogMessagesBytesLimit => ["9", "", "bytes_limit: Some(9)"],
+        Flag::BlockhashBlocks => ["300", "", "blockhash_blocks: Some(300)"],
+        Flag::Instant => ["", "", "mode: instant"],
+        Flag::Cheatcodes => ["", "", "mode: cheatcodes"],
+        Flag::Reads => ["latest", "--cheatcodes", "reads_latest: true"],
+        Flag::ConfirmSends => ["", "--cheatcodes --instant", "confirms_sends: true"],
+        Flag::PaceConfirmations => ["", "--cheatcodes --instant", "paces_confirmations: true"],
+        Flag::SkipSignatureVerification => ["", "--cheatcodes", "skips_signatures: true"],
+        Flag::DisableInstructionProfiling => ["", "--cheatcodes", "skips_instruction_profiles: true"],
+
+        Flag::BpfProgram => ["$KEY $DIR/program.so", "", "$KEY"],
+        Flag::UpgradeableProgram => ["$KEY $DIR/program.so none", "", "$KEY"],
+        Flag::Account => ["- $DIR/account.json", "", "$KEY=7 "],
+        Flag::AccountDir => ["$DIR", "", "$KEY=7 "],
+        Flag::Snapshot => ["$DIR/snapshot", "", "$KEY=7 "],
+        Flag::Airdrop => ["$KEY", "", "$KEY=10000000000000 "],
+        Flag::Mint => ["$KEY", "", "$KEY=500000000000000000 "],
+        Flag::Config => ["$DIR/config.yml", "", "$KEY=500000000000000000 "],
+        Flag::AirdropLamports => ["7", "--airdrop $KEY", "$KEY=7 "],
+        Flag::FaucetSol => ["7", "", "=7000000000 "],
+        Flag::Clone | Flag::MaybeClone | Flag::CloneUpgradeableProgram | Flag::CloneWithData => {
+            ["$KEY", "-qu $SOURCE", "$KEY"]
+        }
+        Flag::DeepCloneAddressLookupTable => ["$TABLE", "-qu $SOURCE", "$KEY"],
+        Flag::WarpSlot => ["9", "", "first_slot: 9"],
+        Flag::CloneFeatureSet => ["", "-qu $SOURCE", "!$ON"],
+
+        Flag::AccountIndex
+        | Flag::AdvertisedIp
+        | Flag::GossipHost
+        | Flag::BigtableLedgerUpload
+        | Flag::BigtableLedgerStorage
+        | Flag::BigtableAppProfileId
+        | Flag::BigtableInstance
+        | Flag::SchedulerBindings
+        | Flag::FaucetPerRequestSolCap
+        | Flag::FaucetPerTimeSolCap
+        | Flag::FaucetTimeSliceSecs
+        | Flag::GeyserPluginConfig
+        | Flag::Log
+        | Flag::BlockSubscription
+        | Flag::VoteSubscription
+        | Flag::MaxActiveSubscriptions
+        | Flag::NotificationThreads
+        | Flag::QueueCapacityBytes
+        | Flag::QueueCapacityItems
+        | Flag::WorkerThreads
+        | Flag::TransactionAccountLockLimit => panic!("{flag} has an effect now, so it needs an example"),
+    }
+}
+
+fn is_unused(flag: &Flag) -> bool {
+    matches!(flag.row().value, Kind::Unused(..))
+}
+
+/// A localnet's directory, beside everything that the examples refer to.
+struct Rig {
+    directory: TempDir,
+    environment: Environment,
+    placeholders: Vec<(&'static str, String)>,
+    _ports: PortClaim,
+    run: Option<RunSpec>,
+    /// The warnings or the error of the last start.
+    said: String,
+}
+
+impl Rig {
+    fn new() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let file = |name| directory.path().join(name);
+        let wallet = Keypair::new();
+        let key = wallet.pubkey();
+        let account = encoded(&Account::new(7, 0, &address(0)));
+        for (name, text) in [
+            ("account.json", json!({"pubkey": key.to_string(), "account": account})),
+            ("snapshot", json!({key.to_string(): account})),
+            ("wallet", json!(wallet.to_bytes()[..])),
+            ("config.yml", json!({"keypair_path": file("wallet")})),
+            ("agave-validator", Value::Null),
+        ] {
+            fs::write(file(name), text.to_string()).unwrap();
+        }
+        fs::write(file("program.so"), BASE64_STANDARD.decode(PROGRAM).unwrap()).unwrap();
+
+        let mut accounts = BTreeMap::from_iter(program_accounts(key, b"code", None));
+        accounts.insert(address(1), table(&[key], 0, 1));
+        let source = provider(move |_, call| match call["method"].as_str() {
+            Some("getMultipleAccounts") => lookup(&accounts, call),
+            Some("getSlot") => ("200 OK", json!({"result": 77})),
+            _ => ("200 OK", json!({"error": {"code": -32_601, "message": "Method not found"}})),
+        });
+
+        let ports = PortClaim::take(u16::from_le_bytes([key.as_array()[0], key.as_array()[1]])).unwrap();
+        let gate = |name| gate_address(name, Rules::default()).unwrap().to_string();
+        let placeholders = vec![
+            ("$DIR", directory.path().display().to_string()),
+            ("$KEY", key.to_string()),
+            ("$TABLE", address(1).to_string()),
+            ("$ALIAS", sundog_rpc::genesis_alias::ADDRESS.to_string()),
+            ("$SOURCE", source),
+            ("$PORT", ports.port(0).to_string()),
+            ("$END", ports.port(8).to_string()),
+            ("$ON", gate("raise_account_cu_limit")),
+            ("$OFF", gate("enable_sha512_syscall")),
+        ];
+        Self {
+            directory,
+            environment: Environment::default(),
+            placeholders,
+            _ports: ports,
+            run: None,
+            said: String::new(),
+        }
+    }
+
+    fn fill(&self, text: &str) -> String {
+        self.placeholders.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
+    }
+
+    fn args(&self, line: &str) -> StartArgs {
+        let mut args: StartArgs =
+            sundog_terminal::invocation::parse(line.split_whitespace().map(|word| self.fill(word))).expect(line);
+        args.dir.get_or_insert(self.directory.path().join("net"));
+        if !args.given.sets(Flag::RpcPort) {
+            args.rpc_port = 0;
+        }
+        args
+    }
+
+    /// Takes a start as far as node 0's command line. Returns that, the stored genesis and the supervisor's settings.
+    fn start(&mut self, line: &str) -> anyhow::Result<String> {
+        let args = self.args(line);
+        let waits = args.wait;
+        let LocalnetSpec { chain, fork, run } = LocalnetSpec::resolve(args, &self.environment, &Interrupt::default())?;
+        self.said = [&run.warnings[..], &run.notices].concat().join("\n");
+
+        let claim = Claim::take(&run.layout, &Interrupt::default())?;
+        let mut registry = Registry::open(&run, directory::prepare(&claim, chain, &|_| ())?)?;
+        let mut launcher = Launcher::new(&run, &claim, Ports::reserve(&run.ports, &run.layout.dir)?, fork)?;
+        launcher.ports.assign(0)?;
+        registry.mark_tried();
+        drop(claim);
+
+        let mut genesis = files::read_genesis(&run.layout.genesis())?;
+        let mut shown =
+            format!("rules {} {} rent {} ", Rules::of(&genesis), genesis.consensus(), genesis.rent.minimum_balance(0));
+        for (address, account) in std::mem::take(&mut genesis.accounts) {
+            shown += &format!("{address}={} ", account.lamports);
+        }
+        shown += &format!("{:?}", (genesis, registry.settings, &registry.cluster, registry.overview.lines()));
+        shown += &format!("{:?}", (launcher.command(&registry, 0, Boot::Normal)?, &launcher.fork_cache));
+        shown += &format!("dashboard {} waits {waits:?}", run.ports.dashboard()?.local_addr()?);
+        shown += &format!("{:?}", (run.output, run.time_limit, &run.ports));
+        self.run = Some(run);
+        Ok(shown.replace('"', ""))
+    }
+
+    /// Whether a start shows the effect of an option's example.
+    fn shows(&mut self, flag: Flag, line: &str) -> bool {
+        let shown = self.start(line).unwrap_or_else(|error| {
+            self.said = format!("error: {error:#}");
+            self.said.clone()
+        });
+        let [.., effect] = example(flag);
+        match effect.strip_prefix('!') {
+            Some(absent) => !shown.contains(&self.fill(absent)) && !shown.starts_with("error"),
+            None => shown.contains(&self.fill(effect)),
+        }
+    }
+}
+
+fn line_with(flag: Flag) -> String {
+    let [value, needs, _] = example(flag);
+    format!("{needs} {flag} {value}")
+}
+
+/// The options that outlast their command. `--rotor` is always refused.
+fn lasting() -> impl Iterator<Item = Flag> {
+    Flag::all().filter(|flag| flag.row().resume != Resume::Command && *flag != Flag::Rotor)
+}
+
+#[test]
+fn every_row_is_an_argument() {
+    let mut flags = Vec::from_iter(StartArgs::arguments().into_iter().map(|(flag, _)| flag));
+    flags.sort();
+    assert_eq!(flags, Vec::from_iter(Flag::all()));
+}
+
+#[test]
+fn every_option_has_an_effect() {
+    for flag in Flag::all().filter(|flag| !is_unused(flag)) {
+        for (line, has_it) in [(example(flag)[1], false), (&line_with(flag), true)] {
+            let mut rig = Rig::new();
+            rig.environment.can_show_live_view = flag == Flag::NoTui;
+            if matches!(flag, Flag::Reset | Flag::Forget) {
+                rig.start("--faults").unwrap();
+            }
+            assert_eq!(rig.shows(flag, line), has_it, "{flag} in `{line}`: {}", rig.said);
+        }
+    }
+}
+
+#[test]
+fn every_other_option_says_that_it_has_none() {
+    let mut rig = Rig::new();
+    let mut lines = Vec::from(
+        ["--dynamic-port-range 100", "--url $SOURCE", "--config $DIR/config.yml --mint $KEY"].map(String::from),
+    );
+    for flag in Flag::all() {
+        if let Kind::Unused(fewest, ..) = flag.row().value {
+            lines.push(format!("{flag}{}", " 1".repeat(fewest)));
+        }
+    }
+    for line in lines {
+        rig.start(&line).expect(&line);
+        assert!(
+            rig.said.starts_with(&format!("{} has no effect", line.split(' ').next().unwrap())),
+            "{line}: {}",
+            rig.said
+        );
+    }
+}
+
+#[test]
+fn a_resume_keeps_an_option_or_names_it_as_left_out() {
+    for flag in lasting() {
+        let mut rig = Rig::new();
+        rig.start(&line_with(flag)).unwrap();
+        let is_left_out = flag.row().resume == Resume::OneRun;
+        assert_eq!(rig.shows(flag, ""), !is_left_out, "{flag}: {}", rig.said);
+        assert_eq!(rig.said.contains(&format!("resuming without {flag} ")), is_left_out, "{flag}: {}", rig.said);
+
+        if flag.can_be_forgotten() {
+            assert!(rig.said.contains(&flag.setting().to_string()), "{flag}: {}", rig.said);
+            rig.start(&format!("--forget {}", flag.row().name)).unwrap();
+            assert!(!rig.shows(flag, ""), "{flag}");
+        }
+    }
+}
+
+#[test]
+fn an_existing_localnet_applies_a_new_option_or_says_what_it_takes() {
+    for flag in lasting() {
+        let mut rig = Rig::new();
+        rig.start(example(flag)[1]).unwrap();
+        let needs_reset = matches!(flag.row().resume, Resume::Genesis | Resume::Fingerprint);
+
+        let run = rig.run.take().unwrap();
+        pretend_running(&run);
+        let refusal = unmet::check_running(&rig.args(&line_with(flag)), &rig.environment).unwrap_err().to_string();
+        let name = if flag == Flag::AirdropLamports { Flag::Airdrop } else { flag };
+        assert!(
+            refusal.contains(&format!("{name};")) && refusal.contains("--reset") == needs_reset,
+            "{flag}: {refusal}"
+        );
+        directory::forget(&run.layout);
+
+        let applies = rig.shows(flag, &line_with(flag)) && !rig.said.starts_with("error");
+        assert_eq!((applies, rig.said.contains("--reset")), (!needs_reset, needs_reset), "{flag}: {}", rig.said);
+    }
+}
+
+#[test]
+fn a_variable_acts_as_its_flag_and_a_bad_one_is_named_before_anything_is_written() {
+    for (flag, variable) in Flag::all().filter_map(|flag| Some((flag, flag.row().variable?))) {
+        let mut rig = Rig::new();
+        rig.environment.variables.insert(variable.into(), "many".into());
+        assert!(rig.start("").is_err_and(|why| why.to_string().contains(variable)), "{variable}");
+        assert!(!rig.directory.path().join("net").exists());
+        assert!(rig.shows(flag, &line_with(flag)), "the flag wins over {variable}");
+
+        rig.environment.variables.insert(variable.into(), example(flag)[0].into());
+        assert!(rig.shows(flag, "--reset"), "{variable}");
+        rig.environment.variables.clear();
+        assert_eq!(rig.shows(flag, ""), flag.can_be_forgotten(), "{variable}");
+        assert!(rig.said.contains(&flag.to_string()), "{variable}: {}", rig.said);
+    }
+}
+
+#[test]
+fn a_resume_keeps_the_retention_of_a_settings_file() {
+    let mut rig = Rig::new();
+    let file = rig.fill("$DIR/validator.toml");
+    fs::write(&file, "\u{feff}ledger-slots = 900_000\r\n").unwrap();
+    rig.environment.variables.insert("SUNDOG_CONFIG".into(), file);
+    rig.start("").unwrap();
+    rig.environment.variables.clear();
+    assert!(rig.start("").unwrap().contains(
+        "resumed, with 400 ms slots; mode: default, history: each node keeps up to 900,000 slots (100.0 hours)"
+    ));
+}
+
+#[test]
+fn a_secret_reaches_no_message_file_or_command_line() {
+    for flag in Flag::all().filter(|flag| flag.row().value == Kind::Secret) {
+        let mut rig = Rig::new();
+        let line = line_with(flag) + "/SECRET";
+        let given = rig.args(&line).given;
+        let mut child = Command::new("sundog");
+        conceal::pass(&mut child, given.words().into_iter().map(Into::into));
+
+        let shown = rig.start(&line).unwrap();
+        let plan = fs::read_to_string(rig.fill("$DIR/net/plan.json")).unwrap();
+        let all = format!("{:?}", (shown, plan, rig.said, given.shown(), given, child.get_args()));
+        assert!(!all.contains("SECRET"), "{flag}");
+    }
+}
+
+#[test]
+fn a_container_is_told_how_to_publish_its_ports() {
+    let environment = Environment { is_container: true, ..Environment::default() };
+    let notices = |persona, line: &[&str]| {
+        let args = StartArgs { persona, ..in_directory(Path::new("absent"), line).unwrap() };
+        LocalnetSpec::resolve(args, &environment, &Interrupt::default()).unwrap().run.notices.concat()
+    };
+    assert!(notices(Persona::TestValidator, &[]).ends_with("pass --bind-address 0.0.0.0"));
+    assert!(notices(Persona::Surfpool, &[]).ends_with("pass --host 0.0.0.0"));
+    assert!(notices(Persona::Sundog, &["--bind-address=0.0.0.0"]).ends_with("pass --dashboard-bind-address 0.0.0.0"));
+    assert_eq!(notices(Persona::Sundog, &["--bind-address=0.0.0.0", "--dashboard-bind-address=0.0.0.0"]), "");
+}

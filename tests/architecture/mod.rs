@@ -3,6 +3,7 @@
 //!
 //! Each rule is tested twice: it finds nothing in the repository, and it finds a violation planted for it.
 
+mod advice;
 mod imports;
 mod manual;
 mod rules;

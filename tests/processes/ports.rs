@@ -79,13 +79,13 @@ fn a_localnet_starts_under_each_name_whichever_of_its_usual_ports_are_busy() {
 
 #[test]
 fn eight_localnets_start_at_once_on_rpc_ports_two_apart() {
+    // In one range, their nodes also race for the other ports.
+    const FLAGS: &str = "--stakes 3,1 --dynamic-port-range 9800-9999";
     let ip = own_address(20);
     std::thread::scope(|scope| {
         let mut starts = Vec::new();
         for (port, name) in (9_700..9_716).step_by(2).zip(NAMES.into_iter().cycle()) {
-            starts.push(
-                scope.spawn(move || (port, Project::start(name, ip, &format!("{} {port} --stakes 3,1", name[3])))),
-            );
+            starts.push(scope.spawn(move || (port, Project::start(name, ip, &format!("{} {port} {FLAGS}", name[3])))));
         }
         for (port, project) in Vec::from_iter(starts.into_iter().map(|start| start.join().expect("no panic"))) {
             project.expect("it starts").is_served_at(&format!("http://{ip}:{port}"));

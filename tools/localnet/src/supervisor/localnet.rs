@@ -10,8 +10,8 @@ use super::{
     processes::Processes,
     registry::Registry,
 };
-use crate::{Ledgers, directory::saves, spec::RunSpec, staking::Registration};
-use anyhow::ensure;
+use crate::{Ledgers, directory::saves, events::Problem, spec::RunSpec, staking::Registration};
+use anyhow::{bail, ensure};
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
 use sundog_faults::Fault;
@@ -19,7 +19,8 @@ use sundog_storage::{files, store::FjallStore};
 
 /// How long a node may take to bind its sockets: opening a large ledger takes seconds, and fetching one minutes.
 const BIND_WAIT: Duration = Duration::from_secs(300);
-/// How often a node gets other ports because a program took one between our check and the node's bind.
+/// What a node says if a program took one of its ports after our check, and how often the nodes then get other ports.
+const PORT_TAKEN: &str = "in use or not permitted";
 const RELAUNCHES_MAX: usize = 16;
 
 /// The localnet that this process runs.
@@ -60,29 +61,43 @@ impl Localnet {
 
         // A node without a ledger needs an entrypoint that has one.
         nodes.sort_by_cached_key(|node| !FjallStore::is_at(&self.registry.layout.of_node(*node, "ledger")));
-        for node in &nodes {
-            self.launch(*node, boot)?;
+        for _ in 0..RELAUNCHES_MAX {
+            match self.launch_all(&nodes, boot) {
+                Err(exit) if exit.to_string().contains(PORT_TAKEN) && !exit.is::<Problem>() => {}
+                done => return done,
+            }
+            // All of them start over, because their entrypoint's port may now belong to another cluster.
+            for node in &nodes {
+                if self.registry.is_running(*node) {
+                    self.processes.kill(&mut self.registry, *node)?;
+                }
+            }
+        }
+        bail!("other programs keep taking the nodes' ports; stop them, or start the localnet after them")
+    }
+
+    fn launch_all(&mut self, nodes: &[usize], boot: Boot) -> anyhow::Result<()> {
+        for &node in nodes {
+            self.damage.remember_tower(&self.registry, node)?;
+            let rules = self.faults.rules(&self.registry, node);
+            let process = self.launcher.launch(&mut self.registry, node, boot, rules)?;
+            self.processes.insert(&mut self.registry, node, process);
         }
         if self.registry.plan.untried {
             power_cut::flush_new(&self.registry)?;
         }
 
-        nodes.retain(|node| !self.registry.is_agave(*node));
-        nodes.into_iter().try_for_each(|node| self.wait_for_addresses(node, boot))
-    }
-
-    fn launch(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
-        self.damage.remember_tower(&self.registry, node)?;
-        let rules = self.faults.rules(&self.registry, node);
-        let process = self.launcher.launch(&mut self.registry, node, boot, rules)?;
-        self.processes.insert(&mut self.registry, node, process);
+        for &node in nodes {
+            if !self.registry.is_agave(node) {
+                self.wait_for_addresses(node)?;
+            }
+        }
         Ok(())
     }
 
-    fn wait_for_addresses(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
+    fn wait_for_addresses(&mut self, node: usize) -> anyhow::Result<()> {
         let log = self.registry.layout.of_node(node, "validator.log");
         let deadline = Instant::now() + BIND_WAIT;
-        let mut relaunches = 0;
         loop {
             if let Some(addresses) = launcher::bound_addresses(&self.registry, node) {
                 self.registry.cluster.nodes[node].bound(&addresses);
@@ -90,12 +105,7 @@ impl Localnet {
                 return Ok(());
             }
 
-            if let Err(exit) = self.processes.check(&mut self.registry, node) {
-                ensure!(exit.to_string().contains("in use or not permitted") && relaunches < RELAUNCHES_MAX, exit);
-                relaunches += 1;
-                self.launch(node, boot)?;
-            }
-
+            self.processes.check(&mut self.registry, node)?;
             ensure!(!self.interrupt.is_asked(), "node-{node} was interrupted during startup");
             let seconds = BIND_WAIT.as_secs();
             ensure!(

@@ -155,7 +155,8 @@ settings! {
     /// Number of slots below the root to keep in the ledger; older blocks are purged.
     ledger_slots: u64 as "SLOTS" = 20_000;
     /// Maximum number of data shreds in the ledger (an empty block has 64). The oldest blocks are purged first, but
-    /// never the last 512 slots or those since the oldest served root. Default: as many as `ledger-slots` allows.
+    /// never the last 512 slots or those since the oldest served root. It replaces the defaults of `ledger-slots`
+    /// and `ledger-mib`.
     limit_ledger_size: u64 as "SHREDS";
     /// Maximum ledger size in mebibytes, counting blocks and account history before compression.
     ledger_mib: u32 as "MIB" = 32_768;

@@ -142,7 +142,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         "only --ledger and --config can come before a command such as set-identity; its own options follow it"
     );
     let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
-    let settings = args.settings.resolve()?.over(file).with_fixed_defaults();
+    let settings = with_sole_shred_limit(args.settings.resolve()?.over(file)).with_fixed_defaults();
     if let Some(command) = args.command {
         return command.run(settings.ledger);
     }
@@ -161,4 +161,29 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     }
     let supervision = Supervision { stop_with_stdin: args.stop_with_stdin, fault_rules: args.fault_rules };
     validator::run(&settings, &supervision)
+}
+
+/// As in Agave, a limit on shreds is the only one, unless the operator has set others too.
+fn with_sole_shred_limit(mut settings: Settings) -> Settings {
+    if settings.limit_ledger_size.is_some() {
+        settings.ledger_slots.get_or_insert(u32::MAX.into());
+        settings.ledger_mib.get_or_insert(u32::MAX);
+    }
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_on_shreds_replaces_only_the_default_limits() {
+        let limits = |limit_ledger_size, ledger_slots| {
+            let settings = with_sole_shred_limit(Settings { limit_ledger_size, ledger_slots, ..Settings::default() });
+            (settings.ledger_slots(), settings.ledger_mib())
+        };
+        assert_eq!(limits(None, None), (20_000, 32_768));
+        assert_eq!(limits(Some(500_000_000), None), (u32::MAX.into(), u32::MAX));
+        assert_eq!(limits(Some(500_000_000), Some(900)), (900, u32::MAX));
+    }
 }

@@ -80,10 +80,12 @@ pub enum Kind {
     LostAuction,
     /// A bundle fails, and a stranger later lands the transactions that tip, as can happen after an abandoned block.
     Unbundled,
+    /// A transaction passes preflight, and then fails in a block. The chain must have cheatcodes.
+    FailOnChain,
 }
 
 impl Kind {
-    pub(crate) const ALL: [Self; 21] = [
+    pub(crate) const ALL: [Self; 22] = [
         Self::RateLimit,
         Self::LostResponse,
         Self::Stale,
@@ -105,6 +107,7 @@ impl Kind {
         Self::Quota,
         Self::LostAuction,
         Self::Unbundled,
+        Self::FailOnChain,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -130,6 +133,7 @@ impl Kind {
             Self::Quota => "quota",
             Self::LostAuction => "lost-auction",
             Self::Unbundled => "unbundled",
+            Self::FailOnChain => "fail-on-chain",
         }
     }
 
@@ -161,6 +165,11 @@ impl Kind {
         matches!(self, Self::RateLimit | Self::Quota | Self::BadGateway | Self::Hang)
     }
 
+    /// Whether it can happen at random. A correct app may give up after a failed transaction, which would end its run.
+    pub(crate) const fn is_drawn(self) -> bool {
+        !matches!(self, Self::FailOnChain)
+    }
+
     pub(crate) const fn can_hit_member(self) -> bool {
         matches!(self, Self::RateLimit | Self::Stale | Self::Drop | Self::Delay)
     }
@@ -179,7 +188,9 @@ impl Kind {
             Self::Drop => method == SEND,
             Self::LostAuction | Self::Unbundled => trigger.is_first_bundle_send(),
             Self::Delay => trigger.is_first_send() || trigger.is_first_bundle_send(),
-            Self::Congestion | Self::Fork | Self::FrontRun | Self::UnrootedTable => trigger.is_first_send(),
+            Self::Congestion | Self::Fork | Self::FrontRun | Self::UnrootedTable | Self::FailOnChain => {
+                trigger.is_first_send()
+            }
             Self::Skip => trigger.is_first_send() || FOLLOWS_SLOTS.contains(&method),
             Self::Strangers => trigger.is_first_send() || FOLLOWS_TRANSACTIONS.contains(&method),
             Self::Disconnect | Self::Silence => is_subscription || trigger.is_first_send(),

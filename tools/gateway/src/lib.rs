@@ -32,6 +32,7 @@ pub mod effect;
 pub mod fault;
 mod grpc;
 mod http;
+mod idle;
 #[doc(hidden)]
 pub mod journal;
 mod landing;

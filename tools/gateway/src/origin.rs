@@ -39,6 +39,10 @@ pub struct Origin {
     pub entry: Option<String>,
     /// Shared by all requests of one call into the product.
     pub call: Option<String>,
+    /// The function of a stock Solana client that the site called.
+    pub client: Option<String>,
+    /// The line that really made the request, if the runner has moved the site out of the product's own transport.
+    pub transport: Option<String>,
 }
 
 impl Origin {
@@ -60,7 +64,7 @@ impl Origin {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        let texts = [&self.test, &self.site, &self.entry, &self.call];
+        let texts = [&self.test, &self.site, &self.entry, &self.call, &self.client, &self.transport];
         size_of::<Self>() + texts.into_iter().flatten().map(String::len).sum::<usize>()
     }
 }

@@ -3,13 +3,14 @@
 use crate::{
     Profile, Trigger,
     fault::{Fault, Kind, SEND, SEND_BUNDLE, is_method_name},
+    origin::Origin,
     scope::Scope,
 };
-use std::collections::BTreeSet;
+use std::{borrow::Cow, collections::BTreeSet};
 use sundog_types::bounded::{BoundedMap, Evict};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Every kind of fault but `hang` is enabled in at least one of this many consecutive seeds.
+/// Every kind of random fault but `hang` is enabled in at least one of this many consecutive seeds.
 const SEEDS_PER_CYCLE: u64 = 3;
 /// A seed also enables each other kind, with a chance of one in this many.
 const EXTRA_ONE_IN: u64 = 4;
@@ -104,7 +105,7 @@ impl Plan {
     /// subsets find more than all faults at once.
     pub fn of_seed(profile: &Profile, seed: u64) -> Self {
         let mut profile = profile.clone();
-        profile.rates.retain(|_, rate| rate.percent > 0);
+        profile.rates.retain(|kind, rate| rate.percent > 0 && kind.is_drawn());
         let kinds: Vec<Kind> = profile.rates.keys().copied().collect();
         let cycle = SEEDS_PER_CYCLE.min(kinds.len() as u64);
         let (round, has_choice) = (seed / SEEDS_PER_CYCLE, kinds.len() > 1);
@@ -133,6 +134,16 @@ impl Plan {
         Self { dealing: Dealing::Short { debuts, urgent }, ..Self::of(Source::Seeded { seed, profile, opening }) }
     }
 
+    /// The plan without the faults that are meant for other tests.
+    pub(crate) fn for_origin(&self, origin: Option<&Origin>) -> Cow<'_, Self> {
+        let (Scope::Tests(ids), Source::Exactly(faults)) = (&self.scope, &self.source) else {
+            return Cow::Borrowed(self);
+        };
+        let test = origin.and_then(Origin::product_test).unwrap_or_default();
+        let own = faults.iter().zip(ids).filter(|(_, id)| *id == test).map(|(fault, _)| fault.clone());
+        Cow::Owned(Self::exactly(own.collect()).within(Scope::Test(test.to_owned())))
+    }
+
     pub const fn scope(&self) -> &Scope {
         &self.scope
     }
@@ -140,9 +151,12 @@ impl Plan {
     /// The kinds of fault that can happen.
     pub fn kinds(&self) -> BTreeSet<Kind> {
         match &self.source {
-            Source::Seeded { profile, .. } => {
-                profile.rates.iter().filter(|(_, rate)| rate.percent > 0).map(|(kind, _)| *kind).collect()
-            }
+            Source::Seeded { profile, .. } => profile
+                .rates
+                .iter()
+                .filter(|(kind, rate)| rate.percent > 0 && kind.is_drawn())
+                .map(|(kind, _)| *kind)
+                .collect(),
             Source::Exactly(faults) => faults.iter().map(|fault| fault.kind).collect(),
         }
     }
@@ -184,7 +198,7 @@ impl Plan {
             // These change the chain. If every poll drew them, a polling app would never see a healthy cluster.
             let is_resting = matches!(kind, Kind::Skip | Kind::Strangers) && !trigger.nth.is_power_of_two();
             let number = draw(*seed, *kind, &position);
-            if !is_resting && number % 100 < u64::from(rate.percent) && suits(*kind) {
+            if kind.is_drawn() && !is_resting && number % 100 < u64::from(rate.percent) && suits(*kind) {
                 drawn.push((number, *kind));
             }
         }
@@ -258,10 +272,14 @@ mod tests {
     }
 
     #[test]
-    fn any_three_consecutive_seeds_enable_every_fault_but_hang_which_one_in_six_has() {
+    fn any_three_consecutive_seeds_enable_every_random_fault_but_hang_which_one_in_six_has() {
         let kinds: Vec<_> = (0..50).map(|seed| Plan::of_seed(&production(), seed).kinds()).collect();
         for three in kinds.windows(3) {
-            assert_eq!(three.iter().flatten().chain(&[Kind::Hang]).collect::<BTreeSet<_>>().len(), Kind::ALL.len());
+            let enabled = BTreeSet::from_iter(three.iter().flatten().copied().chain([Kind::Hang]));
+            assert_eq!(
+                Vec::from_iter(Kind::ALL.into_iter().filter(|kind| !enabled.contains(kind))),
+                [Kind::FailOnChain]
+            );
         }
         for six in kinds.windows(6) {
             assert_eq!(six.iter().filter(|kinds| kinds.contains(&Kind::Hang)).count(), 1);
@@ -295,6 +313,17 @@ mod tests {
         let list = Plan::exactly(faults.iter().map(|fault| fault.to_string().parse().expect("valid")).collect());
         assert!(faults.len() > 20);
         assert!(triggers.iter().all(|trigger| list.fault_at(trigger) == plan.fault_at(trigger)));
+    }
+
+    #[test]
+    fn tests_that_share_a_run_each_meet_their_own_fault() {
+        let faults = [Kind::Drop, Kind::Hang].map(|kind| Fault::new(kind, 0, Trigger::first_send(1)));
+        let plan = Plan::exactly(faults.to_vec()).within(Scope::Tests(vec!["a".into(), "b".into()]));
+        let met = |test: &str| {
+            let origin = Origin { test: Some(test.to_owned()), ..Origin::default() };
+            plan.for_origin(Some(&origin)).fault_at(&Trigger::first_send(1)).map(|fault| fault.kind)
+        };
+        assert_eq!(["a", "b", "c"].map(met), [Some(Kind::Drop), Some(Kind::Hang), None]);
     }
 
     #[test]

@@ -17,7 +17,7 @@ const STRESSED: [&str; 3] = ["production", "congested", "outage"];
 type Cell = (u32, &'static [u32]);
 
 /// Each fault's rate in the profiles of [`STRESSED`]. The guide has the same table.
-const RATES: [(Kind, [Cell; 3]); 21] = [
+const RATES: [(Kind, [Cell; 3]); 22] = [
     (Kind::RateLimit, [(8, &[]), (15, &[]), (10, &[])]),
     (Kind::BadGateway, [(4, &[]), (4, &[]), (30, &[])]),
     (Kind::Slow, [(5, &[8]), (15, &[8, 20]), (15, &[40])]),
@@ -39,6 +39,7 @@ const RATES: [(Kind, [Cell; 3]); 21] = [
     (Kind::Quota, [(2, &[]), (4, &[]), (4, &[])]),
     (Kind::LostAuction, [(30, &[]), (60, &[]), (30, &[])]),
     (Kind::Unbundled, [(15, &[24]), (15, &[24]), (30, &[48])]),
+    (Kind::FailOnChain, [(5, &[]), (5, &[]), (5, &[])]),
 ];
 
 /// How often one kind of fault happens.

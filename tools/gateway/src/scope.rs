@@ -20,6 +20,8 @@ pub enum Scope {
     Product,
     /// The product's, in the test with this name. Positions count only those.
     Test(String),
+    /// The same for several tests. It has a test's id for each of the plan's faults, in the same order.
+    Tests(Vec<String>),
 }
 
 impl Scope {
@@ -28,7 +30,12 @@ impl Scope {
             Self::Everything => true,
             Self::Product => !self.is_set_up(origin),
             Self::Test(name) => origin.and_then(Origin::product_test).is_some_and(|id| names_test(name, id)),
+            Self::Tests(ids) => origin.and_then(Origin::product_test).is_some_and(|id| ids.iter().any(|own| own == id)),
         }
+    }
+
+    const fn counts_by_test(&self) -> bool {
+        matches!(self, Self::Test(_) | Self::Tests(_))
     }
 
     /// Whether every node must have a request's effects before the product reads them.
@@ -63,7 +70,7 @@ impl Positions {
     pub fn next(&mut self, method: &str, signature: Option<&str>, origin: Option<&Origin>) -> Position {
         let in_run = self.run.next(method, signature);
         let in_test = self.of_test(origin).and_then(|numbering| numbering.next(method, signature));
-        let in_scope = if matches!(self.scope, Scope::Test(_)) { in_test.clone() } else { in_run };
+        let in_scope = if self.scope.counts_by_test() { in_test.clone() } else { in_run };
         Position { in_test, in_scope: in_scope.filter(|_| self.scope.covers(origin)) }
     }
 
@@ -77,7 +84,7 @@ impl Positions {
         if !self.scope.covers(origin) {
             return None;
         }
-        let numbering = if matches!(self.scope, Scope::Test(_)) { self.of_test(origin)? } else { &mut self.run };
+        let numbering = if self.scope.counts_by_test() { self.of_test(origin)? } else { &mut self.run };
         Some(Trigger::first_send(numbering.transactions().saturating_add(1)))
     }
 

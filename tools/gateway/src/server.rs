@@ -7,6 +7,7 @@ use crate::{
     dealer::{Dealer, Target},
     fault::{Fault, Kind},
     grpc, http,
+    idle::Idle,
     journal::{Exchange, Journal, Record},
     landing::{self, Leaders, Market, RootBank, Stranger},
     lock,
@@ -53,6 +54,7 @@ pub(crate) struct Shared {
     pub clock: Arc<Clock>,
     pub journal: Journal,
     pub setup: Setup,
+    pub idle: Idle,
     pub sockets: Sockets,
     pub leaders: Leaders,
     pub market: Market,
@@ -70,7 +72,12 @@ impl Shared {
         let signature = call.bundle_id().or_else(|| call.signatures().pop());
         let position = lock(&self.positions).next(&call.method, signature.as_deref(), exchange.origin.as_deref());
         exchange.position = position.in_test;
-        lock(&self.dealer).deal(&self.plan, &position.in_scope?, target)
+
+        let origin = exchange.origin.as_deref();
+        let plan = self.plan.for_origin(origin);
+        let fault = position.in_scope.and_then(|trigger| lock(&self.dealer).deal(&plan, &trigger, target));
+        self.idle.note_call(&call.method, origin, fault.is_some());
+        fault
     }
 
     /// A place for a fault, if there is room. The record stays open until it is given back.
@@ -119,6 +126,7 @@ impl Gateway {
             journal: Journal::start(output, Arc::clone(&pool), Arc::clone(&clock))?,
             clock,
             setup: Setup::default(),
+            idle: Idle::default(),
             sockets: Sockets::default(),
             leaders: Leaders::new(&pool),
             market: Market::default(),
@@ -149,6 +157,12 @@ impl Gateway {
             let _context = self.runtime.enter();
             landing::fill_fee_history(&self.shared);
         }
+    }
+
+    /// Lets the runner's preload skip idle time. Give the slot time if the chain is instant and has cheatcodes. On
+    /// any other chain, time is skipped only after the fault's transaction has expired.
+    pub fn allow_skips(&self, slot_time: Option<Duration>) {
+        self.shared.idle.slot_time.get_or_init(|| slot_time);
     }
 
     /// Whether this cluster has a leader whose blocks can be abandoned without halting it.

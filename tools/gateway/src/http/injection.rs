@@ -78,13 +78,18 @@ impl<'a> Injection<'a> {
             }
 
             // These would hand the transaction to a leader that takes it.
-            Kind::Stale | Kind::Drop | Kind::Delay | Kind::Fork | Kind::FrontRun if self.barred_by.is_some() => None,
+            Kind::Stale | Kind::Drop | Kind::Delay | Kind::Fork | Kind::FrontRun | Kind::FailOnChain
+                if self.barred_by.is_some() =>
+            {
+                None
+            }
             Kind::Stale => self.read_stale(length).await,
             Kind::Drop | Kind::LostAuction => self.divert(None).await,
             Kind::Unbundled => self.unbundle(length).await,
             Kind::Delay => self.divert(Some(length)).await,
             Kind::Fork => self.send_to_fork(length).await,
             Kind::FrontRun => self.front_run().await,
+            Kind::FailOnChain => self.fail_on_chain().await,
 
             Kind::UnrootedTable => {
                 self.shared.root_bank.enforce();
@@ -190,6 +195,16 @@ impl<'a> Injection<'a> {
         let (call, forked) = (self.call.clone(), signature.clone());
         let place = self.shared.blocking(move |shared| landing::fork(shared, &call, &forked, blocks)).await??;
         self.relay.exchange.detail = Some(place);
+        Some(self.relay.acknowledge(self.call, &signature))
+    }
+
+    async fn fail_on_chain(&mut self) -> Option<Response> {
+        let call = self.call.clone();
+        let _race = self.shared.stranger.race.lock().await;
+        let (signature, error) = self.shared.blocking(move |shared| landing::fail_on_chain(shared, &call)).await??;
+
+        self.relay.exchange.detail = Some(error);
+        self.relay.exchange.node = Some(self.shared.pool.primary);
         Some(self.relay.acknowledge(self.call, &signature))
     }
 

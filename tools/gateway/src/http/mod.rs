@@ -11,6 +11,7 @@ use crate::{
     call::Call,
     dealer::Target,
     fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, SEND, SEND_BUNDLE},
+    idle,
     journal::Exchange,
     landing,
     origin::Origin,
@@ -52,6 +53,11 @@ pub(crate) async fn respond(
     }
     let (mut head, body) = request.into_parts();
     let origin = Origin::take_from_headers(&mut head.headers);
+    if let Some(wanted_ms) = head.uri.path().strip_prefix(idle::PATH) {
+        return idle::respond(&shared, origin, wanted_ms).await.into_response();
+    }
+
+    let _in_flight = shared.idle.begin_request();
     if head.method != Method::POST || body.size_hint().lower() > REQUEST_BYTES_MAX as u64 {
         let response = shared.pool.forward(shared.pool.primary, &head, body).await;
         if head.method == Method::POST && !shared.is_calm {
@@ -102,8 +108,9 @@ impl Parsed {
     }
 
     async fn serve(mut self) -> Response {
-        let is_test_code = self.shared.plan.scope.is_set_up(self.relay.exchange.origin.as_deref());
-        if !is_test_code && !self.shared.plan.lags().is_empty() {
+        let origin = self.relay.exchange.origin.as_deref();
+        let is_test_code = self.shared.plan.scope.is_set_up(origin);
+        if !is_test_code && !self.shared.plan.for_origin(origin).lags().is_empty() {
             self.shared.blocking(|shared| shared.setup.catch_up(&shared.pool, &shared.clock)).await;
         }
 
@@ -203,8 +210,10 @@ impl Parsed {
 
     /// Starts the next transaction's congestion early, so that an app which asks for fees first learns the price.
     async fn reveal_congestion(&mut self, call: &Call) -> Option<()> {
-        let next = crate::lock(&self.shared.positions).next_send(self.relay.exchange.origin.as_deref())?;
-        let fault = self.shared.plan.fault_at(&next).filter(|fault| fault.kind == Kind::Congestion)?;
+        let origin = self.relay.exchange.origin.as_deref();
+        let next = crate::lock(&self.shared.positions).next_send(origin)?;
+        let fault =
+            self.shared.plan.for_origin(origin).fault_at(&next).filter(|fault| fault.kind == Kind::Congestion)?;
         self.relay.hold()?;
 
         let accounts = call.priced_accounts();

@@ -4,12 +4,14 @@ mod front_run;
 mod leaders;
 mod market;
 mod root_bank;
+mod spoiler;
 mod stranger;
 
 pub(crate) use front_run::{creates_account, front_run};
 pub(crate) use leaders::{Leaders, fork};
 pub(crate) use market::{Market, await_price, congest, fill_fee_history};
 pub(crate) use root_bank::{RootBank, accept_unrooted, unrooted_table};
+pub(crate) use spoiler::fail_on_chain;
 pub(crate) use stranger::Stranger;
 
 use crate::{

@@ -34,7 +34,7 @@ pub(crate) struct Stranger {
     sent: AtomicU16,
     /// Locked during an airdrop. Several at once could cover the transfer that must fail.
     funding: Mutex<()>,
-    /// Locked while it front-runs. Sends wait for that, or the resend of an impatient app would win the race.
+    /// Locked while a transaction is made to fail. Sends wait for that, or an impatient resend would win the race.
     pub race: tokio::sync::Mutex<()>,
 }
 

@@ -15,6 +15,9 @@ const SLOW_MS = 400;
 
 async function listen(requests) {
     const server = createServer(async (request, response) => {
+        const wantedMs = /^\/sundog\/skip\/(\d+)$/.exec(request.url)?.[1];
+        if (wantedMs) return response.end(wantedMs);
+
         const { method } = JSON.parse(await text(request).catch(() => '{}'));
         const header = request.headers['x-sundog-origin'];
         requests.push({ method, ...(header && JSON.parse(Buffer.from(header, 'base64'))) });
@@ -32,12 +35,13 @@ async function listen(requests) {
     return server;
 }
 
-export async function run([program, ...args], settings = {}) {
+export async function run([program, ...args], { isRedirected, ...settings } = {}) {
     const requests = [];
     const [gateway, other] = [await listen(requests), await listen(requests)];
     const directory = mkdtempSync(path.join(tmpdir(), 'sundog-attach-'));
     try {
-        const defaults = { root: ROOT, product: [], tests: null, files: null, lift_timeouts: false };
+        const redirects = isRedirected ? { [other.address().port]: gateway.address().port } : {};
+        const defaults = { root: ROOT, product: [], tests: null, files: null, lift_timeouts: false, redirects };
         writeFileSync(`${directory}/settings.json`, JSON.stringify({ ...defaults, ...settings }));
         mkdirSync(`${directory}/ports`);
         writeFileSync(`${directory}/ports/${gateway.address().port}`, '');
@@ -49,9 +53,12 @@ export async function run([program, ...args], settings = {}) {
             NODE_OPTIONS: `--require "${ATTACH}/node/preload.cjs" ${webSocketFlag}`,
             PYTEST_PLUGINS: 'sundog_pytest',
             PYTHONPATH: `${ATTACH}/python`,
+            COVERAGE_FILE: `${directory}/coverage`,
             GATEWAY_URL: `http://127.0.0.1:${gateway.address().port}`,
             OTHER_URL: `http://127.0.0.1:${other.address().port}`,
         };
+        // Nothing serves the other port then, so only a redirected request gets a response.
+        if (isRedirected) other.on('connection', (socket) => socket.destroy());
         const child = spawn(program, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'] });
         const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'exit')]);
 

@@ -137,3 +137,51 @@ it('an excluded file is not product code', async () => {
     const { requests } = await run(['node', 'src/script.cjs'], { product: ['!src/shop.*'] });
     assert.deepEqual(distinct(requests('script'), 'site'), ['src/script.cjs:2']);
 });
+
+for (const [name, ...flags] of [['ava', '--timeout=10m'], ['tape']]) {
+    it(`${name} gets call sites, results and a selection`, async () => {
+        const file = `test/others/${name}.cjs`;
+        const { requests, events, output } = await run([name, ...flags, file]);
+        assert.deepEqual(events('problem'), []);
+        assert.deepEqual(distinct(requests('pay'), 'role', 'test', 'site'), [`product | ${file} > pays | ${site('src/shop.cjs', 'send')}`], output);
+        assert.deepEqual(distinct(requests('own'), 'role'), ['test']);
+        assert.deepEqual(distinct(requests('before'), 'role'), name === 'ava' ? ['hook'] : []);
+        const results = ['asserts | failed | true', 'pays | passed | false', 'throws | failed | false'];
+        assert.deepEqual(distinct(events('end'), 'test', 'status', 'is_assertion').sort(), results.map((result) => `${file} > ${result}`));
+
+        const selected = await run([name, ...flags, file], { tests: ['pays'], lift_timeouts: true });
+        assert.equal(selected.code, 0, selected.output);
+        assert.deepEqual(distinct(selected.events('end'), 'test'), [`${file} > pays`]);
+    });
+}
+
+it('an unknown runner is noticed, and then counts as one test whose own requests are spared', async () => {
+    const command = ['uvu', 'test/others', 'uvu'];
+    assert.equal((await run(command)).events('unknown-runner').length, 1);
+    const { requests } = await run(command, { only_test: 'all' });
+    assert.deepEqual(distinct([...requests('pay'), ...requests('own')], 'role', 'test'), ['product | all', 'test | all']);
+});
+
+for (const [name, file] of [['node:test', 'test/others/waits.cjs'], ['pytest', 'test/others/waits.py']]) {
+    const runner = RUNNERS[name];
+
+    it(`${name} skips hours of waiting, and describes a result by its structure`, async () => {
+        const { code, output, events } = await run([...runner.command, file], { skips_time: true });
+        assert.equal(code, 0, output);
+        assert.deepEqual(events('problem'), []);
+        const [{ shape, signatures }] = events('call');
+        assert.deepEqual([shape['result.confirmed'], shape['result.state'], signatures], ['false', "'sent'", ['5'.repeat(88)]]);
+    });
+
+    it(`${name} leads a hard-coded port to the job's own gateway`, async () => {
+        const { code, output, requests } = await run([...runner.command, runner.file], { tests: ['test_origins'], isRedirected: true });
+        assert.equal(code, 0, output);
+        assert.equal(requests('elsewhere').length, 1);
+    });
+}
+
+it('uvloop keeps call sites, and pytest-cov keeps the message of an exception', async () => {
+    const { requests, events } = await run([...RUNNERS.pytest.command, '--cov=src', 'test/others/waits.py::test_uvloop']);
+    assert.deepEqual(distinct(requests('forward'), 'role', 'site'), [`product | ${site('src/till.py', 'forward')}`]);
+    assert.deepEqual(distinct(events('call').slice(-1), 'error', 'error_type'), ['refused | RuntimeError']);
+});

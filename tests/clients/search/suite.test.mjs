@@ -14,7 +14,7 @@ function shell(line) {
   return { status, said: String(stdout) };
 }
 
-const search = (flags) => shell(`"$SUNDOG_PROGRAM" test --validators 1 --rpc-port 0 ${flags} -- node --test test/payments.cjs`);
+const search = (flags, file = 'test/payments.cjs') => shell(`"$SUNDOG_PROGRAM" test --validators 1 --rpc-port 0 ${flags} -- node --test ${file}`);
 
 function check({ status, said }, code, pattern) {
   assert.equal(status, code, said);
@@ -49,4 +49,18 @@ test('a truthful error is a note, unless the search is strict', () => {
 test('a search that checks nothing does not pass', () => {
   check(search('--test pay --product nowhere'), 2, /nothing was checked/);
   check(search('--test nobody'), 2, /no test is named `nobody`/);
+});
+
+test('a transfer, a token transfer and a program call fail on chain, and only code that ignores `err` is accused', () => {
+  const run = search('--conditions failures.toml --budget 800 --jobs 2 --min-coverage 100', 'test/failures.cjs');
+  check(run, 1, /1\. false success at src\/failures.cjs[^]*read the `err`[^]*1 finding and 0 notes .* 4 of 4 faults \(100%\)\n$/);
+  assert.equal(run.said.match(/^false success +\d/gm).length, 3, run.said);
+});
+
+test('a seed that makes no request does not pass', (t) => {
+  const cache = mkdtempSync(join(tmpdir(), 'cache-'));
+  t.after(() => rmSync(cache, { recursive: true }));
+  const once = `if mkdir "${cache}/hit"; then node --test --test-name-pattern=^pay$ test/payments.cjs; fi`;
+  const flags = '--validators 1 --rpc-port 0 --conditions timeouts.toml';
+  check(shell(`"$SUNDOG_PROGRAM" test ${flags} -- env -u _SUNDOG_ATTACH sh -c '${once}'`), 2, /seed 0 made no request/);
 });

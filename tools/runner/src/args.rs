@@ -33,6 +33,12 @@ pub struct TestArgs {
     /// The time for the whole search. Default for a suite: ten calm runs, and at least 120.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) budget: Option<u64>,
+    /// How many runs of a suite take place at once. Default: one more than the cores, and at most 6.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=32), conflicts_with_all = ["seeds", "inject"])]
+    pub(crate) jobs: Option<u8>,
+    /// Exit with 2 if a suite's search tries less than this share of its faults.
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100), conflicts_with_all = ["seeds", "inject"])]
+    pub(crate) min_coverage: Option<u8>,
     /// A path or glob of the code that meets faults; a leading ! excludes. Can be repeated. Default: all but tests and
     /// dependencies.
     #[arg(long, value_name = "PATH")]
@@ -66,7 +72,7 @@ pub struct TestArgs {
     #[arg(long, value_name = "SECONDS", default_value_t = DEFAULT_TIMEOUT_SECONDS)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) timeout: u64,
-    /// The time to spend on reducing or confirming each failure.
+    /// The time to spend on reducing and confirming each failure of a seed.
     #[arg(long, value_name = "SECONDS", default_value_t = 90, value_parser = clap::value_parser!(u64).range(..=1_000_000))]
     pub(crate) reduce_seconds: u64,
     /// A fixed RPC port, such as 8899. Default: a free one.

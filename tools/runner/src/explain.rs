@@ -61,7 +61,9 @@ fn told(event: &Event, fault: &Fault) -> String {
 pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
     let (length, detail) = (fault.length, event.detail.as_deref().unwrap_or_default());
     let what = match fault.kind {
-        Kind::Congestion | Kind::Skip | Kind::Fork | Kind::Strangers | Kind::FrontRun if detail.is_empty() => {
+        Kind::Congestion | Kind::Skip | Kind::Fork | Kind::Strangers | Kind::FrontRun | Kind::FailOnChain
+            if detail.is_empty() =>
+        {
             "the app ended while this request was held up".to_owned()
         }
         kind if kind.is_refusal() => "the request never reached a node".to_owned(),
@@ -86,6 +88,7 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
             format!("a stranger sent {} a version 0 transaction, a failed transfer and dust", short(detail))
         }
         Kind::FrontRun => format!("a stranger {detail} between preflight and execution"),
+        Kind::FailOnChain => format!("its accounts changed after preflight, which caused {detail}"),
         Kind::UnrootedTable if detail.is_empty() => {
             "from then on, leaders discarded transactions whose lookup tables were not rooted".to_owned()
         }
@@ -137,6 +140,7 @@ pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
         Kind::Strangers => {
             "pass maxSupportedTransactionVersion when you fetch transactions or blocks, and check `err` and amounts"
         }
+        Kind::FailOnChain => "a confirmed transaction may have failed; read the `err` of its status or notification",
         Kind::FrontRun if is_funded => {
             "check the status's `err`; then use a new address, or transfer, allocate and assign in place of create"
         }

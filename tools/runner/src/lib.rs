@@ -3,7 +3,7 @@
 //! # Design
 //!
 //! ```text
-//!   session --> calm run --+-- a suite --> search: planner --> trial --> judge --> findings, coverage
+//!   session --> calm run --+-- a suite --> search: planner --> quick trials --> real trial --> findings
 //!                          `-- a script -> seeds --> trial --> reduce
 //!
 //!   trial = clusters (fresh localnets behind gateways) + attach (the preload) + app
@@ -14,11 +14,13 @@
 //! # Invariants
 //! - A run whose fault did not happen, or whose record has a gap, is never counted as covered.
 //! - A fault is named as a cause only if a run with just the named faults failed.
+//! - A planned search reports a finding only after it has repeated alone and in real time.
 //! - No process of a run outlives it, even if this one is killed.
 //!
 //! # What this crate does not know
 //! How a fault is carried out, and what the app tests.
 
+mod aimed;
 mod app;
 mod args;
 mod attach;
@@ -35,6 +37,7 @@ mod search;
 mod seeds;
 mod session;
 mod shard;
+mod transports;
 mod trial;
 mod warnings;
 

@@ -19,13 +19,14 @@ pub(crate) struct Logbook<'a> {
 
 impl<'a> Logbook<'a> {
     pub fn open(args: &'a TestArgs) -> anyhow::Result<Self> {
-        let logbook = Self { args, report: Report::new(args.command_line(&args.selection()), args.shard) };
+        let report = Report::new(args.command_line(&args.selection()), args.shard);
+        let logbook = Self { args, report: Report { min_coverage: args.min_coverage, ..report } };
         // A directory that cannot be written is reported before any time is spent.
         logbook.save()?;
         Ok(logbook)
     }
 
-    fn save(&self) -> anyhow::Result<()> {
+    pub fn save(&self) -> anyhow::Result<()> {
         self.args.report.as_deref().map_or(Ok(()), |directory| self.report.write(&meant(directory)))
     }
 

@@ -16,6 +16,7 @@ const WATCHED_SLOTS: u64 = 24;
 const BLOCKS_MIN: u64 = 20;
 
 /// The slot time of all runs, unless the user chose one.
+#[derive(Clone)]
 pub(crate) struct Pace {
     slot_ms: Option<u64>,
     is_settled: bool,

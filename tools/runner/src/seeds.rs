@@ -2,6 +2,7 @@
 
 use crate::{
     TestArgs,
+    aimed::judge_failed_send,
     args::inject_flag,
     attach::results::Status,
     explain::explain,
@@ -29,10 +30,11 @@ pub(crate) struct Seeds<'a, 'b> {
 }
 
 impl Seeds<'_, '_> {
-    pub fn run(mut self, profile: &Profile) -> anyhow::Result<()> {
+    pub fn run(mut self, profile: &Profile, aimed: &[Fault]) -> anyhow::Result<()> {
         let (started, seeds) = (Instant::now(), self.args.seeds_or_default());
+        let is_late = || self.args.budget.is_some_and(|budget| started.elapsed().as_secs() >= budget);
         for seed in self.args.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)) {
-            if self.args.budget.is_some_and(|budget| started.elapsed().as_secs() >= budget) {
+            if is_late() {
                 say(format_args!("the time ran out before seed {seed}; raise --budget, or use --shard"));
                 break;
             }
@@ -47,16 +49,46 @@ impl Seeds<'_, '_> {
 
             self.investigate(seed, trial)?;
             if !self.args.keep_going {
-                break;
+                return Ok(());
+            }
+        }
+
+        for fault in aimed {
+            if !is_late() && (self.args.keep_going || !self.logbook.report.has_failures()) {
+                self.aim(fault)?;
             }
         }
         Ok(())
+    }
+
+    /// Runs a script with one fault. A failure counts only if it repeats.
+    fn aim(&mut self, fault: &Fault) -> anyhow::Result<()> {
+        let plan = Plan::exactly(vec![fault.clone()]);
+        let mut trial = self.trial(fault.kind.name(), plan.clone())?;
+        if trial.failure.is_some() {
+            trial = self.trial("  rerun", plan)?;
+        }
+
+        let mut lines = warning_lines(&trial);
+        if trial.failure.is_some() {
+            lines.extend(explain(&trial.record));
+            lines.push(self.args.repeat_line(&inject_flag(std::slice::from_ref(fault))));
+        }
+        print_details(&trial, &lines);
+        self.logbook.keep(Run::of(fault.kind.name(), &trial, lines))
     }
 
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
         let scope = if self.suite.is_some() { Scope::Product } else { Scope::Everything };
         let mut trial = self.trials.run(&Setup::of(self.args, plan.within(scope).with_fee_history(self.reads_fees)))?;
+        anyhow::ensure!(
+            trial.failure.is_some() || !trial.record.events.is_empty(),
+            "{} made no request although the calm run did, so it tried nothing; turn off any cache of test results",
+            name.trim()
+        );
+        judge_failed_send(&mut trial).iter().for_each(say);
+
         if let Some(calm) = &self.suite {
             trial.ensure_complete()?;
             let is_denied = self.args.deny_warnings && !trial.warnings.is_empty();

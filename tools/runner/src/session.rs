@@ -1,7 +1,7 @@
 //! `sundog test`: makes the calm run, picks the search that suits the app, and sets the exit code.
 
 use crate::{
-    TestArgs,
+    TestArgs, aimed,
     attach::results::Status,
     explain::explain,
     logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
@@ -25,7 +25,7 @@ const FAILED_UNDER_CONDITIONS: u8 = 1;
 const BROKEN: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
-const RUNNERS: &str = "node:test, mocha, jest, vitest or pytest";
+const RUNNERS: &str = "node:test, mocha, jest, vitest, AVA, tape or pytest";
 
 /// Runs `sundog test`.
 pub fn run(args: &TestArgs) -> ExitCode {
@@ -72,7 +72,8 @@ impl<'a> Session<'a> {
     /// Runs the app once, and prints one line about it.
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
-        let trial = self.trials.run(&Setup::of(self.args, plan))?;
+        let mut trial = self.trials.run(&Setup::of(self.args, plan))?;
+        aimed::judge_failed_send(&mut trial).iter().for_each(say);
         if self.args.deny_warnings && trial.failure.is_none() {
             trial.ensure_complete()?;
         }
@@ -100,8 +101,20 @@ impl<'a> Session<'a> {
         })
     }
 
-    fn search(&mut self) -> anyhow::Result<u8> {
+    fn calm_run(&mut self) -> anyhow::Result<Trial> {
         let calm = self.trial("calm", Plan::CALM)?;
+        let is_unknown = calm.results.has_unknown_runner && calm.results.runner.is_none();
+        if !is_unknown || calm.failure.is_some() || self.args.seeds.is_some() || self.profile.is_calm() {
+            return Ok(calm);
+        }
+
+        tell("Sundog cannot tell this runner's tests apart or lift their timeouts, so they count as one test");
+        self.trials.is_one_test = true;
+        self.trial("calm", Plan::CALM)
+    }
+
+    fn search(&mut self) -> anyhow::Result<u8> {
+        let calm = self.calm_run()?;
         let (set_aside, is_calm_broken) = (set_aside_lines(&calm), calm.failure.is_some());
         let can_go_on = !set_aside.is_empty() && !calm.has_hung && calm.results.with_status(Status::Passed).count() > 0;
         print_details(&calm, &[warning_lines(&calm), set_aside.clone()].concat());
@@ -123,15 +136,18 @@ impl<'a> Session<'a> {
             say(line);
         }
         searched?;
+
+        let shortfall = self.logbook.report.shortfall();
+        shortfall.iter().for_each(say);
+        if is_calm_broken {
+            say("The tests that were set aside fail without any fault, so they were not checked.");
+        }
         say(self.logbook.report.summary());
 
         if self.logbook.report.runs[1..].iter().any(|run| run.failure.is_some()) {
             return Ok(FAILED_UNDER_CONDITIONS);
         }
-        if is_calm_broken {
-            say("The tests that were set aside fail without any fault, so they were not checked.");
-        }
-        Ok(if is_calm_broken { BROKEN } else { 0 })
+        Ok(if is_calm_broken || shortfall.is_some() { BROKEN } else { 0 })
     }
 
     fn check_names(&self, calm: &Trial) -> anyhow::Result<()> {
@@ -157,16 +173,20 @@ impl<'a> Session<'a> {
         let Self { args, trials, logbook, profile } = self;
         trials.attachment.is_enabled = is_suite || !args.test.is_empty();
         if !is_suite || args.seeds.is_some() {
+            ensure!(args.min_coverage.is_none(), "a script has no call sites to cover; remove --min-coverage");
+            let is_last_shard = args.shard.is_none_or(|shard| shard.index == shard.count);
+            let aimed =
+                if args.seeds.is_none() && is_last_shard { aimed::faults(profile, &calm.record) } else { Vec::new() };
             let (reads_fees, suite) = (calm.record.reads_fees(), is_suite.then_some(calm));
-            return Seeds { args, trials, logbook, suite, reads_fees }.run(profile);
+            return Seeds { args, trials, logbook, suite, reads_fees }.run(profile, &aimed);
         }
 
-        let search = Search::new(args, trials, logbook, &calm);
-        let Some(name) = args.test.last().filter(|_| !args.inject.is_empty()) else { return search.run(profile) };
+        let search = Search::new(args, profile, logbook, &calm);
+        let Some(name) = args.test.last().filter(|_| !args.inject.is_empty()) else { return search.run(trials) };
         let tests = calm.results.named(name);
         ensure!(tests.len() == 1, "{} tests are named `{name}`; name one, such as `{}`", tests.len(), tests[0].id);
         ensure!(tests[0].status == Status::Passed, "`{name}` does not pass without faults; try --whole-suite");
-        search.repeat(&tests[0].id)
+        search.repeat(trials, &tests[0].id)
     }
 
     /// Whether the product's requests can be told from the tests'. Says what is not attributed.

@@ -4,17 +4,23 @@ use crate::{
     TestArgs, app,
     attach::{
         Attachment, Settings,
-        results::{Results, Status, Test},
+        results::{ONLY_TEST, Results, Status, Test},
     },
-    clusters::{Clusters, Lifetime},
+    clusters::{Clusters, Lifetime, Speed},
     scratch::Scratch,
+    transports::Transports,
     warnings::Warning,
 };
 use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
-use sundog_gateway::{fault::Kind, journal::Record, plan::Plan, scope::Scope};
+use sundog_gateway::{
+    fault::Kind,
+    journal::{Event, Record},
+    plan::Plan,
+    scope::Scope,
+};
 use sundog_localnet::Interrupt;
 use sundog_terminal::invocation::meant;
 
@@ -24,7 +30,7 @@ const BLOCKHASH_BLOCKS: u32 = 150;
 /// An app that holds a blockhash for less than this is safe with 150 of the shortest slots.
 const BRIEF_HOLD: Duration = Duration::from_secs(3);
 /// The faults after which an app may wait for a blockhash to expire.
-const AGING_FAULTS: [Kind; 9] = [
+pub(crate) const AGING_FAULTS: [Kind; 9] = [
     Kind::Drop,
     Kind::Delay,
     Kind::Congestion,
@@ -58,6 +64,8 @@ pub(crate) struct Trial {
     pub can_fork: bool,
     /// Whether the app or its watched test exceeded its time limit.
     pub has_hung: bool,
+    /// The watched test that did.
+    pub overdue: Option<String>,
     /// Whether the search's time ran out before the watched test ended.
     pub is_cut_short: bool,
 }
@@ -66,6 +74,20 @@ impl Trial {
     /// Whether everything that a verdict rests on was recorded.
     pub const fn is_complete(&self) -> bool {
         self.record.is_complete && !self.results.has_overflowed
+    }
+
+    /// The run as one of the `tests` that met faults in it saw it, with an equal share of its time.
+    pub fn part(&self, test: &str, tests: usize) -> Self {
+        let mut part = self.clone();
+        if tests > 1 {
+            let is_own =
+                |event: &Event| event.origin.as_ref().is_none_or(|origin| origin.test.as_deref() == Some(test));
+            part.record.events.retain(is_own);
+            part.warnings.retain(|warning| part.record.events.iter().any(|event| event.began == warning.cause));
+            part.has_hung = self.overdue.as_deref() == Some(test);
+            part.duration /= tests as u32;
+        }
+        part
     }
 
     pub fn ensure_complete(&self) -> anyhow::Result<()> {
@@ -106,8 +128,9 @@ impl Selection {
 pub(crate) struct Setup {
     pub plan: Plan,
     pub selection: Selection,
-    /// The test that the run is for, and the time limit that replaces its own.
-    pub watched: Option<(String, Duration)>,
+    /// The tests that the run is for, and the time limits that replace their own.
+    pub watched: Vec<(String, Duration)>,
+    pub speed: Speed,
     pub deadline: Option<Instant>,
 }
 
@@ -122,19 +145,30 @@ enum Stop {
 impl Setup {
     /// The tests that the user selected.
     pub fn of(args: &TestArgs, plan: Plan) -> Self {
-        Self { plan, selection: Selection::of(args), watched: None, deadline: None }
+        Self { plan, selection: Selection::of(args), watched: Vec::new(), speed: Speed::RealTime, deadline: None }
     }
 
-    fn reason_to_stop(&self, results: &Results, is_start_overdue: bool) -> Option<Stop> {
+    fn overdue(&self, results: &Results) -> Option<&String> {
+        let exceeds = |test: &Test, limit: Duration| test.status == Status::Running && test.app_time() > limit;
+        let found = self.watched.iter().find(|(id, limit)| results.test(id).is_some_and(|test| exceeds(test, *limit)));
+        found.map(|(id, _)| id)
+    }
+
+    fn reason_to_stop(&self, results: &Results, launched: Instant, start_limit: Duration) -> Option<Stop> {
+        if self.watched.is_empty() {
+            return None;
+        }
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        let (id, limit) = self.watched.as_ref()?;
-        match results.test(id) {
-            Some(test) if test.status != Status::Running => {
-                (is_late || test.since.elapsed() > CLEANUP_TIME).then_some(Stop::Done)
-            }
-            Some(test) if test.since.elapsed() > *limit => Some(Stop::Hung),
-            None if is_start_overdue => Some(Stop::Hung),
-            _ => is_late.then_some(Stop::OutOfTime),
+        let started = Vec::from_iter(self.watched.iter().filter_map(|(id, _)| results.test(id)));
+        let is_running = started.iter().any(|test| test.status == Status::Running);
+        let quiet = started.iter().map(|test| test.since).max().unwrap_or(launched).elapsed();
+
+        if !is_running && started.len() == self.watched.len() {
+            (is_late || quiet > CLEANUP_TIME).then_some(Stop::Done)
+        } else if self.overdue(results).is_some() || !is_running && quiet > start_limit {
+            Some(Stop::Hung)
+        } else {
+            is_late.then_some(Stop::OutOfTime)
         }
     }
 }
@@ -145,6 +179,10 @@ pub(crate) struct Trials<'a> {
     interrupt: &'a Interrupt,
     clusters: Clusters<'a>,
     pub attachment: Attachment,
+    /// Whether the whole command counts as one test.
+    pub is_one_test: bool,
+    /// Known once a run has told the product's calls apart.
+    transports: Option<Transports>,
     root: PathBuf,
     /// How long the app held a blockhash in the calm run, unless that was brief.
     blockhash_held: Duration,
@@ -165,10 +203,29 @@ impl<'a> Trials<'a> {
             interrupt,
             clusters,
             attachment,
+            is_one_test: args.test == [ONLY_TEST],
+            transports: None,
             root,
             blockhash_held: Duration::ZERO,
             start_limit: None,
             _scratch: scratch,
+        })
+    }
+
+    pub const fn can_have_siblings(&self) -> bool {
+        !self.clusters.has_own_validators()
+    }
+
+    /// A further job, which knows what this one has learned.
+    pub fn sibling(&self) -> anyhow::Result<Self> {
+        let scratch = Scratch::new()?;
+        Ok(Self {
+            clusters: self.clusters.sibling(self.args, scratch.path())?,
+            attachment: Attachment::unpack(scratch.path())?,
+            transports: self.transports.clone(),
+            root: self.root.clone(),
+            _scratch: scratch,
+            ..*self
         })
     }
 
@@ -188,31 +245,45 @@ impl<'a> Trials<'a> {
 
     pub fn run(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
         let (started, timeout) = (Instant::now(), Duration::from_secs(self.args.timeout));
+        let is_quick = setup.speed != Speed::RealTime;
+        let redirects = self.clusters.redirects.clone();
         let settings = Settings {
             root: &self.root,
             product: &self.args.product,
             tests: setup.selection.names.as_deref(),
             files: setup.selection.files.as_deref(),
-            lift_timeouts: *setup.plan.scope() != Scope::Everything || setup.watched.is_some(),
+            lift_timeouts: *setup.plan.scope() != Scope::Everything || !setup.watched.is_empty(),
+            only_test: self.is_one_test.then_some(ONLY_TEST),
+            skips_time: is_quick,
+            redirects: &redirects,
         };
 
         let (mut results, mut stop, mut app_duration) = (Results::default(), None, Duration::ZERO);
-        let hosted = self.clusters.host(&setup.plan, self.lifetime(&setup.plan), &mut |environment, is_void| {
+        let mut overdue = None;
+        let lifetime = self.lifetime(&setup.plan);
+        let mut hosted = self.clusters.host(&setup.plan, lifetime, setup.speed, &mut |environment, is_void| {
             let (events, launched) = (self.attachment.begin(&settings)?, Instant::now());
-            let environment = [environment, &self.attachment.environment()].concat();
+            let environment = [environment, &self.attachment.environment(is_quick)].concat();
             (results, stop) = (Results::default(), None);
+            if self.is_one_test {
+                results.start_only_test();
+            }
             let ending = app::run(&self.args.command, &environment, timeout, self.interrupt, &mut || {
                 // The last read reports a lasting error.
                 let _ = results.read(&events);
-                stop = setup.reason_to_stop(&results, launched.elapsed() > self.start_limit.unwrap_or(timeout));
+                stop = setup.reason_to_stop(&results, launched, self.start_limit.unwrap_or(timeout));
                 stop.is_some() || is_void()
             })?;
 
             app_duration = launched.elapsed();
             stop = stop.or((app_duration >= timeout).then_some(Stop::Hung));
+            overdue = setup.overdue(&results).cloned();
             // An interrupted runner marks its open tests as failed, which would hide a hang.
             if stop.is_none() {
                 results.read(&events)?;
+                if self.is_one_test {
+                    results.end_only_test(ending.failure.clone(), app_duration);
+                }
             }
             Ok(ending)
         })?;
@@ -221,6 +292,10 @@ impl<'a> Trials<'a> {
         if setup.plan.kinds().is_empty() && hosted.record.blockhash_held > BRIEF_HOLD {
             self.blockhash_held = self.blockhash_held.max(hosted.record.blockhash_held);
         }
+        if !results.tests.is_empty() {
+            self.transports.get_or_insert_with(|| Transports::of(&hosted.record)).lift_sites(&mut hosted.record);
+        }
+
         let is_denied = self.args.deny_warnings && !hosted.warnings.is_empty();
         Ok(Trial {
             failure: hosted.ending.failure.or(is_denied.then(|| "warnings are denied".to_owned())),
@@ -232,6 +307,7 @@ impl<'a> Trials<'a> {
             app_duration,
             can_fork: hosted.can_fork,
             has_hung: stop == Some(Stop::Hung),
+            overdue,
             is_cut_short: stop == Some(Stop::OutOfTime),
         })
     }

@@ -97,6 +97,7 @@ struct Account<'a> {
 
 struct Analysis<'a> {
     record: &'a Record,
+    is_calm: bool,
     /// In the order of their first sends.
     histories: Vec<History<'a>>,
     accounts: BTreeMap<&'a str, Account<'a>>,
@@ -151,7 +152,8 @@ type Finding = (Mistake, String, Stamp);
 
 impl<'a> Analysis<'a> {
     fn of(record: &'a Record) -> Self {
-        let mut analysis = Self { record, histories: Vec::new(), accounts: BTreeMap::new() };
+        let mut analysis =
+            Self { record, is_calm: record.faults().is_empty(), histories: Vec::new(), accounts: BTreeMap::new() };
         let mut positions: BTreeMap<&str, usize> = BTreeMap::new();
         for (event, fact) in record.facts() {
             if let Fact::Sent { transaction, .. } = fact
@@ -244,6 +246,13 @@ impl<'a> Analysis<'a> {
 
     fn landed_twice(&self, first: &History<'a>) -> Option<Finding> {
         let (landing, doubted) = (first.landing.filter(|landing| landing.succeeded)?, first.doubted?);
+        // Without a fault, an app that follows an accepted transaction to its end has not given up on it.
+        let is_accepted = matches!(first.first_send.facts[..], [Fact::Sent { is_acknowledged: true, .. }]);
+        let is_followed = is_accepted && first.was_known(self.record.ended, Commitment::Confirmed);
+        if is_followed && self.is_calm {
+            return None;
+        }
+
         for second in &self.histories[first.number..] {
             let sent = second.first_send.began;
             if first.was_known(sent, Commitment::Processed) || self.saw_nonce_advance(first, sent) {
@@ -392,6 +401,7 @@ mod tests {
         check(&[sent("a", false), sent("b", true), told("a", 5, Confirmed)], &both, &[LandedTwice]);
         check(&[sent("a", true), asked("a"), told("a", 5, Confirmed), sent("b", true)], &both, &[]);
         check(&[sent("a", true), sent("b", true)], &both, &[]);
+        check(&[sent("a", true), asked("a"), sent("b", true), told("a", 5, Confirmed)], &both, &[]);
         check(&[sent("a", true), asked("a"), sent("b", true), told("b", 6, Confirmed)], &both[1..], &[]);
     }
 

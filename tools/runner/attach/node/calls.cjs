@@ -2,10 +2,11 @@
 'use strict';
 
 const { executionAsyncId } = require('node:async_hooks');
-const { inspect, types } = require('node:util');
+const { kindOf } = require('./code.cjs');
 const { position } = require('./frames.cjs');
+const { returned, thrown } = require('./outcomes.cjs');
 const { guarded } = require('./patch.cjs');
-const { emit, errorText, thread } = require('./run.cjs');
+const { emit, thread } = require('./run.cjs');
 
 const { then } = Promise.prototype;
 const LOOPS = new Set(['map', 'flatMap', 'forEach', 'from']);
@@ -17,9 +18,10 @@ class Call {
     test;
     #isWatched = false;
 
-    /** @param {NodeJS.CallSite} entry */
-    constructor(entry) {
+    /** @param {NodeJS.CallSite} entry @param {NodeJS.CallSite[]} callers */
+    constructor(entry, callers) {
         this.entry = entry;
+        this.isFromTestFile = callers.some((frame) => kindOf(frame.getFileName()) === 'test');
     }
 
     /** The caller has just subscribed to this promise, so one more handler hides no rejection. @param {Promise<unknown>} result */
@@ -28,38 +30,17 @@ class Call {
         this.#isWatched = true;
         then.call(
             result,
-            (value) => this.#report(() => evidentFailure(value)),
-            (error) => this.#report(() => errorText(error)),
+            (value) => this.#report(() => returned(value)),
+            (error) => this.#report(() => thrown(error)),
         );
     }
 
-    /** @param {() => string | null} failure */
-    #report(failure) {
+    /** @param {() => object} describe */
+    #report(describe) {
         if (this.test === undefined) return;
-        const error = guarded(failure);
-        if (error !== undefined) emit({ event: 'call', call: this.id, test: this.test, failed: error !== null, error });
+        const outcome = guarded(describe);
+        if (outcome) emit({ event: 'call', call: this.id, test: this.test, ...outcome });
     }
-}
-
-/** Describes a returned value that plainly means failure. @param {any} value */
-function evidentFailure(value) {
-    if (value === false) return 'returned false';
-    if (typeof value !== 'object' || value === null || types.isProxy(value)) return null;
-    if (types.isNativeError(value) || value instanceof Error) return errorText(value);
-
-    // The product's getters could have side effects.
-    const isResponse = value[Symbol.toStringTag] === 'Response';
-    const field = (/** @type {string} */ name) => (isResponse ? value[name] : Object.getOwnPropertyDescriptor(value, name)?.value);
-
-    const error = field('error') || field('err');
-    if (error && typeof error !== 'function') {
-        return errorText(typeof error === 'object' && !error.message ? inspect(error) : error);
-    }
-    const status = field('status');
-    if (typeof status === 'number' && status >= 400) return `returned status ${status}`;
-    if (typeof status === 'string' && /^(failed|error|expired)$/i.test(status)) return `returned status ${status}`;
-    const flag = ['ok', 'success'].find((name) => field(name) === false);
-    return flag ? `returned ${flag}: false` : null;
 }
 
 /** The call that may still be on the stack. @type {{call: Call, caller: string, firstStep: string, lastStep: string} | undefined} */
@@ -85,7 +66,7 @@ function callOnStack(frames, depth) {
         latest.lastStep = step;
         if (step !== latest.firstStep || isLooping) return latest.call;
     }
-    latest = { call: new Call(entry), caller, firstStep: step, lastStep: step };
+    latest = { call: new Call(entry, frames.slice(depth + 1)), caller, firstStep: step, lastStep: step };
     return latest.call;
 }
 

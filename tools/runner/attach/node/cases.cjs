@@ -3,6 +3,7 @@
 
 const path = require('node:path');
 const { markAsTest, relative } = require('./code.cjs');
+const { noteEnd } = require('./idle.cjs');
 const { emit, errorText, settings } = require('./run.cjs');
 const { closeScope, openScope } = require('./scopes.cjs');
 
@@ -78,6 +79,7 @@ class TestCase {
         const hasError = status === 'failed' && error !== undefined && error !== null;
         const isAssertion = hasError && (/Assert/.test(`${error.name} ${error.constructor?.name}`) || Boolean(error.matcherResult));
         emit({ event: 'end', test: this.id, status, ms, error: hasError ? errorText(error) : null, is_assertion: isAssertion });
+        noteEnd(this.id);
     }
 }
 

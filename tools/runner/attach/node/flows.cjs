@@ -15,16 +15,18 @@ const { errorText, problem } = require('./run.cjs');
  * @property {import('./scopes.cjs').Scope} [scope]
  * @property {import('./calls.cjs').Call} [call] Absent while test code acts by itself.
  * @property {NodeJS.CallSite} [site]
+ * @property {NodeJS.CallSite} [callee] The function that the site called.
  * @property {boolean} [isCallStart] Whether the call has yet to return to its caller.
  */
 
 /** @type {Flow} */
 const UNKNOWN = {};
-/** Linking ES modules takes a great many promises and runs no user code, so it needs no stacks. @type {Flow} */
-const LINKING = {};
+/** Work that runs no user code needs no stacks. Linking ES modules takes a great many promises. @type {Flow} */
+const UNTRACED = {};
 /** @type {WeakMap<object, Flow>} */
 const flows = new WeakMap();
 let isRecording = false;
+let recorded = 0;
 
 /** @param {NodeJS.CallSite} frame */
 function isLinker(frame) {
@@ -35,17 +37,18 @@ function isLinker(frame) {
 /** @param {Function} [outside] The outermost of our own functions on the stack. @returns {Flow} */
 function currentFlow(outside = currentFlow) {
     const inherited = flows.get(executionAsyncResource()) ?? UNKNOWN;
-    if (inherited === LINKING) return inherited;
+    if (inherited === UNTRACED) return inherited;
     const frames = capture(outside);
-    if (frames.slice(0, 3).some(isLinker)) return LINKING;
+    if (frames.slice(0, 3).some(isLinker)) return UNTRACED;
 
     const { scope, call } = inherited;
     const kinds = frames.map((frame) => kindOf(frame.getFileName()));
     const site = frames[kinds.indexOf('product')];
+    const callee = site ? frames[kinds.indexOf('product') - 1] : inherited.callee;
 
     // Test code that runs within a call is a spy or a transport wrapper.
-    if (call) return { scope, call, site: site ?? inherited.site };
-    if (site) return { scope, site, call: callOnStack(frames, kinds.lastIndexOf('product')), isCallStart: true };
+    if (call) return { scope, call, site: site ?? inherited.site, callee };
+    if (site) return { scope, site, callee, call: callOnStack(frames, kinds.lastIndexOf('product')), isCallStart: true };
     return kinds.includes('test') ? { scope, site: frames[kinds.indexOf('test')] } : inherited;
 }
 
@@ -56,6 +59,7 @@ function record(resource, parent) {
     try {
         const flow = currentFlow(record);
         flows.set(resource, flow);
+        if (flow !== UNTRACED) recorded++;
 
         // A call's result is the promise that it creates and its caller waits for.
         if (parent && !flow.call) {
@@ -76,9 +80,28 @@ function record(resource, parent) {
  * @param {() => T} body
  */
 function runInScope(scope, body) {
+    return runInFlow({ scope }, body);
+}
+
+/** Starts work of our own, which does not count as activity. @param {() => unknown} body */
+function untraced(body) {
+    runInFlow(UNTRACED, body);
+}
+
+/** Grows whenever the app starts asynchronous work. */
+function activity() {
+    return recorded;
+}
+
+/**
+ * @template T
+ * @param {Flow} flow
+ * @param {() => T} body
+ */
+function runInFlow(flow, body) {
     const resource = executionAsyncResource();
     const outer = flows.get(resource) ?? UNKNOWN;
-    flows.set(resource, { scope });
+    flows.set(resource, flow);
     try {
         return body();
     } finally {
@@ -96,4 +119,4 @@ function install() {
     }).enable();
 }
 
-module.exports = { install, currentFlow, runInScope };
+module.exports = { install, currentFlow, runInScope, untraced, activity };

@@ -3,6 +3,7 @@
 
 const { isGeneratorFunction } = require('node:util').types;
 const { NO_TIMEOUT_MS, TestFile, isFileSelected, openHook } = require('./cases.cjs');
+const { patchDate } = require('./clock.cjs');
 const { runInScope } = require('./flows.cjs');
 const { around, before, guarded, onLoad } = require('./patch.cjs');
 const { problem, settings } = require('./run.cjs');
@@ -103,6 +104,7 @@ function wrapBody(runnable, scope) {
 async function runFile(_, [, , environment, , testPath], proceed) {
     const listener = guarded(() => {
         const created = new Listener(new TestFile(testPath), environment.global);
+        if (settings.skips_time) patchDate(environment.global);
         environment.handleTestEvent ??= () => {};
         before(environment, 'handleTestEvent', (_self, [event, state]) => created.handle(event, state));
         return created;

@@ -3,25 +3,40 @@
 
 const { currentFlow } = require('./flows.cjs');
 const { locate } = require('./frames.cjs');
+const { noteRequest } = require('./idle.cjs');
 const { attachIfImported } = require('./node-test.cjs');
-const { settings, toJson } = require('./run.cjs');
+const { emit, settings, toJson } = require('./run.cjs');
 const { responsibleScope } = require('./scopes.cjs');
 const { hasMissedVitest } = require('./vitest.cjs');
 
-/** The origin as JSON. */
-function origin() {
+const STOCK_CLIENT = /\/node_modules\/@(solana|solana-program|coral-xyz|anchor-lang|metaplex-foundation)\//;
+let hasReportedTestFile = false;
+
+/** @param {NodeJS.CallSite | undefined} callee */
+function clientOf(callee) {
+    return STOCK_CLIENT.test(callee?.getFileName() ?? '') ? (callee?.getFunctionName() ?? 'the client') : null;
+}
+
+/** The origin as JSON. @param {string | URL} [url] The gateway, for an HTTP request. */
+function origin(url) {
     attachIfImported();
-    const { scope: starter, call, site } = currentFlow();
+    const { scope: starter, call, site, callee } = currentFlow();
     const scope = hasMissedVitest() ? null : responsibleScope(starter);
     const test = scope?.test ?? null;
     const place = { site: locate(site), entry: locate(call?.entry) };
+    if (url) noteRequest(test, url);
+
+    if (!scope && call?.isFromTestFile && !hasReportedTestFile) {
+        hasReportedTestFile = true;
+        emit({ event: 'unknown-runner' });
+    }
 
     // A plain script is all product, unless the user has said which part is.
     if (!scope && settings.product.length === 0) return toJson({ test, role: 'product', ...place, call: null });
     if (!call) return toJson({ test, role: 'test', ...place, call: null });
 
     call.test ??= test;
-    return toJson({ test, role: scope?.isHook ? 'hook' : 'product', ...place, call: call.id });
+    return toJson({ test, role: scope?.isHook ? 'hook' : 'product', ...place, call: call.id, client: clientOf(callee) });
 }
 
 module.exports = { origin };

@@ -4,17 +4,17 @@
 const LOADED = Symbol.for('sundog.preload');
 /** These run no product code, and tracing would only slow them down. */
 const TOOLS = /\/(npm|npx|pnpm|pnpx|yarn|corepack|tsc|eslint|prettier)(-cli|-[\d.]+)?(\.[cm]?js)?$/;
-const OTHER_RUNNERS = /\/node_modules\/(?:\.bin\/|@)?(ava|jasmine|tap|tape|uvu|playwright|cucumber-js)(\/|$)/;
+const LOADER_FLAG = /--(import|(experimental-)?loader)\b/;
 
 function attach() {
     // The thread that runs module hooks, such as those of tsx, makes many promises and no requests.
     if (Reflect.get(process, 'moduleLoadList').includes('NativeModule internal/modules/esm/worker')) return;
 
-    const other = OTHER_RUNNERS.exec(process.argv[1] ?? '')?.[1];
-    if (other) require('./run.cjs').problem(`${other} is not supported, so its tests count as one plain script`);
+    // A loader compiles in memory, and Node discards the map of what it returns unless source maps are on.
+    if (LOADER_FLAG.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)) process.setSourceMapsEnabled(true);
 
     const { guarded } = require('./patch.cjs');
-    const parts = ['flows', 'transports', 'node-test', 'mocha', 'jest', 'vitest'];
+    const parts = ['flows', 'idle', 'ports', 'transports', 'node-test', 'mocha', 'jest', 'vitest', 'ava', 'tape'];
     for (const part of parts) guarded(() => require(`./${part}.cjs`).install());
 }
 

@@ -12,7 +12,12 @@ const PROBLEMS_MAX = 16;
 const LOOPBACK = /^(localhost\.?|127(\.\d+){3}|0\.0\.0\.0|\[?::1?\]?)$/i;
 
 const directory = process.env._SUNDOG_ATTACH ?? '';
-/** @type {{root: string, product: string[], tests: string[] | null, files: string[] | null, lift_timeouts: boolean}} */
+/**
+ * @type {{
+ *     root: string, product: string[], tests: string[] | null, files: string[] | null, lift_timeouts: boolean,
+ *     only_test?: string, skips_time?: boolean, redirects?: Record<string, number>,
+ * }}
+ */
 const settings = { product: [], ...JSON.parse(readFileSync(`${directory}/settings.json`, 'utf8')) };
 settings.root = realpathSync(settings.root);
 

@@ -2,7 +2,7 @@
 'use strict';
 
 const { readFileSync, renameSync, writeFileSync } = require('node:fs');
-const { directory, emit, thread, toJson } = require('./run.cjs');
+const { directory, emit, settings, thread, toJson } = require('./run.cjs');
 
 /** One run of a test's body or of a hook. @typedef {{test: string | null, isHook: boolean}} Scope */
 
@@ -71,6 +71,7 @@ function closeScope(scope) {
 
 /** Who is now responsible for work that `starter` began. Null in a plain script. @param {Scope | undefined} starter */
 function responsibleScope(starter) {
+    if (settings.only_test) return { test: settings.only_test, isHook: false };
     if (starter && (!starter.isHook || open.has(starter))) return starter;
     const running = [...open].at(-1) ?? read(hasRunner ? ownFile : parentFile);
     if (running) return running;

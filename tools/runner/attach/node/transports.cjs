@@ -10,20 +10,22 @@ const { LOOPBACK, isGateway, problem } = require('./run.cjs');
 
 const HEADER = 'x-sundog-origin';
 
-function headerValue() {
-    return Buffer.from(origin()).toString('base64');
+/** @param {string | URL} url */
+function headerValue(url) {
+    return Buffer.from(origin(url)).toString('base64');
 }
 
 /** Covers `fetch` and every copy of undici. @param {any} message */
 function tagFetch({ request }) {
     if (!isGateway(request.origin) || request.headers.includes(HEADER)) return;
-    request.addHeader(HEADER, headerValue());
+    request.addHeader(HEADER, headerValue(request.origin));
 }
 
 /** @param {ClientRequest} request @param {any[]} args The request line, and the headers. */
 function tagHttp(request, args) {
-    if (!LOOPBACK.test(request.host) || !isGateway(`http://${request.getHeader('host')}`)) return;
-    if (!request.hasHeader(HEADER)) args[0] += `${HEADER}: ${headerValue()}\r\n`;
+    const url = `http://${request.getHeader('host')}`;
+    if (!LOOPBACK.test(request.host) || !isGateway(url)) return;
+    if (!request.hasHeader(HEADER)) args[0] += `${HEADER}: ${headerValue(url)}\r\n`;
     if (request.hasHeader('sec-websocket-key')) request.prependOnceListener('upgrade', (_, socket) => findWs(socket));
 }
 

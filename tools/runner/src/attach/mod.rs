@@ -5,6 +5,7 @@ pub(crate) mod results;
 use anyhow::Context as _;
 use serde::Serialize;
 use std::{
+    collections::BTreeMap,
     fs::{self, File},
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
@@ -16,26 +17,34 @@ macro_rules! embed {
 }
 
 const FILES: &[(&str, &str)] = embed![
+    "node/ava.cjs",
     "node/calls.cjs",
     "node/cases.cjs",
+    "node/clock.cjs",
     "node/code.cjs",
     "node/flows.cjs",
     "node/frames.cjs",
+    "node/idle.cjs",
     "node/jest.cjs",
     "node/mocha.cjs",
     "node/node-test.cjs",
     "node/origin.cjs",
+    "node/outcomes.cjs",
     "node/patch.cjs",
+    "node/ports.cjs",
     "node/preload.cjs",
     "node/run.cjs",
     "node/scopes.cjs",
+    "node/tape.cjs",
     "node/transports.cjs",
     "node/vitest-loader.cjs",
     "node/vitest.cjs",
     "python/sundog_pytest/__init__.py",
     "python/sundog_pytest/calls.py",
     "python/sundog_pytest/flows.py",
+    "python/sundog_pytest/idle.py",
     "python/sundog_pytest/imports.py",
+    "python/sundog_pytest/outcomes.py",
     "python/sundog_pytest/plugin.py",
     "python/sundog_pytest/run.py",
     "python/sundog_pytest/scopes.py",
@@ -50,6 +59,9 @@ const ENTRY_POINT: [(&str, &str); 2] = [
     ("python/sundog_pytest-0.dist-info/entry_points.txt", "[pytest11]\nsundog_pytest = sundog_pytest\n"),
 ];
 
+/// The variables that tox must not hide from the tests.
+const TOX_PASSED: &str = "SOLANA_*,ANCHOR_*,_SUNDOG_*,PYTHONPATH,NODE_OPTIONS";
+
 /// What the preload is to do in one run.
 #[derive(Serialize)]
 pub(crate) struct Settings<'a> {
@@ -60,6 +72,11 @@ pub(crate) struct Settings<'a> {
     pub files: Option<&'a [String]>,
     /// A test's own timeout is set for a calm cluster, so under faults it would say nothing about the product.
     pub lift_timeouts: bool,
+    /// Set under an unknown runner, whose whole run counts as the test with this name.
+    pub only_test: Option<&'a str>,
+    pub skips_time: bool,
+    /// The ports that a suite may hard-code, and this job's own.
+    pub redirects: &'a BTreeMap<u16, u16>,
 }
 
 /// The unpacked preload and plugin.
@@ -117,19 +134,31 @@ impl Attachment {
     }
 
     /// The variables that load them, on top of the user's own values.
-    pub fn environment(&self) -> Vec<(&'static str, String)> {
-        if !self.is_enabled {
-            return Vec::new();
-        }
+    pub fn environment(&self, is_quick: bool) -> Vec<(&'static str, String)> {
         let joined = |name: &'static str, separator: &str, ours: String| match std::env::var(name) {
             Ok(theirs) if !theirs.is_empty() => (name, format!("{ours}{separator}{theirs}")),
             _ => (name, ours),
         };
-        vec![
-            ("_SUNDOG_ATTACH", self.directory.display().to_string()),
-            joined("NODE_OPTIONS", " ", self.node_option()),
-            joined("PYTHONPATH", ":", self.python_path()),
-        ]
+
+        // Turborepo would replay a task that has passed. Both it and tox hide the variables that they do not know.
+        let tables = ["testenv", "env_run_base", "tool.tox.env_run_base"];
+        let mut environment = vec![
+            ("TURBO_FORCE", "true".to_owned()),
+            ("TURBO_ENV_MODE", "loose".to_owned()),
+            joined("TOX_OVERRIDE", ";", tables.map(|table| format!("{table}.pass_env+={TOX_PASSED}")).join(";")),
+        ];
+        if is_quick {
+            // The calm run has checked the types.
+            environment.push(("TS_NODE_TRANSPILE_ONLY", "true".to_owned()));
+        }
+        if self.is_enabled {
+            environment.extend([
+                ("_SUNDOG_ATTACH", self.directory.display().to_string()),
+                joined("NODE_OPTIONS", " ", self.node_option()),
+                joined("PYTHONPATH", ":", self.python_path()),
+            ]);
+        }
+        environment
     }
 
     fn python_path(&self) -> String {

@@ -8,6 +8,9 @@ use std::{
 };
 use sundog_gateway::origin::names_test;
 
+/// The name of the whole command under a runner whose tests cannot be told apart.
+pub(crate) const ONLY_TEST: &str = "(all tests)";
+
 /// The longest line. The preload writes shorter ones, so a longer one is skipped as damaged.
 const LINE_BYTES_MAX: u64 = 8 * 1024;
 /// The memory for tests. Beyond it, the results are incomplete.
@@ -37,24 +40,69 @@ pub(crate) struct Test {
     pub error: Option<String>,
     /// Whether an assertion failed it, as opposed to an exception.
     pub is_assertion: bool,
+    /// The time that was skipped while it ran.
+    skipped: Duration,
+}
+
+impl Test {
+    /// How long it has run by the app's clock.
+    pub fn app_time(&self) -> Duration {
+        if self.status == Status::Running {
+            self.since.elapsed() + self.skipped
+        } else {
+            self.duration.max(self.skipped)
+        }
+    }
 }
 
 /// How a call from a test into the product ended.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub(crate) struct CallResult {
     /// Whether it threw, or returned an error.
+    #[serde(rename = "failed")]
     pub has_failed: bool,
     pub error: Option<String>,
+    /// The class of what it threw.
+    pub error_type: Option<String>,
+    /// Whether a dependency made that error, and the product only let it through.
+    pub is_passed_on: bool,
+    /// A token for each field of what it returned, by path, such as `result.status` and `'paid'`.
+    pub shape: BTreeMap<String, String>,
+    /// The signatures that its result or error has as fields.
+    pub signatures: Vec<String>,
 }
 
 #[derive(Deserialize)]
-#[serde(tag = "event", rename_all = "lowercase")]
+#[serde(tag = "event", rename_all = "kebab-case")]
 enum Line {
-    Runner { name: String },
-    Problem { message: String },
-    Start { test: String, file: Option<String> },
-    End { test: String, status: Status, ms: Option<u64>, error: Option<String>, is_assertion: Option<bool> },
-    Call { call: String, failed: bool, error: Option<String> },
+    Runner {
+        name: String,
+    },
+    Problem {
+        message: String,
+    },
+    Start {
+        test: String,
+        file: Option<String>,
+    },
+    End {
+        test: String,
+        status: Status,
+        ms: Option<u64>,
+        error: Option<String>,
+        is_assertion: Option<bool>,
+    },
+    Call {
+        call: String,
+        #[serde(flatten)]
+        result: CallResult,
+    },
+    Skip {
+        test: String,
+        ms: u32,
+    },
+    UnknownRunner,
 }
 
 /// What the preload has reported about one run.
@@ -66,6 +114,8 @@ pub(crate) struct Results {
     pub tests: Vec<Test>,
     pub calls: BTreeMap<String, CallResult>,
     pub problems: Vec<String>,
+    /// Whether a test file called the product outside any runner that the preload knows.
+    pub has_unknown_runner: bool,
     pub has_overflowed: bool,
     test_bytes: usize,
     call_bytes: usize,
@@ -107,10 +157,16 @@ impl Results {
                 (test.error, test.is_assertion) = (error, is_assertion.unwrap_or_default());
                 test.duration = Duration::from_millis(ms.unwrap_or_default());
             }
-            Line::Call { call, failed, error } => {
+            Line::UnknownRunner => self.has_unknown_runner = true,
+            Line::Skip { test, ms } => {
+                if let Some(test) = self.tests.iter_mut().rfind(|known| known.id == test) {
+                    test.skipped += Duration::from_millis(ms.into());
+                }
+            }
+            Line::Call { call, result } => {
                 self.call_bytes = self.call_bytes.saturating_add(bytes);
                 if self.call_bytes <= CALL_BYTES_MAX {
-                    self.calls.insert(call, CallResult { has_failed: failed, error });
+                    self.calls.insert(call, result);
                 }
             }
         }
@@ -127,8 +183,29 @@ impl Results {
         }
 
         let (status, since, duration) = (Status::Running, Instant::now(), Duration::ZERO);
-        self.tests.push(Test { id, file: None, status, since, duration, error: None, is_assertion: false });
+        self.tests.push(Test {
+            id,
+            file: None,
+            status,
+            since,
+            duration,
+            error: None,
+            is_assertion: false,
+            skipped: Duration::ZERO,
+        });
         self.tests.last_mut()
+    }
+
+    /// Starts the one test that stands for the whole command.
+    pub fn start_only_test(&mut self) {
+        self.add(Line::Start { test: ONLY_TEST.to_owned(), file: None }, 0);
+    }
+
+    pub fn end_only_test(&mut self, error: Option<String>, duration: Duration) {
+        let status = if error.is_some() { Status::Failed } else { Status::Passed };
+        let ms = Some(duration.as_millis() as u64);
+        // An exit code does not show that the product threw.
+        self.add(Line::End { test: ONLY_TEST.to_owned(), status, ms, error, is_assertion: Some(true) }, 0);
     }
 
     pub fn test(&self, id: &str) -> Option<&Test> {
@@ -177,7 +254,7 @@ mod tests {
         let (mut results, bytes) = (Results::default(), CALL_BYTES_MAX / 4);
         for number in 0..20 {
             results.add(Line::Start { test: number.to_string(), file: None }, bytes);
-            results.add(Line::Call { call: number.to_string(), failed: false, error: None }, bytes);
+            results.add(Line::Call { call: number.to_string(), result: CallResult::default() }, bytes);
             results.add(Line::Problem { message: number.to_string() }, bytes);
         }
         assert_eq!((results.tests.len(), results.calls.len(), results.problems.len()), (8, 4, PROBLEMS_MAX));

@@ -10,16 +10,19 @@ mod leases;
 mod ledgers;
 mod ports;
 mod run;
+mod shortcuts;
 mod stand_ins;
+
+pub(crate) use shortcuts::Speed;
 
 use crate::{TestArgs, app::Ending, pace::Pace, scratch, warnings::Warning};
 use ports::Ports;
 use run::{Habits, Run, Seen};
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     os::unix::net::UnixListener,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 use sundog_gateway::{journal::Record, plan::Plan};
@@ -60,16 +63,47 @@ pub(crate) struct Clusters<'a> {
     stand_ins: Option<UnixListener>,
     ports: Mutex<Ports>,
     pace: Mutex<Pace>,
-    notices: Mutex<BTreeSet<String>>,
+    notices: Arc<Mutex<BTreeSet<String>>>,
     /// What the earlier runs have shown.
     habits: Habits,
     slot_time: Duration,
+    /// The first job's ports that a suite may hard-code, and this job's own.
+    pub redirects: BTreeMap<u16, u16>,
 }
 
 impl<'a> Clusters<'a> {
     pub fn new(args: &'a TestArgs, interrupt: &'a Interrupt, scratch: &Path) -> anyhow::Result<Self> {
         let anchor = AnchorSetup::read()?;
         anchor.notices.iter().for_each(tell);
+        Self::on_port(args, interrupt, scratch, anchor, args.rpc_port)
+    }
+
+    /// The clusters of a further job, which have ports of their own.
+    pub fn sibling(&self, args: &'a TestArgs, scratch: &Path) -> anyhow::Result<Self> {
+        let sibling = Self::on_port(args, self.interrupt, scratch, AnchorSetup::read()?, Some(0))?;
+        let redirects = lock(&sibling.ports).stand_in_for(&lock(&self.ports))?;
+        Ok(Self {
+            redirects,
+            pace: Mutex::new(lock(&self.pace).clone()),
+            notices: Arc::clone(&self.notices),
+            habits: self.habits,
+            slot_time: self.slot_time,
+            ..sibling
+        })
+    }
+
+    /// Whether the suite starts validators, whose ports and directories two runs would fight over.
+    pub const fn has_own_validators(&self) -> bool {
+        self.habits.spawns
+    }
+
+    fn on_port(
+        args: &'a TestArgs,
+        interrupt: &'a Interrupt,
+        scratch: &Path,
+        anchor: AnchorSetup,
+        rpc_port: Option<u16>,
+    ) -> anyhow::Result<Self> {
         let user_flags = flags::parse(&args.localnet.words)?;
         let default_flags = flags::parse(&[anchor.flags, args.localnet.words.clone()].concat())?;
         let pace = Pace::new(args.localnet.sets_slots);
@@ -80,7 +114,7 @@ impl<'a> Clusters<'a> {
             tell(format_args!("a validator that the suite starts will get no faults ({error}); try a shorter TMPDIR"));
         });
 
-        let ports = Ports::bind(args.rpc_port, ports::USUAL, scratch)?;
+        let ports = Ports::bind(rpc_port, ports::USUAL, scratch)?;
         let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
         let mut environment = vec![
             ("SOLANA_RPC_URL", ports.advertised.rpc_url()),
@@ -104,7 +138,8 @@ impl<'a> Clusters<'a> {
             stand_ins: stand_ins.ok(),
             ports: Mutex::new(ports),
             pace: Mutex::new(pace),
-            notices: Mutex::default(),
+            notices: Arc::default(),
+            redirects: BTreeMap::new(),
             habits: Habits::default(),
         })
     }
@@ -115,10 +150,10 @@ impl<'a> Clusters<'a> {
     }
 
     /// Runs the app, and repeats a run whose result says nothing about the app.
-    pub fn host(&mut self, plan: &Plan, lifetime: Lifetime, app: &mut App<'_>) -> anyhow::Result<Hosted> {
+    pub fn host(&mut self, plan: &Plan, lifetime: Lifetime, speed: Speed, app: &mut App<'_>) -> anyhow::Result<Hosted> {
         loop {
             anyhow::ensure!(!self.interrupt.is_asked(), "interrupted");
-            let (ending, mut seen) = Run::new(self, plan, lifetime).host(app)?;
+            let (ending, mut seen) = Run::new(self, plan, lifetime, speed).host(app)?;
             if !self.habits.spawns && !seen.habits.spawns && stand_ins::has_started(&self.scratch) {
                 // The suite was done before its validator had begun, so it took the default cluster for that.
                 seen.habits = Habits { spawns: true, replaces_default: true, ..seen.habits };

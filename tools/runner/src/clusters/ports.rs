@@ -2,6 +2,7 @@
 
 use anyhow::Context as _;
 use std::{
+    collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
     path::{Path, PathBuf},
 };
@@ -62,6 +63,13 @@ impl Ports {
     /// were held.
     pub fn release_usual(&mut self) -> bool {
         self.with_usual.take().is_some()
+    }
+
+    /// Maps another job's ports to ours. Either of ours serves both HTTP and WebSocket.
+    pub fn stand_in_for(&self, other: &Self) -> anyhow::Result<BTreeMap<u16, u16>> {
+        self.publish(other.held())?;
+        let own = self.advertised.ports()[0];
+        Ok(other.held().ports().into_iter().map(|port| (port, own)).collect())
     }
 
     pub fn is_main(&self, spawn: &Spawn) -> bool {

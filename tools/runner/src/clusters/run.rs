@@ -5,6 +5,7 @@ use super::{
     leases::{Held, Lease, Leases},
     ledgers::Ledgers,
     lock, ports,
+    shortcuts::{self, Speed},
 };
 use crate::{
     app::{self, Ending},
@@ -81,6 +82,7 @@ pub(super) struct Run<'a> {
     clusters: &'a Clusters<'a>,
     plan: &'a Plan,
     lifetime: Lifetime,
+    speed: Speed,
     leases: Leases,
     ledgers: Mutex<Ledgers>,
     seen: Mutex<Seen>,
@@ -97,9 +99,18 @@ impl Drop for EndOnDrop<'_> {
 }
 
 impl<'a> Run<'a> {
-    pub fn new(clusters: &'a Clusters<'a>, plan: &'a Plan, lifetime: Lifetime) -> Self {
+    pub fn new(clusters: &'a Clusters<'a>, plan: &'a Plan, lifetime: Lifetime, speed: Speed) -> Self {
         let (leases, seen, end) = Default::default();
-        Self { clusters, plan, lifetime, leases, ledgers: Mutex::new(Ledgers::new(&clusters.scratch)), seen, end }
+        Self {
+            clusters,
+            plan,
+            lifetime,
+            speed,
+            leases,
+            ledgers: Mutex::new(Ledgers::new(&clusters.scratch)),
+            seen,
+            end,
+        }
     }
 
     /// Runs the app once, and returns when all of its clusters have ended.
@@ -189,15 +200,21 @@ impl<'a> Run<'a> {
 
     fn try_default(&self, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
         loop {
-            let (mut flags, slot_ms) = (self.clusters.default_flags.clone(), lock(&self.clusters.pace).slot_ms());
+            let mut flags = self.clusters.default_flags.clone();
+            let slot_ms = self.speed.slot_ms(lock(&self.clusters.pace).slot_ms());
             flags::complete(&mut flags, slot_ms, self.lifetime)?;
+            let instant_slot = shortcuts::add_flags(&mut flags, self.speed, self.plan)?;
             let ledger = lock(&self.ledgers).create()?;
             let mut localnet = self.start(&flags, ledger.path(), None, lease)?;
 
             let cluster = Cluster::read(&localnet.layout.cluster())?;
-            if lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt) {
+            if self.speed != Speed::RealTime || lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt) {
                 let listeners = lock(&self.clusters.ports).held().try_clone()?;
-                return self.serve(Started { localnet: &mut localnet, listeners, slot_ms }, lease, on_ready);
+                return self.serve(
+                    Started { localnet: &mut localnet, listeners, slot_ms, instant_slot },
+                    lease,
+                    on_ready,
+                );
             }
         }
     }
@@ -250,12 +267,14 @@ impl<'a> Run<'a> {
         };
 
         let mut slot_ms = None;
+        let mut instant_slot = None;
         if !continues(&Layout::new(ledger.path())) {
             if flags::allows_short_slots(&flags)? {
-                slot_ms = lock(&self.clusters.pace).slot_ms();
+                slot_ms = self.speed.slot_ms(lock(&self.clusters.pace).slot_ms());
             }
             flags::fit_cluster_to_slots(&mut flags, &mut notify)?;
             flags::complete(&mut flags, slot_ms, self.lifetime)?;
+            instant_slot = shortcuts::add_flags(&mut flags, self.speed, self.plan)?;
         }
         let mut localnet = self.start(&flags, ledger.path(), Some(spawn), lease)?;
 
@@ -264,7 +283,7 @@ impl<'a> Run<'a> {
             [rpc, websocket] if lease.is_main => (url("http", rpc), url("ws", websocket)),
             _ => (listeners.rpc_url(), listeners.websocket_url()),
         };
-        self.serve(Started { localnet: &mut localnet, listeners, slot_ms }, lease, &|cluster| {
+        self.serve(Started { localnet: &mut localnet, listeners, slot_ms, instant_slot }, lease, &|cluster| {
             Reply::Ready { rpc: rpc.clone(), websocket: websocket.clone(), node: cluster.nodes[0].rpc.clone() }
                 .send(stream);
         })?;
@@ -309,11 +328,16 @@ impl<'a> Run<'a> {
 
     /// Runs a cluster's gateway until the lease or the run ends, and adds its record to the run's.
     fn serve(&self, started: Started<'_>, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
-        let Started { localnet, listeners, slot_ms } = started;
+        let Started { localnet, listeners, slot_ms, instant_slot } = started;
         let watched = Arc::clone(lease);
         let listeners = listeners.closed_when(move || watched.is_over());
         let cluster = Cluster::read(&localnet.layout.cluster())?;
         let gateway = open_gateway(&localnet.layout, listeners, self.plan.clone(), Output::Record)?;
+        let is_real_time = self.speed == Speed::RealTime;
+        if !is_real_time {
+            gateway.allow_skips(instant_slot);
+        }
+
         let meter = Meter::start(&cluster);
         on_ready(&cluster);
         while !lease.is_over() && !self.end.is_asked() {
@@ -329,11 +353,12 @@ impl<'a> Run<'a> {
         if let Err(error) = localnet.check() {
             seen.error.get_or_insert(error);
         }
-        seen.has_starved |= slot_ms.is_some_and(|slot_ms| progress.is_starved(slot_ms, &record.faults()));
+        seen.has_starved |=
+            is_real_time && slot_ms.is_some_and(|slot_ms| progress.is_starved(slot_ms, &record.faults()));
         if !record.events.is_empty() {
             seen.can_fork |= can_fork;
             seen.habits.uses_default |= lease.is_default;
-            seen.slot_time = seen.slot_time.max(localnet.slot_time());
+            seen.slot_time = seen.slot_time.max(localnet.slot_time().filter(|_| is_real_time));
         }
         seen.add(record);
         Ok(())
@@ -346,4 +371,6 @@ struct Started<'a> {
     listeners: Listeners,
     /// Its slot time, if the runner chose it.
     slot_ms: Option<u64>,
+    /// Its slot time, if the gateway can make its blocks on demand.
+    instant_slot: Option<Duration>,
 }

@@ -80,16 +80,28 @@ impl Coverage {
         }
     }
 
+    /// How many faults were tried, and how many were planned.
+    pub fn totals(&self) -> (usize, usize) {
+        let tried: usize = self.0.iter().map(|each| each.tried.len()).sum();
+        let left: usize = self.0.iter().map(|each| each.not_reached.len() + each.not_tried.len()).sum();
+        (tried, tried + left)
+    }
+
+    /// Rounded down. A shard with nothing to try has left nothing out.
+    pub fn percent(&self) -> usize {
+        let (tried, planned) = self.totals();
+        (100 * tried).checked_div(planned).unwrap_or(100)
+    }
+
     /// A headline, and a line for each site.
     pub fn lines(&self) -> Vec<String> {
         let Some(width) = self.0.iter().map(|each| each.site.to_string().chars().count()).max() else {
             return Vec::new();
         };
-        let (mut lines, mut tried, mut planned) = (Vec::new(), 0, 0);
+        let (tried, planned) = self.totals();
+        let mut lines = Vec::new();
         for each in &self.0 {
             let (missed, untried) = (&each.not_reached, &each.not_tried);
-            tried += each.tried.len();
-            planned += each.tried.len() + missed.len() + untried.len();
 
             let mut parts = Vec::new();
             if !each.tried.is_empty() {

@@ -10,17 +10,21 @@ use std::collections::BTreeSet;
 pub(crate) enum Verdict {
     PaidTwice,
     FalseSuccess,
-    FalseFailure,
     /// A bundle's separate tip landed without the rest of it.
     WastedTip,
-    Hung,
+    FalseFailure,
     FailedOnValidData,
+    Hung,
+    /// Only the meaning of a result or of a message could decide.
+    Unclear,
     /// A call reported a transport error or an expiry, and landed nothing.
     TruthfulError,
     /// The test failed, but the chain shows no mistake of the product.
     TestFailed,
     /// A call waited for a response for as long as the connection lasted.
     NoTimeout,
+    /// It looked like a finding once.
+    NotRepeated,
 }
 
 impl Verdict {
@@ -35,27 +39,14 @@ impl Verdict {
             Self::TruthfulError => "truthful error",
             Self::TestFailed => "test failed",
             Self::NoTimeout => "no timeout",
-        }
-    }
-
-    /// The fix, if it is the same whatever the fault was.
-    pub const fn fix(self) -> Option<&'static str> {
-        match self {
-            Self::PaidTwice => {
-                Some("resend the same signed bytes; sign again only once a current node shows that they expired")
-            }
-            Self::FalseSuccess => Some("report success only once getSignatureStatuses shows `confirmed` and no `err`"),
-            Self::FalseFailure => {
-                Some("after a send, an error leaves the outcome unknown; poll the signature until it lands or expires")
-            }
-            Self::WastedTip => Some("put the tip into the transaction that it pays for"),
-            _ => None,
+            Self::Unclear => "unclear",
+            Self::NotRepeated => "not repeated",
         }
     }
 
     /// Whether it is a finding, which fails the command. Otherwise it is a note.
     pub fn fails(self, is_strict: bool) -> bool {
-        self <= if is_strict { Self::TestFailed } else { Self::FailedOnValidData }
+        self <= if is_strict { Self::TestFailed } else { Self::Hung }
     }
 }
 
@@ -63,6 +54,9 @@ impl Verdict {
 pub(crate) struct Finding {
     pub verdict: Verdict,
     pub is_note: bool,
+    /// Whether every caller of a stock client has this weakness, unless it works around it.
+    #[serde(default)]
+    pub is_shared: bool,
     pub site: Site,
     pub test: String,
     /// Labeled lines about the first run that showed it, ending with the command that repeats it.
@@ -71,20 +65,51 @@ pub(crate) struct Finding {
     pub faults: BTreeSet<String>,
     /// Every line where a test entered the product on the way to it.
     pub callers: BTreeSet<String>,
+    /// Other lines where a quick run showed the same, and was not repeated.
+    #[serde(default)]
+    pub likely_sites: BTreeSet<String>,
 }
 
-/// One for each verdict and line, worst first. There is at most one for each experiment.
+impl Finding {
+    /// Lower is worse.
+    pub const fn rank(&self) -> (bool, bool, Verdict) {
+        (self.is_note, self.is_shared, self.verdict)
+    }
+
+    /// The note that is left of it if it does not repeat.
+    pub fn unrepeated(mut self, why: &str) -> Self {
+        self.cause.retain(|line| !line.starts_with("result "));
+        self.cause.insert(0, format!("result   one run showed `{}`, but {why}", self.verdict.name()));
+        Self { verdict: Verdict::NotRepeated, is_note: true, is_shared: false, ..self }
+    }
+
+    fn line(&self, label: &str) -> Option<&String> {
+        self.cause.iter().rfind(|line| line.starts_with(label))
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        self.site.line == other.site.line && self.rank() == other.rank() && (self.is_note || self.is_alike(other))
+    }
+
+    /// A product often repeats one mistake on many lines, which then go wrong in the same way and need the same fix.
+    fn is_alike(&self, other: &Self) -> bool {
+        self.rank() == other.rank() && (self.is_shared || self.line("fix ") == other.line("fix "))
+    }
+}
+
+/// One for each verdict, fix and line, worst first. There is at most one for each experiment.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Findings(Vec<Finding>);
 
 impl Findings {
     pub fn add(&mut self, finding: Finding) {
-        match self.position(finding.verdict, &finding.site) {
+        match self.0.iter().position(|known| known.is_same(&finding)) {
             Some(index) => {
                 self.0[index].faults.extend(finding.faults);
                 self.0[index].callers.extend(finding.callers);
+                self.0[index].likely_sites.extend(finding.likely_sites);
             }
-            None => self.0.insert(self.0.partition_point(|known| known.verdict <= finding.verdict), finding),
+            None => self.0.insert(self.0.partition_point(|known| known.rank() <= finding.rank()), finding),
         }
     }
 
@@ -94,12 +119,21 @@ impl Findings {
         }
     }
 
-    fn position(&self, verdict: Verdict, site: &Site) -> Option<usize> {
-        self.0.iter().position(|known| known.verdict == verdict && known.site.line == site.line)
+    pub fn has(&self, finding: &Finding) -> bool {
+        self.0.iter().any(|known| known.is_same(finding))
     }
 
-    pub fn has(&self, verdict: Verdict, site: &Site) -> bool {
-        self.position(verdict, site).is_some()
+    /// Whether the same bug is listed, at any line.
+    pub fn has_alike(&self, finding: &Finding) -> bool {
+        self.0.iter().any(|known| !known.is_note && known.is_alike(finding))
+    }
+
+    /// Mentions the line of an unconfirmed finding under the same bug. Returns whether that is listed.
+    pub fn add_likely_site(&mut self, finding: &Finding) -> bool {
+        let is_new = !self.has(finding);
+        let Some(known) = self.0.iter_mut().find(|known| known.is_alike(finding)) else { return false };
+        known.likely_sites.extend(is_new.then(|| finding.site.line.clone()));
+        true
     }
 
     /// How many findings and notes are listed.
@@ -108,18 +142,28 @@ impl Findings {
         (self.groups().len(), notes)
     }
 
-    /// Notes take a line each. Findings come last, where a terminal leaves them in view.
+    /// Notes are brief. Findings come last, where a terminal leaves them in view.
     pub fn lines(&self) -> Vec<String> {
         let listed = |texts: &BTreeSet<String>| Vec::from_iter(texts.iter().map(String::as_str)).join(", ");
         let mut lines = Vec::new();
         for note in self.0.iter().filter(|finding| finding.is_note) {
             lines.push(format!("note: {} at {} ({})", note.verdict.name(), note.site.line, listed(&note.faults)));
+            if matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
+                let shown = ["result ", "repeat "].into_iter().filter_map(|label| note.line(label));
+                lines.extend(shown.map(|line| format!("  {line}")));
+            }
         }
 
         for (number, group) in (1..).zip(self.groups()) {
             let first = group[0];
             lines.push(String::new());
             lines.push(format!("{number}. {} at {}", first.verdict.name(), first.site.line));
+            if first.is_shared {
+                lines.push(
+                    "  shared   every caller of the stock client has this weakness, unless it works around it"
+                        .to_owned(),
+                );
+            }
             if !first.callers.is_empty() {
                 lines.push(format!("  through  {}", listed(&first.callers)));
             }
@@ -128,19 +172,17 @@ impl Findings {
             for other in &group[1..] {
                 lines.push(format!("  also at  {}, in {}", other.site.line, other.test));
             }
+            if !first.likely_sites.is_empty() {
+                lines.push(format!("  likely   {} (seen once, not repeated)", listed(&first.likely_sites)));
+            }
         }
         lines
     }
 
-    /// A product often repeats one mistake on many lines, which then fail alike on the same method and fault.
     fn groups(&self) -> Vec<Vec<&Finding>> {
         let mut groups: Vec<Vec<&Finding>> = Vec::new();
         for finding in self.0.iter().filter(|finding| !finding.is_note) {
-            let is_alike = |first: &Finding| {
-                (first.verdict, &first.site.method) == (finding.verdict, &finding.site.method)
-                    && !first.faults.is_disjoint(&finding.faults)
-            };
-            match groups.iter_mut().find(|group| is_alike(group[0])) {
+            match groups.iter_mut().find(|group| finding.is_alike(group[0])) {
                 Some(group) => group.push(finding),
                 None => groups.push(vec![finding]),
             }

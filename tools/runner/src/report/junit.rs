@@ -3,7 +3,7 @@
 use super::{Report, escape};
 
 pub(super) fn render(report: &Report) -> String {
-    let mut cases = String::new();
+    let mut cases = properties(report);
     for run in &report.runs {
         cases += &format!(r#"<testcase classname="sundog" name="{}" time="{:.3}">"#, escape(&run.name), run.seconds);
         if let Some(why) = &run.failure {
@@ -13,11 +13,16 @@ pub(super) fn render(report: &Report) -> String {
         cases += &format!("<system-out>{}{}</system-out></testcase>\n", escape(&warnings), escape(&run.output));
     }
     // The file of a killed command must not look like a pass.
-    let errors = usize::from(!report.is_finished);
+    let mut errors = usize::from(!report.is_finished);
     if errors > 0 {
         cases +=
             "<testcase classname=\"sundog\" name=\"remaining runs\"><error message=\"did not finish\"/></testcase>\n";
     }
+    if let Some(why) = report.shortfall() {
+        errors += 1;
+        cases += &format!("<testcase classname=\"sundog\" name=\"coverage\"><error message=\"{why}\"/></testcase>\n");
+    }
+
     let (name, tests) = (escape(&report.command), report.runs.len() + errors);
     let failures = report.runs.iter().filter(|run| run.failure.is_some()).count();
     let seconds = report.runs.iter().fold(0.0, |sum, run| sum + run.seconds);
@@ -25,4 +30,16 @@ pub(super) fn render(report: &Report) -> String {
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"{name}\" tests=\"{tests}\" \
          failures=\"{failures}\" errors=\"{errors}\" time=\"{seconds:.3}\">\n{cases}</testsuite>\n</testsuites>\n"
     )
+}
+
+/// The coverage of a planned search.
+fn properties(report: &Report) -> String {
+    let (tried, planned) = report.coverage.totals();
+    if planned == 0 {
+        return String::new();
+    }
+    let values =
+        [("faults_tried", tried), ("faults_planned", planned), ("coverage_percent", report.coverage.percent())];
+    let elements = values.map(|(name, value)| format!(r#"<property name="{name}" value="{value}"/>"#));
+    format!("<properties>{}</properties>\n", elements.concat())
 }

@@ -53,6 +53,9 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         incomplete.join(", ")
     );
     ensure!(!report.has_failures(), "some runs failed; see above");
+    if let Some(shortfall) = report.shortfall() {
+        bail!(shortfall);
+    }
     Ok(())
 }
 
@@ -84,6 +87,7 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
         };
         ensure!(previous.replace(shard) != Some(shard), "shard {shard} is there twice; remove one");
         finished.extend(report.is_finished.then_some(shard.index));
+        merged.min_coverage = merged.min_coverage.max(report.min_coverage);
         merged.findings.merge(report.findings);
         merged.coverage.merge(report.coverage);
         for mut run in report.runs {

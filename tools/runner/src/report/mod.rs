@@ -38,6 +38,9 @@ pub(crate) struct Report {
     pub findings: Findings,
     #[serde(default)]
     pub coverage: Coverage,
+    /// The percentage of the planned faults that must be tried.
+    #[serde(default)]
+    pub min_coverage: Option<u8>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -112,6 +115,7 @@ impl Report {
             runs: Vec::new(),
             findings: Findings::default(),
             coverage: Coverage::default(),
+            min_coverage: None,
         }
     }
 
@@ -137,14 +141,24 @@ impl Report {
         if lines.is_empty() { lines } else { [vec![String::new()], lines, vec![String::new()]].concat() }
     }
 
+    /// Says so if the search was thinner than the user allows.
+    pub fn shortfall(&self) -> Option<String> {
+        let percent = self.coverage.percent();
+        let least = self.min_coverage.filter(|least| percent < usize::from(*least))?;
+        Some(format!("the coverage of {percent}% is below --min-coverage {least}; raise --budget, or use --shard"))
+    }
+
     pub fn summary(&self) -> String {
         if self.coverage != Coverage::default() {
             let (findings, notes) = self.findings.counts();
+            let (tried, planned) = self.coverage.totals();
             return format!(
-                "{} and {} in {}",
+                "{} and {} in {}, which tried {tried} of {} ({}%)",
                 count(findings, "finding"),
                 count(notes, "note"),
-                count(self.runs.len(), "run")
+                count(self.runs.len(), "run"),
+                count(planned, "fault"),
+                self.coverage.percent()
             );
         }
         let failed = self.runs.iter().filter(|run| run.failure.is_some()).count();
@@ -254,6 +268,19 @@ mod tests {
         assert!(junit::render(&report).contains(r#"tests="3" failures="1" errors="1""#));
         report.is_finished = true;
         assert!(junit::render(&report).contains(r#"tests="2" failures="1" errors="0""#));
+    }
+
+    #[test]
+    fn a_thin_search_shows_in_the_last_line_and_can_fail_the_junit_report() {
+        let mut report = Report { is_finished: true, min_coverage: Some(50), ..Report::new(String::new(), None) };
+        let site = report.coverage.at(&coverage::Site::default());
+        site.note_tried("drop");
+        site.note_not_reached("stale");
+        assert!(report.summary().ends_with("tried 1 of 2 faults (50%)") && report.shortfall().is_none());
+        assert!(junit::render(&report).contains(r#"<property name="coverage_percent" value="50"/>"#));
+
+        report.min_coverage = Some(51);
+        assert!(junit::render(&report).contains(r#"tests="1" failures="0" errors="1""#));
     }
 
     #[test]

@@ -1,14 +1,18 @@
 //! Judges a test under faults by what happened on the chain, against the same test's calm run.
 
-use super::calls::{Call, Tally};
+use super::{
+    calls::{Call, Tally},
+    claim::{self, Change},
+};
 use crate::{
-    attach::results::{Status, Test},
+    attach::results::{ONLY_TEST, Status, Test},
+    explain::fix,
     report::findings::Verdict,
     trial::Trial,
     warnings::{short, wasted_tip},
 };
 use sundog_gateway::{
-    Fact,
+    Commitment, Fact,
     effect::Effect,
     fault::Kind,
     journal::{Event, Record},
@@ -21,6 +25,23 @@ pub(crate) struct Judgment<'a> {
     /// The request whose call site is at fault.
     pub request: &'a Event,
     pub detail: String,
+    /// `None` if the usual fix for the fault applies.
+    pub fix: Option<&'static str>,
+    /// Whether the product only behaved as its stock client does.
+    pub is_shared: bool,
+}
+
+impl<'a> Judgment<'a> {
+    const fn new(verdict: Verdict, request: &'a Event, detail: String) -> Self {
+        let fix = match verdict {
+            Verdict::PaidTwice => {
+                Some("resend the same signed bytes; sign again only once a current node shows that they expired")
+            }
+            Verdict::WastedTip => Some("put the tip into the transaction that it pays for"),
+            _ => None,
+        };
+        Self { verdict, request, detail, fix, is_shared: false }
+    }
 }
 
 /// Judges one test that passed in `calm`. `None` if nothing went wrong, or if no fault reached it.
@@ -66,7 +87,7 @@ impl<'a> Case<'a> {
             let pair = tally.repeats.iter().find(|[first, _]| first.fault.is_some()).or(tally.repeats.last())?;
             let [first, second] = pair.map(|send| fate(&self.trial.record, send));
             let detail = format!("the same {name} was made twice: {first}, and {second}");
-            return Some(Judgment { verdict: Verdict::PaidTwice, request: pair[0], detail });
+            return Some(Judgment::new(Verdict::PaidTwice, pair[0], detail));
         }
         None
     }
@@ -74,7 +95,7 @@ impl<'a> Case<'a> {
     fn wasted_tip(&self) -> Option<Judgment<'a>> {
         let mut requests = self.calls.iter().flat_map(|call| call.requests.iter().copied());
         let (request, detail) = requests.find_map(|send| Some((send, wasted_tip(&self.trial.record, send)?)))?;
-        Some(Judgment { verdict: Verdict::WastedTip, request, detail })
+        Some(Judgment::new(Verdict::WastedTip, request, detail))
     }
 
     /// A gRPC stream has no origin, so only the test's result speaks for it.
@@ -86,7 +107,7 @@ impl<'a> Case<'a> {
             Status::Failed if self.test.is_assertion => Verdict::FailedOnValidData,
             Status::Running | Status::Failed => Verdict::TruthfulError,
         };
-        Some(Judgment { verdict, request, detail: self.test_failure() })
+        Some(Judgment::new(verdict, request, self.test_failure()))
     }
 
     fn test_failure(&self) -> String {
@@ -105,7 +126,12 @@ impl<'a> Case<'a> {
 
     fn has_new_failures(&self) -> bool {
         let failures = |calls: &[Call<'_>]| calls.iter().filter(|call| call.has_failed()).count();
-        failures(&self.calls) > failures(&self.calm_calls)
+        let mut changes = self
+            .calls
+            .iter()
+            .zip(&self.calm_calls)
+            .filter_map(|(call, calm)| claim::change(call.result?, calm.result?));
+        failures(&self.calls) > failures(&self.calm_calls) || changes.any(|(change, _)| change > Change::Count)
     }
 }
 
@@ -135,7 +161,49 @@ impl<'a> Hit<'a, '_> {
         } else {
             self.judge_success()?
         };
-        Some(Judgment { verdict, request: self.request, detail })
+        Some(Judgment {
+            verdict,
+            request: self.request,
+            detail,
+            fix: self.fix(verdict),
+            is_shared: self.is_shared(verdict),
+        })
+    }
+
+    fn fix(&self, verdict: Verdict) -> Option<&'static str> {
+        match (verdict, kind_of(self.request)?) {
+            (Verdict::FalseSuccess, Kind::Fork)
+            | (Verdict::FalseFailure, Kind::Stale | Kind::Silence | Kind::Disconnect) => None,
+            (Verdict::FalseSuccess, Kind::FrontRun | Kind::FailOnChain) => Some(fix(self.request, Kind::FailOnChain)),
+            (Verdict::FalseSuccess, _) if self.call.last_send().is_some() => {
+                Some("report success only once getSignatureStatuses shows `confirmed` and no `err`")
+            }
+            (Verdict::FalseFailure, _) => {
+                Some("after a send, an error leaves the outcome unknown; poll the signature until it lands or expires")
+            }
+            _ => None,
+        }
+    }
+
+    fn is_shared(&self, verdict: Verdict) -> bool {
+        let is_in_client = self.request.origin.as_ref().is_some_and(|origin| origin.client.is_some());
+        let is_clients_doing = match verdict {
+            Verdict::FalseFailure => {
+                self.call.result.is_none_or(|result| result.is_passed_on) && !is_valid_data(self.request)
+            }
+            Verdict::Hung => is_lost_notification(self.request) && self.call.last_send().is_some(),
+            _ => false,
+        };
+        is_in_client && is_clients_doing
+    }
+
+    fn change(&self) -> Option<(Change, String)> {
+        claim::change(self.call.result?, self.calm.result?)
+    }
+
+    /// A getter only passes a response on, even if it turns a missing account into an error.
+    const fn is_getter(&self) -> bool {
+        self.calm.requests.len() <= 1
     }
 
     fn seconds_until(&self, micros: u64) -> u64 {
@@ -144,7 +212,10 @@ impl<'a> Hit<'a, '_> {
 
     fn is_stuck(&self) -> bool {
         let is_waiting = self.case.trial.has_hung && self.case.test.status == Status::Running;
-        is_waiting && self.call.result.is_none() && !self.case.has_test_code_gone_on()
+        // A broken WebSocket outlasts its call, so it can hold up a later one.
+        let is_open =
+            self.call.result.is_none() || is_lost_notification(self.request) && self.call.last_send().is_some();
+        is_waiting && is_open && !self.case.has_test_code_gone_on()
     }
 
     fn reported_failure(&self) -> bool {
@@ -168,48 +239,98 @@ impl<'a> Hit<'a, '_> {
         let error = error.map_or("no message", String::as_str);
         let reported = format!("the call failed with: {}", first_line(error));
 
-        if let Some(send) = self.unreported_landing(error) {
-            (Verdict::FalseFailure, format!("{}, but {reported}", fate(&self.case.trial.record, send)))
-        } else if self.faulted.iter().all(|event| is_valid_data(event)) {
-            (Verdict::FailedOnValidData, reported)
-        } else {
-            (Verdict::TruthfulError, reported)
+        if let Some(send) = self.unreported_landing() {
+            let fate = fate(&self.case.trial.record, send);
+            let (verdict, said) = self.judge_denial(send, error).unwrap_or((Verdict::FalseFailure, reported));
+            return (verdict, format!("{fate}, but {said}"));
         }
+
+        let is_only_behind = self.is_getter() && kind_of(self.request) == Some(Kind::Stale);
+        let is_valid = self.faulted.iter().all(|event| is_valid_data(event)) && !is_only_behind;
+        (if is_valid { Verdict::FailedOnValidData } else { Verdict::TruthfulError }, reported)
     }
 
-    /// The landed transaction that a failure denies.
-    fn unreported_landing(&self, error: &str) -> Option<&'a Event> {
-        let send = *self.call.landed.last()?;
+    /// A milder verdict, if the failure may have left the outcome open.
+    fn judge_denial(&self, send: &Event, error: &str) -> Option<(Verdict, String)> {
         let signature = &send.transaction()?.signature;
-        // With "the outcome is unknown" and the signature, the caller can find out.
-        if error.contains(signature) && error.to_lowercase().contains("unknown") {
+        let missed_own_write = is_valid_data(self.request) && self.was_told(signature, Commitment::Confirmed);
+        if missed_own_write || self.call.result.is_some_and(claim::is_denial) {
             return None;
         }
 
-        // A call of several steps may truthfully fail after it saw the first ones land.
-        let is_told = |(_, fact): (_, &Fact)| matches!(fact, Fact::Told { signature: told, .. } if told == signature);
+        let quoted = first_line(&error.replace(signature, &short(signature)));
+        let rewording = self.change().filter(|(change, _)| *change == Change::Wording && !self.call.has_failed());
+        if let Some((_, rewording)) = rewording {
+            Some((Verdict::Unclear, rewording))
+        } else if self.call.result.is_some_and(|result| result.signatures.contains(signature)) {
+            Some((Verdict::TruthfulError, format!("the call handed over its signature with: {quoted}")))
+        } else {
+            error.contains(signature).then(|| (Verdict::Unclear, format!("the call failed with \"{quoted}\"")))
+        }
+    }
+
+    /// Whether the app had seen a transaction reach a commitment before the fault.
+    fn was_told(&self, wanted: &str, level: Commitment) -> bool {
         let mut facts = self.case.trial.record.facts().filter(|(event, _)| event.began < self.request.began);
-        let is_earlier_step = self.call.landed.len() < self.calm.landed.len() && facts.any(is_told);
-        (!is_earlier_step).then_some(send)
+        facts.any(|(_, fact)| matches!(fact, Fact::Told { signature, commitment, .. } if signature == wanted && *commitment >= level))
+    }
+
+    /// The landed transaction that a failure denies.
+    fn unreported_landing(&self) -> Option<&'a Event> {
+        let send = *self.call.landed.last()?;
+
+        // A call of several steps may truthfully fail after it saw the first ones land, or because one failed.
+        let is_partial = self.call.landed.len() < self.calm.landed.len();
+        let has_reason = self.was_told(&send.transaction()?.signature, Commitment::Processed)
+            || kind_of(self.request) == Some(Kind::FailOnChain);
+        (!(is_partial && has_reason)).then_some(send)
     }
 
     fn judge_success(&self) -> Option<(Verdict, String)> {
         let has_passed = self.case.test.status == Status::Passed;
         // A call that only submits has promised nothing, if the test or a later call notices the loss.
         let has_promised = self.call.checks_its_send() || has_passed && !self.case.has_new_failures();
+        // An unknown runner keeps its timeouts, so it may have ended before the call did.
+        if self.case.test.id == ONLY_TEST && self.call.result.is_none() && !has_passed {
+            return Some((Verdict::TestFailed, self.case.test_failure()));
+        }
         if let Some(name) = self.missing_effect().filter(|_| has_promised) {
-            let what = match self.call.last_send() {
-                Some(send) => fate(&self.case.trial.record, send),
-                None => "it sent nothing".to_owned(),
-            };
-            return Some((Verdict::FalseSuccess, format!("the call succeeded without its {name}: {what}")));
+            return Some(self.judge_claim(name, has_passed));
+        }
+        if has_passed {
+            return self.unlimited_wait();
         }
 
-        if !has_passed {
-            let verdict = if self.was_misled() { Verdict::FailedOnValidData } else { Verdict::TestFailed };
-            return Some((verdict, self.case.test_failure()));
+        // A history rightly lists a stranger's transactions, and a list of deposits does not.
+        let has_grown =
+            self.call.result.zip(self.calm.result).is_some_and(|(now, calm)| claim::has_longer_list(now, calm));
+        let failure = self.case.test_failure();
+        Some(match self.change() {
+            _ if has_grown && kind_of(self.request) == Some(Kind::Strangers) => {
+                (Verdict::Unclear, format!("the call returned a longer list, and {failure}"))
+            }
+            Some((Change::Wording | Change::Withdrawn, how)) if !self.call.landed.is_empty() => {
+                (Verdict::Unclear, format!("its transaction landed, but {how}"))
+            }
+            _ if self.was_misled() => (Verdict::FailedOnValidData, failure),
+            _ => (Verdict::TestFailed, failure),
+        })
+    }
+
+    /// A call returned without one of its effects. That claims success only if it returned what it does on success.
+    fn judge_claim(&self, effect: &str, has_passed: bool) -> (Verdict, String) {
+        let what = match self.call.last_send() {
+            Some(send) => fate(&self.case.trial.record, send),
+            None => "it sent nothing".to_owned(),
+        };
+        let reservation = self.call.result.filter(|_| !self.calm.checks_its_send()).and_then(claim::reservation);
+        let change = self.change().filter(|(change, _)| *change > Change::Count || !has_passed);
+
+        match (change, reservation) {
+            (Some((Change::Withdrawn, how)), _) => (Verdict::TruthfulError, format!("{what}, and {how}")),
+            (Some((_, how)), _) | (None, Some(how)) => (Verdict::Unclear, format!("{what}, and {how}")),
+            (None, None) => (Verdict::FalseSuccess, format!("the call succeeded without its {effect}: {what}")),
         }
-        self.unlimited_wait()
     }
 
     /// An effect of the calm run that neither this call nor another one had.
@@ -232,16 +353,10 @@ impl<'a> Hit<'a, '_> {
 
     /// Whether the test failed because the product drew a wrong conclusion from what it was served.
     fn was_misled(&self) -> bool {
-        let lost_notifications = |event: &&Event| matches!(kind_of(event), Some(Kind::Disconnect | Kind::Silence));
-        if self.faulted.iter().all(lost_notifications) {
+        if self.faulted.iter().all(|event| is_lost_notification(event)) {
             return true;
         }
-        // A getter only passes a response on, and a test that counts transactions does not expect strangers'.
-        let is_getter = self.calm.requests.len() <= 1;
-        let counts =
-            self.case.test.error.as_ref().is_some_and(|error| error.contains("length") || error.contains("len("));
-        let counts_strangers = counts && kind_of(self.request) == Some(Kind::Strangers);
-        !is_getter && !counts_strangers && self.faulted.iter().all(|event| is_valid_data(event))
+        !self.is_getter() && self.faulted.iter().all(|event| is_valid_data(event))
     }
 
     fn unlimited_wait(&self) -> Option<(Verdict, String)> {
@@ -256,6 +371,10 @@ impl<'a> Hit<'a, '_> {
 
 fn kind_of(event: &Event) -> Option<Kind> {
     event.fault.as_ref().map(|fault| fault.kind)
+}
+
+fn is_lost_notification(event: &Event) -> bool {
+    matches!(kind_of(event), Some(Kind::Disconnect | Kind::Silence))
 }
 
 /// Whether a fault showed the product something that a healthy cluster has, as opposed to an error or a loss.

@@ -16,10 +16,13 @@ const EXPERIMENTS_MAX: usize = 10_000;
 const LAG_MAX: u64 = 120;
 /// The next run may be slower than the calm one by this many slots.
 const LAG_MARGIN: u64 = 24;
+const QUICK_ATTEMPTS: u8 = 2;
 
-/// When an experiment runs. Those that most often lose money come first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// How promising an experiment is. Those that most often show a costly bug come first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Priority {
+    /// A call does not see what it has just written.
+    OwnWrite,
     /// The product cannot tell whether its send took effect.
     UnknownOutcome,
     /// Its transaction is lost, and an old state suggests otherwise.
@@ -27,20 +30,22 @@ pub(crate) enum Priority {
     LostTransaction,
     /// It loses sight of a transaction that it sent.
     Confirmation,
-    /// It does not see what it has written.
+    FailedTransaction,
+    /// It does not see what an earlier call has written.
     ReadAfterWrite,
     /// One of the above, at a site that was already tried through another function of the product.
     OtherCaller,
     ChainCondition,
     Transport,
     /// Close to a fault that comes earlier.
+    #[default]
     Variant,
     /// It takes over half a minute.
     Lengthy,
 }
 
 /// One or two faults for one test.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Experiment {
     pub priority: Priority,
     /// Where the last fault is to hit.
@@ -49,9 +54,41 @@ pub(crate) struct Experiment {
     /// An earlier test whose write a stale read is to miss.
     pub after: Option<String>,
     pub faults: Vec<Fault>,
+    /// The code that the site's request goes through: a stock client's function, a transport, or else its own line.
+    pub library: String,
+    /// Whether its call has sent a transaction by then.
+    pub follows_send: bool,
+    /// How many of its runs gave no result.
+    pub misses: u8,
 }
 
 impl Experiment {
+    pub fn has_any(&self, kinds: &[Kind]) -> bool {
+        self.faults.iter().any(|fault| kinds.contains(&fault.kind))
+    }
+
+    /// Its last attempt has no shortcuts, in case they are why its request never came.
+    pub const fn needs_real_time(&self) -> bool {
+        self.misses >= QUICK_ATTEMPTS
+    }
+
+    /// Whether it needs several leaders, full blocks or real finality.
+    pub fn needs_usual_cluster(&self) -> bool {
+        self.has_any(&[Kind::Fork, Kind::Skip, Kind::Congestion, Kind::UnrootedTable])
+    }
+
+    /// A gRPC stream belongs to no test, and a lag reaches an earlier test's write only if little comes between.
+    pub fn needs_own_run(&self) -> bool {
+        self.needs_real_time() || self.after.is_some() || self.has_any(&[Kind::StreamDrop])
+    }
+
+    /// A client with a broken WebSocket often spins, and then no time can be skipped.
+    pub fn is_costly(&self) -> bool {
+        self.needs_real_time()
+            || self.needs_usual_cluster()
+            || self.has_any(&[Kind::Hang, Kind::Disconnect, Kind::Silence])
+    }
+
     /// The names of its faults.
     pub fn label(&self) -> String {
         let name =
@@ -99,6 +136,7 @@ impl<'a> Planner<'a> {
             for call in calls_of(&test.id) {
                 self.plan_call(&test.id, call, &writes);
             }
+            self.plan_failures(&test.id, calls_of(&test.id));
         }
         for test in tests.iter().rev() {
             self.plan_streams(&test.id, calm);
@@ -115,6 +153,26 @@ impl<'a> Planner<'a> {
                 is_running = is_only_test || origin.test.as_deref() == Some(test);
             } else if is_running && request.method == "grpc" {
                 self.add(Target { test, request, send: None }, Kind::StreamDrop, Priority::ChainCondition);
+            }
+        }
+    }
+
+    /// Only code that follows a transaction can be expected to notice its failure. That may take a second call.
+    fn plan_failures(&mut self, test: &str, calls: &[Call<'_>]) {
+        let mut followed = BTreeSet::new();
+        for fact in calls.iter().flat_map(|call| &call.requests).flat_map(|request| &request.facts) {
+            if let Fact::Asked { signature } | Fact::Told { signature, .. } = fact {
+                followed.insert(signature);
+            }
+        }
+
+        for call in calls {
+            for request in call.landed.iter().copied() {
+                if call.checks_its_send()
+                    || request.transaction().is_some_and(|sent| followed.contains(&sent.signature))
+                {
+                    self.add(Target { test, request, send: None }, Kind::FailOnChain, Priority::FailedTransaction);
+                }
             }
         }
     }
@@ -166,8 +224,9 @@ impl<'a> Planner<'a> {
         self.add(target, Kind::RateLimit, if is_confirming { Priority::Confirmation } else { Priority::Transport });
 
         let own_write = writes.last_seen_by(target.request, None).filter(|write| write.test == target.test);
+        let priority = if is_confirming { Priority::OwnWrite } else { Priority::ReadAfterWrite };
         match own_write.zip(self.fault(target.request, Kind::Stale)) {
-            Some((write, stale)) => self.push(target, vec![write.hidden_by(stale)], Priority::ReadAfterWrite, None),
+            Some((write, stale)) => self.push(target, vec![write.hidden_by(stale)], priority, None),
             None => self.add(target, Kind::Stale, Priority::Transport),
         }
         // To a call whose transaction was lost, an older state of its account can look like a change.
@@ -240,7 +299,14 @@ impl<'a> Planner<'a> {
             return;
         }
         let (site, test, after) = (Site::of(target.request), target.test.to_owned(), after.map(str::to_owned));
-        let mut experiment = Experiment { priority, site: site.clone(), test, after, faults };
+        let origin = target.request.origin.as_deref();
+        let library = origin
+            .and_then(|origin| origin.client.as_ref().or(origin.transport.as_ref()))
+            .unwrap_or(&site.line)
+            .clone();
+        let follows_send = target.send.is_some();
+        let mut experiment =
+            Experiment { priority, site: site.clone(), test, after, faults, library, follows_send, misses: 0 };
 
         let is_durable = target.send.into_iter().chain([target.request]).any(|send| send.contents.has_durable_nonce);
         let callers = self.callers.entry((site, experiment.label(), priority, is_durable)).or_default();
@@ -253,7 +319,7 @@ impl<'a> Planner<'a> {
                 _ => return,
             };
         }
-        if callers.insert(target.request.origin.as_ref().and_then(|origin| origin.entry.clone())) {
+        if callers.insert(origin.and_then(|origin| origin.entry.clone())) {
             self.total += 1;
             self.planned.push(experiment);
         }

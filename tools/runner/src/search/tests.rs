@@ -1,6 +1,14 @@
 //! The planner and the judge, on runs that are written as text.
 
-use super::{judge::judge, planner::Planner};
+use super::{
+    batch::{Batch, EXPERIMENTS_MAX},
+    judge::judge,
+    leads::{Lead, Leads},
+    outcome::finding_of,
+    planner::{Experiment, Planner},
+    queue::Queue,
+    suite::Suite,
+};
 use crate::{
     report::{
         coverage::{Coverage, Site},
@@ -10,10 +18,11 @@ use crate::{
         },
     },
     samples::{bundle_with_tip, read, sent, told},
+    transports::Transports,
     trial::Trial,
 };
 use serde_json::{Value, json};
-use std::{path::Path, sync::Arc};
+use std::{path::Path, sync::Arc, time::Duration};
 use sundog_gateway::{
     Commitment::Confirmed,
     Landing, Profile, Stamp, Trigger,
@@ -50,13 +59,22 @@ impl Script {
         match words[0] {
             "return" | "throw" => {
                 let (call, error) = (self.call.to_string(), words[1..].join(" "));
-                self.report(&json!({"event": "call", "call": call, "failed": words[0] == "throw", "error": error}));
+                let mut line = json!({"event": "call", "call": call, "failed": words[0] == "throw", "error": error});
+                line["is_passed_on"] = words.contains(&"passed-on").into();
+                for (name, value) in words.iter().filter_map(|word| word.split_once('=')) {
+                    match name {
+                        "signature" => line["signatures"] = json!([value]),
+                        "type" => line["error_type"] = value.into(),
+                        path => line["shape"][path] = value.replace('_', " ").into(),
+                    }
+                }
+                self.report(&line);
                 self.call += 1;
             }
             "pass" | "fail" | "crash" => {
                 let (test, status) = (format!("t{}", self.test), if words[0] == "pass" { "passed" } else { "failed" });
                 self.report(
-                    &json!({"event": "end", "test": test, "status": status, "is_assertion": words[0] == "fail"}),
+                    &json!({"event": "end", "test": test, "status": status, "is_assertion": words[0] == "fail", "error": words[1..].join(" ")}),
                 );
                 (self.test, self.transactions) = (self.test + 1, 0);
             }
@@ -81,7 +99,9 @@ impl Script {
 
         let role = if words.contains(&"by-test") { "test" } else { "product" };
         let (test, call, site) = (format!("t{}", self.test), self.call.to_string(), format!("{}.js:1", words[0]));
-        let origin = json!({"test": test, "role": role, "site": site, "call": call});
+        let site = words.iter().find_map(|word| word.strip_prefix('@')).unwrap_or(&site);
+        let client = words.contains(&"stock").then_some("send");
+        let origin = json!({"test": test, "role": role, "site": site, "call": call, "client": client});
         let position = Trigger { transaction: self.transactions, method: method.to_owned(), nth: 1 };
         let mut event = Event::default();
         (event.method, event.facts, event.began) = (method.to_owned(), vec![fact], Stamp { micros: slot, slot });
@@ -147,7 +167,7 @@ fn a_failure_is_false_only_if_that_calls_transaction_landed() {
     check(PAYS, "pay 5 gateway-timeout, crash", Some(FalseFailure));
     check(PAYS, "pay 5, status rate-limit, return, fail", Some(FalseFailure));
     check(PAYS, "pay 5 rate-limit lost, throw, crash", Some(TruthfulError));
-    check(PAYS, "pay 5 delay, status, throw the fate of s0.1 is unknown, crash", Some(TruthfulError));
+    check(PAYS, "pay 5 delay, status, throw the fate of s0.1 is unknown, crash", Some(Unclear));
     check(PAYS, "pay 5 congestion, status, return, fail", Some(TestFailed));
 
     let two_calls = "pay 5, return, read, pay 6, return, pass";
@@ -159,6 +179,7 @@ fn a_failure_is_false_only_if_that_calls_transaction_landed() {
 #[test]
 fn hangs_and_failures_on_valid_data_count_only_against_the_product() {
     check(PAYS, "pay 5 drop lost, status, wait", Some(Hung));
+    check(PAYS, "pay 5, status disconnect, return, read, wait", Some(Hung));
     check("pay 5, return, pass", "pay 5 drop lost, return, status by-test, wait", Some(TestFailed));
     check("read, return, pass", "read strangers, throw, crash", Some(FailedOnValidData));
     check("read, read, return, pass", "read stale, read, return, fail", Some(FailedOnValidData));
@@ -223,7 +244,7 @@ fn shards_that_find_the_same_cause_merge_into_one_finding() {
     let (mut findings, mut coverage) = (Findings::default(), Coverage::default());
     for experiment in &Planner::new(&production(), true).plan(&calm, |_| true)[..2] {
         let (mut found, mut covered) = (Findings::default(), Coverage::default());
-        found.add(super::finding_of(&judgment, experiment, Vec::new(), false));
+        found.add(finding_of(&judgment, experiment, Vec::new(), false));
         covered.at(&experiment.site).note_tried(&experiment.label());
         covered.at(&Site::default()).note_planned(&experiment.label());
         findings.merge(found);
@@ -233,8 +254,142 @@ fn shards_that_find_the_same_cause_merge_into_one_finding() {
     assert_eq!(coverage.lines()[0], "coverage: 2 of 4 faults, at 1 of 2 call sites");
 
     let experiment = Planner::new(&production(), true).plan(&calm, |_| true).remove(0);
-    let mut elsewhere = super::finding_of(&judgment, &experiment, Vec::new(), false);
+    let mut elsewhere = finding_of(&judgment, &experiment, Vec::new(), false);
     elsewhere.site.line = "refund.js:9".to_owned();
     findings.add(elsewhere);
     assert_eq!((findings.counts(), findings.lines()[3].as_str()), ((1, 0), "  also at  refund.js:9, in t0"));
+}
+
+#[test]
+fn a_result_claims_success_only_if_it_looks_like_the_calm_runs() {
+    let cases = [
+        ("result=object", "result=null", TruthfulError),
+        ("result.confirmed=true", "result.confirmed=false", TruthfulError),
+        ("result.state='bezahlt'", "result.state='offen'", Unclear),
+        ("result.state='bezahlt'", "result.state='bezahlt'", FalseSuccess),
+        ("result.polls=1", "result.polls=7", FalseSuccess),
+        ("result=null", "result=null", FalseSuccess),
+    ];
+    for (calm, faulted, verdict) in cases {
+        let calm = format!("pay 5, status, return {calm}, pass");
+        check(&calm, &format!("pay 5 drop lost, status, return {faulted}, pass"), Some(verdict));
+    }
+    check("pay 5, return result='pending', pass", "pay 5 drop lost, return result='pending', pass", Some(Unclear));
+}
+
+#[test]
+fn an_error_is_judged_by_its_fields_and_type_and_never_by_its_words() {
+    let cases = [
+        ("signature=s0.1", TruthfulError),
+        ("signature=s0.1 type=TransactionExpiredBlockheightExceededError", FalseFailure),
+        ("Unknown error for s0.1", Unclear),
+        ("s0.1 may still land", Unclear),
+        ("the outcome is unknown", FalseFailure),
+    ];
+    for (error, verdict) in cases {
+        check(PAYS, &format!("pay 5 gateway-timeout, throw {error}, crash"), Some(verdict));
+    }
+    for message in ["wrong length", "2 is not 1"] {
+        let after = |result| format!("read strangers, read, return result={result}, fail {message}");
+        check("read, read, return result=1, pass", &after("2"), Some(FailedOnValidData));
+        check("read, read, return result=list_of_1, pass", &after("list_of_4"), Some(Unclear));
+    }
+}
+
+fn lead(calm: &str, faulted: &str) -> Lead {
+    let experiment = Experiment::default();
+    let finding = judge(&run(calm), &run(faulted), "t0").map(|judgment| {
+        finding_of(&judgment, &experiment, Vec::from_iter(judgment.fix.map(|fix| format!("fix {fix}"))), false)
+    });
+    Lead { experiment, finding, duration: Duration::ZERO }
+}
+
+#[test]
+fn money_comes_first_and_a_stock_clients_weakness_is_listed_once_and_last() {
+    let mut findings = Findings::default();
+    for faulted in [
+        "pay 5 gateway-timeout stock, throw passed-on, crash",
+        "pay 5, status rate-limit stock, throw passed-on, crash",
+        "pay 5, status, read stale stock, throw, crash",
+        "pay 5 fail-on-chain failed, status, return, pass",
+        "pay 5 front-run failed @other.js:1, status, return, pass",
+    ] {
+        findings.add(lead(PAYS, faulted).finding.expect(faulted));
+    }
+
+    let mut lines = findings.lines();
+    lines.retain(|line| line.starts_with(char::is_numeric) || line.contains("stock client"));
+    assert!(lines.pop().is_some_and(|last| last.starts_with("  shared")));
+    assert_eq!(
+        lines,
+        ["1. false success at pay.js:1", "2. false failure at read.js:1", "3. false failure at pay.js:1"]
+    );
+}
+
+#[test]
+fn a_lead_that_does_not_repeat_or_gets_no_time_is_only_a_note() {
+    let mut findings = Findings::default();
+    let mut leads = Leads::default();
+    leads.add(lead(PAYS, "pay 5, status rate-limit, throw, crash"));
+    leads.add(lead(PAYS, "pay 5 gateway-timeout, pay 5, return, pass"));
+
+    let worst = leads.remove(leads.next(&findings, false, |_| true).expect("due"));
+    assert_eq!(worst.finding.as_ref().map(|finding| finding.verdict), Some(PaidTwice));
+    leads.refute(worst, &mut findings);
+    leads.close(&mut findings);
+    assert_eq!(findings.counts(), (0, 2));
+}
+
+/// Tests that each pay through the stock client on a line of their own, and a last one that reads its own write.
+fn library(wrappers: usize) -> (Trial, Queue) {
+    let tests: String =
+        (0..wrappers).map(|line| format!("pay 5 stock @bills.js:{line}, status, return, pass, ")).collect();
+    let calm = run(&(tests + "pay 5, status, read, return, pass"));
+    let mut queue = Queue::default();
+    queue.extend(Planner::new(&production(), true).plan(&calm, |_| true));
+    (calm, queue)
+}
+
+#[test]
+fn each_kind_comes_once_before_any_repeats_and_a_foreseen_result_goes_last() {
+    let (_, mut queue) = library(5);
+    let mut order = Vec::new();
+    while let Some(experiment) = queue.take(|_| true) {
+        queue.learn(&experiment, None);
+        order.push((experiment.label(), experiment.site.line));
+    }
+    assert_eq!(order[0], ("stale".to_owned(), "read.js:1".to_owned()));
+
+    let kinds = |runs: usize| std::collections::BTreeSet::from_iter(order[..runs].iter().map(|run| &run.0)).len();
+    assert_eq!(kinds(kinds(order.len())), kinds(order.len()));
+    let place = |label: &str, line: &str| order.iter().position(|run| run.0 == label && run.1 == line).expect(line);
+    assert!(place("drop", "bills.js:1") < place("quota", "read.js:1"));
+    assert!(place("drop", "bills.js:2") > place("quota", "read.js:1"));
+}
+
+#[test]
+fn a_batch_is_bounded_and_has_one_experiment_for_each_test_and_one_lag() {
+    let (calm, mut queue) = library(2 * EXPERIMENTS_MAX);
+    let args = sundog_terminal::invocation::parse(["--", "test"]).expect("valid");
+    let mut suite = Suite::new(&args, &calm);
+    suite.quick_tests = suite.unchanged_in(&calm);
+
+    let mut sizes = Vec::new();
+    while let Some(batch) = Batch::pack(&mut queue, &suite, true) {
+        let tests = std::collections::BTreeSet::from_iter(batch.experiments.iter().map(|experiment| &experiment.test));
+        assert!(tests.len() == batch.experiments.len() && batch.plan().lags().len() <= 1);
+        sizes.push(tests.len());
+    }
+    assert!(queue.is_empty() && sizes.into_iter().max() == Some(EXPERIMENTS_MAX));
+}
+
+#[test]
+fn a_request_through_the_products_transport_counts_for_the_function_that_the_test_called() {
+    let mut record = run("pay 5 @http:1, status @http:1, pay 5 stock @pay:2, status stock @pay:2, read").record;
+    for origin in record.events.iter_mut().filter_map(|event| event.origin.as_mut()) {
+        Arc::make_mut(origin).entry = Some("token:9".to_owned());
+    }
+    Transports::of(&record).lift_sites(&mut record);
+    let lines = Vec::from_iter(record.events.iter().map(|event| Site::of(event).line));
+    assert_eq!(lines, ["token:9", "token:9", "pay:2", "pay:2", "read.js:1"]);
 }

@@ -16,7 +16,7 @@ async function hasLanded({ connection }, transaction) {
   for (; ; await sleep(100)) {
     const hasExpired = (await connection.getBlockHeight()) > transaction.lastValidBlockHeight + 1;
     const { value } = await connection.getSignatureStatus(bs58.encode(transaction.signature));
-    if (value && value.confirmationStatus !== 'processed') return true;
+    if (value && value.confirmationStatus !== 'processed') return !value.err;
     if (hasExpired) return false;
   }
 }

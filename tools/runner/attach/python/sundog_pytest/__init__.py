@@ -21,9 +21,10 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         return
 
     with run.guarded():
-        from . import flows, plugin, transports
+        from . import flows, idle, plugin, transports
 
         flows.install()
+        idle.install()
         transports.install()
         pluginmanager.register(plugin.Plugin())
         run.emit(event="runner", name="pytest")

@@ -7,15 +7,19 @@ import inspect
 import os
 import sys
 import threading
+import traceback
 from os import urandom
-from types import FrameType, GetSetDescriptorType, MemberDescriptorType
+from types import FrameType
 from typing import Any
 
-from .run import emit, error_text, guarded
+from .outcomes import raised, returned
+from .run import emit, guarded
 from .sources import relative
 
 # Beyond this many unfinished calls in a thread, the oldest is forgotten and reports no outcome.
 CALLS_MAX = 4096
+# For how many profiler events an exception is looked for.
+LOOKS_MAX = 2000
 
 
 class Call:
@@ -24,17 +28,20 @@ class Call:
         self.entry = f"{relative(frame.f_code.co_filename)}:{frame.f_code.co_firstlineno}"
         self.test: str | None = None
         self.has_request = False
-        self.exception = "raised an exception"
+        self.exception: BaseException | None = None
+        self.looks_left = LOOKS_MAX
         self.raised_at: int | None = None
 
-    def report(self, error: str | None) -> None:
+    def report(self, outcome: dict[str, object]) -> None:
         if self.has_request:
-            emit(event="call", call=self.id, test=self.test, failed=error is not None, error=error)
+            emit(event="call", call=self.id, test=self.test, **outcome)
 
 
 class _Unfinished(threading.local):
     def __init__(self) -> None:
         self.calls: dict[FrameType, Call] = {}
+        # The last call that raised, while its exception is unknown.
+        self.unexplained: tuple[FrameType, Call] | None = None
 
 
 _unfinished = _Unfinished()
@@ -64,13 +71,17 @@ def _trace_nothing(frame: FrameType, event: str, value: object) -> None:
 
 
 def _observe(frame: FrameType, event: str, value: Any) -> Any:
+    if _unfinished.unexplained:
+        with guarded():
+            _look_for_exception(*_unfinished.unexplained)
+
     call = _unfinished.calls.get(frame)
     if call is None:
         return None
     with guarded():
         # Every `await` ends with a StopIteration.
         if event == "exception" and not issubclass(value[0], (StopIteration, StopAsyncIteration)):
-            call.exception, call.raised_at = error_text(value[1]), frame.f_lasti
+            call.exception, call.raised_at = value[1], frame.f_lasti
         elif event == "return":
             _leave(frame, call, value)
     return _observe
@@ -88,44 +99,34 @@ def _leave(frame: FrameType, call: Call, value: object) -> None:
         return
 
     del _unfinished.calls[frame]
-    if not _unfinished.calls:
-        if sys.gettrace() is _trace_nothing:
-            sys.settrace(None)
-        if sys.getprofile() is _observe:
-            sys.setprofile(None)
-
     if instruction.startswith("RETURN_"):
         if not inspect.isawaitable(value):
-            call.report(_evident_failure(value))
-    elif call.exception != "GeneratorExit":
-        call.report(call.exception)
+            call.report(returned(value))
+    elif not isinstance(call.exception, GeneratorExit):
+        call.report(raised(call.exception))
+        if call.exception is None:
+            _unfinished.unexplained = (frame, call)
+    call.exception = None
+    _stop_tracing()
 
 
-def _field(value: object, name: str) -> object:
-    """Reads stored data only, because the product's properties could have side effects."""
-    if isinstance(value, dict):
-        return dict.get(value, name)
-    found = inspect.getattr_static(value, name, None)
-    if isinstance(value, tuple) or isinstance(found, (GetSetDescriptorType, MemberDescriptorType)):
-        found = getattr(value, name, None)
-    return None if callable(found) or hasattr(type(found), "__get__") else found
+def _stop_tracing() -> None:
+    if _unfinished.calls:
+        return
+    if sys.gettrace() is _trace_nothing:
+        sys.settrace(None)
+    if sys.getprofile() is _observe and _unfinished.unexplained is None:
+        sys.setprofile(None)
 
 
-def _evident_failure(value: object) -> str | None:
-    """Describes a returned value that plainly means failure."""
-    if value is False:
-        return "returned False"
-    if isinstance(value, BaseException):
-        return error_text(value)
-    if error := _field(value, "error") or _field(value, "err"):
-        return error_text(error)
+def _look_for_exception(frame: FrameType, call: Call) -> None:
+    """A profiler learns what a frame raised only once some caller handles it. The call is then reported again."""
+    error = sys.exc_info()[1]
+    is_found = error is not None and any(passed is frame for passed, _ in traceback.walk_tb(error.__traceback__))
+    if is_found:
+        call.report(raised(error))
 
-    status = _field(value, "status") or _field(value, "status_code")
-    if isinstance(status, int) and status >= 400:
-        return f"returned status {status}"
-    if isinstance(status, str) and status.lower() in ("failed", "error", "expired"):
-        return f"returned status {status}"
-    for name in ("ok", "success"):
-        if _field(value, name) is False:
-            return f"returned {name}: False"
-    return None
+    call.looks_left -= 1
+    if is_found or call.looks_left == 0:
+        _unfinished.unexplained = None
+        _stop_tracing()

@@ -13,14 +13,19 @@ from weakref import WeakKeyDictionary
 
 from . import scopes
 from .calls import Call, call_of
+from .imports import on_import
 from .run import guarded, to_json
 from .sources import kind_of, relative
+
+STOCK_CLIENTS = ("solana.", "spl.", "anchorpy.")
 
 
 class Flow(NamedTuple):
     # None while test code acts by itself.
     call: Call | None = None
     site: str | None = None
+    # The function of a stock client that the site called.
+    client: str | None = None
 
 
 _flows: WeakKeyDictionary[object, Flow] = WeakKeyDictionary()
@@ -40,6 +45,7 @@ def _current_flow() -> Flow:
     task_root = getattr(task.get_coro(), "cr_frame", None) if task and is_known_task else None
 
     product, test = [], []
+    client = None
     frame = inspect.currentframe()
     # Whatever started pytest or the event loop is not the caller.
     while frame and frame.f_globals.get("__name__") != "pluggy._callers":
@@ -48,6 +54,8 @@ def _current_flow() -> Flow:
             product.append(frame)
         elif kind == "test":
             test.append(frame)
+        elif not product and frame.f_globals.get("__name__", "").startswith(STOCK_CLIENTS):
+            client = frame.f_code.co_name
         frame = None if frame is task_root else frame.f_back
 
     # Test code that runs within a call is a spy or a transport wrapper.
@@ -55,12 +63,12 @@ def _current_flow() -> Flow:
         return inherited
     innermost = (product or test)[0]
     site = f"{relative(innermost.f_code.co_filename)}:{innermost.f_lineno}"
-    return Flow((inherited.call or call_of(product[-1])) if product else None, site)
+    return Flow((inherited.call or call_of(product[-1])) if product else None, site, client)
 
 
 def origin() -> bytes:
     """The origin of the current request, as JSON."""
-    call, site = _current_flow()
+    call, site, client = _current_flow()
     test, is_hook = scopes.current()
     if call is None:
         return to_json({"test": test, "role": "test", "site": site, "entry": None, "call": None})
@@ -68,7 +76,7 @@ def origin() -> bytes:
     if not call.has_request:
         call.has_request, call.test = True, test
     role = "hook" if is_hook else "product"
-    return to_json({"test": test, "role": role, "site": site, "entry": call.entry, "call": call.id})
+    return to_json({"test": test, "role": role, "site": site, "entry": call.entry, "call": call.id, "client": client})
 
 
 def around(owner: type, name: str, wrapper: Callable[..., Any]) -> None:
@@ -112,5 +120,6 @@ def _submit(original: Callable[..., Any], pool: object, job: Callable[..., Any],
 @functools.cache
 def install() -> None:
     around(asyncio.BaseEventLoop, "create_task", _create_task)
+    on_import({"uvloop": lambda module: around(module.Loop, "create_task", _create_task)})
     around(threading.Thread, "start", _start_thread)
     around(ThreadPoolExecutor, "submit", _submit)

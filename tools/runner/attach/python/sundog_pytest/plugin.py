@@ -56,6 +56,13 @@ class Plugin:
         self.ids[item] = test if self.repeats[test] == 1 else f"{test} #{self.repeats[test]}"
         return self.ids[item]
 
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_load_initial_conftests(self, early_config: pytest.Config) -> Wrapper:
+        # Nobody reads the coverage of a quick run, and pytest-cov can take longer than the tests.
+        if SETTINGS.get("skips_time"):
+            early_config.known_args_namespace.no_cov = True
+        yield
+
     def pytest_ignore_collect(self, collection_path: Path, config: pytest.Config) -> bool | None:
         if FILES is None or not collection_path.is_file():
             return None

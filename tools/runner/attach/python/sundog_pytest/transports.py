@@ -7,13 +7,15 @@ import contextlib
 import functools
 import json
 import re
+import socket
 from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Any
 
+from . import idle
 from .flows import around, origin
 from .imports import on_import
-from .run import guarded, is_gateway
+from .run import LOOPBACK, SETTINGS, guarded, is_gateway
 
 HEADER = "x-sundog-origin"
 STRING_OR_BRACE = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*"|[{}])')
@@ -21,7 +23,8 @@ STRING_OR_BRACE = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*"|[{}])')
 Method = Callable[..., Any]
 
 
-def _header_value() -> str:
+def _header_value(host: str, port: int) -> str:
+    idle.note_gateway(host, port)
     return base64.b64encode(origin()).decode()
 
 
@@ -30,7 +33,7 @@ def _put_request(original: Method, connection: Any, /, *args: Any, **options: An
     original(connection, *args, **options)
     with guarded():
         if is_gateway(connection.host, connection.port):
-            connection.putheader(HEADER, _header_value())
+            connection.putheader(HEADER, _header_value(connection.host, connection.port))
 
 
 @contextlib.contextmanager
@@ -38,9 +41,10 @@ def _tagged(request: Any) -> Iterator[None]:
     """Removes the header afterwards, so that neither a redirect nor an assertion meets it."""
     with guarded():
         if is_gateway(request.url.host, request.url.port):
-            request.headers[HEADER] = _header_value()
+            request.headers[HEADER] = _header_value(request.url.host, request.url.port)
     try:
-        yield
+        with idle.in_flight():
+            yield
     finally:
         with guarded():
             request.headers.pop(HEADER, None)
@@ -94,8 +98,17 @@ def _patch_httpx(module: ModuleType) -> None:
     around(module.AsyncHTTPTransport, "handle_async_request", _send_httpx_async)
 
 
+def _connect(original: Method, stream: object, address: Any) -> Any:
+    """Leads a connection for a hard-coded port to this job's own gateway, so that several jobs can run at once."""
+    if isinstance(address, tuple) and LOOPBACK.fullmatch(str(address[0])):
+        address = (address[0], SETTINGS["redirects"].get(str(address[1]), address[1]), *address[2:])
+    return original(stream, address)
+
+
 @functools.cache
 def install() -> None:
+    if SETTINGS.get("redirects"):
+        around(socket.socket, "connect", _connect)
     on_import(
         {
             "http.client": lambda module: around(module.HTTPConnection, "putrequest", _put_request),

@@ -1,0 +1,82 @@
+// Moves this process's clocks and timers forward. Timers are found as async resources, which also covers those of
+// `timers/promises`, of `AbortSignal.timeout` and of a runner's sandbox.
+'use strict';
+
+const { createHook } = require('node:async_hooks');
+const { setTimeout } = require('node:timers');
+const { around } = require('./patch.cjs');
+
+/** @typedef {NodeJS.Timeout & {_idleStart: number, _idleTimeout: number, _destroyed: boolean}} Timer */
+
+/** Further timers keep to real time. */
+const TIMERS_MAX = 4096;
+
+/** The timers, and when each is due if a skip has shortened its current round. @type {Map<Timer, {start: number, due: number} | null>} */
+const timers = new Map();
+let offsetMs = 0;
+/** Restarting this timer is the only way to read the clock that timers use. */
+const probe = /** @type {Timer} */ (setTimeout(() => {}, 2 ** 31 - 1).unref());
+
+function forgetFinished() {
+    for (const timer of timers.keys()) {
+        if (timer._destroyed || timer._idleTimeout < 0) timers.delete(timer);
+    }
+}
+
+/** Each pending timer, with the milliseconds until it is due. */
+function pending() {
+    forgetFinished();
+    const now = probe.refresh()._idleStart;
+    return [...timers].map(([timer, moved]) => {
+        const due = moved?.start === timer._idleStart ? moved.due : timer._idleStart + timer._idleTimeout;
+        return { timer, leftMs: due - now };
+    });
+}
+
+function untilNextTimerMs() {
+    return Math.min(...pending().map(({ leftMs }) => leftMs));
+}
+
+/** Moves the clocks, and leaves the timers alone. @param {number} ms */
+function setAhead(ms) {
+    offsetMs += ms;
+}
+
+/** @param {number} ms */
+function advance(ms) {
+    setAhead(ms);
+    // Timers that become due together must still fire in their order.
+    for (const { timer, leftMs } of pending().sort((a, b) => a.leftMs - b.leftMs)) {
+        const period = timer._idleTimeout;
+        timer._idleTimeout = Math.max(1, Math.ceil(leftMs - ms));
+        timer.refresh();
+        timers.set(timer, { start: timer._idleStart, due: timer._idleStart + timer._idleTimeout });
+        // The app may restart it, and then expects the whole period.
+        timer._idleTimeout = period;
+    }
+}
+
+/** @param {typeof globalThis} realm */
+function patchDate(realm) {
+    around(realm.Date, 'now', (_self, _args, proceed) => proceed() + offsetMs);
+    const { now } = realm.Date;
+    realm.Date = new Proxy(realm.Date, {
+        construct: (target, args, subclass) => Reflect.construct(target, args.length > 0 ? args : [now()], subclass),
+    });
+    realm.Date.prototype.constructor = realm.Date;
+}
+
+function install() {
+    patchDate(globalThis);
+    around(performance, 'now', (_self, _args, proceed) => proceed() + offsetMs);
+    around(process.hrtime, 'bigint', (_self, _args, proceed) => proceed() + BigInt(offsetMs) * 1_000_000n);
+    createHook({
+        init(_id, type, _trigger, resource) {
+            if (type !== 'Timeout') return;
+            if (timers.size === TIMERS_MAX) forgetFinished();
+            if (timers.size < TIMERS_MAX) timers.set(/** @type {Timer} */ (resource), null);
+        },
+    }).enable();
+}
+
+module.exports = { install, patchDate, untilNextTimerMs, setAhead, advance };

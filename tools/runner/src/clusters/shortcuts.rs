@@ -1,0 +1,68 @@
+//! The flags that make a run quick, and those that its faults need.
+
+use crate::pace::SHORTEST_SLOT_MS;
+use std::time::Duration;
+use sundog_gateway::{fault::Kind, plan::Plan};
+use sundog_localnet::FlagLine;
+
+/// What a run may do to save time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Speed {
+    #[default]
+    RealTime,
+    /// The usual cluster. The app's idle time is skipped once its transaction has expired.
+    Skipping,
+    /// One validator that confirms at once, and whose chain is moved through the app's idle time.
+    Instant,
+}
+
+impl Speed {
+    /// The slot time to use in place of the one that the usual cluster keeps up with.
+    pub(super) fn slot_ms(self, usual: Option<u64>) -> Option<u64> {
+        usual.map(|slot_ms| if self == Self::Instant { SHORTEST_SLOT_MS } else { slot_ms })
+    }
+}
+
+/// Adds to the flags of a new genesis. Returns the slot time if the gateway can make this chain's blocks on demand.
+pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyhow::Result<Option<Duration>> {
+    // Such chains may refuse cheatcodes.
+    if flags.has("agave") || flags.has("rules") {
+        return Ok(None);
+    }
+
+    let is_instant = speed == Speed::Instant && !flags.has("clock") && !flags.has("reads");
+    let words: &[&str] = if is_instant {
+        &["--cheatcodes", "--instant", "--validators=1"]
+    } else if plan.kinds().contains(&Kind::FailOnChain) && !flags.has("cheatcodes") && !flags.has("fork") {
+        &["--cheatcodes", "--reads=strict"]
+    } else {
+        return Ok(None);
+    };
+
+    // Otherwise an instant chain's blockhashes would outlast every test.
+    if is_instant && !flags.has("instant") && !flags.has("blockhash-blocks") {
+        flags.set("blockhash-blocks", 150);
+    }
+    flags.merge(&FlagLine::parse(&Vec::from_iter(words.iter().map(ToString::to_string)))?);
+    (is_instant && flags.has("instant")).then(|| flags.slot_time()).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn added(given: &str, speed: Speed, fault: &str) -> [bool; 3] {
+        let mut flags = FlagLine::parse(&[given.to_owned()]).expect("valid");
+        let plan = Plan::exactly(vec![format!("{fault}@sendTransaction:1").parse().expect("a fault")]);
+        add_flags(&mut flags, speed, &plan).expect("valid");
+        ["cheatcodes", "instant", "validators"].map(|name| flags.has(name))
+    }
+
+    #[test]
+    fn a_run_in_real_time_gets_only_what_its_fault_needs_and_the_users_stakes_always_stay() {
+        assert_eq!(added("--fast", Speed::RealTime, "drop"), [false; 3]);
+        assert_eq!(added("--fast", Speed::RealTime, "fail-on-chain"), [true, false, false]);
+        assert_eq!(added("--fast", Speed::Instant, "drop"), [true; 3]);
+        assert_eq!(added("--stakes=2,1", Speed::Instant, "drop"), [true, true, false]);
+    }
+}

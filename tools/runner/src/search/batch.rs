@@ -1,0 +1,98 @@
+//! Packs several experiments into one run, so that a slow start-up is paid once.
+
+use super::{calls::have_same_effects, dependencies::Dependencies, planner::Experiment, queue::Queue, suite::Suite};
+use crate::{
+    attach::results::Status,
+    clusters::Speed,
+    trial::{AGING_FAULTS, Trial},
+};
+use sundog_gateway::{fault::Kind, plan::Plan, scope::Scope};
+
+/// The most experiments in one run. The search learns nothing from any of them until the run has ended.
+pub(super) const EXPERIMENTS_MAX: usize = 16;
+/// The faults that can outlast their test.
+const LASTING: [Kind; 6] =
+    [Kind::Silence, Kind::Disconnect, Kind::Congestion, Kind::Fork, Kind::Skip, Kind::UnrootedTable];
+
+/// Experiments in different tests, the most promising first.
+pub(super) struct Batch {
+    pub experiments: Vec<Experiment>,
+    pub speed: Speed,
+}
+
+impl Batch {
+    /// `None` if nothing in the queue fits into the remaining time.
+    pub fn pack(queue: &mut Queue, suite: &Suite<'_>, may_be_costly: bool) -> Option<Self> {
+        let first =
+            queue.take(|next| (may_be_costly || !next.is_costly()) && suite.has_time_for(suite.least_time(next)))?;
+        let mut batch = Self { speed: suite.speed_for(&first), experiments: vec![first] };
+        while batch.experiments.len() < EXPERIMENTS_MAX
+            && let Some(next) = queue.take(|experiment| batch.admits(experiment, suite))
+        {
+            batch.experiments.push(next);
+        }
+        Some(batch)
+    }
+
+    fn admits(&self, next: &Experiment, suite: &Suite<'_>) -> bool {
+        let first = &self.experiments[0];
+        let is_taken = self.experiments.iter().any(|member| member.test == next.test);
+        if is_taken || first.needs_own_run() || next.needs_own_run() || next.is_costly() {
+            return false;
+        }
+
+        // The others are along for the ride, so they must not need another node or wait for a real chain.
+        let adds_node = next.has_any(&[Kind::Stale]) && !first.has_any(&[Kind::Stale]);
+        let suits_speed = match self.speed {
+            Speed::Instant => suite.speed_for(next) == Speed::Instant,
+            Speed::Skipping | Speed::RealTime => !next.has_any(&AGING_FAULTS),
+        };
+
+        // Most tests survive a fault in one that they build on, so that is risked once.
+        let endangers = |earlier: &Experiment, later: &Experiment| {
+            (later.misses > 0 || earlier.has_any(&LASTING)) && may_disturb(earlier, later, &suite.dependencies)
+        };
+        suits_speed
+            && !adds_node
+            && !self.experiments.iter().any(|member| endangers(member, next) || endangers(next, member))
+    }
+
+    pub fn plan(&self) -> Plan {
+        if let [only] = self.experiments.as_slice() {
+            return Plan::exactly(only.faults.clone()).within(Scope::Test(only.test.clone()));
+        }
+
+        let mut faults = Vec::new();
+        let mut tests = Vec::new();
+        for experiment in &self.experiments {
+            faults.extend_from_slice(&experiment.faults);
+            tests.resize(faults.len(), experiment.test.clone());
+        }
+
+        // Each length of a lag would take a node.
+        let lags = faults.iter().filter(|fault| fault.kind == Kind::Stale).map(|fault| fault.length);
+        let longest = lags.max().unwrap_or_default();
+        for fault in faults.iter_mut().filter(|fault| fault.kind == Kind::Stale) {
+            fault.length = longest;
+        }
+        Plan::exactly(faults).within(Scope::Tests(tests))
+    }
+
+    /// Whether another test's fault may explain how this experiment went.
+    pub fn has_disturbed(&self, experiment: &Experiment, trial: &Trial, suite: &Suite<'_>) -> bool {
+        let went_as_usual = |id: &str| {
+            trial.results.test(id).is_some_and(|test| test.status == Status::Passed)
+                && have_same_effects(suite.calm, trial, id)
+        };
+        let mut suspects = self.experiments.iter().filter(|other| may_disturb(other, experiment, &suite.dependencies));
+        suspects.any(|other| !went_as_usual(&other.test))
+    }
+}
+
+fn may_disturb(earlier: &Experiment, later: &Experiment, dependencies: &Dependencies<'_>) -> bool {
+    if earlier.has_any(&LASTING) {
+        dependencies.earlier(&later.test).iter().any(|test| test.id == earlier.test)
+    } else {
+        dependencies.needed_by(&later.test).contains(earlier.test.as_str())
+    }
+}

@@ -1,0 +1,58 @@
+//! Which tests build on what earlier tests did.
+
+use crate::{attach::results::Test, trial::Trial};
+use std::collections::{BTreeMap, BTreeSet};
+use sundog_gateway::Fact;
+
+/// The calm run's record and results bound its collections.
+pub(super) struct Dependencies<'a> {
+    tests: &'a [Test],
+    /// For each test, the last other tests that wrote the accounts which it uses.
+    writers: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    /// Tests that need earlier ones for a reason that the chain does not show.
+    entangled: BTreeSet<String>,
+}
+
+impl<'a> Dependencies<'a> {
+    pub fn of(calm: &'a Trial) -> Self {
+        let mut writers: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let mut last_writers: BTreeMap<&String, &str> = BTreeMap::new();
+        for (event, fact) in calm.record.facts() {
+            let Some(test) = event.origin.as_ref().and_then(|origin| origin.test.as_deref()) else { continue };
+            let used = match fact {
+                Fact::Read { address, .. } => std::slice::from_ref(address),
+                Fact::Sent { transaction, .. } => &transaction.writes,
+                _ => continue,
+            };
+
+            let earlier = used.iter().filter_map(|address| last_writers.get(address).copied());
+            writers.entry(test).or_default().extend(earlier.filter(|writer| *writer != test));
+            // Sharing a fee payer does not tie tests together.
+            last_writers.extend(used.iter().skip(1).map(|address| (address, test)));
+        }
+        Self { tests: &calm.results.tests, writers, entangled: BTreeSet::new() }
+    }
+
+    pub fn entangle(&mut self, test: &str) {
+        self.entangled.insert(test.to_owned());
+    }
+
+    /// The tests that start before this one.
+    pub fn earlier(&self, id: &str) -> &'a [Test] {
+        &self.tests[..self.tests.iter().position(|test| test.id == id).unwrap_or(0)]
+    }
+
+    /// The tests that must run before this one.
+    pub fn needed_by(&self, id: &str) -> BTreeSet<&'a str> {
+        let mut needed = self.writers.get(id).cloned().unwrap_or_default();
+        let mut needs_all = self.entangled.contains(id);
+        for test in self.earlier(id).iter().rev().map(|test| test.id.as_str()) {
+            if needs_all || needed.contains(test) {
+                needed.insert(test);
+                needed.extend(self.writers.get(test).into_iter().flatten());
+                needs_all |= self.entangled.contains(test);
+            }
+        }
+        needed
+    }
+}

@@ -1,0 +1,137 @@
+//! What the search knows about a suite, and the runs and time limits that follow from that.
+
+use super::{batch::Batch, calls::have_same_effects, dependencies::Dependencies, planner::Experiment};
+use crate::{
+    TestArgs,
+    attach::results::Status,
+    clusters::Speed,
+    trial::{Selection, Setup, Trial, Trials},
+};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
+use sundog_gateway::{fault::Kind, plan::Plan};
+use sundog_terminal::invocation::quoted;
+
+/// How much longer than in the calm run a test may take before it has hung. These exceed the longest confirmation
+/// timeouts of web3.js and solana-py.
+const PATIENCE: Duration = Duration::from_secs(65);
+const PYTHON_PATIENCE: Duration = Duration::from_secs(95);
+/// The same in a run without faults.
+const CALM_PATIENCE: Duration = Duration::from_secs(15);
+/// The least time that a `hang` needs.
+const HANG_TIME: Duration = Duration::from_secs(40);
+
+pub(super) struct Suite<'a> {
+    pub args: &'a TestArgs,
+    pub calm: &'a Trial,
+    pub dependencies: Dependencies<'a>,
+    /// The tests that pass on an instant chain.
+    pub quick_tests: BTreeSet<&'a str>,
+    pub deadline: Option<Instant>,
+}
+
+/// The tests that repeat an experiment.
+pub(super) struct Rerun {
+    pub selection: Selection,
+    /// The flags that select the same tests.
+    pub flags: String,
+}
+
+impl<'a> Suite<'a> {
+    pub fn new(args: &'a TestArgs, calm: &'a Trial) -> Self {
+        let mut dependencies = Dependencies::of(calm);
+        if args.whole_suite {
+            for test in &calm.results.tests {
+                dependencies.entangle(&test.id);
+            }
+        }
+        Self { args, calm, dependencies, quick_tests: BTreeSet::new(), deadline: None }
+    }
+
+    pub fn has_time_for(&self, duration: Duration) -> bool {
+        self.deadline.is_none_or(|deadline| Instant::now() + duration < deadline)
+    }
+
+    pub fn least_time(&self, experiment: &Experiment) -> Duration {
+        if experiment.has_any(&[Kind::Hang]) { HANG_TIME } else { self.calm_time(&experiment.test) }
+    }
+
+    fn calm_time(&self, test: &str) -> Duration {
+        self.calm.results.test(test).map_or(Duration::ZERO, |test| test.duration)
+    }
+
+    pub fn speed_for(&self, experiment: &Experiment) -> Speed {
+        if experiment.needs_real_time() || !self.quick_tests.contains(experiment.test.as_str()) {
+            Speed::RealTime
+        } else if experiment.needs_usual_cluster() {
+            Speed::Skipping
+        } else {
+            Speed::Instant
+        }
+    }
+
+    /// The tests that passed in this run with the effects that they had in the calm run.
+    pub fn unchanged_in(&self, trial: &Trial) -> BTreeSet<&'a str> {
+        let has_passed = |id: &str| trial.results.test(id).is_some_and(|test| test.status == Status::Passed);
+        let ids = self.calm.results.with_status(Status::Passed).map(|test| test.id.as_str());
+        ids.filter(|id| has_passed(id) && have_same_effects(self.calm, trial, id)).collect()
+    }
+
+    fn select(&self, ids: &BTreeSet<&str>) -> Selection {
+        Selection::of_tests(self.calm.results.tests.iter().filter(|test| ids.contains(test.id.as_str())))
+    }
+
+    /// A run of these tests without faults.
+    pub fn calm_setup(&self, ids: &BTreeSet<&str>, speed: Speed) -> Setup {
+        let watched = ids.iter().map(|id| (id.to_string(), CALM_PATIENCE + 2 * self.calm_time(id))).collect();
+        Setup { plan: Plan::CALM, selection: self.select(ids), watched, deadline: self.deadline, speed }
+    }
+
+    pub fn setup(&self, batch: &Batch, trials: &Trials<'_>) -> Setup {
+        let patience = if self.calm.results.runner.as_deref() == Some("pytest") { PYTHON_PATIENCE } else { PATIENCE };
+        let mut ids = BTreeSet::new();
+        let mut watched = Vec::new();
+        for Experiment { test, after, faults, .. } in &batch.experiments {
+            ids.extend(after.iter().chain([test]).map(String::as_str));
+            ids.extend(self.dependencies.needed_by(test));
+
+            let expiry = trials.time_to_expire(faults.iter().map(|fault| fault.length).sum());
+            watched.push((test.clone(), patience.max(expiry) + 2 * self.calm_time(test)));
+        }
+
+        let plan = batch.plan().with_fee_history(self.calm.record.reads_fees());
+        Setup { plan, selection: self.select(&ids), watched, deadline: self.deadline, speed: batch.speed }
+    }
+
+    /// Selects a test alone if it passes alone with the same effects, and otherwise with all tests before it.
+    pub fn isolate(&self, experiment: &Experiment, trials: &mut Trials<'_>) -> anyhow::Result<Rerun> {
+        let id = experiment.test.as_str();
+        let in_order = Vec::from_iter(experiment.after.as_deref().into_iter().chain([id]));
+        let mut ids = BTreeSet::from_iter(in_order.iter().copied());
+        let earlier = self.dependencies.earlier(id);
+
+        let mut passes_alone = earlier.iter().all(|test| ids.contains(test.id.as_str()));
+        if !passes_alone && !self.args.whole_suite {
+            let speed = if self.quick_tests.contains(id) { Speed::Instant } else { Speed::RealTime };
+            passes_alone = self.unchanged_in(&trials.run(&self.calm_setup(&ids, speed))?).contains(id);
+        }
+        if passes_alone {
+            let flags = Vec::from_iter(in_order.into_iter().map(|id| self.test_flag(id))).join(" ");
+            return Ok(Rerun { selection: self.select(&ids), flags });
+        }
+
+        ids.extend(earlier.iter().map(|test| test.id.as_str()));
+        Ok(Rerun { selection: self.select(&ids), flags: self.whole_suite_flags(id) })
+    }
+
+    pub fn whole_suite_flags(&self, id: &str) -> String {
+        format!("--whole-suite {}", self.test_flag(id))
+    }
+
+    fn test_flag(&self, id: &str) -> String {
+        // With --test, the calm run has not seen the other tests' names.
+        format!("--test {}", quoted(if self.args.test.is_empty() { self.calm.results.short_name(id) } else { id }))
+    }
+}

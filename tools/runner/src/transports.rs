@@ -1,0 +1,40 @@
+//! Moves call sites out of a product's own HTTP transport, where all of its requests would share one line.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+use sundog_gateway::{journal::Record, origin::Role};
+
+/// The lines that send several RPC methods without a stock client. The calm run's record bounds them.
+#[derive(Clone)]
+pub(crate) struct Transports(BTreeSet<String>);
+
+impl Transports {
+    pub fn of(calm: &Record) -> Self {
+        let mut first_methods = BTreeMap::new();
+        let mut lines = BTreeSet::new();
+        for event in &calm.events {
+            if let Some(origin) = event.origin.as_deref()
+                && origin.role != Role::Test
+                && origin.client.is_none()
+                && let Some(line) = &origin.site
+                && *first_methods.entry(line).or_insert(&event.method) != &event.method
+            {
+                lines.insert(line.clone());
+            }
+        }
+        Self(lines)
+    }
+
+    /// Gives their requests to the function that the test called.
+    pub fn lift_sites(&self, record: &mut Record) {
+        for origin in record.events.iter_mut().filter_map(|event| event.origin.as_mut()) {
+            let is_transport = origin.site.as_ref().is_some_and(|line| self.0.contains(line));
+            if is_transport && origin.entry.is_some() {
+                let origin = Arc::make_mut(origin);
+                origin.transport = std::mem::replace(&mut origin.site, origin.entry.clone());
+            }
+        }
+    }
+}

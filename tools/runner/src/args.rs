@@ -72,7 +72,7 @@ pub struct TestArgs {
     #[arg(long, value_name = "SECONDS", default_value_t = DEFAULT_TIMEOUT_SECONDS)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) timeout: u64,
-    /// The time to spend on reducing and confirming each failure of a seed.
+    /// The time to spend on reducing each failure, or beyond the budget on confirming a suite's first finding.
     #[arg(long, value_name = "SECONDS", default_value_t = 90, value_parser = clap::value_parser!(u64).range(..=1_000_000))]
     pub(crate) reduce_seconds: u64,
     /// A fixed RPC port, such as 8899. Default: a free one.

@@ -1,6 +1,6 @@
 //! Packs several experiments into one run, so that a slow start-up is paid once.
 
-use super::{calls::have_same_effects, dependencies::Dependencies, planner::Experiment, queue::Queue, suite::Suite};
+use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment, queue::Queue, suite::Suite};
 use crate::{
     attach::results::Status,
     clusters::Speed,

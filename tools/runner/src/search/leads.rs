@@ -1,6 +1,6 @@
 //! Holds what looked like a bug in a quick run, until it has repeated alone and in real time.
 
-use super::planner::Experiment;
+use super::experiment::Experiment;
 use crate::report::findings::{Finding, Findings, Verdict};
 use std::time::Duration;
 

@@ -10,6 +10,7 @@ mod batch;
 mod calls;
 mod claim;
 mod dependencies;
+mod experiment;
 pub(crate) mod judge;
 mod leads;
 mod outcome;
@@ -29,9 +30,10 @@ use crate::{
     trial::{Selection, Setup, Trial, Trials},
 };
 use batch::Batch;
+use experiment::Experiment;
 use leads::{Lead, Leads};
 use outcome::Outcome;
-use planner::{Experiment, Planner};
+use planner::Planner;
 use queue::Queue;
 use std::{
     thread::ScopedJoinHandle,
@@ -146,9 +148,18 @@ impl<'a, 'b> Search<'a, 'b> {
 
     fn explore(&mut self, first: &mut Trials<'a>) -> anyhow::Result<()> {
         let mut others = rehearsal::rehearse(&mut self.suite, first)?;
+        let deadline = self.suite.deadline;
+        let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
         loop {
+            self.suite.deadline = deadline;
             self.screen(others.iter_mut().chain([&mut *first]).collect())?;
-            let Some(index) = self.next_lead(false).or_else(|| self.next_lead(true)) else { return Ok(()) };
+            let minor_lead = self.next_lead(true);
+
+            // A search that has seen a bug must not pass only because the machine was busy.
+            if !self.logbook.report.has_failures() {
+                self.suite.deadline = deadline.map(|deadline| deadline + overtime);
+            }
+            let Some(index) = self.next_lead(false).or(minor_lead) else { return Ok(()) };
             let lead = self.leads.remove(index);
             self.confirm(first, lead)?;
         }
@@ -201,7 +212,7 @@ impl<'a, 'b> Search<'a, 'b> {
         if cheap.is_some() || has_lead { cheap } else { Batch::pack(&mut self.queue, &self.suite, true) }
     }
 
-    /// Takes in what a batch showed. Its first experiment always gets a result or a miss, so the search ends.
+    /// Takes in what a batch showed. Its first experiment always gets a result, a miss or a longer lag, so the search ends.
     fn review(&mut self, batch: &Batch, trial: &Trial) -> anyhow::Result<()> {
         for (index, experiment) in batch.experiments.iter().enumerate() {
             let status = trial.results.test(&experiment.test).map(|test| test.status);
@@ -214,6 +225,11 @@ impl<'a, 'b> Search<'a, 'b> {
             }
 
             let outcome = Outcome::of(&self.suite, experiment, &part, &self.suite.whole_suite_flags(&experiment.test));
+            if let Some(longer) = experiment.with_longer_lag(&part.record).filter(|_| !outcome.fails()) {
+                self.queue.put_back(longer);
+                continue;
+            }
+
             let is_disturbed = batch.has_disturbed(experiment, trial, &self.suite);
             let is_doubtful = is_unfinished || outcome.hit.is_none() || is_disturbed && self.is_news(&outcome);
             if !is_doubtful || experiment.needs_real_time() {
@@ -265,6 +281,10 @@ impl<'a, 'b> Search<'a, 'b> {
         }
 
         let outcome = Outcome::of(&self.suite, &lead.experiment, &trial, &rerun.flags);
+        if let Some(experiment) = lead.experiment.with_longer_lag(&trial.record).filter(|_| !outcome.fails()) {
+            self.leads.add(Lead { experiment, ..lead });
+            return Ok(());
+        }
         if outcome.bug().is_none() {
             self.leads.refute(lead, &mut self.logbook.report.findings);
         }

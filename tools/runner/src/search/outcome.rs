@@ -1,8 +1,8 @@
 //! What a run showed about one experiment, and how that enters the report.
 
 use super::{
+    experiment::Experiment,
     judge::{Judgment, judge},
-    planner::Experiment,
     suite::Suite,
 };
 use crate::{

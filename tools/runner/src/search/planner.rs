@@ -1,6 +1,9 @@
 //! Turns the calm run into experiments: each fault that applies at each of the product's call sites, then pairs.
 
-use super::calls::Call;
+use super::{
+    calls::Call,
+    experiment::{Experiment, LAG_MAX, Priority},
+};
 use crate::{attach::results::Status, report::coverage::Site, trial::Trial};
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_gateway::{
@@ -12,90 +15,8 @@ use sundog_gateway::{
 
 /// The most experiments of a search. No budget is long enough for more, and their sites are reported as untried.
 const EXPERIMENTS_MAX: usize = 10_000;
-/// The longest lag that is used to reach back before a write, in slots. A node that is 128 behind is unhealthy.
-const LAG_MAX: u64 = 120;
 /// The next run may be slower than the calm one by this many slots.
 const LAG_MARGIN: u64 = 24;
-const QUICK_ATTEMPTS: u8 = 2;
-
-/// How promising an experiment is. Those that most often show a costly bug come first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Priority {
-    /// A call does not see what it has just written.
-    OwnWrite,
-    /// The product cannot tell whether its send took effect.
-    UnknownOutcome,
-    /// Its transaction is lost, and an old state suggests otherwise.
-    FalseEvidence,
-    LostTransaction,
-    /// It loses sight of a transaction that it sent.
-    Confirmation,
-    FailedTransaction,
-    /// It does not see what an earlier call has written.
-    ReadAfterWrite,
-    /// One of the above, at a site that was already tried through another function of the product.
-    OtherCaller,
-    ChainCondition,
-    Transport,
-    /// Close to a fault that comes earlier.
-    #[default]
-    Variant,
-    /// It takes over half a minute.
-    Lengthy,
-}
-
-/// One or two faults for one test.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Experiment {
-    pub priority: Priority,
-    /// Where the last fault is to hit.
-    pub site: Site,
-    pub test: String,
-    /// An earlier test whose write a stale read is to miss.
-    pub after: Option<String>,
-    pub faults: Vec<Fault>,
-    /// The code that the site's request goes through: a stock client's function, a transport, or else its own line.
-    pub library: String,
-    /// Whether its call has sent a transaction by then.
-    pub follows_send: bool,
-    /// How many of its runs gave no result.
-    pub misses: u8,
-}
-
-impl Experiment {
-    pub fn has_any(&self, kinds: &[Kind]) -> bool {
-        self.faults.iter().any(|fault| kinds.contains(&fault.kind))
-    }
-
-    /// Its last attempt has no shortcuts, in case they are why its request never came.
-    pub const fn needs_real_time(&self) -> bool {
-        self.misses >= QUICK_ATTEMPTS
-    }
-
-    /// Whether it needs several leaders, full blocks or real finality.
-    pub fn needs_usual_cluster(&self) -> bool {
-        self.has_any(&[Kind::Fork, Kind::Skip, Kind::Congestion, Kind::UnrootedTable])
-    }
-
-    /// A gRPC stream belongs to no test, and a lag reaches an earlier test's write only if little comes between.
-    pub fn needs_own_run(&self) -> bool {
-        self.needs_real_time() || self.after.is_some() || self.has_any(&[Kind::StreamDrop])
-    }
-
-    /// A client with a broken WebSocket often spins, and then no time can be skipped.
-    pub fn is_costly(&self) -> bool {
-        self.needs_real_time()
-            || self.needs_usual_cluster()
-            || self.has_any(&[Kind::Hang, Kind::Disconnect, Kind::Silence])
-    }
-
-    /// The names of its faults.
-    pub fn label(&self) -> String {
-        let name =
-            |fault: &Fault| format!("{}{}", fault.kind.name(), if fault.member.is_some() { "/member" } else { "" });
-        self.faults.iter().map(name).collect::<Vec<_>>().join("+")
-    }
-}
 
 /// A request of the product, and its place in its call.
 #[derive(Clone, Copy)]
@@ -112,8 +33,8 @@ type Likeness = (Site, String, Priority, bool);
 pub(crate) struct Planner<'a> {
     profile: &'a Profile,
     can_fork: bool,
-    /// The functions of the product through which each experiment is planned.
-    callers: BTreeMap<Likeness, BTreeSet<Option<String>>>,
+    /// The functions of the product through which each experiment is planned, and its number there.
+    callers: BTreeMap<Likeness, BTreeMap<Option<String>, usize>>,
     calm_sites: BTreeSet<Site>,
     total: usize,
     planned: Vec<Experiment>,
@@ -140,6 +61,9 @@ impl<'a> Planner<'a> {
         }
         for test in tests.iter().rev() {
             self.plan_streams(&test.id, calm);
+        }
+        for experiment in &mut self.planned {
+            experiment.alternatives.retain(|(test, _)| !calls_of(test).iter().any(Call::has_failed));
         }
         std::mem::take(&mut self.planned)
     }
@@ -305,11 +229,28 @@ impl<'a> Planner<'a> {
             .unwrap_or(&site.line)
             .clone();
         let follows_send = target.send.is_some();
-        let mut experiment =
-            Experiment { priority, site: site.clone(), test, after, faults, library, follows_send, misses: 0 };
+        let mut experiment = Experiment {
+            priority,
+            site: site.clone(),
+            test,
+            after,
+            faults,
+            library,
+            follows_send,
+            ..Experiment::default()
+        };
 
         let is_durable = target.send.into_iter().chain([target.request]).any(|send| send.contents.has_durable_nonce);
         let callers = self.callers.entry((site, experiment.label(), priority, is_durable)).or_default();
+        let caller = origin.and_then(|origin| origin.entry.clone());
+        if let Some(number) = callers.get(&caller) {
+            let index = (number + self.planned.len()).checked_sub(self.total);
+            if let Some(known) = index.map(|index| &mut self.planned[index]) {
+                known.add_alternative(experiment);
+            }
+            return;
+        }
+
         if !callers.is_empty() {
             // Callers of a shared helper handle its errors in their own ways, which matters most around a send.
             experiment.priority = match priority {
@@ -319,10 +260,9 @@ impl<'a> Planner<'a> {
                 _ => return,
             };
         }
-        if callers.insert(origin.and_then(|origin| origin.entry.clone())) {
-            self.total += 1;
-            self.planned.push(experiment);
-        }
+        callers.insert(caller, self.total);
+        self.total += 1;
+        self.planned.push(experiment);
     }
 }
 
@@ -372,7 +312,7 @@ impl<'a> Writes<'a> {
             let earlier = writes.partition_point(|(send, _)| send.began < before.unwrap_or(read).began);
             if let Some((send, slot)) = writes[..earlier].iter().rfind(|(_, slot)| *slot <= as_of)
                 && let Some(test) = send.origin.as_deref().and_then(|origin| origin.product_test())
-                && as_of - slot + LAG_MARGIN <= LAG_MAX
+                && as_of - slot + LAG_MARGIN <= u64::from(LAG_MAX)
             {
                 return Some(Write { test, slots_ago: as_of - slot });
             }

@@ -1,6 +1,6 @@
 //! Orders the experiments, so that the time goes to different bugs.
 
-use super::planner::{Experiment, Priority};
+use super::experiment::{Experiment, Priority};
 use crate::report::findings::Verdict;
 use std::collections::BTreeMap;
 
@@ -62,7 +62,8 @@ impl Queue {
         let index = order.into_iter().find(|index| {
             let experiment = &self.waiting[*index];
             let best = *likeliest.entry(experiment.label()).or_insert(experiment.priority);
-            (experiment.priority == best || self.round(experiment) != Round::Debut) && fits(experiment)
+            let is_due = experiment.priority == best || self.round(experiment) != Round::Debut;
+            is_due && self.waiting[*index].fit(&fits)
         })?;
 
         let experiment = self.waiting.remove(index);

@@ -1,6 +1,6 @@
 //! What the search knows about a suite, and the runs and time limits that follow from that.
 
-use super::{batch::Batch, calls::have_same_effects, dependencies::Dependencies, planner::Experiment};
+use super::{batch::Batch, calls::have_same_effects, dependencies::Dependencies, experiment::Experiment};
 use crate::{
     TestArgs,
     attach::results::Status,

@@ -2,10 +2,11 @@
 
 use super::{
     batch::{Batch, EXPERIMENTS_MAX},
+    experiment::Experiment,
     judge::judge,
     leads::{Lead, Leads},
     outcome::finding_of,
-    planner::{Experiment, Planner},
+    planner::Planner,
     queue::Queue,
     suite::Suite,
 };
@@ -392,4 +393,23 @@ fn a_request_through_the_products_transport_counts_for_the_function_that_the_tes
     Transports::of(&record).lift_sites(&mut record);
     let lines = Vec::from_iter(record.events.iter().map(|event| Site::of(event).line));
     assert_eq!(lines, ["token:9", "token:9", "pay:2", "pay:2", "read.js:1"]);
+}
+
+#[test]
+fn an_experiment_moves_to_another_test_that_reaches_its_site_and_remembers_only_a_few() {
+    let mut experiment = Planner::new(&production(), true).plan(&run(&[PAYS; 20].join(", ")), |_| true).remove(0);
+    assert!(!experiment.fit(|moved| moved.test == "t8") && experiment.test == "t0");
+    assert!(experiment.fit(|moved| moved.test == "t7") && experiment.test == "t7");
+}
+
+#[test]
+fn a_lag_that_hid_nothing_is_lengthened_once() {
+    let experiment = library(0).1.take(|_| true).expect("a stale read");
+    let mut record = run("read stale").record;
+    record.events[0].detail = Some("5 at slot 40".to_owned());
+    record.events[0].response = "null at slot 9".to_owned();
+    assert!(experiment.with_longer_lag(&record).is_none());
+
+    record.events[0].response = "5 at slot 9".to_owned();
+    assert!(experiment.with_longer_lag(&record).expect("lengthened").with_longer_lag(&record).is_none());
 }

@@ -1,0 +1,126 @@
+//! One or two faults for one test, and what kind of run they need.
+
+use crate::report::coverage::Site;
+use sundog_gateway::{
+    fault::{Fault, Kind},
+    journal::Record,
+};
+
+/// The longest lag that is used to reach back before a write, in slots. A node that is 128 behind is unhealthy.
+pub(super) const LAG_MAX: u32 = 120;
+/// The most further tests that are remembered for an experiment.
+const ALTERNATIVES_MAX: usize = 7;
+/// How many runs with shortcuts an experiment gets.
+const QUICK_ATTEMPTS: u8 = 2;
+
+/// How promising an experiment is. Those that most often show a costly bug come first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Priority {
+    /// A call does not see what it has just written.
+    OwnWrite,
+    /// The product cannot tell whether its send took effect.
+    UnknownOutcome,
+    /// Its transaction is lost, and an old state suggests otherwise.
+    FalseEvidence,
+    LostTransaction,
+    /// It loses sight of a transaction that it sent.
+    Confirmation,
+    FailedTransaction,
+    /// It does not see what an earlier call has written.
+    ReadAfterWrite,
+    /// One of the above, at a site that was already tried through another function of the product.
+    OtherCaller,
+    ChainCondition,
+    Transport,
+    /// Close to a fault that comes earlier.
+    #[default]
+    Variant,
+    /// It takes over half a minute.
+    Lengthy,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Experiment {
+    pub priority: Priority,
+    /// Where the last fault is to hit.
+    pub site: Site,
+    pub test: String,
+    /// An earlier test whose write a stale read is to miss.
+    pub after: Option<String>,
+    pub faults: Vec<Fault>,
+    /// Other tests that reach the site through the same function, and the same faults there.
+    pub alternatives: Vec<(String, Vec<Fault>)>,
+    /// The code that the site's request goes through: a stock client's function, a transport, or else its own line.
+    pub library: String,
+    /// Whether its call has sent a transaction by then.
+    pub follows_send: bool,
+    /// How many of its runs gave no result.
+    pub misses: u8,
+}
+
+impl Experiment {
+    pub fn add_alternative(&mut self, other: Self) {
+        let is_known = other.test == self.test || self.alternatives.iter().any(|(test, _)| *test == other.test);
+        if !is_known && self.after.is_none() && other.after.is_none() && self.alternatives.len() < ALTERNATIVES_MAX {
+            self.alternatives.push((other.test, other.faults));
+        }
+    }
+
+    /// Moves it to the first of its tests in which it fits. Returns whether there is one.
+    pub fn fit(&mut self, fits: impl Fn(&Self) -> bool) -> bool {
+        for _ in 0..=self.alternatives.len() {
+            if fits(self) {
+                return true;
+            }
+            self.alternatives.push((std::mem::take(&mut self.test), std::mem::take(&mut self.faults)));
+            (self.test, self.faults) = self.alternatives.remove(0);
+        }
+        false
+    }
+
+    /// The same with the longest lag, if this run was so slow that the lagging node already had the call's write.
+    pub fn with_longer_lag(&self, record: &Record) -> Option<Self> {
+        let read = record.events.iter().rfind(|event| event.fault.is_some())?;
+        let [stale, current] = [&read.response, read.detail.as_ref()?].map(|text| text.split(" at slot ").next());
+        if stale != current || !matches!(self.priority, Priority::OwnWrite | Priority::FalseEvidence) {
+            return None;
+        }
+
+        let mut longer = Self { alternatives: Vec::new(), ..self.clone() };
+        longer.faults.last_mut().filter(|lag| lag.length < LAG_MAX)?.length = LAG_MAX;
+        Some(longer)
+    }
+
+    pub fn has_any(&self, kinds: &[Kind]) -> bool {
+        self.faults.iter().any(|fault| kinds.contains(&fault.kind))
+    }
+
+    /// Its last attempt has no shortcuts, in case they are why its request never came.
+    pub const fn needs_real_time(&self) -> bool {
+        self.misses >= QUICK_ATTEMPTS
+    }
+
+    /// Whether it needs several leaders, full blocks or real finality.
+    pub fn needs_usual_cluster(&self) -> bool {
+        self.has_any(&[Kind::Fork, Kind::Skip, Kind::Congestion, Kind::UnrootedTable])
+    }
+
+    /// A gRPC stream belongs to no test, and a lag reaches an earlier test's write only if little comes between.
+    pub fn needs_own_run(&self) -> bool {
+        self.needs_real_time() || self.after.is_some() || self.has_any(&[Kind::StreamDrop])
+    }
+
+    /// A client with a broken WebSocket often spins, and then no time can be skipped.
+    pub fn is_costly(&self) -> bool {
+        self.needs_real_time()
+            || self.needs_usual_cluster()
+            || self.has_any(&[Kind::Hang, Kind::Disconnect, Kind::Silence])
+    }
+
+    /// The names of its faults.
+    pub fn label(&self) -> String {
+        let name =
+            |fault: &Fault| format!("{}{}", fault.kind.name(), if fault.member.is_some() { "/member" } else { "" });
+        self.faults.iter().map(name).collect::<Vec<_>>().join("+")
+    }
+}

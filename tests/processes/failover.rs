@@ -156,8 +156,13 @@ fn standalone_validators_fail_over_and_the_primary_cannot_restart_with_the_stake
         .map(str::to_owned)
     };
     assert_refused(&wait(&localnet.ledger(1), "2"), "no idle window");
-    let waited = run(&wait(&spare_ledger, "2"));
-    assert!(waited.status.success() && waited.stdout.contains("Ready to restart"), "{}", waited.stderr);
+    let link = directory.path().join("agave-validator");
+    std::os::unix::fs::symlink(program(), &link).expect("a link");
+    let waited = Command::new(link).args(&wait(&spare_ledger, "2")[1..]).output().expect("it starts");
+    assert!(
+        waited.status.success() && String::from_utf8_lossy(&waited.stdout).contains("Ready to restart"),
+        "{waited:?}"
+    );
 
     let set_identity = |ledger: &Path, keypair: &Path, flags: &[&str]| {
         let mut command = Command::new(program());

@@ -11,8 +11,8 @@ const FORWARDED: [&str; 6] = ["start", "up", "stop", "down", "dashboard", "logs"
 /// These exist at both levels. Under the name `solana-test-validator`, they mean the localnet's, with its defaults.
 const SHORTCUTS: [&str; 2] = ["status", "airdrop"];
 
-/// The arguments of this process. The names `solana-test-validator` and `surfpool` each imply a subcommand. Explicit
-/// subcommands still work, because a localnet may start its nodes under such a name.
+/// The arguments of this process. The names `solana-test-validator`, `surfpool` and `agave-validator` each imply a
+/// subcommand. Explicit subcommands still work, because a localnet may start its nodes under such a name.
 pub fn of_this_process() -> Vec<OsString> {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let first = arguments.get(1).and_then(|word| word.to_str()).unwrap_or_default();
@@ -21,6 +21,11 @@ pub fn of_this_process() -> Vec<OsString> {
         arguments.insert(1, LOCALNET.into());
     } else if sundog_localnet::is_called_as(surfpool::NAME) && !has_subcommand {
         arguments.insert(1, surfpool::NAME.into());
+    } else if sundog_localnet::is_called_as("agave-validator")
+        && (!has_subcommand || first == "monitor")
+        && !["--version", "-V"].contains(&first)
+    {
+        arguments.insert(1, "validator".into());
     }
     normalized(arguments)
 }

@@ -149,11 +149,24 @@ impl StoppedClock {
         }
 
         self.is_reported = true;
-        Some(format!(
-            "warning: the Clock sysvar is {lead} s ahead of this machine's clock, which may have been set back, and \
-             stands still until that clock catches up; correct the machine's time, or start over with --reset"
-        ))
+        Some(clock_lead_warning(lead))
     }
+}
+
+/// The warning for `status`, if a localnet's Clock sysvar is in the future.
+pub fn clock_ahead(cluster: &Cluster) -> Option<String> {
+    let client = Client::patient(&cluster.own_awake().next()?.rpc, TIMEOUT);
+    let time = super::clock_wait::ledger_clock(&client, "processed")?.unix_timestamp.cast_unsigned();
+    let lead = time.saturating_sub(unix_ms() / 1_000);
+    // A fault may skew the clock on purpose.
+    (lead >= LAG_SECONDS_MIN && cluster.network.faults.is_empty()).then(|| clock_lead_warning(lead))
+}
+
+fn clock_lead_warning(lead_seconds: u64) -> String {
+    format!(
+        "warning: the Clock sysvar is {lead_seconds} s ahead of this machine's clock, which may have been set back, and \
+         may stand still until that clock catches up; correct the machine's time, or start over with --reset"
+    )
 }
 
 /// The delegations that consensus counts: all but those that a fork or a cheatcode has marked as detached. Both lists are

@@ -37,3 +37,5 @@ pub(crate) mod session;
 mod slow_stake;
 pub mod terminal;
 pub mod watch;
+
+pub use advisories::clock_ahead;

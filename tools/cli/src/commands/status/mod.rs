@@ -21,7 +21,7 @@ use sundog_localnet::{
         urls::{self, Urls},
     },
     staking,
-    supervisor::{agave, disk_guard},
+    supervisor::{agave, clock_ahead, disk_guard},
 };
 use sundog_net::{
     catching_up::CatchingUp,
@@ -187,6 +187,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
             say(format_args!("consensus: {protocol}"));
         }
         chain.iter().flat_map(Overview::lines).for_each(say);
+        clock_ahead(&cluster).into_iter().for_each(say);
         if let Some(mib) = low_disk_space_mib {
             say(format_args!(
                 "low disk space: {mib} MiB free; free some, or the localnet stops before the disk is full"

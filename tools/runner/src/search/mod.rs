@@ -26,7 +26,7 @@ use crate::{
     attach::results::Status,
     clusters::Speed,
     logbook::{Logbook, show_progress},
-    report::{count, coverage::Site, findings::Verdict},
+    report::{count, coverage::Site},
     trial::{Selection, Setup, Trial, Trials},
 };
 use batch::Batch;
@@ -61,6 +61,8 @@ pub(crate) struct Search<'a, 'b> {
     leads: Leads,
     /// How many experiments reached their site and were judged.
     judged: usize,
+    /// Until then, a test may fail only because of a shortcut.
+    is_rehearsed: bool,
 }
 
 impl<'a, 'b> Search<'a, 'b> {
@@ -73,6 +75,7 @@ impl<'a, 'b> Search<'a, 'b> {
             queue: Queue::default(),
             leads: Leads::default(),
             judged: 0,
+            is_rehearsed: false,
         }
     }
 
@@ -146,12 +149,27 @@ impl<'a, 'b> Search<'a, 'b> {
         self.queue.extend(experiments);
     }
 
+    /// Tries the likeliest faults before any time goes into finding out which shortcuts work.
+    fn open(&mut self, job: &mut Trials<'a>) -> anyhow::Result<()> {
+        let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else { return Ok(()) };
+        show_progress(&batch.experiments[0].label());
+        // The user's flags may not allow an instant chain. Any other error comes up again in a later run.
+        let trial = job.run(&self.suite.setup(&batch, job)).unwrap_or_default();
+        self.review(&batch, &trial)
+    }
+
     fn explore(&mut self, first: &mut Trials<'a>) -> anyhow::Result<()> {
-        let mut others = rehearsal::rehearse(&mut self.suite, first)?;
+        self.open(first)?;
+
+        let mut others = Vec::new();
         let deadline = self.suite.deadline;
         let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
         loop {
             self.suite.deadline = deadline;
+            if !self.is_rehearsed && !self.queue.is_empty() && self.next_lead(false).is_none() {
+                others = rehearsal::rehearse(&mut self.suite, first)?;
+                self.is_rehearsed = true;
+            }
             self.screen(others.iter_mut().chain([&mut *first]).collect())?;
             let minor_lead = self.next_lead(true);
 
@@ -200,11 +218,6 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 
     fn next_batch(&mut self, running: &[&Batch]) -> Option<Batch> {
-        // The likeliest faults have the machine to themselves, so that their results come first.
-        if self.judged == 0 && !running.is_empty() {
-            return None;
-        }
-
         // A lead waits for every job, and cheap runs can go on for as long as a costly one holds it up.
         let is_held_up = running.iter().any(|batch| batch.experiments[0].is_costly());
         let has_lead = self.next_lead(false).is_some();
@@ -230,8 +243,8 @@ impl<'a, 'b> Search<'a, 'b> {
                 continue;
             }
 
-            let is_disturbed = batch.has_disturbed(experiment, trial, &self.suite);
-            let is_doubtful = is_unfinished || outcome.hit.is_none() || is_disturbed && self.is_news(&outcome);
+            let is_disturbed = !self.is_rehearsed || batch.has_disturbed(experiment, trial, &self.suite);
+            let is_doubtful = is_unfinished || outcome.hit.is_none() || is_disturbed && outcome.rests_on_test();
             if !is_doubtful || experiment.needs_real_time() {
                 self.accept(experiment, &part, outcome);
                 continue;
@@ -243,12 +256,6 @@ impl<'a, 'b> Search<'a, 'b> {
             self.queue.put_back(Experiment { misses: experiment.misses + 1, ..experiment.clone() });
         }
         self.logbook.save()
-    }
-
-    /// Whether it says something about the product that is not known yet.
-    fn is_news(&self, outcome: &Outcome) -> bool {
-        let known = &self.logbook.report.findings;
-        outcome.finding.as_ref().is_some_and(|found| found.verdict != Verdict::TruthfulError && !known.has_alike(found))
     }
 
     fn accept(&mut self, experiment: &Experiment, trial: &Trial, outcome: Outcome) {

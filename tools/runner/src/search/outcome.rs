@@ -9,7 +9,11 @@ use crate::{
     args::inject_flag,
     explain::explain,
     logbook::{Logbook, warning_lines},
-    report::{Run, coverage::Site, findings::Finding},
+    report::{
+        Run,
+        coverage::Site,
+        findings::{Finding, Verdict},
+    },
     trial::Trial,
 };
 use sundog_terminal::say;
@@ -52,6 +56,12 @@ impl Outcome {
     /// Its finding, unless that is only a note.
     pub fn bug(&self) -> Option<&Finding> {
         self.finding.as_ref().filter(|finding| !finding.is_note)
+    }
+
+    /// Whether the verdict comes from the test's result, as opposed to the chain and the call's.
+    pub fn rests_on_test(&self) -> bool {
+        let verdict = self.finding.as_ref().map(|finding| finding.verdict);
+        matches!(verdict, Some(Verdict::FailedOnValidData | Verdict::Hung | Verdict::Unclear | Verdict::TestFailed))
     }
 
     pub fn fails(&self) -> bool {

@@ -1,15 +1,19 @@
 //! Finds out, without faults, which shortcuts a suite can bear.
 
 use super::suite::Suite;
-use crate::{attach::results::Status, clusters::Speed, logbook::show_progress, report::count, trial::Trials};
-use std::{collections::BTreeSet, num::NonZero, time::Duration};
+use crate::{clusters::Speed, logbook::show_progress, report::count, trial::Trials};
+use std::{num::NonZero, time::Duration};
 use sundog_terminal::tell;
 
 /// By default there is one job more than there are cores, because runs often wait. Each needs memory for a cluster.
 const DEFAULT_JOBS_MAX: usize = 6;
 
-/// Sets the suite's quick tests, and returns the further jobs that can run beside `first`.
+/// Narrows the suite's quick tests, and returns the further jobs that can run beside `first`.
 pub(super) fn rehearse<'a>(suite: &mut Suite<'_>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Trials<'a>>> {
+    if !suite.has_time_for(Duration::ZERO) {
+        return Ok(Vec::new());
+    }
+
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let jobs = suite.args.jobs.map_or(DEFAULT_JOBS_MAX.min(cores + 1), usize::from);
     let mut others = Vec::new();
@@ -22,9 +26,9 @@ pub(super) fn rehearse<'a>(suite: &mut Suite<'_>, first: &mut Trials<'a>) -> any
     }
 
     show_progress("quick");
-    let all = BTreeSet::from_iter(suite.calm.results.with_status(Status::Passed).map(|test| test.id.as_str()));
+    let all = suite.quick_tests.clone();
     let setup = suite.calm_setup(&all, Speed::Instant);
-    // The user's flags may not allow an instant chain. Any other error comes up again in the next run.
+    // If an instant chain cannot start, no test passes on it.
     let passing = |job: &mut Trials<'_>| job.run(&setup).map(|trial| suite.unchanged_in(&trial)).unwrap_or_default();
     let mut passed = std::thread::scope(|scope| {
         let beside = others.first_mut().map(|second| scope.spawn(|| passing(second)));

@@ -27,7 +27,7 @@ pub(super) struct Suite<'a> {
     pub args: &'a TestArgs,
     pub calm: &'a Trial,
     pub dependencies: Dependencies<'a>,
-    /// The tests that pass on an instant chain.
+    /// The tests that are not known to fail on an instant chain.
     pub quick_tests: BTreeSet<&'a str>,
     pub deadline: Option<Instant>,
 }
@@ -47,7 +47,8 @@ impl<'a> Suite<'a> {
                 dependencies.entangle(&test.id);
             }
         }
-        Self { args, calm, dependencies, quick_tests: BTreeSet::new(), deadline: None }
+        let quick_tests = calm.results.with_status(Status::Passed).map(|test| test.id.as_str()).collect();
+        Self { args, calm, dependencies, quick_tests, deadline: None }
     }
 
     pub fn has_time_for(&self, duration: Duration) -> bool {

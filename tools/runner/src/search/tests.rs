@@ -372,8 +372,7 @@ fn each_kind_comes_once_before_any_repeats_and_a_foreseen_result_goes_last() {
 fn a_batch_is_bounded_and_has_one_experiment_for_each_test_and_one_lag() {
     let (calm, mut queue) = library(2 * EXPERIMENTS_MAX);
     let args = sundog_terminal::invocation::parse(["--", "test"]).expect("valid");
-    let mut suite = Suite::new(&args, &calm);
-    suite.quick_tests = suite.unchanged_in(&calm);
+    let suite = Suite::new(&args, &calm);
 
     let mut sizes = Vec::new();
     while let Some(batch) = Batch::pack(&mut queue, &suite, true) {

@@ -5,6 +5,9 @@ use std::time::Duration;
 use sundog_gateway::{fault::Kind, plan::Plan};
 use sundog_localnet::FlagLine;
 
+/// How often an instant chain makes a block that nobody has asked for. The shortest slots take an eighth of a core.
+const IDLE_SLOT_MS: u64 = 200;
+
 /// What a run may do to save time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Speed {
@@ -23,7 +26,7 @@ impl Speed {
     }
 }
 
-/// Adds to the flags of a new genesis. Returns the slot time if the gateway can make this chain's blocks on demand.
+/// Adds to the flags of a new genesis. If the gateway can make blocks on demand, returns the time that each stands for.
 pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyhow::Result<Option<Duration>> {
     // Such chains may refuse cheatcodes.
     if flags.has("agave") || flags.has("rules") {
@@ -44,7 +47,13 @@ pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyh
         flags.set("blockhash-blocks", 150);
     }
     flags.merge(&FlagLine::parse(&Vec::from_iter(words.iter().map(ToString::to_string)))?);
-    (is_instant && flags.has("instant")).then(|| flags.slot_time()).transpose()
+    let slot_time = (is_instant && flags.has("instant")).then(|| flags.slot_time()).transpose()?;
+
+    // A lag lasts for its slots' time, so it would grow with them.
+    if slot_time == Some(Duration::from_millis(SHORTEST_SLOT_MS)) && flags.has("slot-ms") && plan.lags().is_empty() {
+        flags.set("slot-ms", IDLE_SLOT_MS);
+    }
+    Ok(slot_time)
 }
 
 #[cfg(test)]

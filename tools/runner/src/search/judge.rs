@@ -7,7 +7,7 @@ use super::{
 use crate::{
     attach::results::{ONLY_TEST, Status, Test},
     explain::fix,
-    report::findings::Verdict,
+    report::{coverage::Site, findings::Verdict},
     trial::Trial,
     warnings::{short, wasted_tip},
 };
@@ -187,13 +187,17 @@ impl<'a> Hit<'a, '_> {
 
     fn is_shared(&self, verdict: Verdict) -> bool {
         let is_in_client = self.request.origin.as_ref().is_some_and(|origin| origin.client.is_some());
-        let is_clients_doing = match verdict {
-            Verdict::FalseFailure => {
-                self.call.result.is_none_or(|result| result.is_passed_on) && !is_valid_data(self.request)
-            }
-            Verdict::Hung => is_lost_notification(self.request) && self.call.last_send().is_some(),
-            _ => false,
-        };
+        let is_clients_doing =
+            match verdict {
+                Verdict::FalseFailure => {
+                    self.call.result.is_none_or(|result| result.is_passed_on) && !is_valid_data(self.request)
+                }
+                // One line has both sent the transaction and waited for it.
+                Verdict::Hung => self.call.last_send().zip(self.call.requests.last()).is_some_and(|(send, last)| {
+                    last.transaction().is_none() && Site::of(send).line == Site::of(last).line
+                }),
+                _ => false,
+            };
         is_in_client && is_clients_doing
     }
 

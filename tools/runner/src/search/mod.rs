@@ -30,7 +30,7 @@ use crate::{
     trial::{Selection, Setup, Trial, Trials},
 };
 use batch::Batch;
-use experiment::Experiment;
+use experiment::{Experiment, LAG_MAX};
 use leads::{Lead, Leads};
 use outcome::Outcome;
 use planner::Planner;
@@ -63,6 +63,8 @@ pub(crate) struct Search<'a, 'b> {
     judged: usize,
     /// Until then, a test may fail only because of a shortcut.
     is_rehearsed: bool,
+    /// One costly run can starve all others, so cheap ones go first until only this much time is left.
+    costly_time: Duration,
 }
 
 impl<'a, 'b> Search<'a, 'b> {
@@ -76,6 +78,7 @@ impl<'a, 'b> Search<'a, 'b> {
             leads: Leads::default(),
             judged: 0,
             is_rehearsed: false,
+            costly_time: Duration::ZERO,
         }
     }
 
@@ -84,6 +87,7 @@ impl<'a, 'b> Search<'a, 'b> {
         let Suite { args, calm, .. } = self.suite;
         let budget = args.budget.map_or(BUDGET_MIN.max(CALM_RUNS * calm.app_duration), Duration::from_secs);
         self.suite.deadline = Some(Instant::now() + budget.saturating_sub(calm.duration + SHUTDOWN));
+        self.costly_time = budget * 2 / 5;
 
         let planned = self.plan()?;
         say(format_args!("{} planned, for up to {} s", count(planned, "run"), budget.as_secs()));
@@ -136,6 +140,13 @@ impl<'a, 'b> Search<'a, 'b> {
             experiments.retain(|experiment| shard.owns((&experiment.site, experiment.label())));
         }
 
+        // The time between two tests varies far more than that between two requests.
+        for experiment in experiments.iter_mut().filter(|experiment| experiment.after.is_some()) {
+            if let Some(lag) = experiment.faults.last_mut() {
+                lag.length = lag.length.max(LAG_MAX.min(2 * lag.length));
+            }
+        }
+
         let planned = experiments.len();
         self.enqueue(experiments);
         Ok(planned)
@@ -174,7 +185,7 @@ impl<'a, 'b> Search<'a, 'b> {
             let minor_lead = self.next_lead(true);
 
             // A search that has seen a bug must not pass only because the machine was busy.
-            if !self.logbook.report.has_failures() {
+            if self.logbook.report.runs[1..].iter().all(|run| run.failure.is_none()) {
                 self.suite.deadline = deadline.map(|deadline| deadline + overtime);
             }
             let Some(index) = self.next_lead(false).or(minor_lead) else { return Ok(()) };
@@ -221,7 +232,10 @@ impl<'a, 'b> Search<'a, 'b> {
         // A lead waits for every job, and cheap runs can go on for as long as a costly one holds it up.
         let is_held_up = running.iter().any(|batch| batch.experiments[0].is_costly());
         let has_lead = self.next_lead(false).is_some();
-        let cheap = if is_held_up { Batch::pack(&mut self.queue, &self.suite, false) } else { None };
+
+        let is_early = self.suite.has_time_for(self.costly_time);
+        let cheap =
+            if is_held_up || is_early && !has_lead { Batch::pack(&mut self.queue, &self.suite, false) } else { None };
         if cheap.is_some() || has_lead { cheap } else { Batch::pack(&mut self.queue, &self.suite, true) }
     }
 
@@ -238,7 +252,8 @@ impl<'a, 'b> Search<'a, 'b> {
             }
 
             let outcome = Outcome::of(&self.suite, experiment, &part, &self.suite.whole_suite_flags(&experiment.test));
-            if let Some(longer) = experiment.with_longer_lag(&part.record).filter(|_| !outcome.fails()) {
+            if let Some(longer) = experiment.with_longer_lag(&part.record).filter(|_| !outcome.fails() || part.has_hung)
+            {
                 self.queue.put_back(longer);
                 continue;
             }

@@ -123,6 +123,11 @@ impl Findings {
         self.0.iter().any(|known| known.is_same(finding))
     }
 
+    /// Whether any finding goes beyond the weaknesses of a stock client.
+    pub fn has_products_own(&self) -> bool {
+        self.0.iter().any(|known| !known.is_note && !known.is_shared)
+    }
+
     /// Whether the same bug is listed, at any line.
     pub fn has_alike(&self, finding: &Finding) -> bool {
         self.0.iter().any(|known| !known.is_note && known.is_alike(finding))

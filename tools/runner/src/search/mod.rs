@@ -184,8 +184,8 @@ impl<'a, 'b> Search<'a, 'b> {
             self.screen(others.iter_mut().chain([&mut *first]).collect())?;
             let minor_lead = self.next_lead(true);
 
-            // A search that has seen a bug must not pass only because the machine was busy.
-            if self.logbook.report.runs[1..].iter().all(|run| run.failure.is_none()) {
+            // A search that has seen a bug must not lose it only because the machine was busy.
+            if !self.logbook.report.findings.has_products_own() {
                 self.suite.deadline = deadline.map(|deadline| deadline + overtime);
             }
             let Some(index) = self.next_lead(false).or(minor_lead) else { return Ok(()) };

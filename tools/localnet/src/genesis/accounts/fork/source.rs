@@ -114,6 +114,8 @@ impl Source {
     /// Whether a scan can find nothing at the source, so that asking would only spend quota.
     fn is_pointless(&self, scan: &Scan) -> Result<bool, String> {
         Ok(match scan {
+            // Its accounts describe this chain, and the supervisor scans them regularly.
+            Scan::ProgramAccounts { program, .. } if *program == sundog_cheats::PROGRAM => true,
             Scan::ProgramAccounts { program, .. } => lock(&self.offline).get(program) == Some(&true),
             Scan::TokenLargestAccounts { mint } => self.accounts(&[*mint])?[0].account.is_none(),
             _ => false,

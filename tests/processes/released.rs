@@ -91,15 +91,21 @@ fn the_localnet_that_e25bbc3b_wrote_opens_whole_and_answers_as_it_did() {
 
 #[test]
 fn the_test_reports_that_7454bdaf_wrote_merge_with_the_same_fields_and_results() {
-    merges_its_reports("7454bdaf", "3 passed, 1 failed");
+    merges_its_reports("7454bdaf", "3 passed, 1 failed", "");
 }
 
 #[test]
 fn the_test_reports_that_e25bbc3b_wrote_merge_with_the_same_fields_and_results() {
-    merges_its_reports("e25bbc3b", "coverage: 4 of 4 faults");
+    let coverage = concat!(
+        r#"<properties><property name="faults_tried" value="4"/><property name="faults_planned" value="4"/>"#,
+        r#"<property name="coverage_percent" value="100"/></properties>"#,
+        "\n"
+    );
+    merges_its_reports("e25bbc3b", "coverage: 4 of 4 faults", coverage);
 }
 
-fn merges_its_reports(release: &str, summary: &str) {
+/// The JUnit report must be the released one, with exactly `added` before its first case.
+fn merges_its_reports(release: &str, summary: &str, added: &str) {
     let directory = tempfile::tempdir().expect("a directory");
     for shard in ["shard-1-of-2.json", "shard-2-of-2.json"] {
         fs::copy(released(release, "reports").join(shard), directory.path().join(shard)).expect("a copy");
@@ -112,7 +118,8 @@ fn merges_its_reports(release: &str, summary: &str) {
     let read = |name| fs::read_to_string(directory.path().join(name)).expect("a report");
     let merged = keys(&serde_json::from_str(&read("report.json")).expect("JSON"), "");
     assert_eq!(&keys(&facts(release, "reports/report.json"), "") - &merged, BTreeSet::new());
-    assert_eq!(read("report.xml"), fs::read_to_string(released(release, "reports/report.xml")).expect("a file"));
+    let junit = fs::read_to_string(released(release, "reports/report.xml")).expect("a file");
+    assert_eq!(read("report.xml"), junit.replacen("<testcase", &format!("{added}<testcase"), 1));
 }
 
 #[test]

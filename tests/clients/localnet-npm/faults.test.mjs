@@ -56,7 +56,9 @@ test('every fault method gives its command the arguments that it was given', asy
   await assert.rejects(localnet.lag(1, 9, { duration: 'soon' }), /`soon` is not a duration/);
 
   const help = execFileSync(process.env.SUNDOG_PROGRAM, ['localnet', '--help'], { encoding: 'utf8' });
-  const commands = help.slice(help.indexOf('\n  kill '), help.indexOf('\n  help ')).match(/(?<=^ {2})[a-z-]+/gm);
+  const listed = help.slice(help.indexOf('\nNodes:'), help.indexOf('\nOptions:')).match(/(?<=^ {2})[a-z-]+/gm);
+  // These two share the groups, but are neither faults nor cheatcodes.
+  const commands = listed.filter((command) => !['set-identity', 'save-dashboard'].includes(command));
   const methods = commands.map((command) => command.replace(/-(.)/g, (_, letter) => letter.toUpperCase()));
   assert.deepEqual(methods.filter((method) => !(method in localnet)), [], 'these commands have no method');
 });

@@ -63,6 +63,8 @@ class Faults(unittest.TestCase):
                 localnet.lag(1, duration="soon")
 
         text = subprocess.check_output([os.environ["SUNDOG_PROGRAM"], "localnet", "--help"], text=True)
-        commands = re.findall("^  ([a-z-]+)", text[text.index("\n  kill ") : text.index("\n  help ")], re.MULTILINE)
+        listed = re.findall("^  ([a-z-]+)", text[text.index("\nNodes:") : text.index("\nOptions:")], re.MULTILINE)
+        # These two share the groups, but are neither faults nor cheatcodes.
+        commands = [command for command in listed if command not in ("set-identity", "save-dashboard")]
         missing = [command for command in commands if not hasattr(Localnet, command.replace("-", "_"))]
         self.assertEqual(missing, [], "these commands have no method")

@@ -117,9 +117,8 @@ fn bad_advice(files: &[File]) -> Vec<String> {
 
         for (line, message) in messages(file) {
             // A flag may also belong to a command that the message names.
-            let named = sundog
-                .get_subcommands()
-                .filter(|command| message.contains(&format!("`sundog {}", command.get_name())));
+            let named =
+                sundog.get_subcommands().filter(|command| message.contains(&format!("`sundog {}", command.get_name())));
             let printers = Vec::from_iter(printers.iter().copied().chain(named));
             for (index, part) in message.split('`').enumerate() {
                 let word = match part.strip_prefix("sundog ") {

@@ -78,6 +78,7 @@ fn a_localnet_starts_under_each_name_whichever_of_its_usual_ports_are_busy() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn eight_localnets_start_at_once_on_rpc_ports_two_apart() {
     // In one range, their nodes also race for the other ports.
     const FLAGS: &str = "--stakes 3,1 --dynamic-port-range 9800-9999";

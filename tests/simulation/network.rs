@@ -146,3 +146,24 @@ fn a_row_of_the_network_essay_matches_its_run() {
     let essay = include_str!("../../docs/essays/network.md");
     assert!(essay.contains(&row), "rerun the commands in docs/essays/network.md; one row is now\n{row}");
 }
+
+#[test]
+fn the_intervals_of_short_runs_contain_the_medians_of_a_long_run_on_the_real_schedule() {
+    let cluster = Cluster::new(vec![Validator::new(100); 8], mainnet::geography());
+    let halves = |outcome: Outcome| [outcome.received[49], outcome.confirmed[49], outcome.finalized[49]];
+    for protocol in [Protocol::Tower, Protocol::Alpenglow] {
+        let mut plan = Plan::default();
+        (plan.protocol, plan.slots, plan.block_shreds) = (protocol, 600, 4);
+        plan.erasure = "4:4".parse().unwrap();
+        let long = halves(run(&plan, &cluster)).map(|half| half.median_ms.unwrap());
+
+        let mut hits = [0_u32; 3];
+        for seed in 1..=20 {
+            (plan.seed, plan.slots, plan.stratified_leaders) = (seed, 20, true);
+            for (stage, half) in halves(run(&plan, &cluster)).iter().enumerate() {
+                hits[stage] += u32::from((half.low_ms.unwrap()..=half.high_ms.unwrap()).contains(&long[stage]));
+            }
+        }
+        assert!(hits.iter().all(|count| *count >= 17), "{protocol}: {hits:?}");
+    }
+}

@@ -8,7 +8,6 @@ pub(crate) type Ms = u32;
 
 /// The time of something that has not happened.
 pub(crate) const NEVER: Ms = Ms::MAX;
-pub(crate) const SLOT_MS: Ms = 400;
 
 pub(crate) fn clock(now: Ms) -> Now {
     Now { mono_us: u64::from(now) * 1_000, unix_ms: 1_800_000_000_000 + u64::from(now) }

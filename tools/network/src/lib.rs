@@ -25,12 +25,14 @@ mod alpenglow;
 mod blocks;
 mod calendar;
 mod cluster;
+mod leaders;
 mod links;
 #[doc(hidden)]
 pub mod mainnet;
 mod outcome;
 mod plan;
 mod run;
+mod sample;
 #[cfg(test)]
 mod tests;
 mod tower;
@@ -40,7 +42,8 @@ mod world;
 #[doc(hidden)]
 pub use {
     cluster::{Cluster, Geography, Region, Validator},
-    outcome::{Latency, Outcome, Rates},
+    outcome::{Latency, Outcome, Rates, RegionShare},
     plan::{Erasure, Plan, Protocol},
     run::run,
+    sample::Sample,
 };

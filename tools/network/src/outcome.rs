@@ -1,17 +1,18 @@
 //! What a run measured.
 
 use crate::{
-    Cluster,
+    Cluster, Protocol,
     blocks::{Block, Stage},
     calendar::{Ms, NEVER},
     links::{Interface, Traffic},
+    sample::{Sample, rooting_margin},
     world::World,
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sundog_types::Slot;
 
 /// What a run measured.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Outcome {
     pub nodes: usize,
@@ -32,6 +33,12 @@ pub struct Outcome {
     pub virtual_ms: u32,
     pub sent_bytes_per_second: Rates,
     pub received_bytes_per_second: Rates,
+    /// The regions that have validators, from the most stake down.
+    pub regions: Vec<RegionShare>,
+    /// The sample behind `received`: every block of the measured slots.
+    pub produced: Sample,
+    /// The sample behind `confirmed` and `finalized`: those blocks that are on the chosen fork.
+    pub chosen: Sample,
     /// One entry for each percent of the online stake, from 1 to 100.
     pub received: Vec<Latency>,
     /// Optimistic confirmation under Tower BFT, and notarization under Alpenglow.
@@ -40,7 +47,7 @@ pub struct Outcome {
 }
 
 /// The time from a block's end until a share of the online stake reached a stage. `None` means never.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Latency {
     pub stake_percent: u8,
@@ -48,10 +55,23 @@ pub struct Latency {
     pub median_ms: Option<u32>,
     /// The 90th percentile over blocks.
     pub p90_ms: Option<u32>,
+    /// The lower end of the median's confidence interval. Both ends are also `None` with fewer than two leaders.
+    pub low_ms: Option<u32>,
+    /// The upper end of that interval.
+    pub high_ms: Option<u32>,
+}
+
+/// A region's part of the cluster, online or not.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RegionShare {
+    pub name: String,
+    pub nodes: usize,
+    pub stake_percent: f64,
 }
 
 /// Bytes per second of the online nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Rates {
     pub median: u64,
@@ -63,15 +83,19 @@ pub struct Rates {
 }
 
 impl Outcome {
-    /// `chain` is the chosen fork's blocks among the slots up to `decided`.
-    pub(crate) fn measure(world: &World<'_>, chain: &[Slot], decided: Slot, duration: Ms) -> Self {
+    /// `chain` is the measured blocks of the chosen fork, which ends at `tip`.
+    pub(crate) fn measure(world: &World<'_>, chain: &[Slot], tip: Slot, duration: Ms) -> Self {
         let cluster = world.cluster;
         let measured = world.blocks.by_slot.range(Slot::new(1)..=Slot::new(world.plan.slots));
-        let produced: Vec<&Block> = measured.map(|(_, block)| block).filter(|block| block.ends < world.now()).collect();
-        let chosen: Vec<&Block> = chain.iter().map(|slot| world.blocks.get(*slot)).collect();
+        let produced: Vec<Slot> =
+            measured.filter(|(_, block)| block.ends < world.now()).map(|(slot, _)| *slot).collect();
+        let decided = tip.get().min(world.plan.slots);
+        let chosen = Sample::of(chain);
+        let finality_margin =
+            if world.plan.protocol == Protocol::Tower { rooting_margin(world, tip, chosen) } else { 0 };
 
         let (mut deliveries, mut unrepaired) = (0, 0);
-        for block in &produced {
+        for block in produced.iter().map(|slot| world.blocks.get(*slot)) {
             for node in cluster.online_nodes().filter(|node| *node != block.leader) {
                 deliveries += 1;
                 unrepaired += u128::from(block.has(node, Stage::Received) && !block.repaired[node]);
@@ -83,8 +107,8 @@ impl Outcome {
             nodes: cluster.nodes(),
             offline_nodes: cluster.nodes() - cluster.online_nodes().count(),
             offline_stake_percent: percent(offline_stake.into(), cluster.total_stake().into()).unwrap_or_default(),
-            skipped_slots: decided.get() - chain.len() as u64,
-            undecided_slots: world.plan.slots - decided.get(),
+            skipped_slots: decided - chain.len() as u64,
+            undecided_slots: world.plan.slots - decided,
             stalled: false,
             without_repair_percent: percent(unrepaired, deliveries),
             fast_finalized_percent: None,
@@ -92,9 +116,12 @@ impl Outcome {
             virtual_ms: duration,
             sent_bytes_per_second: rates(world, duration, |interface| interface.sent),
             received_bytes_per_second: rates(world, duration, |interface| interface.received),
-            received: latencies(cluster, &produced, Stage::Received),
-            confirmed: latencies(cluster, &chosen, Stage::Confirmed),
-            finalized: latencies(cluster, &chosen, Stage::Finalized),
+            regions: regions(cluster),
+            produced: Sample::of(&produced),
+            chosen,
+            received: latencies(world, &produced, Stage::Received, 0),
+            confirmed: latencies(world, chain, Stage::Confirmed, 0),
+            finalized: latencies(world, chain, Stage::Finalized, finality_margin),
         }
     }
 }
@@ -104,8 +131,24 @@ pub(crate) fn percent(part: u128, whole: u128) -> Option<f64> {
     (whole > 0).then(|| (part as f64 / whole as f64 * 1e5).round() / 1e3)
 }
 
-fn latencies(cluster: &Cluster, blocks: &[&Block], stage: Stage) -> Vec<Latency> {
-    let curves: Vec<Vec<Ms>> = blocks.iter().map(|block| curve(cluster, block, stage)).collect();
+fn regions(cluster: &Cluster) -> Vec<RegionShare> {
+    let mut shares = Vec::new();
+    for (index, region) in cluster.geography.iter().enumerate() {
+        let members: Vec<usize> = (0..cluster.nodes()).filter(|node| cluster.regions[*node] == index).collect();
+        let stake: u64 = members.iter().map(|node| cluster.stakes[*node]).sum();
+        let stake_percent = percent(stake.into(), cluster.total_stake().into()).unwrap_or_default();
+        shares.push(RegionShare { name: region.name.clone(), nodes: members.len(), stake_percent });
+    }
+    shares.retain(|share| share.nodes > 0);
+    shares.sort_by(|one, other| other.stake_percent.total_cmp(&one.stake_percent));
+    shares
+}
+
+/// Each interval extends at least `margin` to either side of its median.
+fn latencies(world: &World<'_>, slots: &[Slot], stage: Stage, margin: Ms) -> Vec<Latency> {
+    let curves: Vec<Vec<Ms>> = slots.iter().map(|slot| curve(world.cluster, world.blocks.get(*slot), stage)).collect();
+    let ranks = Sample::of(slots).interval_ranks();
+
     let mut latencies = Vec::new();
     for stake_percent in 1..=100 {
         let mut times: Vec<Ms> = curves.iter().map(|curve| curve[usize::from(stake_percent) - 1]).collect();
@@ -114,7 +157,16 @@ fn latencies(cluster: &Cluster, blocks: &[&Block], stage: Stage) -> Vec<Latency>
             let rank = (times.len() * percentile).div_ceil(100).checked_sub(1)?;
             Some(times[rank]).filter(|time| *time != NEVER)
         });
-        latencies.push(Latency { stake_percent, median_ms, p90_ms });
+
+        let [mut low, mut high] = ranks.map_or([NEVER; 2], |ranks| ranks.map(|rank| times[rank]));
+        if let Some(median) = median_ms
+            && ranks.is_some()
+        {
+            low = low.min(median.saturating_sub(margin));
+            high = high.max(median.saturating_add(margin));
+        }
+        let [low_ms, high_ms] = [low, high].map(|time| (time != NEVER).then_some(time));
+        latencies.push(Latency { stake_percent, median_ms, p90_ms, low_ms, high_ms });
     }
     latencies
 }

@@ -1,14 +1,15 @@
 //! The settings of one run.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 use sundog_turbine::spread::tree::FANOUT;
 
 /// Up to this many validators, every Tower can afford to track every other validator's votes.
 const UNPOOLED_NODES_MAX: usize = 200;
+const DEFAULT_SLOT_MS: u32 = 400;
 
 /// What the validators run on top of Turbine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Protocol {
@@ -18,8 +19,18 @@ pub enum Protocol {
     TurbineOnly,
 }
 
+impl fmt::Display for Protocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Tower => "Tower BFT",
+            Self::Alpenglow => "Alpenglow",
+            Self::TurbineOnly => "Turbine only",
+        })
+    }
+}
+
 /// The settings of one run.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Plan {
     pub protocol: Protocol,
@@ -42,6 +53,11 @@ pub struct Plan {
     pub relay_recovered: bool,
     /// Whether every machine counts every vote on arrival: Towers use no pools, and Votors no pending votes.
     pub exact_votes: bool,
+    /// The duration of a slot.
+    pub slot_ms: u32,
+    /// Whether the leaders are a stratified sample of the stake, instead of the real schedule's independent draws.
+    /// Gossip peers are then also drawn again for each leader.
+    pub stratified_leaders: bool,
 }
 
 impl Default for Plan {
@@ -60,6 +76,8 @@ impl Default for Plan {
             repair: true,
             relay_recovered: true,
             exact_votes: false,
+            slot_ms: DEFAULT_SLOT_MS,
+            stratified_leaders: false,
         }
     }
 }
@@ -82,7 +100,13 @@ impl Plan {
             Protocol::TurbineOnly => 0,
         };
         let shreds = u64::from(self.sets()) * u64::from(self.erasure.total());
-        nodes as u64 * (consensus + 100 * shreds + 100 * self.slots)
+        nodes as u64 * (consensus + self.scaled(100 * shreds) + 100 * self.slots)
+    }
+
+    /// Scales up a number of slots or shreds, so that it spans no less time when slots are short. Round trips, repair
+    /// and timeouts do not shrink with the slot.
+    pub(crate) fn scaled(&self, count: u64) -> u64 {
+        count.max(count * u64::from(DEFAULT_SLOT_MS) / u64::from(self.slot_ms))
     }
 
     pub(crate) fn sets(&self) -> u32 {
@@ -91,7 +115,7 @@ impl Plan {
 }
 
 /// The data and coding shreds of an FEC set, written as `32:32`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Erasure {
     pub(crate) data: u8,
     coding: u8,

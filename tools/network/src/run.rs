@@ -4,21 +4,21 @@ use crate::{
     Cluster, Outcome, Plan, Protocol,
     alpenglow::Votors,
     blocks::Stage,
-    calendar::{Ms, NEVER, SLOT_MS},
+    calendar::{Ms, NEVER},
     tower::Towers,
     world::{Validators, World},
 };
 use sundog_types::Slot;
 
 /// A cluster has stalled if no node confirms a block for this long. The leader schedule is finite, so every run ends.
-const STALL_MS: Ms = 64 * SLOT_MS;
+const STALL_SLOTS: u64 = 64;
 /// Once one node has finalized the measured slots, the others get this long to follow.
-const STRAGGLERS_MS: Ms = 16 * SLOT_MS;
+const STRAGGLERS_SLOTS: u64 = 16;
 
 /// Simulates a cluster. `progress` is called with the newest slot and the highest finalized one.
 ///
 /// # Panics
-/// If no validator is online, if the fanout or the bandwidth is zero, or if the jitter exceeds four seconds.
+/// If no validator is online, if the fanout, bandwidth or slot time is zero, or if the jitter exceeds four seconds.
 #[must_use]
 pub fn run(plan: &Plan, cluster: &Cluster, progress: &dyn Fn(Slot, Slot)) -> Outcome {
     let mut world = World::new(plan, cluster);
@@ -38,9 +38,11 @@ pub fn run(plan: &Plan, cluster: &Cluster, progress: &dyn Fn(Slot, Slot)) -> Out
 
 fn run_consensus(world: &mut World<'_>, validators: &mut dyn Validators, progress: &dyn Fn(Slot, Slot)) -> Outcome {
     let target = Slot::new(world.plan.slots);
+    let [stall_ms, stragglers_ms] =
+        [STALL_SLOTS, STRAGGLERS_SLOTS].map(|slots| world.plan.scaled(slots) as Ms * world.plan.slot_ms);
     let mut ends = NEVER;
-    while world.now() < ends.min(world.confirmed_at + STALL_MS) {
-        (0..SLOT_MS).for_each(|_| world.step(validators));
+    while world.now() < ends.min(world.confirmed_at + stall_ms) {
+        (0..world.plan.slot_ms).for_each(|_| world.step(validators));
         let finalized = world.finalized.iter().copied().max().unwrap_or_default();
         progress(world.blocks.newest(), finalized);
 
@@ -48,23 +50,23 @@ fn run_consensus(world: &mut World<'_>, validators: &mut dyn Validators, progres
         let Some(last) = world.blocks.fork(finalized).take_while(|slot| *slot >= target).last() else { continue };
         let block = world.blocks.get(last);
         let is_done = |node| block.has(node, Stage::Finalized) && block.has(node, Stage::Replayed);
-        let wait = if world.cluster.online_nodes().all(is_done) { 0 } else { STRAGGLERS_MS };
+        let wait = if world.cluster.online_nodes().all(is_done) { 0 } else { stragglers_ms };
         ends = ends.min(world.now() + wait);
     }
 
     let tip = validators.tip();
     let chain: Vec<Slot> = world.blocks.fork(tip).filter(|slot| *slot <= target).collect();
-    Outcome { stalled: ends == NEVER, ..Outcome::measure(world, &chain, tip.min(target), world.now()) }
+    Outcome { stalled: ends == NEVER, ..Outcome::measure(world, &chain, tip, world.now()) }
 }
 
 fn run_turbine(world: &mut World<'_>, progress: &dyn Fn(Slot, Slot)) -> Outcome {
     let mut produced = Vec::new();
     for slot in (1..=world.plan.slots).map(Slot::new) {
         if let Some(leader) = world.leader(slot).filter(|leader| world.cluster.online[*leader]) {
-            world.begin_block(leader, slot, Slot::ZERO, world.now() + SLOT_MS);
+            world.begin_block(leader, slot, Slot::ZERO, world.now() + world.plan.slot_ms);
             produced.push(slot);
         }
-        (0..SLOT_MS).for_each(|_| world.step(&mut NoConsensus));
+        (0..world.plan.slot_ms).for_each(|_| world.step(&mut NoConsensus));
         progress(slot, Slot::ZERO);
     }
 

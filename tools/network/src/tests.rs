@@ -103,3 +103,27 @@ fn a_seed_gives_one_outcome_even_on_a_network_bad_enough_to_fork() {
         assert_ne!(outcome(1), outcome(2));
     }
 }
+
+#[test]
+fn the_slot_time_sets_towers_finality_and_the_traffic_but_not_alpenglows_finality() {
+    let both = |protocol| [400, 200].map(|slot_ms| run(Plan { slot_ms, ..small(protocol) }, &even(0.0)));
+    let [slow, fast] = both(Protocol::Tower).map(|outcome| medians(&outcome)[2].unwrap());
+    assert!((slow - fast).abs_diff(32 * 200) < 10, "{slow} and {fast}");
+
+    let [slow, fast] = both(Protocol::Alpenglow);
+    assert!(medians(&slow)[2].unwrap().abs_diff(medians(&fast)[2].unwrap()) < 4);
+    assert!(fast.virtual_ms < slow.virtual_ms * 2 / 3);
+
+    let [slow, fast] = both(Protocol::TurbineOnly).map(|outcome| outcome.sent_bytes_per_second.mean);
+    assert_eq!(fast / 2, slow);
+}
+
+#[test]
+fn very_short_or_long_slots_are_not_mistaken_for_a_stall() {
+    for protocol in [Protocol::Tower, Protocol::Alpenglow] {
+        for slot_ms in [20, 10_000] {
+            let cluster = Cluster::new(vec![Validator::new(100); 4], mainnet::uniform_geography(10.0));
+            assert!(!run(Plan { slot_ms, ..small(protocol) }, &cluster).stalled, "{protocol} at {slot_ms} ms");
+        }
+    }
+}

@@ -5,6 +5,7 @@ use crate::{
     blocks::{Blocks, Stage},
     calendar::{Calendar, Ms},
     cluster::{key_of, node_of},
+    leaders,
     links::Links,
     turbine::{Completion, Turbine},
 };
@@ -47,8 +48,13 @@ pub(crate) struct World<'a> {
 
 impl<'a> World<'a> {
     pub(crate) fn new(plan: &'a Plan, cluster: &'a Cluster) -> Self {
-        let stakes = epoch_stakes(cluster.stakes.iter().copied().enumerate().collect());
-        let schedule = LeaderSchedule::new(Epoch::new(plan.seed), plan.slots + EXTRA_SLOTS, &stakes);
+        let slots = plan.slots + plan.scaled(EXTRA_SLOTS);
+        let leaders = if plan.stratified_leaders {
+            leaders::stratified(plan, cluster, slots)
+        } else {
+            let stakes = epoch_stakes(cluster.stakes.iter().copied().enumerate().collect());
+            LeaderSchedule::new(Epoch::new(plan.seed), slots, &stakes).iter().map(|leader| node_of(&leader)).collect()
+        };
         Self {
             plan,
             cluster,
@@ -57,7 +63,7 @@ impl<'a> World<'a> {
             turbine: Turbine::new(plan, cluster),
             finalized: vec![Slot::ZERO; cluster.nodes()],
             confirmed_at: 0,
-            leaders: schedule.iter().map(|leader| node_of(&leader)).collect(),
+            leaders,
             replays: Calendar::new(),
         }
     }

@@ -4,7 +4,7 @@ mod pending;
 
 use crate::{
     blocks::{Stage, hash_of},
-    calendar::{Calendar, Ms, NEVER, SLOT_MS, clock, deadline},
+    calendar::{Calendar, Ms, NEVER, clock, deadline},
     cluster::key_of,
     links::{Packet, Traffic},
     outcome::percent,
@@ -110,7 +110,7 @@ impl Votors {
             votors.nodes.push(Node { votor, rank, window: None, pending: PendingVotes::default(), inbox: Vec::new() });
             if world.cluster.online[node] {
                 let slots = Slot::ZERO..Slot::new(u64::MAX);
-                let slot_time = Duration::from_millis(SLOT_MS.into());
+                let slot_time = Duration::from_millis(world.plan.slot_ms.into());
                 let epoch = EpochRanks { slots, ranks: Arc::clone(&ranks), own: Some(rank), slot_time };
                 votors.input(world, node, Input::Epoch(epoch));
                 votors.input(world, node, Input::Start);
@@ -261,7 +261,9 @@ impl Votors {
         if let Some(parent) = parent {
             window.next = slot.next();
             let slots = (window.next.get() - window.first.get()) as Ms;
-            world.begin_block(node, slot, parent, window.since + slots * SLOT_MS - HANDOVER_MS);
+            // As in the validator, the handover takes at most 28% of a short slot.
+            let handover_ms = HANDOVER_MS.min(world.plan.slot_ms * 7 / 25);
+            world.begin_block(node, slot, parent, window.since + slots * world.plan.slot_ms - handover_ms);
         }
     }
 }

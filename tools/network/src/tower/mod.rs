@@ -6,7 +6,7 @@ mod pools;
 
 use crate::{
     blocks::hash_of,
-    calendar::{Calendar, Ms, NEVER, SLOT_MS, clock, deadline},
+    calendar::{Calendar, Ms, NEVER, clock, deadline},
     cluster::key_of,
     links::{Packet, Traffic},
     world::{Validators, World, epoch_stakes},
@@ -18,6 +18,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use sundog_tower::{Block, Consensus, ConsensusConfig, Effect, Input, RootFork, VoterState};
 use sundog_types::{
     Machine as _, Pubkey, Signature, Slot,
+    schedule::LEADER_WINDOW_SLOTS,
     sign::{Sign, SignRole},
     stakes::EpochStakes,
     vote::VoteOnWire,
@@ -143,7 +144,7 @@ impl Towers {
         }
 
         world.links.charge_everyone(Traffic::Votes, GOSSIP_BYTES_PER_VOTE);
-        let current = node.poh.slot_at(world.now());
+        let current = node.poh.current_slot(world);
         let direct = LEADER_OFFSETS.map(|offset| {
             let leader = world.leader(current.saturating_add(offset)).filter(|leader| *leader != from)?;
             Some((leader, world.links.send(from, leader, VOTE)?))
@@ -168,7 +169,7 @@ impl Towers {
             poh.led = slot;
             poh.is_producing = consensus.may_build(poh.parent, slot);
             if poh.is_producing {
-                world.begin_block(node, slot, poh.parent, begins + SLOT_MS);
+                world.begin_block(node, slot, poh.parent, begins + world.plan.slot_ms);
             }
             *next_block = poh.next_block(node, world);
         }
@@ -186,6 +187,12 @@ impl Towers {
             pool.land(account, slot, world);
         }
         self.banks.insert(slot, accounts);
+
+        // A node with poor peers would otherwise be late under every leader, which no interval over leaders could show.
+        let is_new_window = slot.get() / LEADER_WINDOW_SLOTS != block.parent.get() / LEADER_WINDOW_SLOTS;
+        if world.plan.stratified_leaders && is_new_window {
+            self.gossip = PushGraph::new(world.cluster, world.plan.seed ^ slot.get() << 32);
+        }
 
         let Node { poh, next_block, .. } = &mut self.nodes[block.leader];
         poh.is_producing = false;

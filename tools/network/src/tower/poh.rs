@@ -1,9 +1,6 @@
 //! A validator's PoH clock, which says when its leader slots begin.
 
-use crate::{
-    calendar::{Ms, SLOT_MS},
-    world::World,
-};
+use crate::{calendar::Ms, world::World};
 use sundog_types::{Slot, schedule::LEADER_WINDOW_SLOTS};
 
 #[derive(Default)]
@@ -17,8 +14,8 @@ pub(super) struct PohClock {
 }
 
 impl PohClock {
-    pub(super) fn slot_at(&self, now: Ms) -> Slot {
-        self.parent.next().saturating_add(((now - self.reset_at) / SLOT_MS).into())
+    pub(super) fn current_slot(&self, world: &World<'_>) -> Slot {
+        self.parent.next().saturating_add(((world.now() - self.reset_at) / world.plan.slot_ms).into())
     }
 
     /// The node's next leader slot, and when it begins.
@@ -34,7 +31,7 @@ impl PohClock {
             [self.parent, first.saturating_sub(1)].iter().all(|slot| world.leader(*slot) != Some(node));
         let grace = if is_near && follows_another { LEADER_WINDOW_SLOTS / 2 } else { 0 };
 
-        let slot = world.next_leader_slot(node, first.saturating_add(grace).max(self.slot_at(world.now())))?;
-        Some((slot, self.reset_at + (slot.get() - self.parent.next().get()) as Ms * SLOT_MS))
+        let slot = world.next_leader_slot(node, first.saturating_add(grace).max(self.current_slot(world)))?;
+        Some((slot, self.reset_at + (slot.get() - self.parent.next().get()) as Ms * world.plan.slot_ms))
     }
 }

@@ -37,5 +37,14 @@ test('a sweep plots each run, agrees with its JSON, and loads nothing else', asy
     .evaluateAll((lines) => lines.map((line) => line.getBBox().height));
   assert.ok(healthy > 200 && degraded === healthy && stalled === 0);
   await page.getByText('50% offline: stalled').waitFor();
+  const skipped = page.getByRole('figure', { name: 'Skipped slots' });
+  assert.equal(await skipped.locator('span').last().textContent(), 'stalled');
+
+  const [, , finality] = await rowsOn(page, /Precision/);
+  const half = runs[0].finalized[49];
+  assert.deepEqual(finality.slice(3, 6), [`${half.low_ms} to ${half.high_ms}`, '95%', String(runs[0].chosen.leaders)]);
+  const [band, line] = await page.getByRole('img', { name: /finalized/ }).locator('polygon, polyline')
+    .evaluateAll((shapes) => shapes.map((shape) => shape.getBBox().width));
+  assert.ok(band > line);
   await inspect(page, (width) => resolve(process.env.SUNDOG_GALLERY ?? scratch, `network-${width}.png`));
 });

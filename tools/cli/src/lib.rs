@@ -53,7 +53,7 @@ enum Command {
     Localnet(Box<localnet::LocalnetArgs>),
     /// Run an app's tests under production conditions.
     Test(Box<sundog_runner::TestArgs>),
-    /// Merge the reports of `test --shard` or `sim --shard`.
+    /// Merge the reports of a sharded `test`, `sim` or `sim network`.
     Merge(sundog_runner::MergeArgs),
     /// Show the localnet's health, and how to fix a problem.
     Status(shortcuts::Status),
@@ -161,7 +161,7 @@ pub fn main(version: &'static str) -> ExitCode {
             code = sundog_runner::run(&args);
             Ok(())
         }
-        Command::Merge(args) => sundog_runner::merge(&args),
+        Command::Merge(args) => commands::merge::run(&args),
         Command::Status(args) => shortcuts::status(args),
         Command::Airdrop(args) => shortcuts::airdrop(args),
         Command::Monitor(args) => monitor::run(&args),
@@ -182,7 +182,7 @@ pub fn main(version: &'static str) -> ExitCode {
         Command::Gossip(args) => gossip::run(&args),
         Command::Tower(args) => tower::run(&args),
         Command::Forks(args) => forks::run(&args),
-        Command::Sim(args) => sim::run(&args),
+        Command::Sim(args) => sim::run(&args, version),
         Command::Scenario(command) => scenario::run(&command),
         Command::Replay(args) => replay::run(&args),
         Command::Bench(args) => sundog_bench::run(args),

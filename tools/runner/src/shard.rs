@@ -26,6 +26,12 @@ impl Shard {
         hasher.finish() % u64::from(self.count) + 1 == u64::from(self.index)
     }
 
+    /// Every shard of the same split, in order.
+    #[doc(hidden)]
+    pub fn siblings(self) -> impl Iterator<Item = Self> {
+        (1..=self.count).map(move |index| Self { index, ..self })
+    }
+
     /// Its part of the seeds. It is empty if there are more shards than seeds.
     pub fn of(self, seeds: &Range<u64>) -> Range<u64> {
         let length = u128::from(seeds.end - seeds.start);

@@ -14,6 +14,7 @@ pub(crate) mod keygen;
 pub(crate) mod ledger;
 pub(crate) mod light;
 pub mod localnet;
+pub(crate) mod merge;
 pub mod monitor;
 pub mod poh;
 pub(crate) mod replay;

@@ -120,13 +120,13 @@ const SIM: &[Group] = &[
 ];
 
 const SIM_NETWORK: &[Group] = &[
-    rows("Cluster", "--stakes --nodes --alpenglow --offline --slots"),
+    rows("Cluster", "--stakes --validators --alpenglow --compare --offline --slots"),
     lists(
         "More options",
         &[
             ("Network", "--latency --loss --bandwidth --jitter-ms"),
-            ("Blocks", "--fanout --erasure --block-size --replay-ms"),
-            ("Results", "--json --csv --page --shard"),
+            ("Blocks", "--slot-ms --fanout --erasure --block-size --replay-ms"),
+            ("Results", "--json --csv --save-dashboard --shard --report"),
         ],
     ),
 ];

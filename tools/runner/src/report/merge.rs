@@ -15,7 +15,7 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 #[derive(Args)]
 #[command(after_help = "\
 It writes report.html, report.xml and report.json to DIR. The exit code is 0 only if every shard is
-there, finished and passed.
+there, finished and passed. A sweep of `sim network` gets report.csv instead of report.xml.
 
 Example:
   sundog test --seeds 0..50 --shard 1/2 --report reports -- npm test
@@ -25,6 +25,14 @@ pub struct MergeArgs {
     /// The directory with the shards' reports, directly in it or in its subdirectories.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
+}
+
+impl MergeArgs {
+    /// The directory, as it was typed.
+    #[doc(hidden)]
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
 }
 
 /// Runs `sundog merge`.

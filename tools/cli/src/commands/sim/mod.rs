@@ -3,7 +3,7 @@
 mod chaos;
 mod gossip;
 mod monitor;
-mod network;
+pub(super) mod network;
 pub(super) mod page;
 mod progress;
 mod report;
@@ -91,9 +91,9 @@ fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub fn run(args: &SimArgs) -> anyhow::Result<()> {
+pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     match &args.what {
-        Some(Sim::Network(args)) => return network::run(args),
+        Some(Sim::Network(args)) => return network::run(args, version),
         Some(Sim::Turbine(args)) => return turbine::run(args),
         Some(Sim::Gossip(args)) => return gossip::run(args),
         None => {}

@@ -14,30 +14,42 @@ const SHRED_PAYLOAD_BYTES: f64 = 963.0;
 #[command(after_help = "\
 Examples:
   sundog sim network
-  sundog sim network --alpenglow --offline 0,10,20,30 --page report.html
+  sundog sim network --compare --offline 0,10,20 --save-dashboard out.html
   sundog sim network --stakes validators.json --fanout 32,200 --loss 0,15 --csv
 
 A comma-separated list of values makes a sweep, which runs every combination.")]
 pub struct NetworkArgs {
     /// Read the validators from a file. It is the output of `solana validators --output json`, getVoteAccounts or
-    /// validators.app, or a CSV with a stake column. Default: a synthetic mainnet.
+    /// validators.app, or a CSV with a stake column, of at most 16 MiB and 100,000 entries. A list such as 5,3,2
+    /// gives the stakes directly. Default: a synthetic mainnet.
     #[arg(long, value_name = "FILE")]
     pub(super) stakes: Option<PathBuf>,
     /// Read round trips in milliseconds from a CSV matrix of regions. A number instead sets every round trip.
     #[arg(long, value_name = "FILE")]
     pub(super) latency: Option<PathBuf>,
     /// Number of validators. Default: 1,000. With --stakes, this keeps only the largest.
-    #[arg(long, alias = "validators", value_name = "N", value_delimiter = ',', value_parser = value_parser!(u16).range(2..=Cluster::NODES_MAX as i64))]
+    #[arg(long = "validators", alias = "nodes", value_name = "N", value_delimiter = ',', value_parser = value_parser!(u16).range(2..=Cluster::NODES_MAX as i64))]
     pub(super) nodes: Vec<u16>,
     /// Run Alpenglow instead of Tower BFT.
     #[arg(long)]
     alpenglow: bool,
+    /// Run under both Tower BFT and Alpenglow, with the same leaders.
+    #[arg(long, conflicts_with_all = ["alpenglow", "turbine_only"])]
+    compare: bool,
     /// Percentage of the stake, or a region, that is offline. Join regions with a plus sign, as in Tokyo+Singapore.
     #[arg(long, value_name = "WHAT", value_delimiter = ',', default_value = "0", value_parser = offline)]
     pub(super) offline: Vec<Offline>,
-    /// Slots to measure. The run continues until they are finalized.
+    /// Slots to measure. Each leader has four, and more leaders narrow the intervals.
+    /// The run continues until they are finalized.
     #[arg(long, value_name = "N", default_value_t = Plan::default().slots, value_parser = value_parser!(u64).range(1..=10_000))]
     slots: u64,
+    /// Slot duration, in milliseconds. The block size does not change with it.
+    #[arg(long, value_name = "MS", value_delimiter = ',', default_values_t = [Plan::default().slot_ms], value_parser = value_parser!(u32).range(20..=10_000))]
+    pub(super) slot_ms: Vec<u32>,
+    /// Draw leaders independently, as a real cluster does, and gossip peers only once. By default, leaders are spread
+    /// over the regions in proportion to stake, and peers change with each leader, which steadies a short run.
+    #[arg(long)]
+    real_schedule: bool,
     /// Turbine fanout.
     #[arg(long, alias = "turbine-fanout", value_name = "N", value_delimiter = ',', default_values_t = [Plan::default().fanout as u16], value_parser = value_parser!(u16).range(1..=10_000))]
     pub(super) fanout: Vec<u16>,
@@ -77,6 +89,9 @@ pub struct NetworkArgs {
     /// Run one part of the sweep, such as 2/8.
     #[arg(long, value_name = "I/N")]
     pub(super) shard: Option<Shard>,
+    /// Also write JSON, CSV and a page to this directory. `sundog merge` joins the reports of shards.
+    #[arg(long, value_name = "DIR")]
+    pub(super) report: Option<PathBuf>,
     /// The most runs in parallel, as memory allows. Default: one per core.
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1_024))]
     pub(super) jobs: Option<u16>,
@@ -87,19 +102,28 @@ pub struct NetworkArgs {
     #[arg(long, conflicts_with = "json")]
     pub(super) csv: bool,
     /// Also save a standalone HTML page with plots.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "save-dashboard", alias = "page", value_name = "FILE")]
     pub(super) page: Option<PathBuf>,
 }
 
 impl NetworkArgs {
+    pub(super) fn protocols(&self) -> &'static [Protocol] {
+        if self.compare {
+            &[Protocol::Tower, Protocol::Alpenglow]
+        } else if self.alpenglow {
+            &[Protocol::Alpenglow]
+        } else if self.turbine_only {
+            &[Protocol::TurbineOnly]
+        } else {
+            &[Protocol::Tower]
+        }
+    }
+
     /// A plan with the settings that cannot be swept.
     pub(super) fn base_plan(&self) -> Plan {
         let mut plan = Plan::default();
-        if self.alpenglow {
-            plan.protocol = Protocol::Alpenglow;
-        } else if self.turbine_only {
-            plan.protocol = Protocol::TurbineOnly;
-        }
+        plan.protocol = self.protocols()[0];
+        plan.stratified_leaders = !self.real_schedule;
         plan.slots = self.slots;
         plan.repair = !self.no_repair;
         plan.relay_recovered = !self.no_relay_recovered;
@@ -108,7 +132,7 @@ impl NetworkArgs {
     }
 }
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) enum Offline {
     StakePercent(f64),
     /// Names joined by `+`.

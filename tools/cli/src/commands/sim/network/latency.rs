@@ -2,6 +2,7 @@
 
 use super::sheet::{Row, Sheet, key, small_number};
 use anyhow::{Context as _, bail, ensure};
+use std::collections::BTreeSet;
 use sundog_network::{Geography, Region, mainnet};
 
 pub(super) const LATITUDE: &str = "latitude lat";
@@ -9,22 +10,36 @@ pub(super) const LONGITUDE: &str = "longitude lon lng long";
 const ROUND_TRIP_MAX_MS: f64 = 10_000.0;
 /// How many regions an error message lists.
 const LISTED_MAX: usize = 12;
-const LAYOUT: &str = "a matrix names the same regions in its first row and its first column";
+/// How many rows decide where the header and the names are.
+const SAMPLE_ROWS: usize = 20;
+const LAYOUT: &str = "a matrix names the same regions in its header and in one column";
 
-/// Reads a matrix of round trips. An empty cell takes the value of the opposite direction.
-pub(super) fn parse(text: &str) -> anyhow::Result<Geography> {
-    let sheet = Sheet::parse(text)?;
-    let titles = sheet.rows.iter().take_while(|row| row.cells.len() < 2).count();
-    let Some((header, rows)) = sheet.rows[titles..].split_first().filter(|(_, rows)| !rows.is_empty()) else {
-        bail!("found no matrix; {LAYOUT}");
-    };
-    let (latitude, longitude) = (header.column("latitude"), header.column("longitude"));
-    let columns = region_columns(header, rows, [latitude, longitude])?;
+/// Reads a matrix of round trips, and names the columns that it ignored. An empty cell takes the value of the opposite
+/// direction.
+pub(super) fn parse(text: &str) -> anyhow::Result<(Geography, Vec<String>)> {
+    let mut rows = Sheet::parse(text)?.rows;
+    let (titles, names) = find_names(&rows).with_context(|| format!("found no matrix; {LAYOUT}"))?;
+    let mut header = rows.remove(titles);
+    rows.drain(..titles);
+    rows.retain(|row| row.cells != header.cells);
+    for row in rows.iter_mut().chain([&mut header]) {
+        row.cells.resize(row.cells.len().max(names + 1), String::new());
+    }
+
+    // Columns are crossed out as they are claimed, so that a region called LON is not taken for the longitude.
+    header.cells[names].clear();
+    let columns = claim_regions(&mut header, &rows, names)?;
+    let place = header.column(LATITUDE).zip(header.column(LONGITUDE));
+    if let Some((latitude, longitude)) = place {
+        header.cells[latitude].clear();
+        header.cells[longitude].clear();
+    }
+    let (latitude, longitude) = place.unzip();
 
     let mut geography = Geography::new();
     for (from, row) in rows.iter().enumerate() {
         let mut region = Region::default();
-        region.name.clone_from(&row.cells[0]);
+        region.name.clone_from(&row.cells[names]);
         region.coordinates =
             coordinates(row.get(latitude), row.get(longitude)).context(format!("line {}", row.line))?;
         for (to, other) in rows.iter().enumerate() {
@@ -35,34 +50,68 @@ pub(super) fn parse(text: &str) -> anyhow::Result<Geography> {
                 Some(ms) => ms?,
                 None if from == to => mainnet::LOCAL_ROUND_TRIP_MS,
                 None => {
-                    bail!("line {}: no round trip between {} and {}; add it", row.line, region.name, other.cells[0])
+                    bail!("line {}: no round trip between {} and {}; add it", row.line, region.name, other.cells[names])
                 }
             });
         }
         geography.push(region);
     }
     inherit_from_hubs(&mut geography);
-    Ok(geography)
+    let ignored = extra_columns(header, &geography)?;
+    Ok((geography, ignored))
 }
 
-/// The column of each row's region.
-fn region_columns(header: &Row, rows: &[Row], other_columns: [Option<usize>; 2]) -> anyhow::Result<Vec<usize>> {
+/// The header's row and the column of region names: the pair that has the most names in common.
+fn find_names(rows: &[Row]) -> Option<(usize, usize)> {
+    let keys_of = |row: &Row| Vec::from_iter(row.cells.iter().map(|cell| key(cell)));
+    let titles = rows.iter().take_while(|row| row.cells.len() < 2).count();
+    let keys: Vec<Vec<String>> = rows[titles..].iter().take(SAMPLE_ROWS).map(keys_of).collect();
+
+    let (mut best, mut most) = (None, 0);
+    for (index, header) in keys.iter().enumerate() {
+        // The round trips of a symmetric matrix match each other too, so only the first row may have numbers as names.
+        let is_name = |name: &&String| !name.is_empty() && (index == 0 || name.starts_with(char::is_alphabetic));
+        let heads: BTreeSet<&String> = header.iter().filter(is_name).collect();
+        for column in 0..=header.len() {
+            let below: BTreeSet<&String> = keys[index + 1..].iter().filter_map(|row| row.get(column)).collect();
+            let shared = below.intersection(&heads).filter(|name| header.get(column) != Some(**name)).count();
+            if shared > most {
+                (best, most) = (Some((titles + index, column)), shared);
+            }
+        }
+    }
+    best.or((keys.len() > 1).then_some((titles, 0)))
+}
+
+/// Returns the column of each row's region, and clears its name in the header.
+fn claim_regions(header: &mut Row, rows: &[Row], names: usize) -> anyhow::Result<Vec<usize>> {
     let keys: Vec<String> = header.cells.iter().map(|cell| key(cell)).collect();
     let mut columns = Vec::new();
     for Row { line, cells } in rows {
-        let (name, wanted) = (&cells[0], key(&cells[0]));
-        let Some(column) = (1..keys.len()).find(|column| keys[*column] == wanted) else {
+        let (name, wanted) = (&cells[names], key(&cells[names]));
+        ensure!(!wanted.is_empty(), "line {line}: the row names no region; add its name, or remove it");
+        let Some(column) = keys.iter().position(|head| *head == wanted) else {
             bail!("line {line}: {name:?} has no column; {LAYOUT}");
         };
+        ensure!(!keys[column + 1..].contains(&wanted), "line {}: {name} has a second column; remove one", header.line);
         ensure!(!columns.contains(&column), "line {line}: {name} has a second row; remove one");
         ensure!(cells.len() <= keys.len(), "line {line}: the row is longer than the header; quote values with commas");
+        header.cells[column].clear();
         columns.push(column);
     }
-    for (column, name) in header.cells.iter().enumerate().skip(1) {
-        let is_used = columns.contains(&column) || other_columns.contains(&Some(column));
-        ensure!(is_used, "line {}: {name:?} has no row; {LAYOUT}", header.line);
-    }
+    ensure!(!columns.is_empty(), "found no matrix; {LAYOUT}");
     Ok(columns)
+}
+
+/// The unclaimed columns. One that names a hub, or stands beside a lone region, is a region whose row is missing.
+fn extra_columns(mut header: Row, geography: &[Region]) -> anyhow::Result<Vec<String>> {
+    let hubs = mainnet::geography();
+    header.cells.retain(|name| !name.is_empty());
+    for name in &header.cells {
+        let is_region = geography.len() < 2 || region_named(&hubs, name).is_ok();
+        ensure!(!is_region, "line {}: {name:?} has no row; {LAYOUT}", header.line);
+    }
+    Ok(header.cells)
 }
 
 /// A region with a hub's name has its coordinates. Mainnet's shares apply only if every region is a hub.

@@ -1,11 +1,15 @@
 //! `sundog sim network`.
 
 mod args;
+mod inputs;
 mod latency;
 mod model;
 mod page;
+mod plot;
 mod report;
+pub(crate) mod shards;
 mod sheet;
+mod stage;
 mod stakes;
 mod sweep;
 #[cfg(test)]
@@ -27,7 +31,7 @@ use sundog_storage::files;
 use sundog_terminal::{invocation::meant, say, say_json, screen::Screen, tell};
 use sweep::{Run, Sweep};
 
-pub(super) fn run(args: &NetworkArgs) -> anyhow::Result<()> {
+pub(super) fn run(args: &NetworkArgs, version: &str) -> anyhow::Result<()> {
     if let Some(path) = &args.page {
         // A typo must not surface only after a long run.
         let file = std::path::absolute(meant(path))?;
@@ -38,7 +42,11 @@ pub(super) fn run(args: &NetworkArgs) -> anyhow::Result<()> {
         tell("this shard has no runs, because there are more shards than runs");
     }
 
-    let report = Report { model: model::describe(args, &sweep), runs: run_all(&sweep.runs, args.jobs)? };
+    if let Some(directory) = &args.report {
+        files::make_directory(&meant(directory))?;
+    }
+
+    let report = measure(args, &sweep, version)?;
     if args.json {
         say_json(&report);
     } else if args.csv {
@@ -51,7 +59,19 @@ pub(super) fn run(args: &NetworkArgs) -> anyhow::Result<()> {
         files::write_whole(&meant(path), page::render(&report).as_bytes()).with_context(|| unwritable(path))?;
         tell(format_args!("wrote {}; open it in a browser", path.display()));
     }
+    if let Some(directory) = &args.report {
+        shards::save(&report, &meant(directory))?;
+    }
     Ok(())
+}
+
+fn measure(args: &NetworkArgs, sweep: &Sweep, version: &str) -> anyhow::Result<Report> {
+    Ok(Report {
+        model: model::describe(args, sweep, version),
+        runs: run_all(&sweep.runs, args.jobs)?,
+        shard: args.shard.map(|shard| shard.to_string()),
+        missing_shards: Vec::new(),
+    })
 }
 
 fn unwritable(path: &Path) -> String {
@@ -63,7 +83,7 @@ fn runs_that_fit(runs: &[Run], memory_bytes: u64) -> anyhow::Result<usize> {
     let needed = runs.iter().map(|run| run.plan.memory_bytes(run.cluster.nodes())).max().unwrap_or(1);
     ensure!(
         needed <= memory_bytes,
-        "the largest run needs about {} MB of memory, and this machine has {} MB; lower --nodes or --block-size",
+        "the largest run needs about {} MB of memory, and this machine has {} MB; lower --validators or --block-size",
         needed / 1_000_000,
         memory_bytes / 1_000_000
     );
@@ -90,7 +110,7 @@ fn run_all(runs: &[Run], jobs: Option<u16>) -> anyhow::Result<Vec<Row>> {
             heartbeat.set(status);
         });
         done.fetch_add(1, Ordering::Relaxed);
-        Row { label: label.clone(), plan: *plan, outcome }
+        Row::new(label.clone(), *plan, outcome)
     };
     Ok(pool.install(|| runs.par_iter().with_max_len(1).map(run_one).collect()))
 }

@@ -2,7 +2,7 @@
 
 use super::{args::NetworkArgs, sweep::Sweep};
 use crate::plural::counted;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sundog_network::Protocol;
 
 const NETWORK: &str = "A packet waits in its sender's upload queue, takes half a round trip, and is lost independently. \
@@ -10,65 +10,76 @@ const NETWORK: &str = "A packet waits in its sender's upload queue, takes half a
 const REPAIR: &str = "Repair asks stake-weighted peers after 250 ms, for up to 16 s.";
 const VOTING: &str =
     "Leaders follow the validator's timing rules, replay takes a fixed time, and saving a vote takes 1 to 4 ms.";
-const GOSSIP: &str = "Votes go to the next leaders, and take the fastest path over 9 gossip peers per node. Gossip counts \
+const GOSSIP: &str = "Tower votes go to the next leaders, and take the fastest path over 9 gossip peers per node. Gossip counts \
                       as 2.5 copies of each vote, outside the upload queue.";
 const POOLS: &str = "Above 200 validators, Towers count the small validators of a region in pools of up to 1% of the \
                      stake, each voting with its majority (--exact-votes turns this off).";
-const BROADCAST: &str = "Votes and certificates go directly to every online validator.";
+const BROADCAST: &str = "Alpenglow votes and certificates go directly to every online validator.";
 const PENDING: &str = "A Votor is given the votes of an uncontested slot when they complete a certificate.";
+const STRATIFIED: &str = "Leaders are spread over the regions and the offline validators in proportion to stake \
+                          (--real-schedule turns this off).";
+const INTERVALS: &str = "A leader counts as one sample for each of its four-slot windows. Intervals cover the choice of \
+                         leaders, but not the choice of offline validators or the error of the model.";
 const OMITTED: &str = "signatures, transactions, CPU time, download limits, QUIC overhead, other gossip traffic, unstaked \
                        nodes and Byzantine behavior";
 
-#[derive(Serialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Model {
-    #[serde(skip)]
-    pub(super) protocol: Protocol,
     pub(super) title: String,
-    settings: String,
-    stakes: String,
-    latency: String,
+    pub(super) version: String,
+    /// The same for all shards of a sweep.
+    pub(super) fingerprint: String,
+    pub(super) settings: String,
+    pub(super) stakes: String,
+    pub(super) latency: String,
     real: String,
     modeled: String,
-    omitted: &'static str,
+    omitted: String,
 }
 
-pub(super) fn describe(args: &NetworkArgs, sweep: &Sweep) -> Model {
-    let plan = args.base_plan();
-    let (name, machine, voting): (_, _, &[&str]) = match plan.protocol {
-        Protocol::Tower => ("Tower BFT", "each validator's Tower, ", &[VOTING, GOSSIP]),
-        Protocol::Alpenglow => ("Alpenglow", "each validator's Votor, ", &[VOTING, BROADCAST]),
-        _ => ("Turbine only", "", &[]),
+pub(super) fn describe(args: &NetworkArgs, sweep: &Sweep, version: &str) -> Model {
+    let (plan, protocols) = (args.base_plan(), args.protocols());
+    let (machine, voting): (_, &[&str]) = match protocols {
+        [Protocol::Tower] => ("each validator's Tower", &[VOTING, GOSSIP]),
+        [Protocol::Alpenglow] => ("each validator's Votor", &[VOTING, BROADCAST]),
+        [_, _] => ("each validator's Tower or Votor", &[VOTING, GOSSIP, BROADCAST]),
+        _ => ("", &[]),
     };
+    let mut real = vec![machine, "each shred's Turbine tree"];
+    real.extend((!plan.stratified_leaders).then_some("the leader schedule"));
+    real.retain(|part| !part.is_empty());
 
     let mut modeled = vec![NETWORK];
     modeled.extend((!plan.relay_recovered).then_some("Recovered shreds are not retransmitted."));
     modeled.push(if plan.repair { REPAIR } else { "Repair is off." });
     modeled.extend(voting);
-    modeled.extend(sweep.runs.iter().any(|run| plan.pools_votes(run.cluster.nodes())).then_some(POOLS));
-    modeled.extend((plan.protocol == Protocol::Alpenglow && !plan.exact_votes).then_some(PENDING));
+    modeled.extend(sweep.pools_votes.then_some(POOLS));
+    modeled.extend((protocols.contains(&Protocol::Alpenglow) && !plan.exact_votes).then_some(PENDING));
+    modeled.extend(plan.stratified_leaders.then_some(STRATIFIED));
 
+    let names = Vec::from_iter(protocols.iter().map(Protocol::to_string)).join(" and ");
     let shard = args.shard.map(|shard| format!(", shard {shard}")).unwrap_or_default();
     Model {
-        protocol: plan.protocol,
-        title: format!("{name}, {}{shard}", counted(plan.slots, "slot")),
+        title: format!("{names}, {}{shard}", counted(plan.slots, "slot")),
+        version: format!("sundog {version}"),
+        fingerprint: format!("{:016x}", sweep.fingerprint),
         settings: sweep.fixed.join(", "),
         stakes: sweep.stakes_source.clone(),
         latency: sweep.latency_source.clone(),
-        real: format!("{machine}each shred's Turbine tree and the leader schedule"),
+        real: real.join(", "),
         modeled: modeled.join(" "),
-        omitted: OMITTED,
+        omitted: OMITTED.to_owned(),
     }
 }
 
 impl Model {
-    pub(super) fn facts(&self) -> [(&'static str, &str); 6] {
-        [
-            ("Settings", &self.settings),
-            ("Stakes", &self.stakes),
-            ("Latency", &self.latency),
-            ("Real code", &self.real),
-            ("Modeled", &self.modeled),
-            ("Omitted", self.omitted),
+    /// How the results were computed.
+    pub(super) fn method(&self) -> Vec<(&'static str, String)> {
+        vec![
+            ("Real code", self.real.clone()),
+            ("Modeled", self.modeled.clone()),
+            ("Omitted", self.omitted.clone()),
+            ("Intervals", INTERVALS.to_owned()),
         ]
     }
 }

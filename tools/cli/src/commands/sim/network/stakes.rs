@@ -5,12 +5,17 @@ use super::{
     sheet::{Row, Sheet, key, scaled_number},
 };
 use anyhow::{Context as _, anyhow, bail, ensure};
-use serde::{Deserialize, Deserializer, de::Error as _};
+use serde::{
+    Deserialize, Deserializer,
+    de::{Error as _, SeqAccess, Visitor},
+};
 use serde_json::Value;
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, fmt};
 use sundog_network::{Region, Validator};
 
 const LAMPORTS_PER_SOL: u128 = 1_000_000_000;
+/// Ten times the largest cluster, which leaves room for unstaked vote accounts. A longer list is refused.
+const ENTRIES_MAX: usize = 100_000;
 const FORMATS: &str = "pass the output of `solana validators --output json`, getVoteAccounts or validators.app, or a CSV with a stake column";
 const STAKE: &str = "activatedstake activestake stake stakelamports activatedstakelamports activestakelamports lamports \
                      stakesol activatedstakesol activestakesol sol";
@@ -42,19 +47,52 @@ struct Document {
     result: Option<Box<Document>>,
     error: Option<Value>,
     #[serde(alias = "current")]
-    validators: Vec<Entry>,
-    delinquent: Vec<Entry>,
+    validators: Entries,
+    delinquent: Entries,
+}
+
+/// A JSON list that fails as soon as it is too long.
+#[derive(Default)]
+struct Entries(Vec<Entry>);
+
+impl<'de> Deserialize<'de> for Entries {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Self::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Entries {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list of validators")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<Self, A::Error> {
+        while let Some(entry) = list.next_element()? {
+            if self.0.len() == ENTRIES_MAX {
+                return Err(A::Error::custom(too_many_entries()));
+            }
+            self.0.push(entry);
+        }
+        Ok(self)
+    }
+}
+
+fn too_many_entries() -> String {
+    format!("the file is over the limit of {ENTRIES_MAX} entries; list only the staked validators of one epoch")
 }
 
 /// Returns the staked validators, largest first, and a summary of what was read.
 pub(super) fn parse(text: &str, geography: &[Region]) -> anyhow::Result<(Vec<Validator>, String)> {
     let opens_json = |line: &str| matches!(line, "{" | "[") || line.starts_with("{\"") || line.starts_with("[{");
-    let mut entries = match text.lines().position(opens_json) {
+    let mut entries = match text.lines().take(ENTRIES_MAX).position(opens_json) {
         _ if text.trim_start().starts_with(['{', '[']) => from_json(text)?,
         Some(above) => bail!("line {above}: there is text before the JSON; remove it"),
         None => from_csv(text)?,
     };
     let listed = entries.len();
+    ensure!(listed <= ENTRIES_MAX, too_many_entries());
     entries.retain(|entry| entry.stake > 0 && entry.is_active != Some(false));
 
     let mut total: u64 = 0;
@@ -124,7 +162,8 @@ fn from_json(text: &str) -> anyhow::Result<Vec<Entry>> {
         bail!("the file holds an error response, {error}; fetch the validators again");
     }
 
-    let Document { mut validators, delinquent, .. } = document.result.take().map_or(document, |result| *result);
+    let Document { validators: Entries(mut validators), delinquent: Entries(delinquent), .. } =
+        document.result.take().map_or(document, |result| *result);
     validators.extend(delinquent.into_iter().map(|entry| Entry { delinquent: Some(true), ..entry }));
     for (entry, number) in validators.iter_mut().zip(1..) {
         entry.place = format!("validator {}", entry.identity.clone().unwrap_or_else(|| number.to_string()));
@@ -155,6 +194,10 @@ fn json_degrees<'de, D: Deserializer<'de>, const MAX: u8>(deserializer: D) -> Re
 }
 
 fn from_csv(text: &str) -> anyhow::Result<Vec<Entry>> {
+    // Counting lines is much faster than parsing them. One is the header.
+    let mut filled = text.lines().filter(|line| line.contains(char::is_alphanumeric));
+    ensure!(filled.nth(ENTRIES_MAX + 1).is_none(), too_many_entries());
+
     let mut sheet = Sheet::parse(text)?;
     let header = take_header(&mut sheet.rows)?;
     let columns = Columns::new(&header, &sheet);

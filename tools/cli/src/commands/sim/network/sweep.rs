@@ -2,19 +2,18 @@
 
 use super::{
     args::{NetworkArgs, Offline},
-    latency, stakes,
+    inputs, latency,
 };
 use anyhow::{Context as _, ensure};
-use std::{fmt::Display, path::Path};
+use std::{
+    fmt::Display,
+    hash::{DefaultHasher, Hasher as _},
+};
 use sundog_network::{Cluster, Geography, Plan, Validator, mainnet};
-use sundog_storage::{files, text::Text};
-use sundog_terminal::invocation::meant;
 
 const DEFAULT_NODES: usize = 1_000;
 /// A larger sweep is refused, because it would take days.
 const RUNS_MAX: usize = 4_096;
-/// The output of validators.app is a few megabytes.
-const FILE_BYTES_MAX: u64 = 64 << 20;
 
 pub(super) struct Run {
     /// The values that set it apart in the sweep.
@@ -30,10 +29,14 @@ pub(super) struct Sweep {
     pub(super) fixed: Vec<String>,
     pub(super) stakes_source: String,
     pub(super) latency_source: String,
+    /// Whether any run of any shard counts votes in pools.
+    pub(super) pools_votes: bool,
+    /// A hash of the inputs and of every shard's runs. It leaves out file names, which can differ between machines.
+    pub(super) fingerprint: u64,
 }
 
 /// One combination of values.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 struct Point {
     labels: Vec<String>,
     plan: Plan,
@@ -48,13 +51,11 @@ struct Grid {
 
 impl Sweep {
     pub(super) fn new(args: &NetworkArgs) -> anyhow::Result<Self> {
-        let (geography, latency_source) = geography(args.latency.as_deref())?;
+        let (geography, latency_source) = inputs::geography(args.latency.as_deref())?;
         let (mut listed, mut stakes_source) = (None, mainnet::STAKES_CREDIT.to_owned());
         if let Some(path) = &args.stakes {
-            let (validators, summary) =
-                stakes::parse(&read(path)?, &geography).with_context(|| path.display().to_string())?;
-            listed = Some(validators);
-            stakes_source = format!("{}: {summary}", path.display());
+            let (validators, source) = inputs::validators(path, &args.nodes, &geography)?;
+            (listed, stakes_source) = (Some(validators), source);
         }
 
         let Grid { points, fixed } = Grid::new(args)?;
@@ -70,27 +71,13 @@ impl Sweep {
             };
             runs.push(Run { label, plan: point.plan, cluster });
         }
-        Ok(Self { runs, fixed, stakes_source, latency_source })
-    }
-}
 
-fn read(path: &Path) -> anyhow::Result<String> {
-    Ok(Text::decode(&files::read_bytes(&meant(path), FILE_BYTES_MAX)?).text)
-}
-
-fn geography(path: Option<&Path>) -> anyhow::Result<(Geography, String)> {
-    let Some(path) = path else {
-        let source = format!("{}, and {} ms within one", mainnet::LATENCY_CREDIT, mainnet::LOCAL_ROUND_TRIP_MS);
-        return Ok((mainnet::geography(), source));
-    };
-    let name = path.display().to_string();
-    if name.trim_end_matches("ms").parse::<f64>().is_ok() {
-        let round_trip = latency::round_trip(&name).context("--latency")?;
-        return Ok((mainnet::uniform_geography(round_trip), format!("every round trip takes {round_trip} ms")));
+        let all_nodes = listed.as_ref().map_or(DEFAULT_NODES, Vec::len);
+        let pools_votes = points.iter().any(|point| point.plan.pools_votes(point.nodes.unwrap_or(all_nodes)));
+        let mut hasher = DefaultHasher::new();
+        hasher.write(format!("{points:?} {listed:?} {geography:?}").as_bytes());
+        Ok(Self { runs, fixed, stakes_source, latency_source, pools_votes, fingerprint: hasher.finish() })
     }
-    let geography = latency::parse(&read(path)?).context(name.clone())?;
-    let source = format!("{name}: round trips between {} regions", geography.len());
-    Ok((geography, source))
 }
 
 impl Grid {
@@ -104,6 +91,7 @@ impl Grid {
             grid.fixed.push(format!("{DEFAULT_NODES} validators"));
         }
         grid.vary("# offline", &args.offline, |point, offline| point.offline = offline)?;
+        grid.vary("# ms slots", &args.slot_ms, |point, ms| point.plan.slot_ms = ms)?;
         grid.vary("fanout #", &args.fanout, |point, fanout| point.plan.fanout = fanout.into())?;
         grid.vary("erasure #", &args.erasure, |point, erasure| point.plan.erasure = erasure)?;
         grid.vary("# data shreds", &args.block_size, |point, shreds| point.plan.block_shreds = shreds)?;
@@ -112,6 +100,9 @@ impl Grid {
         grid.vary("# ms jitter", &args.jitter_ms, |point, ms| point.plan.jitter_ms = ms)?;
         grid.vary("# ms replay", &args.replay_ms, |point, ms| point.plan.replay_ms = ms)?;
         grid.vary("seed #", &args.seed, |point, seed| point.plan.seed = seed)?;
+        if args.protocols().len() > 1 {
+            grid.vary("#", args.protocols(), |point, protocol| point.plan.protocol = protocol)?;
+        }
         Ok(grid)
     }
 
@@ -140,8 +131,11 @@ impl Point {
             None => mainnet::validators(self.nodes.unwrap_or(DEFAULT_NODES)),
             Some(listed) => {
                 let (count, nodes) = (listed.len(), self.nodes.unwrap_or(listed.len()));
-                ensure!(nodes <= count, "the stake file has only {count} staked validators; lower --nodes or omit it");
-                ensure!(nodes <= Cluster::NODES_MAX, "{count} validators are too many; keep the largest with --nodes");
+                ensure!(nodes <= count, "--stakes has only {count} staked validators; lower --validators or omit it");
+                ensure!(
+                    nodes <= Cluster::NODES_MAX,
+                    "{count} validators are too many; keep the largest with --validators"
+                );
                 listed[..nodes].to_vec()
             }
         };

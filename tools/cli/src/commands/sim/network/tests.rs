@@ -17,6 +17,10 @@ fn sweep(line: &str) -> anyhow::Result<Sweep> {
     Sweep::new(&parse(line.split(' '))?)
 }
 
+fn report(line: &str) -> Report {
+    measure(&parse(line.split(' ')).unwrap(), &sweep(line).unwrap(), "1.2.3").unwrap()
+}
+
 #[track_caller]
 fn fails<T>(result: anyhow::Result<T>, expected: &str) {
     let message = format!("{:#}", result.err().expect(expected));
@@ -89,7 +93,7 @@ fn a_stake_file_may_have_a_bom_or_be_utf_16() {
 
 #[test]
 fn a_matrix_may_be_triangular_asymmetric_and_in_any_order() {
-    let geography = latency::parse("Round trips\n;c;a;b\na;;;10\nb;;11,5;4\nc;;20;30 ms").unwrap();
+    let (geography, _) = latency::parse("Round trips\n;c;a;b\na;;;10\nb;;11,5;4\nc;;20;30 ms").unwrap();
     let rows = Vec::from_iter(geography.iter().map(|region| region.round_trips_ms.clone()));
     assert_eq!(rows, [[2.0, 10.0, 20.0], [11.5, 4.0, 30.0], [20.0, 30.0, 2.0]]);
 
@@ -116,14 +120,12 @@ fn an_impossible_sweep_is_refused_before_it_starts() {
     fails(sweep("--erasure 100:100"), "at most 128");
     fails(sweep("--loss NaN"), "from 0 to 90");
     fails(sweep(&format!("--seed {0} --fanout {0}", ["1"; 65].join(","))), "over 4096 runs");
-    fails(runs_that_fit(&sweep("--alpenglow --nodes 10,5000").unwrap().runs, 16 << 30), "lower --nodes");
+    fails(runs_that_fit(&sweep("--alpenglow --nodes 10,5000").unwrap().runs, 16 << 30), "lower --validators");
 }
 
 #[test]
 fn the_table_json_and_csv_agree() {
-    let args = parse("--alpenglow --nodes 20 --slots 4 --block-size 32 --offline 0,50".split(' ')).unwrap();
-    let sweep = Sweep::new(&args).unwrap();
-    let report = Report { model: model::describe(&args, &sweep), runs: run_all(&sweep.runs, None).unwrap() };
+    let report = report("--alpenglow --nodes 20 --slots 4 --block-size 32 --offline 0,50");
     let finality = serde_json::to_value(&report).unwrap()["runs"][0]["finalized"][49]["median_ms"].to_string();
 
     let csv = sheet::Sheet::parse(&report.csv().unwrap()).unwrap().rows;
@@ -132,4 +134,102 @@ fn the_table_json_and_csv_agree() {
     let table = report.times().rows;
     assert_eq!([&table[2][3], &table[5][3]], [&finality, "never"]);
     assert!(report.text(80).contains("50% offline: stalled"));
+}
+
+#[test]
+fn a_matrix_may_have_extra_and_moved_columns() {
+    let (expected, _) = latency::parse("region,NA,LON,latitude,longitude\nNA,2,80,39,-77\nLON,81,3,51,0").unwrap();
+    for (text, ignored) in [
+        ("region,NA,notes,LON,lat,lng\nNA,2,near LON,80,39,-77\nLON,81,,3,51,0", "notes"),
+        ("id,lat,lng,LON,region,NA,pings\n1,39,-77,80,NA,2,500\n2,51,0,3,LON,81,500", "id pings"),
+        ("NA,LON,lat,lng,\n2,80,39,-77,NA\n81,3,51,0,LON", ""),
+        ("Measured,June\n,region,NA,LON,lat,lng\n0,NA,2,80,39,-77\n1,LON,81,3,51,0", ""),
+    ] {
+        let (geography, extra) = latency::parse(text).expect(text);
+        assert_eq!((&geography, extra.join(" ").as_str()), (&expected, ignored), "{text}");
+    }
+    fails(latency::parse(",a,b,Tokyo\na,1,2,3\nb,2,1,3"), "line 1: \"Tokyo\" has no row");
+    fails(latency::parse(",a,b,a\na,1,2,3\nb,2,1,3"), "line 1: a has a second column");
+    fails(latency::parse("a,b,region\n1,2,a\n2,1"), "line 3: the row names no region");
+}
+
+#[test]
+fn a_stake_file_past_either_limit_is_refused_before_the_rest_is_parsed() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    file.as_file().set_len((16 << 20) + 1).unwrap();
+    fails(inputs::validators(file.path(), &[], &[]), "limit of 16 MiB");
+    for text in ["stake\n".to_owned() + &"x\n".repeat(100_001), "[".to_owned() + &"{},".repeat(100_001)] {
+        fails(stakes::parse(&text, &[]), "limit of 100000 entries");
+    }
+}
+
+#[test]
+fn a_report_opens_with_the_stake_that_was_kept_its_regions_and_the_version() {
+    let report = report("--turbine-only --stakes 1.875,5,3,0.125 --validators 2 --block-size 32");
+    let (text, page) = (report.text(100), page::render(&report));
+    for fact in ["the largest 2 (80.0% of the stake, 0 delinquent)", " 62.5%, ", "sundog 1.2.3"] {
+        assert!(text.contains(fact) && page.split("<h2>").next().unwrap().contains(fact), "{fact} in {text}");
+    }
+}
+
+#[test]
+fn every_format_gives_the_sample_and_the_interval_and_admits_too_few_leaders() {
+    let short = report("--turbine-only --validators 30 --block-size 32");
+    let json = &serde_json::to_value(&short).unwrap()["runs"][0];
+    let [low, high] = ["low_ms", "high_ms"].map(|end| json["received"][49][end].to_string());
+    assert_eq!(short.intervals().rows[0][3..], [format!("{low} to {high}").as_str(), "95%", "6", "20", "rough"]);
+    let csv = sheet::Sheet::parse(&short.csv().unwrap()).unwrap().rows;
+    let cells = ["received50lowms", "producedleaders", "toofewleaders"].map(|name| csv[1].get(csv[0].column(name)));
+    assert_eq!(cells, [low.as_str(), "6", "true"].map(Some));
+    for output in [short.text(100), page::render(&short)] {
+        assert!(output.contains("6 leaders is too small"), "{output}");
+    }
+
+    // On a uniform network the leader does not matter, but it takes six of them to show that.
+    let warnings = |slots| {
+        report(&format!("--turbine-only --validators 30 --block-size 32 --latency 80 --slots {slots}")).warnings().len()
+    };
+    assert_eq!([1, 19, 20].map(warnings), [1, 1, 0]);
+}
+
+#[test]
+fn both_protocols_share_a_page_on_which_a_stall_has_no_count_of_skipped_slots() {
+    let report = report("--compare --stakes 1,1,1,1,1 --offline 40 --slots 8 --block-size 32 --slot-ms 200");
+    let runs =
+        Vec::from_iter(report.runs.iter().map(|run| (run.label.as_str(), run.plan.slot_ms, run.outcome.stalled)));
+    assert_eq!(runs, [("Tower BFT", 200, true), ("Alpenglow", 200, false)]);
+    assert_eq!(report.slots().rows[0][3], "stalled");
+    let page = page::render(&report);
+    assert!(page.contains("Tower BFT</span><i class='stall'>") && page.contains("Alpenglow</span><i style"));
+}
+
+#[test]
+fn merged_shards_equal_the_whole_sweep_and_anything_else_fails() {
+    const SWEEP: &str = "--compare --validators 4 --slots 4 --block-size 4 --erasure 4:4";
+    let directory = tempfile::tempdir().unwrap();
+    let saved = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
+    let json = |more: &str| serde_json::to_string(&report(&format!("{SWEEP} --shard {more}"))).unwrap();
+    let merge_with = |name: &str, text: &str| {
+        std::fs::write(directory.path().join(name), text).unwrap();
+        crate::commands::merge::run(&parse([directory.path().to_str().unwrap()]).unwrap())
+    };
+    for shard in ["1/3", "3/3"] {
+        let folder = directory.path().join("artifact");
+        let line = SWEEP.split(' ').chain(["--shard", shard, "--report", folder.to_str().unwrap()]);
+        run(&parse(line).unwrap(), "1.2.3").unwrap();
+    }
+
+    let second = json("2/3");
+    fails(merge_with("shard-2.json", ""), "did not finish: 2/3");
+    assert!(saved("report.html").contains("Missing shards: 2/3"));
+    fails(merge_with("b.json", &second[..500]), "b.json is damaged");
+    fails(merge_with("b.json", &second.replace("\"stake_percent\":1,", "\"stake_percent\":0,")), "inconsistent");
+    fails(merge_with("b.json", &second.replace("1.2.3", "1.2.4")), "different versions");
+    fails(merge_with("b.json", &json("2/3 --latency 9")), "different options or input files");
+    fails(merge_with("b.json", &json("2/2")), "different shard counts");
+
+    merge_with("b.json", &second).unwrap();
+    let whole = report(SWEEP);
+    assert_eq!([saved("report.html"), saved("report.csv")], [page::render(&whole), whole.csv().unwrap()]);
+    fails(merge_with("copy.json", &second), "there twice");
 }

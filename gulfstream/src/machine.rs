@@ -349,6 +349,7 @@ impl Machine for Gulfstream {
             Input::Packets { source, packets } => {
                 for packet in packets {
                     if bundles::is_message(&packet) {
+                        self.trail.mark_bundle(&packet, &Step::Received(source));
                         self.on_bundle_packet(now, source, &packet);
                         continue;
                     }
@@ -360,6 +361,7 @@ impl Machine for Gulfstream {
                 }
             }
             Input::Submit { packet, last_valid_block_height, .. } if bundles::is_message(&packet) => {
+                self.trail.mark_bundle(&packet, &Step::Submitted);
                 if let Err(why) = self.bundles.on_submit(now, &packet, last_valid_block_height) {
                     self.count_dropped(None, why);
                 }

@@ -1,6 +1,7 @@
 //! What happened to each transaction here, for whoever asks why one did not land. Nothing is decided by it.
 
-use crate::{DropReason, Source};
+use crate::{DropReason, Source, bundles};
+use bytes::Bytes;
 use sundog_types::{Pubkey, Signature, Slot};
 
 /// Marks that wait to be taken: a second of a flood. Further ones are not made.
@@ -86,6 +87,15 @@ impl Trail {
             let lost = step.is_loss().then(|| Box::new(signature));
             self.marks.push(Mark { tag: tag(&signature), lost, unix_ms: self.unix_ms, step });
         }
+    }
+
+    /// Notes a step of each transaction in a bundle's message, and returns their number.
+    pub fn mark_bundle(&mut self, message: &Bytes, step: &Step) -> usize {
+        let signatures = bundles::signatures_in(message);
+        for signature in &signatures {
+            self.mark(*signature, step.clone());
+        }
+        signatures.len()
     }
 
     /// Takes all marks.

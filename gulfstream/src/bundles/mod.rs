@@ -17,6 +17,7 @@ mod wire;
 pub(crate) use auction::FIRST_CHECK_ID;
 pub use auction::{Auction, Candidate};
 pub use offers::{PENDING_MAX, STATUSES_MAX, Status, Statuses};
+pub(crate) use wire::signatures_in;
 pub use wire::{Bid, MESSAGE_BYTES_MAX, Message, Rejection, TRANSACTIONS_MAX, is_message};
 
 use crate::{DropReason, Effect, leaders::UpcomingLeaders};

@@ -25,6 +25,12 @@ pub fn is_message(packet: &[u8]) -> bool {
     packet.starts_with(MAGIC)
 }
 
+/// The first signature of each transaction that a packet offers. Any other packet has none.
+pub(crate) fn signatures_in(packet: &Bytes) -> Vec<Signature> {
+    let Ok(Message { body: Body::Offer(bundle), .. }) = Message::decode(packet) else { return Vec::new() };
+    bundle.packets.iter().filter_map(|packet| first_signature(packet)).collect()
+}
+
 /// Names one attempt to land a bundle, among those of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct OfferId {

@@ -7,7 +7,10 @@ use crate::{
     ports::{Effect, Event, Input},
     view::View,
 };
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
     BlockKey, Who,
@@ -21,6 +24,8 @@ use sundog_types::{
 
 /// Three minutes of forwarding to two leaders in every slot. The oldest row is evicted.
 const FORWARDS_MAX: usize = 1_024;
+/// Dead slots whose reasons are kept: minutes of a leader that spoils every block. The lowest slot is evicted.
+const DEAD_SLOTS_MAX: usize = 256;
 
 /// The transactions that a node sent to one leader during one slot, retries included.
 #[doc(hidden)]
@@ -56,6 +61,7 @@ mod counters {
 #[derive(Clone, Default)]
 pub struct Activity {
     votes: VoteLog,
+    dead_slots: Arc<BTreeMap<Slot, String>>,
     forwards: Arc<VecDeque<Forwards>>,
     /// How many of the newest rows are of the current slot. They are logged when it ends.
     open_rows: usize,
@@ -84,6 +90,12 @@ impl Activity {
     #[must_use]
     pub fn forwards(&self) -> &VecDeque<Forwards> {
         &self.forwards
+    }
+
+    /// The recent dead slots, each with the reason why replay rejected its block.
+    #[must_use]
+    pub fn dead_slots(&self) -> &BTreeMap<Slot, String> {
+        &self.dead_slots
     }
 
     /// How many transactions were forwarded since the node started.
@@ -116,6 +128,7 @@ impl Activity {
         let reached = |slot: &Slot, milestone| Record::Reached { slot: slot.get(), milestone };
         let record = match event {
             Event::BlockComplete { block, .. } => return self.record_block(at, block),
+            Event::Dead { slot, why } => return self.record_dead(*slot, why),
             Event::Voted { vote, .. } => tower_vote(vote, Route::Own),
             Event::VoteSeen { vote, .. } if self.is_gossip_input => tower_vote(vote, Route::Gossip),
             Event::VoteSeen { vote, .. } => tower_vote(vote, Route::Direct),
@@ -130,7 +143,20 @@ impl Activity {
         self.votes.push(at, record);
     }
 
+    fn record_dead(&mut self, slot: Slot, why: &str) {
+        let dead_slots = Arc::make_mut(&mut self.dead_slots);
+        dead_slots.entry(slot).or_insert_with(|| why.to_owned());
+        if dead_slots.len() > DEAD_SLOTS_MAX {
+            dead_slots.pop_first();
+        }
+    }
+
     fn record_block(&mut self, at: u64, block: &FrozenBlock) {
+        // Repair can replace a dead block with a valid duplicate.
+        if self.dead_slots.contains_key(&block.slot) {
+            Arc::make_mut(&mut self.dead_slots).remove(&block.slot);
+        }
+
         let key = (block.slot, block.meta.bank_hash).into();
         self.votes.push(at, Record::Block { key, parent: block.meta.parent.get() });
         for executed in block.transactions.iter().filter(|executed| is_simple_vote(&executed.transaction)) {
@@ -231,5 +257,14 @@ mod tests {
         }
         assert_eq!((activity.forwards.len(), activity.forwarded()), (FORWARDS_MAX, 12 * FORWARDS_MAX as u64));
         assert!(activity.forwards.iter().all(|row| row.transactions == 6 && row.slot.get() >= FORWARDS_MAX as u64 / 2));
+    }
+
+    #[test]
+    fn the_reasons_of_the_lowest_dead_slots_are_evicted() {
+        let mut activity = Activity::default();
+        for slot in (0..=DEAD_SLOTS_MAX as u64).map(Slot::new) {
+            activity.record_event(0, &Event::Dead { slot, why: "a bad tick".to_owned() });
+        }
+        assert_eq!((activity.dead_slots.len(), activity.dead_slots.get(&Slot::ZERO)), (DEAD_SLOTS_MAX, None));
     }
 }

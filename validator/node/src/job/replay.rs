@@ -12,7 +12,7 @@ use sundog_types::{
     entry::{self, WireTransaction},
     executed::ExecutedTransaction,
     sign::Verifier,
-    transaction::size_limit,
+    transaction::{first_signature, size_limit},
 };
 
 /// How a block arrived, for the log line of its completion.
@@ -196,7 +196,9 @@ impl Stretch<'_> {
         let invalid = |which: &str, why: &dyn std::fmt::Display| {
             Err(format!("a transaction is not valid in this block: {which}: {why}"))
         };
-        let number = |index: usize| format!("number {index}");
+        // The signature lets `sundog poh` find the entry at fault.
+        let number =
+            |index: usize| format!("number {index} ({})", first_signature(wire[index].bytes).unwrap_or_default());
         if let Some(index) = wire.iter().position(|wire| wire.bytes.len() > size_limit(wire.bytes)) {
             return invalid(&number(index), &"it is longer than its version allows");
         }

@@ -281,9 +281,13 @@ impl Node {
             E::Check { id, packets } => self.out.push(Effect::Run(Job::CheckTransactions { id, packets })),
             E::Forward { to, addr, transactions } => {
                 let mut count = 0;
-                for packet in transactions.iter().filter(|packet| !bundles::is_message(packet)) {
-                    self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
-                    count += 1;
+                for packet in &transactions {
+                    if bundles::is_message(packet) {
+                        count += self.gulfstream.trail.mark_bundle(packet, &Step::Forwarded(to)) as u64;
+                    } else {
+                        self.gulfstream.trail.mark(signature_of(packet), Step::Forwarded(to));
+                        count += 1;
+                    }
                 }
                 if count > 0 {
                     let clock = self.clock_slot(self.now);

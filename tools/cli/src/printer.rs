@@ -12,7 +12,7 @@ use sundog_watch::trace::{Mechanism, Step, Tone, grouped};
 const SETTLE: Duration = Duration::from_millis(600);
 /// That something has not happened is worth a line only after this long.
 pub const OVERDUE: Duration = Duration::from_secs(2);
-/// The most routine steps under one heading, so that a large cluster still fits on a screen.
+/// The most routine steps of a mechanism under one heading, so that a large cluster still fits on a screen.
 const ROUTINE_STEPS_MAX: usize = 7;
 const WIDTH_MAX: usize = 110;
 /// The width of the column of times.
@@ -20,16 +20,16 @@ const MARGIN: usize = 12;
 
 pub(crate) struct Printer {
     width: usize,
-    heading: Option<Mechanism>,
+    heading: Option<[String; 2]>,
     /// When each step first appeared, or `None` once it is printed. Nodes limit the steps that they report.
     steps: BTreeMap<String, Option<Duration>>,
-    routine_steps: usize,
+    routine_steps: BTreeMap<Mechanism, usize>,
 }
 
 impl Printer {
     pub(crate) fn new() -> Self {
         let width = Screen::now().columns().clamp(2 * MARGIN, WIDTH_MAX);
-        Self { width, heading: None, steps: BTreeMap::new(), routine_steps: 0 }
+        Self { width, heading: None, steps: BTreeMap::new(), routine_steps: BTreeMap::new() }
     }
 
     /// The lines of the steps that have settled by `now`. A step that has not holds back those after it.
@@ -51,16 +51,18 @@ impl Printer {
             if self.steps.insert(step.text.clone(), None) == Some(None) {
                 continue;
             }
-            if self.heading.replace(step.mechanism) != Some(step.mechanism) {
-                let [name, purpose] = step.mechanism.heading();
+            let heading = step.heading();
+            if self.heading.as_ref() != Some(&heading) {
+                let [name, purpose] = self.heading.insert(heading);
                 lines.push(format!("{} {}", style::bold(name), style::dim(purpose)));
-                self.routine_steps = 0;
+                self.routine_steps.clear();
             }
 
-            self.routine_steps += usize::from(step.tone == Tone::Plain);
-            if step.tone != Tone::Plain || self.routine_steps <= ROUTINE_STEPS_MAX {
+            let routine_steps = self.routine_steps.entry(step.mechanism).or_default();
+            *routine_steps += usize::from(step.tone == Tone::Plain);
+            if step.tone != Tone::Plain || *routine_steps <= ROUTINE_STEPS_MAX {
                 lines.extend(self.step_lines(step));
-            } else if self.routine_steps == ROUTINE_STEPS_MAX + 1 {
+            } else if *routine_steps == ROUTINE_STEPS_MAX + 1 {
                 lines.push(format!("{:MARGIN$}{}", "", style::dim("… --json and the dashboard have the rest")));
             }
         }

@@ -49,7 +49,7 @@ pub fn gather(
     journal.about.title = format!("recording of the {}", journal.about.title);
     broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
     let mut details = Details::new(interrupt, LAST_DETAILS);
-    let mut recording = Recording::with_transactions(journal.into_batch(), named, |question| {
+    let mut recording = Recording::numbered(journal.into_batch(), remote.numbering().clone(), named, |question| {
         if !details.admit() {
             return Vec::new();
         }

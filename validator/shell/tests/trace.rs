@@ -6,12 +6,13 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::{Ledger, MemoryStore};
+use sundog_net::page::Subject;
 use sundog_node::View;
-use sundog_shell::run::trace::Trace;
-use sundog_sim::{Setup, World, WorldConfig};
+use sundog_shell::run::{delivery, mechanisms, trace::Trace};
+use sundog_sim::{Fault, Setup, World, WorldConfig};
 use sundog_telemetry::{
-    Answer, Member,
-    trace::{Journey, Status},
+    Answer, Member, Who,
+    trace::{Journey, Status, rank_poh_answers},
 };
 use sundog_turbine::{ClusterNodes, TreeRng};
 use sundog_types::{
@@ -64,6 +65,17 @@ impl Cluster {
         self.0.submit(host, vec![encode_transaction(&transfer).into()]);
         self.run(400);
         transfer.signatures[0]
+    }
+
+    /// The best-informed node's answer to `sundog poh`.
+    fn poh(&self, slot: Slot) -> Value {
+        let mut answers = Vec::new();
+        for (host, identity) in self.identities().iter().enumerate() {
+            let facts = mechanisms::describe(&Subject::Poh(slot), &self.ledger(host), self.view(host)).unwrap();
+            answers.extend(facts.map(|facts| Answer { node: Who::of(identity), facts }));
+        }
+        rank_poh_answers(&mut answers);
+        answers.remove(0).facts
     }
 
     fn journeys<const N: usize>(&mut self, signatures: [Signature; N]) -> [Journey; N] {
@@ -195,4 +207,41 @@ fn a_trace_reaches_the_root_on_an_instant_chain_and_under_alpenglow() {
         assert_says(&journey, &[words, "directly", "is rooted", "is finalized"]);
         assert_eq!(journey.status, Status::Finalized);
     }
+}
+
+#[test]
+fn every_flaw_makes_a_block_invalid_and_a_flawed_entry_is_named() {
+    for (fault, why, transactions) in [
+        (Fault::WrongEntryHash, "entry 0 does not follow", Some(0)),
+        (Fault::WrongTickCount, "", None),
+        (Fault::InvalidTransaction, "a transaction is not valid", Some(1)),
+    ] {
+        let mut cluster = Cluster::start(&[1_000, 600, 400], Setup::default());
+        cluster.0.hosts[1].fault = Some((fault, Slot::new(12)));
+        assert!(cluster.0.run_until(Duration::from_secs(60), |world| world.hosts[1].lied_in().is_some()));
+        cluster.run(1_500);
+
+        let block = cluster.poh(cluster.0.hosts[1].lied_in().unwrap());
+        assert!(block["invalid"]["why"].as_str().unwrap().contains(why), "{block}");
+        assert_eq!(block["rejected_by"].as_array().unwrap().len(), 2);
+        if let Some(transactions) = transactions {
+            let culprit = block["invalid"]["entry"].as_u64().unwrap() as usize;
+            assert_eq!(block["entries"][culprit]["transactions"], transactions);
+        }
+        assert_eq!(cluster.poh(Slot::new(block["parent"].as_u64().unwrap()))["invalid"], Value::Null);
+    }
+}
+
+#[test]
+fn an_instant_chain_without_loss_has_padding_but_no_tree() {
+    let mut setup = Setup::default();
+    setup.instant = true;
+    let mut cluster = Cluster(World::with_setup(WorldConfig::default(), setup));
+    cluster.run(3_000);
+
+    let slot = cluster.view(0).confirmed.parent_slot();
+    let follower = usize::from(cluster.view(0).leaders.leader(slot) == Some(cluster.identities()[0]));
+    let block = delivery::of_block(&cluster.ledger(follower), cluster.view(follower), slot).unwrap();
+    let count = |how: &str| block["counts"][how].as_u64().unwrap_or(0);
+    assert!(block["direct"] == true && count("padding") > 20 && count("recovered") < count("turbine"), "{block}");
 }

@@ -1,7 +1,8 @@
 //! The cluster as it is now, from its notes.
 
 use crate::{
-    About, Batch, Network, Note, Pace, State, Usage, Vote, What, Who, diagnosis::Progress, event::Event, overload,
+    About, Batch, Network, Note, Numbering, Pace, State, Usage, Vote, What, Who, diagnosis::Progress, event::Event,
+    overload,
 };
 use std::collections::{BTreeMap, VecDeque};
 use sundog_types::ConsensusKind;
@@ -30,6 +31,9 @@ pub struct Glance {
     pub leaders: BTreeMap<u64, Who>,
     /// Times and sentences, oldest first.
     pub events: VecDeque<(u64, String)>,
+    /// How slots are shown. The other fields hold ledger slots.
+    #[doc(hidden)]
+    pub numbering: Numbering,
     /// For members that have reported their state.
     pub(crate) progress: BTreeMap<Who, Progress>,
     pub(crate) unhealthy_since: Option<u64>,
@@ -45,7 +49,7 @@ impl Glance {
     /// Takes the next notes.
     pub fn take(&mut self, batch: Batch) {
         if batch.about.began != self.about.began {
-            *self = Self::default();
+            *self = Self { numbering: std::mem::take(&mut self.numbering), ..Self::default() };
         }
         self.about = batch.about;
         let ids = self.about.members.iter().map(|member| member.id);

@@ -28,6 +28,7 @@ mod journal;
 mod meter;
 mod network;
 mod note;
+mod numbering;
 mod overload;
 mod question;
 #[doc(hidden)]
@@ -41,6 +42,8 @@ pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Pace, Totals};
 pub use network::{Link, Network};
 pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
+#[doc(hidden)]
+pub use numbering::Numbering;
 #[doc(hidden)]
 pub use overload::OverloadWatch;
 pub use question::{Answer, Question, Recording};

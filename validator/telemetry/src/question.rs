@@ -1,6 +1,9 @@
 //! What nodes are asked when somebody looks, and a recording that has the answers ready.
 
-use crate::{Batch, Diagnosis, Glance, What, Who, trace::Journey};
+use crate::{
+    Batch, Diagnosis, Glance, Numbering, What, Who,
+    trace::{Journey, rank_poh_answers},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{
@@ -65,6 +68,7 @@ pub struct Answer {
 #[derive(Debug, Serialize)]
 pub struct Recording {
     pub batch: Batch,
+    numbering: Numbering,
     /// By question, as JSON. The page decodes only what it shows.
     answers: BTreeMap<String, String>,
     /// Each change of the cluster's diagnosis, with its time.
@@ -78,7 +82,18 @@ impl Recording {
     }
 
     /// The same, and the answers about these transactions.
-    pub fn with_transactions(batch: Batch, named: &[Signature], mut ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
+    pub fn with_transactions(batch: Batch, named: &[Signature], ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
+        Self::numbered(batch, Numbering::default(), named, ask)
+    }
+
+    /// The same for a chain that may have traveled in time.
+    #[doc(hidden)]
+    pub fn numbered(
+        batch: Batch,
+        numbering: Numbering,
+        named: &[Signature],
+        mut ask: impl FnMut(Question) -> Vec<Answer>,
+    ) -> Self {
         let failures = ask(Question::Failures);
         let failed = failures.iter().filter_map(|answer| answer.facts.as_array()).flatten();
         let failed = failed.filter_map(|failure| failure["signature"].as_str()?.parse().ok());
@@ -86,7 +101,7 @@ impl Recording {
         let first = [Question::Failures].into_iter().chain(first.into_iter().map(Question::Transaction));
         let (mut answers, mut bytes) = (BTreeMap::new(), 0);
         let blocks = batch.notes.iter().rev().filter_map(|note| match &note.what {
-            What::Block { key, last, .. } => Some((Slot::new(key.0), last)),
+            What::Block { key, last, .. } => Some((Slot::new(numbering.reachable(key.0)?), last)),
             _ => None,
         });
         let transactions =
@@ -105,7 +120,7 @@ impl Recording {
                 break;
             }
         }
-        Self { diagnoses: diagnoses(&batch), batch, answers }
+        Self { diagnoses: diagnoses(&batch, &numbering), batch, numbering, answers }
     }
 
     /// Adds what the PoH and Gulf Stream views show. `explore` answers a path below `/watch/explore/`.
@@ -114,21 +129,23 @@ impl Recording {
         self.answers.insert("explore/gulfstream".to_owned(), json!(explore("gulfstream")).to_string());
 
         let slots = self.batch.notes.iter().filter_map(|note| match note.what {
-            What::Block { key, .. } => Some(key.0),
+            What::Block { key, .. } => self.numbering.reachable(key.0),
             _ => None,
         });
         for slot in BTreeSet::from_iter(slots).into_iter().rev().take(POH_BLOCKS_MAX) {
             let mut answers = explore(&format!("poh/{slot}"));
+            rank_poh_answers(&mut answers);
             answers.truncate(1);
             self.answers.insert(format!("explore/poh/{slot}"), json!(answers).to_string());
         }
     }
 }
 
-fn diagnoses(batch: &Batch) -> Vec<(u64, Diagnosis)> {
+fn diagnoses(batch: &Batch, numbering: &Numbering) -> Vec<(u64, Diagnosis)> {
     let mut notes: Vec<_> = batch.notes.iter().collect();
     notes.sort_by_key(|note| note.at);
     let mut glance = Glance::default();
+    glance.numbering.clone_from(numbering);
     let mut changes: Vec<(u64, Diagnosis)> = Vec::new();
     for second in notes.chunk_by(|a, b| a.at / 1_000 == b.at / 1_000 && !matches!(a.what, What::Network(_))) {
         let notes = second.iter().copied().cloned().collect();

@@ -61,6 +61,7 @@ pub fn run(args: &MonitorArgs) -> anyhow::Result<()> {
         }
         glance.take(batch);
     }
+    glance.numbering = source.numbering();
     say(Screen::now().once(|room| live::text(glance.clone(), room.columns)));
     Ok(())
 }

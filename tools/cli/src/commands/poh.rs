@@ -8,7 +8,10 @@ use sundog_terminal::{
     screen::Screen,
     table::{Column, Table},
 };
-use sundog_watch::trace::{Names, PohEntry, PohSlot, counted, grouped};
+use sundog_watch::{
+    Who,
+    trace::{Invalid, Names, PohEntry, PohSlot, counted, grouped},
+};
 
 /// The most rows of the table, so that a busy block fits on a screen.
 const ROWS_MAX: usize = 16;
@@ -33,6 +36,15 @@ struct Block {
     parent: u64,
     leader: Option<String>,
     keeps_time: bool,
+    ledger_slot: Option<u64>,
+    skipped_slots: Option<u64>,
+    standing: Option<String>,
+    invalid: Option<Invalid>,
+    #[serde(default)]
+    rejected_by: Vec<Who>,
+    /// Whether the rest of the block is missing.
+    #[serde(default)]
+    is_partial: bool,
     #[serde(flatten)]
     chain: PohSlot,
 }
@@ -40,8 +52,7 @@ struct Block {
 /// Runs `sundog poh`.
 pub fn run(args: &PohArgs) -> anyhow::Result<()> {
     let nodes = args.target.nodes()?;
-    let (_, block) =
-        nodes.block(args.slot, |slot| nodes.explore::<Block>(&format!("poh/{slot}")).into_iter().next())?;
+    let block: Block = nodes.block(args.slot, |slot| nodes.poh(slot))?;
     if args.target.json {
         say_json(&block);
     } else {
@@ -56,25 +67,23 @@ fn lines(block: &Block, names: Names<'_>) -> Vec<String> {
     let leader = block.leader.as_deref().map(|leader| format!(", led by {}", names.of_identity(leader)));
     let totals = format!("{} and {}", counted(chain.ticks, "tick"), counted(chain.hashes, "hash"));
     let mut lines = vec![format!("Slot {slot}{}: {totals}", leader.unwrap_or_default())];
+    let culprit = block.invalid.as_ref().and_then(|invalid| invalid.entry);
+    if block.invalid.is_some() {
+        lines[0] += ", in an invalid block";
+    }
+
     if block.keeps_time {
-        let skipped = slot.saturating_sub(*parent).saturating_sub(1);
+        let skipped = block.skipped_slots.unwrap_or(slot.saturating_sub(*parent).saturating_sub(1));
         if skipped > 0 {
             lines.push(format!("The leader first ticked through {}.", counted(skipped, "skipped slot")));
         }
-        let legend = "  · empty tick   v votes   T transactions".to_owned();
-        lines.extend([String::new(), format!("  {}", strip(&chain.entries)), legend]);
+        let fault = if culprit.is_some() { "   ✕ at fault" } else { "" };
+        let legend = format!("  · empty tick   v votes   T transactions{fault}");
+        lines.extend([String::new(), format!("  {}", strip(&chain.entries, culprit)), legend]);
     } else {
         lines.push("Alpenglow keeps time with timeouts, so this chain only orders the entries.".to_owned());
     }
 
-    let start =
-        [String::new(), format!("end of slot {parent}"), String::new(), "0".to_owned(), short(&chain.start_hash)];
-    let mut rows = vec![start];
-    rows.extend(chain.entries.chunk_by(|one, next| one.is_tick() && next.is_tick()).map(row));
-    if rows.len() > ROWS_MAX {
-        let gap = ["…", "more in --json", "", "", ""].map(str::to_owned);
-        rows.splice(ROWS_MAX - 2..rows.len() - 1, [gap]);
-    }
     let columns = [
         Column::right("entry", 0),
         Column::left("holds", 0),
@@ -83,16 +92,59 @@ fn lines(block: &Block, names: Names<'_>) -> Vec<String> {
         Column::left("hash", 3),
     ];
     lines.push(String::new());
-    lines.extend(Table::new(columns, rows).lines(Screen::now().columns()));
-    lines.extend([String::new(), "The last hash is the slot's blockhash.".to_owned()]);
+    lines.extend(Table::new(columns, rows(block, culprit)).lines(Screen::now().columns()));
+    lines.push(String::new());
+    lines.extend(verdict(block, names));
     lines
 }
 
+fn verdict(block: &Block, names: Names<'_>) -> Vec<String> {
+    let mut lines = vec![match &block.invalid {
+        Some(Invalid { why, .. }) => format!("This block is invalid: {why}."),
+        None if block.standing.as_deref() == Some("rolled-back") => {
+            "This block was abandoned, because another fork was confirmed.".to_owned()
+        }
+        None => "The last hash is the slot's blockhash.".to_owned(),
+    }];
+    if !block.rejected_by.is_empty() {
+        let nodes: Vec<&str> = block.rejected_by.iter().map(|node| names.of(*node)).collect();
+        lines.push(format!("It was rejected by {}.", nodes.join(", ")));
+    }
+    if block.is_partial {
+        lines.push("The rest of the block is not stored.".to_owned());
+    }
+    lines
+}
+
+/// The first rows and the last one. The entry at fault always has a row of its own.
+fn rows(Block { parent, chain, .. }: &Block, culprit: Option<u64>) -> Vec<[String; 5]> {
+    let is_plain_tick = |entry: &PohEntry| entry.is_tick() && Some(entry.index) != culprit;
+    let runs = Vec::from_iter(chain.entries.chunk_by(|one, next| is_plain_tick(one) && is_plain_tick(next)));
+    let gap = ["…", "more in --json", "", "", ""].map(str::to_owned);
+
+    let start =
+        [String::new(), format!("end of slot {parent}"), String::new(), "0".to_owned(), short(&chain.start_hash)];
+    let mut rows = vec![start];
+    for (index, run) in runs.iter().enumerate() {
+        if Some(run[0].index) == culprit {
+            let mut cells = row(run);
+            cells[1] += "  ✕ at fault";
+            rows.push(cells);
+        } else if runs.len() < ROWS_MAX || rows.len() < ROWS_MAX - 2 || index + 1 == runs.len() {
+            rows.push(row(run));
+        } else if rows.last() != Some(&gap) {
+            rows.push(gap.clone());
+        }
+    }
+    rows
+}
+
 /// One character for each tick, by what was recorded during it.
-fn strip(entries: &[PohEntry]) -> String {
+fn strip(entries: &[PohEntry], culprit: Option<u64>) -> String {
     let mut symbols = Vec::new();
     for during in entries.split_inclusive(PohEntry::is_tick) {
         symbols.push(match during {
+            _ if during.iter().any(|entry| Some(entry.index) == culprit) => '✕',
             [_tick] => '·',
             _ if during.iter().any(|entry| entry.transactions > 0) => 'T',
             _ => 'v',
@@ -117,4 +169,30 @@ fn row(run: &[PohEntry]) -> [String; 5] {
 
 fn short(hash: &str) -> String {
     format!("{hash:.8}…")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn the_entry_at_fault_is_marked_even_where_the_table_is_cut_short() {
+        let mut facts = json!(PohSlot::default());
+        for (key, value) in [("slot", json!(8)), ("parent", json!(7)), ("keeps_time", json!(true))] {
+            facts[key] = value;
+        }
+        let mut block: Block = serde_json::from_value(facts).expect("the other fields are optional");
+        block.invalid = Some(Invalid::new("it is broken".to_owned(), Some(41)));
+        for index in 0..60 {
+            let mut entry = PohEntry::default();
+            (entry.index, entry.votes) = (index, u64::from(index % 4 == 0));
+            block.chain.entries.push(entry);
+        }
+
+        let rows = rows(&block, Some(41));
+        let last = Vec::from_iter(rows[ROWS_MAX - 2..].iter().map(|[index, holds, ..]| format!("{index} {holds}")));
+        assert_eq!(last, ["… more in --json", "41 1 tick  ✕ at fault", "… more in --json", "57–59 3 ticks"]);
+        assert_eq!(verdict(&block, Names::new(&[])), ["This block is invalid: it is broken."]);
+    }
 }

@@ -118,7 +118,7 @@ fn cells(vote: &TowerVote, note: &str, votes_a_mark: usize) -> [String; 6] {
     [
         slot.to_string(),
         depth.to_string(),
-        expires.saturating_sub(slot).to_string(),
+        2_u64.saturating_pow(depth).to_string(),
         expires.to_string(),
         bar,
         note.to_owned(),

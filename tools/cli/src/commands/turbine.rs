@@ -15,7 +15,7 @@ use sundog_terminal::{
 use sundog_types::{Slot, shred::SHREDS_PER_KIND};
 use sundog_watch::{
     Question,
-    trace::{counted, grouped},
+    trace::{Invalid, counted, grouped},
 };
 
 /// The most hops that are drawn, the busiest.
@@ -42,6 +42,17 @@ struct Timeline {
     complete_ms: Option<u64>,
     left_out: u64,
     arrivals: Vec<Arrival>,
+    ledger_slot: Option<u64>,
+    #[serde(default)]
+    padding_shreds: u64,
+    #[serde(default)]
+    direct: bool,
+}
+
+#[derive(Default, Deserialize)]
+struct Verdict {
+    ledger_slot: Option<u64>,
+    invalid: Option<Invalid>,
 }
 
 #[derive(Deserialize)]
@@ -54,8 +65,14 @@ struct Arrival {
 #[derive(Default, Serialize)]
 struct Spread {
     slot: u64,
+    ledger_slot: u64,
     leader: String,
     data_shreds: u64,
+    /// How many of those are empty.
+    padding_shreds: u64,
+    /// Whether the leader sent its shreds to every node, without a tree.
+    direct: bool,
+    invalid: Option<Invalid>,
     /// Whether the block has more shreds than a node records.
     truncated: bool,
     nodes: Vec<Receiver>,
@@ -90,9 +107,14 @@ pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
         say_json(&spread);
     } else {
         let mut lines = spread.lines();
-        let command = args.target.command(&format!("ledger shreds {}", spread.slot));
+        let command = args.target.command(&format!("ledger shreds {}", spread.ledger_slot));
         lines.extend([String::new(), format!("{command} shows each shred at one node.")]);
-        print_page(["Turbine", "sends each shred of a block down its own stake-weighted tree"], &lines);
+        let purpose = if spread.direct {
+            "needs no tree on this instant chain: the leader sends to every node"
+        } else {
+            "sends each shred of a block down its own stake-weighted tree"
+        };
+        print_page(["Turbine", purpose], &lines);
     }
     Ok(())
 }
@@ -100,9 +122,19 @@ pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
 impl Spread {
     fn read(nodes: &Nodes, slot: u64) -> Option<Self> {
         let names = nodes.names();
-        let timelines = decoded::<Timeline>(nodes.ask(|node| node.ask(Question::Shreds(Slot::new(slot)))));
+        let Verdict { ledger_slot, invalid } = nodes.poh(slot).unwrap_or_default();
+        let mut timelines = decoded::<Timeline>(nodes.ask(|node| node.ask(Question::Shreds(Slot::new(slot)))));
+        // A node that has missed a time travel gives this number to another block.
+        timelines.retain(|(_, timeline)| ledger_slot.zip(timeline.ledger_slot).is_none_or(|(best, own)| best == own));
         let (_, first) = timelines.iter().min_by_key(|(_, timeline)| timeline.first_unix_ms)?;
-        let mut spread = Self { slot, leader: names.of_identity(&first.leader).to_owned(), ..Self::default() };
+        let mut spread = Self {
+            slot,
+            leader: names.of_identity(&first.leader).to_owned(),
+            ledger_slot: first.ledger_slot.unwrap_or(slot),
+            direct: timelines.iter().all(|(_, timeline)| timeline.direct),
+            invalid,
+            ..Self::default()
+        };
 
         for member in &nodes.members {
             let name = member.name.clone();
@@ -123,6 +155,7 @@ impl Spread {
             }
             spread.hops.extend(senders.into_iter().map(|(from, shreds)| Hop { from, to: name.clone(), shreds }));
             spread.data_shreds = spread.data_shreds.max(data_shreds.values().sum());
+            spread.padding_shreds = spread.padding_shreds.max(timeline.padding_shreds);
             spread.truncated |= timeline.left_out > 0;
 
             let first_ms = timeline.first_unix_ms - first.first_unix_ms;
@@ -134,7 +167,7 @@ impl Spread {
         Some(spread)
     }
 
-    fn lines(&self) -> Vec<String> {
+    fn introduction(&self) -> Vec<String> {
         let Self { slot, leader, .. } = self;
         let sets = counted(self.data_shreds.div_ceil(SHREDS_PER_KIND as u64), "FEC set");
         let shreds = counted(self.data_shreds, "data shred");
@@ -144,8 +177,24 @@ impl Spread {
                 if self.truncated { "the first " } else { "" }
             ),
             "A set has 32 data and 32 coding shreds, and any 32 of them recover the rest.".to_owned(),
-            String::new(),
         ];
+        if self.padding_shreds > 0 {
+            let rest = if self.direct { "which nodes fill in without receiving it" } else { "which fills up the sets" };
+            lines.push(format!("{} of the data shreds are empty padding, {rest}.", grouped(self.padding_shreds)));
+        }
+        if self.nodes.iter().any(|node| node.data_shreds.contains_key("recovered")) {
+            lines.push(
+                "A node recovers a set as soon as it can, so a recovered shred may only have been late.".to_owned(),
+            );
+        }
+        lines.extend(self.invalid.iter().map(|invalid| format!("This block is invalid: {}.", invalid.why)));
+        lines
+    }
+
+    fn lines(&self) -> Vec<String> {
+        let leader = &self.leader;
+        let mut lines = self.introduction();
+        lines.push(String::new());
 
         let columns = [
             Column::left("node", 0),
@@ -177,13 +226,14 @@ impl Spread {
 
 impl Receiver {
     fn row(&self) -> [String; 4] {
-        const VERBS: [(&str, &str); 6] = [
+        const VERBS: [(&str, &str); 7] = [
             ("own", "produced"),
             ("turbine", "received"),
             ("recovered", "recovered"),
             ("repair", "repaired"),
             ("synced", "fetched while catching up"),
             ("stored", "read from disk"),
+            ("padding", "of padding filled in"),
         ];
         let mut counts = Vec::new();
         for (how, verb) in VERBS {

@@ -3,11 +3,15 @@
 use crate::query::{member, servers};
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::Value;
 use std::{path::PathBuf, thread};
 use sundog_localnet::{Cluster, Layout};
 use sundog_net::page::{Lookup, Remote};
-use sundog_watch::{Answer, Member, Who, trace::Names};
+use sundog_watch::{
+    Answer, Member, Numbering, Who,
+    trace::{Names, rank_poh_answers},
+};
 
 /// How many slots are searched for the newest block.
 const SEARCHED_SLOTS: u64 = 64;
@@ -42,6 +46,17 @@ impl Target {
         let dir = self.dir.as_deref().map(member::dir_flag).unwrap_or_default();
         format!("`sundog {words}{dir}{}`", if self.url.is_some() { " --url URL" } else { "" })
     }
+}
+
+/// The slot that a node is in.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Clock {
+    slot: u64,
+    /// Older nodes report the ledger's slot as `slot`.
+    ledger_slot: Option<u64>,
+    confirmed_height: u64,
+    numbering: Numbering,
 }
 
 pub(crate) struct Nodes {
@@ -86,6 +101,14 @@ impl Nodes {
         decoded(self.ask(|remote| remote.explore(&lookup)))
     }
 
+    /// The best-informed node's report on the entries of a block, and on whether it is valid.
+    pub fn poh<T: DeserializeOwned>(&self, slot: u64) -> Option<T> {
+        let reports = self.explore(&format!("poh/{slot}"));
+        let mut answers = Vec::from_iter(reports.into_iter().map(|(node, facts)| Answer { node, facts }));
+        rank_poh_answers(&mut answers);
+        decoded(answers).into_iter().next().map(|(_, block)| block)
+    }
+
     /// Every running node's report on Gulf Stream, which includes its current slot.
     pub fn gulfstream<T: DeserializeOwned>(&self) -> anyhow::Result<Vec<(Who, T)>> {
         let reports = self.explore("gulfstream");
@@ -98,19 +121,29 @@ impl Nodes {
 
     /// What `read` finds about the block of a slot. Without a slot, it reads the newest block that has had time to spread.
     pub fn block<T>(&self, slot: Option<u64>, read: impl Fn(u64) -> Option<T>) -> anyhow::Result<T> {
-        let reports = self.gulfstream::<serde_json::Value>()?;
-        let now = reports.iter().filter_map(|(_, facts)| facts["slot"].as_u64()).max().unwrap_or_default();
+        // A node that is cut off keeps time, but may have missed a time travel.
+        let clocks = self.gulfstream::<Clock>()?.into_iter().map(|(_, clock)| clock);
+        let clock = clocks.max_by_key(|clock| (clock.confirmed_height, clock.slot)).unwrap_or_default();
+        let now = clock.slot;
         let Some(slot) = slot else {
-            let recent = (now.saturating_sub(SEARCHED_SLOTS)..now.saturating_sub(1)).rev();
-            let found = recent.chain([now.saturating_sub(1)]).find_map(read);
+            let last = clock.ledger_slot.unwrap_or(now).saturating_sub(1);
+            let recent = (last.saturating_sub(SEARCHED_SLOTS)..last).rev().chain([last]);
+            let found = recent.filter_map(|slot| clock.numbering.reachable(slot)).find_map(read);
             return found.context("there is no recent block; name a slot, or check `sundog status`");
         };
 
         read(slot).with_context(|| match slot {
             0 => "slot 0 is the genesis, which no leader produced; try a later slot".to_owned(),
             _ if slot >= now => format!("slot {slot} has not ended yet; the cluster is in slot {now}"),
+            _ if let Some(number) = self.number_of_ledger_slot(slot) => {
+                format!("slot {slot} was skipped; after time travel, what the logs call slot {slot} is slot {number}")
+            }
             _ => format!("slot {slot} was skipped or has been purged; omit the slot to see the newest block"),
         })
+    }
+
+    fn number_of_ledger_slot(&self, slot: u64) -> Option<u64> {
+        self.explore::<Value>(&format!("block/{slot}")).iter().find_map(|(_, facts)| facts["namesake_slot"].as_u64())
     }
 }
 

@@ -9,6 +9,7 @@ use crate::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     thread,
     time::{Duration, Instant},
@@ -22,7 +23,7 @@ use sundog_platform::{
 use sundog_terminal::invocation::Invocation;
 use sundog_types::Pubkey;
 use sundog_watch::{
-    About, Answer, Batch, Cause, Hold, Journal, Member, Note, OverloadWatch, Question, State, What, Who,
+    About, Answer, Batch, Cause, Hold, Journal, Member, Note, Numbering, OverloadWatch, Question, State, What, Who,
 };
 
 /// Notes that are kept: ten minutes of three nodes, in 5 MB.
@@ -55,6 +56,8 @@ struct Gathered {
     gateway: Option<GatewayInfo>,
     /// The validators that a failover has left without a node.
     vacant: Vec<(usize, Pubkey)>,
+    /// For each node, its confirmed slot and how it numbers slots.
+    numberings: BTreeMap<usize, (u64, Numbering)>,
     /// When a reader last asked.
     read: Option<Instant>,
 }
@@ -84,6 +87,7 @@ impl Hub {
             cluster: Cluster::default(),
             gateway: None,
             vacant: Vec::new(),
+            numberings: BTreeMap::new(),
             read: None,
         });
         let hub = Arc::new(Self {
@@ -208,6 +212,8 @@ impl Hub {
                 .rev()
                 .find_map(|note| if let What::State(state) = &note.what { Some(state.clone()) } else { None })
                 .or(last);
+            let confirmed = last.as_ref().map_or(0, |state| state.confirmed);
+            lock(&self.gathered).numberings.insert(place, (confirmed, source.numbering()));
             if let (Source::Rpc(_), Some(pid)) = (source, node.pid) {
                 // Sundog's nodes hear votes sooner, and with their towers.
                 notes.retain_mut(|note| match note.what {
@@ -243,6 +249,14 @@ impl Site for Hub {
         let mut gathered = lock(&self.gathered);
         gathered.read = Some(Instant::now());
         gathered.journal.since(next)
+    }
+
+    /// A node that is down or cut off may have missed a time travel.
+    fn numbering(&self) -> Numbering {
+        let Gathered { numberings, cluster, .. } = &*lock(&self.gathered);
+        let best =
+            numberings.iter().max_by_key(|(place, (confirmed, _))| (cluster.awake(**place).is_some(), *confirmed));
+        best.map(|(_, (_, numbering))| numbering.clone()).unwrap_or_default()
     }
 
     fn ask(&self, question: Question) -> Vec<Answer> {

@@ -12,7 +12,7 @@ use crate::{
 use serde_json::json;
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
-use sundog_net::client::Client;
+use sundog_net::{client::Client, page::fetch_numbering};
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;
 use sundog_types::ConsensusKind;
@@ -182,9 +182,11 @@ impl Watch {
         let Some((client, slot)) = first else { return };
         let Some(from) = self.printed.next(slot) else { return };
         let Ok(leaders) = client.call("getSlotLeaders", &json!([from, slot - from + 1])) else { return };
-        let finalized = client.slot("finalized").unwrap_or_default();
-        let confirmed = client.slot("confirmed").unwrap_or_default();
+        let numbering = fetch_numbering(client);
+        let [finalized, confirmed] =
+            ["finalized", "confirmed"].map(|level| numbering.number(client.slot(level).unwrap_or_default()));
         for (slot, leader) in (from..=slot).zip(leaders.as_array().into_iter().flatten()) {
+            let slot = numbering.number(slot);
             let leader = cluster.nodes.iter().find(|node| Some(node.identity.as_str()) == leader.as_str());
             let name = leader.map_or("?", |node| node.name.as_str());
             terminal

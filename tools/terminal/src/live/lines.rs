@@ -74,7 +74,10 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     let slots = [("slot", state.clock), ("confirmed", state.confirmed), ("finalized", state.finalized)];
     let diagnosis = glance.diagnosis();
     lines.push(fitted(
-        slots.map(|(name, slot)| format!("{name} {slot}")).into_iter().chain([diagnosis.headline()]),
+        slots
+            .map(|(name, slot)| format!("{name} {}", glance.numbering.number(slot)))
+            .into_iter()
+            .chain([diagnosis.headline()]),
         columns,
     ));
     let latency =
@@ -82,7 +85,9 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     let figures = [format!("{} tx/s", pace.tps), latency, format!("skipped {} %", pace.skipped_percent)];
     lines.push(fitted(figures.into_iter().chain(diagnosis.protocol.map(|protocol| protocol.to_string())), columns));
     let turns = glance.leaders.range(state.clock..).filter(|(slot, _)| **slot == state.clock || *slot % 4 == 0);
-    let when = |slot: u64| if slot == state.clock { "leader".to_owned() } else { format!("{slot}:") };
+    let when = |slot: u64| {
+        if slot == state.clock { "leader".to_owned() } else { format!("{}:", glance.numbering.number(slot)) }
+    };
     lines.push(fitted(turns.map(|(slot, leader)| format!("{} {}", when(*slot), glance.name(*leader))), columns));
     let links = glance.network.links.iter().map(|link| format!("{} to {}: {}", link.from, link.to, link.fault));
     lines.push(
@@ -141,7 +146,7 @@ fn cells(view: &View, cluster: &State, is_halted: bool, place: usize) -> [String
     let glance = &view.glance;
     let (member, row) = (&glance.about.members[place], glance.row(place));
     let shown = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-    let number = |number: Option<u64>| shown(number.map(|number| number.to_string()));
+    let number = |slot: Option<u64>| shown(slot.map(|slot| glance.numbering.number(slot).to_string()));
     let (tip, voted) = (row.state.as_ref().map(|state| state.tip), row.vote.as_ref().map(|vote| vote.block.0));
     let lag = tip.or(voted).map(|slot| cluster.tip.saturating_sub(slot));
     let total: f64 = glance.about.members.iter().map(|member| member.stake as f64).sum();
@@ -158,7 +163,7 @@ fn cells(view: &View, cluster: &State, is_halted: bool, place: usize) -> [String
         }
         .to_owned(),
         number(tip),
-        number(lag),
+        shown(lag.map(|slots| slots.to_string())),
         number(row.vote.as_ref().map(|vote| vote.root).or(row.state.as_ref().map(|state| state.finalized))),
         number(voted),
         format!("{:.1}%", 100.0 * member.stake as f64 / total.max(1.0)),

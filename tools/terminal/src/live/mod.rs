@@ -19,7 +19,7 @@ use std::{
 };
 use sundog_net::page::{Remote, Source};
 use sundog_platform::kernel::stdio;
-use sundog_watch::{Batch, Glance};
+use sundog_watch::{Batch, Glance, Numbering};
 
 /// How often the cluster is asked, and the screen drawn if no key is pressed.
 const EVERY: Duration = Duration::from_millis(200);
@@ -27,7 +27,7 @@ const EVERY: Duration = Duration::from_millis(200);
 const NEWS_MAX: usize = 32;
 
 enum News {
-    Notes(Result<Batch, String>),
+    Notes(Result<Batch, String>, Numbering),
     /// What came of an order.
     Done(String),
 }
@@ -97,7 +97,10 @@ fn run(
         }
         for news in news.try_iter() {
             match news {
-                News::Notes(notes) => view.trouble = notes.map(|batch| view.glance.take(batch)).err(),
+                News::Notes(notes, numbering) => {
+                    view.glance.numbering = numbering;
+                    view.trouble = notes.map(|batch| view.glance.take(batch)).err();
+                }
                 News::Done(message) => (view.status, view.is_busy) = (message, false),
             }
         }
@@ -126,7 +129,7 @@ fn follow(mut source: Source, news: &SyncSender<News>) {
     loop {
         let notes = source.notes().map_err(|error| error.to_string());
         let pause = notes.as_ref().map_or(10 * EVERY, |batch| if batch.more { Duration::ZERO } else { EVERY });
-        if news.send(News::Notes(notes)).is_err() {
+        if news.send(News::Notes(notes, source.numbering())).is_err() {
             return;
         }
         thread::sleep(pause);

@@ -2,11 +2,14 @@
 
 mod idls;
 mod lookup;
+mod numbering;
 mod remote;
 mod stock;
 
 pub use idls::{WorkspaceIdls, apply_idls};
 pub use lookup::{FeedFilter, FeedOutcome, Lookup, Subject};
+#[doc(hidden)]
+pub use numbering::{fetch_numbering, numbering_of};
 pub use remote::{Remote, Source};
 pub use stock::Stock;
 
@@ -18,6 +21,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::any,
 };
+use numbering::NumberedBatch;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::{
@@ -26,7 +30,10 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_telemetry::{Answer, Batch, Glance, Question, trace::Journey};
+use sundog_telemetry::{
+    Answer, Batch, Glance, Numbering, Question,
+    trace::{Journey, rank_poh_answers},
+};
 
 /// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
 const TOKEN_HEADER: &str = "x-sundog-token";
@@ -48,6 +55,12 @@ const HEADERS: [(&str, &str); 4] = [
 pub trait Site: Send + Sync {
     /// The notes from this number on.
     fn notes(&self, next: u64) -> Batch;
+
+    /// How the ledger slots in the notes are shown.
+    #[doc(hidden)]
+    fn numbering(&self) -> Numbering {
+        Numbering::default()
+    }
 
     /// What the nodes answer.
     fn ask(&self, question: Question) -> Vec<Answer>;
@@ -97,6 +110,7 @@ impl Follower {
             more = batch.more;
             self.glance.take(batch);
         }
+        self.glance.numbering = site.numbering();
         &self.glance
     }
 }
@@ -160,7 +174,7 @@ async fn answer(
             trace(&*site, &follower, signature)
         }
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
-            Some(next) => Ok(json(&site.notes(next))),
+            Some(next) => Ok(json(&NumberedBatch { batch: site.notes(next), numbering: site.numbering() })),
             None => Ok(json(&site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
         },
         _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
@@ -176,8 +190,12 @@ fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str) -> Result
 
 fn explore(site: &dyn Site, uri: &Uri) -> Result<Response, Refusal> {
     let path = uri.path_and_query().and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
-    let lookup = path.unwrap_or_default().parse().map_err(|why| (StatusCode::BAD_REQUEST, why))?;
-    Ok(json(&site.explore(&lookup)))
+    let lookup: Lookup = path.unwrap_or_default().parse().map_err(|why| (StatusCode::BAD_REQUEST, why))?;
+    let mut answers = site.explore(&lookup);
+    if matches!(lookup.subject, Subject::Poh(_)) {
+        rank_poh_answers(&mut answers);
+    }
+    Ok(json(&answers))
 }
 
 fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, Refusal> {

@@ -1,10 +1,10 @@
 //! Follows a cluster as its page does.
 
-use super::{Lookup, Outcome, Stock, TOKEN_HEADER};
+use super::{Lookup, NumberedBatch, Outcome, Stock, TOKEN_HEADER};
 use crate::client::{CallError, Client};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use sundog_telemetry::{Answer, Batch, Diagnosis, Question};
+use sundog_telemetry::{Answer, Batch, Diagnosis, Numbering, Question};
 
 /// How long notes and answers may take.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -18,6 +18,7 @@ pub struct Remote {
     pub url: String,
     pub token: Option<String>,
     next: u64,
+    numbering: Numbering,
 }
 
 impl Remote {
@@ -27,7 +28,7 @@ impl Remote {
         let (url, rest) = link.split_once('#').unwrap_or((link, ""));
         let url = url.trim_end_matches('/').trim_end_matches("/metrics").to_owned();
         let token = rest.split('&').find_map(|part| part.strip_prefix("token=")).map(str::to_owned);
-        Self { client: Client::patient(&url, PATIENCE), url, token, next: 0 }
+        Self { client: Client::patient(&url, PATIENCE), url, token, next: 0, numbering: Numbering::default() }
     }
 
     /// The link to the page. A browser does not send what follows the `#`, so the token gets into no log.
@@ -47,7 +48,16 @@ impl Remote {
     /// # Errors
     /// If the server does not answer, or has no page.
     pub fn notes(&mut self) -> Result<Batch, CallError> {
-        self.get(&format!("notes/{}", self.next)).inspect(|batch: &Batch| self.next = batch.next)
+        let NumberedBatch { batch, numbering } = self.get(&format!("notes/{}", self.next))?;
+        (self.next, self.numbering) = (batch.next, numbering);
+        Ok(batch)
+    }
+
+    /// How slots are shown, as of the last notes.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn numbering(&self) -> &Numbering {
+        &self.numbering
     }
 
     /// The server's diagnosis of its cluster.
@@ -100,6 +110,16 @@ impl Source {
         match self {
             Self::Page(remote) => remote.notes(),
             Self::Rpc(stock) => stock.notes(),
+        }
+    }
+
+    /// How slots are shown, as of the last notes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn numbering(&self) -> Numbering {
+        match self {
+            Self::Page(remote) => remote.numbering.clone(),
+            Self::Rpc(stock) => stock.numbering.clone(),
         }
     }
 }

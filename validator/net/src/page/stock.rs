@@ -1,10 +1,13 @@
 //! Notes of a cluster from the JSON-RPC that every node has.
 
+use super::fetch_numbering;
 use crate::client::{CallError, Client, host_of};
 use serde_json::{Value, json};
 use std::{cmp::Reverse, collections::BTreeMap, time::Instant};
 use sundog_platform::clock::unix_ms;
-use sundog_telemetry::{About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, State, Totals, Vote, What, Who};
+use sundog_telemetry::{
+    About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, Numbering, State, Totals, Vote, What, Who,
+};
 use sundog_types::Pubkey;
 
 /// After each round the node is left alone for so many times as long as the round took. So a node that is far away or
@@ -20,6 +23,7 @@ pub struct Stock {
     /// Whether each validator was delinquent in the last round.
     delinquent: BTreeMap<Who, bool>,
     due: Instant,
+    pub(super) numbering: Numbering,
 }
 
 fn number(value: &Value) -> u64 {
@@ -47,6 +51,7 @@ impl Stock {
             meter: Meter::default(),
             delinquent: BTreeMap::new(),
             due: Instant::now(),
+            numbering: Numbering::default(),
         }
     }
 
@@ -58,6 +63,7 @@ impl Stock {
         let (began, mut notes) = (Instant::now(), Vec::new());
         if began >= self.due {
             notes = self.round()?;
+            self.numbering = fetch_numbering(&self.client);
             self.due = Instant::now() + began.elapsed() * REST;
         }
         Ok(Batch { about: self.about.clone(), notes, ..Batch::default() })

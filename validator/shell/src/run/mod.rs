@@ -14,6 +14,6 @@ pub use api::{chain, evidence, feed, history, readers, streams};
 pub use peers::{joining, peer_keeper, peer_stake, spy};
 pub use process::{shell, supervision, validator, watch};
 #[doc(hidden)]
-pub use telemetry::mechanisms;
+pub use telemetry::{delivery, mechanisms, numbers};
 pub use telemetry::{explain, metrics, notes, pages, pushes, shreds, trace, written};
 pub use threads::{driver, lanes, recorder, round, snapshot_taker, storage_thread, workers};

@@ -79,7 +79,8 @@ impl Glance {
             let needed = self.consensus().quorum();
             found.push(general(Cause::NoProgress, format!("no block gets votes from {needed} of the stake")));
         } else if !is_halted && !progress.finalizes() {
-            found.push(general(Cause::NoProgress, format!("nothing was finalized after slot {}", progress.finalized)));
+            let slot = self.numbering.number(progress.finalized);
+            found.push(general(Cause::NoProgress, format!("nothing was finalized after slot {slot}")));
         }
         // A cluster that keeps up is healthy, however busy its machine is.
         if let Some(text) = self.overload.clone().filter(|_| !found.is_empty()) {

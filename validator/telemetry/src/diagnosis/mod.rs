@@ -106,6 +106,13 @@ impl Glance {
     /// Diagnoses the cluster from the notes taken so far.
     #[must_use]
     pub fn diagnosis(&self) -> Diagnosis {
+        let mut diagnosis = self.diagnose();
+        diagnosis.since_slot = diagnosis.since_slot.map(|slot| self.numbering.number(slot));
+        diagnosis
+    }
+
+    /// The diagnosis, dated by a ledger slot.
+    fn diagnose(&self) -> Diagnosis {
         let progress = self.best_progress();
         let is_halted = progress.has_stopped() || self.cannot_confirm();
         let causes = self.findings(&progress, is_halted);
@@ -141,7 +148,7 @@ impl Glance {
 
     /// Remembers when the cluster stopped being healthy.
     pub(crate) fn track_health(&mut self) {
-        self.unhealthy_since = self.diagnosis().since_slot;
+        self.unhealthy_since = self.diagnose().since_slot;
         self.has_started |= self.unhealthy_since.is_none() && self.progress.len() == self.about.members.len();
     }
 }

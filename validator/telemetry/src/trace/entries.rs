@@ -57,7 +57,13 @@ impl PohSlot {
     /// Numbers the entries that follow the hash `start`.
     #[must_use]
     pub fn new(start: Hash, entries: &[Entry]) -> Self {
-        Self::listing(start, entries, |index| index + ENTRIES_MAX >= entries.len())
+        Self::around(start, entries, None)
+    }
+
+    /// The same, but the list includes the entry with index `marked` however long the block is.
+    #[must_use]
+    pub fn around(start: Hash, entries: &[Entry], marked: Option<u64>) -> Self {
+        Self::listing(start, entries, |index| index + ENTRIES_MAX >= entries.len() || marked == Some(index as u64))
     }
 
     fn listing(start: Hash, entries: &[Entry], is_listed: impl Fn(usize) -> bool) -> Self {
@@ -110,5 +116,6 @@ mod tests {
         let slot = PohSlot::new(Hash::default(), &ticks);
         assert_eq!((slot.ticks, slot.hashes, slot.entries.len()), (3_000, 6_000, ENTRIES_MAX));
         assert_eq!(slot.entries.last().map(|last| (last.index, last.hash_count)), Some((2_999, 6_000)));
+        assert_eq!(PohSlot::around(Hash::default(), &ticks, Some(7)).entries[0].index, 7);
     }
 }

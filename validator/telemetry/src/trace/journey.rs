@@ -1,18 +1,13 @@
 //! Merges the nodes' reports about a transaction into one list of steps.
 
 use super::{
-    Mechanism, Names, Step, Tone, counted, grouped,
-    report::{BlockReport, Copies, Fate, Mark, MarkKind, NodeReport},
-    shred_steps,
-    vote_steps::Election,
+    Fork, Names, Step, Tone, block_steps, forward_steps,
+    report::{BlockReport, Copies, Fate, MarkKind, NodeReport, executed_at, marks},
 };
 use crate::{Answer, Member, Who};
 use serde::{Deserialize as _, Serialize};
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
-
-/// A forward that arrives after this long, perhaps as a retry, gets a step of its own.
-const LATE_MS: u64 = 2_000;
 
 /// How far a transaction has come. Greater is further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -57,29 +52,20 @@ impl Journey {
         }
 
         let blocks = blocks(&nodes);
-        let landed = blocks.last().map(|(block, _)| *block).filter(|block| block.fate != Fate::Abandoned);
-        let mut steps = forwarding_steps(&nodes, landed, names);
-        let is_decided = landed.is_some_and(|block| block.fate >= Fate::Confirmed);
-        let mut strays = Vec::new();
-        for (block, copies) in &blocks {
-            if is_decided && Some(block.slot) > landed.map(|block| block.slot) {
-                strays.push(stray_step(block, copies, &nodes, names));
-                continue;
-            }
-            steps.extend(entry_steps(block, copies, &nodes, names));
-            let election = Election::new(block, copies, names);
-            // The shreds and votes of a fork that lost would push those of the winner off the screen.
-            if !is_decided || block.fate >= Fate::Confirmed {
-                steps.extend(shred_steps::steps(block, copies, &nodes, names));
-                steps.extend(election.votes());
-            }
-            steps.extend(election.decisions());
-        }
-        steps.append(&mut strays);
+        let candidates = blocks.iter().map(|(block, _)| *block).filter(|block| block.fate != Fate::Abandoned);
+        let landed = candidates.max_by_key(|block| block.fate);
+        let is_purged = landed.is_none() && nodes.iter().any(|report| report.is_purged);
+        let mut steps = if is_purged { Vec::new() } else { sections(&blocks, landed, &nodes, names) };
         let start = steps.iter().filter_map(|step| step.at).min().unwrap_or_default();
         steps.iter_mut().for_each(|step| step.ms = step.at.map(|at| at - start));
 
-        let (status, summary) = landed.map_or_else(|| where_it_stopped(&nodes), outcome);
+        let (status, summary) = match landed {
+            Some(block) => outcome(block),
+            None if is_purged => {
+                (Status::Unknown, "Its block has been purged, or undone by a network reset.".to_owned())
+            }
+            None => where_it_stopped(&nodes),
+        };
         let silent = members.iter().filter(|member| nodes.iter().all(|report| report.node != member.id));
         let silent = silent.map(|member| member.name.clone()).collect();
         Self { status, summary, slot: landed.map(|block| block.slot), steps, silent, nodes }
@@ -88,13 +74,15 @@ impl Journey {
     /// The steps under their headings, as the dashboard reads them.
     #[must_use]
     pub fn for_dashboard(&self) -> Vec<Answer> {
-        let sections = self.steps.chunk_by(|one, next| one.mechanism == next.mechanism);
-        let facts = sections.map(|steps| json!({"heading": steps[0].mechanism.heading(), "steps": steps})).collect();
+        let sections = self.steps.chunk_by(|one, next| one.heading() == next.heading());
+        let facts = sections
+            .map(|steps| json!({"heading": steps[0].heading(), "fork": steps[0].fork, "steps": steps}))
+            .collect();
         vec![Answer { node: Who::ALL, facts }]
     }
 }
 
-/// Each block that holds the transaction, as the best-informed node and all others report it. The best block is last.
+/// Each block that holds the transaction, as the best-informed node and all others report it. The oldest is first.
 fn blocks(nodes: &[NodeReport]) -> Vec<(&BlockReport, Copies<'_>)> {
     let mut by_slot = BTreeMap::<u64, (&BlockReport, Copies<'_>)>::new();
     for report in nodes {
@@ -106,105 +94,50 @@ fn blocks(nodes: &[NodeReport]) -> Vec<(&BlockReport, Copies<'_>)> {
             }
         }
     }
-    let mut blocks: Vec<_> = by_slot.into_values().collect();
-    blocks.sort_by_key(|(block, _)| (block.fate != Fate::Abandoned, block.fate));
-    blocks
+    by_slot.into_values().collect()
 }
 
-fn marks(nodes: &[NodeReport]) -> impl Iterator<Item = (&NodeReport, &Mark)> {
-    nodes.iter().flat_map(|report| report.steps.iter().map(move |mark| (report, mark)))
-}
-
-fn find_mark(nodes: &[NodeReport], node: Who, kind: MarkKind, peer: Who) -> Option<&Mark> {
-    let report = nodes.iter().find(|report| report.node == node)?;
-    report.steps.iter().find(|mark| mark.kind == kind && mark.peer == Some(peer))
-}
-
-fn executed_at(nodes: &[NodeReport], slot: u64) -> Option<u64> {
-    marks(nodes).find(|(_, mark)| mark.kind == MarkKind::Executed && mark.slot == Some(slot)).map(|(_, mark)| mark.at)
-}
-
-fn forwarding_steps(nodes: &[NodeReport], landed: Option<&BlockReport>, names: Names<'_>) -> Vec<Step> {
-    // While it is in a block, what becomes of its other copies does not matter.
-    let end = landed.and_then(|block| executed_at(nodes, block.slot));
-    let mut shown = Vec::from_iter(marks(nodes).filter(|(_, mark)| end.is_none_or(|end| mark.at <= end)));
-    shown.sort_by_key(|(_, mark)| (mark.at, mark.slot));
+/// All steps. One block is told by mechanism. Several forks are told one by one, each with the retries that led to it.
+fn sections(
+    blocks: &[(&BlockReport, Copies<'_>)],
+    landed: Option<&BlockReport>,
+    nodes: &[NodeReport],
+    names: Names<'_>,
+) -> Vec<Step> {
+    let end = landed.and_then(|block| executed_at(nodes, block.slot)).unwrap_or(u64::MAX);
+    let mut forwards = forward_steps::steps(nodes, end, names);
+    let winner = landed.filter(|block| block.fate >= Fate::Confirmed).map(|block| block.slot);
+    if let ([(block, copies)], Some(_)) = (blocks, landed) {
+        return [forwards, block_steps::steps(block, copies, winner, nodes, names)].concat();
+    }
 
     let mut steps = Vec::new();
-    let mut best_blame = 0;
-    for (report, mark) in shown {
-        best_blame = best_blame.max(mark.blame);
-        let peer = mark.peer.map(|peer| format!(" {}", names.of(peer))).unwrap_or_default();
-        let text = format!("{} {}{peer}", report.name, mark.words);
-        let mut step = Step::new(Mechanism::GulfStream, mark.at, report.node, text);
-        let forward = |from| find_mark(nodes, from, MarkKind::Forwarded, report.node);
-
-        match (mark.kind, mark.peer) {
-            (MarkKind::Duplicate, _) => continue,
-            // These are part of the entry's step, and of the forward's.
-            (MarkKind::Executed, _) if report.blocks.iter().any(|block| Some(block.slot) == mark.slot) => continue,
-            (MarkKind::Received, Some(from))
-                if forward(from).is_some_and(|sent| mark.at.abs_diff(sent.at) < LATE_MS) =>
-            {
-                continue;
-            }
-            (MarkKind::Held, _) if nodes.iter().any(|other| forward(other.node).is_some()) => continue,
-            (MarkKind::Forwarded, Some(leader)) => {
-                step.text.extend(mark.slot.map(|slot| format!(" for slot {slot}")));
-                if let Some(arrival) = find_mark(nodes, leader, MarkKind::Received, report.node) {
-                    step.detail = format!("arrived (+{} ms)", grouped(arrival.at.saturating_sub(mark.at)));
-                    step.nodes.push(leader);
-                } else if nodes.iter().any(|other| other.node == leader) {
-                    (step.detail, step.tone) = ("has not arrived".to_owned(), Tone::Waiting);
-                }
-            }
-            // That a doomed transaction also expired would only distract from the cause.
-            _ if (1..best_blame).contains(&mark.blame) => continue,
-            _ if mark.blame > 0 => step.tone = Tone::Bad,
-            _ => {}
+    for (index, (block, copies)) in blocks.iter().enumerate() {
+        let executed = executed_at(nodes, block.slot).unwrap_or(u64::MAX);
+        let count = forwards.iter().take_while(|step| step.at.unwrap_or(u64::MAX) <= executed).count();
+        let mut section: Vec<Step> = forwards.drain(..count).collect();
+        if index == 0 {
+            steps.append(&mut section);
         }
-        steps.push(step);
-    }
 
-    for report in nodes {
-        let Some(rejection) = &report.rejection else { continue };
-        let text = format!("{} rejected it in preflight", report.name);
-        steps.push(Step { tone: Tone::Bad, ..Step::new(Mechanism::GulfStream, rejection.at, report.node, text) });
+        section.extend(block_steps::steps(block, copies, winner, nodes, names));
+        let fork = Some(Fork { slot: block.slot, outcome: block_steps::fork_outcome(block, winner) });
+        steps.extend(in_time_order(section).map(|step| Step { fork, ..step }));
     }
-    steps.sort_by_key(|step| (step.at, step.tone == Tone::Bad));
+    steps.append(&mut forwards);
     steps
 }
 
-fn entry_steps(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], names: Names<'_>) -> Vec<Step> {
-    let mechanism = if block.has_certificates { Mechanism::Entries } else { Mechanism::Poh };
-    let step = |at, text| Step { nodes: copies.keys().copied().collect(), ..Step::new(mechanism, at, Who::ALL, text) };
-    let leader = block.leader.map_or("its leader", |leader| names.of(leader));
-    let mut executed = step(executed_at(nodes, block.slot), format!("{leader} executed it in slot {}", block.slot));
-    if block.error.is_some() {
-        executed.text += ", where it failed";
-        executed.tone = Tone::Bad;
+/// A step without a time stays behind those before it, and one that is still awaited comes last.
+fn in_time_order(steps: Vec<Step>) -> impl Iterator<Item = Step> {
+    let mut latest = 0;
+    let mut timed = Vec::new();
+    for step in steps {
+        latest = latest.max(step.at.unwrap_or(0));
+        timed.push((step.at.unwrap_or(if step.tone == Tone::Waiting { u64::MAX } else { latest }), step));
     }
-    let Some(poh) = &block.poh else { return vec![executed] };
-
-    let entry = &poh.entry;
-    executed.detail = format!("entry {}", entry.index);
-    if !block.has_certificates {
-        let [count, total] = [entry.hash_count, poh.block_hashes].map(grouped);
-        let tick = entry.tick.saturating_add(1);
-        executed.detail += &format!(", tick {tick} of {}, hash {count} of {total}", poh.block_ticks);
-    }
-    let hashes = counted(entry.num_hashes, "hash");
-    let mixed = counted(entry.transactions.saturating_add(entry.votes), "transaction");
-    let link = format!("{:.8}… → {hashes}, mixing in {mixed} → {:.8}…", poh.previous_hash, entry.hash);
-    vec![executed, step(None, link)]
-}
-
-/// A later leader, which lacked the confirmed block, executed the transaction too.
-fn stray_step(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], names: Names<'_>) -> Step {
-    let leader = block.leader.map_or("another leader", |leader| names.of(leader));
-    let text = format!("{leader} also put it in slot {}, on a fork that lost", block.slot);
-    let step = Step::new(block.protocol(), executed_at(nodes, block.slot), Who::ALL, text);
-    Step { nodes: copies.keys().copied().collect(), ..step }
+    timed.sort_by_key(|(at, _)| *at);
+    timed.into_iter().map(|(_, step)| step)
 }
 
 fn outcome(block: &BlockReport) -> (Status, String) {
@@ -244,6 +177,8 @@ fn where_it_stopped(nodes: &[NodeReport]) -> (Status, String) {
         (Status::Pending, format!("It was rolled back with slot {slot}, and has not landed again."))
     } else if let Some((report, mark)) = newest(MarkKind::Executed) {
         (Status::Pending, format!("{} {}, but that block is not complete.", report.name, mark.words))
+    } else if let Some(why) = nodes.iter().find_map(|report| report.bundle.as_ref()?.why.as_ref()) {
+        (Status::Pending, format!("Its bundle has not landed yet: {why}."))
     } else if let Some((report, _)) = newest(MarkKind::Held) {
         (Status::Pending, format!("It is queued at {}, which has not put it in a block.", report.name))
     } else if let Some((report, _)) = newest(MarkKind::Forwarded) {

@@ -6,17 +6,21 @@
 //!   the VoteLog ----------'
 //! ```
 
+mod block_steps;
 mod entries;
+mod forward_steps;
 mod journey;
 mod report;
 mod shred_steps;
 mod step;
 #[cfg(test)]
 mod tests;
+mod validity;
 mod vote_log;
 mod vote_steps;
 
 pub use entries::{PohEntry, PohPosition, PohSlot};
 pub use journey::{Journey, Status};
-pub use step::{Mechanism, Names, Step, Tone, counted, grouped};
+pub use step::{Fork, ForkOutcome, Mechanism, Names, Step, Tone, counted, grouped};
+pub use validity::{Invalid, rank_poh_answers};
 pub use vote_log::{BlockVotes, Milestone, Record, Route, VoteKind, VoteLog};

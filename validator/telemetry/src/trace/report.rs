@@ -15,6 +15,21 @@ pub(super) struct NodeReport {
     pub blocks: Vec<BlockReport>,
     #[serde(skip_serializing)]
     pub rejection: Option<Rejection>,
+    /// Only the node that accepted a bundle reports it.
+    pub bundle: Option<Bundle>,
+    /// The recent slots whose blocks the node found invalid.
+    #[serde(skip_serializing)]
+    pub dead_slots: Vec<u64>,
+    /// Whether the transaction was in a block that has been purged, or undone by a network reset.
+    #[serde(skip_serializing)]
+    pub is_purged: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Bundle {
+    pub id: String,
+    pub status: String,
+    pub why: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -33,16 +48,40 @@ pub(super) struct Mark {
     /// The slot in which it was executed, or the next slot of the leader that it was forwarded to.
     pub slot: Option<u64>,
     pub blame: u8,
+    pub repeats: Vec<Occurrence>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub(super) struct Occurrence {
+    pub at: u64,
+    pub slot: Option<u64>,
+}
+
+impl Mark {
+    /// Every time that it happened, oldest first.
+    pub(super) fn occurrences(&self) -> impl Iterator<Item = Occurrence> {
+        std::iter::once(Occurrence { at: self.at, slot: self.slot }).chain(self.repeats.iter().copied())
+    }
+}
+
+pub(super) fn marks(nodes: &[NodeReport]) -> impl Iterator<Item = (&NodeReport, &Mark)> {
+    nodes.iter().flat_map(|report| report.steps.iter().map(move |mark| (report, mark)))
+}
+
+pub(super) fn executed_at(nodes: &[NodeReport], slot: u64) -> Option<u64> {
+    marks(nodes).find(|(_, mark)| mark.kind == MarkKind::Executed && mark.slot == Some(slot)).map(|(_, mark)| mark.at)
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum MarkKind {
+    Submitted,
     Received,
     Forwarded,
     Held,
     Executed,
     Duplicate,
+    BundleFailed,
     #[default]
     #[serde(other)]
     Other,
@@ -66,6 +105,10 @@ pub(super) struct BlockReport {
 }
 
 impl BlockReport {
+    pub(super) const fn ordering(&self) -> Mechanism {
+        if self.has_certificates { Mechanism::Entries } else { Mechanism::Poh }
+    }
+
     pub(super) const fn protocol(&self) -> Mechanism {
         if self.has_certificates { Mechanism::Alpenglow } else { Mechanism::Tower }
     }

@@ -1,21 +1,24 @@
 //! How the shred that holds a transaction reached each node.
 
 use super::{
-    Mechanism, Names, Step, Tone,
+    Mechanism, Names, Step, Tone, counted,
     report::{BlockReport, Copies, Delivery, NodeReport},
+    step::ordinal,
 };
 use crate::Who;
+use sundog_types::shred::SHREDS_PER_KIND;
 
 pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeReport], names: Names<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut missing = Vec::new();
-    for NodeReport { node, name, .. } in reports.iter().filter(|report| Some(report.node) != block.leader) {
+    for NodeReport { node, name, dead_slots, .. } in reports.iter().filter(|report| Some(report.node) != block.leader) {
         match copies.get(node).map(|copy| &copy.turbine) {
             Some(Some(delivery)) => steps.push(arrival(*node, delivery, copies, names)),
             Some(None) => {
                 let text = format!("{name} has the block, but no record of how this shred arrived");
                 steps.push(Step::new(Mechanism::Turbine, None, *node, text));
             }
+            None if dead_slots.contains(&block.slot) => {}
             None => missing.push(*node),
         }
     }
@@ -23,7 +26,9 @@ pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeRep
 
     if let (Some(shred), Some(set), Some(leader)) = (block.shred, block.fec_set, block.leader) {
         let sent = copies.get(&leader).and_then(|copy| copy.turbine.as_ref()).filter(|sent| sent.how == "own");
-        let text = format!("it was broadcast in data shred {shred} of slot {}, in FEC set {set}", block.slot);
+        let set = ordinal(set / SHREDS_PER_KIND as u32 + 1);
+        let text =
+            format!("it was broadcast in data shred {shred} of slot {}, in the block's {set} FEC set", block.slot);
         steps.insert(0, Step::new(Mechanism::Turbine, sent.map(|sent| sent.at), leader, text));
     }
     if !missing.is_empty() {
@@ -46,7 +51,7 @@ fn arrival(node: Who, delivery: &Delivery, copies: &Copies<'_>, names: Names<'_>
     };
 
     let mut counts = Vec::new();
-    for (how, verb) in [("recovered", "recovered"), ("repair", "repaired")] {
+    for (how, verb) in [("recovered", "recovered"), ("repair", "repaired"), ("padding", "of padding filled in")] {
         counts.extend(delivery.set.get(how).map(|count| format!("{count} {verb}")));
     }
     let mut step = Step::new(Mechanism::Turbine, delivery.at, node, text);
@@ -75,5 +80,10 @@ fn other_shreds(delivery: &Delivery, names: Names<'_>) -> String {
     senders.sort_unstable();
     let senders =
         if matches!(senders.len(), 1 | 2) { senders.join(" and ") } else { format!("{} nodes", senders.len()) };
-    format!("{} shreds sent by {senders}", delivery.senders.values().sum::<u32>())
+
+    let count = delivery.senders.values().copied().map(u64::from).sum();
+    // Empty shreds are known without being sent, and so count toward the 32 that recovery takes.
+    let has_used_padding = count < SHREDS_PER_KIND as u64 && delivery.set.contains_key("padding");
+    let padding = if has_used_padding { ", and the set's padding" } else { "" };
+    format!("{} sent by {senders}{padding}", counted(count, "shred"))
 }

@@ -49,6 +49,24 @@ pub enum Tone {
     Bad,
 }
 
+/// What became of a fork.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum ForkOutcome {
+    Open,
+    Won,
+    Lost,
+}
+
+/// A fork that a transaction was on, named after the block that holds it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Fork {
+    pub slot: u64,
+    pub outcome: ForkOutcome,
+}
+
 /// Something that happened to a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -64,11 +82,37 @@ pub struct Step {
     pub tone: Tone,
     /// The nodes whose records it comes from.
     pub nodes: Vec<Who>,
+    /// Set if the transaction was on several forks, or was rolled back.
+    pub fork: Option<Fork>,
+    /// Whether a node sent the transaction again.
+    pub retry: bool,
 }
 
 impl Step {
     pub(super) fn new(mechanism: Mechanism, at: impl Into<Option<u64>>, node: Who, text: String) -> Self {
-        Self { mechanism, at: at.into(), ms: None, text, detail: String::new(), tone: Tone::Plain, nodes: vec![node] }
+        Self {
+            mechanism,
+            at: at.into(),
+            ms: None,
+            text,
+            detail: String::new(),
+            tone: Tone::Plain,
+            nodes: vec![node],
+            fork: None,
+            retry: false,
+        }
+    }
+
+    /// The heading of its section, which is its fork if it has one, and otherwise its mechanism.
+    #[must_use]
+    pub fn heading(&self) -> [String; 2] {
+        let Some(Fork { slot, outcome }) = self.fork else { return self.mechanism.heading().map(str::to_owned) };
+        let outcome = match outcome {
+            ForkOutcome::Open => "is not confirmed",
+            ForkOutcome::Won => "won",
+            ForkOutcome::Lost => "was abandoned",
+        };
+        [format!("The fork of slot {slot}"), outcome.to_owned()]
     }
 }
 
@@ -107,6 +151,18 @@ impl<'a> Names<'a> {
 #[must_use]
 pub fn grouped(number: u64) -> String {
     if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
+}
+
+/// A position such as `1st` or `12th`.
+pub(super) fn ordinal(number: u32) -> String {
+    let suffix = match (number % 100, number % 10) {
+        (11..=13, _) => "th",
+        (_, 1) => "st",
+        (_, 2) => "nd",
+        (_, 3) => "rd",
+        _ => "th",
+    };
+    format!("{number}{suffix}")
 }
 
 /// A number with its noun, such as `1 vote` or `2,000 hashes`.

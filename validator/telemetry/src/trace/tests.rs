@@ -50,3 +50,44 @@ fn a_later_expiry_does_not_hide_why_a_transaction_was_dropped() {
 fn numbers_are_grouped_and_nouns_agree_with_them() {
     assert_eq!([1, 1_002_030].map(|number| counted(number, "hash")), ["1 hash", "1,002,030 hashes"]);
 }
+
+#[test]
+fn fec_sets_are_counted_from_one() {
+    let block = json!({"slot": 7, "leader": member(0).id, "shred": 70, "fec_set": 64});
+    assert!(journey(&[json!({"blocks": [block]})]).steps[1].text.ends_with("in the block's 3rd FEC set"));
+    assert_eq!([1, 2, 4, 12, 21, 113].map(step::ordinal), ["1st", "2nd", "4th", "12th", "21st", "113th"]);
+}
+
+#[test]
+fn each_fork_is_one_section_and_a_late_arrival_belongs_to_its_retry() {
+    let executed = |at, slot| json!({"at": at, "kind": "executed", "slot": slot});
+    let repeats = json!([{"at": 2_000, "slot": 12}, {"at": 21_000, "slot": 60}, {"at": 23_000, "slot": 64}]);
+    let forward =
+        json!({"at": 0, "kind": "forwarded", "words": "sent it to", "peer": member(1).id, "repeats": repeats});
+    let arrival = json!({"at": 21_003, "kind": "received", "peer": member(0).id});
+    let forked = journey(&[
+        json!({"steps": [forward, executed(900, 8)], "blocks": [{"slot": 8, "fate": "abandoned"}]}),
+        json!({"steps": [arrival, executed(21_200, 60)], "blocks": [{"slot": 60, "fate": "confirmed"}]}),
+    ]);
+
+    let sections = Vec::from_iter(forked.steps.chunk_by(|one, next| one.heading() == next.heading()));
+    let [first, lost, won] = sections[..] else { panic!("{sections:#?}") };
+    assert_eq!((first.len(), first[0].detail.as_str()), (1, "did not arrive before the next attempt"));
+    assert_eq!(lost[0].heading(), ["The fork of slot 8", "was abandoned"]);
+    assert_eq!(won[0].heading(), ["The fork of slot 60", "won"]);
+    assert_eq!([&won[0].text, &won[0].detail], ["node-0 sent it to node-1 for slot 60, as retry 2", "arrived (+3 ms)"]);
+    assert!(forked.steps.iter().filter_map(|step| step.at).is_sorted());
+}
+
+#[test]
+fn a_node_that_rejected_a_block_is_not_waited_for() {
+    let spoiled = journey(&[json!({"blocks": [{"slot": 8}]}), json!({"dead_slots": [8]})]);
+    assert_eq!(spoiled.steps[1].text, "node-1 rejected slot 8 as invalid");
+    assert!(spoiled.steps.iter().all(|step| step.tone != Tone::Waiting));
+}
+
+#[test]
+fn a_transaction_whose_block_is_gone_is_not_pending() {
+    let gone = journey(&[json!({"steps": [{"kind": "submitted"}]}), json!({"is_purged": true})]);
+    assert_eq!((gone.status, gone.steps.len()), (Status::Unknown, 0));
+}

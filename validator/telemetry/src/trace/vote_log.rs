@@ -1,6 +1,6 @@
 //! The blocks and votes that one node saw lately, in order, and how each vote reached it.
 
-use crate::{BlockKey, Who};
+use crate::{BlockKey, Numbering, Who};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -91,6 +91,18 @@ pub struct BlockVotes {
     pub(super) milestones: Vec<Reached>,
     /// When a later block of another fork was confirmed.
     pub(super) overtaken_at: Option<u64>,
+}
+
+impl BlockVotes {
+    /// The same with the slot numbers that RPC gives.
+    #[must_use]
+    pub fn numbered(mut self, numbering: &Numbering) -> Self {
+        let voted = self.votes.iter_mut().map(|vote| &mut vote.slot);
+        for slot in voted.chain(self.milestones.iter_mut().map(|reached| &mut reached.slot)) {
+            *slot = numbering.number(*slot);
+        }
+        self
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use super::text;
 use serde_json::{Value, json};
-use sundog_net::client::Client;
+use sundog_net::{client::Client, page::fetch_numbering};
 
 /// The hexadecimal digits of a bundle id.
 const ID_DIGITS: usize = 64;
@@ -20,8 +20,19 @@ pub(super) fn id_in(pasted: &str) -> Option<String> {
 
 /// The bundle with this id or signature. If it was sent to several nodes, the one that got furthest counts.
 pub(super) fn find(rpc_urls: &[String], key: &str) -> Option<Value> {
-    let reports = rpc_urls.iter().filter_map(|url| Client::new(url).call("sundog_getBundle", &json!([key])).ok());
-    reports.filter(Value::is_object).max_by_key(|report| (report["status"] == "Landed", report["status"] == "Pending"))
+    let reports = rpc_urls.iter().filter_map(|url| ask(&Client::new(url), key));
+    reports.max_by_key(|report| (report["status"] == "Landed", report["status"] == "Pending"))
+}
+
+/// One node's report, with the slot numbers of RPC. A network reset undoes the bundles that had landed.
+fn ask(client: &Client, key: &str) -> Option<Value> {
+    let mut report = client.call("sundog_getBundle", &json!([key])).ok().filter(Value::is_object)?;
+    let numbering = fetch_numbering(client);
+    if let Some(slot) = report["landed_slot"].as_u64() {
+        report["landed_slot"] = numbering.reachable(slot)?.into();
+    }
+    report["why"] = report["why"].as_str().map(|why| numbering.message(why)).into();
+    Some(report)
 }
 
 pub(super) fn lines(report: &Value) -> Vec<String> {
@@ -41,7 +52,7 @@ pub(super) fn lines(report: &Value) -> Vec<String> {
     lines
 }
 
-/// Adds a transaction's bundle to its own explanation. Nodes keep none for a transaction whose bundle did not land.
+/// Adds a transaction's bundle to its own explanation. A node may remember a bundle for longer than its trace.
 pub(super) fn beside(
     own: anyhow::Result<(Value, Vec<String>)>,
     report: Option<Value>,

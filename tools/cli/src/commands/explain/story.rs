@@ -10,6 +10,8 @@ use sundog_watch::{
     explanation::{Balance, Call, Explanation},
 };
 
+const UNKNOWN: &str = "no running node knows this transaction; it was not sent here, or has been purged";
+
 /// What became of a transaction, according to the node that knows the most.
 pub(super) struct Story {
     status: &'static str,
@@ -28,8 +30,17 @@ impl Story {
             })
         };
         let rank = |block: &Value| ["open", "confirmed", "finalized"].iter().position(|fate| block["fate"] == *fate);
-        let landed =
-            all("blocks").map(|(_, block)| block).filter(|block| rank(block).is_some()).max_by_key(|block| rank(block));
+        // A node that is cut off still takes a block for open after the others have abandoned it.
+        let is_abandoned =
+            |slot: &Value| all("blocks").any(|(_, block)| block["slot"] == *slot && block["fate"] == "abandoned");
+        let standing = all("blocks")
+            .map(|(_, block)| block)
+            .filter(|block| rank(block) > Some(0) || !is_abandoned(&block["slot"]));
+        let landed = standing.max_by_key(|block| (rank(block), block["slot"].as_u64()));
+        if landed.is_none() && answers.iter().any(|(_, answer)| answer.facts["is_purged"] == true) {
+            bail!(UNKNOWN);
+        }
+
         let rejected = answers.iter().find(|(_, answer)| answer.facts["rejection"].is_object());
         let cause = all("steps").max_by_key(|(_, step)| (step["blame"].as_u64(), Reverse(step["at"].as_u64())));
         let (status, headline, execution) = match (landed, rejected, cause) {
@@ -50,9 +61,10 @@ impl Story {
                 format!("rejected by the preflight of {name}, so it was never sent and paid no fee"),
                 &answer.facts["rejection"],
             ),
-            (None, None, None) => {
-                bail!("no running node knows this transaction; it was not sent here, or has been purged")
+            (None, None, None) if all("blocks").next().is_some() => {
+                ("dropped", "dropped: its block was abandoned".to_owned(), &Value::Null)
             }
+            (None, None, None) => bail!(UNKNOWN),
         };
         let slot = landed.map(|block| block["slot"].clone()).unwrap_or_default();
         Ok(Self {
@@ -162,5 +174,11 @@ mod tests {
         assert_eq!(lines[1..4], ["simulated fee: 5000 lamports; simulated compute units: 0", "", "simulated balances"]);
         assert!(lines[4].ends_with("9 -> 4 lamports") && lines[5..] == ["  1 more unchanged"], "{lines:?}");
         assert_eq!(rejected(json!([])).len(), 1, "a simulation that never ran has no figures");
+    }
+
+    #[test]
+    fn a_block_that_one_node_knows_to_be_abandoned_is_no_success() {
+        let block = |fate| json!({"blocks": [{"slot": 8, "fate": fate}]});
+        assert_eq!(story(&[block("open"), block("abandoned")]), ["dropped: its block was abandoned"]);
     }
 }

@@ -102,7 +102,7 @@ fn sets(shreds: &SlotShreds, width: usize) -> String {
     }
     let mut text = String::from(
         "r: straight from the leader  1-9: relayed that many times by Turbine\n\
-         c: recovered  p: repaired  s: bulk sync  o: produced here  l: from the ledger  .: never seen\n",
+         c: recovered or padding  p: repaired  s: bulk sync  o: produced here  l: from disk  .: never seen\n",
     );
     let beside = if width >= SET_COLUMNS { " | " } else { "\n        " };
     let _ = writeln!(text, "{:>6}  {:<32}{beside}coding", "set", "data");
@@ -214,7 +214,7 @@ slot 77  leader 7XSvJnS8…  parent 75  complete after 31 ms
 5 shreds: 3 turbine, 1 recovered, 1 repair; the first arrived at 22:13:20.123 UTC
 
 r: straight from the leader  1-9: relayed that many times by Turbine
-c: recovered  p: repaired  s: bulk sync  o: produced here  l: from the ledger  .: never seen
+c: recovered or padding  p: repaired  s: bulk sync  o: produced here  l: from disk  .: never seen
    set  data                             | coding
      0  r1c............................. | ...2............................
     32  .p.............................. | ................................

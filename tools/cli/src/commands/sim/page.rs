@@ -6,8 +6,7 @@ use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::recording::write_replay;
 use sundog_net::page::Lookup;
 use sundog_shell::run::{
-    mechanisms,
-    shreds::SlotShreds,
+    delivery, mechanisms, numbers,
     trace::{Trace, lasting_failures},
 };
 use sundog_sim::World;
@@ -22,13 +21,20 @@ pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::
 /// The same, with what they know about these transactions.
 pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named: &[Signature]) -> anyhow::Result<()> {
     let marks = world.take_marks();
-    let batch = world.end_film(broken);
+    let mut batch = world.end_film(broken);
+    let foremost = world.hosts.iter().filter_map(|host| host.view.as_ref()).max_by_key(|view| view.confirmed.slot());
+    let numbering = foremost.map(|view| numbers::numbering(view)).unwrap_or_default();
+    numbers::renumber_messages(&mut batch.notes, &numbering);
+
     let ask = |question| {
         let answers = world.hosts.iter().enumerate().filter_map(|(number, host)| {
             let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
             let facts = match question {
-                Question::Failures => serde_json::to_value(lasting_failures(&marks.failures(number), &ledger)),
-                Question::Shreds(slot) => serde_json::to_value(SlotShreds::read(&ledger, slot).ok()?),
+                Question::Failures => serde_json::to_value(numbers::renumber_failures(
+                    lasting_failures(&marks.failures(number), &ledger),
+                    foremost?,
+                )),
+                Question::Shreds(slot) => Ok(delivery::of_block(&ledger, foremost?, slot)?),
                 Question::Transaction(signature) => {
                     let trace = Trace::read(&signature, &marks.of(number, &signature), &ledger, host.view.as_ref()?);
                     serde_json::to_value(trace.ok()?.with_rejection(&signature, &marks.failures(number)))
@@ -38,7 +44,7 @@ pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named:
         });
         answers.collect()
     };
-    let mut recording = Recording::with_transactions(batch, named, ask);
+    let mut recording = Recording::numbered(batch, numbering, named, ask);
     recording.add_mechanisms(|path| explore(world, path));
     write_replay(path, &recording)
 }

@@ -26,6 +26,7 @@ use sundog_localnet::{
 use sundog_net::{
     catching_up::CatchingUp,
     client::{CallError, Client},
+    page::fetch_numbering,
     scrape::value,
 };
 use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
@@ -210,7 +211,8 @@ impl NodeStatus {
         let client = Client::patient(&node.rpc, PATIENCE);
         let health = if paused { "paused".to_owned() } else { health(&client) };
         let client = Some(&client).filter(|_| !paused && health != DOWN);
-        let slot = |commitment| client?.slot(commitment).ok();
+        let numbering = client.map(fetch_numbering).unwrap_or_default();
+        let slot = |commitment| Some(numbering.number(client?.slot(commitment).ok()?));
         let metrics = client.and_then(|client| client.get(&node.metrics).ok()).unwrap_or_default();
         let seconds = (after.at - before.at).as_secs_f64();
         Self {

@@ -15,7 +15,7 @@ use sundog_terminal::{progress::Spinner, say, say_json, style};
 use sundog_types::Signature;
 use sundog_watch::{
     Question,
-    trace::{Journey, Status, Tone},
+    trace::{ForkOutcome, Journey, Mechanism, Status, Step, Tone},
 };
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
@@ -33,7 +33,7 @@ pub struct TraceArgs {
     /// The transaction. Without one, the faucet sends a small transfer, which must reach --until for exit status 0.
     #[arg(value_parser = explain::signature)]
     signature: Option<Signature>,
-    /// Send the transfer to this node, by name or number. Default: one that is not about to lead.
+    /// Send the transfer to this node, by name or number. Default: a current one that is not about to lead.
     #[arg(long, value_name = "NODE", conflicts_with = "signature")]
     node: Option<String>,
     /// Stop at this commitment.
@@ -130,16 +130,35 @@ fn follow(args: &TraceArgs, nodes: &Nodes, signature: Signature, printer: &mut P
         }
 
         if !args.target.json {
-            printer.settled(&journey.steps, start.elapsed()).into_iter().for_each(|line| spinner.say(line));
+            printer.settled(decided_steps(&journey), start.elapsed()).into_iter().for_each(|line| spinner.say(line));
         }
-        spinner.step(match journey.status {
-            Status::Confirmed | Status::Finalized => "waiting for the root",
-            Status::Processed => "waiting for votes",
-            _ => "waiting for a block",
-        });
+        spinner.step(awaited(&journey));
         // Each answer reads the whole block, so busy nodes are asked less often.
         std::thread::sleep(POLL_EVERY.max(4 * asked.elapsed()).min(OVERDUE));
     }
+}
+
+fn awaited(journey: &Journey) -> String {
+    let tally = journey.steps.iter().rfind(|step| step.tone == Tone::Waiting && step.mechanism >= Mechanism::Tower);
+    match (journey.status, tally) {
+        (Status::Confirmed | Status::Finalized, _) => "waiting for the root".to_owned(),
+        (Status::Processed, Some(tally)) => format!("waiting: {}", printable(&tally.text)),
+        (Status::Processed, None) => "waiting for votes".to_owned(),
+        _ => "waiting for a block".to_owned(),
+    }
+}
+
+/// The steps that can be printed while the journey goes on. Printed lines cannot move, so a block is held back until it
+/// is known which fork won, and a later fork until the winner's section has ended.
+fn decided_steps(journey: &Journey) -> &[Step] {
+    let steps = &journey.steps;
+    let count = if journey.status >= Status::Confirmed {
+        let is_winner = |step: &Step| step.fork.is_some_and(|fork| fork.outcome == ForkOutcome::Won);
+        steps.iter().rposition(is_winner).map_or(steps.len(), |last| last + 1)
+    } else {
+        steps.iter().take_while(|step| step.mechanism == Mechanism::GulfStream).count()
+    };
+    &steps[..count]
 }
 
 fn print_ending(journey: &Journey, target: &Target) {

@@ -6,20 +6,28 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use std::{cmp::Reverse, time::Duration};
+use sundog_faults::Fault;
+use sundog_localnet::{Cluster, ClusterNode, Layout, directory::gateway::GatewayInfo};
 use sundog_net::client::{CallError, Client};
 use sundog_storage::files;
 use sundog_types::{Signature, payments, transaction::encode_transaction};
 
 /// A node that leads within this many slots would keep the transfer, and there would be no forward to show.
 const LEADS_SOON_SLOTS: u64 = 4;
+/// A node is current if it is within this many slots of the others, which are asked a moment earlier or later.
+const CURRENT_SLOTS: u64 = 4;
+/// A node that takes longer to name its slot counts as behind.
+const SLOT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Pays a new address its minimum balance from the faucet. Returns the signature, and the node that got the transfer.
 pub(super) fn send(layout: &Layout, node: Option<&str>) -> anyhow::Result<(Signature, String)> {
     let cluster = Cluster::read(&layout.cluster())?;
     let node = match node {
         Some(node) => member::awake(&cluster, &layout.dir, node)?,
-        None => entry_node(&cluster).context("no Sundog node is running; `sundog status` shows how to start one")?,
+        None => {
+            entry_node(layout, &cluster).context("no Sundog node is running; `sundog status` shows how to start one")?
+        }
     };
     ensure!(node.client.is_none(), "{} runs Agave, which records no trace; choose another --node", node.name);
 
@@ -40,22 +48,76 @@ pub(super) fn send(layout: &Layout, node: Option<&str>) -> anyhow::Result<(Signa
     }
 }
 
-/// A validator on the heaviest side of any partition, and if possible one that does not lead soon.
-fn entry_node(cluster: &Cluster) -> Option<&ClusterNode> {
+/// A node that could take the transfer.
+#[derive(Clone, Copy, Default)]
+struct Candidate {
+    number: usize,
+    /// Its side of any partition, and the running stake on that side.
+    side: Option<usize>,
+    side_stake: u128,
+    /// Its processed slot, if it responds.
+    slot: Option<u64>,
+    /// Whether a fault holds it back, which its slot does not show at first.
+    is_lagged: bool,
+    is_staked: bool,
+    leads_soon: bool,
+}
+
+fn entry_node<'a>(layout: &Layout, cluster: &'a Cluster) -> Option<&'a ClusterNode> {
     let awake = || (0..cluster.nodes.len()).filter_map(|number| Some((number, cluster.awake(number)?)));
     let side_stake = |number| {
         let side = awake().filter(|(other, _)| cluster.network.group_of(*other) == cluster.network.group_of(number));
         side.map(|(_, node)| u128::from(node.stake)).sum::<u128>()
     };
+    let lags = GatewayInfo::read(layout).unwrap_or_default().lags;
 
-    let leaders = upcoming_leaders(cluster.own_awake().next()?).unwrap_or_default();
-    let candidates = awake().filter(|(_, node)| node.client.is_none());
-    let best = candidates
-        .max_by_key(|(number, node)| (side_stake(*number), node.stake > 0, !leaders.contains(&node.identity)));
-    best.map(|(_, node)| node)
+    let mut candidates = Vec::new();
+    for (number, node) in awake().filter(|(_, node)| node.client.is_none()) {
+        let mut faults = cluster.network.faults.iter().filter(|set| set.node == number);
+        candidates.push(Candidate {
+            number,
+            side: cluster.network.group_of(number),
+            side_stake: side_stake(number),
+            slot: Client::patient(&node.rpc, SLOT_TIMEOUT).slot("processed").ok(),
+            is_lagged: lags.contains_key(&number) || faults.any(|set| matches!(set.fault, Fault::Lag { .. })),
+            is_staked: node.stake > 0,
+            leads_soon: false,
+        });
+    }
+
+    let leaders = upcoming_leaders(&cluster.nodes[best(&candidates)?]).unwrap_or_default();
+    for candidate in &mut candidates {
+        candidate.leads_soon = leaders.contains(&cluster.nodes[candidate.number].identity);
+    }
+    cluster.nodes.get(best(&candidates)?)
+}
+
+/// A current validator on the heaviest side of any partition, and if possible one that does not lead soon. A node that
+/// is behind would sign with an old blockhash, and forward to leaders whose slots are over.
+fn best(candidates: &[Candidate]) -> Option<usize> {
+    let rank = |node: &&Candidate| {
+        let tip = candidates.iter().filter(|other| other.side == node.side).filter_map(|other| other.slot).max();
+        let behind = node.slot.zip(tip).map_or(u64::MAX, |(slot, tip)| (tip - slot).saturating_sub(CURRENT_SLOTS));
+        (node.side_stake, Reverse(behind), !node.is_lagged, node.is_staked, !node.leads_soon)
+    };
+    candidates.iter().max_by_key(rank).map(|node| node.number)
 }
 
 fn upcoming_leaders(node: &ClusterNode) -> Result<Vec<String>, CallError> {
     let client = Client::new(&node.rpc);
     client.call_as("getSlotLeaders", &json!([client.slot("processed")?.saturating_add(1), LEADS_SOON_SLOTS]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_leads_soon_is_chosen_only_over_one_that_is_behind() {
+        let leader = Candidate { slot: Some(32), leads_soon: true, ..Candidate::default() };
+        let choice =
+            |slot, is_lagged| best(&[leader, Candidate { number: 1, slot, is_lagged, ..Candidate::default() }]);
+        assert_eq!(choice(Some(31), false), Some(1));
+        assert_eq!([choice(Some(12), false), choice(Some(32), true), choice(None, false)], [Some(0); 3]);
+    }
 }

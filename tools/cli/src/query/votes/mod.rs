@@ -2,11 +2,13 @@
 //!
 //! A running node keeps its ledger directory locked and is asked by JSON-RPC; that of a stopped node is read directly.
 
+mod renumber;
 pub mod stopped;
 
 use crate::query::member::Member;
 use anyhow::{Context as _, anyhow};
 use clap::Args;
+use renumber::Renumber;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     io::{self, Write as _},
@@ -15,7 +17,10 @@ use std::{
     time::Duration,
 };
 use sundog_localnet::Cluster;
-use sundog_net::client::{CallError, Client};
+use sundog_net::{
+    client::{CallError, Client},
+    page::fetch_numbering,
+};
 use sundog_terminal::{
     json, say, say_json,
     screen::{Room, Screen},
@@ -39,7 +44,7 @@ pub struct View {
 
 impl View {
     /// Asks the node by this method, or reads the ledger directory of a stopped one.
-    pub fn facts<T: DeserializeOwned>(
+    pub fn facts<T: DeserializeOwned + Renumber>(
         &self,
         method: &str,
         stopped: fn(&Path) -> anyhow::Result<T>,
@@ -67,21 +72,23 @@ impl View {
 }
 
 /// Asks the running node.
-fn ask<T: DeserializeOwned>(member: &Member, method: &str) -> anyhow::Result<T> {
-    let answer = Client::new(&member.url(|node| &node.rpc)?).call(method, &serde_json::json!([])).map_err(|error| {
-        match error {
-            CallError::Unreachable { url, message } => anyhow!(
-                "no JSON-RPC at {url} ({message}); --url must be a Sundog node's JSON-RPC URL, http://127.0.0.1:8899 \
+fn ask<T: DeserializeOwned + Renumber>(member: &Member, method: &str) -> anyhow::Result<T> {
+    let client = Client::new(&member.url(|node| &node.rpc)?);
+    let answer = client.call(method, &serde_json::json!([])).map_err(|error| match error {
+        CallError::Unreachable { url, message } => anyhow!(
+            "no JSON-RPC at {url} ({message}); --url must be a Sundog node's JSON-RPC URL, http://127.0.0.1:8899 \
                  by default; for a stopped node, pass --ledger DIR"
-            ),
-            CallError::Refused { method, message } => {
-                anyhow!("the server does not support {method} ({message}); --url must be a Sundog node's JSON-RPC URL")
-            }
+        ),
+        CallError::Refused { method, message } => {
+            anyhow!("the server does not support {method} ({message}); --url must be a Sundog node's JSON-RPC URL")
         }
     })?;
-    serde_json::from_value(answer).with_context(|| {
+
+    let mut facts: T = serde_json::from_value(answer).with_context(|| {
         format!("{method} returned an unexpected response; --url must be a Sundog node's JSON-RPC URL")
-    })
+    })?;
+    facts.renumber(&fetch_numbering(&client));
+    Ok(facts)
 }
 
 /// Names of identities and vote accounts, if a localnet knows them; other addresses are shortened.

@@ -100,6 +100,16 @@ impl BlockEngine for NodeChain {
     }
 }
 
+/// The newest bundles, each with its progress and the time since it arrived.
+pub(crate) fn newest_bundles(chain: &NodeChain, count: usize) -> Vec<(Receipt, Progress, Duration)> {
+    let view = chain.view();
+    let mut newest = Vec::new();
+    for (ticket, (receipt, arrived)) in lock(&chain.bundles).0.iter().rev().take(count) {
+        newest.push((receipt.clone(), progress(receipt, view.bundles().get(ticket)), arrived.elapsed()));
+    }
+    newest
+}
+
 fn progress(receipt: &Receipt, status: Option<&Status>) -> Progress {
     match status {
         Some(Status::Confirmed) => Progress::Confirmed,

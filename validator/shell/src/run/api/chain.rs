@@ -133,10 +133,9 @@ impl NodeChain {
         Self { genesis: has_cheatcodes.then(|| Arc::clone(genesis)), ..self }
     }
 
-    /// How clients number the blocks. A fork that has lost may lack a confirmed time travel.
+    /// How clients number the blocks.
     pub(crate) fn client_timeline(&self) -> Arc<Timeline> {
-        let view = self.view();
-        bank_at(&view, winning_level(&view)).cheats().timeline().cloned().unwrap_or_default()
+        crate::run::numbers::timeline(&self.view())
     }
 
     pub(crate) fn view(&self) -> Arc<View> {

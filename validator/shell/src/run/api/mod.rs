@@ -2,7 +2,7 @@
 
 pub(crate) mod airdrops;
 pub(crate) mod bank_facts;
-mod bundles;
+pub(crate) mod bundles;
 pub mod chain;
 pub(crate) mod cheats;
 pub(crate) mod client_view;

@@ -1,12 +1,15 @@
 //! Metrics, events and diagnostic pages. Nothing here changes the node.
 
+pub mod delivery;
 pub mod explain;
 pub(crate) mod explorer;
 pub(crate) mod exposition;
 pub mod mechanisms;
 pub mod metrics;
 pub mod notes;
+pub mod numbers;
 pub mod pages;
+mod poh;
 pub mod pushes;
 pub mod shreds;
 pub mod trace;

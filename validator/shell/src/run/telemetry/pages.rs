@@ -2,8 +2,10 @@
 
 use crate::run::api::chain::NodeChain;
 use crate::run::telemetry::{
+    delivery,
     explorer::Explorer,
     metrics::Sources,
+    numbers,
     pushes::PushPage,
     shreds::{ShredsError, SlotShreds},
     trace::{Trace, lasting_failures},
@@ -23,7 +25,7 @@ use sundog_net::{
 };
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_storage::rooted::readable;
-use sundog_telemetry::{Answer, Batch, Member, Note, Question, What, Who};
+use sundog_telemetry::{Answer, Batch, Member, Note, Numbering, Question, What, Who};
 use sundog_types::Slot;
 
 /// The most steps of one transaction that are looked at, the first.
@@ -118,15 +120,26 @@ impl Site for Sources {
                 notes.journal.push(Note { at: unix_ms(), node: me.id, what: What::Usage(usage) });
             }
         }
-        notes.journal.since(next)
+        let mut batch = notes.journal.since(next);
+        drop(notes);
+
+        numbers::renumber_messages(&mut batch.notes, &self.numbering());
+        batch
+    }
+
+    fn numbering(&self) -> Numbering {
+        self.view.load_full().map(|view| numbers::numbering(&view)).unwrap_or_default()
     }
 
     fn ask(&self, question: Question) -> Vec<Answer> {
         let Some(view) = self.view.load_full() else { return Vec::new() };
         let failures = || lock(&self.notes).failures.clone();
         let facts = match question {
-            Question::Failures => Some(serde_json::to_value(lasting_failures(&failures(), &self.ledger))),
-            Question::Shreds(slot) => SlotShreds::read(&self.ledger, slot).ok().map(serde_json::to_value),
+            Question::Failures => Some(serde_json::to_value(numbers::renumber_failures(
+                lasting_failures(&failures(), &self.ledger),
+                &view,
+            ))),
+            Question::Shreds(number) => delivery::of_block(&self.ledger, &view, number).map(Ok),
             Question::Transaction(signature) => {
                 let marks: Vec<_> = lock(&self.notes)
                     .marks

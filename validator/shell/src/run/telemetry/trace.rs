@@ -1,12 +1,13 @@
 //! What a node knows of the way of a transaction.
 
 use crate::run::telemetry::{
+    delivery,
     explain::{
         details::{InstructionDetails, instruction_details},
         explain, explain_with,
     },
     explorer::standing::{Forks, LostFork, Standing},
-    mechanisms,
+    mechanisms, numbers, poh,
     shreds::{ArrivedBy, ShredKind, SlotShreds},
 };
 use serde::Serialize;
@@ -27,6 +28,10 @@ pub struct Trace {
     steps: Vec<TracedStep>,
     blocks: Vec<TracedBlock>,
     rejection: Option<Rejection>,
+    /// The recent slots whose blocks this node rejected. Only their leaders know which transactions they hold.
+    dead_slots: Vec<u64>,
+    /// Whether it was in a block that has been purged, or undone by a network reset.
+    is_purged: bool,
 }
 
 /// The simulation for which the RPC's preflight last refused it.
@@ -49,16 +54,25 @@ struct TracedStep {
     /// How well this explains that it did not land, from 0 for not at all. Among equals the first step is the cause, and
     /// later ones come from retries.
     blame: u8,
+    /// The later times at which the same happened.
+    repeats: Vec<Repeat>,
+}
+
+#[derive(Debug, Serialize)]
+struct Repeat {
+    at: u64,
+    slot: Option<u64>,
 }
 
 /// A block that holds the transaction.
 #[derive(Debug, Serialize)]
 struct TracedBlock {
     slot: u64,
+    ledger_slot: u64,
     fate: &'static str,
     /// Unlike the fate, it tells this node's own fork from the others.
     standing: Standing,
-    /// The slot as RPC clients see it, if time travel has changed it.
+    /// The same as `slot`, if that differs from the ledger's.
     app_slot: Option<u64>,
     fork: Option<LostFork>,
     /// The data shred in which it begins, and when that left if this node made it.
@@ -82,21 +96,24 @@ impl Trace {
     /// # Errors
     /// If the ledger cannot be read.
     pub fn read(signature: &Signature, marks: &[Mark], ledger: &Ledger, view: &View) -> Result<Self, LedgerError> {
-        let mut firsts: Vec<&Mark> = Vec::new();
-        for mark in marks {
-            if firsts.iter().all(|first| first.step != mark.step) {
-                firsts.push(mark);
-            }
-        }
         let forks = Forks::new(ledger, view)?;
+        let numbering = numbers::numbering(view);
+        let first_slot = forks.first_slot()?;
+        let mut is_purged = marks.iter().any(|mark| matches!(mark.step, Step::Executed(slot) if slot < first_slot));
+
         let mut blocks = Vec::new();
         for (slot, index) in ledger.positions(signature)? {
+            if slot < first_slot {
+                is_purged = true;
+                continue;
+            }
             let Some(executed) = ledger.transaction_at(slot, index)? else { continue };
             let shred = shred_with(ledger, slot, signature)?;
             let stakes = view.processed.epoch_stakes(view.leaders.epoch(slot));
             let stakes = stakes.unwrap_or_else(|| view.processed.current_epoch_stakes());
             blocks.push(TracedBlock {
-                slot: slot.get(),
+                slot: forks.number(slot),
+                ledger_slot: slot.get(),
                 fate: fate(forks.standing(slot)?),
                 standing: forks.standing(slot)?,
                 app_slot: forks.app_slot(slot),
@@ -104,18 +121,25 @@ impl Trace {
                 details: instruction_details(&executed),
                 shred,
                 left_at: shred.and_then(|shred| left_at(ledger, slot, shred)),
-                fec_set: shred.map(mechanisms::fec_set),
+                fec_set: shred.map(delivery::fec_set),
                 leader: mechanisms::leader(ledger, view, slot),
                 has_certificates: view.processed.consensus().has_certificates(),
-                poh: mechanisms::poh_position(ledger, slot, index)?,
-                turbine: shred.and_then(|shred| mechanisms::delivery(ledger, slot, shred)),
-                consensus: view.activity().votes().votes_on(slot.get(), &stakes),
+                poh: poh::position(ledger, slot, index)?,
+                turbine: shred.and_then(|shred| delivery::of_shred(ledger, slot, shred)),
+                consensus: view
+                    .activity()
+                    .votes()
+                    .votes_on(slot.get(), &stakes)
+                    .map(|votes| votes.numbered(&numbering)),
                 explanation: explain_with(&executed, Some(&view.processed)),
                 error: executed.meta.status.err().map(|error| error.to_string()),
                 logs: executed.meta.logs.unwrap_or_default(),
             });
         }
-        Ok(Self { steps: firsts.into_iter().map(|mark| step(mark, view)).collect(), blocks, rejection: None })
+
+        let dead_slots =
+            view.activity().dead_slots().keys().filter_map(|slot| numbering.reachable(slot.get())).collect();
+        Ok(Self { steps: steps(marks, &forks), blocks, rejection: None, dead_slots, is_purged })
     }
 
     /// The same trace with what these failures say about the transaction: its preflight rejection, and why it was dropped
@@ -143,6 +167,7 @@ impl Trace {
                             words: format!("dropped it: {why}"),
                             peer: None,
                             blame,
+                            repeats: Vec::new(),
                         },
                     );
                 }
@@ -201,7 +226,20 @@ pub fn lasting_failures(failures: &Failures, ledger: &Ledger) -> Vec<Failure> {
     lasting
 }
 
-fn step(mark: &Mark, view: &View) -> TracedStep {
+fn steps(marks: &[Mark], forks: &Forks<'_>) -> Vec<TracedStep> {
+    let mut firsts: Vec<(&Step, TracedStep)> = Vec::new();
+    for mark in marks {
+        let traced = step(mark, forks);
+        match firsts.iter_mut().find(|(known, _)| **known == mark.step) {
+            Some((_, first)) => first.repeats.push(Repeat { at: traced.at, slot: traced.slot }),
+            None => firsts.push((&mark.step, traced)),
+        }
+    }
+    firsts.into_iter().map(|(_, traced)| traced).collect()
+}
+
+fn step(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
+    let view = forks.view;
     let (words, peer, blame) = match &mark.step {
         Step::Submitted => ("received it over RPC".into(), None, 0),
         Step::Received(Source::Forwarded(peer)) => ("received it from".into(), Some(peer), 0),
@@ -212,7 +250,7 @@ fn step(mark: &Mark, view: &View) -> TracedStep {
         Step::Received(_) => ("received it from a client".into(), None, 0),
         Step::Forwarded(leader) => ("forwarded it to the leader".into(), Some(leader), 0),
         Step::Held => ("queued it for its own block".into(), None, 0),
-        Step::Executed(slot) => (format!("executed it in slot {slot}"), None, 0),
+        Step::Executed(slot) => (format!("executed it in slot {}", forks.number(*slot)), None, 0),
         Step::Rejected(why) => {
             let blame = if Failure::is_expiry(why) { 2 } else { 3 };
             (format!("could not include it in its block: {}", why.trim_end_matches('.')), None, blame)
@@ -232,7 +270,8 @@ fn step(mark: &Mark, view: &View) -> TracedStep {
         Step::Dropped(DropReason::Duplicate) => ("duplicate", None),
         Step::Rejected(_) | Step::Dropped(_) => ("dropped", None),
     };
-    TracedStep { at: mark.unix_ms, kind, slot: slot.map(Slot::get), words, peer: peer.map(Who::of), blame }
+    let slot = slot.map(|slot| forks.number(slot));
+    TracedStep { at: mark.unix_ms, kind, slot, words, peer: peer.map(Who::of), blame, repeats: Vec::new() }
 }
 
 const fn fate(standing: Standing) -> &'static str {

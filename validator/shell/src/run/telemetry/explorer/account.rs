@@ -37,7 +37,7 @@ pub(super) fn describe(view: &View, address: &Pubkey) -> Value {
             states.push(described);
             seen.push(found);
         }
-        levels.push(json!({"slot": bank.ledger_slot().get(), "state": index}));
+        levels.push(json!({"slot": bank.slot().get(), "state": index}));
     }
     json!({
         "address": address.to_string(),
@@ -83,14 +83,18 @@ pub(super) fn history(
     before: Option<Signature>,
     commitment: Commitment,
 ) -> Result<Value, LedgerError> {
-    let is_listed = |slot| forks.standing(slot).is_ok_and(|standing| standing.is_listed_at(commitment));
+    let is_listed = |slot| {
+        slot >= forks.timeline.first_slot()
+            && forks.standing(slot).is_ok_and(|standing| standing.is_listed_at(commitment))
+    };
     let page = Page { before, until: None, limit: PAGE_ROWS + 1 };
     let records = forks.ledger.signatures_for_address(address, &page, &is_listed)?;
     let mut rows = Vec::new();
     for record in records.iter().take(PAGE_ROWS) {
         let Some(executed) = forks.ledger.transaction_at(record.slot, record.index)? else { continue };
         let standing = forks.standing(record.slot)?;
-        let block = RowBlock { slot: record.slot, standing, time: record.block_time.unwrap_or_default() };
+        let block =
+            RowBlock { number: forks.number(record.slot), standing, time: record.block_time.unwrap_or_default() };
         rows.push(Row::new(block, record.index, &executed, Some(address)));
     }
     Ok(json!({"rows": rows, "has_older": records.len() > PAGE_ROWS}))

@@ -4,6 +4,7 @@ use super::{
     row::{PAGE_ROWS, Row, RowBlock},
     standing::Forks,
 };
+use crate::run::telemetry::poh;
 use serde_json::{Value, json};
 use sundog_ledger::{Block, LedgerError};
 use sundog_types::{Slot, executed::ExecutedTransaction, vote::is_simple_vote};
@@ -11,30 +12,38 @@ use sundog_types::{Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 /// The most rewards that are listed. The first blocks of an epoch pay thousands.
 const REWARDS_MAX: usize = 25;
 
-/// What the node knows about a slot, which may be a ledger slot or the number that RPC clients see after time travel.
-pub(super) fn describe(forks: &Forks<'_>, asked: Slot, skip: usize, has_votes: bool) -> Result<Value, LedgerError> {
-    let timeline = forks.view.processed.cheats().timeline();
-    let renumbered = timeline.and_then(|timeline| timeline.ledger_slot(asked));
-    let renumbered = renumbered.filter(|slot| *slot != asked && *slot <= forks.tip());
-    let slot = if asked > forks.tip() { renumbered.unwrap_or(asked) } else { asked };
+/// What the node knows about the slot with this number.
+pub(super) fn describe(forks: &Forks<'_>, number: Slot, skip: usize, has_votes: bool) -> Result<Value, LedgerError> {
+    let slot = forks.timeline.ledger_slot(number);
+    // The reader may have taken the number from a log, which counts the ledger's slots.
+    let is_ledger_slot = (forks.first_slot()?..=forks.tip()).contains(&number);
     let mut facts = json!({
-        "slot": slot.get(),
-        "app_slot": forks.app_slot(slot),
-        "namesake_slot": renumbered.filter(|other| *other != slot).map(Slot::get),
-        "leader": forks.view.leaders.leader(slot).map(|leader| leader.to_string()),
+        "slot": number.get(),
+        "ledger_slot": slot.map(Slot::get),
+        "app_slot": slot.and_then(|slot| forks.app_slot(slot)),
+        "namesake_slot": forks.app_slot(number).filter(|_| is_ledger_slot),
+        "leader": slot.and_then(|slot| forks.view.leaders.leader(slot)).map(|leader| leader.to_string()),
+        "invalid": null,
     });
+    let Some(slot) = slot else {
+        let is_purged = number.get() < forks.number(forks.first_slot()?);
+        facts["absence"] = if is_purged { "purged" } else { "skipped" }.into();
+        return Ok(facts);
+    };
+
+    facts["invalid"] = json!(poh::flaw(forks, slot)?);
     let Some(block) = forks.ledger.block(slot)? else {
         facts["absence"] = absence(forks, slot)?.into();
         return Ok(facts);
     };
-    let row_block = RowBlock { slot, standing: forks.standing(slot)?, time: block.meta.block_time };
+    let row_block = RowBlock { number: number.get(), standing: forks.standing(slot)?, time: block.meta.block_time };
     let is_listed = |(_, executed): &(u32, &ExecutedTransaction)| has_votes || !is_simple_vote(&executed.transaction);
     let listed = (0..).zip(&block.transactions).filter(is_listed).skip(skip).take(PAGE_ROWS);
     let rows: Vec<Row> = listed.map(|(index, executed)| Row::new(row_block, index, executed, None)).collect();
     facts["rows"] = json!(rows);
     facts["standing"] = json!(row_block.standing);
     facts["fork"] = json!(forks.lost_fork(slot)?);
-    facts["block"] = summary(&block);
+    facts["block"] = summary(forks, &block);
     Ok(facts)
 }
 
@@ -50,7 +59,7 @@ fn absence(forks: &Forks<'_>, slot: Slot) -> Result<&'static str, LedgerError> {
     })
 }
 
-fn summary(Block { meta, transactions, .. }: &Block) -> Value {
+fn summary(forks: &Forks<'_>, Block { meta, transactions, .. }: &Block) -> Value {
     let (mut votes, mut failed, mut fees, mut compute_units) = (0, 0, 0_u64, 0_u64);
     for executed in transactions {
         if is_simple_vote(&executed.transaction) {
@@ -66,7 +75,7 @@ fn summary(Block { meta, transactions, .. }: &Block) -> Value {
         rewards.push(json!({"address": reward.pubkey.to_string(), "kind": reward.kind, "lamports": reward.lamports}));
     }
     json!({
-        "parent": meta.parent.get(),
+        "parent": forks.number(meta.parent),
         "blockhash": meta.blockhash.to_string(),
         "bank_hash": meta.bank_hash.to_string(),
         "height": meta.block_height,

@@ -144,21 +144,22 @@ impl Feed {
             rows: Vec::new(),
             matching: 0,
             older: 0,
-            first_slot,
-            last_slot: forks.tip().get(),
+            first_slot: forks.number(Slot::new(first_slot)),
+            last_slot: forks.number(forks.tip()),
             is_loading: first_slot > self.floor,
             programs: self.busiest_programs(),
         };
         for (&slot, block) in self.blocks.iter().rev().filter(|(_, block)| block.standing.is_listed_at(commitment)) {
+            let number = forks.number(slot);
             for index in block.matching(filter) {
                 page.matching += 1;
-                if filter.before.is_some_and(|before| (slot, index) >= before) {
+                if filter.before.is_some_and(|before| (Slot::new(number), index) >= before) {
                     continue;
                 }
                 if page.rows.len() == PAGE_ROWS {
                     page.older += 1;
                 } else if let Some(executed) = forks.ledger.transaction_at(slot, index)? {
-                    let block = RowBlock { slot, standing: block.standing, time: block.time };
+                    let block = RowBlock { number, standing: block.standing, time: block.time };
                     page.rows.push(Row::new(block, index, &executed, None));
                 }
             }
@@ -170,7 +171,7 @@ impl Feed {
     fn refresh(&mut self, forks: &Forks<'_>) -> Result<u64, LedgerError> {
         // A node can switch to a fork with a lower tip.
         let end = self.blocks.keys().next_back().map_or(forks.tip(), |slot| forks.tip().max(*slot)).get() + 1;
-        let stored = forks.ledger.lowest_slot()?.unwrap_or_default().get();
+        let stored = forks.first_slot()?.get();
         self.floor = self.floor.max(stored).max(end.saturating_sub(SLOTS_MAX));
         let mut covered = end;
         let mut read = 0;

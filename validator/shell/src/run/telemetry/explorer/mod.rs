@@ -1,10 +1,11 @@
 //! A node's answers to the dashboard's explorer.
 //!
-//! They come from the published banks and the ledger, not through JSON-RPC. So slots are ledger slots, commitments are
+//! They come from the published banks and the ledger, not through JSON-RPC. So commitments are
 //! strict even on a chain that reads the latest state, and looking at an account never imports it into a fork.
 
 mod account;
 mod block;
+mod bundles;
 mod feed;
 mod holdings;
 mod row;
@@ -27,7 +28,7 @@ use sundog_node::View;
 use sundog_platform::lock;
 use sundog_rpc::{Commitment, cheater::Cheater, decode};
 use sundog_storage::rooted::readable;
-use sundog_telemetry::{Answer, Batch, Question, Who};
+use sundog_telemetry::{Answer, Batch, Numbering, Question, Who};
 
 /// A node's dashboard with its explorer.
 pub(crate) struct Explorer {
@@ -73,10 +74,19 @@ impl Site for Explorer {
         self.sources.notes(next)
     }
 
+    fn numbering(&self) -> Numbering {
+        self.sources.numbering()
+    }
+
     fn ask(&self, question: Question) -> Vec<Answer> {
         let mut answers = self.sources.ask(question);
-        if let Some(view) = self.sources.view.load_full() {
-            answers.iter_mut().for_each(|answer| apply_registered_idls(&view, &mut answer.facts));
+        for Answer { facts, .. } in &mut answers {
+            apply_registered_idls(&self.chain.view(), facts);
+            match question {
+                Question::Transaction(signature) => bundles::add_to_trace(&self.chain, &signature, facts),
+                Question::Failures => bundles::add_to_failures(&self.chain, facts),
+                Question::Shreds(_) => {}
+            }
         }
         answers
     }

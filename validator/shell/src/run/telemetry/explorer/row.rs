@@ -4,7 +4,7 @@ use super::standing::Standing;
 use crate::run::telemetry::explain::explain;
 use serde::Serialize;
 use sundog_telemetry::explanation::Explanation;
-use sundog_types::{Pubkey, Slot, executed::ExecutedTransaction};
+use sundog_types::{Pubkey, executed::ExecutedTransaction};
 
 /// The rows of one page of a list.
 pub(super) const PAGE_ROWS: usize = 25;
@@ -12,7 +12,8 @@ pub(super) const PAGE_ROWS: usize = 25;
 /// What the rows of one block have in common.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RowBlock {
-    pub(super) slot: Slot,
+    /// The slot as RPC numbers it.
+    pub(super) number: u64,
     pub(super) standing: Standing,
     /// In seconds since the Unix epoch.
     pub(super) time: i64,
@@ -40,7 +41,7 @@ impl Row {
         explanation.balances.retain(|balance| Some(&balance.address) == account.as_ref());
         Self {
             signature: executed.signature().to_string(),
-            slot: block.slot.get(),
+            slot: block.number,
             index,
             standing: block.standing,
             time: block.time,

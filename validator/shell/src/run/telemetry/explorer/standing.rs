@@ -1,6 +1,9 @@
 //! Where a block stands on one node, and the fork that an abandoned block was on.
 
+use crate::run::telemetry::numbers;
 use serde::Serialize;
+use std::sync::Arc;
+use sundog_cheats::Timeline;
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
 use sundog_rpc::Commitment;
@@ -50,6 +53,7 @@ pub(crate) struct LostFork {
 pub(crate) struct Forks<'a> {
     pub(crate) ledger: &'a Ledger,
     pub(crate) view: &'a View,
+    pub(crate) timeline: Arc<Timeline>,
     /// The confirmed blocks above the finalized one, ascending.
     confirmed: Vec<Slot>,
 }
@@ -64,7 +68,12 @@ impl<'a> Forks<'a> {
             slot = ledger.slot_meta(slot)?.map(|meta| meta.parent).unwrap_or_default();
         }
         let shared = view.fork.iter().copied().take_while(|own| *own <= slot);
-        Ok(Self { ledger, view, confirmed: shared.chain(off_fork.into_iter().rev()).collect() })
+        Ok(Self {
+            ledger,
+            view,
+            timeline: numbers::timeline(view),
+            confirmed: shared.chain(off_fork.into_iter().rev()).collect(),
+        })
     }
 
     /// The standing of a slot in which the node has executed a block.
@@ -89,10 +98,19 @@ impl<'a> Forks<'a> {
         self.view.processed.slot().max(self.view.confirmed.slot())
     }
 
-    /// The number by which RPC clients know a slot, if time travel has changed it.
+    /// The number by which RPC clients know a slot.
+    pub(crate) fn number(&self, slot: Slot) -> u64 {
+        self.timeline.number(slot).get()
+    }
+
+    /// The same, only if time travel has changed it.
     pub(crate) fn app_slot(&self, slot: Slot) -> Option<u64> {
-        let number = self.view.processed.cheats().timeline()?.number(slot);
-        (number != slot).then_some(number.get())
+        Some(self.number(slot)).filter(|number| *number != slot.get())
+    }
+
+    /// The oldest slot that has been neither purged nor undone by a network reset.
+    pub(crate) fn first_slot(&self) -> Result<Slot, LedgerError> {
+        Ok(self.ledger.lowest_slot()?.unwrap_or_default().max(self.timeline.first_slot()))
     }
 
     /// The fork of a block that was rolled back.
@@ -105,16 +123,16 @@ impl<'a> Forks<'a> {
         while self.standing(base)? < Standing::Confirmed {
             let meta = self.ledger.slot_meta(base)?.filter(|_| lost.len() < ANCESTORS_MAX);
             let Some(meta) = meta else { return Ok(None) };
-            lost.push(base.get());
+            lost.push(self.number(base));
             base = meta.parent;
         }
         lost.reverse();
         let mut won = Vec::new();
         for (later, _) in self.ledger.slots(base.next(), self.tip(), ANCESTORS_MAX)? {
             if won.len() < WINNERS_MAX && self.standing(later)? >= Standing::Confirmed {
-                won.push(later.get());
+                won.push(self.number(later));
             }
         }
-        Ok(Some(LostFork { base: base.get(), lost, won }))
+        Ok(Some(LostFork { base: self.number(base), lost, won }))
     }
 }

@@ -1,0 +1,60 @@
+//! Whether a block is valid, when its leader and the other nodes disagree.
+
+use crate::{Answer, Who};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::cmp::Reverse;
+
+/// Why a block can never be confirmed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Invalid {
+    pub why: String,
+    /// The index of the entry at fault, if the flaw lies in one entry.
+    pub entry: Option<u64>,
+}
+
+impl Invalid {
+    /// A reason, and the index of the entry at fault.
+    #[must_use]
+    pub fn new(why: String, entry: Option<usize>) -> Self {
+        Self { why, entry: entry.map(|index| index as u64) }
+    }
+}
+
+/// Puts the best-informed answer about a block's entries first, and lists in each the nodes that rejected the block.
+///
+/// A leader never replays its own block, so a rejection outranks its word. A confirmation outranks a rejection, which
+/// then came from a node that holds a duplicate block or a wrong state.
+pub fn rank_poh_answers(answers: &mut [Answer]) {
+    let rejected_by: Vec<Who> =
+        answers.iter().filter(|answer| answer.facts["is_dead"] == true).map(|answer| answer.node).collect();
+    for facts in answers.iter_mut().filter_map(|answer| answer.facts.as_object_mut()) {
+        facts.insert("rejected_by".to_owned(), json!(rejected_by));
+    }
+
+    answers.sort_by_key(|Answer { facts, .. }| {
+        let is_confirmed = facts["standing"] == "confirmed" || facts["standing"] == "finalized";
+        let invalid = &facts["invalid"];
+        let is_abandoned = facts["standing"] == "rolled-back";
+        Reverse((is_confirmed, invalid.is_object(), invalid["entry"].is_u64(), facts["hashes"].as_u64(), is_abandoned))
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejection_outranks_the_leader_but_not_a_confirmation() {
+        for (standing, best) in [("processed", Who(2)), ("confirmed", Who(1))] {
+            let mut answers = [
+                Answer { node: Who(1), facts: json!({"standing": standing, "hashes": 64}) },
+                Answer { node: Who(2), facts: json!({"is_dead": true, "invalid": {"why": "no"}, "hashes": 8}) },
+                Answer { node: Who(3), facts: json!("malformed") },
+            ];
+            rank_poh_answers(&mut answers);
+            assert_eq!((answers[0].node, &answers[0].facts["rejected_by"]), (best, &json!([2])));
+        }
+    }
+}

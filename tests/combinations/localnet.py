@@ -12,6 +12,7 @@ from failure import TIMEOUT_S, Failure, require, until
 from solders.keypair import Keypair
 
 CONFIRMED = {"commitment": "confirmed"}
+BLOCK_ENGINE = "/api/v1/bundles"
 
 
 def keypair(wallet):
@@ -30,15 +31,19 @@ class Rpc:
     def __init__(self, name, url):
         self.name, self.url = name, url
 
-    def call(self, method, *params, headers=None):
+    def post(self, path: str, method: str, *params: object, headers: dict | None = None) -> tuple[int, dict]:
+        """The HTTP status and the body of a call's response."""
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
         with contextlib.closing(HTTPConnection(self.url.removeprefix("http://"), timeout=TIMEOUT_S)) as connection:
             try:
-                connection.request("POST", "/", body, {"content-type": "application/json", **(headers or {})})
-                response = json.load(connection.getresponse())
+                connection.request("POST", path, body, {"content-type": "application/json", **(headers or {})})
+                response = connection.getresponse()
+                return response.status, json.load(response)
             except (OSError, HTTPException, ValueError) as error:
                 raise Failure("RPC stays up", f"{self.name}, {method}: {error!r}") from None
 
+    def call(self, method, *params, headers=None, path="/"):
+        _, response = self.post(path, method, *params, headers=headers)
         require("result" in response, f"{method} succeeds", f"{self.name}, {params}: {response.get('error')}")
         return response["result"]
 

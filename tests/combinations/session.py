@@ -22,7 +22,7 @@ from checks import (
 from exports import Export, Follower
 from failure import TIMEOUT_S, Failure, require, until
 from indexer import Indexer
-from localnet import CONFIRMED, Localnet, address, address_in, keypair
+from localnet import BLOCK_ENGINE, CONFIRMED, Localnet, address, address_in, keypair
 from model import GENESIS_BALANCES, SOL, SOURCE_BALANCE, Model, Payment
 from plan import NODES, OPERATIONS, Situation, after, split
 from solders.hash import Hash
@@ -181,7 +181,7 @@ class Session:
         signatures = [str(transaction.signatures[0]) for transaction in transactions]
         self.model.signatures += signatures
         encoded = [base64.b64encode(bytes(transaction)).decode() for transaction in transactions]
-        bundle = self.node.call("sendBundle", encoded, {"encoding": "base64"})
+        bundle = self.node.call("sendBundle", encoded, {"encoding": "base64"}, path=BLOCK_ENGINE)
 
         def final_status():
             [status] = self.node.call("getInflightBundleStatuses", [bundle])["value"]
@@ -190,8 +190,22 @@ class Session:
         status = until("bundles land or fail", final_status)
         report = self.node.call("sundog_getBundle", bundle)
         require(status["status"] == expected, "exactly the valid bundles land", str(report))
+        listed = self.node.call("getBundleStatuses", [bundle], path=BLOCK_ENGINE)["value"]
+        require(len(listed) == int(expected == "Landed"), "the block engine lists only landed bundles", str(listed))
         sent = zip(signatures, amounts, strict=True)
         return [Payment(signature, status["landed_slot"], payer, payee, lamports, TIP) for signature, lamports in sent]
+
+    def send_refused_bundles(self, payer: str) -> None:
+        tip = {self.node.call("getTipAccounts")[0]: TIP}
+        expired = self.sign(payer, tip)
+        expired.sign([keypair(payer)], Hash.hash(b"expired"))
+        voters = self.node.call("getVoteAccounts")
+        locking = self.sign(payer, {**tip, (voters["current"] + voters["delinquent"])[0]["votePubkey"]: 1})
+
+        for transaction, cause in [(expired, "expired blockhash"), (locking, "vote accounts")]:
+            encoded = base64.b64encode(bytes(transaction)).decode()
+            status, response = self.node.post(BLOCK_ENGINE, "sendBundle", [encoded], {"encoding": "base64"})
+            require(status == 400 and cause in str(response), "bundles are refused as by Jito", f"{status} {response}")
 
     def key_file(self, number: int, name: str) -> Path:
         return self.localnet.directory / f"node-{number}/{name}.json"
@@ -244,6 +258,7 @@ class Session:
     def bundle(self, wallets):
         payer, payee = wallets.split(">")
         lamports = SOL // 4 + self.steps_taken
+        self.send_refused_bundles(payer)
         self.send_bundle(payer, payee, [3 * lamports, 10_000 * lamports], "Failed")
         first, second = self.send_bundle(payer, payee, [lamports, 2 * lamports], "Landed")
         # The model has no state between the two, so no crash may leave one.

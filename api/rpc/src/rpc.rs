@@ -3,7 +3,7 @@
 use crate::{
     budget::{Charge, Purse},
     chain::{Chain, Delay},
-    error::RpcError,
+    error::{INVALID_PARAMS, RpcError},
     methods::{
         self, METHODS, Method,
         cheats::{fork, switches::Switches},
@@ -61,6 +61,8 @@ pub struct Work {
     parsed: Option<Charge>,
     /// Whether its sender is no foreign web page, which must neither impersonate nor spend the quota at a fork's source.
     is_local: bool,
+    /// Whether its URL is one of Jito's.
+    has_engine_path: bool,
     /// Whether its URL makes each transaction a bundle of one.
     is_bundle_only: bool,
     /// The ids of those bundles.
@@ -74,6 +76,7 @@ impl Work {
     #[doc(hidden)]
     #[must_use]
     pub fn at_url(mut self, path: &str, query: &str) -> Self {
+        self.has_engine_path = path.contains(jito::PATH);
         self.is_bundle_only = jito::send::apply_url(self.calls.as_mut_slice(), path, query);
         self
     }
@@ -225,6 +228,7 @@ impl Rpc {
             status: 200,
             parsed,
             is_local: !caller.is_foreign,
+            has_engine_path: false,
             is_bundle_only: false,
             bundle_ids: Vec::new(),
             queued_send: None,
@@ -259,6 +263,7 @@ impl Rpc {
     }
 
     fn answer(&self, chain: &dyn Chain, call: Call, work: &mut Work) {
+        let is_block_engine = work.has_engine_path && !jito::follows_surfpool(chain);
         let text = &mut work.text;
         let before = text.len();
         let between = match (work.batch, before) {
@@ -283,6 +288,9 @@ impl Rpc {
                         let receipt = jito::send::send_as_bundle(chain, params)?;
                         text.json(&receipt.signatures[0].to_string())?;
                         work.bundle_ids.push(receipt.id);
+                    } else if is_block_engine && method == "getBundleStatuses" {
+                        self.count_call(&method)?;
+                        text.json(&jito::statuses::get_landed_bundles(chain, params)?)?;
                     } else if let Some(send) = work.queued_send.take() {
                         self.count_call(&method)?;
                         self.preflights.take(chain, &send)?.finish(chain, &self.profiles, text)?;
@@ -299,7 +307,8 @@ impl Rpc {
         if let Err(error) = written {
             count(&self.errors);
             if !work.batch {
-                work.status = error.http_status;
+                let is_bad_request = is_block_engine && error.code == INVALID_PARAMS;
+                work.status = if is_bad_request { jito::BAD_REQUEST } else { error.http_status };
             }
             text.rewind(before);
             text.must(between);

@@ -32,11 +32,15 @@ export function tipFor({ source }) {
  */
 export async function sendBundle(transactions) {
   const wires = transactions.map(({ wire }) => wire);
-  const id = await call('sendBundle', wires, { encoding: 'base64' }).catch((error) => {
-    // A repeated request can find that the first one has landed.
-    if (!error.message.includes('already processed')) throw error;
-  });
-  if (!id) return true;
+  let id;
+  try {
+    id = await call('sendBundle', wires, { encoding: 'base64' });
+  } catch (error) {
+    // A repeated request can find that the first one has landed, or that it comes too late.
+    if (String(error).includes('already processed')) return true;
+    if (String(error).includes('expired blockhash')) return false;
+    throw error;
+  }
 
   for (; ; await sleep(POLL_MS)) {
     const [{ status }] = (await call('getInflightBundleStatuses', [id])).value;

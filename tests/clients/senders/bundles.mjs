@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { Keypair, PublicKey } from '@solana/web3.js';
+import { AddressLookupTableProgram, Keypair, PublicKey, SystemProgram } from '@solana/web3.js';
 import { JitoJsonRpcClient } from 'jito-js-rpc';
 import { FINALIZED_MS, cluster, until } from '../cluster.mjs';
 import { BASE64, SOL, TIP_ACCOUNT, address, base58, base64, pay, sender, signature, tip } from './sender.mjs';
@@ -15,7 +15,9 @@ const { nodes, directory } = cluster();
 const { rpc } = nodes.at(-1);
 process.env.no_proxy = new URL(rpc).hostname;
 const jito = new JitoJsonRpcClient(`${rpc}/api/v1`, 'any-key');
-const { connection, post, refuses, wallet, signed } = sender(rpc);
+const { connection, post, refuses, wallet, signed, signedWith } = sender(rpc);
+
+const DONT_FRONT = new PublicKey('jitodontfront111111111111111111111111111111');
 
 const idOf = (bundle) => createHash('sha256').update(bundle.map(signature).join(',')).digest('hex');
 const statuses = async (bundle) => (await connection.getSignatureStatuses(bundle.map(signature))).value;
@@ -34,6 +36,28 @@ function outcome(id) {
   });
 }
 
+/** Jito's client throws, because the error comes with HTTP 400. */
+function throwsRefusal(request, message) {
+  return assert.rejects(request, ({ response }) => {
+    assert.deepEqual([response.status, response.data.error.code], [400, -32602]);
+    assert.match(response.data.error.message, message);
+    return true;
+  });
+}
+
+/** A lookup table that is ready to use. */
+async function lookupTable(owner, addresses) {
+  const roles = { authority: owner.publicKey, payer: owner.publicKey };
+  const { parentSlot: recentSlot } = await connection.getBlockSignatures(await connection.getSlot());
+  const [create, key] = AddressLookupTableProgram.createLookupTable({ ...roles, recentSlot });
+  const extend = AddressLookupTableProgram.extendLookupTable({ ...roles, lookupTable: key, addresses });
+  await connection.sendTransaction(await signed(owner, create, extend));
+  return until('the table', FINALIZED_MS, async () => {
+    const { context, value } = await connection.getAddressLookupTable(key);
+    return context.slot > value?.state.lastExtendedSlot ? value : undefined;
+  });
+}
+
 describe('bundles', () => {
   test('a bundle with the minimum tip lands in order in one slot', async () => {
     const [payer, buyer] = [await wallet(), Keypair.generate()];
@@ -46,6 +70,8 @@ describe('bundles', () => {
     assert.deepEqual([landed.transactions, landed.err], [bundle.map(signature), { Ok: null }]);
     assert.match(landed.confirmation_status, /confirmed|finalized/);
     assert.deepEqual((await statuses(bundle)).map(({ slot }) => slot), [landed.slot, landed.slot]);
+    const { value } = (await jito.getBundleStatuses([['a'.repeat(64), id]])).result;
+    assert.deepEqual(value.map((status) => status.bundle_id), [id]);
     assert.match(await explain(id), /landed in slot/);
     await refuses('sendBundle', [bundle.map(base58)], /already processed/);
   });
@@ -55,7 +81,7 @@ describe('bundles', () => {
     const sent = nodes.map(async (node, number) => {
       const padded = [0, 1, 2, 3, 4].map((index) => tip(payer, 1_000 + 10 * number + index));
       for (const instruction of padded) instruction.data = Buffer.concat([instruction.data, Buffer.alloc(1_000)]);
-      const bundle = await Promise.all(padded.map((instruction) => signed(payer, instruction)));
+      const bundle = await Promise.all(padded.map((instruction) => sender(node.rpc).signed(payer, instruction)));
       assert.ifError((await sender(node.rpc).post('sendBundle', [bundle.map(base64), BASE64])).error);
       const { slot } = await until('the bundle', FINALIZED_MS, async () => (await statuses(bundle))[4] ?? undefined);
       const [leader] = await connection.getSlotLeaders(slot, 1);
@@ -69,7 +95,8 @@ describe('bundles', () => {
     const bundle = [await signed(payer, tip(payer)), await signed(payer, pay(payer, address(), 100 * SOL))];
     const id = await send(bundle);
     assert.deepEqual(await outcome(id), { bundle_id: id, status: 'Failed', landed_slot: null });
-    assert.deepEqual((await jito.getBundleStatuses([[id]])).result.value, [null]);
+    assert.deepEqual((await jito.getBundleStatuses([[id]])).result.value, []);
+    assert.deepEqual((await post('getBundleStatuses', [[id]])).result.value, [null]);
     assert.deepEqual(await statuses(bundle), [null, null]);
     assert.equal(await connection.getBalance(payer.publicKey), 10 * SOL);
     for (const key of [id, signature(bundle[0])]) {
@@ -120,7 +147,7 @@ describe('bundles', () => {
     const [payer, other] = await Promise.all([wallet(), wallet()]);
     const guarded = (from, lamports) => {
       const instruction = tip(from, lamports);
-      instruction.keys.push({ pubkey: new PublicKey('jitodontfront111111111111111111111111111111') });
+      instruction.keys.push({ pubkey: DONT_FRONT });
       return signed(from, instruction);
     };
     const [first, second, plain] = [await guarded(payer, 1_001), await guarded(payer, 1_002), await signed(payer, tip(payer))];
@@ -128,6 +155,45 @@ describe('bundles', () => {
       await refuses('sendBundle', [bundle.map(base58)], /jitodontfront/);
     }
     assert.equal((await outcome(await send([first, second, plain]))).status, 'Landed');
+  });
+
+  test('an expired blockhash is refused, and a durable nonce is not', async () => {
+    const payer = await wallet();
+    const expired = await signedWith({ blockhash: String(address()) }, payer, tip(payer));
+    const message = /^bundle contains an expired blockhash$/;
+    await throwsRefusal(send([await signed(payer, tip(payer)), expired]), message);
+    await throwsRefusal(jito.sendTxn([base64(expired), BASE64], true), message);
+
+    const [owner, seed] = [payer.publicKey, 'nonce'];
+    const roles = { noncePubkey: await PublicKey.createWithSeed(owner, seed, SystemProgram.programId), authorizedPubkey: owner };
+    const { instructions } = SystemProgram.createNonceAccount({ ...roles, fromPubkey: owner, basePubkey: owner, seed, lamports: SOL });
+    await connection.sendTransaction(await signed(payer, ...instructions));
+    const blockhash = await until('the nonce', FINALIZED_MS, async () => (await connection.getNonce(roles.noncePubkey))?.nonce);
+    const durable = (lamports) => signedWith({ blockhash }, payer, SystemProgram.nonceAdvance(roles), tip(payer, lamports));
+    assert.equal((await outcome(await send([await durable(1_000)]))).status, 'Landed');
+    await throwsRefusal(send([await durable(1_000)]), /already processed/);
+    await throwsRefusal(send([await durable(2_000)]), message);
+  });
+
+  test('a lookup table hides a tip account, but neither a vote account nor jitodontfront', async () => {
+    const [payer, voteAccount] = [await wallet(), new PublicKey(nodes[0].vote_account)];
+    const table = await lookupTable(payer, [TIP_ACCOUNT, voteAccount, DONT_FRONT]);
+    const tipped = await signed(payer, tip(payer));
+    const naming = (key, tables) => {
+      const instruction = pay(payer, address(), SOL);
+      instruction.keys.push(key);
+      return signedWith({ tables }, payer, instruction);
+    };
+
+    await throwsRefusal(send([await signedWith({ tables: [table] }, payer, tip(payer))]), /must write lock at least one tip account/);
+    for (const tables of [[], [table]]) {
+      for (const isWritable of [false, true]) {
+        const locking = await naming({ pubkey: voteAccount, isWritable }, tables);
+        await throwsRefusal(send([tipped, locking]), /^bundles cannot lock any vote accounts$/);
+        await throwsRefusal(send([tipped, await naming({ pubkey: DONT_FRONT, isWritable }, tables)]), /jitodontfront/);
+      }
+    }
+    assert.equal((await outcome(await send([await naming({ pubkey: DONT_FRONT }, [table]), tipped]))).status, 'Landed');
   });
 
   test('malformed bundles and calls get clear errors', async () => {
@@ -144,7 +210,11 @@ describe('bundles', () => {
       [[base58(await signed(payer, tip(payer, 999)))], /^Bundle must tip at least 1000 lamports$/],
       [[base58(await signed(payer, pay(payer, address(), SOL)))], /must write lock at least one tip account/],
     ];
-    for (const [texts, message] of cases) await refuses('sendBundle', [texts], message);
+    for (const [texts, message] of cases) {
+      await refuses('sendBundle', [texts], message);
+      await throwsRefusal(jito.sendBundle([texts]), message);
+    }
+    assert.equal((await post('sendBundle', [[]])).status, 200);
 
     const unknown = 'a'.repeat(64);
     await refuses('getBundleStatuses', [Array(6).fill(unknown)], /maximum of 5/);

@@ -22,7 +22,7 @@ export function sender(url) {
   async function post(method, params, path = '/') {
     const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
     const response = await fetch(new URL(path, url), { method: 'POST', body });
-    return { ...(await response.json()), headers: response.headers };
+    return { ...(await response.json()), headers: response.headers, status: response.status };
   }
 
   async function refuses(method, params, message) {
@@ -39,13 +39,15 @@ export function sender(url) {
     return keypair;
   }
 
-  async function signed(payer, ...instructions) {
-    const { blockhash: recentBlockhash } = await connection.getLatestBlockhash();
+  const signed = (payer, ...instructions) => signedWith({}, payer, ...instructions);
+
+  async function signedWith({ blockhash, tables }, payer, ...instructions) {
+    const recentBlockhash = blockhash ?? (await connection.getLatestBlockhash()).blockhash;
     const message = new TransactionMessage({ payerKey: payer.publicKey, recentBlockhash, instructions });
-    const transaction = new VersionedTransaction(message.compileToV0Message());
+    const transaction = new VersionedTransaction(message.compileToV0Message(tables));
     transaction.sign([payer]);
     return transaction;
   }
 
-  return { connection, post, refuses, wallet, signed };
+  return { connection, post, refuses, wallet, signed, signedWith };
 }

@@ -38,6 +38,9 @@ test('as surfpool, a bundle needs no tip, and has landed or is refused when the 
   assert.equal(await connection.getBalance(shop), 3 * SOL);
   assert.match((await post('getBundleStatuses', [[id]])).result.value[0].confirmationStatus, /confirmed|finalized/);
 
+  assert.deepEqual((await post('getBundleStatuses', [['a'.repeat(64)]], '/api/v1/bundles')).result.value, [null]);
+  assert.equal((await post('sendBundle', [[base58(tooMuch)]], '/api/v1/bundles')).status, 200);
+
   three.signatures[0].fill(0);
   assert.ifError((await post('sendBundle', [[base58(three)], { skipSigVerify: true }])).error);
   assert.equal(await connection.getBalance(shop), 6 * SOL);

@@ -1,7 +1,7 @@
 //! Serves a batch one member at a time, as providers do, so that its members can fare differently.
 
 use super::{injection::Injection, relay::Relay};
-use crate::fault::Fault;
+use crate::{fault::Fault, journal::Outcome};
 use axum::{http::StatusCode, response::Response};
 use futures_util::future::BoxFuture;
 use serde_json::Value;
@@ -28,7 +28,7 @@ pub(super) fn serve(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFuture<'_
             whole.member_nodes.push(part.node);
             if part.fault.is_some() {
                 (whole.fault, whole.fresh) = (part.fault, part.fresh);
-            } else if !response.status().is_success() {
+            } else if !response.status().is_success() && !matches!(part.outcome, Outcome::BadRequest(_)) {
                 return relay.refuse(response.status());
             }
 

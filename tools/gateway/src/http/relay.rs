@@ -49,7 +49,11 @@ impl Relay {
     }
 
     pub fn is_for_block_engine(&self, call: &Call) -> bool {
-        BLOCK_ENGINE.contains(&call.method.as_str()) || self.head.uri.path().starts_with("/api/v1/")
+        BLOCK_ENGINE.contains(&call.method.as_str()) || self.has_engine_path()
+    }
+
+    fn has_engine_path(&self) -> bool {
+        self.head.uri.path().contains("/api/v1/")
     }
 
     /// Lets a fault hold the request. `None` if too many are held already.
@@ -112,7 +116,8 @@ impl Relay {
         let Some(response) = self.shared.pool.forward(node, &self.head, Body::from(request)).await else {
             return self.refuse(StatusCode::BAD_GATEWAY);
         };
-        if response.status() != StatusCode::OK {
+        let is_bad_request = response.status() == StatusCode::BAD_REQUEST && self.has_engine_path();
+        if response.status() != StatusCode::OK && !is_bad_request {
             self.exchange.outcome = Outcome::Status(response.status().as_u16());
             return response;
         }
@@ -125,7 +130,8 @@ impl Relay {
         let Ok(body) = axum::body::to_bytes(body, RECORDED_BYTES_MAX).await else {
             return self.refuse(StatusCode::BAD_GATEWAY);
         };
-        self.exchange.outcome = Outcome::Body(body.clone());
+        self.exchange.outcome =
+            if is_bad_request { Outcome::BadRequest(body.clone()) } else { Outcome::Body(body.clone()) };
         Response::from_parts(head, Body::from(body))
     }
 }

@@ -173,6 +173,8 @@ impl Record {
 #[derive(Clone)]
 pub(crate) enum Outcome {
     Body(Bytes),
+    /// HTTP 400 with a JSON-RPC error, which is how the block engine refuses a call.
+    BadRequest(Bytes),
     TooLong,
     Status(u16),
     /// HTTP 429 for a spent quota.
@@ -252,7 +254,10 @@ impl Outcome {
     }
 
     fn json(&self) -> Value {
-        if let Self::Body(body) = self { serde_json::from_slice(body).unwrap_or_default() } else { Value::Null }
+        match self {
+            Self::Body(body) | Self::BadRequest(body) => serde_json::from_slice(body).unwrap_or_default(),
+            _ => Value::Null,
+        }
     }
 }
 

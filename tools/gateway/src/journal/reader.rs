@@ -152,7 +152,7 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
         }
         (event.origin, event.position) = (exchange.origin.clone(), exchange.position.clone());
         event.member = is_batch.then_some(index as u32 + 1);
-        event.is_unanswered = !matches!(exchange.outcome, Outcome::Body(_) | Outcome::TooLong);
+        event.is_unanswered = !matches!(exchange.outcome, Outcome::Body(_) | Outcome::BadRequest(_) | Outcome::TooLong);
         event.is_refused = reply["error"].is_object();
 
         if let Some(blockhash) = reply["result"]["value"]["blockhash"].as_str() {
@@ -244,10 +244,15 @@ fn summarize(outcome: &Outcome, reply: &Value) -> String {
         Outcome::Status(429) => "HTTP 429, Retry-After: 1".to_owned(),
         Outcome::Status(status) => format!("HTTP {status}"),
         Outcome::TooLong => "a long response".to_owned(),
-        Outcome::Body(_) => match reply["error"]["message"].as_str() {
-            Some(message) => shorten(&format!("error {}: {message}", reply["error"]["code"])),
-            None => summarize_result(&reply["result"]),
-        },
+        Outcome::BadRequest(_) => format!("HTTP 400, {}", summarize_reply(reply)),
+        Outcome::Body(_) => summarize_reply(reply),
+    }
+}
+
+fn summarize_reply(reply: &Value) -> String {
+    match reply["error"]["message"].as_str() {
+        Some(message) => shorten(&format!("error {}: {message}", reply["error"]["code"])),
+        None => summarize_result(&reply["result"]),
     }
 }
 

@@ -56,6 +56,32 @@ fn a_bundle_that_the_node_refuses_pays_no_tip() {
 }
 
 #[test]
+fn the_block_engines_refusal_reaches_the_app_as_http_400_and_the_record_with_its_cause() {
+    for faults in [&[][..], &["lost-auction@sendBundle:1"]] {
+        let rig = Rig::new(faults);
+        rig.chain().fails_preflight = true;
+        let call = json!({"id": 1, "method": SEND_BUNDLE, "params": bundle()});
+        let response = rig.post_at("/api/v1/bundles", &call.to_string());
+        assert!(response.starts_with("HTTP/1.1 400") && response.contains("no tip"), "{response}");
+
+        let record = rig.gateway.finish();
+        assert_eq!(record.events[0].response, "HTTP 400, error -32602: no tip");
+        assert!(record.events[0].is_refused && !record.events[0].is_unanswered);
+        assert_eq!(record.faults(), []);
+    }
+}
+
+#[test]
+fn a_refused_bundle_does_not_hide_the_rest_of_a_batch_that_is_served_in_parts() {
+    let rig = Rig::new(&["rate-limit@batch:0.1/2"]);
+    rig.chain().fails_preflight = true;
+    let batch = json!([{"id": 1, "method": SEND_BUNDLE, "params": bundle()}, {"id": 2, "method": "getSlot"}]);
+    let response = rig.post_at("/api/v1/bundles", &batch.to_string());
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    assert!(response.contains("no tip") && response.contains("-32097"), "{response}");
+}
+
+#[test]
 fn a_bundle_only_send_loses_its_auction_and_its_untipped_fallback_has_the_same_intent() {
     let rig = Rig::new(&["lost-auction@sendBundle:1"]);
     let engine = Client::new(&format!("{}/api/v1/transactions?uuid=a&bundleOnly=true", rig.url));

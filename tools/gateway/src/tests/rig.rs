@@ -1,7 +1,11 @@
 //! A gateway with two mock nodes.
 
 use crate::{Control, Listeners, Node, Output, call::Call, lock, plan::Plan, scope::Scope, server::Gateway};
-use axum::{Router, body::Bytes};
+use axum::{
+    Router,
+    body::Bytes,
+    http::{StatusCode, Uri},
+};
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use std::{
@@ -72,7 +76,9 @@ impl Chain {
                 self.sends.push(call.clone());
                 json!(call.transaction().map(|transaction| transaction.signature))
             }
-            "sendBundle" if self.fails_preflight => return json!({"id": call.id, "error": {"code": -32602}}),
+            "sendBundle" if self.fails_preflight => {
+                return json!({"id": call.id, "error": {"code": -32602, "message": "no tip"}});
+            }
             "sendBundle" => json!(call.bundle_id()),
             _ => json!({"context": {"slot": 1}, "value": {"node": node}}),
         };
@@ -159,8 +165,10 @@ impl Rig {
         let mut nodes = Vec::new();
         for (number, lag) in [0, 9].into_iter().enumerate() {
             let chain = Arc::clone(&chain);
-            let router = Router::new().fallback(move |body: Bytes| async move {
-                lock(&chain).respond(number, &serde_json::from_slice(&body).unwrap_or_default()).to_string()
+            let router = Router::new().fallback(move |uri: Uri, body: Bytes| async move {
+                let reply = lock(&chain).respond(number, &serde_json::from_slice(&body).unwrap_or_default());
+                let is_bad_request = uri.path().starts_with("/api/v1/") && reply["error"]["code"] == -32602;
+                (if is_bad_request { StatusCode::BAD_REQUEST } else { StatusCode::OK }, reply.to_string())
             });
             let (address, listener) = bind(&runtime);
             let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
@@ -185,16 +193,25 @@ impl Rig {
 
     /// Sends a body, and does not wait for the response.
     pub fn begin(&self, body: &str) -> TcpStream {
+        self.begin_at("/", body)
+    }
+
+    fn begin_at(&self, path: &str, body: &str) -> TcpStream {
         let mut stream = connect(&self.url);
-        let head = format!("POST / HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+        let head =
+            format!("POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
         stream.write_all((head + body).as_bytes()).expect("written");
         stream
     }
 
     /// The whole HTTP response to a body.
     pub fn post(&self, body: &str) -> String {
+        self.post_at("/", body)
+    }
+
+    pub fn post_at(&self, path: &str, body: &str) -> String {
         let mut response = String::new();
-        self.begin(body).read_to_string(&mut response).expect("read");
+        self.begin_at(path, body).read_to_string(&mut response).expect("read");
         response
     }
 

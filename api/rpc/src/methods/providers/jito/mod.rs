@@ -1,5 +1,6 @@
 //! Jito's JSON-RPC for bundles, and Surfpool's variant of it (protocol/bundles.md#json-rpc).
 
+mod admission;
 pub(crate) mod send;
 pub(crate) mod simulate;
 pub(crate) mod statuses;
@@ -16,8 +17,13 @@ use crate::{
 use solana_rpc_client_types::config::UiTransactionEncoding;
 use std::collections::BTreeSet;
 
+/// What all paths of the block engine have in common.
+pub(crate) const PATH: &str = "/api/v1/";
+/// The HTTP status with which the block engine reports invalid parameters. Its clients throw on it.
+pub(crate) const BAD_REQUEST: u16 = 400;
+
 /// Whose rules apply. Surfpool executes whatever is sent before it responds, and so does a chain that stands in for it.
-fn follows_surfpool(chain: &dyn Chain) -> bool {
+pub(crate) fn follows_surfpool(chain: &dyn Chain) -> bool {
     landing(chain).is_some_and(Landing::confirms_sends)
 }
 

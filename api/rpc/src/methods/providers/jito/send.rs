@@ -2,26 +2,22 @@
 
 use super::statuses::{Outcome, outcome_of};
 use super::{
-    TRANSACTIONS_MAX, decode, engine, follows_surfpool, invalid_transaction, sanitize_and_simulate, verify_signatures,
+    TRANSACTIONS_MAX, admission, decode, engine, follows_surfpool, invalid_transaction, sanitize_and_simulate,
+    verify_signatures,
 };
 use crate::{
     block_engine::{BlockEngine, Receipt, id_of},
     chain::{BankView, Chain, Simulation},
-    commitment::Commitment,
     encoding::wire::DecodedTransaction,
     error::RpcError,
-    methods::send::{impersonate, landing, newest, sanitize},
+    methods::send::{impersonate, landing, newest},
     params::{Params, bank_at},
     request::Call,
 };
 use serde_json::Value;
 use solana_rpc_client_types::config::{RpcSendTransactionConfig, UiTransactionEncoding};
-use solana_transaction_error::TransactionError;
-use std::collections::BTreeSet;
-use sundog_types::{Pubkey, Signature, vote::is_simple_vote};
+use sundog_types::{Signature, vote::is_simple_vote};
 
-/// A transaction that names an address with this prefix must not be front-run.
-const DONT_FRONT: &str = "jitodontfront";
 /// How Surfpool's error for a failing bundle begins.
 const NOT_EXECUTED: &str = "Jito bundle couldn't be executed";
 
@@ -90,9 +86,7 @@ fn send(chain: &dyn Chain, texts: &[String], mut params: Params) -> Result<Recei
     if is_surfpool {
         check_success(&simulations)?;
     } else {
-        check_unprocessed(chain, &receipt.signatures)?;
-        check_dont_front(&bundle)?;
-        check_tip_accounts(engine, &*bank, &bundle, &simulations)?;
+        admission::check(chain, &*bank, &bundle, &simulations)?;
         receipt.tip_lamports = bid(engine, &receipt)?;
     }
 
@@ -150,64 +144,4 @@ fn check_success(simulations: &[Simulation]) -> Result<(), RpcError> {
         }
     }
     Ok(())
-}
-
-fn check_unprocessed(chain: &dyn Chain, signatures: &[Signature]) -> Result<(), RpcError> {
-    let mut statuses = signatures.iter().filter_map(|signature| chain.signature_status(signature, false));
-    if statuses.any(|status| status.commitment >= Commitment::Confirmed) {
-        return Err(RpcError::invalid_params("bundle contains an already processed transaction"));
-    }
-    Ok(())
-}
-
-/// Protected transactions must lead the bundle together, and each must share a signer with the first.
-fn check_dont_front(bundle: &[DecodedTransaction]) -> Result<(), RpcError> {
-    let mut is_leading = true;
-    for (index, decoded) in bundle.iter().enumerate() {
-        let keys = decoded.transaction.message.static_account_keys();
-        let is_protected = keys.iter().any(|key| key.to_string().starts_with(DONT_FRONT));
-        is_leading &= is_protected && signers(decoded).iter().any(|signer| signers(&bundle[0]).contains(signer));
-
-        if is_protected && !is_leading {
-            let why = "it names a jitodontfront address, so it must come first, or follow only such transactions and \
-                       share a signer with the first";
-            return Err(invalid_transaction(index, why));
-        }
-    }
-    Ok(())
-}
-
-fn signers(decoded: &DecodedTransaction) -> &[Pubkey] {
-    &decoded.transaction.message.static_account_keys()[..decoded.transaction.signatures.len()]
-}
-
-fn check_tip_accounts(
-    engine: &dyn BlockEngine,
-    bank: &dyn BankView,
-    bundle: &[DecodedTransaction],
-    simulations: &[Simulation],
-) -> Result<(), RpcError> {
-    let mut locks_one = false;
-    for (decoded, simulation) in bundle.iter().zip(simulations) {
-        let message = &decoded.transaction.message;
-        let (_, loaded) = sanitize(bank, &decoded.transaction)?;
-        let keys = message.static_account_keys().iter().chain(&loaded.writable).enumerate();
-
-        for (index, address) in keys.filter(|(_, key)| engine.tip_accounts().contains(key)) {
-            locks_one |= message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>);
-
-            // Older ledgers and hand-made clusters have no tip accounts in their genesis.
-            if let Some(TransactionError::InsufficientFundsForRent { account_index }) = simulation.error()
-                && usize::from(*account_index) == index
-            {
-                return Err(RpcError::invalid_params(format!(
-                    "The tip account {address} does not exist on this chain, and the tip does not cover its rent; \
-                     airdrop 0.001 SOL to each tip account, or start a new localnet"
-                )));
-            }
-        }
-    }
-
-    let none = "Bundles must write lock at least one tip account to be eligible for the auction.";
-    if locks_one { Ok(()) } else { Err(RpcError::invalid_params(none)) }
 }

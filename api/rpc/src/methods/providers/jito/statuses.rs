@@ -24,15 +24,26 @@ pub(super) enum Outcome {
     Failed(String),
 }
 
-/// `getBundleStatuses`
+/// `getBundleStatuses`, with null for a bundle that has not landed.
 pub(crate) fn get_bundle_statuses(chain: &dyn Chain, params: Params) -> Result<Value, RpcError> {
+    let statuses = landed_statuses(chain, params)?;
+    with_context(chain, chain.bank(Commitment::Processed).slot().get(), statuses)
+}
+
+/// `getBundleStatuses` as the block engine serves it. Its guide promises null too, but it omits the entry.
+pub(crate) fn get_landed_bundles(chain: &dyn Chain, params: Params) -> Result<Value, RpcError> {
+    let landed = Vec::from_iter(landed_statuses(chain, params)?.into_iter().flatten());
+    with_context(chain, chain.bank(Commitment::Processed).slot().get(), landed)
+}
+
+fn landed_statuses(chain: &dyn Chain, params: Params) -> Result<Vec<Option<Value>>, RpcError> {
     let engine = engine(chain)?;
     let mut statuses = Vec::new();
     for id in ids(params)? {
         let found = engine.find_bundle(&|receipt| receipt.id == id);
         statuses.push(found.and_then(|(receipt, ..)| landed_status(chain, &receipt)));
     }
-    with_context(chain, chain.bank(Commitment::Processed).slot().get(), statuses)
+    Ok(statuses)
 }
 
 /// `getInflightBundleStatuses`

@@ -72,6 +72,22 @@ impl FromIterator<u64> for Sample {
 }
 
 impl Sample {
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    pub fn mean(&self) -> Option<f64> {
+        let sum: f64 = self.0.iter().map(|amount| *amount as f64).sum();
+        (self.count() > 0).then(|| sum / self.count() as f64)
+    }
+
+    /// The sample standard deviation, which needs two amounts.
+    pub fn deviation(&self) -> Option<f64> {
+        let mean = self.mean().filter(|_| self.count() > 1)?;
+        let squares: f64 = self.0.iter().map(|amount| (*amount as f64 - mean).powi(2)).sum();
+        Some((squares / (self.count() - 1) as f64).sqrt())
+    }
+
     /// A percentile, or 0 for an empty sample. It is interpolated, and rounded up because clients need an integer.
     pub fn at(&self, basis_points: u16) -> u64 {
         const WHOLE: usize = 10_000;

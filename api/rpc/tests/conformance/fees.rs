@@ -72,6 +72,29 @@ fn helius_gives_the_higher_of_the_global_and_the_local_percentile() {
 }
 
 #[test]
+fn helius_describes_each_sample_on_request() {
+    let (contested, idle) = (key(2).to_string(), key(9).to_string());
+    let ask = |details: bool| {
+        let options = json!({"includeDetails": details, "recommended": true, "evaluateEmptySlotAsZero": false});
+        market().result(HELIUS, json!([{"accountKeys": [contested, idle], "options": options}]))
+    };
+    assert_eq!(ask(false), json!({"priorityFeeEstimate": 5e4}));
+    assert_eq!(ask(true)["priorityFeeEstimate"], 5e4);
+
+    let details: Vec<(String, Value)> =
+        serde_json::from_value(ask(true)["priorityFeeEstimateDetails"].take()).expect("pairs");
+    assert!(details.is_sorted_by(|a, b| a.0 > b.0));
+    let details = Value::from_iter(details);
+    let levels = json!({"min": 4e4, "low": 4.5e4, "medium": 5e4, "high": 5.5e4, "veryHigh": 5.9e4, "unsafeMax": 6e4});
+    assert_eq!(
+        details[&contested],
+        json!({"estimates": levels, "mean": 5e4, "stdev": 14_142.0, "skew": null, "count": 2})
+    );
+    assert_eq!([&details["Global"]["count"], &details[&idle]["count"]], [5, 0]);
+    assert!(details[&idle]["mean"].is_null() && details[&idle]["stdev"].is_null());
+}
+
+#[test]
 fn quicknode_takes_named_parameters_and_samples_an_account_or_a_program() {
     let all = market().result(QUICKNODE, Value::Null);
     let levels = ["low", "medium", "high", "extreme"].map(|level| all["per_compute_unit"][level].clone());

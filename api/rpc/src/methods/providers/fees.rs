@@ -10,7 +10,7 @@ use crate::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_rpc_client_types::{config::UiTransactionEncoding, response::RpcPrioritizationFee};
-use std::sync::Arc;
+use std::{collections::BTreeMap, iter, sync::Arc};
 use sundog_types::{Pubkey, Slot};
 
 const AGAVE_ACCOUNTS_MAX: usize = 128;
@@ -90,6 +90,7 @@ struct HeliusOptions {
     include_vote: Option<bool>,
     recommended: Option<bool>,
     evaluate_empty_slot_as_zero: Option<bool>,
+    include_details: Option<bool>,
 }
 
 impl HeliusOptions {
@@ -153,12 +154,38 @@ pub(crate) fn get_priority_fee_estimate(chain: &dyn Chain, mut params: Params) -
     let blocks = last_blocks(chain, "lookback_slots", options.lookback_slots, BLOCKS_MAX)?;
     let samples = options.samples(&blocks, &accounts);
     let estimate = |percent: u16| samples.iter().map(|sample| sample.at(100 * percent)).max().unwrap_or(0);
-    if options.include_all_priority_fee_levels == Some(true) {
-        let levels = HELIUS_LEVELS.map(|(name, percent)| (name, estimate(percent) as f64));
-        return Ok(json!({ "priorityFeeLevels": Value::from_iter(levels) }));
+    let mut response = if options.include_all_priority_fee_levels == Some(true) {
+        json!({ "priorityFeeLevels": helius_levels(estimate) })
+    } else {
+        let floor = if options.recommended == Some(true) { HELIUS_RECOMMENDED_MIN } else { 0 };
+        json!({ "priorityFeeEstimate": estimate(percent).max(floor) as f64 })
+    };
+
+    if options.include_details == Some(true) {
+        response["priorityFeeEstimateDetails"] = helius_details(&accounts, &samples);
     }
-    let floor = if options.recommended == Some(true) { HELIUS_RECOMMENDED_MIN } else { 0 };
-    Ok(json!({ "priorityFeeEstimate": estimate(percent).max(floor) as f64 }))
+    Ok(response)
+}
+
+fn helius_levels(at_percent: impl Fn(u16) -> u64) -> Value {
+    Value::from_iter(HELIUS_LEVELS.map(|(name, percent)| (name, at_percent(percent) as f64)))
+}
+
+/// The name and statistics of each sample, in descending order of the names.
+fn helius_details(accounts: &[Pubkey], samples: &[Sample]) -> Value {
+    let names = iter::once("Global".to_owned()).chain(accounts.iter().map(Pubkey::to_string));
+    let mut details = Vec::new();
+    for (name, sample) in BTreeMap::from_iter(names.zip(samples)).into_iter().rev() {
+        details.push(json!([name, {
+            "estimates": helius_levels(|percent| sample.at(100 * percent)),
+            "mean": sample.mean().map(f64::round),
+            "stdev": sample.deviation().map(f64::round),
+            // Helius's statistics library has no skewness for a sample, so its server always sends null.
+            "skew": null,
+            "count": sample.count(),
+        }]));
+    }
+    details.into()
 }
 
 /// The accounts that an encoded transaction writes. As at Helius, it needs no valid signatures or lookup tables.

@@ -7,6 +7,7 @@ pub(crate) const SEND: &str = "sendTransaction";
 /// Also stands for a `sendTransaction` with `bundleOnly=true`.
 pub const SEND_BUNDLE: &str = "sendBundle";
 pub(crate) const FEES: &str = "getRecentPrioritizationFees";
+pub(crate) const QUICKNODE_FEES: &str = "qn_estimatePriorityFees";
 pub(crate) const HISTORY: &str = "getSignaturesForAddress";
 /// Stands for the method of a whole JSON-RPC batch.
 pub const BATCH: &str = "batch";
@@ -14,7 +15,7 @@ pub const BATCH: &str = "batch";
 pub const GRPC: &str = "grpc";
 
 /// The methods from which an app learns the price of compute units.
-pub(crate) const FEE_QUERIES: [&str; 3] = [FEES, "getPriorityFeeEstimate", "qn_estimatePriorityFees"];
+pub(crate) const FEE_QUERIES: [&str; 3] = [FEES, "getPriorityFeeEstimate", QUICKNODE_FEES];
 /// The methods of Jito's block engine, which is one service and not a pool of nodes.
 pub const BLOCK_ENGINE: [&str; 4] = [SEND_BUNDLE, "getBundleStatuses", "getInflightBundleStatuses", "getTipAccounts"];
 

@@ -10,7 +10,7 @@ pub(crate) use provider::refusal;
 use crate::{
     call::Call,
     dealer::Target,
-    fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, SEND, SEND_BUNDLE},
+    fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, QUICKNODE_FEES, SEND, SEND_BUNDLE},
     idle,
     journal::Exchange,
     landing,
@@ -189,6 +189,12 @@ impl Parsed {
                 drop(self.shared.stranger.race.lock().await);
             }
         }
+        if self.calls.iter().any(|call| call.method == QUICKNODE_FEES)
+            && let Some(request) = self.shared.market.redirect_queries(&self.relay.exchange.request)
+        {
+            self.relay.exchange.request = request.into();
+        }
+
         match fault {
             Some(fault @ Fault { member: Some(_), .. }) => batch::serve(&mut self.relay, Some(fault)).await,
             fault => Injection::serve(&mut self.relay, call, fault).await,

@@ -4,7 +4,14 @@
 //! and then fails at once. So the account is congested, and the machine is not.
 
 use super::{fund, latest_blockhash, submit};
-use crate::{Commitment, clock::POLL_INTERVAL, fault::FEES, lock, pool::Pool, server::Shared};
+use crate::{
+    Commitment,
+    clock::POLL_INTERVAL,
+    fault::{FEES, QUICKNODE_FEES},
+    lock,
+    pool::Pool,
+    server::Shared,
+};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
@@ -13,7 +20,10 @@ use solana_message::Message;
 use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program};
 use solana_signer::Signer as _;
 use std::{
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::{Duration, Instant},
 };
 use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
@@ -48,9 +58,13 @@ const FIXED_UNITS: u64 = 1_200;
 const RAISE_ACCOUNT_LIMIT: &str = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
 const RAISE_BLOCK_LIMIT: &str = "P1BCUMpAC7V2GRBRiJCNUgpMyWZhoqt3LKo712ePqsz";
 
-/// The congestion that lasts now. There is one at a time.
 #[derive(Default)]
-pub(crate) struct Market(Mutex<Option<Congestion>>);
+pub(crate) struct Market {
+    /// The congestion that lasts now. There is one at a time.
+    congestion: Mutex<Option<Congestion>>,
+    /// How many bidders are at work, for that congestion or for the fee history.
+    bidders: AtomicUsize,
+}
 
 struct Congestion {
     accounts: Vec<String>,
@@ -60,20 +74,46 @@ struct Congestion {
 impl Market {
     /// Ends the congestion if it would hold up a cheat or an airdrop to one of these accounts.
     pub fn spare(&self, accounts: &[&str]) {
-        if let Some(congestion) = lock(&self.0).as_mut()
+        if let Some(congestion) = lock(&self.congestion).as_mut()
             && congestion.accounts.iter().any(|account| accounts.contains(&account.as_str()))
         {
             congestion.end_height = 0;
         }
     }
 
+    /// Points a request's QuickNode queries at the bids. `None` if nobody is bidding.
+    ///
+    /// QuickNode samples only the transactions that use `account`, which is usually a program. Real competitors would
+    /// call it, but the bids begin before the app has named it, so the node is asked about a program that they do call.
+    pub fn redirect_queries(&self, request: &[u8]) -> Option<String> {
+        if self.bidders.load(Ordering::Relaxed) == 0 {
+            return None;
+        }
+
+        let mut request: Value = serde_json::from_slice(request).ok()?;
+        let calls = match &mut request {
+            Value::Array(batch) => batch.as_mut_slice(),
+            call => std::slice::from_mut(call),
+        };
+        for call in calls.iter_mut().filter(|call| call["method"] == QUICKNODE_FEES) {
+            let path = if call["params"].is_array() { "/params/0/account" } else { "/params/account" };
+            // A malformed address is left for the node to refuse.
+            if let Some(Value::String(account)) = call.pointer_mut(path)
+                && account.parse::<Pubkey>().is_ok()
+            {
+                *account = secp256k1_program::ID.to_string();
+            }
+        }
+        Some(request.to_string())
+    }
+
     /// The compute unit price that a transaction needs now.
     pub(super) fn price(&self) -> u64 {
-        if lock(&self.0).is_some() { PRICE } else { 0 }
+        if lock(&self.congestion).is_some() { PRICE } else { 0 }
     }
 
     fn end_height(&self) -> u64 {
-        lock(&self.0).as_ref().map_or(0, |congestion| congestion.end_height)
+        lock(&self.congestion).as_ref().map_or(0, |congestion| congestion.end_height)
     }
 }
 
@@ -85,7 +125,7 @@ pub(crate) fn congest(shared: &Arc<Shared>, accounts: &[String], blocks: u32) ->
     let keys: Vec<Pubkey> = accounts.iter().rev().filter_map(|key| key.parse().ok()).take(ACCOUNTS_MAX).collect();
     let first = keys.first().map(Pubkey::to_string)?;
     {
-        let mut current = lock(&shared.market.0);
+        let mut current = lock(&shared.market.congestion);
         if let Some(congestion) = current.as_mut() {
             let common = congestion.accounts.iter().find(|account| accounts.contains(account))?.clone();
             congestion.end_height = congestion.end_height.max(end_height);
@@ -140,6 +180,7 @@ struct Bidder {
 
 impl Bidder {
     fn new(shared: &Arc<Shared>, keys: Vec<Pubkey>) -> Self {
+        shared.market.bidders.fetch_add(1, Ordering::Relaxed);
         Self { shared: Arc::clone(shared), key: Keypair::new(), keys, units: 0, bids: 0, waiting: Vec::new() }
     }
 
@@ -196,8 +237,9 @@ impl Bidder {
 
 impl Drop for Bidder {
     fn drop(&mut self) {
+        self.shared.market.bidders.fetch_sub(1, Ordering::Relaxed);
         if !self.keys.is_empty() {
-            *lock(&self.shared.market.0) = None;
+            *lock(&self.shared.market.congestion) = None;
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::{Rig, transaction};
 use crate::{
     effect::ASSOCIATED_TOKEN,
-    fault::{FEES, HISTORY, SEND},
+    fault::{FEES, HISTORY, QUICKNODE_FEES, SEND},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -125,5 +125,21 @@ fn the_first_median_fee_shows_congestion_only_if_the_plan_has_it() {
         let rig = Rig::new(&[fault]);
         rig.gateway.fill_fee_history();
         assert_eq!(rig.call(FEES, &json!([])).expect("fees")[75]["prioritizationFee"], median);
+    }
+}
+
+#[test]
+fn quicknode_shows_congestion_for_a_program_that_no_bid_calls() {
+    for (fault, price) in [("congestion-9@sendTransaction:5", 2_000_000), ("drop@sendTransaction:1", 0)] {
+        let rig = Rig::new(&[fault]);
+        rig.gateway.fill_fee_history();
+        let query = json!({"account": ASSOCIATED_TOKEN.to_string()});
+        let [named, listed] =
+            [json!(query), json!([query])].map(|params| json!({"id": 1, "method": QUICKNODE_FEES, "params": params}));
+        for request in [json!([named]), named, listed] {
+            let response = rig.post(&request.to_string());
+            assert!(response.contains(&json!({"recommended": price}).to_string()), "{request}: {response}");
+        }
+        assert_eq!(rig.call(QUICKNODE_FEES, &json!({"account": "nobody"})), None);
     }
 }

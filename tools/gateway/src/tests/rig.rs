@@ -62,6 +62,14 @@ impl Chain {
             "getRecentPrioritizationFees" => (0..150)
                 .map(|block| json!({"prioritizationFee": if block < self.sends.len() { 2_000_000 } else { 0 }}))
                 .collect(),
+            "qn_estimatePriorityFees" => {
+                let Ok(account) = call.param(0)["account"].as_str().unwrap_or_default().parse() else {
+                    return json!({"id": call.id, "error": {"code": -32602}});
+                };
+                let mut sent = self.sends.iter().filter_map(Call::decode);
+                let is_used = sent.any(|sent| sent.message.static_account_keys().contains(&account));
+                json!({"recommended": if is_used { 2_000_000 } else { 0 }})
+            }
             "requestAirdrop" => json!("AIRDROP"),
             "getSignatureStatuses" if self.is_stalled => json!({"value": [null]}),
             "getSignatureStatuses" => {

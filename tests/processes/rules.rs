@@ -58,7 +58,7 @@ fn an_sbpf_v3_program_is_deployed_called_and_upgraded_by_version_1_transactions(
     let mut localnet = Localnet::start(directory.path(), &["--like", "mainnet"]);
     localnet.wait_until_ready();
     assert_eq!(ask(&localnet, 0, "getVersion", json!([]))["solana-core"], "4.4.0");
-    assert_eq!(ask(&localnet, 0, "getMinimumBalanceForRentExemption", json!([0])), 128 * 5_080);
+    assert_eq!(ask(&localnet, 0, "getMinimumBalanceForRentExemption", json!([0])), 128 * 2_575);
 
     for node in 0..3 {
         let memo = Instruction::new_with_bytes(MEMO, &[b'a' + node as u8; 2_500], Vec::new());

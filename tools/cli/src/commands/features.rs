@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use sundog_localnet::flags::feature_choice::gate_address;
 use sundog_runtime::{
     GenesisConfig, Rules,
+    genesis::{MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE},
     rules::{KnownGate, MAINNET_DATE, Support, activation},
 };
 use sundog_storage::files;
@@ -49,7 +50,10 @@ pub fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
     let rules = genesis.as_ref().map_or(args.rules, Rules::of);
     let rows = rows(rules, genesis.as_ref(), &args.wanted)?;
     if args.json {
-        say_json(&serde_json::json!({ "rules": rules, "mainnet_date": MAINNET_DATE, "features": rows }));
+        let rent = serde_json::json!({ "lamports_per_byte": MAINNET_LAMPORTS_PER_BYTE, "date": MAINNET_RENT_DATE });
+        say_json(
+            &serde_json::json!({ "rules": rules, "mainnet_date": MAINNET_DATE, "mainnet_rent": rent, "features": rows }),
+        );
         return Ok(());
     }
     say(format_args!("{:44}  {:11}  {:>12}  name", "address", "state", "mainnet slot"));
@@ -64,6 +68,7 @@ pub fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
         say(format_args!("{:44}  {state:11}  {mainnet:>12}  {}", row.address, row.name));
     }
     tell(format_args!("gates of Agave {rules}; mainnet as of {MAINNET_DATE}"));
+    tell(format_args!("mainnet's rent is {MAINNET_LAMPORTS_PER_BYTE} lamports per byte as of {MAINNET_RENT_DATE}"));
     Ok(())
 }
 

@@ -126,6 +126,8 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
             genesis
         }
     };
+    plan.features.date_notice_for(&genesis).into_iter().for_each(tell);
+
     let facts = Facts {
         file: args.out.clone(),
         genesis_hash: genesis.hash().to_string(),

@@ -1,6 +1,6 @@
 //! The flags that choose a new chain's rules and feature gates.
 
-use super::Flag;
+use super::{Flag, likeness::rent_of};
 use crate::{
     events::{self, Problem},
     genesis::accounts::Brought,
@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use solana_address::Address;
 use std::{collections::BTreeSet, fmt, time::Duration};
 use sundog_runtime::{
-    Rules,
-    genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE},
-    rules::{KnownGate, Support, slot_time_gates},
+    GenesisConfig, Rules,
+    genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE},
+    rules::{KnownGate, MAINNET_DATE, Support, slot_time_gates},
 };
 use sundog_types::ConsensusKind;
 
@@ -25,7 +25,7 @@ const MAINNET_SLOT_MS: u64 = 200;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Like {
-    /// 200 ms slots with their block limits, and rent of 5,080 lamports per byte.
+    /// 200 ms slots with their block limits, and rent of 2,575 lamports per byte.
     #[value(alias = "mainnet-beta")]
     Mainnet,
 }
@@ -188,6 +188,29 @@ impl FeatureChoice {
         self.like.and(Some(MAINNET_LAMPORTS_PER_BYTE))
     }
 
+    /// Says how recent the facts behind `--like` are.
+    #[doc(hidden)]
+    pub fn date_notice(&self) -> Option<String> {
+        let rent = self.lamports_per_byte()?;
+        Some(format!(
+            "--like mainnet has mainnet's feature gates as of {MAINNET_DATE}, and its rent as of {MAINNET_RENT_DATE} \
+             ({rent} lamports per byte)"
+        ))
+    }
+
+    /// The same for an existing genesis, which may have another rent.
+    #[doc(hidden)]
+    pub fn date_notice_for(&self, genesis: &GenesisConfig) -> Option<String> {
+        let (kept, current) = (rent_of(genesis), self.lamports_per_byte()?);
+        if kept == current {
+            return self.date_notice();
+        }
+        Some(format!(
+            "this chain keeps its feature gates and its rent of {kept} lamports per byte; a new one with --like mainnet \
+             has {current}, which is mainnet's rent as of {MAINNET_RENT_DATE}"
+        ))
+    }
+
     /// A notice if the chain imitates a cluster that runs another consensus protocol.
     pub fn consensus_notice(&self) -> Option<&'static str> {
         let notice = "--like mainnet keeps Tower BFT, but mainnet now runs Alpenglow; to match it, create the chain with \
@@ -203,6 +226,9 @@ impl FeatureChoice {
         if self.like.is_some() {
             // The gates would cut a longer slot time that the user asked for.
             rules.activated.extend(slot_time_gates().filter(|(_, time)| slot <= *time).map(|(gate, _)| gate));
+            if rules.lamports_per_byte == Some(MAINNET_LAMPORTS_PER_BYTE) {
+                rules.activated.insert(MAINNET_RENT_GATE);
+            }
         }
         let inactive_there = brought.deactivated.difference(&rules.activated).copied();
         let deactivated = addresses(&self.deactivated).chain(inactive_there).collect();

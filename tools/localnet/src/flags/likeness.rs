@@ -10,16 +10,18 @@ use solana_account::Account;
 use solana_sdk_ids::sysvar;
 use std::ops::RangeInclusive;
 use sundog_rpc::genesis_alias;
-use sundog_runtime::genesis::{GenesisConfig, MAINNET_LAMPORTS_PER_BYTE, minimum_lamports};
+use sundog_runtime::genesis::{GenesisConfig, minimum_lamports};
 use sundog_types::Hash;
 
 /// The rents that a localnet can have. Without rent, its programs would have no lamports, and so would not exist.
 pub const LAMPORTS_PER_BYTE: RangeInclusive<u64> = 1..=1_000_000;
+/// Offline, Surfpool 1.7 has the rent that mainnet had when it was released.
+const SURFPOOL_LAMPORTS_PER_BYTE: u64 = 5_080;
 
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Imitating another cluster")]
 pub struct LikenessArgs {
-    /// The rent-exempt minimum for each byte. Default: 5,080 with --like mainnet, the source's with --fork, or 6,960.
+    /// The rent-exempt minimum for each byte. Default: 2,575 with --like mainnet, the source's with --fork, or 6,960.
     #[arg(long, value_name = "LAMPORTS", value_parser = clap::value_parser!(u64).range(LAMPORTS_PER_BYTE))]
     lamports_per_byte: Option<u64>,
     /// Make `getGenesisHash` return this hash, by which clients recognize a cluster. cluster.json has the real one.
@@ -34,7 +36,7 @@ fn hash(text: &str) -> Result<Hash, &'static str> {
 impl LikenessArgs {
     /// The flags that differ from an existing genesis.
     pub fn unmet(&self, genesis: &GenesisConfig) -> impl Iterator<Item = String> {
-        let rent = genesis.rent.minimum_balance(1) - genesis.rent.minimum_balance(0);
+        let rent = rent_of(genesis);
         let alias = genesis.accounts.get(&genesis_alias::ADDRESS);
         let flags = [
             ("--lamports-per-byte", self.lamports_per_byte.is_some_and(|asked| asked != rent)),
@@ -42,6 +44,11 @@ impl LikenessArgs {
         ];
         flags.into_iter().filter(|(_, is_unmet)| *is_unmet).map(|(flag, _)| flag.to_owned())
     }
+}
+
+/// In lamports per byte.
+pub fn rent_of(genesis: &GenesisConfig) -> u64 {
+    genesis.rent.minimum_balance(1) - genesis.rent.minimum_balance(0)
 }
 
 /// Chooses the rent and the reported hash of a new genesis, and says where the chain differs from its model.
@@ -54,7 +61,10 @@ pub fn apply(args: &StartArgs, features: &FeatureChoice, brought: &mut Brought, 
     if rent.is_none() && args.fork.fork.is_some() {
         notify("the source's rent is unknown, so this fork has the default; --lamports-per-byte sets another");
     }
-    brought.lamports_per_byte = rent.or(as_surfpool.then_some(MAINNET_LAMPORTS_PER_BYTE));
+    brought.lamports_per_byte = rent.or(as_surfpool.then_some(SURFPOOL_LAMPORTS_PER_BYTE));
+    if let Some(notice) = features.date_notice() {
+        notify(&notice);
+    }
 
     if let Some(alias) = genesis_hash.or(source.genesis_hash().filter(|_| as_surfpool)) {
         brought.accounts.insert(genesis_alias::ADDRESS, alias_account(alias));

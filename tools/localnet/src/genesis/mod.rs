@@ -7,7 +7,7 @@ pub mod plan;
 pub mod workspace;
 
 use self::accounts::Brought;
-use crate::flags::{chain_settings, feature_choice::FeatureChoice};
+use crate::flags::{chain_settings, feature_choice::FeatureChoice, likeness::rent_of};
 use anyhow::{Context as _, bail};
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
@@ -119,7 +119,7 @@ impl GenesisPlan {
     /// The same, given the stake account of each vote account.
     pub(crate) fn build_with(&self, stake: impl Fn(&Address) -> Address) -> anyhow::Result<GenesisConfig> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the system clock is set before 1970")?;
-        let mut genesis = self.under_rules(self.at(i64::try_from(now.as_secs())?, stake))?;
+        let mut genesis = self.under_rules(self.at(i64::try_from(now.as_secs())?, stake), &self.brought)?;
         let with_warmup =
             EpochSchedule::custom(self.slots_per_epoch, genesis.epoch_schedule.leader_schedule_slot_offset, true);
         if self.brought.epoch_warmup && genesis.first_slot >= with_warmup.first_normal_slot {
@@ -149,11 +149,16 @@ impl GenesisPlan {
         if !asked {
             again.hashes_per_tick = genesis.poh_config.hashes_per_tick;
         }
-        self.under_rules(again).is_ok_and(|again| again == *genesis)
+
+        // Earlier releases knew another rent for mainnet.
+        let kept_rent = self.features.lamports_per_byte().map(|_| rent_of(genesis));
+        let brought =
+            Brought { lamports_per_byte: self.brought.lamports_per_byte.or(kept_rent), ..self.brought.clone() };
+        self.under_rules(again, &brought).is_ok_and(|again| again == *genesis)
     }
 
-    fn under_rules(&self, mut genesis: LocalnetGenesis) -> Result<GenesisConfig, BuildError> {
-        let (rules, deactivated) = self.features.for_genesis(self.slot, &self.brought);
+    fn under_rules(&self, mut genesis: LocalnetGenesis, brought: &Brought) -> Result<GenesisConfig, BuildError> {
+        let (rules, deactivated) = self.features.for_genesis(self.slot, brought);
         genesis.deactivated = deactivated;
         genesis.build_under(&rules.with_voters(self.founders.iter().map(|founder| &founder.vote)))
     }
@@ -195,6 +200,26 @@ impl GenesisPlan {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_genesis_like_an_earlier_mainnet_still_matches_its_command() {
+        let mut plan = GenesisPlan {
+            founders: vec![Founder { identity: Keypair::new(), vote: Keypair::new(), stake: 1 }],
+            faucet: Address::new_from_array([8; 32]),
+            slot: Duration::from_millis(200),
+            slots_per_epoch: 8_192,
+            inflation: InflationKind::None,
+            features: serde_json::from_str(r#"{"rules": "4.4", "like": "mainnet"}"#).expect("a choice"),
+            hashes_per_tick: None,
+            brought: Brought { lamports_per_byte: Some(5_080), ..Brought::default() },
+        };
+        let earlier = plan.build().expect("a genesis");
+        plan.brought = Brought::default();
+        assert!(plan.made(&earlier, false) && plan.made(&plan.build().expect("a genesis"), false));
+
+        plan.features = FeatureChoice::default();
+        assert!(!plan.made(&earlier, false));
+    }
 
     #[test]
     fn an_amount_of_sol_is_exact_however_it_is_written() {

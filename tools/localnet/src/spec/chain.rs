@@ -104,6 +104,9 @@ impl ChainResolver<'_> {
             chain_settings::check_agave_can_join(ChainSettings::of(&genesis)?)?;
         }
 
+        if let Some(notice) = kept.features.date_notice_for(&genesis) {
+            notify(&notice);
+        }
         let unmet = unmet::by_genesis(args, layout, plan, &genesis)?;
         if !unmet.is_empty() {
             let cause = format!("{place} resumes with its original settings; ignored: ");

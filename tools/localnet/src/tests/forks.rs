@@ -345,7 +345,7 @@ fn a_fork_has_its_sources_rent_unless_a_flag_or_an_absurd_value_prevents_it() {
     rig.set_rent(1_000, 2.0);
     assert_eq!(minimum(&rig, &[]), 256_000);
     assert_eq!(rig.notices.take(), [""; 0]);
-    assert_eq!(minimum(&rig, &["--like=mainnet"]), 650_240);
+    assert_eq!(minimum(&rig, &["--like=mainnet"]), 329_600);
     assert_eq!(minimum(&rig, &["--like=mainnet", "--lamports-per-byte=10"]), 1_280);
 }
 

@@ -3,6 +3,7 @@
 mod cloning;
 mod directories;
 mod forks;
+mod mainnet;
 mod options;
 
 use crate::{

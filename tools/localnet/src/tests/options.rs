@@ -70,7 +70,7 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::SlotMs => ["64", "", "tick_duration: 1ms"],
         Flag::Fast => ["", "", "tick_duration: 1.5625ms"],
         Flag::TicksPerSlot => ["32", "", "tick_duration: 3.125ms"],
-        Flag::Like => ["mainnet", "", "rent 650240"],
+        Flag::Like => ["mainnet", "", "rent 329600"],
         Flag::Validators => ["4", "", "node-3"],
         Flag::Stakes => ["5,3", "", "stake: 5,"],
         Flag::HashesPerTick => ["999999", "", "hashes_per_tick: Some(999999)"],

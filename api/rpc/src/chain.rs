@@ -308,6 +308,24 @@ pub struct Simulation {
 }
 
 impl Simulation {
+    /// Begins a log line that is ours. Programs cannot write one.
+    const NOTE: &str = "Sundog: ";
+
+    /// Ends the logs with a cause of failure that the SVM does not give.
+    #[doc(hidden)]
+    pub fn add_note(&mut self, note: &str) {
+        if let Ok(meta) = &mut self.outcome {
+            meta.logs.get_or_insert_default().push(format!("{}{note}", Self::NOTE));
+        }
+    }
+
+    /// What [`Self::add_note`] added to these logs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn note_in(logs: &[String]) -> Option<&str> {
+        logs.last()?.strip_prefix(Self::NOTE)
+    }
+
     /// The simulation of a transaction that is refused before anything is executed.
     #[must_use]
     pub fn refused(error: TransactionError) -> Self {

@@ -3,3 +3,4 @@
 import './bundles.mjs';
 import './fees.mjs';
 import './surfpool.mjs';
+import './syscalls.mjs';

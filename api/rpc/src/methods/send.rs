@@ -199,6 +199,8 @@ fn require_success(chain: &dyn Chain, simulation: &Simulation, decoded: &Decoded
     // Tests written for Surfpool look for a program's error in the message, where it puts the logs.
     if !logs.is_empty() && landing(chain).is_some_and(Landing::confirms_sends) {
         message = format!("{message}: {} log messages:\n{}", logs.len(), logs.join("\n"));
+    } else if let Some(note) = Simulation::note_in(logs) {
+        message = format!("{message}: {note}");
     }
     let data = RpcSimulateTransactionResult {
         pre_balances: None,

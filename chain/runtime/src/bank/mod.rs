@@ -33,6 +33,8 @@ mod groups;
 mod lifecycle;
 #[doc(hidden)]
 pub mod memory;
+#[doc(hidden)]
+pub mod missing_syscalls;
 mod parameters;
 mod prepared;
 mod reads;

@@ -1,6 +1,6 @@
 //! What the bank needs from an SVM, in types that belong to neither release.
 
-use super::{Checked, Environment, TransactionView, forks::Forks};
+use super::{Checked, Environment, TransactionView, forks::Forks, syscalls::Syscalls};
 use crate::{
     precompiles,
     rules::{Features, gates},
@@ -32,6 +32,8 @@ pub(crate) trait Engine: Send + Sync {
     fn durable_nonce(&self, tx: &TransactionView<'_>) -> Option<Pubkey>;
     /// Loads and verifies a program as its first call would. The error is the loader's message.
     fn load(&self, elf: &[u8]) -> Result<(), String>;
+    /// The syscalls in a program's code. `None` if it cannot be loaded.
+    fn syscalls(&self, elf: &[u8]) -> Option<Syscalls>;
     /// Whether the upgradeable loader would deploy a program.
     fn is_deployable(&self, elf: &[u8], slot: u64) -> bool;
     /// A processor with an empty program cache.

@@ -10,6 +10,7 @@ mod fees;
 mod forks;
 mod loading;
 mod outcome;
+pub(crate) mod syscalls;
 mod v3;
 mod v4;
 mod view;

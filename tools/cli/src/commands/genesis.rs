@@ -115,6 +115,7 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     if let Some(warning) = outside_stake::warning(own_sol, outside_stake::sol(&plan.brought, plan.slots_per_epoch)) {
         tell(warning);
     }
+    plan.brought.warn_of_missing_syscalls(&plan.features).into_iter().for_each(tell);
     let genesis = match kept(args, &plan)? {
         Some(genesis) => genesis,
         None => {

@@ -27,6 +27,7 @@ pub(crate) enum Code {
     NodePaused,
     NoSuchSave,
     LowDiskSpace,
+    MissingSyscall,
     /// Any other error, or a code from a newer localnet.
     #[serde(other)]
     Failed,

@@ -71,6 +71,9 @@ impl ChainResolver<'_> {
         chain_settings::store(settings, &mut brought);
         brought.inflation = inflation::custom_rates(args, notify);
         likeness::apply(args, &plan.features, &mut brought, notify);
+        for warning in brought.warn_of_missing_syscalls(&plan.features) {
+            notify(&warning);
+        }
 
         plan.slots_per_epoch = brought.slots_per_epoch.unwrap_or(plan.slots_per_epoch);
         fit_stakes(plan, args, &brought, notify);

@@ -9,6 +9,7 @@ mod misc;
 mod preflight;
 mod rules;
 mod settings;
+mod syscalls;
 mod timeline;
 mod vote_program;
 mod warp;

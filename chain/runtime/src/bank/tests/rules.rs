@@ -17,11 +17,17 @@ const PROGRAM: Pubkey = address(50);
 
 /// The smallest SBPF v3 program: `mov r0, code; exit`.
 pub(super) fn v3_program(code: u8) -> Vec<u8> {
-    let start = 1_u64 << 32;
+    v3_running(&[[0xb7, 0, 0, 0, code, 0, 0, 0]])
+}
+
+/// An SBPF v3 program that runs these instructions and exits.
+pub(super) fn v3_running(instructions: &[[u8; 8]]) -> Vec<u8> {
+    let code = [instructions.as_flattened(), &[0x95, 0, 0, 0, 0, 0, 0, 0]].concat();
+    let (start, bytes) = (1_u64 << 32, code.len() as u64);
     let ident = *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0";
     let header = (ident, 3_u16, 247_u16, 1_u32, start, 64_u64, 0_u64, 3_u32, [64_u16, 56, 1, 64, 0, 0]);
-    let segment = (1_u32, 1_u32, [120, start, start, 16, 16, 8]);
-    bincode::serialize(&(header, segment, [0xb7_u8, 0, 0, 0, code, 0, 0, 0, 0x95, 0, 0, 0, 0, 0, 0, 0])).unwrap()
+    let segment = (1_u32, 1_u32, [120, start, start, bytes, bytes, 8]);
+    [bincode::serialize(&(header, segment)).unwrap(), code].concat()
 }
 
 /// Slot 1 of a chain with these rules.

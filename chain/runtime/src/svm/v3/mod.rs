@@ -9,6 +9,7 @@ use super::{
     TransactionView,
     engine::{Budget, Engine, Processor},
     forks::Forks,
+    syscalls::{self, Syscalls},
 };
 use crate::rules::Active;
 use adapter::Lent;
@@ -116,6 +117,19 @@ impl Engine for Release {
         let runtime = Arc::clone(&self.runtime.program_runtime_v1);
         let program = Executable::load(elf, runtime).map_err(|error| error.to_string())?;
         program.verify::<RequisiteVerifier>().map_err(|error| error.to_string())
+    }
+
+    fn syscalls(&self, elf: &[u8]) -> Option<Syscalls> {
+        let program = Executable::load(elf, Arc::clone(&self.runtime.program_runtime_v1)).ok()?;
+        // In this release's draft of SBPF v3, the verifier checks syscalls, and they have their own opcode.
+        let is_static = program.get_sbpf_version().static_syscalls();
+        let mut found = Syscalls::new();
+        for (_, hash) in syscalls::calls(program.get_text_bytes().1) {
+            if !is_static && program.get_function_registry().lookup_by_key(hash).is_none() {
+                found.insert(hash, program.get_loader().get_function_registry().lookup_by_key(hash).is_some());
+            }
+        }
+        Some(found)
     }
 
     fn is_deployable(&self, elf: &[u8], slot: u64) -> bool {

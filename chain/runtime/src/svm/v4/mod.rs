@@ -7,6 +7,7 @@ use super::{
     TransactionView,
     engine::{Budget, Engine, Processor},
     forks::Forks,
+    syscalls::{self, Syscalls},
 };
 use crate::rules::Active;
 use agave_feature_set::{self as gates, FeatureSet};
@@ -112,6 +113,21 @@ impl Engine for Release {
     fn load(&self, elf: &[u8]) -> Result<(), String> {
         let program = Executable::load(elf, Arc::clone(&self.runtime)).map_err(|error| error.to_string())?;
         program.verify::<RequisiteVerifier>().map_err(|error| error.to_string())
+    }
+
+    fn syscalls(&self, elf: &[u8]) -> Option<Syscalls> {
+        let program = Executable::load(elf, Arc::clone(&self.runtime)).ok()?;
+        let is_static = program.get_sbpf_version().static_syscalls();
+        let mut found = Syscalls::new();
+        for (source, hash) in syscalls::calls(program.get_text_bytes().1) {
+            // Before SBPF v3, a program also calls its own functions by a hash.
+            let is_syscall =
+                if is_static { source == 0 } else { program.get_function_registry().lookup_by_key(hash).is_none() };
+            if is_syscall {
+                found.insert(hash, program.get_loader().get_function_registry().lookup_by_key(hash).is_some());
+            }
+        }
+        Some(found)
     }
 
     fn is_deployable(&self, elf: &[u8], slot: u64) -> bool {

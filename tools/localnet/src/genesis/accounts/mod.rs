@@ -20,7 +20,10 @@ pub use remote::{Console, Progress};
 pub use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};
 
 use super::lamports;
-use crate::{events::Problem, flags::feature_choice::FeatureChoice};
+use crate::{
+    events::{self, Code, Problem},
+    flags::feature_choice::FeatureChoice,
+};
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use solana_account::Account;
@@ -32,6 +35,7 @@ use std::{
 };
 use sundog_runtime::{
     Rules,
+    bank::missing_syscalls,
     genesis::{GenesisConfig, Inflation, deployed_in_slot_zero},
     rules::{Support, slot_time_gates},
 };
@@ -226,6 +230,15 @@ impl Brought {
         if let Some(mint) = mint {
             self.accounts.entry(mint).or_insert_with(account);
         }
+    }
+
+    /// Emits a warning for each program that calls a missing syscall, and returns the lines to print. This is no error,
+    /// because the program's other instructions work.
+    #[doc(hidden)]
+    pub fn warn_of_missing_syscalls(&self, features: &FeatureChoice) -> Vec<String> {
+        let (rules, deactivated) = features.for_genesis(Duration::MAX, self);
+        let sentences = missing_syscalls::in_genesis(&self.accounts, &|gate| rules.activates(gate, &deactivated));
+        sentences.into_iter().map(|text| events::warning(&Problem::new(Code::MissingSyscall).text(text))).collect()
     }
 
     /// Follows another cluster's active gates. Returns a line that names those that are left out.

@@ -12,7 +12,10 @@ use sundog_rpc::{
     BankView,
     chain::{Inflation, InflationRate, LatestBlockhash, Simulation, VoteAccountFacts},
 };
-use sundog_runtime::{Bank, Rules, bank::bundle};
+use sundog_runtime::{
+    Bank, Rules,
+    bank::{bundle, missing_syscalls},
+};
 use sundog_types::{Epoch, Hash, Pubkey, Slot, stakes::EpochStakes};
 
 pub(crate) struct BankFacts {
@@ -138,7 +141,7 @@ impl BankView for BankFacts {
     }
 
     fn simulate(&self, transaction: &VersionedTransaction) -> Simulation {
-        for_rpc(self.bank.simulate(transaction.clone(), None))
+        for_rpc(&self.bank, self.bank.simulate(transaction.clone(), None))
     }
 
     fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
@@ -146,14 +149,19 @@ impl BankView for BankFacts {
     }
 
     fn simulate_bundle(&self, transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
-        Some(bundle::simulate(&self.bank, transactions).into_iter().map(for_rpc).collect())
+        Some(bundle::simulate(&self.bank, transactions).into_iter().map(|each| for_rpc(&self.bank, each)).collect())
     }
 }
 
-fn for_rpc(simulation: sundog_runtime::Simulation) -> Simulation {
-    Simulation {
+fn for_rpc(bank: &Bank, simulation: sundog_runtime::Simulation) -> Simulation {
+    let note = simulation.outcome.as_ref().ok().and_then(|meta| missing_syscalls::behind_failure(bank, meta));
+    let mut simulation = Simulation {
         outcome: simulation.outcome,
         loaded_accounts_data_size: simulation.loaded_bytes,
         accounts: simulation.accounts,
+    };
+    if let Some(note) = note {
+        simulation.add_note(&note);
     }
+    simulation
 }

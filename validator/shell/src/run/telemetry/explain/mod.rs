@@ -14,7 +14,8 @@ use solana_transaction_status::parse_instruction;
 use spl_token_2022_interface::error::TokenError;
 use std::fmt::{Debug, Display};
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
-use sundog_runtime::Bank;
+use sundog_rpc::chain::Simulation;
+use sundog_runtime::{Bank, bank::missing_syscalls};
 use sundog_telemetry::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
 use sundog_types::{
     Pubkey,
@@ -32,7 +33,7 @@ pub fn explain(executed: &ExecutedTransaction) -> Explanation {
     explain_with(executed, None)
 }
 
-/// Like [`explain`]. With a bank, an error about rent also states the minimum balance.
+/// Like [`explain`]. With a bank, an error about rent also states the minimum balance, and a missing syscall is named.
 pub(crate) fn explain_with(
     ExecutedTransaction { transaction, meta }: &ExecutedTransaction,
     bank: Option<&Bank>,
@@ -68,15 +69,17 @@ pub(crate) fn explain_with(
     let evidence = Evidence { keys: &keys, meta, calls: &calls };
     let error = meta.status.as_ref().err().map(|error| {
         let named = name_error(error, program, &logs);
-        let shortfall = match (error, program, named.name.as_deref()) {
+        let cause = match (error, program, named.name.as_deref()) {
             (TransactionError::InsufficientFundsForRent { account_index }, ..) => evidence.rent(*account_index, bank),
             (_, Some(system_program::ID), Some("ResultWithNegativeLamports")) => {
                 culprit.and_then(|call| evidence.lamports(call))
             }
             (_, Some(TOKEN | TOKEN_2022), Some("InsufficientFunds")) => culprit.and_then(|call| evidence.tokens(call)),
-            _ => None,
+            _ => {
+                Simulation::note_in(&logs).map(str::to_owned).or_else(|| missing_syscalls::behind_failure(bank?, meta))
+            }
         };
-        ExplainedError { message: shortfall.or(named.message), ..named }
+        ExplainedError { message: cause.or(named.message), ..named }
     });
     Explanation {
         error,

@@ -242,3 +242,18 @@ fn voters_that_build_on_duplicates_which_the_other_cannot_replay_are_halted() {
     let outcome = outcome(18_063);
     assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
 }
+
+/// Slot 76 is duplicate-confirmed by votes that name no block id, and is dead on node 1, which has the wrong version of
+/// its parent. Node 1 must replace that parent to rejoin. A later partition splits the honest stake 37 % to 37 %, which is
+/// too little for either side to switch.
+#[test]
+fn a_node_replaces_the_ancestors_of_a_confirmed_block_that_is_dead_in_seed_8881639() {
+    let mut scenario = votes::scenario(&VotesConfig { seed: 8_881_639, ..VotesConfig::default() });
+    let outcome = votes::play(&scenario).0;
+    assert_eq!(outcome.roots[1], outcome.roots[0], "{outcome:?}");
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Divided)));
+
+    scenario.steps.retain(|step| step.at.is_some_and(|at| at.0 < 163));
+    let outcome = votes::play(&scenario).0;
+    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+}

@@ -125,17 +125,21 @@ struct Attempts {
     gave_up: Option<Now>,
     /// When peers were last asked about it, and how often.
     asked: Option<(Now, u32)>,
+    /// Whether peers are still to be asked about a dead block that was dumped.
+    needs_ancestors: bool,
 }
 
 /// The policy, with what it has tried.
 #[derive(Clone, Debug)]
 pub struct Versions {
     slots: BoundedMap<Slot, Attempts>,
+    /// Only for released recordings: a dead block is dumped without a look at its ancestors.
+    pub(crate) ignores_ancestors_of_dumped: bool,
 }
 
 impl Default for Versions {
     fn default() -> Self {
-        Self { slots: BoundedMap::new(SLOTS_MAX, Evict::Highest) }
+        Self { slots: BoundedMap::new(SLOTS_MAX, Evict::Highest), ignores_ancestors_of_dumped: false }
     }
 }
 
@@ -149,6 +153,12 @@ impl Versions {
             return None;
         }
         if block_id.is_none() || block_id != here.block_id {
+            if here.dead && !self.ignores_ancestors_of_dumped {
+                if let Some(order) = self.resume_trace(now, slot, facts) {
+                    return Some(order);
+                }
+                self.suspect_ancestors(slot);
+            }
             return self.replace(now, Replace { slot, block_id, proven: true }, facts);
         }
         // It is the very same block. If it was executed here with another result, it stays: that is a hash mismatch. If
@@ -168,7 +178,30 @@ impl Versions {
         if facts.chosen(voted).is_some() {
             self.retry_below(now, voted);
         }
-        let (slot, block_id) = self.first_difference(voted, facts)?;
+        self.end_trace(now, voted, self.first_difference(voted, facts)?, facts)
+    }
+
+    /// Continues the trace that fetched a dead block. The right version is dead too while its parent is the wrong one,
+    /// and if we dumped it, the trace would fetch it again and never reach that parent.
+    fn resume_trace(&mut self, now: Now, dead: Slot, facts: &impl Facts) -> Option<Order> {
+        let (block_id, voted) = self.slots.get(&dead)?.traced?;
+        if voted <= dead || facts.here(dead).block_id != Some(block_id) {
+            return None;
+        }
+        self.end_trace(now, voted, self.first_difference_from(dead, block_id, facts)?, facts)
+    }
+
+    /// If no peer had another version of a dead block, the fault probably lies in an ancestor. The block is dumped before
+    /// [`Self::ask`] can see it, so we queue the question here, like Agave's `DeadDuplicateConfirmed`.
+    fn suspect_ancestors(&mut self, dead: Slot) {
+        if let Some(attempts) = self.slots.get_mut(&dead) {
+            attempts.needs_ancestors = attempts.gave_up.is_some();
+        }
+    }
+
+    /// Replaces the block at which the trace from `voted` found a difference, unless newer votes back it.
+    fn end_trace(&mut self, now: Now, voted: Slot, difference: (Slot, Hash), facts: &impl Facts) -> Option<Order> {
+        let (slot, block_id) = difference;
         if self.stays(slot, voted, facts) {
             return None;
         }
@@ -193,7 +226,10 @@ impl Versions {
 
     /// Where the trace from a chosen block ends, and the block id that it names there.
     fn first_difference(&self, voted: Slot, facts: &impl Facts) -> Option<(Slot, Hash)> {
-        let (mut slot, mut block_id) = (voted, facts.chosen(voted)?.1?);
+        self.first_difference_from(voted, facts.chosen(voted)?.1?, facts)
+    }
+
+    fn first_difference_from(&self, mut slot: Slot, mut block_id: Hash, facts: &impl Facts) -> Option<(Slot, Hash)> {
         for _ in 0..TRACE_MAX {
             if slot <= facts.root() || self.is_given_up(slot, block_id) {
                 return None;
@@ -233,12 +269,15 @@ impl Versions {
     }
 
     /// The slot to ask peers about now, of those that are dead or mixed here, lowest first: what the cluster
-    /// confirmed there and below.
+    /// confirmed there and below. Dead blocks that were dumped in vain come after those.
     pub fn ask(&mut self, now: Now, stuck: impl IntoIterator<Item = Slot>) -> Option<Slot> {
         let asked = |slot: &Slot| self.slots.get(slot).and_then(|attempts| attempts.asked);
         let waits = |slot: &Slot| asked(slot).is_some_and(|(at, times)| now.since(at) < ASK_AGAIN * times);
-        let slot = stuck.into_iter().take(SLOTS_MAX).find(|slot| !waits(slot))?;
+        let dumped = self.slots.iter().filter(|(_, attempts)| attempts.needs_ancestors).map(|(slot, _)| *slot);
+        let slot = stuck.into_iter().take(SLOTS_MAX).chain(dumped).find(|slot| !waits(slot))?;
+
         let attempts = self.slots.get_or_insert_with(slot, Attempts::default)?;
+        attempts.needs_ancestors = false;
         attempts.asked = Some((now, attempts.asked.map_or(0, |(_, times)| times).saturating_add(1)));
         Some(slot)
     }
@@ -424,6 +463,51 @@ mod tests {
         world.here.get_mut(&slot(5)).expect("whole").parent = Some((slot(4), id(4, 1)));
         let order = versions.other_version(START, slot(5), bank(5, 0), &world);
         assert_eq!(order, replace(4, Some(id(4, 1)), true));
+    }
+
+    /// A trace from slot 8 has fetched slot 5, which is dead because another version of slot 4 is executed here.
+    fn with_a_traced_block_that_is_dead() -> (Versions, World) {
+        let (mut versions, mut world) = (Versions::default(), World::new(4, 8));
+        let fetched = Here { parent: Some((slot(4), id(4, 1))), dead: true, ..world.here(slot(5)) };
+        world.choose(8, 0);
+        world.here.insert(slot(5), Here { mixed: true, ..Here::default() });
+        assert_eq!(versions.trace(START, slot(8), &world), replace(5, Some(id(5, 0)), true));
+        world.here.insert(slot(5), fetched);
+        (versions, world)
+    }
+
+    #[test]
+    fn a_trace_continues_below_a_dead_block_whose_slot_has_votes_for_no_block_id_or_for_a_rival() {
+        for (hash, block_id) in [(bank(5, 0), None), (bank(5, 1), Some(id(5, 1)))] {
+            let (mut versions, mut world) = with_a_traced_block_that_is_dead();
+            world.chosen.insert(slot(5), (hash, block_id));
+            let mut released = versions.clone();
+            assert_eq!(versions.other_version(START, slot(5), hash, &world), replace(4, Some(id(4, 1)), true));
+
+            released.replay_v5_recording();
+            assert_eq!(released.other_version(START, slot(5), hash, &world), replace(5, block_id, true));
+        }
+    }
+
+    #[test]
+    fn a_traced_block_that_is_dead_on_the_right_parent_is_dumped() {
+        let (mut versions, mut world) = with_a_traced_block_that_is_dead();
+        world.here.get_mut(&slot(4)).expect("whole").block_id = Some(id(4, 1));
+        world.choose(5, 1);
+        assert_eq!(versions.other_version(START, slot(5), bank(5, 1), &world), replace(5, Some(id(5, 1)), true));
+    }
+
+    #[test]
+    fn peers_are_asked_about_a_dumped_dead_block_once_no_other_version_has_come() {
+        let (mut versions, mut world) = (Versions::default(), World::new(4, 5));
+        world.chosen.insert(slot(5), (bank(5, 0), None));
+        world.here.get_mut(&slot(5)).expect("whole").dead = true;
+        assert_eq!(versions.other_version(START, slot(5), bank(5, 0), &world), replace(5, None, true));
+        assert_eq!(versions.ask(START, []), None);
+        assert_eq!(versions.give_up(at(10), &World::new(4, 4)), [slot(5)]);
+
+        assert_eq!(versions.other_version(at(11), slot(5), bank(5, 0), &world), replace(5, None, true));
+        assert_eq!([11, 99].map(|seconds| versions.ask(at(seconds), [])), [Some(slot(5)), None]);
     }
 
     #[test]

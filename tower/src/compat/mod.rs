@@ -93,3 +93,11 @@ impl Reset {
         *self as usize
     }
 }
+
+impl crate::Versions {
+    /// Decides like the releases that wrote recordings up to version 5. A live node must never call this.
+    #[doc(hidden)]
+    pub const fn replay_v5_recording(&mut self) {
+        self.ignores_ancestors_of_dumped = true;
+    }
+}

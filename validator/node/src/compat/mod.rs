@@ -25,9 +25,18 @@ impl Node {
         if let Consensus::Alpenglow(running) = &self.consensus { &running.votor } else { &self.inactive.votor }
     }
 
+    /// Decides like the release that wrote version 5 recordings. A live node must never call this.
+    #[doc(hidden)]
+    pub const fn replay_v5_recording(&mut self) {
+        if let Consensus::Tower(running) = &mut self.consensus {
+            running.duplicates.versions.replay_v5_recording();
+        }
+    }
+
     /// Decides like the release that wrote version 4 recordings. A live node must never call this.
     #[doc(hidden)]
     pub const fn replay_v4_recording(&mut self) {
+        self.replay_v5_recording();
         self.roots.quirks = Quirks::V4_RECORDING;
     }
 

@@ -22,7 +22,9 @@ use sundog_types::{
     store::{Space, Store},
 };
 
-pub const MAGIC: &[u8; 16] = b"sundog inputs 5\n";
+pub const MAGIC: &[u8; 16] = b"sundog inputs 6\n";
+/// Version 5 has the same layout, but its node kept dumping a confirmed block that was dead on the wrong parent.
+pub const MAGIC_V5: &[u8; 16] = b"sundog inputs 5\n";
 /// Version 4 has the same layout, but a busy node wrote its root less often.
 pub const MAGIC_V4: &[u8; 16] = b"sundog inputs 4\n";
 /// Version 3 has the same layout, but an overloaded leader took transactions in another order, and the nodes of an

@@ -1,7 +1,7 @@
 //! Steps a node through a recording: on one thread, without network, clock or disk.
 
 use super::{
-    format::{MAGIC, MAGIC_V2, MAGIC_V3, MAGIC_V4, Record, codec, digest},
+    format::{MAGIC, MAGIC_V2, MAGIC_V3, MAGIC_V4, MAGIC_V5, Record, codec, digest},
     reads::{self, Remembering},
 };
 use crate::run::threads::round::{Driven, Round};
@@ -73,7 +73,7 @@ fn replay_breakpoint(slot: Slot) {
 pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
     let (mut file, mut magic) = (File::open(path)?, [0; MAGIC.len()]);
     ensure!(
-        file.read_exact(&mut magic).is_ok() && [MAGIC, MAGIC_V4, MAGIC_V3, MAGIC_V2].contains(&&magic),
+        file.read_exact(&mut magic).is_ok() && [MAGIC, MAGIC_V5, MAGIC_V4, MAGIC_V3, MAGIC_V2].contains(&&magic),
         "it is not a recording of this version"
     );
     let (mut file, mut player) = (BufReader::new(zstd::Decoder::new(file)?), Player::default());
@@ -95,6 +95,8 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
         node.replay_v3_recording();
     } else if magic == *MAGIC_V4 {
         node.replay_v4_recording();
+    } else if magic == *MAGIC_V5 {
+        node.replay_v5_recording();
     }
     player.played.root = node.slots().root();
     player.verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());

@@ -71,8 +71,8 @@ enum Dispute {
     ProvenDuplicate,
 }
 
-pub(super) struct DuplicateBlocks {
-    versions: Versions,
+pub(crate) struct DuplicateBlocks {
+    pub(crate) versions: Versions,
     /// The tower soon evicts the votes that show a dispute, so it is kept here.
     disputes: BoundedMap<Slot, Dispute>,
     /// The ledger says up to this slot which blocks are duplicate-confirmed.

@@ -43,7 +43,7 @@ pub(crate) struct TowerBft {
     pub(crate) timeline: Timeline,
     pub(crate) observed: ObservedVotes,
     voting: Voting,
-    duplicates: DuplicateBlocks,
+    pub(crate) duplicates: DuplicateBlocks,
     first_vote: FirstVote,
     /// Set while the node looks for votes of an earlier run, because it has no tower file.
     is_listening: bool,

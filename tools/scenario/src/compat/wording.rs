@@ -63,7 +63,13 @@ const RELEASED: &[(&str, &str)] = &[
 /// Whether `said` contains `words`, in its current or its released wording, ignoring case.
 pub fn matches(said: &str, words: &str) -> bool {
     let words = words.to_lowercase();
-    said.to_lowercase().contains(&words) || released(said).to_lowercase().contains(&words)
+    let recent = recently_released(said);
+    [said, &recent, &released(&recent)].iter().any(|wording| wording.to_lowercase().contains(&words))
+}
+
+/// The vote threshold has two released wordings. This gives the later one, and [`RELEASED`] turns that into the first.
+fn recently_released(said: &str) -> String {
+    said.replace("stake is still locked out on", "stake voted for").replace(" on this fork, and two", ", and two")
 }
 
 fn released(said: &str) -> String {
@@ -81,6 +87,13 @@ fn released(said: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_vote_threshold_matches_both_of_its_released_wordings() {
+        let said = "only 50.0 % of the stake is still locked out on 251 on this fork, and two thirds are needed";
+        assert!(matches(said, "stake voted for 251, and two thirds are needed"));
+        assert!(matches(said, "stake voted for 251, and a vote on top would lock that deep"));
+    }
 
     #[test]
     fn a_rule_matches_the_current_and_the_released_wording_and_nothing_else() {

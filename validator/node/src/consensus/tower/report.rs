@@ -175,7 +175,8 @@ fn reason(why: &Abstain) -> String {
         }
         Abstain::Threshold { slot, stake, total } => {
             format!(
-                "it fails the vote threshold: only {:.1} % of the stake voted for {slot}, and two thirds are needed",
+                "it fails the vote threshold: only {:.1} % of the stake is still locked out on {slot} on this fork, \
+                 and two thirds are needed",
                 share(stake, total)
             )
         }
@@ -255,7 +256,11 @@ mod tests {
         }
         let said = every_reason().map(|why| reason(&why));
         assert_eq!(said[1], "the vote for 2 is locked out until 3, and this block does not descend from 2");
-        assert!(said[2].contains("threshold: only 38.1 % of the stake voted for 4"), "{}", said[2]);
+        assert!(
+            said[2].contains("threshold: only 38.1 % of the stake is still locked out on 4 on this fork"),
+            "{}",
+            said[2]
+        );
         assert!(said[3].contains("only 38.1 % of the stake is locked out on other forks"), "{}", said[3]);
         assert!(said[9].contains("our vote for 1 is not in the tower"), "{}", said[9]);
     }

@@ -166,3 +166,11 @@ fn chaos_breaks_no_invariant_and_a_seed_replays() {
     let histories = [7, 8, 7].map(|seed| usual(seed).history());
     assert!(histories[0] == histories[2] && histories[0] != histories[1]);
 }
+
+/// A block of slot 44 has 61 % only with a Byzantine and an offline node, so nobody holds its certificate, and its child
+/// can get no fallback votes.
+#[test]
+fn a_halt_on_an_uncertified_parent_ends_when_the_offline_node_returns_in_seed_8890938() {
+    let outcome = votor::play(&votor::scenario(8_890_938, None, 60));
+    assert!(outcome.violation.is_none() && outcome.halted() && outcome.recovered_in.is_some(), "{outcome:?}");
+}

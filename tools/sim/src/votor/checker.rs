@@ -156,8 +156,25 @@ impl Checker {
 
     /// Whether a leader's two blocks have split the first votes of these nodes so that no fallback rule applies. The
     /// rules cannot do better: for all that each side knows, the missing votes fast-finalized the other side's block.
+    ///
+    /// Assumes that these nodes hold every certificate that anybody could make.
     #[must_use]
     pub fn is_deadlocked_at(&self, slot: Slot, online: &[usize]) -> bool {
+        self.is_split(slot, online, &|block| self.can_build_on(block))
+    }
+
+    /// As [`Self::is_deadlocked_at`], for nodes that hold these certificates. They can make further ones only from their
+    /// own votes: nobody relays votes, so those of an offline or Byzantine node may never reach them.
+    pub(super) fn is_deadlocked_with(&self, slot: Slot, online: &[usize], held: &BTreeSet<Claim>) -> bool {
+        let is_certified = |block: BlockRef| {
+            let votes = [Vote::Notarize(block), Vote::NotarizeFallback(block)];
+            let share: f64 = votes.into_iter().map(|vote| self.share_among(vote, online)).sum();
+            share >= 60.0 - ROUNDING || held.iter().any(|claim| claim.block() == Some(block))
+        };
+        self.is_split(slot, online, &is_certified)
+    }
+
+    fn is_split(&self, slot: Slot, online: &[usize], is_certified: &impl Fn(BlockRef) -> bool) -> bool {
         let share = |vote: Vote| self.share_among(vote, online);
         let shares: Vec<f64> = self.blocks_in(slot).map(|block| share(Vote::Notarize(block))).collect();
         let strongest = shares.iter().copied().fold(0.0, f64::max);
@@ -166,7 +183,7 @@ impl Checker {
         let has_all = strongest + rivals + skip >= self.share(online.iter().copied()) - ROUNDING;
         let is_orphaned = self
             .blocks_in(slot)
-            .any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block, online));
+            .any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block, online, is_certified));
         let can_notarize = !is_orphaned && (strongest >= 40.0 || strongest + skip >= 60.0 - ROUNDING);
         let falls_back = can_notarize || rivals + skip >= 40.0 - ROUNDING;
         has_all && (rivals > ROUNDING || is_orphaned) && !falls_back
@@ -186,10 +203,10 @@ impl Checker {
 
     /// Whether a block descends, within its window, from a duplicate block that these nodes can never certify. A notarize
     /// fallback vote needs a certified parent.
-    fn is_orphaned(&self, block: BlockRef, online: &[usize]) -> bool {
+    fn is_orphaned(&self, block: BlockRef, online: &[usize], is_certified: &impl Fn(BlockRef) -> bool) -> bool {
         let ancestors = std::iter::successors(Some(block), |block| self.parents.get(block).copied()).skip(1);
-        let mut in_window = ancestors.take_while(|ancestor| ancestor.slot.get() / 4 == block.slot.get() / 4);
-        in_window.any(|ancestor| !self.can_build_on(ancestor) && self.has_lost(ancestor, online))
+        let in_window = ancestors.take_while(|ancestor| ancestor.slot.get() / 4 == block.slot.get() / 4);
+        in_window.take_while(|ancestor| !is_certified(*ancestor)).any(|ancestor| self.has_lost(ancestor, online))
     }
 
     /// Whether a block has a rival, and can never be certified. Either it is too weak for fallback votes, or the nodes
@@ -398,6 +415,40 @@ mod tests {
         assert!(is_deadlocked([37, 24, 39], rival));
         assert!(!is_deadlocked([40, 21, 39], rival), "the parent must get fallback votes");
         assert!(!is_deadlocked([37, 24, 39], Vote::Skip(Slot::new(4))), "the leader made only one block");
+    }
+
+    /// Block 4 has 61 %, but only with the Byzantine node 0 and the offline node 1. Node 2 voted for its rival, skipped
+    /// slot 5, and has cast no fallback vote for block 5.
+    fn with_a_parent_that_absent_nodes_voted_for() -> Checker {
+        let mut checker = Checker::new(&[19, 13, 39, 29], Slot::ZERO);
+        checker.block(block(5), block(4));
+        let rival = BlockRef { id: Hash::from([1; 32]), ..block(4) };
+        for (node, block) in [(0, block(4)), (1, block(4)), (2, rival), (3, block(4)), (3, block(5))] {
+            checker.record(node, Vote::Notarize(block)).unwrap();
+        }
+        checker.record(2, Vote::Skip(Slot::new(5))).unwrap();
+        checker
+    }
+
+    #[test]
+    fn votes_of_absent_nodes_do_not_certify_a_parent() {
+        let checker = with_a_parent_that_absent_nodes_voted_for();
+        assert!(checker.is_deadlocked_with(Slot::new(5), &[2, 3], &[Claim::Skip(Slot::new(4))].into()));
+    }
+
+    #[test]
+    fn a_node_that_withholds_a_fallback_vote_despite_a_certified_parent_is_not_excused() {
+        let checker = with_a_parent_that_absent_nodes_voted_for();
+        for claim in [Claim::Notarize, Claim::NotarizeFallback, Claim::FastFinalize] {
+            assert!(!checker.is_deadlocked_with(Slot::new(5), &[2, 3], &[claim(block(4))].into()));
+        }
+    }
+
+    #[test]
+    fn nodes_that_fail_to_certify_a_parent_from_their_own_votes_are_not_excused() {
+        let mut checker = with_a_parent_that_absent_nodes_voted_for();
+        checker.record(2, Vote::NotarizeFallback(block(4))).unwrap();
+        assert!(!checker.is_deadlocked_with(Slot::new(5), &[2, 3], &BTreeSet::new()));
     }
 
     #[test]

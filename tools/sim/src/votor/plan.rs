@@ -47,6 +47,5 @@ pub fn scenario(seed: u64, nodes: Option<usize>, slots: u64) -> Scenario {
         ..draw::ending_at(slots, steps)
     };
     scenario.rules.set_protocol(Some(Protocol::Alpenglow));
-    scenario.rules.set_allow_halt(false);
     scenario
 }

@@ -69,7 +69,7 @@ pub(super) struct Host {
     root: BlockRef,
     led: Slot,
     fetching: BTreeSet<BlockRef>,
-    /// The certificates that it has sent since its start.
+    /// The certificates that it has sent or received since its start.
     certified: BTreeSet<Claim>,
     pub(super) lied: BTreeSet<Slot>,
 }
@@ -205,10 +205,14 @@ impl World {
         self.outcome.allowed = Some(RECOVERY_SLOTS.into());
         self.outcome.recovered_in = done.then_some(passed);
         let online: u64 = correct.iter().map(|host| self.outcome.stakes[*host]).sum();
-        let blocking = self.blocking_slot(&correct);
-        if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked_at(blocking, &correct) {
+
+        let finalized = correct.iter().map(|host| self.finalized(*host)).max().unwrap_or_default();
+        let held = correct.iter().flat_map(|host| &self.hosts[*host].certified).copied().collect();
+        let blocking = blocking_slot(finalized, &held);
+        if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked_with(blocking, &correct, &held) {
             // The one halt that the protocol permits. It must end when the offline stake returns.
             self.outcome.standstill = Some(Standstill::Deadlock);
+            self.outcome.late = true;
             (0..self.hosts.len()).for_each(|host| self.start(host));
             self.recover();
         } else if !done && self.ranks.reaches(online, alpenglow::CERTIFICATE_PERCENT) {
@@ -220,13 +224,6 @@ impl World {
             tracing::debug!(?correct, stakes = ?self.outcome.stakes, liars = ?self.plan.equivocate, "online at the halt");
             self.judge(|_| Err(Violation::Alpenglow { rule: RECOVERS, why }));
         }
-    }
-
-    /// The slot at which these hosts are stuck, if they are.
-    fn blocking_slot(&self, online: &[usize]) -> Slot {
-        let finalized = online.iter().map(|host| self.finalized(*host)).max().unwrap_or_default();
-        let claims = online.iter().flat_map(|host| &self.hosts[*host].certified).copied().collect();
-        blocking_slot(finalized, &claims)
     }
 
     fn finalized(&self, host: usize) -> Slot {
@@ -348,7 +345,10 @@ impl World {
                     self.lie_about(host, vote.slot());
                 }
             }
-            Message::Certificate(certificate) => self.input(host, Input::Certificate { certificate, relay: true }),
+            Message::Certificate(certificate) => {
+                self.hosts[host].certified.insert(certificate.claim);
+                self.input(host, Input::Certificate { certificate, relay: true });
+            }
         }
     }
 }

@@ -248,7 +248,7 @@ impl Player<'_> {
             .transpose()?;
         } else if scenario.consensus.is_some() {
             match scenario.consensus_kind() {
-                ConsensusKind::Alpenglow => report = of_consensus(&votor::play(scenario), false),
+                ConsensusKind::Alpenglow => report = of_consensus(&votor::play(scenario), scenario.rules.allows_halt()),
                 ConsensusKind::Tower => {
                     report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
                     report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;

@@ -115,7 +115,9 @@ fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() 
             && seed["standstill"] == "versions",
         "{seed}"
     );
-    assert!(chaos("--seeds 14..16").stdout.contains("1 late: 0 slow, 1 halted"));
+    let summary = chaos("--seeds 14..16").stdout;
+    assert!(summary.contains("\n1 seed halted ") && summary.contains(" 1  a leader sent two blocks"), "{summary}");
+    assert_eq!(json("--seeds 14..16 --json")["halted_by_cause"], serde_json::json!({"versions": 1}));
     let search = json("--seeds 31..32 --json");
     assert!(search["late"] == 1 && search["slow"] == 1 && search["halted"] == 0, "{search}");
 
@@ -126,6 +128,22 @@ fn a_halt_is_reported_as_one_and_fails_only_a_scenario_that_does_not_allow_it() 
     std::fs::write(&file, strict).expect("it is writable");
     let failed = play();
     assert!(failed.status.code() == Some(1) && failed.stderr.contains("the cluster halted"), "{}", failed.stderr);
+}
+
+#[test]
+fn an_alpenglow_halt_fails_only_a_scenario_that_does_not_allow_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("halt.toml").display().to_string();
+    let seed = chaos(&format!("--alpenglow --seed 598 --out {file}")).stdout;
+    assert!(seed.contains("`sundog scenario run halts/offline-tiebreaker`"), "{seed}");
+
+    let play = || run(&["scenario", "run", &file].map(str::to_owned));
+    let allowed = play();
+    assert!(allowed.status.success() && allowed.stdout.contains("can break the tie"), "{}", allowed.stdout);
+
+    let strict = std::fs::read_to_string(&file).expect("it is written").replace("allow-halt = true", "");
+    std::fs::write(&file, strict).expect("it is writable");
+    assert_eq!(play().status.code(), Some(1));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The files of the scenario library.
 
 use sundog_scenario::Scenario;
-use sundog_validator::sim::SimStage;
+use sundog_validator::sim::{SimStage, search::Trial, votes::checker::Standstill};
 
 fn all_pass(set: &str) {
     for file in std::fs::read_dir(format!("{}/../tools/scenario/library/{set}", env!("CARGO_MANIFEST_DIR"))).expect(set)
@@ -23,6 +23,18 @@ fn the_cluster_tests_of_agave_pass() {
 #[test]
 fn the_troubles_of_apps_the_faults_and_the_outages_pass() {
     ["apps", "faults", "outages"].into_iter().for_each(all_pass);
+}
+
+#[test]
+fn each_cause_of_a_halt_has_a_scenario_that_shows_it() {
+    for cause in [Standstill::Divided, Standstill::Versions, Standstill::Bound, Standstill::Deadlock] {
+        let path = format!("{}/../tools/scenario/library/{}.toml", env!("CARGO_MANIFEST_DIR"), cause.scenario());
+        let scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
+        assert!(scenario.rules.allows_halt(), "{path}");
+
+        let trial = Trial::of(scenario);
+        assert_eq!((trial.broken, trial.halt), (None, Some(cause)), "{path}");
+    }
 }
 
 #[test]

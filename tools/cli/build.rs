@@ -9,7 +9,7 @@ use std::{
 fn main() -> io::Result<()> {
     writeln!(io::stdout(), "cargo::rerun-if-changed=../scenario/library")?;
     let (library, mut rows) = (fs::canonicalize("../scenario/library")?, Vec::new());
-    for set in ["agave", "apps", "faults", "outages"] {
+    for set in ["agave", "apps", "faults", "halts", "outages"] {
         for file in fs::read_dir(library.join(set))? {
             let (name, path) = file.map(|file| (file.file_name(), file.path()))?;
             let name = name.to_str().and_then(|name| name.strip_suffix(".toml")).filter(|name| !name.starts_with("._"));

@@ -9,7 +9,10 @@ use crate::{
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
-use std::{collections::VecDeque, panic};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    panic,
+};
 use sundog_faults::Span;
 use sundog_scenario::{At, Broken, NO_NODE_FAILS, Scenario};
 use sundog_types::ConsensusKind;
@@ -98,6 +101,9 @@ pub struct Search {
     /// Seeds that ended in a halt that the protocol permits.
     #[serde(default)]
     pub halted: u64,
+    /// Those seeds by cause. The progress files of earlier releases lack this, so it may add up to fewer.
+    #[serde(default)]
+    pub halted_by_cause: BTreeMap<Standstill, u64>,
     /// How many of those [had over a third of the stake Byzantine](Trial::halted_over_a_third).
     #[serde(default)]
     pub halted_over_a_third: u64,
@@ -121,11 +127,15 @@ impl Search {
         if trial.scenario.sim.seed == seed {
             (sums.seeds, sums.slots, sums.votes) = (sums.seeds + 1, sums.slots + slots, sums.votes + votes);
             let late = late && trial.broken.is_none();
-            self.halted += u64::from(trial.halt.is_some());
-            self.halted_over_a_third += u64::from(trial.halted_over_a_third());
             self.slow += u64::from(late && trial.halt.is_none());
             sums.late += u64::from(late);
-            sums.versions += u64::from(trial.halt == Some(Standstill::Versions));
+
+            if let Some(cause) = trial.halt.filter(|_| trial.broken.is_none()) {
+                self.halted += 1;
+                *self.halted_by_cause.entry(cause).or_default() += 1;
+                self.halted_over_a_third += u64::from(trial.halted_over_a_third());
+                sums.versions += u64::from(cause == Standstill::Versions);
+            }
         } else {
             sums.variations += 1;
         }
@@ -208,6 +218,18 @@ mod tests {
             search.take(15, &mut trial);
             assert_eq!((search.halted, search.halted_over_a_third), counts);
         }
+    }
+
+    #[test]
+    fn a_halt_counts_under_its_cause_unless_the_run_also_broke_a_rule() {
+        let mut search = Search::default();
+        let mut trial = Trial::of(crate::votor::scenario(598, None, 60));
+        search.take(598, &mut trial);
+        trial.broken = Some((Broken::new(NO_NODE_FAILS, "a panic"), 0));
+        search.take(598, &mut trial);
+
+        assert_eq!((search.sums.late, search.halted), (1, 1));
+        assert_eq!(search.halted_by_cause, [(Standstill::Deadlock, 1)].into());
     }
 
     #[test]

@@ -12,7 +12,7 @@ use serde_json::json;
 use sundog_terminal::{say, say_json};
 
 pub const EXAMPLES: &str = "Specify scenarios by file, directory or built-in name.
-`apps`, `outages`, `agave`, `faults` and `all` select groups.
+`apps`, `outages`, `agave`, `faults`, `halts` and `all` select groups.
 
 Examples:
   sundog scenario list
@@ -22,7 +22,7 @@ Examples:
   sundog scenario run mine.toml --seed 7 --report reports";
 
 /// The order of the list: what app developers look for comes first.
-const GROUPS: [&str; 4] = ["apps/", "outages/", "faults/", "agave/"];
+const GROUPS: [&str; 5] = ["apps/", "outages/", "faults/", "halts/", "agave/"];
 
 /// The subcommands of `sundog scenario`.
 #[derive(Subcommand)]

@@ -23,7 +23,7 @@ pub fn moment(slot: u64, line: &str) {
     say(format_args!("slot {slot:>4}  {}", printable(line)));
 }
 
-/// Prints the timeline of a consensus-only run, which keeps no log of its steps.
+/// Prints the timeline of a consensus-only run, whose log has only its ending.
 pub fn steps(scenario: &Scenario, report: &Report) {
     for step in &scenario.steps {
         let slot = step.at.map_or(0, |at| at.0.into());
@@ -32,6 +32,9 @@ pub fn steps(scenario: &Scenario, report: &Report) {
         {
             moment(slot, &narration);
         }
+    }
+    for (slot, line) in &report.log {
+        moment(*slot, line);
     }
 }
 

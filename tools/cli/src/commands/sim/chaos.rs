@@ -1,6 +1,6 @@
 //! `sundog sim --chaos`.
 
-use super::{SimArgs, page, search};
+use super::{SimArgs, page, search, summary::example_of};
 use crate::{heartbeat::Heartbeat, plural::counted};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
@@ -192,6 +192,7 @@ impl<'a> SeedJson<'a> {
 fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Standstill>) {
     if let Some(why) = halt {
         say(format_args!("halted, as the protocol permits: {why}"));
+        say(example_of(why));
     } else if let Some((slots, allowed)) = recovered_in.zip(allowed) {
         say(format_args!("all honest nodes recovered in {} (limit: {allowed})", counted(slots, "slot")));
     }

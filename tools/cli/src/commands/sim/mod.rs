@@ -9,6 +9,7 @@ mod progress;
 mod report;
 mod search;
 mod shards;
+mod summary;
 mod turbine;
 
 use crate::heartbeat::Heartbeat;

@@ -1,18 +1,17 @@
 //! `sundog sim --chaos --seeds A..B`. Trials are taken in a fixed order, so the number of processors changes
 //! nothing but the time.
 
-use super::{SimArgs, monitor::Monitor, progress::Progress};
+use super::{SimArgs, monitor::Monitor, progress::Progress, summary::Summary};
 use crate::plural::counted;
 use anyhow::{bail, ensure};
 use rayon::prelude::*;
 use std::{
-    collections::BTreeMap,
     ops::Range,
     path::{Path, PathBuf},
 };
 use sundog_localnet::Interrupt;
 use sundog_scenario::{Broken, Scenario, shrink};
-use sundog_sim::search::{Outcome, Search, Sums, Trial};
+use sundog_sim::search::Trial;
 use sundog_storage::files;
 use sundog_terminal::{
     invocation::{meant, quoted},
@@ -28,21 +27,6 @@ const SEEDS_A_VARIATION: usize = 8;
 /// The exit code that a shell reports after Ctrl-C. Code 1 means that a rule was broken.
 const INTERRUPTED: i32 = 130;
 
-/// The results of all seeds.
-#[derive(serde::Serialize)]
-struct Found<'a> {
-    #[serde(flatten)]
-    sums: Sums,
-    halted: u64,
-    halted_over_a_third: u64,
-    slow: u64,
-    branches: BTreeMap<String, bool>,
-    paths: usize,
-    /// Runs in which a rule was broken.
-    broken: u64,
-    first: Option<&'a Outcome>,
-}
-
 /// Plays the seeds until a rule is broken, or until a signal arrives.
 pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scenario) -> anyhow::Result<()> {
     let progress = Progress::open(args, seeds)?;
@@ -53,16 +37,14 @@ pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scen
     played?;
 
     let Run { progress, monitor, first, .. } = run;
-    let Search { sums, coverage, .. } = &progress.search;
-    let (sums, branches, paths, broken) = (*sums, coverage.branches(), coverage.paths(), progress.broken());
-    let Search { halted, halted_over_a_third, slow, .. } = progress.search;
-    let outcome = first.as_ref().map(|first| &first.trial.outcome);
-    let found = Found { sums, halted, halted_over_a_third, slow, branches, paths, broken, first: outcome };
+    let broken = progress.broken();
+    let summary = Summary::new(&progress.search, broken, first.as_ref().map(|first| &first.trial.outcome));
     if args.json {
-        say_json(&found)
+        say_json(&summary);
     } else {
-        found.say(args)
+        say(summary.text(args.chaos.coverage));
     }
+
     first.map_or(Ok(()), |first| first.keep(args, &monitor.interrupt))?;
     if monitor.interrupt.is_asked() && (progress.next < seeds.end || broken > 0) {
         let resume = match args.chaos.progress {
@@ -158,35 +140,6 @@ fn keep_variation(args: &SimArgs, seed: u64, scenario: &Scenario) -> String {
     match write(&path, scenario) {
         Ok(()) => format!("`sundog scenario run {}` reproduces it", quoted(&path.to_string_lossy())),
         Err(error) => format!("{error:#}; here is the scenario:\n{scenario}"),
-    }
-}
-
-impl Found<'_> {
-    fn say(&self, args: &SimArgs) {
-        let Sums { seeds, slots, votes, late, versions, variations } = self.sums;
-        let Self { halted, slow, .. } = self;
-        let versions = if versions > 0 { format!(" ({versions} on a duplicate block)") } else { String::new() };
-        let totals = [counted(seeds, "seed"), counted(slots, "slot"), counted(votes, "vote")].join("  ");
-        say(format_args!("{totals}  {late} late: {slow} slow, {halted} halted{versions}"));
-        if *halted > 0 && !args.alpenglow {
-            let over = self.halted_over_a_third;
-            let within = halted.saturating_sub(over);
-            say(format_args!("halts: {within} with at most a third of the stake Byzantine, {over} with more"));
-        }
-        let variations = counted(variations, "variation");
-        let violations = counted(self.broken, "violation");
-        // Branch coverage is recorded for Tower BFT only.
-        if args.alpenglow {
-            return say(format_args!("{variations}  {violations}"));
-        }
-        let missed: Vec<&str> =
-            self.branches.iter().filter(|(_, is_reached)| !**is_reached).map(|(name, _)| &**name).collect();
-        let all = self.branches.len();
-        let paths = counted(self.paths, "path");
-        say(format_args!("{} of {all} branches  {paths}  {variations}  {violations}", all - missed.len()));
-        if args.chaos.coverage && !missed.is_empty() {
-            say(format_args!("not reached: {}", missed.join(" ")));
-        }
     }
 }
 

@@ -11,7 +11,7 @@ use std::fmt;
 use sundog_tower::Consensus;
 
 /// Why the rules let no voter continue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Standstill {
     /// No fork has two thirds of the stake, and no voter sees the 38 % on other forks that it needs to leave its own.
@@ -24,14 +24,29 @@ pub enum Standstill {
     Deadlock,
 }
 
+impl Standstill {
+    /// The name of the library scenario that shows this halt.
+    #[must_use]
+    pub const fn scenario(self) -> &'static str {
+        match self {
+            Self::Divided => "halts/split-stake",
+            Self::Versions => "halts/duplicate-block",
+            Self::Bound => "halts/long-lockout",
+            Self::Deadlock => "halts/offline-tiebreaker",
+        }
+    }
+}
+
 impl fmt::Display for Standstill {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Divided => "the stake is split across forks, and too little of it can get a switch proof",
-            Self::Versions => {
-                "validators voted on a duplicate block that is not duplicate-confirmed, and cannot switch"
+            Self::Divided => {
+                "validators are split across forks, and see too little stake elsewhere to be allowed to switch"
             }
-            Self::Bound => "lockouts of more than 512 slots keep validators off the heaviest fork",
+            Self::Versions => {
+                "a leader sent two blocks for one slot, and validators that voted on one are stuck with it"
+            }
+            Self::Bound => "validators voted so often on a losing fork that they may not leave it for over 512 slots",
             Self::Deadlock => "two blocks for one slot split the votes, and only the offline stake can break the tie",
         })
     }

@@ -81,8 +81,14 @@ impl CrdsGossipPull {
         }
     }
 
-    /// Sends a verified caller the values that its filter lacks, as far as the budget allows.
-    pub(crate) fn respond(&mut self, cx: &mut Context, filter: &CrdsFilter, caller: &Caller, cluster: &ClusterInfo) {
+    /// Sends a verified caller the values that its filter lacks, as far as the budget allows. Returns how many.
+    pub(crate) fn respond(
+        &mut self,
+        cx: &mut Context,
+        filter: &CrdsFilter,
+        caller: &Caller,
+        cluster: &ClusterInfo,
+    ) -> usize {
         let request = Request { filter, caller, shred_version: cluster.shred_version, gate: &cluster.gate };
         let response = self.responder.answer(cx.now, &request, &cluster.table, &mut cx.rng);
 
@@ -94,6 +100,7 @@ impl CrdsGossipPull {
         for datagram in pack(Carrier::PullResponse, &cluster.id, &response.values) {
             cx.send(caller.address, datagram);
         }
+        response.values.len()
     }
 
     fn new_requests(&self, cx: &mut Context, cluster: &ClusterInfo, items_min: usize) -> Vec<Bytes> {

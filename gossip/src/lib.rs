@@ -69,7 +69,7 @@
 //! - A value with our identity enters the table only if this instance published it.
 //! - A node's values are evicted only for a node with more stake.
 //! - Everything that grows with what others send is bounded by named constants, in total by [`held::held_bytes_max`];
-//!   evictions and drops are counted by reason.
+//!   evictions and drops are counted by reason. The optional log of messages has its own capacity.
 //! - Same inputs, same seed: same effects.
 //! - Simulations run the same code as a node, with one exception: [`roster`].
 //!
@@ -93,6 +93,8 @@ pub mod filters;
 mod health;
 pub mod limits;
 pub mod machine;
+#[doc(hidden)]
+pub mod message_log;
 pub mod metrics;
 pub mod peer_slots;
 pub mod ping;

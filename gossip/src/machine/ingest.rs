@@ -8,6 +8,7 @@ use crate::{
     drops::DropReason,
     health::shred_version_mismatch,
     limits::Sender,
+    message_log::Body,
     ports::Effect,
     pull::Caller,
     wire::{
@@ -27,9 +28,10 @@ impl Gossip {
             Protocol::PushMessage(relayer, values) => self.handle_push_message(from, relayer, &values),
             Protocol::PruneMessage(_, prune) => {
                 self.push.handle_prune(cx, &prune, &cluster.table, &mut ping_cache.limits)?;
+                self.recorder.record(cx.now.unix_ms, from, Some(prune.pubkey), |_| Body::Prune(prune.prunes.into()));
             }
             Protocol::PullRequest(filter, caller) => self.handle_pull_request(from, &filter, &caller)?,
-            Protocol::PullResponse(_, values) => self.handle_pull_response(from, &values),
+            Protocol::PullResponse(responder, values) => self.handle_pull_response(from, responder, &values),
             Protocol::PingMessage(ping) => {
                 ping_cache.handle_ping(cx, from, &ping)?;
 
@@ -66,17 +68,18 @@ impl Gossip {
 
     fn handle_push_message(&mut self, from: SocketAddr, relayer: Pubkey, values: &[CrdsValue]) {
         // The relayer field is not signed. If we trusted it, anyone could get an honest relayer pruned.
-        let verified_address = view(self.cx.now, &self.cluster, &self.ping_cache.pings).address(&relayer);
-        let relayer = (verified_address == Some(from)).then_some(relayer);
+        let relayer = self.verified(relayer, from);
 
         let sender = self.ping_cache.sender(self.cx.now, &from);
         for value in values {
             let outcome = self.insert(value, GossipRoute::PushMessage, sender);
             self.cx.count_drop(outcome);
+            self.recorder.record_value(value, outcome);
 
             let delivery = Delivery { label: value.label(), relayer, outcome };
             self.push.record_delivery(&mut self.cx, delivery, &mut self.cluster.table);
         }
+        self.recorder.record(self.cx.now.unix_ms, from, relayer, |values| Body::Push(values.into()));
     }
 
     fn handle_pull_request(
@@ -110,18 +113,35 @@ impl Gossip {
 
         let staked = self.cluster.table.stake(&contact.from) > 0;
         let caller = Caller { address: from, staked, wallclock: contact.wallclock };
-        self.pull.respond(&mut self.cx, filter, &caller, &self.cluster);
+        let sent = self.pull.respond(&mut self.cx, filter, &caller, &self.cluster);
+        self.recorder.record(self.cx.now.unix_ms, from, Some(contact.from), |_| Body::PullRequest(sent));
         Ok(())
     }
 
-    fn handle_pull_response(&mut self, from: SocketAddr, values: &[CrdsValue]) {
-        if self.ping_cache.limits.was_requested(self.cx.now, &from) {
-            self.insert_all(from, values, GossipRoute::PullResponse);
+    fn handle_pull_response(&mut self, from: SocketAddr, responder: Pubkey, values: &[CrdsValue]) {
+        let route = if self.ping_cache.limits.was_requested(self.cx.now, &from) {
+            GossipRoute::PullResponse
         } else {
             // Anyone can send a response, so an unsolicited one must meet the stricter rules for pushes.
             self.cx.metrics.unasked += 1;
-            self.insert_all(from, values, GossipRoute::PushMessage);
+            GossipRoute::PushMessage
+        };
+
+        let sender = self.ping_cache.sender(self.cx.now, &from);
+        for value in values {
+            let outcome = self.insert(value, route, sender);
+            self.cx.count_drop(outcome);
+            self.recorder.record_value(value, outcome);
         }
+
+        let responder = self.verified(responder, from);
+        self.recorder.record(self.cx.now.unix_ms, from, responder, |values| Body::PullResponse(values.into()));
+    }
+
+    /// The identity that a message claims, if it came from that node's verified address.
+    fn verified(&self, claimed: Pubkey, from: SocketAddr) -> Option<Pubkey> {
+        let address = view(self.cx.now, &self.cluster, &self.ping_cache.pings).address(&claimed);
+        (address == Some(from)).then_some(claimed)
     }
 
     fn handle_pong(&mut self, from: SocketAddr, pong: &Pong) -> Result<(), DropReason> {

@@ -15,6 +15,7 @@ use crate::{
     duplicates::Duplicates,
     entrypoints::Entrypoints,
     health::HealthMonitor,
+    message_log::{MessageLog, Recorder},
     metrics::Metrics,
     peer_slots::PeerSlots,
     ping_cache::PingCache,
@@ -44,6 +45,7 @@ pub struct Gossip {
     duplicates: Duplicates,
     health: HealthMonitor,
     rounds: Rounds,
+    recorder: Recorder,
 }
 
 impl Gossip {
@@ -68,6 +70,7 @@ impl Gossip {
             duplicates: Duplicates::default(),
             health: HealthMonitor::default(),
             rounds: Rounds::new(&config, now),
+            recorder: Recorder::default(),
         })
     }
 
@@ -84,6 +87,19 @@ impl Gossip {
     #[doc(hidden)]
     pub const fn set_fast_start(&mut self, is_fast: bool) {
         self.rounds.is_starting_fast = is_fast;
+    }
+
+    /// Turns [`Self::message_log`] on or off.
+    #[doc(hidden)]
+    pub const fn set_message_log(&mut self, is_enabled: bool) {
+        self.recorder.is_enabled = is_enabled;
+    }
+
+    /// The latest pushes, pulls and prunes that arrived.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn message_log(&self) -> &MessageLog {
+        &self.recorder.log
     }
 
     /// Where a node takes Alpenglow's messages.
@@ -133,7 +149,7 @@ impl Gossip {
     }
 
     /// Bytes held at most by everything that grows with what others send. Not included are what the settings give
-    /// (entrypoints, known peers) and the stakes, which the node shares with its other parts.
+    /// (entrypoints, known peers), the message log, and the stakes, which the node shares with its other parts.
     #[must_use]
     pub fn held_bytes(&self) -> usize {
         self.cluster.held_bytes()

@@ -6,6 +6,7 @@ mod capacity;
 mod clocks;
 mod hostile;
 mod joining;
+mod message_log;
 mod publish;
 mod push;
 

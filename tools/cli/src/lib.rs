@@ -91,7 +91,7 @@ enum Command {
     /// Show how a block's shreds reached every node.
     #[command(alias = "shreds")]
     Turbine(turbine::TurbineArgs),
-    /// Join gossip as a spy and list the nodes, or draw the push graph.
+    /// List the nodes in gossip, with their pushes, pulls and prunes.
     Gossip(gossip::GossipArgs),
     /// Show a node's tower: its votes, and when their lockouts expire.
     Tower(tower::TowerArgs),

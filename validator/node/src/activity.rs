@@ -11,6 +11,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
+use sundog_gossip::message_log::MessageLog;
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
     BlockKey, Who,
@@ -56,7 +57,7 @@ mod counters {
     }
 }
 
-/// A node's recent votes and forwards.
+/// A node's recent votes, forwards and gossip messages.
 #[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct Activity {
@@ -66,6 +67,7 @@ pub struct Activity {
     /// How many of the newest rows are of the current slot. They are logged when it ends.
     open_rows: usize,
     counters: counters::Counters,
+    pub(crate) gossip: MessageLog,
     /// Whether the current input is a vote from gossip.
     is_gossip_input: bool,
 }
@@ -102,6 +104,12 @@ impl Activity {
     #[must_use]
     pub const fn forwarded(&self) -> u64 {
         self.counters.forwarded
+    }
+
+    /// The gossip messages that arrived lately.
+    #[must_use]
+    pub const fn gossip(&self) -> &MessageLog {
+        &self.gossip
     }
 
     /// The counters, as metrics.

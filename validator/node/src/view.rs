@@ -350,6 +350,7 @@ impl Publisher {
             return false;
         }
         self.last = now;
+        self.activity.gossip.clone_from(gossip.message_log());
         if self.gossip_since.is_none_or(|since| now.since(since) >= GOSSIP_EVERY) {
             self.gossip_since = Some(now);
             self.gossip = Arc::new(GossipNow {

@@ -19,6 +19,9 @@ const ANSWER_BYTES_MAX: usize = 32 << 20;
 /// The newest blocks whose entries a recording has. Their hashes do not compress.
 const POH_BLOCKS_MAX: usize = 64;
 
+/// The newest gossip messages of each kind in a recording. The nodes share this equally.
+const GOSSIP_MESSAGES_MAX: usize = 2_048;
+
 /// A question to every node. As text, it is a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
@@ -123,10 +126,13 @@ impl Recording {
         Self { diagnoses: diagnoses(&batch, &numbering), batch, numbering, answers }
     }
 
-    /// Adds what the PoH and Gulf Stream views show. `explore` answers a path below `/watch/explore/`.
+    /// Adds what the PoH, Gulf Stream and Gossip views show. `explore` answers a path below `/watch/explore/`.
     #[doc(hidden)]
     pub fn add_mechanisms(&mut self, mut explore: impl FnMut(&str) -> Vec<Answer>) {
         self.answers.insert("explore/gulfstream".to_owned(), json!(explore("gulfstream")).to_string());
+
+        let limit = GOSSIP_MESSAGES_MAX.div_ceil(self.batch.about.members.len().max(1));
+        self.answers.insert("explore/gossip".to_owned(), json!(explore(&format!("gossip?limit={limit}"))).to_string());
 
         let slots = self.batch.notes.iter().filter_map(|note| match note.what {
             What::Block { key, .. } => self.numbering.reachable(key.0),

@@ -37,6 +37,8 @@ pub enum Subject {
     Poh(Slot),
     /// The recent forwards, and the leader schedule around them.
     GulfStream,
+    /// The newest `limit` gossip messages of each kind that had arrived by a Unix time.
+    Gossip { until_ms: u64, limit: usize },
 }
 
 /// Which transactions a feed lists.
@@ -59,6 +61,9 @@ pub enum FeedOutcome {
     /// Its block was abandoned.
     RolledBack,
 }
+
+/// Gossip messages of each kind that a node reports by default: a few seconds of pushes.
+const GOSSIP_LIMIT: usize = 64;
 
 const NOT_ADDRESS: &str = "an address must be 32 bytes in base58";
 
@@ -120,10 +125,14 @@ impl FromStr for Lookup {
             ("holdings", text) => Subject::Holdings(address(text)?),
             ("poh", slot) => Subject::Poh(Slot::new(slot.parse().or(Err("the slot must be a whole number"))?)),
             ("gulfstream", "") => Subject::GulfStream,
+            ("gossip", "") => Subject::Gossip {
+                until_ms: parameters.take("until", "`until` must be a Unix time in milliseconds")?.unwrap_or(u64::MAX),
+                limit: parameters.take("limit", "`limit` must be a whole number")?.unwrap_or(GOSSIP_LIMIT),
+            },
             ("abilities", "") => Subject::Abilities,
             _ => {
                 return Err("ask for feed, block/SLOT, account/ADDRESS, history/ADDRESS, holdings/ADDRESS, poh/SLOT, \
-                     gulfstream or abilities");
+                     gulfstream, gossip or abilities");
             }
         };
         let node = parameters.take("node", "`node` must be a member's id")?.map(Who);
@@ -155,7 +164,7 @@ mod tests {
         assert_eq!(lookup.subject, Subject::Feed(filter));
         assert_eq!((lookup.node, lookup.commitment), (Some(Who(9)), Commitment::Confirmed));
         let wrong = "|feed/1|feed?outcome=x|feed?before=7|feed?skip=1|feed?commitment=max|block|block/-1|block/1?votes|\
-                     account/0|holdings|abilities?node=x|../act";
+                     account/0|holdings|abilities?node=x|gossip/1|gossip?until=now|gossip?limit=-1|../act";
         for path in wrong.split('|') {
             assert!(path.parse::<Lookup>().is_err(), "{path}");
         }

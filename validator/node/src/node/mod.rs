@@ -266,6 +266,7 @@ impl Node {
     pub(crate) const fn apply_policies(&mut self) {
         let policies = self.config.policies;
         self.gossip.set_fast_start(policies.startup.gossips_eagerly);
+        self.gossip.set_message_log(true);
         self.turbine.set_direct_broadcast(policies.network.broadcasts_shreds_directly);
     }
 

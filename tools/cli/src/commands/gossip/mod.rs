@@ -1,11 +1,15 @@
-//! `sundog gossip`: lists the nodes that gossip knows, or draws which nodes of a localnet push to which.
+//! `sundog gossip`: lists the nodes that gossip knows and their latest messages, or draws a localnet's push graph.
 
 mod graph;
 mod stakes;
 mod svg;
 mod table;
+mod traffic;
 
-use crate::query::member::{dir_flag, directory};
+use crate::query::{
+    member::{dir_flag, directory},
+    nodes::Nodes,
+};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use stakes::Stakes;
@@ -48,6 +52,9 @@ JSON for a list (--json; with --watch, one object per line every second):
       \"serve_repair_quic\", \"rpc\", \"rpc_pubsub\": \"IP:PORT\" | null },
       \"outset_us\": N, \"last_seen_seconds\": N.N, \"votes_seen\": N, \"last_voted_slot\": N | null,
       \"spy\": true | false } ] }
+On a localnet, each node also has a \"name\", and the list has the latest messages that the nodes received:
+  \"traffic\": { \"totals\": { KIND: N }, \"messages\": [ { \"at\": UNIX_MS, \"kind\": KIND, \"from\", \"to\", \"text\" } ] }
+  KIND is \"push\", \"pull_request\", \"pull_response\" or \"prune\".
 JSON for a graph (--graph FILE.svg --json):
   { \"nodes\": [ { \"name\", \"identity\": BASE58, \"stake\": SOL | null, \"standing\": \"running\" | \"silent\" | \"guest\" } ],
     \"arrows\": [ { \"from\": IDENTITY, \"to\": IDENTITY, \"values\": N, \"buckets\": [N] } ], \"left_out\": N }
@@ -55,7 +62,7 @@ A number above 2^53 is also included as a string, such as \"stake_text\" next to
 
 Examples:
   sundog gossip                                     (the running localnet)
-  sundog gossip --watch
+  sundog gossip --watch                             (pushes, pulls and prunes as they happen)
   sundog gossip --entrypoint 10.0.0.5:8001 --timeout 60
   sundog gossip --num 3 --json
   sundog gossip --graph gossip.svg                  (the localnet's push graph)")]
@@ -231,7 +238,11 @@ impl Search<'_> {
     }
 
     fn seen(&self) -> Seen {
-        Seen::new(&self.spy, &self.entrypoints, &self.stakes, self.started.elapsed())
+        let mut seen = Seen::new(&self.spy, &self.entrypoints, &self.stakes, self.started.elapsed());
+        if let Ok(nodes) = Nodes::find(&Layout::new(&self.args.localnet()), None) {
+            seen.add_localnet(&nodes);
+        }
+        seen
     }
 
     /// Checks whether what the user asked for was found.

@@ -1,6 +1,7 @@
 //! The nodes that a spy sees, as a page of text and as JSON.
 
-use super::stakes::Stakes;
+use super::{stakes::Stakes, traffic::Traffic};
+use crate::query::nodes::Nodes;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_node::VERSION;
@@ -26,6 +27,9 @@ pub struct Seen {
     pub seconds: f64,
     /// The nodes, those with the most stake first, then by identity.
     pub nodes: Vec<Row>,
+    /// The latest messages, if the cluster is the localnet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<Traffic>,
 }
 
 /// The spy that looks.
@@ -42,6 +46,9 @@ pub struct Me {
 pub struct Row {
     /// Its identity, base58.
     pub identity: String,
+    /// Its name in the localnet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
     /// Its stake in lamports, if some node's JSON-RPC reports it.
     pub stake: Option<u64>,
     /// The name of its software.
@@ -75,6 +82,18 @@ impl Seen {
             spy: Me { identity: spy.identity().to_string(), gossip: spy.address() },
             seconds: tenths(after),
             nodes,
+            traffic: None,
+        }
+    }
+
+    /// Adds the localnet's names and messages, unless the entrypoints led to another cluster.
+    pub fn add_localnet(&mut self, localnet: &Nodes) {
+        for row in &mut self.nodes {
+            let member = localnet.members.iter().find(|member| member.identity == row.identity);
+            row.name = member.map(|member| member.name.clone());
+        }
+        if self.nodes.iter().any(|row| row.name.is_some()) {
+            self.traffic = Traffic::ask(localnet, &self.spy.identity);
         }
     }
 }
@@ -92,6 +111,7 @@ impl Row {
         let [major, minor, patch] = sighting.version.number;
         Self {
             identity: sighting.identity.to_string(),
+            name: None,
             stake,
             client: client(sighting.version),
             version: format!("{major}.{minor}.{patch}"),
@@ -110,6 +130,10 @@ impl Row {
         let identity = match self.identity.get(..SHORT) {
             Some(start) if short => format!("{start}…"),
             _ => self.identity.clone(),
+        };
+        let identity = match &self.name {
+            Some(name) => format!("{identity:<width$}  {name}", width = if short { SHORT } else { WHOLE }),
+            None => identity,
         };
         let at = |service| self.addresses.get(service).copied().flatten();
         let gossip = at("gossip");
@@ -194,10 +218,12 @@ const HEAD: [Column; 11] = [
 ];
 /// Characters of an identity that are shown on short lines.
 const SHORT: usize = 8;
+/// Characters of the longest identity.
+const WHOLE: usize = 44;
 /// Minimum line length at which identities are shown in full.
 const WHOLE_FROM: usize = 110;
 
-/// The page. `rows`: how many nodes are shown at most; `columns`: characters in a line.
+/// The page. `rows`: the lines for nodes and messages; `columns`: characters in a line.
 pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
     let stake: u64 = seen.nodes.iter().filter_map(|row| row.stake).fold(0, u64::saturating_add);
     let stake = if stake > 0 { format!(", {} SOL", sol(stake)) } else { String::new() };
@@ -221,6 +247,9 @@ pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
     }
     if seen.nodes.iter().any(|row| row.spy) {
         text.push_str("* not participating in the chain: a spy, or a node that is starting\n");
+    }
+    if let Some(traffic) = &seen.traffic {
+        text.push_str(&traffic.page(rows.saturating_sub(seen.nodes.len())));
     }
     text
 }
@@ -258,7 +287,7 @@ mod tests {
         sort(&mut nodes);
         let me = Me { identity: "me".into(), gossip: SocketAddr::from(([127, 0, 0, 1], 9)) };
         let entrypoints = vec![SocketAddr::from(([127, 0, 0, 1], 8_000))];
-        Seen { entrypoints, shred_version: 7_351, spy: me, seconds: 4.2, nodes }
+        Seen { entrypoints, shred_version: 7_351, spy: me, seconds: 4.2, nodes, traffic: None }
     }
 
     fn three() -> Seen {

@@ -14,7 +14,7 @@ const UPCOMING_SLOTS: u64 = 12;
 /// How far ahead the schedule is searched for the slot of a leader that got a transaction.
 const LOOKAHEAD_SLOTS: u64 = 256;
 
-/// A node's answer about Proof of History or Gulf Stream. Other subjects, and slots without a block, have none.
+/// A node's answer about Proof of History, Gulf Stream or gossip. Other subjects, and slots without a block, have none.
 ///
 /// # Errors
 /// If the ledger cannot be read.
@@ -22,6 +22,7 @@ pub fn describe(subject: &Subject, ledger: &Ledger, view: &View) -> Result<Optio
     match subject {
         Subject::Poh(number) => poh::describe(&Forks::new(ledger, view)?, *number),
         Subject::GulfStream => Ok(Some(gulfstream(view))),
+        Subject::Gossip { until_ms, limit } => Ok(Some(super::gossip_messages::describe(view, *until_ms, *limit))),
         _ => Ok(None),
     }
 }

@@ -4,6 +4,7 @@ pub mod delivery;
 pub mod explain;
 pub(crate) mod explorer;
 pub(crate) mod exposition;
+mod gossip_messages;
 pub mod mechanisms;
 pub mod metrics;
 pub mod notes;
